@@ -162,6 +162,23 @@ func TestSignalThatWouldSave(t *testing.T) {
 	}
 }
 
+// A signal that comes while another shutdown is under way is not lost when this shutdown fails.
+func TestSignalDuringShutdownThatFails(t *testing.T) {
+	dir := shortDir(t)
+	p := launch(t, dir, "--shutdown-on-sigterm", "nosave", "--rdb-key-save-delay", "300000")
+	c := dial(t, dir)
+	c.Want("+OK", "MSET", "a", "1", "b", "2")
+	if err := os.Mkdir(dir+"/dump.rdb", 0o755); err != nil { // a file cannot replace a directory
+		t.Fatal(err)
+	}
+	c.Send("SHUTDOWN", "SAVE")
+	awaitLog(t, p.stdout.String, `Saving the final RDB snapshot`)
+	p.signal(t, syscall.SIGTERM)
+	if code := p.exit(t); code != 0 {
+		t.Errorf("status %d\n%s", code, p.stdout.String())
+	}
+}
+
 // A server that gets SIGTERM while the first base file of its log is being written ends when the file is there.
 func TestSignalDuringFirstBase(t *testing.T) {
 	dir := shortDir(t)

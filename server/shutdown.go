@@ -54,32 +54,48 @@ type shutdown struct {
 	mu     sync.Mutex
 	cancel chan struct{} // closed by SHUTDOWN ABORT; nil unless the server waits for replicas
 	over   chan struct{} // closed when the shutdown was cancelled
+	aborts int           // how often SHUTDOWN ABORT has cancelled a shutdown
 }
 
-// Shutdown implements command.ServerHost. If a shutdown has begun already, it waits for the
-// result.
+// Shutdown implements command.ServerHost.
 func (sh *shutdown) Shutdown(flags int64) bool {
 	sh.s.front.NoteWaiting(1)
 	defer sh.s.front.NoteWaiting(-1)
 	return sh.shutDown(flags, flags&config.ShutdownForce != 0)
 }
 
-// shutDown ends the server, and returns false if the server continues instead. alone lets the
-// server end even if no replica takes over.
-func (sh *shutdown) shutDown(flags int64, alone bool) bool {
+// begin makes the caller the one who ends the server. If a shutdown is under way, begin waits for its result: a shutdown
+// that fails does not decide for the caller, whose flags may be others. mine is false if the server has ended meanwhile,
+// which ended tells, or if SHUTDOWN ABORT has come.
+func (sh *shutdown) begin() (mine, ended bool) {
 	sh.mu.Lock()
-	if !sh.s.ending.CompareAndSwap(false, true) {
+	defer sh.mu.Unlock()
+	for aborts := sh.aborts; sh.aborts == aborts; {
+		if sh.s.ending.CompareAndSwap(false, true) {
+			sh.over = make(chan struct{})
+			return true, false
+		}
 		over := sh.over
 		sh.mu.Unlock()
 		select {
 		case <-sh.s.stop:
-			return true
+			ended = true
 		case <-over:
-			return false
+		}
+		sh.mu.Lock()
+		if ended {
+			break
 		}
 	}
-	sh.over = make(chan struct{})
-	sh.mu.Unlock()
+	return false, ended
+}
+
+// shutDown ends the server, and returns false if the server continues instead. alone lets the
+// server end even if no replica takes over.
+func (sh *shutdown) shutDown(flags int64, alone bool) bool {
+	if mine, ended := sh.begin(); !mine {
+		return ended
+	}
 	sh.s.log.Noticef("User requested shutdown...")
 	sh.s.process.Stopping()
 	// There is nothing to save while data are loaded, and nothing whole if a script has to be cut off.
@@ -175,6 +191,7 @@ func (sh *shutdown) AbortShutdown() bool {
 	}
 	close(sh.cancel)
 	sh.cancel = nil
+	sh.aborts++
 	sh.s.log.Noticef("Shutdown manually aborted.")
 	return true
 }
