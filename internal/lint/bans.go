@@ -43,7 +43,9 @@ var bans = []ban{
 		why: "time is an argument here; take it from clock at the edge",
 	},
 	{
-		name: "network", zones: pureZones, allowed: with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
+		name: "network", zones: pureZones,
+		allowed: with(with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
+			"route/pools", "checks IPv6 addresses with net/netip"),
 		imports: []string{"net", "net/*", "net/*/*"},
 		why:     "sockets belong to the shell",
 	},

@@ -22,6 +22,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 
 	"redis":      func(p *Pool, v string) string { return boolean(&p.Redis, v) },
 	"redis_auth": func(p *Pool, v string) string { p.RedisAuth = v; return "" },
+	"redis_user": func(p *Pool, v string) string { p.RedisUser = v; return "" },
 	"redis_db":   func(p *Pool, v string) string { return number(&p.RedisDB, v) },
 
 	"timeout":            func(p *Pool, v string) string { return number(&p.TimeoutMs, v) },
@@ -35,7 +36,23 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"auto_eject_hosts":     func(p *Pool, v string) string { return boolean(&p.AutoEjectHosts, v) },
 	"server_retry_timeout": func(p *Pool, v string) string { return number(&p.ServerRetryTimeoutMs, v) },
 	"server_failure_limit": func(p *Pool, v string) string { return number(&p.ServerFailureLimit, v) },
+
+	"sentinels":     (*Pool).addSentinels,
+	"sentinel_user": func(p *Pool, v string) string { p.SentinelUser = v; return "" },
+	"sentinel_auth": func(p *Pool, v string) string { p.SentinelAuth = v; return "" },
+	"cluster":       func(p *Pool, v string) string { return boolean(&p.Cluster, v) },
+	"keys_apart":    func(p *Pool, v string) string { return either(&p.RefuseApart, v, "first_server", "refuse") },
+
+	"read_from":       func(p *Pool, v string) string { return either(&p.ReadReplicas, v, "master", "replicas") },
+	"replica_lag_max": func(p *Pool, v string) string { return number(&p.ReplicaLagMaxMs, v) },
+	"zone":            func(p *Pool, v string) string { p.Zone = v; return "" },
+
+	"slowlog_log_slower_than": (*Pool).setSlowerThan,
+	"slowlog_max_len":         func(p *Pool, v string) string { return number(&p.SlowlogMax, v) },
 }
+
+// lists are the directives whose value may be a list. The function in directives is called for each element.
+var lists = []string{"sentinels", "servers"}
 
 // directiveNames returns all directives for a message.
 func directiveNames() string {
@@ -56,6 +73,12 @@ func choice(to *string, v string, of []string) string {
 	}
 	*to = v
 	return ""
+}
+
+// either reads one of two words: off means false, and on means true.
+func either(to *bool, v, off, on string) string {
+	*to = v == on
+	return choice(new(string), v, []string{off, on})
 }
 
 func number(to *int, v string) string {
@@ -83,6 +106,15 @@ func (p *Pool) setServerConnections(v string) string {
 		return "0 connections could not reach any server: write 1 or more"
 	}
 	return number(&p.ServerConnections, v)
+}
+
+func (p *Pool) setSlowerThan(v string) string {
+	if v == "-1" {
+		p.SlowerThanUs = -1
+	} else if problem := number(&p.SlowerThanUs, v); problem != "" {
+		return problem + " (microseconds), or -1 for no slow log"
+	}
+	return ""
 }
 
 func (p *Pool) setHashTag(v string) string {
@@ -135,6 +167,9 @@ func (l *Listen) setSocket(v string) string {
 
 // addServer reads HOST:PORT:WEIGHT or /PATH:WEIGHT, both with or without a name behind a space.
 func (p *Pool) addServer(v string) string {
+	if p.Cluster {
+		return p.addNode(v)
+	}
 	address, name, named := v, "", false
 	if space := strings.LastIndexByte(v, ' '); space >= 0 {
 		address, name, named = v[:space], v[space+1:], true

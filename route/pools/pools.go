@@ -7,7 +7,16 @@
 //	  servers:
 //	   - 127.0.0.1:6379:1 one     HOST:PORT:WEIGHT NAME
 //
-// Whoever has such a file can use it here, and go back to nutcracker with it:
+// A pool may also have directives that nutcracker lacks:
+//
+//	sentinels, sentinel_user, sentinel_auth     Sentinels say where the masters are
+//	cluster                                     the servers are the first nodes of a cluster to ask
+//	redis_user                                  the name that goes with redis_auth
+//	keys_apart                                  commands that need keys of several servers at one moment
+//	read_from, replica_lag_max, zone            reading from replicas
+//	slowlog_log_slower_than, slowlog_max_len    the log of slow requests
+//
+// Whoever has a file without these directives can use it here, and go back to nutcracker with it:
 //
 //  1. A file that nutcracker accepts means the same here. Only two mistakes are refused that nutcracker
 //     does not notice: a number above 2147483647, of which it takes the lowest 32 bits, and a server
@@ -15,6 +24,9 @@
 //  2. A file that nutcracker refuses is refused. Only these are accepted: reuseport, which came after
 //     version 0.5.0, a pool on a host that has no address yet, and tabs in some places.
 //  3. Each error says what to do, and names the line if there is one.
+//
+// A pool with sentinels or cluster: true may write its lists in any form: a line for each element,
+// [a, b], or a single value. A directive of the table above that would have no effect is an error.
 //
 // YAML is read with go.yaml.in/yaml/v4. It is developed by the YAML project, and a port of libyaml, the
 // library that nutcracker uses, so both find the same text in a file.
@@ -43,7 +55,24 @@ type Pool struct {
 
 	Redis     bool   // the servers speak Redis's protocol, not memcached's
 	RedisAuth string // password of the servers, which clients must give too; or empty
+	RedisUser string // name for RedisAuth at the servers; empty: the user default
 	RedisDB   int    // database that is selected on the servers
+
+	Sentinels    []string // HOST:PORT of each; the names of Servers are the Sentinels' names of the masters
+	SentinelUser string   // name for SentinelAuth; empty: the user default
+	SentinelAuth string   // password of the Sentinels; or empty
+	Cluster      bool     // Servers are only the first nodes to ask, and all have the weight 1
+
+	// RefuseApart: a command that needs keys of several servers at one moment gets an error. Otherwise it goes to the
+	// server of its first key. Always true in a cluster.
+	RefuseApart bool
+
+	ReadReplicas    bool   // commands that only read may go to replicas
+	ReplicaLagMaxMs int    // a replica whose data may be older is not read from
+	Zone            string // availability zone whose servers are preferred for reading; or empty
+
+	SlowerThanUs int // requests that take longer enter the slow log; -1: none does
+	SlowlogMax   int // most entries of the slow log
 
 	TimeoutMs         int  // longest wait for a connection and for a reply; 0: no limit
 	Backlog           int  // connections that wait to be accepted
@@ -124,15 +153,16 @@ func newPool(e *entry) (Pool, error) {
 		Name: e.name, Line: e.line,
 		Hash: "fnv1a_64", Distribution: "ketama",
 		Backlog: 512, ServerConnections: 1, ServerRetryTimeoutMs: 30000, ServerFailureLimit: 2,
+		ReplicaLagMaxMs: 1000, SlowerThanUs: 10000, SlowlogMax: 128,
 	}
 	lines := map[string]int{}   // first line of each directive
 	servers := map[string]int{} // line of each server
-	for _, s := range e.settings {
+	for _, s := range clusterFirst(e.settings) {
 		d, ok := directives[s.name]
 		if !ok {
 			return p, &Error{s.line, fmt.Sprintf("unknown directive %q: there are %s", s.name, directiveNames())}
 		}
-		if first := lines[s.name]; first > 0 && s.name != "servers" {
+		if first := lines[s.name]; first > 0 && !s.further && s.name != "servers" {
 			return p, &Error{s.line, fmt.Sprintf("%s is already set in line %d: remove one of them", s.name, first)}
 		}
 		lines[s.name] = cmp.Or(lines[s.name], s.line)
@@ -147,16 +177,71 @@ func newPool(e *entry) (Pool, error) {
 			servers[name] = s.line
 		}
 	}
+	follows := p.Cluster || len(p.Sentinels) > 0
 	switch {
+	case !follows && e.listProblem != nil:
+		return p, e.listProblem
 	case lines["listen"] == 0:
 		return p, &Error{e.line, fmt.Sprintf("the pool %s does not say where it listens: add a line like listen: 127.0.0.1:22121", p.Name)}
 	case lines["servers"] == 0:
 		return p, &Error{e.line, fmt.Sprintf("the pool %s has no servers: add a list like servers:", p.Name)}
-	case !p.Redis && p.RedisAuth != "":
-		return p, &Error{lines["redis_auth"], "redis_auth needs redis: true in the same pool, since memcached has no such password"}
+	}
+	p.Redis = p.Redis || follows && lines["redis"] == 0
+	p.RefuseApart = p.RefuseApart || p.Cluster && lines["keys_apart"] == 0
+	if err := p.checkCombinations(lines); err != nil {
+		return p, err
 	}
 	if _, err := place.New(p.Options(func(int) int { return 0 })); err != nil {
 		return p, &Error{lines["servers"], "servers: " + err.Error()}
 	}
 	return p, nil
+}
+
+// clusterFirst returns the settings with the directive cluster at the front, since it decides how servers are written.
+func clusterFirst(settings []setting) []setting {
+	var front, rest []setting
+	for _, s := range settings {
+		if s.name == "cluster" {
+			front = append(front, s)
+		} else {
+			rest = append(rest, s)
+		}
+	}
+	return append(front, rest...)
+}
+
+// checkCombinations returns an error if a directive makes no sense beside the others. lines has the line of each
+// directive of the pool.
+func (p *Pool) checkCombinations(lines map[string]int) error {
+	const (
+		bySlots       = "cannot be used with cluster: true, since a cluster places its keys by slots: remove the line"
+		needsReplicas = "needs read_from: replicas in the same pool: add that line, or remove this one"
+		needsSentinel = "needs sentinels in the same pool: add them, or remove the line"
+	)
+	for _, rule := range []struct {
+		directive string
+		wrong     bool
+		problem   string
+	}{
+		{"redis", !p.Redis && (p.Cluster || len(p.Sentinels) > 0), "must be true in a pool with sentinels or cluster: true, since memcached has neither"},
+		{"redis_auth", !p.Redis, "needs redis: true in the same pool, since memcached has no such password"},
+		{"redis_user", p.RedisAuth == "", "needs redis_auth in the same pool: add the password of the user"},
+		{"sentinels", p.Cluster, "cannot be used with cluster: true, since a cluster replaces its masters by itself: remove one of the two"},
+		{"sentinel_auth", len(p.Sentinels) == 0, needsSentinel},
+		{"sentinel_user", len(p.Sentinels) == 0, needsSentinel},
+		{"sentinel_user", p.SentinelAuth == "", "needs sentinel_auth in the same pool: add the password of the user"},
+		{"hash", p.Cluster, bySlots},
+		{"distribution", p.Cluster, bySlots},
+		{"hash_tag", p.Cluster, bySlots},
+		{"auto_eject_hosts", p.Cluster, bySlots},
+		{"redis_db", p.Cluster && p.RedisDB != 0, "must be 0 with cluster: true, since a cluster has one database"},
+		{"keys_apart", p.Cluster && !p.RefuseApart, "must be refuse with cluster: true, since a node serves only the keys of its own slots"},
+		{"replica_lag_max", !p.ReadReplicas, needsReplicas},
+		{"zone", !p.ReadReplicas, needsReplicas},
+	} {
+		if line := lines[rule.directive]; line > 0 && rule.wrong {
+			return &Error{line, rule.directive + " " + rule.problem}
+		}
+	}
+	return nil
 }

@@ -57,9 +57,9 @@ var files = []struct {
 	{text: "redis_auth:", problem: "line 5: redis_auth is empty"},
 	{text: "redis: true\nredis: true", problem: "line 6: redis is already set in line 5"},
 	{text: "listen: 127.0.0.1:22122", problem: "line 5: listen is already set in line 2"},
-	{text: "sentinels: x", problem: `line 5: unknown directive "sentinels": there are auto_eject_hosts, backlog`},
+	{text: "sentinel: x", problem: `line 5: unknown directive "sentinel": there are auto_eject_hosts, backlog`},
 	{text: "Timeout: 1", problem: `line 5: unknown directive "Timeout"`},
-	{text: "timeout:\n- 1", problem: "line 6: servers and timeout are both lists"},
+	{text: "timeout:\n- 1", problem: "line 6: timeout takes one value: only sentinels and servers can be lists"},
 	{text: "timeout:\n  a: 1", problem: "line 6: timeout must be a single text"},
 
 	// Servers.
@@ -126,7 +126,7 @@ var files = []struct {
 // whole returns a file of the table as it is read.
 func whole(text string) []byte {
 	name, _, _ := strings.Cut(text, ":")
-	if _, known := directives[strings.ToLower(name)]; known || name == "sentinels" {
+	if _, known := directives[strings.ToLower(name)]; known || name == "sentinel" {
 		text = onePool + "  " + strings.ReplaceAll(text, "\n", "\n  ") + "\n"
 	}
 	return []byte(text)
@@ -205,6 +205,9 @@ x:
 func FuzzRead(f *testing.F) {
 	for i := range files {
 		f.Add(whole(files[i].text))
+	}
+	for i := range mistakes {
+		f.Add(poolWith(mistakes[i].lines))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		all, err := Read(file)

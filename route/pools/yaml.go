@@ -16,17 +16,21 @@ type entry struct {
 	name     string
 	line     int
 	settings []setting
+	// listProblem says why nutcracker refuses the form of the lists; nil if it accepts them.
+	listProblem *Error
 }
 
 // setting is a directive with one value. A list gives a setting for each of its elements.
 type setting struct {
-	name  string
-	value string
-	line  int // line of the value
+	name    string
+	value   string
+	line    int  // line of the value
+	further bool // the value is an element of a list, and not the first one
 }
 
 // parse returns the pools of a file that has passed config.Decode. Of YAML it allows only what
-// nutcracker does: text in all its forms, and indented lists and mappings.
+// nutcracker does: text in all its forms, and indented lists and mappings. Besides, the directives in lists
+// may have the form [a, b].
 func parse(text []byte) ([]entry, error) {
 	lines := strings.Split(string(text), "\n")
 	for i, line := range lines {
@@ -41,7 +45,7 @@ func parse(text []byte) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkForms(root); err != nil {
+	if err := checkForms(root, false); err != nil {
 		return nil, err
 	}
 	if root.Kind != yaml.MappingNode {
@@ -56,11 +60,11 @@ func parse(text []byte) ([]entry, error) {
 		if body.Kind != yaml.MappingNode {
 			return nil, &Error{name.Line, fmt.Sprintf("the pool %s has no directives: write them in the lines below it, indented", name.Value)}
 		}
-		settings, err := readSettings(body, name)
-		if err != nil {
+		e := entry{name: name.Value, line: name.Line}
+		if err := e.readSettings(body); err != nil {
 			return nil, err
 		}
-		entries = append(entries, entry{name.Value, name.Line, settings})
+		entries = append(entries, e)
 	}
 	return entries, nil
 }
@@ -97,33 +101,43 @@ func separateComment(lines []string, e *yaml.LoadError) bool {
 	return true
 }
 
-// readSettings returns the directives of a pool. Nutcracker wants exactly one list in each pool.
-func readSettings(body, pool *yaml.Node) ([]setting, error) {
-	var all []setting
-	list := ""
+// readSettings reads the directives of a pool. Nutcracker wants exactly one list in each pool, which may belong to any
+// directive.
+func (e *entry) readSettings(body *yaml.Node) error {
+	count := 0       // of lists
+	var stray *Error // about a list whose directive takes one value
 	for ; len(body.Content) > 0; body.Content = body.Content[2:] {
 		name, value := body.Content[0], body.Content[1]
 		if err := checkText(name, "the name of the directive"); err != nil {
-			return nil, err
+			return err
 		}
 		values := []*yaml.Node{value}
 		if value.Kind == yaml.SequenceNode {
-			if list != "" {
-				return nil, &Error{value.Line, fmt.Sprintf("%s and %s are both lists: only servers can be one", list, name.Value)}
+			count, values = count+1, value.Content
+			if len(values) == 0 {
+				return &Error{value.Line, name.Value + " is empty: write a value, or remove the line"}
 			}
-			list, values = name.Value, value.Content
+			if value.Style&yaml.FlowStyle != 0 {
+				e.listProblem = &Error{value.Line, flowProblem}
+			}
+			if _, known := directives[name.Value]; known && !slices.Contains(lists, name.Value) {
+				stray = &Error{value.Line, fmt.Sprintf("%s takes one value: only %s can be lists", name.Value, strings.Join(lists, " and "))}
+			}
 		}
-		for _, v := range values {
+		for i, v := range values {
 			if err := checkText(v, name.Value); err != nil {
-				return nil, err
+				return err
 			}
-			all = append(all, setting{name.Value, v.Value, v.Line})
+			e.settings = append(e.settings, setting{name.Value, v.Value, v.Line, i > 0 && slices.Contains(lists, name.Value)})
 		}
 	}
-	if list == "" {
-		return nil, &Error{pool.Line, fmt.Sprintf("the pool %s has no list of servers: add servers: and below it lines like - 127.0.0.1:6379:1", pool.Value)}
+	if count > 1 && stray != nil {
+		return stray
 	}
-	return all, nil
+	if count == 0 {
+		e.listProblem = &Error{e.line, fmt.Sprintf("the pool %s has no list of servers: add servers: and below it lines like - 127.0.0.1:6379:1", e.name)}
+	}
+	return nil
 }
 
 // checkText returns an error unless a node is text. What says what the text is for.
@@ -137,18 +151,22 @@ func checkText(n *yaml.Node, what string) error {
 	return nil
 }
 
-// checkForms returns an error if a part of the file has a form that nutcracker does not read.
-func checkForms(n *yaml.Node) error {
+const flowProblem = "text that begins with [ or { must be in quotes, and a list must have a line with - for each element"
+
+// checkForms returns an error if a part of the file has a form that nutcracker does not read. isList says that the node
+// is the value of a directive in lists, and may have the form [a, b].
+func checkForms(n *yaml.Node, isList bool) error {
 	switch {
-	case n.Style&yaml.FlowStyle != 0:
-		return &Error{n.Line, "text that begins with [ or { must be in quotes, and a list must have a line with - for each element"}
+	case n.Style&yaml.FlowStyle != 0 && (!isList || n.Kind != yaml.SequenceNode):
+		return &Error{n.Line, flowProblem}
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
 		return &Error{n.Line, "text that begins with & or * must be in quotes"}
 	case n.Style&yaml.TaggedStyle != 0 || n.Tag == "!":
 		return &Error{n.Line, "text that begins with ! must be in quotes"}
 	}
-	for _, child := range n.Content {
-		if err := checkForms(child); err != nil {
+	for i, child := range n.Content {
+		isList := n.Kind == yaml.MappingNode && i%2 == 1 && slices.Contains(lists, n.Content[i-1].Value)
+		if err := checkForms(child, isList); err != nil {
 			return err
 		}
 	}
@@ -171,6 +189,9 @@ func syntaxError(lines []string, e *yaml.LoadError) error {
 		if strings.ContainsFunc(text, foreign) {
 			return &Error{line, "this line or the one before has a character that only looks like a space, as text from web pages does: type the spaces again"}
 		}
+	}
+	if text := lines[max(0, line-1)]; strings.Contains(text, "]:") {
+		return &Error{line, `an address with brackets must be in quotes, as in "[::1]:26379"`}
 	}
 	return &Error{line, e.Message + ": look at the indentation and the quotes of this line and the one before"}
 }

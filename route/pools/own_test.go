@@ -1,0 +1,148 @@
+package pools
+
+// Tests of the directives that nutcracker lacks.
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvorum/route/place"
+)
+
+const oneServer = "\nservers:\n- a:6379:1 shop"
+
+// poolWith returns a file with one pool, whose further lines begin with line 3.
+func poolWith(lines string) []byte {
+	return []byte("a:\n  listen: 127.0.0.1:22121\n  " + strings.ReplaceAll(lines, "\n", "\n  ") + "\n")
+}
+
+func mustRead(t *testing.T, lines string) Pool {
+	t.Helper()
+	all, err := Read(poolWith(lines))
+	if err != nil {
+		t.Fatalf("%q: %v", lines, err)
+	}
+	return all[0]
+}
+
+func TestEachDirectiveSetsItsField(t *testing.T) {
+	want := mustRead(t, "redis: true"+oneServer)
+	if want.RefuseApart || want.ReadReplicas || want.ReplicaLagMaxMs != 1000 || want.SlowerThanUs != 10000 || want.SlowlogMax != 128 {
+		t.Errorf("the defaults are %+v", want)
+	}
+	if have := mustRead(t, "redis: true\ncluster: false\nkeys_apart: first_server\nread_from: master"+oneServer); !reflect.DeepEqual(have, want) {
+		t.Errorf("have %+v\nwant %+v", have, want)
+	}
+	have := mustRead(t, `sentinels: s:26379
+sentinel_user: watcher
+sentinel_auth: one
+redis_user: app
+redis_auth: two
+keys_apart: refuse
+read_from: replicas
+replica_lag_max: 250
+zone: eu-1a
+slowlog_log_slower_than: -1
+slowlog_max_len: 7`+oneServer)
+	want.Sentinels, want.SentinelUser, want.SentinelAuth = []string{"s:26379"}, "watcher", "one"
+	want.RedisUser, want.RedisAuth, want.RefuseApart = "app", "two", true
+	want.ReadReplicas, want.ReplicaLagMaxMs, want.Zone = true, 250, "eu-1a"
+	want.SlowerThanUs, want.SlowlogMax = -1, 7
+	if !reflect.DeepEqual(have, want) {
+		t.Errorf("have %+v\nwant %+v", have, want)
+	}
+}
+
+func TestAllFormsOfSentinelsMeanTheSame(t *testing.T) {
+	for _, form := range []string{
+		" s:1 10.0.0.2:2 [::1]:3",
+		" s:1,10.0.0.2:2, ::1:3,",
+		" s:01\t10.0.0.2:2\u00a0::1:3",
+		` [s:1, 10.0.0.2:2, "[::1]:3"]`,
+		"\n- s:1\n- 10.0.0.2:2\n- '[::1]:3'",
+		"\n  - s:1 10.0.0.2:2\n  - ::1:3",
+	} {
+		have := mustRead(t, "sentinels:"+form+oneServer).Sentinels
+		if !slices.Equal(have, []string{"s:1", "10.0.0.2:2", "[::1]:3"}) {
+			t.Errorf("%q: have %q", form, have)
+		}
+	}
+}
+
+func TestNodesOfAClusterNeedNoWeight(t *testing.T) {
+	for form, want := range map[string]place.Server{
+		"\n- a:7000":              {Name: "a:7000", Host: "a", Port: 7000},
+		"\n- a:1":                 {Name: "a:1", Host: "a", Port: 1},
+		"\n- a:7000:1":            {Name: "a:7000", Host: "a", Port: 7000},
+		"\n- a:7000:1 first":      {Name: "first", Host: "a", Port: 7000},
+		" a:7000":                 {Name: "a:7000", Host: "a", Port: 7000},
+		" [a:7000]":               {Name: "a:7000", Host: "a", Port: 7000},
+		"\n- ::1:7000":            {Name: "::1:7000", Host: "::1", Port: 7000},
+		"\n- ::1:7000:1":          {Name: "::1:7000", Host: "::1", Port: 7000},
+		"\n- '[::1]:7000'":        {Name: "::1:7000", Host: "::1", Port: 7000},
+		"\n- 2001:db8::5:17:7000": {Name: "2001:db8::5:17:7000", Host: "2001:db8::5:17", Port: 7000},
+		"\n- /run/a":              {Name: "/run/a:", Host: "/run/a"},
+		"\n- /run/a:1":            {Name: "/run/a:", Host: "/run/a"},
+	} {
+		want.Weight = 1
+		p := mustRead(t, "servers:"+form+"\ncluster: true")
+		if !slices.Equal(p.Servers, []place.Server{want}) || !p.Cluster || !p.Redis || !p.RefuseApart {
+			t.Errorf("%q: have %+v", form, p)
+		}
+	}
+}
+
+var mistakes = []struct{ lines, problem string }{
+	{"sentinels: s" + oneServer, `line 3: sentinels: "s" must be HOST:PORT`},
+	{"sentinels: s:0" + oneServer, `line 3: sentinels: "s:0" must be HOST:PORT`},
+	{"sentinels: s:26379:1" + oneServer, `line 3: sentinels: "s:26379:1" must be HOST:PORT`},
+	{"sentinels: s:1;t:2" + oneServer, `line 3: sentinels: "s:1;t:2" must be HOST:PORT`},
+	{"sentinels: redis://s:1" + oneServer, `line 3: sentinels: "redis://s:1" must be HOST:PORT`},
+	{"sentinels: ','" + oneServer, `line 3: sentinels: "," has no address`},
+	{"sentinels: []" + oneServer, "line 3: sentinels is empty"},
+	{"sentinels: [::1]:26379" + oneServer, "line 3: an address with brackets must be in quotes"},
+	{"sentinels: {s: 1}" + oneServer, "line 3: text that begins with [ or { must be in quotes"},
+	{"sentinels:\n- s:1\n- s:01" + oneServer, "line 5: sentinels: s:01 is there twice"},
+	{"sentinels: s:1\nsentinels: t:1" + oneServer, "line 4: sentinels is already set in line 3"},
+	{"sentinel:\n- s:1" + oneServer, `line 4: unknown directive "sentinel"`},
+	{"sentinels: s:1", "line 1: the pool a has no servers"},
+	{"sentinels: s:1\nservers:\n- a:6379 shop", `line 5: servers: "a:6379 shop" must be HOST:PORT:WEIGHT`},
+	{"sentinels: s:1\nredis: false" + oneServer, "line 4: redis must be true"},
+	{"sentinels: s:1\nsentinel_user: u" + oneServer, "line 4: sentinel_user needs sentinel_auth"},
+	{"sentinel_user: u" + oneServer, "line 3: sentinel_user needs sentinels"},
+	{"sentinel_auth: p" + oneServer, "line 3: sentinel_auth needs sentinels"},
+	{"redis: true\nredis_user: u" + oneServer, "line 4: redis_user needs redis_auth"},
+
+	{"cluster: yes" + oneServer, `line 3: cluster: "yes" must be true or false`},
+	{"cluster: true\nredis: false" + oneServer, "line 4: redis must be true"},
+	{"cluster: true\nsentinels: s:1" + oneServer, "line 4: sentinels cannot be used with cluster: true"},
+	{"cluster: true\nhash: md5" + oneServer, "line 4: hash cannot be used with cluster: true"},
+	{"cluster: true\ndistribution: ketama" + oneServer, "line 4: distribution cannot be used with cluster: true"},
+	{"cluster: true\nhash_tag: '{}'" + oneServer, "line 4: hash_tag cannot be used with cluster: true"},
+	{"cluster: true\nauto_eject_hosts: true" + oneServer, "line 4: auto_eject_hosts cannot be used with cluster: true"},
+	{"cluster: true\nredis_db: 1" + oneServer, "line 4: redis_db must be 0 with cluster: true"},
+	{"cluster: true\nkeys_apart: first_server" + oneServer, "line 4: keys_apart must be refuse with cluster: true"},
+	{"cluster: true\nservers: a", `line 4: servers: "a" must be one HOST:PORT`},
+	{"cluster: true\nservers: a:7000 b:7000", `line 4: servers: "a:7000 b:7000" must be one HOST:PORT`},
+	{"cluster: true\nservers: a:7000,b:7000", `line 4: servers: "a:7000,b:7000" must be one HOST:PORT`},
+	{"cluster: true\nservers: a:7000:2", `line 4: servers: the weight "2" of "a:7000:2" has no meaning in a cluster`},
+
+	{"keys_apart: first" + oneServer, `line 3: keys_apart: "first" is unknown: choose one of first_server, refuse`},
+	{"read_from: slaves" + oneServer, `line 3: read_from: "slaves" is unknown: choose one of master, replicas`},
+	{"replica_lag_max: 1s" + oneServer, `line 3: replica_lag_max: "1s" must be a number`},
+	{"replica_lag_max: 5" + oneServer, "line 3: replica_lag_max needs read_from: replicas"},
+	{"zone: a\nread_from: master" + oneServer, "line 3: zone needs read_from: replicas"},
+	{"zone:\n- a\n- b" + oneServer, "line 4: zone takes one value"},
+	{"slowlog_log_slower_than: -2" + oneServer, `line 3: slowlog_log_slower_than: "-2" must be a number from 0 to 2147483647 (microseconds), or -1`},
+	{"slowlog_max_len: -1" + oneServer, `line 3: slowlog_max_len: "-1" must be a number`},
+}
+
+func TestDirectivesThatMakeNoSenseAreRefused(t *testing.T) {
+	for _, m := range mistakes {
+		if _, err := Read(poolWith(m.lines)); err == nil || !strings.HasPrefix(err.Error(), m.problem) {
+			t.Errorf("%q: have %v, want %q", m.lines, err, m.problem)
+		}
+	}
+}
