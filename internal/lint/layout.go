@@ -53,15 +53,16 @@ var layout = []room{
 	{folder: "netloop", zone: shell},
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
+	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
 	// The proxy, without its program. It must not execute commands.
-	{folder: "route", zone: shell, sees: []string{"internal/invariants", "base", "resp", "config", "route/place", "route/stats", "command", "client", "netloop"}},
+	{folder: "route", zone: shell, sees: []string{"internal/invariants", "base", "resp", "config", "route/place", "route/stats", "route/view", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "netloop", "process", "route", "route/pools"}},
+		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "netloop", "process", "route", "route/pools", "route/view"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

@@ -1,0 +1,252 @@
+package view
+
+// How far a replica is behind is measured with the offsets of the replication stream. Once a second the master is
+// asked for its offset, and right afterwards each replica for its own.
+//
+//	samples of the master   100 ─── 180 ─── 260 ─── 300    now
+//	offset of the replica               200  └───── lag ────┘
+//
+// The lag is the age of the oldest sample that the replica has not reached. A replica that has reached no sample at all
+// may be behind by any time, and is left out. The field lag= of INFO is of no use here: it tells when the replica last
+// sent something, not what it has.
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/client"
+)
+
+const (
+	samplesMax = 3600                   // samples that are kept of each master: those of an hour
+	measureMax = 250 * time.Millisecond // how long a measurement waits for servers that do not answer
+)
+
+// meter measures the replicas of all masters.
+type meter struct {
+	f        *Follower
+	masters  map[string]*gauge // by address
+	running  *measurement      // nil between two measurements
+	measured bool              // a measurement has ended since the newest view
+}
+
+// measurement is one round of questions to masters and replicas.
+type measurement struct {
+	began time.Time
+	open  int // questions without an answer
+}
+
+// gauge is a master whose replicas are measured.
+type gauge struct {
+	*source
+	zone      string
+	history   string              // master_replid: offsets of different histories cannot be compared
+	samples   []sample            // oldest first, with growing offsets
+	sampledAt time.Time           // when the master was last asked with success
+	listed    []string            // addresses of the replicas in the master's INFO
+	replicas  map[string]*replica // by address
+	usable    []Node              // result of the newest measurement; never changed, only replaced
+}
+
+// sample is an offset of a master, and when the master was first seen to have it.
+type sample struct {
+	offset int64
+	at     time.Time
+}
+
+// replica is a server that may be a replica of a gauge.
+type replica struct {
+	*source
+	state state
+}
+
+// state is what INFO says about a server.
+type state struct {
+	zone    string
+	history string
+	offset  int64
+	follows bool     // the server is a replica that is connected to its master and synchronized
+	listed  []string // addresses of its replicas that are online
+}
+
+// complete adds zones and replicas to a view of groups, and begins to measure servers that are new. It reports whether
+// a measurement has ended since the previous call.
+func (m *meter) complete(v *View, groups []group) (measured bool) {
+	wanted, isNew := map[string]bool{}, false
+	for i, g := range groups {
+		if g.master == "" {
+			continue
+		}
+		master := m.masters[g.master]
+		if master == nil {
+			master = &gauge{source: m.f.newSource("master", g.master, m.f.options.DialServer), replicas: map[string]*replica{}}
+			m.masters[g.master], isNew = master, true
+		}
+		if g.askOwn {
+			g.replicas = master.listed
+		}
+		if !wanted[g.master] { // two names may stand for one master
+			isNew = master.setReplicas(g.replicas) || isNew
+		}
+		wanted[g.master] = true
+		v.Shards[i].Master.Zone, v.Shards[i].Replicas = master.zone, master.usable
+	}
+	for address, master := range m.masters {
+		if !wanted[address] {
+			master.setReplicas(nil)
+			master.close()
+			delete(m.masters, address)
+		}
+	}
+	if isNew {
+		m.round()
+	}
+	measured, m.measured = m.measured, false
+	return measured
+}
+
+// setReplicas sets the servers that may be replicas, and reports whether one of them is new.
+func (g *gauge) setReplicas(addresses []string) (isNew bool) {
+	for _, address := range addresses {
+		if g.replicas[address] == nil {
+			g.replicas[address], isNew = &replica{source: g.f.newSource("replica", address, g.dial)}, true
+		}
+	}
+	for address, r := range g.replicas {
+		if !slices.Contains(addresses, address) {
+			r.close()
+			delete(g.replicas, address)
+			g.usable = slices.DeleteFunc(slices.Clone(g.usable), func(n Node) bool { return n.Address == address })
+		}
+	}
+	return isNew
+}
+
+// round asks the servers that have no question open. If a measurement is running, the questions become a part of it.
+func (m *meter) round() {
+	if m.running == nil {
+		m.running = &measurement{began: time.Now()}
+		started := m.running
+		m.f.after(measureMax, func() { m.end(started) })
+	}
+	now := m.running
+	for _, g := range m.masters {
+		if g.busy {
+			m.askReplicas(now, g)
+			continue
+		}
+		m.ask(now, g.source, func(s state, ok bool) {
+			if ok {
+				g.record(s)
+			}
+			m.askReplicas(now, g)
+		})
+	}
+}
+
+func (m *meter) askReplicas(now *measurement, g *gauge) {
+	for _, r := range g.replicas {
+		if !r.busy {
+			m.ask(now, r.source, func(s state, _ bool) { r.state = s })
+		}
+	}
+}
+
+// ask asks a server for its state. The last answer ends the measurement.
+func (m *meter) ask(now *measurement, s *source, answered func(s state, ok bool)) {
+	now.open++
+	ask(s, askState, func(answer state, err error) {
+		answered(answer, s.note(err))
+		if now.open--; now.open == 0 {
+			m.end(now)
+		}
+	})
+}
+
+// end computes the lags, unless the measurement has ended before.
+func (m *meter) end(ended *measurement) {
+	if m.running != ended {
+		return
+	}
+	m.running, m.measured = nil, true
+	for _, g := range m.masters {
+		g.usable = nil
+		for _, address := range slices.Sorted(maps.Keys(g.replicas)) {
+			r := g.replicas[address]
+			if lag, ok := g.lag(r, ended.began); ok {
+				g.usable = append(g.usable, Node{Address: address, Zone: r.state.zone, Lag: lag})
+			}
+		}
+	}
+}
+
+// record keeps the answer of the master.
+func (g *gauge) record(s state) {
+	last := len(g.samples) - 1
+	if s.history != g.history || last >= 0 && s.offset < g.samples[last].offset {
+		g.samples, last = nil, -1
+	}
+	if last < 0 || s.offset > g.samples[last].offset {
+		g.samples = append(g.samples[max(0, len(g.samples)-samplesMax+1):], sample{s.offset, g.askedAt})
+	}
+	g.zone, g.history, g.listed, g.sampledAt = s.zone, s.history, s.listed, g.askedAt
+}
+
+// lag returns how old the data of a replica may be, at the end of a measurement. ok is false if the replica must not be
+// read from.
+func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
+	if !r.fresh() || !r.state.follows || r.state.history != g.history {
+		return 0, false
+	}
+	reached, _ := slices.BinarySearchFunc(g.samples, r.state.offset+1, func(s sample, offset int64) int { return cmp.Compare(s.offset, offset) })
+	switch {
+	case reached == 0:
+		return 0, false
+	case reached < len(g.samples):
+		return time.Since(g.samples[reached].at), true
+	case g.sampledAt.Before(began): // the master has not said what it has written since
+		return time.Since(g.sampledAt), true
+	}
+	return 0, true
+}
+
+// askState asks a master or a replica for its state.
+func askState(c *client.Conn) (state, error) {
+	replies, err := exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
+	if err != nil {
+		return state{}, err
+	}
+	if err := refusal(replies[0]); err != nil {
+		return state{}, err
+	}
+	info := client.ParseInfo(string(replies[0].Str))
+	s := state{
+		zone:    client.ParseInfo(string(replies[1].Str))["availability_zone"],
+		history: info["master_replid"],
+		offset:  info.Number("master_repl_offset"),
+	}
+	if info["role"] == "slave" {
+		s.offset = info.Number("slave_repl_offset")
+		s.follows = info["master_link_status"] == "up" && info.Number("master_sync_in_progress") == 0
+	}
+	for name, line := range info {
+		number, _ := strings.CutPrefix(name, "slave")
+		if _, err := strconv.Atoi(number); err != nil {
+			continue
+		}
+		fields := map[string]string{} // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
+		for field := range strings.SplitSeq(line, ",") {
+			key, value, _ := strings.Cut(field, "=")
+			fields[key] = value
+		}
+		if fields["state"] == "online" && fields["port"] != "0" {
+			s.listed = append(s.listed, net.JoinHostPort(fields["ip"], fields["port"]))
+		}
+	}
+	return s, nil
+}
