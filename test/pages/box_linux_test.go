@@ -107,7 +107,8 @@ func runBox(t *testing.T, script string, files map[string]string) (output string
 	write("bin/systemctl", program)
 	ctx, cancel := context.WithTimeout(t.Context(), boxTime)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(dir, "bin/systemctl"))
+	// The copy cannot be started yet: a process that another test is starting may still have the copy open for writing.
+	cmd := exec.CommandContext(ctx, "/proc/self/exe")
 	cmd.Args[0] = "box"
 	source, err := filepath.Abs("../..")
 	if err != nil {
