@@ -36,10 +36,14 @@ func (a *Log) enabled() bool {
 // inProgress reports whether a rewrite is running or about to begin.
 func (a *Log) inProgress() bool { return inProgress(a.work.Load()) }
 
-// startsFirst reports whether the log has been turned on and its first base file is being written,
+// startsFirst reports whether the log has been turned on and its first base file is being written or about to be,
 // so that the log could not be loaded yet.
 func (a *Log) startsFirst() bool {
-	return logState(a.state.Load()) == logWaiting && a.inProgress()
+	work := a.work.Load() // before the state: the keeper sets the state before it counts a request as handled
+	if work >= enablingOne && a.wanted.Load() {
+		return true
+	}
+	return logState(a.state.Load()) == logWaiting && inProgress(work)
 }
 
 // lag returns how many bytes of the stream still have to be written.

@@ -613,6 +613,16 @@ func TestLogThatIsTurnedOffCountsAsOff(t *testing.T) {
 	}
 }
 
+// As soon as CONFIG SET has turned the log on, the server does not end without the log: it would start again without its data.
+func TestLogThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
+	s := servertest.Start(t)
+	c := s.Dial()
+	release := s.Server.HoldLog()
+	defer release()
+	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
+	c.Want("-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN", "NOSAVE")
+}
+
 // If CONFIG SET cannot change the log because too many changes wait, it has no effect at all.
 func TestTooManyChangesOfTheLog(t *testing.T) {
 	s := servertest.Start(t)
