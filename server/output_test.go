@@ -43,12 +43,23 @@ func TestReplyInTheMakingCounts(t *testing.T) {
 	}
 }
 
+// replaceWriter closes the only client of a server and returns a new one. A client that has sent large requests keeps their
+// buffers for a while, and may be closed for them like a slow reader.
+func replaceWriter(t *testing.T, s *servertest.Instance, writer *servertest.Conn) *servertest.Conn {
+	t.Helper()
+	writer.Close()
+	c := s.Dial()
+	awaitInfo(t, c, "connected_clients", "1")
+	return c
+}
+
 // Without maxmemory-clients, clients that do not read are closed when all clients together take
 // more than their share of the machine's memory.
 func TestSlowReadersHaveAShareOfTheMemory(t *testing.T) {
 	s := servertest.Start(t)
-	c := s.Dial()
-	fillList(c, 8)
+	writer := s.Dial()
+	fillList(writer, 8)
+	c := replaceWriter(t, s, writer)
 	s.Server.SetAvailable(50 << 20)
 	readers := make([]*servertest.Conn, 6)
 	for i := range readers {
@@ -62,8 +73,9 @@ func TestSlowReadersHaveAShareOfTheMemory(t *testing.T) {
 // Clients whose replies grow while the goroutine that closes clients is busy are closed by their event loop.
 func TestLoopClosesSlowReadersItself(t *testing.T) {
 	s := servertest.Start(t, "maxmemory-clients 8mb")
-	c := s.Dial()
-	c.Want("+OK", "SET", "k", strings.Repeat("x", 1_000_000))
+	writer := s.Dial()
+	writer.Want("+OK", "SET", "k", strings.Repeat("x", 1_000_000))
+	c := replaceWriter(t, s, writer)
 	release := s.Server.HoldEvicting()
 	defer release()
 	for range 6 {
