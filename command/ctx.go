@@ -172,6 +172,12 @@ func (c *Ctx) Begin(s *Session, spec *Spec, args [][]byte) {
 // InCluster reports whether the server is a node of a cluster.
 func (c *Ctx) InCluster() bool { return c.Host != nil && c.Host.Cluster != nil }
 
+// OnlyDB0 reports whether the server is a node of a cluster with one database. Such a node refuses to name other
+// databases with the errors of Redis.
+//
+// COMPAT: cluster-databases: a node with several databases behaves as one of Valkey 9.
+func (c *Ctx) OnlyDB0() bool { return c.InCluster() && c.KS.DBCount() == 1 }
+
 // EffectCount returns the number of calls of Effect since Begin.
 func (c *Ctx) EffectCount() int { return c.effects }
 

@@ -260,6 +260,9 @@ type Spec struct {
 	// HighestDB returns the highest number of a database that the arguments name, -1 if they name none.
 	// Rows of commands that name databases have it.
 	HighestDB func(args [][]byte) int64
+	// TargetDB returns the number of the database in which the command writes its last key, -1 if the arguments name
+	// none. Rows of commands that carry a value from the selected database to another one have it.
+	TargetDB func(args [][]byte) int64
 	// VaryFlags corrects the flags of the keys found where they depend on the
 	// arguments (VariableFlags).
 	VaryFlags func(args [][]byte, refs []KeyRef)

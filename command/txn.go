@@ -7,6 +7,7 @@ type Txn struct {
 	Lacks   Flags // flags that at least one queued command does not have
 	Failed  bool  // a command was refused: EXEC will not run any
 	Scripts bool  // a queued command runs a script
+	Selects bool  // a queued command is SELECT
 	Bytes   int   // memory of the queued arguments
 }
 
@@ -37,6 +38,7 @@ func (t *Txn) Add(spec *Spec, flags Flags, args [][]byte) {
 	own, size := CopyArgs(args)
 	t.Queue = append(t.Queue, Queued{spec, own})
 	t.Flags |= flags
+	t.Selects = t.Selects || spec.Selects()
 	t.Lacks |= ^flags
 	t.Scripts = t.Scripts || spec.RunsScripts
 	t.Bytes += size + len(args)*argBytes

@@ -89,11 +89,12 @@ func (c *Config) checkLoaded() error {
 	if _, _, replica := c.ReplicaOf(); replica {
 		return &LoadError{Problem: "replicaof directive not allowed in cluster mode"}
 	}
-	row := mustRow("databases", KindInt)
-	if n := c.Int("databases"); n > 1 && !c.values[row].equal(defaults[row]) {
-		c.warn(fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", n))
+	// COMPAT: cluster-databases: tools that ask for the directive databases learn how many the node has.
+	row, have := mustRow("databases", KindInt), c.Int("cluster-databases")
+	if n := c.Int("databases"); n > 1 && n != have && !c.values[row].equal(defaults[row]) {
+		c.warn(fmt.Sprintf("WARNING: Changing databases number from %d to %d since we are in cluster mode", n, have))
 	}
-	c.values[row] = value{num: 1}
+	c.values[row] = value{num: have}
 	return nil
 }
 

@@ -110,6 +110,21 @@ func TestInclude(t *testing.T) {
 	}
 }
 
+// In a cluster the directive databases tells what cluster-databases says, also after the file was written anew.
+func TestClusterDatabasesReplaceDatabases(t *testing.T) {
+	text := []byte("cluster-enabled yes\ncluster-databases 4\n")
+	for range 2 {
+		c := New(Options{Warn: func(s string) { t.Errorf("%q: %s", text, s) }})
+		if err := c.Load(text, Loader{}); err != nil {
+			t.Fatal(err)
+		}
+		if c.Int("databases") != 4 || c.Int("cluster-databases") != 4 {
+			t.Errorf("%q: databases %d, cluster-databases %d", text, c.Int("databases"), c.Int("cluster-databases"))
+		}
+		text = c.Rewrite(nil, RewriteOptions{})
+	}
+}
+
 func TestClusterHasOneDatabase(t *testing.T) {
 	for line, want := range map[string][]string{ // only a number that somebody has chosen is worth a warning
 		"":             {oomWarning},

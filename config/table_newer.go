@@ -43,7 +43,6 @@ var newerRows = []Directive{
 	{Name: "cluster-announce-client-tls-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: onePort},
 	{Name: "cluster-config-save-behavior", Kind: KindEnum, Flags: Hidden, Enum: enumOf("sync", "best-effort"), Default: "sync", NoEffect: "a node whose nodes.conf cannot be written always goes on, and tries again"},
 	{Name: "hash-seed", Kind: KindString, Flags: Immutable | Hidden, NoEffect: "each start hashes keys in a way of its own"},
-	{Name: "cluster-databases", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "1", NoEffect: "a node of a cluster has one database"},
 	{Name: "slot-migration-max-failover-repl-bytes", Kind: KindMemoryOrPercent, Flags: Hidden, Min: -1, Max: longMax, Default: "0", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "min-io-threads-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "7", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "16384", Unit: "bytes", NoEffect: ownLoops},

@@ -72,6 +72,7 @@ var replicationRows = []Directive{
 var clusterRows = []Directive{
 	{Name: "cluster-enabled", Kind: KindBool, Flags: Immutable, Default: "no"},
 	{Name: "cluster-config-file", Kind: KindString, Flags: Immutable, Default: "nodes.conf"},
+	{Name: "cluster-databases", Kind: KindInt, Flags: Immutable, Min: 1, Max: 4096, Default: "1"}, // each one takes half a megabyte
 	{Name: "cluster-node-timeout", Kind: KindInt, Max: longMax, Default: "15000", Unit: "ms"},
 	{Name: "cluster-ping-interval", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "0", Unit: "ms"},
 	{Name: "cluster-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},

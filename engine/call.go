@@ -113,7 +113,7 @@ func (w *Worker) runLocked(s *command.Session, spec *command.Spec, args [][]byte
 	if !ok {
 		return false, false
 	}
-	if w.route.gone(s, spec, keys) {
+	if w.route.gone(s, spec, args, keys) {
 		w.unlockKeys()
 		return false, false
 	}
@@ -141,7 +141,7 @@ func (w *Worker) runAlone(s *command.Session, spec *command.Spec, args [][]byte,
 		}
 		return false, false
 	}
-	if w.route.gone(s, spec, keys) {
+	if w.route.gone(s, spec, args, keys) {
 		w.unlockAll()
 		return false, false
 	}

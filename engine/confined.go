@@ -133,7 +133,7 @@ func (sc *scripting) runConfined(s *command.Session, spec *command.Spec, args []
 	if !ok {
 		return false, false
 	}
-	if w.route.gone(s, spec, keys) {
+	if w.route.gone(s, spec, args, keys) {
 		w.unlockKeys()
 		return false, false
 	}

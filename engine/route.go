@@ -122,7 +122,7 @@ func (e *Engine) Elsewhere(s *command.Session, w *command.Waiter) string {
 func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte, keys []keyspace.Key) bool {
 	r.Begin(s, spec)
 	if s.Flags&(command.Internal|command.MasterLink) != 0 {
-		return s.Import != nil && r.strays(s, spec, keys)
+		return s.Import != nil && r.strays(s, spec, args, keys)
 	}
 	channels := spec.NamesChannels()
 	switch {
@@ -141,10 +141,11 @@ func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags comman
 	if text == "" && r.View.Held != nil && r.mayUseAnySlot(s, spec, args) {
 		text = route.Wait
 	}
-	if text == "" && r.Moves() && s.Txn != nil && !spec.AtOnce {
-		// A client that queues the command gets ASK at once, and not only when it sends EXEC.
+	if text == "" && r.Moves() && s.Txn != nil && !spec.AtOnce && (!s.Txn.Selects || r.e.KS.DBCount() == 1) {
+		// A client that queues the command gets ASK at once, and not only when it sends EXEC. Behind a queued SELECT
+		// only EXEC finds out in which database the keys are.
 		r.locks.lock(keys)
-		text = r.Elsewhere(s, spec, r.settings.Route, keys, r.ctx.Now)
+		text = r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
 		r.locks.unlock()
 	}
 	if text != "" {
@@ -169,13 +170,13 @@ func (r *routing) inScript(s *command.Session, spec *command.Spec, args [][]byte
 		r.keys = r.finder.appendSlotted(r.keys[:0], spec, args)
 		keys = r.keys
 	}
-	return r.InScript(s, spec, r.settings.Route, oneSlot, keys, r.ctx.Now)
+	return r.InScript(s, spec, args, r.settings.Route, oneSlot, keys, r.ctx.Now)
 }
 
 // strays replies an error if a session that brings the keys of some slots wants to do anything else, and
 // reports whether it did.
-func (r *routing) strays(s *command.Session, spec *command.Spec, keys []keyspace.Key) bool {
-	text := route.Stray(s.Import, spec, keys)
+func (r *routing) strays(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) bool {
+	text := r.Stray(s.Import, spec, args, keys)
 	if text != "" {
 		s.Flags |= command.CloseAfterReply
 		r.admission.refuse(s, spec, text)
@@ -185,11 +186,11 @@ func (r *routing) strays(s *command.Session, spec *command.Spec, keys []keyspace
 
 // gone replies a redirection if keys of the request, which are locked, have moved to another node, and
 // reports whether it did. The caller has to unlock the keys.
-func (r *routing) gone(s *command.Session, spec *command.Spec, keys []keyspace.Key) bool {
+func (r *routing) gone(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) bool {
 	if r.View == nil {
 		return false
 	}
-	text := r.Elsewhere(s, spec, r.settings.Route, keys, r.ctx.Now)
+	text := r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
 	if text != "" {
 		r.sendAway(s, spec, text)
 	}

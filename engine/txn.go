@@ -121,7 +121,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	if !ok {
 		return false
 	}
-	if tx.w.route.gone(s, exec, tx.keys[:named]) {
+	if tx.w.route.gone(s, exec, nil, tx.keys[:named]) {
 		tx.unlock(alone)
 		return s.Flags&command.Postponed == 0
 	}

@@ -111,7 +111,7 @@ func (w *Worker) init() {
 	w.transaction = transaction{w: w, e: e}
 	w.waiters = waiterQueue{w: w, e: e}
 	w.route = routing{
-		Router: route.New(e.hooks.Host), conditions: &w.conditions, e: e, ctx: &w.ctx, time: &w.time, locks: &w.locks, finder: &w.finder,
+		Router: route.New(e.hooks.Host, e.KS), conditions: &w.conditions, e: e, ctx: &w.ctx, time: &w.time, locks: &w.locks, finder: &w.finder,
 		admission: &w.admission, scripts: &w.scripting.known,
 	}
 	w.tracker = cacheTracker{conditions: &w.conditions, e: e, ctx: &w.ctx, out: &w.out, locks: &w.locks, script: &w.scripting.runningScript}

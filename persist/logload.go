@@ -170,12 +170,11 @@ func (s *Store) loadOne(p *replay, name string, oldStyle bool) (truncated bool, 
 		return false, err
 	case errors.As(err, &unknown):
 		s.log.Warningf("Unknown command '%s' reading the append only file %s", unknown.name, name)
-	case errors.As(err, &missing) && s.ks.BySlot():
-		s.log.Warningf("The append only file %s has changes of database %d. "+rdbfile.OneDatabase, name, missing.Number)
 	case errors.As(err, &missing):
-		s.log.Warningf("The append only file %s has changes of database %d, and 'databases' is %d: they would end in another database. "+
-			"Start with 'databases %d' or more. To use fewer, rewrite the file first (BGREWRITEAOF) while the others are empty.",
-			name, missing.Number, s.ks.DBCount(), missing.Number+1)
+		directive := rdbfile.DatabasesDirective(s.ks)
+		s.log.Warningf("The append only file %s has changes of database %d, and '%s' is %d: they would end in another database. "+
+			"Start with '%s %d' or more. To use fewer, rewrite the file first (BGREWRITEAOF) while the others are empty.",
+			name, missing.Number, directive, s.ks.DBCount(), directive, missing.Number+1)
 	case errors.Is(err, aof.ErrTruncated):
 		offset := r.Offset()
 		if p.openSince >= 0 {

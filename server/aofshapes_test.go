@@ -110,7 +110,7 @@ func TestOpenTransactionsInTheLog(t *testing.T) {
 	}
 }
 
-// A node of a cluster has one database. What a node of Valkey 9 had in several is not loaded, and the log says what to do.
+// A node of a cluster does not load files with more databases than it has, and the log says what to do.
 func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 	file, err := os.ReadFile("../test/rdb/testdata/valkey-9.1.rdb")
 	if err != nil {
@@ -123,7 +123,7 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--cluster-enabled", "yes", "--cluster-port", "1", "--appendonly", log)
-		if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.String(), "of database 3. A node of a cluster has only database 0 here") {
+		if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.String(), "of database 3, and 'cluster-databases' is 1") {
 			t.Errorf("appendonly %s: status %d, and the log says\n%s", log, code, p.stdout.String())
 		}
 	}

@@ -171,7 +171,7 @@ func (c *clustering) listen() (err error) {
 
 // begin makes the configuration fit the data, and begins to talk to the other nodes.
 func (c *clustering) begin() {
-	loaded := c.s.eng.Feed.Offset() > 0 || c.s.ks.DB(0).Len() > 0
+	loaded := c.s.eng.Feed.Offset() > 0 || c.s.ks.Len() > 0
 	var filled slot.Set // asked for before the lock of the machine is taken, which clients may wait for while they hold keys
 	for s := range slot.Count {
 		if c.hasKeys(s) {
@@ -200,7 +200,7 @@ func (c *clustering) end() error {
 	return c.file.Close()
 }
 
-// hasKeys reports whether a slot has keys that do not wait to be deleted.
+// hasKeys reports whether a slot has keys, in any database, that do not wait to be deleted.
 func (c *clustering) hasKeys(s int) bool {
 	if hidden := c.s.ks.Hidden(); hidden != nil && hidden.Has(s) {
 		return false
@@ -208,7 +208,7 @@ func (c *clustering) hasKeys(s int) bool {
 	shard := s % keyspace.ShardCount
 	c.s.ks.Lock(shard)
 	defer c.s.ks.Unlock(shard)
-	return c.s.ks.DB(0).SlotLen(s) > 0
+	return c.s.ks.SlotLen(s) > 0
 }
 
 // View implements command.ClusterHost.

@@ -137,7 +137,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	s.latency.now = s.clock.NowMs
 	mem.SetHugePages(!cfg.Bool("disable-thp"))
 	if cfg.Bool("cluster-enabled") && machine == nil {
-		s.ks = keyspace.NewBySlot(1)
+		s.ks = keyspace.NewBySlot(int(cfg.Int("cluster-databases")))
 	} else {
 		s.ks = keyspace.New(int(cfg.Int("databases")))
 	}

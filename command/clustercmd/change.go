@@ -101,7 +101,7 @@ func setSlots(c *command.Ctx) {
 }
 
 func flushslots(c *command.Ctx) {
-	if c.DB.Len() > 0 {
+	if c.KS.Len() > 0 {
 		c.Err("-ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 		return
 	}
@@ -128,7 +128,7 @@ func mirrorSlot(c *command.Ctx) {
 	if state != cluster.SlotStable && len(c.Args) > 4 {
 		id = c.Args[4]
 	}
-	hasKeys := slotLen(c, s) > 0
+	hasKeys := slotLen(c, s, c.KS.SlotLen) > 0
 	err := c.Host.Cluster.Change(func(m *cluster.Machine) error { return m.Mirror(s, state, id, hasKeys) }, true)
 	if err != nil {
 		c.Err("-ERR " + err.Error())
@@ -168,7 +168,7 @@ func setslot(c *command.Ctx) {
 	case len(c.Args) == 4 && c.Is(3, "stable"):
 		changeOK(c, func(m *cluster.Machine) error { return m.Settle(s) })
 	case withNode && c.Is(3, "node"):
-		hasKeys := slotLen(c, s) > 0
+		hasKeys := slotLen(c, s, c.KS.SlotLen) > 0
 		changeOK(c, func(m *cluster.Machine) error { return m.Give(s, id, hasKeys) })
 	default:
 		c.Err("-ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
@@ -200,7 +200,7 @@ func forget(c *command.Ctx) {
 }
 
 func replicate(c *command.Ctx) {
-	id, hasKeys := append([]byte(nil), c.Args[2]...), c.DB.Len() > 0
+	id, hasKeys := append([]byte(nil), c.Args[2]...), c.KS.Len() > 0
 	changeOK(c, func(m *cluster.Machine) error { return m.Replicate(id, hasKeys) })
 }
 
@@ -230,7 +230,7 @@ func reset(c *command.Ctx) {
 		c.Err(command.ErrSyntax)
 		return
 	}
-	hasKeys := c.DB.Len() > 0
+	hasKeys := c.KS.Len() > 0
 	changeOK(c, func(m *cluster.Machine) error { return m.Reset(hard, hasKeys) })
 }
 

@@ -9,15 +9,15 @@ import (
 
 func keyslot(c *command.Ctx) { c.W.Int(int64(slot.Of(c.Args[2]))) }
 
-// slotLen returns how many keys of a slot clients see.
-func slotLen(c *command.Ctx, s int) int {
+// slotLen returns how many keys of a slot clients see. count is SlotLen of one database, or of all.
+func slotLen(c *command.Ctx, s int, count func(s int) int) int {
 	if hidden := c.KS.Hidden(); hidden != nil && hidden.Has(s) {
 		return 0
 	}
 	shard := s % keyspace.ShardCount
 	c.LockShard(shard)
 	defer c.UnlockShard(shard)
-	return c.KS.DB(0).SlotLen(s)
+	return count(s)
 }
 
 func countkeysinslot(c *command.Ctx) {
@@ -29,7 +29,7 @@ func countkeysinslot(c *command.Ctx) {
 		c.Err("-ERR Invalid slot")
 		return
 	}
-	c.W.Int(int64(slotLen(c, int(s))))
+	c.W.Int(int64(slotLen(c, int(s), c.DB.SlotLen)))
 }
 
 func getkeysinslot(c *command.Ctx) {
@@ -52,10 +52,9 @@ func getkeysinslot(c *command.Ctx) {
 	shard := int(s) % keyspace.ShardCount
 	c.LockShard(shard)
 	defer c.UnlockShard(shard)
-	db := c.KS.DB(0)
-	left := min(most, int64(db.SlotLen(int(s))))
+	left := min(most, int64(c.DB.SlotLen(int(s))))
 	c.W.Array(int(left))
-	db.ScanSlot(int(s), func(e keyspace.Entry) bool {
+	c.DB.ScanSlot(int(s), func(e keyspace.Entry) bool {
 		if left == 0 {
 			return false
 		}

@@ -26,8 +26,8 @@ func selectDB(c *command.Ctx) {
 		c.Err(command.ErrNotInt32)
 		return
 	}
-	if n != 0 && c.InCluster() {
-		c.Err("-ERR SELECT is not allowed in cluster mode")
+	if n != 0 && c.OnlyDB0() {
+		c.Err(command.ErrClusterSelect)
 		return
 	}
 	if n < 0 || n >= int64(c.KS.DBCount()) {

@@ -23,6 +23,7 @@ var copySpec = &command.Spec{
 		{Name: "replace", Type: "pure-token", Token: "REPLACE", Optional: true},
 	},
 	HighestDB: command.DBOption,
+	TargetDB:  command.LastDBOption,
 	Handler:   copyKey,
 }
 
@@ -65,7 +66,7 @@ func copyOptions(c *command.Ctx) (to *keyspace.DB, replace, ok bool) {
 			replace = true
 		case c.Is(i, "db") && i+1 < len(c.Args):
 			i++
-			if n, ok := num.ParseInt64(c.Args[i]); ok && n != 0 && c.InCluster() {
+			if n, ok := num.ParseInt64(c.Args[i]); ok && n != 0 && c.OnlyDB0() {
 				c.Err("-ERR Copying to another database is not allowed in cluster mode")
 				return nil, false, false
 			}

@@ -14,11 +14,12 @@ var moveSpec = &command.Spec{
 	Keys:      []command.KeySpec{{Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1}},
 	Args:      []command.Arg{argKey, {Name: "db", Type: "integer"}},
 	HighestDB: command.DBArgs(2, 2),
+	TargetDB:  command.DBArgs(2, 2),
 	Handler:   move,
 }
 
 func move(c *command.Ctx) {
-	if c.InCluster() {
+	if c.OnlyDB0() {
 		c.Err("-ERR MOVE is not allowed in cluster mode")
 		return
 	}

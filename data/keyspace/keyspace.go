@@ -289,6 +289,14 @@ func (db *DB) Len() int64 {
 	return n
 }
 
+// Len is DB.Len for all databases together.
+func (ks *Keyspace) Len() (keys int64) {
+	for _, db := range ks.dbs {
+		keys += db.Len()
+	}
+	return keys
+}
+
 // VolatileLen returns the number of keys with a TTL.
 func (db *DB) VolatileLen() int64 {
 	n := int64(0)

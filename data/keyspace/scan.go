@@ -86,6 +86,14 @@ func (db *DB) ScanSlot(slot int, fn func(Entry) bool) {
 // slot's shard.
 func (db *DB) SlotLen(slot int) int { return db.tables[slot].Len() }
 
+// SlotLen is DB.SlotLen for all databases together.
+func (ks *Keyspace) SlotLen(slot int) (keys int) {
+	for _, db := range ks.dbs {
+		keys += db.SlotLen(slot)
+	}
+	return keys
+}
+
 // partBuckets is the number of buckets of a part: less than 0.1 ms of work for KEYS.
 const partBuckets = 64
 

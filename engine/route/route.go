@@ -9,13 +9,13 @@
 package route
 
 import (
-	"bytes"
 	"strconv"
 
 	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/rules/cluster"
+	"kvorum/rules/slotmove"
 )
 
 // Errors of requests that a node does not serve.
@@ -49,10 +49,14 @@ type Settings struct {
 type Router struct {
 	View *cluster.View // nil: the server is no node of a cluster
 	host *command.Host
+	ks   *keyspace.Keyspace
+	refs []command.KeyRef // room for the keys of a queued command
 
 	request    request // what Judge has found out about the running request
 	asked      bool    // the client says that another node has sent it here, or that keys move here
 	scriptSlot int     // slot of the keys that the running script has used so far; -1: none yet
+
+	scriptDB *keyspace.DB // database in which the running script has begun
 }
 
 // request is what Elsewhere needs to know about a request.
@@ -65,7 +69,7 @@ type request struct {
 }
 
 // New returns a Router for a server that is no node yet.
-func New(host *command.Host) Router { return Router{host: host} }
+func New(host *command.Host, ks *keyspace.Keyspace) Router { return Router{host: host, ks: ks} }
 
 // Begin prepares for a request.
 func (r *Router) Begin(s *command.Session, spec *command.Spec) {
@@ -132,7 +136,7 @@ func redirect(host *command.Host, s *command.Session, word string, at int, to *c
 
 // Elsewhere returns the error of a request that Judge has accepted, but which this node cannot serve: some of its
 // keys have moved, or another node has got the slot since. Else it returns "". The keys are locked.
-func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, set Settings, keys []keyspace.Key, nowMs int64) string {
+func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, args [][]byte, set Settings, keys []keyspace.Key, nowMs int64) string {
 	if old := &r.request; old.view != nil && old.view != r.View {
 		if text := r.Judge(s, spec, old.writes, old.channels, set, keys); text != "" {
 			return text
@@ -141,28 +145,22 @@ func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, set Settings,
 	if !r.request.moving {
 		return ""
 	}
-	have, missing, several := 0, 0, false
-	for i := range keys {
-		if e := s.DB.Find(keys[i]); e.OK() && !e.Expired(nowMs) {
-			have++
-		} else {
-			missing++
-		}
-		several = several || !bytes.Equal(keys[i].Bytes, keys[0].Bytes)
-	}
+	found := r.look(s, spec, args, keys, nowMs)
 	to := r.request.target
 	switch {
-	case missing == 0 || to == nil && !several:
+	case found.crosses:
+		return errTryAgain
+	case found.missing == 0 || to == nil && !found.several:
 		return ""
-	case to == nil || have > 0:
+	case to == nil || found.have > 0:
 		return errTryAgain
 	}
 	return redirect(r.host, s, "-ASK ", r.request.slot, to)
 }
 
-// BeginScript prepares for the commands of a script that has declared these keys.
-func (r *Router) BeginScript(keys []keyspace.Key) {
-	r.scriptSlot = -1
+// BeginScript prepares for the commands of a script that has declared these keys of a database.
+func (r *Router) BeginScript(db *keyspace.DB, keys []keyspace.Key) {
+	r.scriptDB, r.scriptSlot = db, -1
 	if len(keys) > 0 {
 		r.scriptSlot = keyspace.SlotOf(keys[0].Hash)
 	}
@@ -170,14 +168,14 @@ func (r *Router) BeginScript(keys []keyspace.Key) {
 
 // InScript returns the error of a command that a script calls, "" if this node serves it. keys are its keys or its
 // sharded channels. oneSlot says that all commands of the script must use the same slot.
-func (r *Router) InScript(s *command.Session, spec *command.Spec, set Settings, oneSlot bool, keys []keyspace.Key, nowMs int64) string {
+func (r *Router) InScript(s *command.Session, spec *command.Spec, args [][]byte, set Settings, oneSlot bool, keys []keyspace.Key, nowMs int64) string {
 	if len(keys) == 0 || s.Flags&(command.Internal|command.MasterLink) != 0 {
 		return ""
 	}
 	whole := r.request
 	text := r.Judge(s, spec, spec.Flags&command.Write != 0, spec.NamesChannels(), set, keys)
 	if text == "" {
-		text = r.Elsewhere(s, spec, set, keys, nowMs)
+		text = r.Elsewhere(s, spec, args, set, keys, nowMs)
 	}
 	r.request = whole
 	at := keyspace.SlotOf(keys[0].Hash)
@@ -196,7 +194,7 @@ func (r *Router) InScript(s *command.Session, spec *command.Spec, set Settings, 
 }
 
 // Stray returns the error of a request by which another node brings keys, "" if it does just that.
-func Stray(may command.Import, spec *command.Spec, keys []keyspace.Key) string {
+func (r *Router) Stray(may command.Import, spec *command.Spec, args [][]byte, keys []keyspace.Key) string {
 	if spec.FullName() == "cluster|syncslots" {
 		return ""
 	}
@@ -208,7 +206,12 @@ func Stray(may command.Import, spec *command.Spec, keys []keyspace.Key) string {
 			return "-ERR Slot is not part of the migration"
 		}
 	}
-	if len(keys) == 0 {
+	if spec.HighestDB != nil {
+		if db := spec.HighestDB(args); db >= int64(r.ks.DBCount()) {
+			return "-ERR " + slotmove.ReasonNoDatabase(db)
+		}
+	}
+	if len(keys) == 0 && !spec.Selects() {
 		return "-ERR Command is not part of a migration"
 	}
 	return ""

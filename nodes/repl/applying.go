@@ -186,7 +186,8 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 		err = fmt.Errorf("an unknown script in the stream: %w", driver.ErrUnable)
 	case errors.As(err, &missing):
 		f.node.tellDatabases(missing.Number)
-		err = fmt.Errorf("the master uses database %d, and the directive databases is %d: %w", missing.Number, f.node.ks.DBCount(), driver.ErrHere)
+		err = fmt.Errorf("the master uses database %d, and the directive %s is %d: %w",
+			missing.Number, rdbfile.DatabasesDirective(f.node.ks), f.node.ks.DBCount(), driver.ErrHere)
 	case errors.Is(err, engine.ErrScriptEnded): // the server is about to end
 	case err != nil:
 		link.logCorrupt(err, stream[used:])
@@ -198,14 +199,9 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 
 // tellDatabases logs that the master uses a database that this server does not have, and what to do.
 func (r *Node) tellDatabases(number int64) {
-	have := r.ks.DBCount()
-	if r.eng.View() != nil {
-		r.log.Warningf("The master has data in database %d, and a node of a cluster has only database 0 here. "+
-			"The replica stops in front of them, since they would end in another database. Only a master without them can be followed.", number)
-		return
-	}
 	r.log.Warningf("The master has data in database %d, and this replica has only the databases 0 to %d. It stops in front of them, since they "+
-		"would end in another database. Start it again with 'databases %d' in its configuration, or more, as its master has.", number, have-1, number+1)
+		"would end in another database. Start it again with '%s %d' in its configuration, or more, as its master has.",
+		number, r.ks.DBCount()-1, rdbfile.DatabasesDirective(r.ks), number+1)
 }
 
 // Hold implements driver.Node: CLIENT PAUSE also pauses the master's stream.

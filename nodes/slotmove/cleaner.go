@@ -127,9 +127,9 @@ func (m *Mover) Look() {
 // allSlots has every slot. Nobody changes it.
 var allSlots = *rules.Set([]slot.Range{{First: 0, Last: slot.Count - 1}})
 
-// do executes a command of no client, as soon as the data may change. It reports false, and does nothing, on a
+// do executes a command of no client in a database, as soon as the data may change. It reports false, and does nothing, on a
 // replica and when the server ends.
-func (cl *cleaner) do(args ...[]byte) bool {
+func (cl *cleaner) do(db int, args ...[]byte) bool {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	for cl.frozen != 0 && !cl.replica {
@@ -148,15 +148,16 @@ func (cl *cleaner) do(args ...[]byte) bool {
 	if cl.replica {
 		return false
 	}
-	cl.execute(args...)
+	cl.execute(db, args...)
 	return true
 }
 
-// execute executes a command of no client. The caller holds mu.
-func (cl *cleaner) execute(args ...[]byte) {
+// execute executes a command of no client in a database. The caller holds mu.
+func (cl *cleaner) execute(db int, args ...[]byte) {
 	if cl.work == nil {
 		cl.work, cl.named = cl.m.Engine.NewWorker(), cl.m.Engine.NewInternal()
 	}
+	cl.named.DB = cl.m.Engine.KS.DB(db)
 	cl.work.Do(cl.named, args...)
 }
 
@@ -204,7 +205,7 @@ func (m *Mover) Close() {
 // hide hides slots or shows them, here, in the log and on the replicas.
 func (cl *cleaner) hide(slots *slot.Set, on bool) {
 	if *slots != (slot.Set{}) {
-		cl.do(marker(slots, on)...)
+		cl.do(0, marker(slots, on)...)
 	}
 }
 
@@ -240,25 +241,25 @@ func (m *Mover) Reveal(v *cluster.View) {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if slots != (slot.Set{}) && cl.frozen == 0 && !cl.replica {
-		cl.execute(marker(&slots, false)...)
+		cl.execute(0, marker(&slots, false)...)
 	}
 }
 
-// used returns the first of the slots that has keys, -1 if none has.
-func (cl *cleaner) used(slots *slot.Set) int {
+// firstUsed returns the first of the slots that has keys, -1 if none has. count is SlotLen of one database, or of all.
+func (m *Mover) firstUsed(slots *slot.Set, count func(s int) int) int {
 	for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
-		if cl.len(s) > 0 {
+		if m.slotLen(s, count) > 0 {
 			return s
 		}
 	}
 	return -1
 }
 
-func (cl *cleaner) len(s int) int {
-	ks := cl.m.Engine.KS
-	ks.Lock(s % keyspace.ShardCount)
-	defer ks.Unlock(s % keyspace.ShardCount)
-	return ks.DB(0).SlotLen(s)
+// slotLen returns the number of keys of a slot. count is SlotLen of one database, or of all.
+func (m *Mover) slotLen(s int, count func(s int) int) int {
+	m.Engine.KS.Lock(s % keyspace.ShardCount)
+	defer m.Engine.KS.Unlock(s % keyspace.ShardCount)
+	return count(s)
 }
 
 // run is the goroutine of the cleaner.
@@ -288,7 +289,7 @@ func (cl *cleaner) clean() {
 		cl.tellCleaned(failed)
 		return
 	}
-	c := l.Chores(func(s int) bool { return cl.len(s) > 0 })
+	c := l.Chores(func(s int) bool { return cl.m.slotLen(s, cl.m.Engine.KS.SlotLen) > 0 })
 	defer func() { cl.end(&c.Later, &l.Given) }()
 	cl.hide(&c.Show, false)
 	if c.MustBeSaved() {
@@ -299,8 +300,10 @@ func (cl *cleaner) clean() {
 	}
 	cl.hide(&c.Hide, true)
 	for s := c.Delete.Next(0); s < slot.Count; s = c.Delete.Next(s + 1) {
-		if !cl.delete(s) {
-			return
+		for db := range cl.m.Engine.KS.DBCount() {
+			if !cl.delete(db, s) {
+				return
+			}
 		}
 	}
 	cl.hide(&c.Delete, false)
@@ -322,14 +325,14 @@ func (cl *cleaner) tellCleaned(links []rules.LinkID) {
 	}
 }
 
-// delete deletes the keys of a slot, some at a time. It reports false if the server ends meanwhile, becomes a
-// replica, or serves the slot.
-func (cl *cleaner) delete(s int) bool {
+// delete deletes the keys of a slot in a database, some at a time. It reports false if the server ends meanwhile,
+// becomes a replica, or serves the slot.
+func (cl *cleaner) delete(db, s int) bool {
 	ks := cl.m.Engine.KS
 	for !cl.m.ended() && !cl.serves(s) {
 		request := [][]byte{[]byte("UNLINK")}
 		ks.Lock(s % keyspace.ShardCount)
-		ks.DB(0).ScanSlot(s, func(e keyspace.Entry) bool {
+		ks.DB(db).ScanSlot(s, func(e keyspace.Entry) bool {
 			request = append(request, append([]byte(nil), object.Key(e.Rec)...))
 			return len(request) <= deleteAtOnce
 		})
@@ -337,7 +340,7 @@ func (cl *cleaner) delete(s int) bool {
 		if len(request) == 1 {
 			return true
 		}
-		if !cl.do(request...) {
+		if !cl.do(db, request...) {
 			return false
 		}
 		runtime.Gosched()

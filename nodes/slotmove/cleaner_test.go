@@ -13,7 +13,7 @@ func TestCleanerWaitsWhileTheDataAreFrozen(t *testing.T) {
 		m.Freeze(1)
 		m.Freeze(2)
 		changed := make(chan bool, 1)
-		go func() { changed <- m.cleaner.do([]byte("UNLINK"), []byte("key")) }()
+		go func() { changed <- m.cleaner.do(0, []byte("UNLINK"), []byte("key")) }()
 		for range 2 {
 			synctest.Wait()
 			if len(changed) > 0 {

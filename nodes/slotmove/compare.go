@@ -40,7 +40,7 @@ func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
 		kept, err := cl.compareWith(id, slots)
 		var refused refusal
 		switch {
-		case errors.As(err, &refused):
+		case errors.As(err, &refused) && !isPassing(string(refused[1:])):
 			cl.m.Log.Warningf("The keys of slots %s stay here: node %s serves these slots, but does not say whether it has the keys: %s",
 				rules.Text(slots.Ranges()), id, err)
 		case err != nil:
@@ -65,34 +65,59 @@ func (cl *cleaner) compareWith(id bus.ID, slots *slot.Set) (kept int, err error)
 		return 0, err
 	}
 	defer to.close()
+	ks := cl.m.Engine.KS
+	for db := range ks.DBCount() {
+		if cl.m.firstUsed(slots, ks.DB(db).SlotLen) < 0 {
+			continue
+		}
+		lacks, err := cl.compareDatabase(to, db, slots)
+		if errors.Is(err, errNotLost) {
+			return 0, nil
+		}
+		if kept += lacks; err != nil {
+			return kept, err
+		}
+	}
+	return kept, nil
+}
+
+// errNotLost ends a comparison when this node serves a slot again, has become a replica, or ends.
+var errNotLost = errors.New("the keys are not to be deleted any more")
+
+// compareDatabase is compareWith for one database. Calls for one connection come in the order of the databases.
+func (cl *cleaner) compareDatabase(to *targetConn, db int, slots *slot.Set) (kept int, err error) {
+	hasDB := true
+	if db > 0 {
+		if hasDB, err = to.use(db); err != nil {
+			return 0, err
+		}
+	}
 	for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
 		cursor := uint64(s)
 		for more := true; more; more = cursor != 0 {
-			var keys [][]byte
-			if cursor, keys = cl.some(s, cursor); len(keys) == 0 {
+			var keys, there [][]byte
+			if cursor, keys = cl.some(db, s, cursor); len(keys) == 0 {
 				continue
 			}
-			there, err := to.has(keys)
-			if err != nil {
-				return kept, err
+			if hasDB {
+				if there, err = to.has(keys); err != nil {
+					return kept, err
+				}
 			}
 			kept += len(keys) - len(there)
-			if cl.m.ended() || cl.serves(s) {
-				return 0, nil
-			}
-			if len(there) > 0 && !cl.do(append([][]byte{[]byte("UNLINK")}, there...)...) {
-				return 0, nil
+			if cl.m.ended() || cl.serves(s) || len(there) > 0 && !cl.do(db, append([][]byte{[]byte("UNLINK")}, there...)...) {
+				return kept, errNotLost
 			}
 		}
 	}
 	return kept, nil
 }
 
-// some returns about deleteAtOnce keys of a slot from a cursor on, and the next cursor, 0 at the end.
-func (cl *cleaner) some(s int, cursor uint64) (next uint64, keys [][]byte) {
+// some returns about deleteAtOnce keys of a slot in a database from a cursor on, and the next cursor, 0 at the end.
+func (cl *cleaner) some(db, s int, cursor uint64) (next uint64, keys [][]byte) {
 	now := cl.m.Clock.NowMs()
 	for next = cursor; len(keys) < deleteAtOnce; {
-		next = cl.m.Engine.KS.DB(0).ScanSlots(next, s+1, func(e keyspace.Entry) {
+		next = cl.m.Engine.KS.DB(db).ScanSlots(next, s+1, func(e keyspace.Entry) {
 			if !e.Expired(now) {
 				keys = append(keys, append([]byte(nil), object.Key(e.Rec)...))
 			}
@@ -118,8 +143,6 @@ func (l *targetConn) has(keys [][]byte) (there [][]byte, err error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case v.IsError() && isPassing(string(v.Str)):
-			return nil, errors.New(string(v.Str))
 		case v.IsError():
 			return nil, refusal("-" + string(v.Str))
 		case v.Int > 0:

@@ -7,6 +7,8 @@
 // its log and its replicas get them in the usual way; only the slots are hidden (keyspace.Hide), which a
 // command of its own tells the log and the replicas.
 //
+// The keys of all databases move. A SELECT stands before commands for another database than the one before.
+//
 // The slots are copied in groups, each from a snapshot of one moment. Between two groups the changes of
 // all groups so far are sent. So what waits to be sent is never more than what changes while one group is
 // copied, however long the whole move takes.

@@ -86,7 +86,7 @@ func (x *outbound) carryOut(a rules.Action) {
 		x.cancel()
 		x.do(func() (rules.Event, error) { return rules.Closed{Link: x.id}, x.close() })
 	case rules.Establish:
-		x.do(func() (rules.Event, error) { return rules.Established{Link: x.id}, x.establish(a.Words) })
+		x.do(func() (rules.Event, error) { return rules.Established{Link: x.id}, x.establish(a.Slots, a.Words) })
 	case rules.Copy:
 		x.do(func() (rules.Event, error) {
 			next, err := x.copy(a.Slots, a.Next)
@@ -146,7 +146,10 @@ func (x *outbound) close() error {
 }
 
 // establish asks the target whether it takes the slots.
-func (x *outbound) establish(words []string) error {
+func (x *outbound) establish(slots *slot.Set, words []string) error {
+	if err := x.checkDatabases(slots); err != nil {
+		return err
+	}
 	if err := x.to.request(words...); err != nil {
 		return err
 	}
@@ -158,10 +161,30 @@ func (x *outbound) establish(words []string) error {
 	return nil
 }
 
+// checkDatabases returns an error if the slots have keys in a database that the target does not have. If such keys are
+// written later, the target ends the move when they arrive.
+func (x *outbound) checkDatabases(slots *slot.Set) error {
+	ks := x.m.Engine.KS
+	db := ks.DBCount() - 1
+	for db > 0 && x.m.firstUsed(slots, ks.DB(db).SlotLen) < 0 {
+		db--
+	}
+	if db == 0 {
+		return nil
+	}
+	there, err := x.to.use(db)
+	switch {
+	case err != nil:
+		return err
+	case !there:
+		return refusal("-ERR " + rules.ReasonNoDatabase(int64(db)))
+	}
+	return x.to.request("SELECT", "0")
+}
+
 // group returns the next slots of a set to be copied, and the slot after them.
 func (x *outbound) group(slots *slot.Set, next int) (*slot.Set, int) {
 	set := new(slot.Set)
-	ks := x.m.Engine.KS
 	for keys := 0; keys < groupKeys; {
 		s := slots.Next(next)
 		if s == slot.Count {
@@ -169,10 +192,7 @@ func (x *outbound) group(slots *slot.Set, next int) (*slot.Set, int) {
 		}
 		next = s + 1
 		set.Add(s)
-		shard := s % keyspace.ShardCount
-		ks.Lock(shard)
-		keys += ks.DB(0).SlotLen(s)
-		ks.Unlock(shard)
+		keys += x.m.slotLen(s, x.m.Engine.KS.SlotLen)
 	}
 	return set, next
 }
@@ -238,7 +258,10 @@ func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, er
 }
 
 // Database implements rdbfile.Sink.
-func (x *outbound) Database(int, int64, int64) error { return nil }
+func (x *outbound) Database(db int, _, _ int64) error {
+	x.out = x.filter.appendSelect(x.out, db)
+	return nil
+}
 
 // Frames implements rdbfile.Sink.
 func (x *outbound) Frames(staged []byte, _ int) error {

@@ -1,6 +1,7 @@
 package slotmove
 
 import (
+	"strconv"
 	"strings"
 
 	"kvorum/base/slot"
@@ -16,6 +17,19 @@ type filter struct {
 	req    resp.Request
 	rest   []byte // beginning of a command whose end has not come yet
 	refs   []command.KeyRef
+
+	streamDB int // database that the stream of all changes has selected
+	targetDB int // database that the commands for the target have selected so far
+}
+
+// appendSelect appends a SELECT, unless the commands for the target have selected the database already. So a move whose
+// keys are all in database 0 has no SELECT.
+func (f *filter) appendSelect(dst []byte, db int) []byte {
+	if db == f.targetDB {
+		return dst
+	}
+	f.targetDB = db
+	return resp.AppendCommandStrings(dst, "SELECT", strconv.Itoa(db))
 }
 
 // append appends the commands of the next part of the stream that change keys of the given slots.
@@ -42,7 +56,7 @@ func (f *filter) append(dst, in []byte, slots *slot.Set) ([]byte, error) {
 			return dst, keyErr
 		}
 		if wanted {
-			dst = append(dst, in[:n]...)
+			dst = append(f.appendSelect(dst, f.streamDB), in[:n]...)
 		}
 		in = in[n:]
 	}
@@ -54,7 +68,7 @@ func (f *filter) append(dst, in []byte, slots *slot.Set) ([]byte, error) {
 	return dst, nil
 }
 
-// wants reports whether a command changes keys of the given slots.
+// wants reports whether a command changes keys of the given slots. It notes which database a SELECT selects.
 func (f *filter) wants(args [][]byte, slots *slot.Set) (bool, error) {
 	spec := f.table.Lookup(args[0])
 	if spec == nil {
@@ -64,6 +78,9 @@ func (f *filter) wants(args [][]byte, slots *slot.Set) (bool, error) {
 		if spec = spec.Sub(args[1]); spec == nil {
 			return false, nil
 		}
+	}
+	if spec.Selects() {
+		f.streamDB = int(spec.HighestDB(args))
 	}
 	if strings.HasPrefix(spec.Name, "flush") && spec.Parent == nil {
 		return false, errFlushed

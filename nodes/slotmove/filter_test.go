@@ -33,6 +33,14 @@ func TestFilterPassesChangesOfSlots(t *testing.T) {
 	add(false, "PUBLISH", "{a}", "text")
 	add(false, "DEL", "{b}1", "{b}2")
 	add(true, "DEL", "{a}1", "{a}2")
+	add(false, "SELECT", "2") // the target hears of a database only before a command for it
+	add(false, "SET", "{b}1", "v")
+	add(true, "SELECT", "3")
+	add(true, "MOVE", "{a}1", "2")
+	add(false, "SELECT", "3")
+	add(true, "SET", "{a}1", "v")
+	add(true, "SELECT", "0")
+	add(true, "SET", "{a}1", "v")
 	var slots slot.Set
 	slots.Add(slot.Of([]byte("a")))
 	for size := 1; size <= len(stream); size++ {

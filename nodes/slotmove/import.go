@@ -151,7 +151,7 @@ func (in *inbound) carryOut(a rules.Action) {
 	case rules.Hide:
 		do(func() {
 			m.cleaner.hide(a.Slots, true)
-			m.step(rules.Hidden{Link: in.id, Used: m.cleaner.used(a.Slots)})
+			m.step(rules.Hidden{Link: in.id, Used: m.firstUsed(a.Slots, m.Engine.KS.SlotLen)})
 		})
 	case rules.Show:
 		do(func() {

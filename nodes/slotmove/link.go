@@ -8,11 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/command"
 	"kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
@@ -84,6 +86,19 @@ func (l *targetConn) request(words ...string) error {
 	_, err := l.status(words...)
 	return err
 }
+
+// use selects a database, and reports whether the other node has it.
+func (l *targetConn) use(db int) (there bool, err error) {
+	err = l.request("SELECT", strconv.Itoa(db))
+	var refused refusal
+	if errors.As(err, &refused) && slices.Contains(noDatabase, refused) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// noDatabase are the replies to SELECT of nodes that do not have the database.
+var noDatabase = []refusal{command.ErrBadDB, command.ErrClusterSelect}
 
 // listen reads replies until the connection ends, and returns why. It calls answered for each answer to a message.
 func (l *targetConn) listen(answered func(text string)) error {

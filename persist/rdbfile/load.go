@@ -318,7 +318,8 @@ func (l *loader) key(batch *loadBatch, it *rdb.Item) (*loadBatch, error) {
 		if l.o.dbs == nil { // the replica tells more about the data of its master
 			l.d.log.Warningf("FATAL: Data file was created with a Redis server configured to handle more than %d databases. Exiting", l.d.ks.DBCount())
 			if l.d.ks.BySlot() {
-				l.d.log.Warningf("The file has keys of database %d. "+OneDatabase, it.DB)
+				l.d.log.Warningf("The file has keys of database %d, and 'cluster-databases' is %d. Start with 'cluster-databases %d' or more.",
+					it.DB, l.d.ks.DBCount(), it.DB+1)
 			}
 		}
 		return batch, MissingDBError{it.DB}

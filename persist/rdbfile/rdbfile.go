@@ -113,8 +113,13 @@ func (d *Dumps) HasTimed() bool {
 	return false
 }
 
-// OneDatabase says why a node of a cluster does not load what a node of Valkey 9 had in several databases.
-const OneDatabase = "A node of a cluster has only database 0 here: move the keys of the others there with the server that has written the file."
+// DatabasesDirective returns the name of the directive that says how many databases a keyspace has.
+func DatabasesDirective(ks *keyspace.Keyspace) string {
+	if ks.BySlot() {
+		return "cluster-databases"
+	}
+	return "databases"
+}
 
 // MissingDBError says that a file has keys of a database that the server does not have.
 type MissingDBError struct{ Number int }

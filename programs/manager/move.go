@@ -30,7 +30,7 @@ import (
 //
 // The target is told first that it owns a slot: if it crashed after the others had been told, nobody would
 // serve the slot. The source then deletes what it still has of the slot. So the slot must be empty in every
-// database of the source, which are several in Valkey 9.
+// database of the source.
 
 const (
 	openSlots     = 32                    // slots in one batch
@@ -178,7 +178,7 @@ func (p *pair) mustFit(slots []int) error {
 			return nil
 		}
 		return fmt.Errorf("*** Node %s has keys of the slot %d in its database %d, and node %s has no such database. The slot stays where it is.\n"+
-			"Move these keys to the database 0, or give the slot to a node of Valkey that has as many databases (cluster-databases).",
+			"Move these keys to the database 0, or give the slot to a node that has as many databases (cluster-databases).",
 			p.from.address(), slots[at], database, p.to.address())
 	})
 }

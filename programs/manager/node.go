@@ -115,8 +115,7 @@ func (n *node) checkIsEmpty() error {
 	return nil
 }
 
-// databases returns the numbers of the databases in which the node has keys. Only Valkey 9 has several databases in
-// cluster mode.
+// databases returns the numbers of the databases in which the node has keys.
 func (n *node) databases() ([]int, error) {
 	text, err := n.text("INFO", "keyspace")
 	return slices.Sorted(maps.Keys(client.ParseInfo(text).Databases())), err

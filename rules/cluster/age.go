@@ -16,7 +16,7 @@ import "kvorum/rules/cluster/bus"
 // Clocks of different hosts may differ by minutes, so times of other nodes are first translated to the clock of this host.
 // Nodes of kvorum say what time it is for them. A node of Redis only says when it got the newest answer of this node.
 //
-// A replica in front of data that it cannot have, in databases that only Valkey has in a cluster, is too old at once.
+// A replica in front of data that it cannot have, in databases that only its master has, is too old at once.
 //
 // COMPAT: cluster-data-age: a replica of Redis that has not reached its master since its start never takes over, unless
 // cluster-replica-validity-factor is 0.

@@ -132,7 +132,7 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 		x.stage = establishing
 		m.enter(x.Job, SendingEstablish, "")
 		m.enter(x.Job, ReadingEstablish, "")
-		m.do(x.link, Establish{x.link, append([]string{"CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", x.Source.String(),
+		m.do(x.link, Establish{x.link, x.set, append([]string{"CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", x.Source.String(),
 			"NAME", x.Name.String(), "FORMAT", Format, "SLOTSRANGE"}, Words(x.Slots)...)})
 	case Established:
 		m.enter(x.Job, WaitingToSnapshot, "")

@@ -3,6 +3,7 @@ package slotmove
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -65,6 +66,12 @@ const ReasonTooLate = "The source has granted the slots too late"
 
 // ReasonFlushed is why a move ends when all data of one of its nodes are deleted.
 const ReasonFlushed = "Data was flushed"
+
+// ReasonNoDatabase returns why a move ends when its slots have keys in a database that the target does not have.
+func ReasonNoDatabase(number int64) string {
+	return fmt.Sprintf("The slots have keys in database %d, and the target has no such database. Start the target with 'cluster-databases %d' or more",
+		number, number+1)
+}
 
 const (
 	reasonNoImport   = "CLUSTER SYNCSLOTS should only be used by slot migration clients"

@@ -103,6 +103,7 @@ type HangUp struct{ Link LinkID }
 // Establish asks the target whether it takes the slots. Established or Broken follows.
 type Establish struct {
 	Link  LinkID
+	Slots *Slots
 	Words []string
 }
 

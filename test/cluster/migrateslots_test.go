@@ -48,8 +48,11 @@ func awaitMove(t testing.TB, c *Cluster, n *Node, want string) {
 func totalKeys(c *Cluster) (sum int) {
 	for _, n := range c.Nodes() {
 		if n.Alive() && n.IsMaster() {
-			size, _ := strconv.Atoi(n.Ask("DBSIZE"))
-			sum += size
+			for _, db := range strings.Fields(sizes(n)) {
+				_, count, _ := strings.Cut(db, ":")
+				size, _ := strconv.Atoi(count)
+				sum += size
+			}
 		}
 	}
 	return sum

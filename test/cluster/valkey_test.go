@@ -41,8 +41,8 @@ func sizes(n *Node) string {
 	return strings.Join(out, " ")
 }
 
-// Slots of Valkey 9 move with the keys of all databases, by the nodes themselves and with MIGRATE. A node of kvorum,
-// which has only database 0, does not get such slots. A repair of a slot with keys on two nodes keeps all of them.
+// Slots of Valkey 9 move with the keys of all databases, by the nodes themselves and with MIGRATE. A node of kvorum
+// that has only database 0 does not get such slots. A repair of a slot with keys on two nodes keeps all of them.
 func TestSlotsOfValkeyMoveWithAllDatabases(t *testing.T) {
 	peer.UseValkey(t)
 	c := Start(t, "rrr", "", "--cluster-databases", "16", "--cluster-allow-replica-migration", "no")

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +26,7 @@ type Writers struct {
 	stop    chan struct{}
 	done    sync.WaitGroup
 	writers []*writer
+	asks    bool // ASK and TRYAGAIN are no faults: slots move key by key
 
 	mu     sync.Mutex
 	faults []string
@@ -32,6 +34,7 @@ type Writers struct {
 
 type writer struct {
 	w      *Writers
+	db     int
 	keys   []string
 	counts []int64 // value of each key as the last reply told
 	unsure []bool  // one more change may have happened
@@ -47,25 +50,49 @@ type wire struct {
 	replies *resp.ReplyReader
 }
 
+// do sends a request and returns its reply.
+func (c *wire) do(words ...string) (resp.Value, error) {
+	if _, err := c.Write(resp.AppendCommandStrings(nil, words...)); err != nil {
+		return resp.Value{}, err
+	}
+	return c.replies.Read()
+}
+
 // StartWriters starts n writers with so many keys each, all in slots for which in returns true.
 func StartWriters(t testing.TB, c *Cluster, n, keys int, in func(s int) bool) *Writers {
 	w := &Writers{c: c, stop: make(chan struct{})}
 	for i := range n {
-		one := &writer{w: w, conns: make(map[int]*wire), counts: make([]int64, keys), unsure: make([]bool, keys)}
-		for k := 0; len(one.keys) < keys; k++ {
-			if key := fmt.Sprintf("w%d:%d", i, k); in(slot.Of([]byte(key))) {
-				one.keys = append(one.keys, key)
-			}
-		}
-		for s := range one.owner {
-			one.owner[s] = c.Masters[0].Port
-		}
-		w.writers = append(w.writers, one)
-		w.done.Add(1)
-		go one.run()
+		w.start(0, "w"+strconv.Itoa(i), keys, in)
 	}
 	t.Cleanup(w.End)
 	return w
+}
+
+// StartWritersIn does what StartWriters does, with one writer in each of some databases. The keys of all writers have the
+// same names. With asks the writers follow ASK, too, and try again after TRYAGAIN.
+func StartWritersIn(t testing.TB, c *Cluster, databases []int, asks bool, keys int, in func(s int) bool) *Writers {
+	w := &Writers{c: c, stop: make(chan struct{}), asks: asks}
+	for _, db := range databases {
+		w.start(db, "w", keys, in)
+	}
+	t.Cleanup(w.End)
+	return w
+}
+
+// start starts a writer in a database. The names of its keys begin with prefix.
+func (w *Writers) start(db int, prefix string, keys int, in func(s int) bool) {
+	one := &writer{w: w, db: db, conns: make(map[int]*wire), counts: make([]int64, keys), unsure: make([]bool, keys)}
+	for k := 0; len(one.keys) < keys; k++ {
+		if key := fmt.Sprintf("%s:%d", prefix, k); in(slot.Of([]byte(key))) {
+			one.keys = append(one.keys, key)
+		}
+	}
+	for s := range one.owner {
+		one.owner[s] = w.c.Masters[0].Port
+	}
+	w.writers = append(w.writers, one)
+	w.done.Add(1)
+	go one.run()
 }
 
 // End stops the writers.
@@ -173,8 +200,10 @@ var errNoNode = errors.New("no node answers")
 // ask sends a request to the node that serves a key. An error says that the request may have been executed.
 func (one *writer) ask(key string, words []string) (resp.Value, error) {
 	s := slot.Of([]byte(key))
+	asked := 0 // port that ASK has named for the next attempt; 0: none
 	for end := time.Now().Add(patience); time.Now().Before(end); {
-		port := one.owner[s]
+		port, asking := cmp.Or(asked, one.owner[s]), asked != 0
+		asked = 0
 		c, err := one.dial(port)
 		if err != nil { // the node is down: another one may know who has taken over
 			one.owner[s] = one.another(port)
@@ -188,25 +217,32 @@ func (one *writer) ask(key string, words []string) (resp.Value, error) {
 			}
 			continue
 		}
-		if _, err = c.Write(resp.AppendCommandStrings(nil, words...)); err == nil {
-			var v resp.Value
-			if v, err = c.replies.Read(); err == nil {
-				text := string(v.Str)
-				switch {
-				case v.IsError() && strings.HasPrefix(text, "MOVED "):
-					_, addr, _ := strings.Cut(text[len("MOVED "):], ":")
-					one.owner[s], _ = strconv.Atoi(addr)
-					continue
-				case v.IsError() && (strings.HasPrefix(text, "CLUSTERDOWN") || strings.HasPrefix(text, "LOADING")):
-					time.Sleep(lookEvery)
-					continue
-				}
-				return v, nil
-			}
+		var v resp.Value
+		if asking {
+			_, err = c.do("ASKING")
 		}
-		c.Close()
-		delete(one.conns, port)
-		return resp.Value{}, err
+		if err == nil {
+			v, err = c.do(words...)
+		}
+		if err != nil {
+			c.Close()
+			delete(one.conns, port)
+			return resp.Value{}, err
+		}
+		kind, rest, _ := strings.Cut(string(v.Str), " ")
+		_, named, _ := strings.Cut(rest, ":")
+		switch {
+		case !v.IsError():
+			return v, nil
+		case kind == "MOVED":
+			one.owner[s], _ = strconv.Atoi(named)
+		case kind == "ASK" && one.w.asks:
+			asked, _ = strconv.Atoi(named)
+		case kind == "CLUSTERDOWN", kind == "LOADING", kind == "TRYAGAIN" && one.w.asks:
+			time.Sleep(lookEvery)
+		default:
+			return v, nil
+		}
 	}
 	one.w.fault("%s: %v", key, errNoNode)
 	return resp.Value{}, errNoNode
@@ -232,6 +268,11 @@ func (one *writer) dial(port int) (*wire, error) {
 		return nil, err
 	}
 	c := &wire{conn, resp.NewReplyReader(bufio.NewReader(conn))}
+	if one.db != 0 {
+		if v, err := c.do("SELECT", strconv.Itoa(one.db)); err != nil || v.IsError() {
+			return nil, errors.Join(fmt.Errorf("SELECT: %s", v.Str), err, c.Close())
+		}
+	}
 	one.conns[port] = c
 	return c, nil
 }
