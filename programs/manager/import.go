@@ -45,6 +45,13 @@ func (s *session) importKeys(words []string) error {
 		return err
 	}
 	for _, m := range s.masters() {
+		missing, err := m.lacks([]int{1})
+		if err != nil {
+			return err
+		}
+		if len(missing) == 0 {
+			job.Layout = ingest.Apart
+		}
 		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.nodeLogin(), ID: m.ID, Slots: m.Slots})
 	}
 	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
@@ -94,8 +101,8 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 		return err
 	}
 	if file.Log == nil {
-		if s.announceImport(file.Keys); s.dryRun {
-			return nil
+		if err := s.announceImport(job, file.Keys); err != nil || s.dryRun {
+			return err
 		}
 		return job.RunFile(file)
 	}
@@ -109,8 +116,9 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 	return errors.Join(err, server.Close())
 }
 
-// announceImport says which databases are imported, from the number of keys in each.
-func (s *session) announceImport(sizes map[int]int64) {
+// announceImport says which databases are imported, from the number of keys in each. It returns an error if a master
+// lacks a database that is to get keys.
+func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
 	total, all := int64(0), slices.Sorted(maps.Keys(sizes))
 	chosen, rest := s.databases, []int(nil)
 	if chosen == nil {
@@ -130,6 +138,20 @@ func (s *session) announceImport(sizes map[int]int64) {
 	if len(rest) > 0 {
 		s.warn("*** DB %s has keys, too. They are not imported without --databases all.\n", numbers(rest))
 	}
+	if job.Layout == ingest.Merged {
+		return nil
+	}
+	for _, m := range s.masters() {
+		missing, err := m.lacks(chosen)
+		if err != nil {
+			return err
+		}
+		if len(missing) > 0 {
+			return fmt.Errorf("[ERR] Keys keep their databases in a cluster that has several, and node %s has no database %s. "+
+				"Start all nodes with 'cluster-databases %d' or more, or choose other databases with --databases.", m.address(), numbers(missing), slices.Max(chosen)+1)
+		}
+	}
+	return nil
 }
 
 func numbers(list []int) string {
@@ -190,8 +212,8 @@ func (s *session) importFrom(job *ingest.Job) error {
 			sizes[db] += keys
 		}
 	}
-	if s.announceImport(sizes); s.dryRun {
-		return nil
+	if err := s.announceImport(job, sizes); err != nil || s.dryRun {
+		return err
 	}
 	return job.Run()
 }
@@ -240,7 +262,7 @@ func (s *session) sourceCluster(job *ingest.Job, first *node, login wire.Login) 
 	if err != nil {
 		return err
 	}
-	missing, err := first.lacks(job.Databases) // only nodes of Valkey 9 have several
+	missing, err := first.lacks(job.Databases)
 	if err != nil {
 		return err
 	}

@@ -246,7 +246,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 	}
 }
 
-// A cluster has one database. Keys that several databases have cannot all go there, and the import says so first.
+// Keys that several databases have cannot all go to a cluster with one database, and the import says so first.
 func TestImportRefusesKeysOfTwoDatabases(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "")

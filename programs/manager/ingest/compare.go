@@ -10,7 +10,10 @@ import (
 )
 
 // difference is a key that is not the same in the source and in the cluster.
-type difference struct{ key, what string }
+type difference struct {
+	key  name
+	what string
+}
 
 // eyes are connections by which keys are compared: one to the source and one to each master.
 type eyes struct {
@@ -103,8 +106,8 @@ func (j *Job) compare() error {
 }
 
 // compareAll compares all keys of the source, and returns those that differ.
-func (p *part) compareAll() (differ []string, err error) {
-	batches, ended := make(chan []string, comparers), make(chan error, comparers)
+func (p *part) compareAll() (differ []name, err error) {
+	batches, ended := make(chan []name, comparers), make(chan error, comparers)
 	var mu sync.Mutex // guards differ
 	for range comparers {
 		go func() {
@@ -122,7 +125,7 @@ func (p *part) compareAll() (differ []string, err error) {
 		if err = p.src.asks.use(db); err == nil {
 			err = p.src.asks.scan(func(keys []string) error {
 				select {
-				case batches <- keys:
+				case batches <- namesIn(p.Layout.into(db), keys):
 					return nil
 				case err := <-ended: // an error: there is more to compare
 					running--
@@ -142,7 +145,7 @@ func (p *part) compareAll() (differ []string, err error) {
 }
 
 // compareBatches compares batches of keys until there are no more, and tells what differs.
-func (p *part) compareBatches(batches <-chan []string, tell func([]difference)) error {
+func (p *part) compareBatches(batches <-chan []name, tell func([]difference)) error {
 	e, err := p.open()
 	if err != nil {
 		return err
@@ -159,8 +162,23 @@ func (p *part) compareBatches(batches <-chan []string, tell func([]difference)) 
 	return nil
 }
 
-// compareKeys returns the keys that differ between the source and the cluster. It changes keys.
-func (p *part) compareKeys(e *eyes, keys []string) (differ []difference, err error) {
+// compareKeys returns the keys that differ between the source and the cluster.
+func (p *part) compareKeys(e *eyes, names []name) (differ []difference, err error) {
+	err = eachDatabase(names, func(db int, keys []string) error {
+		found, err := p.compareIn(e, db, keys)
+		differ = append(differ, found...)
+		return err
+	})
+	return differ, err
+}
+
+// compareIn is compareKeys for keys of one database of the cluster. It changes keys.
+func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, err error) {
+	for _, r := range e.to {
+		if err := r.use(db); err != nil {
+			return nil, err
+		}
+	}
 	for some := range e.src.portions(keys, scanKeys) {
 		some = slices.DeleteFunc(some, func(k string) bool { return !p.wants([]byte(k)) })
 		parts := map[*reader][]string{}
@@ -181,7 +199,7 @@ func (p *part) compareKeys(e *eyes, keys []string) (differ []difference, err err
 				failed = append(failed, err)
 			})
 		}
-		look(e.src, func() ([]dumped, error) { return p.src.dump(e.src, some) })
+		look(e.src, func() ([]dumped, error) { return p.src.dump(e.src, db, some) })
 		for r := range maps.Keys(parts) {
 			look(r, func() ([]dumped, error) { return r.dump(parts[r]) })
 		}
@@ -197,7 +215,7 @@ func (p *part) compareKeys(e *eyes, keys []string) (differ []difference, err err
 			at[to]++
 			what := ""
 			switch {
-			case theirs.value == nil && ours.value == nil, theirs.value == nil && !p.mayReplace(k):
+			case theirs.value == nil && ours.value == nil, theirs.value == nil && !p.mayReplace(name{db, k}):
 			case theirs.value == nil || ours.value == nil:
 				if !theirs.expires() && !ours.expires() { // else only one of the servers has noticed that the key is due
 					what = map[bool]string{true: "only the cluster has it", false: "only the source has it"}[theirs.value == nil]
@@ -208,7 +226,7 @@ func (p *part) compareKeys(e *eyes, keys []string) (differ []difference, err err
 				unsure = append(unsure, pair{k, theirs.db, to})
 			}
 			if what != "" {
-				differ = append(differ, difference{k, what})
+				differ = append(differ, difference{name{db, k}, what})
 			}
 		}
 		spoiled, err := p.compareContents(e.src, unsure)
@@ -253,7 +271,7 @@ func (p *part) compareContents(src *reader, pairs []pair) (differ []difference, 
 		}
 		for i := range keys {
 			if theirs[i] != ours[i] {
-				differ = append(differ, difference{keys[i], "the values differ"})
+				differ = append(differ, difference{name{p.Layout.into(g.db), keys[i]}, "the values differ"})
 			}
 		}
 	}

@@ -15,6 +15,9 @@
 //
 // A key that was written is copied as a whole, so no command has to be executed twice or divided between nodes.
 //
+// A cluster with one database gets the keys of all imported databases there. In one with several databases each key
+// keeps the number of its database: see Layout.
+//
 // A Journal on the disk tells which keys the cluster had before, and which ones an import has brought. So an import
 // that was killed can be continued, and never overwrites or deletes keys of the cluster that it has not brought.
 //

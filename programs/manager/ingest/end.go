@@ -47,13 +47,13 @@ const (
 
 // ending is what the last turns know about a source.
 type ending struct {
-	suspects []string // keys that may differ
-	noPause  string   // why the writers of the source cannot wait; "" if they can
-	paused   bool     // writers of the source wait
-	quiet    bool     // nobody has written during the turn
-	offset   int64    // end of the stream when the cluster had everything
-	emptied  bool     // the source has been emptied
-	unsure   bool     // the connection broke while the source was emptied
+	suspects []name // keys that may differ
+	noPause  string // why the writers of the source cannot wait; "" if they can
+	paused   bool   // writers of the source wait
+	quiet    bool   // nobody has written during the turn
+	offset   int64  // end of the stream when the cluster had everything
+	emptied  bool   // the source has been emptied
+	unsure   bool   // the connection broke while the source was emptied
 }
 
 // eachLeft calls f for all sources that were not emptied, at the same time, and waits.
@@ -150,7 +150,7 @@ func (p *part) copyLast() ([]difference, error) {
 		return nil, err
 	}
 	keys := append(written, p.suspects...)
-	slices.Sort(keys)
+	slices.SortFunc(keys, compareNames)
 	differ, err := p.compareKeys(p.readers(), slices.Compact(keys))
 	if err == nil {
 		err = p.src.reach()

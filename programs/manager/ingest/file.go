@@ -143,7 +143,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 		switch {
 		case it.Kind == rdb.KindKey && !absent(it):
 			file.Keys[it.DB]++
-			if p.loads(it) {
+			if j.Layout == Merged && p.loads(it) {
 				seen.add(it)
 			}
 		case it.Kind == rdb.KindEnd:

@@ -60,7 +60,7 @@ func TestInterruptedImportsTellHowToGoOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if sent {
-			j.journal.brings("key")
+			j.journal.brings(name{0, "key"})
 		}
 		j.Interrupt()
 		err := j.finish(errInterrupted)
@@ -77,7 +77,7 @@ func TestInterruptedImportIntoAnotherClusterIsForgotten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old.brings("key")
+	old.brings(name{0, "key"})
 	if err := old.close(); err != nil {
 		t.Fatal(err)
 	}

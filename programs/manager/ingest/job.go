@@ -23,6 +23,7 @@ type Job struct {
 	Sources []*Server // servers that are copied; none for a file
 	// Databases are those that are copied. nil stands for all.
 	Databases []int
+	Layout    Layout
 	Pattern   string // only keys that match; "" for all
 	Replace   bool   // keys of the cluster are overwritten
 	Move      bool   // the servers are emptied at the end
@@ -52,7 +53,7 @@ type part struct {
 	src   *source // nil for a file
 	sinks []*sink
 	owner [slot.Count]*sink
-	large []string // keys that are too large to be copied from the snapshot
+	large []name // keys that are too large to be copied from the snapshot
 
 	libraries []string // functions of a file
 	value     []byte   // memory for the value of a key
@@ -156,9 +157,9 @@ func (j *Job) begin() (err error) {
 			if err != nil {
 				return err
 			}
-			err = r.scan(func(keys []string) error {
+			err = r.scanAll(func(db int, keys []string) error {
 				for _, k := range keys {
-					own = append(own, hash([]byte(k)))
+					own = append(own, name{db, k}.hash())
 				}
 				return nil
 			})
@@ -206,7 +207,7 @@ func (j *Job) Run() (err error) {
 	}
 	defer func() { err = j.finish(err) }()
 	for _, s := range j.Sources {
-		src, err := openSource(s, j.Databases)
+		src, err := openSource(s, j.Databases, j.Layout)
 		if err != nil {
 			return err
 		}
@@ -314,11 +315,14 @@ func (p *part) forget() error {
 		return nil
 	}
 	for _, k := range p.sinks {
-		if err := k.to.scan(func(keys []string) error {
-			brought := slices.DeleteFunc(keys, func(key string) bool { return !p.covers(key) || !p.journal.hasBrought(key) })
+		if err := k.to.scanAll(func(db int, keys []string) error {
+			if !p.src.every && len(p.src.feeding(db)) == 0 { // this import is about other databases
+				return nil
+			}
+			brought := slices.DeleteFunc(keys, func(key string) bool { return !p.covers(key) || !p.journal.hasBrought(name{db, key}) })
 			there := make([]bool, len(brought))
-			for _, db := range p.src.databases() {
-				if err := p.src.asks.use(db); err != nil {
+			for _, from := range p.src.feeding(db) {
+				if err := p.src.asks.use(from); err != nil {
 					return err
 				}
 				some, err := p.src.asks.exist(brought)
@@ -335,7 +339,7 @@ func (p *part) forget() error {
 					gone = append(gone, key)
 				}
 			}
-			return p.again(gone)
+			return p.againIn(db, gone)
 		}); err != nil {
 			return err
 		}
@@ -358,28 +362,31 @@ func (p *part) wants(key []byte) bool {
 }
 
 // mayReplace reports whether a key of the cluster may be overwritten or deleted.
-func (j *Job) mayReplace(key string) bool { return j.Replace || !j.journal.had(key) }
+func (j *Job) mayReplace(n name) bool { return j.Replace || !j.journal.had(n) }
 
 // restore writes a key, in the form that sink.restore takes.
-func (p *part) restore(key string, value []byte, due int64, replace bool) error {
-	p.journal.brings(key)
-	return p.ownerOf([]byte(key)).restore(key, value, due, replace)
+func (p *part) restore(n name, value []byte, due int64, replace bool) error {
+	p.journal.brings(n)
+	return p.ownerOf([]byte(n.key)).restore(n, value, due, replace)
 }
 
 // again copies keys as they are now, also those that are gone.
-func (p *part) again(keys []string) error {
+func (p *part) again(names []name) error { return eachDatabase(names, p.againIn) }
+
+// againIn is again for keys of one database of the cluster.
+func (p *part) againIn(db int, keys []string) error {
 	keys = slices.DeleteFunc(keys, func(k string) bool { return !p.wants([]byte(k)) })
 	for some := range p.src.asks.portions(keys, batchKeys) {
-		values, err := p.src.dump(p.src.asks, some)
+		values, err := p.src.dump(p.src.asks, db, some)
 		if err != nil {
 			return err
 		}
 		for i, k := range some {
-			switch {
+			switch n := (name{db, k}); {
 			case values[i].value != nil:
-				err = p.restore(k, values[i].value, values[i].due, p.mayReplace(k))
-			case p.mayReplace(k):
-				err = p.ownerOf([]byte(k)).unlink(k)
+				err = p.restore(n, values[i].value, values[i].due, p.mayReplace(n))
+			case p.mayReplace(n):
+				err = p.ownerOf([]byte(k)).unlink(n)
 			}
 			if err != nil {
 				return err

@@ -56,6 +56,12 @@ type Journal struct {
 // at the beginning of a key count.
 func hash(key []byte) uint64 { return min(checksum.CRC64(1, key), doneMark-1) }
 
+// hash returns the hash by which the journal knows a key. The odd factor spreads the number of the database over all bits,
+// so that similar keys of two databases do not collide.
+func (n name) hash() uint64 {
+	return min(hash([]byte(n.key))^uint64(n.db)*0x9e3779b97f4a7c15, doneMark-1)
+}
+
 // Exists reports whether an import with this journal was interrupted.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
@@ -183,29 +189,29 @@ func (j *Journal) damaged() error {
 }
 
 // had reports whether the cluster had a key before the import.
-func (j *Journal) had(key string) bool {
+func (j *Journal) had(n name) bool {
 	if len(j.own) == 0 {
 		return false
 	}
-	_, found := slices.BinarySearch(j.own, hash([]byte(key)))
+	_, found := slices.BinarySearch(j.own, n.hash())
 	return found
 }
 
 // hasBrought reports whether the interrupted import has brought a key.
-func (j *Journal) hasBrought(key string) bool {
-	_, found := slices.BinarySearch(j.brought, hash([]byte(key)))
-	return found && !j.had(key)
+func (j *Journal) hasBrought(n name) bool {
+	_, found := slices.BinarySearch(j.brought, n.hash())
+	return found && !j.had(n)
 }
 
 // brings records that a key is about to be sent to the cluster. The key must not be sent before flush.
-func (j *Journal) brings(key string) {
+func (j *Journal) brings(n name) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.end > 0 {
 		return
 	}
 	j.sends = true
-	h := hash([]byte(key))
+	h := n.hash()
 	j.write(h)
 	if j.stays {
 		j.fresh = append(j.fresh, h)

@@ -54,11 +54,11 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	if !p.loads(it) {
 		return nil
 	}
-	key := string(it.Key)
+	n := name{p.Layout.into(it.DB), string(it.Key)}
 	if err := it.Lacks(); err != nil && p.ownerOf(it.Key).kvorum { // another server may have the type
 		p.left++
 		if p.leftFor == nil {
-			p.leftFor = fmt.Errorf("%q: %w", key, err)
+			p.leftFor = fmt.Errorf("%q: %w", n, err)
 		}
 		if p.src != nil {
 			return fmt.Errorf("[ERR] The server has a key that the cluster cannot have: %w", p.leftFor)
@@ -67,7 +67,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	}
 	if it.Large() {
 		if file == nil {
-			p.large = append(p.large, key)
+			p.large = append(p.large, n)
 			return nil
 		}
 		value = make([]byte, in.Offset()-from)
@@ -80,7 +80,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	if cap(p.value) > keepBytes {
 		defer func() { p.value = nil }()
 	}
-	return p.restore(key, p.value, it.Due, p.Replace || p.journal.hasBrought(key))
+	return p.restore(n, p.value, it.Due, p.Replace || p.journal.hasBrought(n))
 }
 
 // absent reports whether a key of a snapshot is due, or was a copy of a key that another server had.
@@ -92,7 +92,7 @@ func (p *part) loads(it *rdb.Item) bool {
 		return false
 	}
 	if p.src != nil {
-		return slices.Contains(p.src.dbs, it.DB) // nobody changes the list before the stream is followed
+		return p.src.copies(it.DB) // needs no lock: nobody else uses the list before the stream is followed
 	}
 	return len(p.Databases) == 0 || slices.Contains(p.Databases, it.DB)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -319,6 +320,23 @@ func (r *reader) scan(take func(keys []string) error) error {
 			return nil
 		}
 	}
+}
+
+// scanAll is scan for each database that has keys.
+func (r *reader) scanAll(take func(db int, keys []string) error) error {
+	info, err := r.info("keyspace")
+	if err != nil {
+		return err
+	}
+	for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
+		if err := r.use(db); err != nil {
+			return err
+		}
+		if err := r.scan(func(keys []string) error { return take(db, keys) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readAll has the requests that read a whole value of a type. Replies of the first kind have no order.

@@ -57,7 +57,7 @@ func (p *part) copyByScan(reply string) error {
 		if err := names.scan(func(keys []string) error {
 			p.copied.Add(int64(len(keys)))
 			p.shown.done.Add(int64(len(keys)))
-			return p.again(keys)
+			return p.againIn(p.Layout.into(db), keys)
 		}); err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func (p *part) copyByScan(reply string) error {
 }
 
 // differing makes keys count as written if nobody tells which ones are: they are copied again.
-func (src *source) differing(keys []string) {
+func (src *source) differing(keys []name) {
 	if !src.scans() {
 		return
 	}

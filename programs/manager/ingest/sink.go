@@ -18,8 +18,9 @@ const (
 	keepBytes  = 1 << 20  // a batch whose memory is larger gives it back
 )
 
-// batch is some requests for one master, each about one key.
+// batch is some requests for one master, each about one key of the same database.
 type batch struct {
+	db       int
 	requests []byte
 	keys     []string
 }
@@ -91,6 +92,9 @@ func (k *sink) failed() error {
 
 // send sends a batch and reads the replies, none of which has more than one line.
 func (k *sink) send(b *batch) error {
+	if err := k.to.use(b.db); err != nil {
+		return fmt.Errorf("[ERR] Node %s takes no keys of database %d: %w", k.to.Address, b.db, err)
+	}
 	k.to.busy.Lock()
 	defer k.to.busy.Unlock()
 	if err := k.to.Send(b.requests); err != nil {
@@ -117,7 +121,10 @@ func (k *sink) send(b *batch) error {
 
 // restore adds a request that writes a key. value is its type and its bytes, as an RDB file has them, and the end of a
 // payload. due is a Unix time in milliseconds, or negative.
-func (k *sink) restore(key string, value []byte, due int64, replace bool) error {
+func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
+	if err := k.turnTo(n.db); err != nil {
+		return err
+	}
 	if !k.kvorum {
 		value = k.recoder.For(k.valkey, value)
 	}
@@ -130,7 +137,7 @@ func (k *sink) restore(key string, value []byte, due int64, replace bool) error 
 	}
 	b := resp.AppendArrayHead(k.next.requests, words)
 	b = append(b, "$7\r\nRESTORE\r\n"...)
-	b = resp.AppendBulk(b, []byte(key))
+	b = resp.AppendBulk(b, []byte(n.key))
 	var digits [20]byte
 	b = resp.AppendBulk(b, strconv.AppendInt(digits[:0], max(due, 0), 10))
 	b = resp.AppendBulk(b, value)
@@ -140,12 +147,27 @@ func (k *sink) restore(key string, value []byte, due int64, replace bool) error 
 	if replace {
 		b = append(b, "$7\r\nREPLACE\r\n"...)
 	}
-	return k.add(key, b)
+	return k.add(n.key, b)
 }
 
 // unlink adds a request that deletes a key.
-func (k *sink) unlink(key string) error {
-	return k.add(key, resp.AppendCommandStrings(k.next.requests, "UNLINK", key))
+func (k *sink) unlink(n name) error {
+	if err := k.turnTo(n.db); err != nil {
+		return err
+	}
+	return k.add(n.key, resp.AppendCommandStrings(k.next.requests, "UNLINK", n.key))
+}
+
+// turnTo makes the next batch one for a database. Requests about another database are handed over first.
+func (k *sink) turnTo(db int) error {
+	if k.next.db == db {
+		return nil
+	}
+	if err := k.flush(); err != nil {
+		return err
+	}
+	k.next.db = db
+	return nil
 }
 
 // add takes the requests of the next batch, to which one about a key was added.

@@ -24,21 +24,22 @@ type source struct {
 	link     *wire.Conn // the connection of a replica
 	table    *command.Table
 	server   *Server
+	layout   Layout
 	every    bool      // all databases are copied, also those that get their first key later
 	start    int64     // offset of the stream at the snapshot
 	compared time.Time // when the newest comparison of all keys began, if the source is copied by SCAN and DUMP; else zero
 	stopping chan struct{}
 
 	mu      sync.Mutex
-	dbs     []int           // databases that are copied
-	written map[string]bool // keys that were written and not copied since
-	offset  int64           // how far the stream has been read
-	err     error           // why the stream has ended, or is of no use
+	dbs     []int         // databases that are copied
+	written map[name]bool // keys that were written and not copied since
+	offset  int64         // how far the stream has been read
+	err     error         // why the stream has ended, or is of no use
 }
 
 // openSource connects to a server whose databases dbs are copied. Without any, all are.
-func openSource(s *Server, dbs []int) (*source, error) {
-	src := &source{server: s, dbs: slices.Clone(dbs), every: len(dbs) == 0, written: map[string]bool{}, stopping: make(chan struct{})}
+func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
+	src := &source{server: s, layout: layout, dbs: slices.Clone(dbs), every: len(dbs) == 0, written: map[name]bool{}, stopping: make(chan struct{})}
 	var err error
 	if src.table, err = command.NewTable(all.Families()...); err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		args[i] = v.Elems[i].Str
 	}
 	emptied := false
-	switch name := strings.ToLower(string(args[0])); name {
+	switch strings.ToLower(string(args[0])) {
 	case "select":
 		if len(args) > 1 {
 			db, _ = strconv.Atoi(string(args[1])) // a master sends only numbers
@@ -185,14 +186,25 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		}
 	}
 	refs, _ := spec.AppendKeys(args, nil) // a command without keys has none
+	if spec.TargetDB != nil && len(refs) > 0 && spec.TargetDB(args) >= 0 {
+		src.writes(int(spec.TargetDB(args)), args[refs[len(refs)-1].Arg])
+		refs = refs[:1] // the key from which the value comes
+	}
 	for _, r := range refs {
-		src.written[string(args[r.Arg])] = true
+		src.writes(db, args[r.Arg])
 	}
 	return db
 }
 
+// writes remembers that a key was written, if its database is copied. mu is held.
+func (src *source) writes(db int, key []byte) {
+	if src.copies(db) {
+		src.written[name{src.layout.into(db), string(key)}] = true
+	}
+}
+
 // take returns the keys that were written since the last call.
-func (src *source) take() (keys []string, err error) {
+func (src *source) take() (keys []name, err error) {
 	src.mu.Lock()
 	defer src.mu.Unlock()
 	for k := range src.written {
@@ -214,6 +226,11 @@ func (src *source) databases() []int {
 	src.mu.Lock()
 	defer src.mu.Unlock()
 	return slices.Clone(src.dbs)
+}
+
+// feeding returns the databases that are copied into a database of the cluster.
+func (src *source) feeding(db int) []int {
+	return slices.DeleteFunc(src.databases(), func(from int) bool { return src.layout.into(from) != db })
 }
 
 // reach waits until the stream has been read to the end that it has now.
@@ -286,10 +303,10 @@ func (src *source) snapshot() (io.Reader, error) {
 	return data, err
 }
 
-// dump reads keys from all databases that are copied. A cluster has one database, so a key must not be in several.
-func (src *source) dump(r *reader, keys []string) ([]dumped, error) {
+// dump reads keys from all databases that are copied into a database of the cluster. A key must not be in several of them.
+func (src *source) dump(r *reader, into int, keys []string) ([]dumped, error) {
 	all := make([]dumped, len(keys))
-	for _, db := range src.databases() {
+	for _, db := range src.feeding(into) {
 		if err := r.use(db); err != nil {
 			return nil, err
 		}
@@ -312,13 +329,13 @@ func (src *source) dump(r *reader, keys []string) ([]dumped, error) {
 
 // collision is the error for keys that several databases have.
 func collision(count int, first string) error {
-	return fmt.Errorf("[ERR] A cluster has only one database, and %d keys are in several of those that are imported, such as %q. "+
-		"Rename them, or choose other databases with --databases.", count, first)
+	return fmt.Errorf("[ERR] The cluster has only one database, and %d keys are in several of those that are imported, such as %q. "+
+		"Rename them, choose other databases with --databases, or start the nodes with more (cluster-databases).", count, first)
 }
 
-// compareDatabases returns an error if several of the databases that are copied have the same key.
+// compareDatabases returns an error if several of the databases that are copied into database 0 have the same key.
 func (src *source) compareDatabases() error {
-	dbs := src.databases()
+	dbs := src.feeding(0)
 	count, first := 0, ""
 	for i := range dbs {
 		if i+1 == len(dbs) {
