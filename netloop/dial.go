@@ -38,14 +38,33 @@ func (l *Loop) Adopt(conn net.Conn, data any) error {
 // AdoptTLS does what Adopt does, after it has encrypted the connection as its client. It waits for
 // the handshake until the time limit at most.
 func (s *Server) AdoptTLS(conn net.Conn, data any, config *tls.Config, limit time.Time) error {
+	in, err := s.encryptOutgoing(conn, config, limit)
+	if err != nil {
+		return err
+	}
+	return s.assign(0).admit(in, data)
+}
+
+// AdoptTLS does what Server.AdoptTLS does, for one loop.
+func (l *Loop) AdoptTLS(conn net.Conn, data any, config *tls.Config, limit time.Time) error {
+	in, err := l.server.encryptOutgoing(conn, config, limit)
+	if err != nil {
+		return err
+	}
+	l.count.Add(1)
+	return l.admit(in, data)
+}
+
+// encryptOutgoing takes a connection over and does the handshake of TLS as its client.
+func (s *Server) encryptOutgoing(conn net.Conn, config *tls.Config, limit time.Time) (incoming, error) {
 	in, err := takeOver(conn)
 	if err != nil {
-		return fmt.Errorf("netloop: adopt a connection: %w", err)
+		return in, fmt.Errorf("netloop: adopt a connection: %w", err)
 	}
 	waiting := in.waiting(s.turns)
 	if !s.addHandshake(waiting) {
 		_ = waiting.Close() // the server has ended
-		return ErrShutdown
+		return in, ErrShutdown
 	}
 	defer s.running.Done()
 	_ = waiting.SetDeadline(limit) // fails if Shutdown has closed the socket, and then the handshake fails too
@@ -56,9 +75,9 @@ func (s *Server) AdoptTLS(conn net.Conn, data any, config *tls.Config, limit tim
 	s.removeHandshake(waiting)
 	if err != nil {
 		_ = waiting.Close() // err says what is wrong
-		return fmt.Errorf("netloop: TLS handshake: %w", err)
+		return in, fmt.Errorf("netloop: TLS handshake: %w", err)
 	}
-	return s.assign(0).admit(in, data)
+	return in, nil
 }
 
 // admit takes a connection that l.count includes already.

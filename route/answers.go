@@ -1,205 +1,215 @@
 package route
 
 import (
-	"crypto/subtle"
+	"strconv"
 	"strings"
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
 
 	"kvorum/command"
+	"kvorum/command/conncmd"
 	"kvorum/resp"
 )
 
-// answers are the commands that concern only the connection of the client: the proxy answers them.
-var answers = map[string]func(s *session, args [][]byte){
-	"ping":           ping,
-	"echo":           echo,
-	"quit":           quit,
-	"auth":           auth,
-	"hello":          hello,
-	"select":         selectDB,
-	"client|setname": setName,
-	"client|getname": getName,
-	"client|setinfo": setInfo,
-	"client|id":      clientID,
-}
+// Commands that concern only the connection of the client.
 
-const ok = "+OK"
+var (
+	okReply   = []byte("+OK\r\n")
+	pongReply = []byte("+PONG\r\n")
+)
 
-// say answers with a text that is one line.
-func (s *session) say(line string) { s.Answer(append(resp.AppendLine(nil, line), "\r\n"...)) }
+// intReply returns a number as it is sent.
+func intReply(n int64) []byte { return append(num.AppendInt([]byte{':'}, n), "\r\n"...) }
 
-// arity reports whether a request has from least to most arguments, its name included, and answers it if not.
-func (s *session) arity(args [][]byte, least, most int) bool {
-	if len(args) >= least && len(args) <= most {
-		return true
-	}
-	s.say("-ERR wrong number of arguments for '" + ascii.Lower(string(args[0])) + "' command")
-	return false
-}
-
-// login reports whether the client may send commands, and answers if it may not.
-func (s *session) login() bool {
-	if !s.known {
-		s.Answer([]byte(errNoAuth))
-	}
-	return s.known
-}
-
-func ping(s *session, args [][]byte) {
+func ping(s *session, args [][]byte) []byte {
 	switch {
-	case !s.arity(args, 1, 2) || !s.login():
+	case len(args) > 2:
+		return lineReply("-ERR wrong number of arguments for 'ping' command")
+	case s.topics != nil && s.kind.proto == 2:
+		return resp.AppendCommand(nil, []byte("pong"), append(args[1:], nil)[0])
 	case len(args) == 2:
-		s.Answer(resp.AppendBulk(nil, args[1]))
-	default:
-		s.Answer(pong)
+		return resp.AppendBulk(nil, args[1])
 	}
+	return pongReply
 }
 
-var pong = []byte("+PONG\r\n")
+func echo(_ *session, args [][]byte) []byte { return resp.AppendBulk(nil, args[1]) }
 
-func echo(s *session, args [][]byte) {
-	if s.arity(args, 2, 2) && s.login() {
-		s.Answer(resp.AppendBulk(nil, args[1]))
-	}
-}
-
-func quit(s *session, _ [][]byte) {
-	s.say(ok)
+func quit(s *session, _ [][]byte) []byte {
+	s.Answer(okReply)
 	s.End()
+	return nil
 }
 
-func auth(s *session, args [][]byte) {
-	if !s.arity(args, 2, 3) {
-		return
-	}
-	user := []byte(defaultUser)
-	if len(args) == 3 {
-		user = args[1]
-	}
-	if s.passes(user, args[len(args)-1]) {
-		s.say(ok)
-	}
+func role(*session, [][]byte) []byte { return []byte("*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n") }
+
+// noCluster answers as a server does that is no node of a cluster: client libraries find out by this reply how to talk to it.
+func noCluster(*session, [][]byte) []byte {
+	return lineReply("-ERR This instance has cluster support disabled")
 }
 
-// defaultUser is the only user of the proxy's clients.
-const defaultUser = "default"
-
-// passes checks a password and answers if it is wrong.
-func (s *session) passes(user, password []byte) bool {
-	want := s.pool.options.Password
-	if want == "" {
-		s.say("-ERR Client sent AUTH, but no password is set")
-		return false
-	}
-	s.known = string(user) == defaultUser && subtle.ConstantTimeCompare(password, []byte(want)) == 1
-	if !s.known {
-		s.say("-ERR invalid password")
-	}
-	return s.known
+func reset(s *session, _ [][]byte) []byte {
+	s.forget()
+	s.kind, s.name, s.noEvict = linkKind{proto: 2}, "", false
+	s.setReplies(repliesOn)
+	s.welcome()
+	return []byte("+RESET\r\n")
 }
 
-func selectDB(s *session, args [][]byte) {
-	if !s.arity(args, 2, 2) || !s.login() {
-		return
-	}
-	switch n, isNumber := num.ParseInt64(args[1]); {
-	case !isNumber:
-		s.say("-ERR value is not an integer or out of range")
-	case n != 0:
-		s.say("-ERR DB index is out of range: clients of the proxy have only database 0")
-	default:
-		s.say(ok)
-	}
-}
+// errOneDatabase is the reply to a command that names a database in a pool whose clients have only one.
+const errOneDatabase = "-ERR DB index is out of range: clients of this pool have only database 0"
 
-func hello(s *session, args [][]byte) {
-	proto := s.proto
-	if len(args) > 1 {
-		n, isNumber := num.ParseInt64(args[1])
-		if !isNumber {
-			s.say("-ERR Protocol version is not an integer or out of range")
-			return
+func (j *job) selectDB(_ *rule, args [][]byte) []byte {
+	b := j.branch
+	n, isNumber := num.ParseInt64(args[1])
+	switch {
+	case n != 0 && b.layout.options.DB != 0:
+		return lineReply(errOneDatabase)
+	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
+		if reply := j.runAlone(newErrand(b.anyKey(), true, args...)); isError(reply) {
+			return inPlainWords(reply)
 		}
-		if n < 2 || n > 3 {
-			s.say("-NOPROTO unsupported protocol version")
-			return
+		b.databases = max(b.databases, int(n)+1)
+	}
+	j.kind.db = int32(n)
+	return okReply
+}
+
+// inPlainWords returns the error of a cluster node with one database as a server with one database words it.
+func inPlainWords(reply []byte) []byte {
+	if strings.HasPrefix(string(reply), "-ERR SELECT is not allowed in cluster mode") {
+		return lineReply("-ERR DB index is out of range")
+	}
+	return reply
+}
+
+func (j *job) noTouch(_ *rule, args [][]byte) []byte {
+	reply := j.runAlone(newErrand(j.branch.anyKey(), true, args...))
+	if !isError(reply) {
+		j.kind.noTouch = ascii.EqualFold(args[2], "on")
+	}
+	return reply
+}
+
+func noEvict(s *session, args [][]byte) []byte {
+	if !ascii.EqualFold(args[2], "on") && !ascii.EqualFold(args[2], "off") {
+		return lineReply(command.ErrSyntax)
+	}
+	s.noEvict = ascii.EqualFold(args[2], "on")
+	return okReply
+}
+
+func (j *job) hello(_ *rule, args [][]byte) []byte {
+	o, problem := conncmd.ParseHello(args)
+	if problem != "" {
+		return lineReply(problem)
+	}
+	if o.Login {
+		if refusal := j.logIn(credentials{string(o.User), string(o.Password)}); refusal != nil {
+			return refusal
 		}
-		proto = uint8(n)
+	} else if !j.known && j.anonymous {
+		j.tryAnonymous()
 	}
-	name := s.name
-	for i := 2; i < len(args); {
-		switch rest := len(args) - i - 1; {
-		case ascii.EqualFold(args[i], "auth") && rest >= 2:
-			if !s.passes(args[i+1], args[i+2]) {
-				return
-			}
-			i += 3
-		case ascii.EqualFold(args[i], "setname") && rest >= 1:
-			name = string(args[i+1])
-			i += 2
-		default:
-			s.say("-ERR Syntax error in HELLO option '" + string(args[i]) + "'")
-			return
-		}
+	if !j.known {
+		return lineReply(conncmd.ErrHelloNoAuth)
 	}
-	if !s.login() {
-		return
+	if o.Named {
+		j.name = string(o.Name)
 	}
-	s.proto, s.name = proto, name
-	w := resp.Writer{Proto: proto}
+	if o.Proto != 0 {
+		j.kind.proto = o.Proto
+	}
+	w := j.writer()
 	w.Map(7)
 	w.BulkString("server")
 	w.BulkString("redis") // client libraries check this name
 	w.BulkString("version")
 	w.BulkString(command.RedisVersion)
 	w.BulkString("proto")
-	w.Int(int64(proto))
+	w.Int(int64(j.kind.proto))
 	w.BulkString("id")
-	w.Int(int64(s.id))
+	w.Int(int64(j.id))
 	w.BulkString("mode")
 	w.BulkString("standalone")
 	w.BulkString("role")
 	w.BulkString("master")
 	w.BulkString("modules")
 	w.Array(0)
-	s.Answer(w.B)
+	return w.B
 }
 
-func setName(s *session, args [][]byte) {
-	if !s.arity(args, 3, 3) || !s.login() {
-		return
-	}
-	if strings.ContainsFunc(string(args[2]), func(r rune) bool { return r < '!' || r > '~' }) {
-		s.say("-ERR Client names cannot contain spaces, newlines or special characters.")
-		return
+func setName(s *session, args [][]byte) []byte {
+	if !conncmd.Printable(args[2]) {
+		return lineReply(conncmd.ErrClientName)
 	}
 	s.name = string(args[2])
-	s.say(ok)
+	return okReply
 }
 
-func getName(s *session, args [][]byte) {
+func getName(s *session, _ [][]byte) []byte {
+	w := s.writer()
+	if s.name == "" {
+		w.Null()
+	} else {
+		w.BulkString(s.name)
+	}
+	return w.B
+}
+
+func setInfo(s *session, args [][]byte) []byte {
+	field := &s.lib
 	switch {
-	case !s.arity(args, 2, 2) || !s.login():
-	case s.name == "":
-		w := resp.Writer{Proto: s.proto}
-		command.Null(&w)
-		s.Answer(w.B)
-	default:
-		s.Answer(resp.AppendBulk(nil, []byte(s.name)))
+	case ascii.EqualFold(args[2], "lib-ver"):
+		field = &s.version
+	case !ascii.EqualFold(args[2], "lib-name"):
+		return lineReply("-ERR Unrecognized option '" + command.Text(args[2]) + "'")
 	}
+	if !conncmd.Printable(args[3]) {
+		return lineReply("-ERR " + command.Text(args[2]) + " cannot contain spaces, newlines or special characters.")
+	}
+	*field = string(args[3])
+	return okReply
 }
 
-// setInfo accepts name and version of the client's library. Nothing shows them.
-func setInfo(s *session, args [][]byte) {
-	if s.arity(args, 4, 4) && s.login() {
-		s.say(ok)
+func clientID(s *session, _ [][]byte) []byte { return intReply(int64(s.id)) }
+
+// replyMode is what CLIENT REPLY has set.
+type replyMode uint8
+
+const (
+	repliesOn replyMode = iota
+	repliesOff
+	replySkipped // the reply to the request with the number session.skipped is dropped
+)
+
+func clientReply(s *session, args [][]byte) []byte {
+	switch {
+	case ascii.EqualFold(args[2], "on"):
+		s.setReplies(repliesOn)
+		return okReply
+	case ascii.EqualFold(args[2], "off"):
+		s.setReplies(repliesOff)
+	case !ascii.EqualFold(args[2], "skip"):
+		return lineReply(command.ErrSyntax)
+	case s.replies != repliesOff:
+		s.skipped = s.requests + 1
+		s.setReplies(replySkipped)
 	}
+	return nil
 }
 
-func clientID(s *session, args [][]byte) {
-	if s.arity(args, 2, 2) && s.login() {
-		s.Answer(append(num.AppendUint([]byte{':'}, s.id), "\r\n"...))
+// anyKey returns a key of a master that works, for a question that every server can answer.
+func (b *branch) anyKey() []byte {
+	if p := b.masterOf(placeholder); p.server != nil && p.away.reply == nil {
+		return placeholder
 	}
+	for i := range 4 * len(b.all) {
+		key := []byte(strconv.Itoa(i))
+		if p := b.masterOf(key); p.server != nil && p.away.reply == nil {
+			return key
+		}
+	}
+	return placeholder
 }

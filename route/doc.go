@@ -1,22 +1,24 @@
 // Package route is the proxy without its program: clients send it requests as if it were one server, and it brings
 // each request to the server that has the keys.
 //
-//	client ─► session ─► rule of the command ─► keys ─► server ─► link ─► server
-//	client ◄──────────── order: replies in the order of the requests ◄─┘
+//	client ─► session ─► rule of the command ─► place of the key ─► master ─► link ─► server
+//	client ◄──────────────── order: replies in the order of the requests ◄────┘
 //
 // It runs on package netloop, as the data server does. Every event loop has its own connections to the servers (links),
 // which its clients share: what they ask in one turn of the loop goes to a server in one write. Replies are passed on
-// as they come. The parts:
+// as they come. A request that takes several steps is a job, a coroutine of its loop.
 //
-//	place  which server has a key        order  whose reply is the next one
-//	rules  what each command needs       pool   servers that are ejected, and the way back
+//	shared by all loops   Pool    its layout: which server has which keys    server   address, ejection
+//	of one loop           branch  its clients, subscriptions, waiting keys   peer     links, counters
 //
-// Who may call what: New, Listen and Start one after the other; Close at any time. Everything else runs on the event loops.
+// Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs
+// on the event loops.
 //
-//  1. A request that was sent to a server is never sent again, so it is executed at most once.
-//  2. Between two connections to a server no request and no reply is carried over: what was not answered gets an error.
+//  1. A request that may change data is sent again only if its server has certainly not executed it.
+//  2. Between two connections to a server no reply is carried over.
 //  3. Requests are sent only after the server has accepted the password and the database.
-//  4. Loops share a pool's places and the health of its servers, nothing else.
+//  4. The requests of a client that name the same key are executed in their order, also when some of them are sent again.
+//  5. A request that waits at a server, or changes its connection, has a link for itself.
 //
 // The package must not execute commands or know package server.
 package route

@@ -2,11 +2,9 @@ package route
 
 import (
 	"bytes"
-	"strconv"
-	"strings"
+	"context"
 	"time"
 
-	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/resp"
 	"kvorum/route/order"
@@ -16,96 +14,83 @@ type linkState uint8
 
 const (
 	connecting linkState = iota
-	greeting             // the server has not accepted the password, the protocol or the database yet
+	greeting             // the server has not answered all of the greeting yet
 	ready
 	broken
 )
+
+// use says what a link is for.
+type use uint8
+
+const (
+	light     use = iota // requests of all clients
+	heavy                // requests of all clients that may take long or have large replies
+	passwords            // nothing but AUTH, by which passwords are checked
+	private              // requests of one client at a time
+	listening            // messages: see ears
+)
+
+// linkKind is all that the greeting of a link depends on. Clients share a link if they need the same kind.
+type linkKind struct {
+	login   *login // nil: the pool's own user
+	db      int32  // database as clients count
+	proto   uint8  // version of the protocol of replies: 2 or 3
+	use     use
+	noTouch bool // CLIENT NO-TOUCH
+	replica bool // the server is asked as a replica
+}
 
 // link is one connection of an event loop to a server. It never connects again: a new link takes its place.
 type link struct {
 	order.Link
 
-	loop    *loop
-	server  *server
+	peer    *peer
 	conn    *netloop.Conn // nil while connecting
+	kind    linkKind
 	state   linkState
-	proto   uint8  // version of the protocol of replies: 2 or 3
-	greets  int    // replies to the greeting that are still to come
-	begun   int64  // netloop.Server.Mono when the link was made
+	refused bool   // a reply of the current input has said that the server cannot serve
+	lost    bool   // the link has ended by a fault
+	greets  []step // steps of the greeting whose replies are still to come
+	id      []byte // number of a private link among the clients of the server; nil if the server does not tell it
 	waiting []byte // requests that are sent when the link is ready
+	jobs    []*job // jobs that wait until the link is ready or broken
+	ear     *ear   // not nil for a listening link
+
+	begun   int64 // netloop.Server.Mono when the link was made
+	readyAt int64
+	usedAt  int64
 	problem string // why the connection is being closed
+	refusal []byte // error by which the server has refused the greeting
+	ending  []byte // error for requests when the link is broken
 }
 
-// away remembers that a server could not be reached.
-type away struct {
-	until int64  // the next attempt begins at this time or later
-	slow  bool   // the last attempt took long: requests do not wait for the next one
-	reply []byte // error for requests meanwhile; nil if the server can be reached
-}
-
-const (
-	awayFor     = 10 * time.Millisecond // pause between attempts to connect
-	attemptSlow = 50 * time.Millisecond // an attempt that fails later than this is slow
-)
-
-// linkTo returns the loop's connection to a server, or an error reply if the server is away. A link that does not
-// exist is made.
-func (lp *loop) linkTo(s *server, proto uint8) (k *link, problem []byte) {
-	slot := &lp.links[2*s.id+int(proto-2)]
-	k, a := *slot, &lp.away[s.id]
-	if k == nil || k.state == broken || k.conn != nil && k.conn.Closing() {
-		if a.reply != nil && lp.net.Now < a.until {
-			return nil, a.reply
-		}
-		k = lp.connect(s, proto)
-		*slot = k
+// newLink begins a connection. It becomes ready, or fails, later.
+func newLink(p *peer, kind linkKind) *link {
+	lp, s := p.branch.loop, p.server
+	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now()}
+	k.Init(&lp.calls, k)
+	if kind.use != private {
+		lp.timed = append(lp.timed, k)
 	}
-	if k.state == connecting && a.slow {
-		return nil, a.reply
-	}
-	return k, nil
-}
-
-// preconnect connects to the servers of all pools that ask for it.
-func (lp *loop) preconnect() {
-	for _, pool := range lp.proxy.pools {
-		for _, s := range pool.servers {
-			if pool.options.Preconnect {
-				lp.linkTo(s, 2)
-			}
-		}
-	}
-}
-
-// connect begins a connection. It becomes ready, or fails, later.
-func (lp *loop) connect(s *server, proto uint8) *link {
-	k := &link{loop: lp, server: s, proto: proto, begun: lp.net.Now}
-	k.Init(&lp.calls)
-	lp.open = append(lp.open, k)
+	limit := time.Now().Add(p.branch.layout.options.patience())
 	go func() {
-		conn, err := s.dial(lp.proxy.context)
-		if err == nil {
+		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
+		defer cancel()
+		conn, err := dial(ctx, s.address)
+		switch {
+		case err != nil:
+		case s.access.TLS == nil || isSocket(s.address):
 			err = lp.net.Adopt(conn, k)
+		default:
+			config := s.access.TLS.Clone()
+			config.ServerName = hostOf(s.address)
+			err = lp.net.AdoptTLS(conn, k, config, limit)
 		}
 		if err != nil {
-			lp.net.Post(func() { k.unreachable(err) })
+			lp.net.Post(func() { k.unreachable(reasonOf(err)) })
 		}
 	}()
 	return k
-}
-
-// unreachable is called when the server could not be reached.
-func (k *link) unreachable(err error) {
-	lp, s := k.loop, k.server
-	a := &lp.away[s.id]
-	if a.reply == nil {
-		lp.proxy.log.Warningf("Pool %s: no connection to server %s: %s", s.pool.options.Name, s.name, reasonOf(err))
-	}
-	lp.counts[s.id].Errors++
-	now := lp.proxy.net.Mono()
-	a.until, a.slow = now+int64(awayFor), now-k.begun > int64(attemptSlow)
-	a.reply = errorReply("no connection to server " + s.name + ": " + reasonOf(err))
-	k.end(a.reply)
 }
 
 // errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
@@ -116,136 +101,179 @@ func errorReply(text string) []byte {
 	return append(resp.AppendLine(nil, text), "\r\n"...)
 }
 
-// end answers all requests of the link with an error and gives up its place.
-func (k *link) end(reply []byte) {
-	lp := k.loop
-	k.state, k.waiting = broken, nil
-	k.Fail(reply)
-	for i, other := range lp.open {
-		if other == k {
-			lp.open[i] = lp.open[len(lp.open)-1]
-			lp.open = lp.open[:len(lp.open)-1]
-			break
-		}
-	}
-	k.server.failed(k.begun)
-}
-
-// opened greets the server. Requests wait if it has anything to accept before.
-func (k *link) opened(c *netloop.Conn) {
-	k.conn = c
-	k.loop.connections++
-	k.loop.away[k.server.id] = away{}
-	var greets [][]string
-	o := &k.server.pool.options
-	if o.Password != "" {
-		greets = append(greets, client.Login("", o.Password))
-	}
-	if k.proto == 3 {
-		greets = append(greets, []string{"HELLO", "3"})
-	}
-	if o.DB != 0 {
-		greets = append(greets, []string{"SELECT", strconv.Itoa(o.DB)})
-	}
-	for _, words := range greets {
-		k.loop.net.Out = resp.AppendCommandStrings(k.loop.net.Out, words...)
-	}
-	k.state, k.greets = greeting, len(greets)
-	k.greeted()
-}
-
-// greeted sends the waiting requests if the server has accepted everything.
-func (k *link) greeted() {
-	if k.greets > 0 {
+// unreachable ends a link that has not become ready.
+func (k *link) unreachable(why string) {
+	if k.state == broken {
 		return
 	}
-	k.state = ready
-	k.conn.Send(k.waiting)
-	k.waiting = nil
-}
-
-// noHello begins the reply of a server before Redis 6 to HELLO. Its replies are in the older protocol then, which every client
-// understands that speaks the newer one.
-var noHello = []byte("-ERR unknown command")
-
-// acceptGreeting reads the replies to the greeting and returns how many bytes it has consumed.
-func (k *link) acceptGreeting(in []byte) (consumed int) {
-	for k.greets > 0 {
-		var c resp.ReplyCutter
-		n, ended, err := c.Next(in[consumed:])
-		if err != nil {
-			k.fail(err.Error())
-			return consumed
+	p := k.peer
+	b, a, reply := p.branch, &p.away, errorReply("no connection to server "+p.server.title+": "+why)
+	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
+		if a.reply == nil {
+			b.loop.proxy.log.Warningf("Pool %s: no connection to server %s: %s", b.pool.name, p.server.title, why)
 		}
-		if !ended {
-			return consumed // the replies are short: the next call begins once more
-		}
-		if in[consumed] == '-' && !bytes.HasPrefix(in[consumed:], noHello) {
-			k.fail("it refuses the proxy: " + strings.TrimSpace(string(in[consumed+1:consumed+n])))
-			return consumed
-		}
-		consumed += n
-		k.greets--
+		now := b.loop.now()
+		p.counts.Errors++
+		a.reply, a.until, a.slow = reply, now+int64(awayFor), k.state == connecting && now-k.begun > int64(attemptSlow)
+		p.fails(k.begun)
+		p.server.failed(k.begun)
 	}
-	k.greeted()
-	return consumed
+	k.end(reply)
 }
 
-// fail closes the connection. All requests get an error that says why.
+// end sets all requests of the link aside or answers them with an error, and gives up the link's place.
+func (k *link) end(reply []byte) {
+	lp, unsent := k.peer.branch.loop, k.state != ready
+	k.state, k.waiting, k.ending = broken, nil, reply
+	k.peer.forget(k)
+	if k.kind.use != private {
+		lp.timed = without(lp.timed, k)
+	}
+	k.Fail(reply, unsent)
+	k.wakeJobs()
+	if k.ear != nil {
+		k.ear.ended()
+	}
+}
+
+func (k *link) wakeJobs() {
+	for _, j := range k.jobs {
+		j.Wake()
+	}
+	k.jobs = nil
+}
+
+// close ends a link that is not needed any more.
+func (k *link) close() {
+	if k.state == broken {
+		return
+	}
+	if k.conn != nil {
+		k.conn.Close()
+	}
+	k.end(errorReply("the proxy has closed the connection to server " + k.peer.server.title))
+}
+
+// fail closes the connection because of a fault. The errors that requests get say why.
 func (k *link) fail(problem string) {
+	if k.conn == nil {
+		k.unreachable(problem)
+		return
+	}
 	if k.problem == "" {
 		k.problem = problem
 	}
 	k.conn.Close()
 }
 
+// waitsSince returns since when the link waits for its server.
+func (k *link) waitsSince() (since int64, waits bool) {
+	switch {
+	case k.state == connecting: // connecting has a limit of its own
+		return 0, false
+	case !k.Idle():
+		return k.Since(), true
+	}
+	return k.begun, k.state == greeting
+}
+
+// timeOut closes a link that has waited for its server for too long.
+func (k *link) timeOut(since int64) {
+	p := k.peer
+	if k.problem == "" {
+		p.counts.Timeouts++
+	}
+	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String()
+	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
+		p.away.reply = errorReply("no connection to server " + p.server.title + ": " + why)
+	}
+	k.fail(why)
+}
+
 // closed is called when the connection has ended.
 func (k *link) closed() {
-	s := k.server
-	if k.problem == "" {
-		k.problem = "it has closed the connection"
-		k.loop.counts[s.id].EOFs++
-	}
-	if !k.Idle() || k.state == greeting {
-		k.loop.proxy.log.Warningf("Pool %s: connection to server %s lost: %s", s.pool.options.Name, s.name, k.problem)
-	}
-	if k.state == greeting {
-		k.end(errorReply("no connection to server " + s.name + ": " + k.problem))
+	p := k.peer
+	if k.state == broken {
 		return
 	}
-	k.end(errorReply("server " + s.name + " did not answer, the command may have been executed: " + k.problem))
+	if k.lost = true; k.problem == "" {
+		k.problem = "it has closed the connection"
+		p.counts.EOFs++
+	}
+	if k.state == greeting {
+		k.unreachable(k.problem)
+		return
+	}
+	if b := p.branch; !k.Idle() && k.kind.use != private && b.loop.proxy.context.Err() == nil {
+		b.loop.proxy.log.Warningf("Pool %s: connection to server %s lost: %s", b.pool.name, p.server.title, k.problem)
+	}
+	p.branch.pool.hurry()
+	if k.kind.use <= heavy {
+		p.server.failed(k.begun)
+	}
+	k.end(errorReply("server " + p.server.title + " did not answer, the command may have been executed: " + k.problem))
 }
 
 // serve passes replies on.
-func (k *link) serve(in []byte) (consumed int) {
+func (k *link) serve(in []byte) (consumed, need int) {
 	if k.state == greeting {
-		if consumed = k.acceptGreeting(in); k.state != ready {
-			return consumed
+		if consumed = k.acceptGreeting(in); k.state != ready || consumed == len(in) {
+			return consumed, 0
 		}
 	}
-	counts, before := &k.loop.counts[k.server.id], k.Replies
+	if k.ear != nil {
+		n, need := k.ear.serve(in[consumed:])
+		return consumed + n, need
+	}
+	p, before := k.peer, k.Replies
 	n, err := k.Take(in[consumed:])
-	counts.Responses += k.Replies - before
-	counts.ResponseBytes += int64(n)
+	p.counts.Responses += k.Replies - before
+	p.counts.ResponseBytes += int64(n)
+	k.usedAt = p.branch.loop.net.Now
 	if err != nil {
-		counts.Errors++
+		p.counts.Errors++
 		k.fail(err.Error())
 	}
-	if k.Refused {
-		k.Refused = false
-		k.server.failed(k.loop.net.Now)
+	if k.refused {
+		k.refused = false
 	} else {
-		k.server.works()
+		p.away.since = 0
+		p.server.works()
 	}
-	return consumed + n
+	return consumed + n, 0
 }
 
-// count counts a request of size bytes.
-func (k *link) count(size int) {
-	counts := &k.loop.counts[k.server.id]
-	counts.Requests++
+// Refuses implements order.Observer.
+func (k *link) Refuses(reply []byte) bool {
+	p := k.peer
+	o, now := p.branch.layout.options, p.branch.loop.net.Now
+	why := refusalOf(reply, o)
+	if why == unable {
+		k.refused = true
+		p.fails(now)
+	}
+	if o.Eject && cannotWork(reply) {
+		k.refused = true
+		p.server.failed(now)
+	}
+	return why != notRefused
+}
+
+// cannotWork reports whether an error counts towards the ejection of its server: it loads its data, runs a script that does not
+// end, or is out of memory.
+func cannotWork(b []byte) bool {
+	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
+}
+
+// count counts requests of size bytes in all.
+func (k *link) count(requests, size int) {
+	counts := &k.peer.counts
+	counts.Requests += int64(requests)
 	counts.RequestBytes += int64(size)
 }
+
+// sendNowMin is the size in bytes from which on requests are sent without a copy.
+const sendNowMin = 16 << 10
 
 // send sends requests, for which Expect was called, behind earlier ones.
 func (k *link) send(b []byte) {
@@ -257,13 +285,4 @@ func (k *link) send(b []byte) {
 	default:
 		k.conn.SendNow(b)
 	}
-}
-
-// sendNowMin is the size in bytes from which on requests are sent without a copy.
-const sendNowMin = 16 << 10
-
-// late reports whether the oldest request has waited longer than the pool allows.
-func (k *link) late(now int64) bool {
-	timeout := int64(k.server.pool.options.Timeout)
-	return timeout > 0 && k.state != connecting && !k.Idle() && now-k.Since() > timeout
 }

@@ -7,7 +7,6 @@ import (
 	"kvorum/netloop"
 	"kvorum/resp"
 	"kvorum/route/order"
-	"kvorum/route/stats"
 )
 
 // loop is what an event loop needs to serve clients.
@@ -15,46 +14,58 @@ type loop struct {
 	proxy *Proxy
 	net   *netloop.Loop
 	calls order.Calls
-	links []*link // by server and protocol: see linkTo
-	away  []away  // by server
-	open  []*link // links that are not broken
+	timed []*link  // links that are closed when a reply is late
+	names []string // names of the commands by rule.id
 
 	request   resp.Request
 	limits    resp.Limits // limits of requests
 	strangers resp.Limits // limits of requests from clients that have not given the password
 	run       run
 	refs      []command.KeyRef // memory for the keys of a request
+	keys      [][]byte         // memory for the result of keysOf
 	parts     parts
+	rights    command.Rights
+	replies   *resp.ReplyParser
 
-	pools       []stats.Pool   // what this loop has counted of each pool
-	counts      []stats.Server // counters of each server
-	connections int64          // made since the start, of clients and to servers
+	runnable []*job // jobs that go on at the end of the round
+	timers   timers
 
-	lateAt     int64 // when the links are looked at for late replies
-	waitingSum int64 // bytes of replies that wait for clients, as far as Pending has told; see pending
+	connections int64 // made since the start, of clients and to servers
+	lateAt      int64 // when the links are looked at for late replies
+	spoolAt     int64 // no file for replies is made before this time
+	waitingSum  int64 // bytes of replies that wait for clients, as far as Pending has told; see pending
 }
 
-func newLoop(p *Proxy, l *netloop.Loop, servers int) *loop {
+func newLoop(p *Proxy, l *netloop.Loop) *loop {
 	lp := &loop{
 		proxy: p, net: l, calls: order.Calls{HeldMax: int(p.outputMax)},
-		links: make([]*link, 2*servers), away: make([]away, servers),
-		pools: make([]stats.Pool, len(p.pools)), counts: make([]stats.Server, servers),
-		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(),
+		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(), replies: resp.NewReplyParser(inputMax),
 	}
 	lp.strangers.Unauth = true
+	for _, s := range p.commands.Specs() {
+		lp.names = append(lp.names, s.FullName())
+	}
 	return lp
 }
 
+// now returns the time in nanoseconds, on the clock of netloop.Loop.Now.
+func (lp *loop) now() int64 { return lp.proxy.net.Mono() }
+
 // handler receives the events of all connections: those of clients, and those to servers.
-type handler struct{}
+type handler struct{ proxy *Proxy }
 
 // Open implements netloop.Handler.
 func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	switch d := c.Data.(type) {
 	case *Pool:
-		c.Data = newSession(l.User.(*loop), d, c)
+		if d.branches[l.ID].ended {
+			return false
+		}
+		s := newSession(d.branches[l.ID], c)
+		c.Data = s
+		s.welcome()
 	case *link:
-		d.opened(c)
+		return d.opened(c)
 	}
 	return true
 }
@@ -64,70 +75,56 @@ func (handler) Serve(_ *netloop.Loop, c *netloop.Conn, in []byte) (consumed, nee
 	if s, ok := c.Data.(*session); ok {
 		return s.serve(in)
 	}
-	return c.Data.(*link).serve(in), 0
+	return c.Data.(*link).serve(in)
 }
 
 // Closed implements netloop.Handler.
-func (handler) Closed(_ *netloop.Loop, c *netloop.Conn) {
+func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	switch d := c.Data.(type) {
 	case *session:
-		d.gone()
+		d.closed()
 	case *link:
 		d.closed()
 	}
+	if len(h.proxy.loops[l.ID].runnable) > 0 {
+		l.Post(func() {}) // connections are also closed behind Tick: the jobs need another round
+	}
+}
+
+// Tick implements netloop.Handler: it runs timers and jobs, and closes connections to servers that do not answer in time.
+func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
+	lp := h.proxy.loops[l.ID]
+	lp.timers.fire(now)
+	lp.runJobs()
+	next := lp.closeLate(now)
+	if at, ok := lp.timers.next(); ok && (next < 0 || at < next) {
+		next = at
+	}
+	if next < 0 {
+		return -1
+	}
+	return time.Duration(max(next-now, 0))
 }
 
 // lateEvery is how often links are looked at for late replies.
 const lateEvery = 5 * time.Millisecond
 
-// Tick implements netloop.Handler: it closes connections to servers that do not answer in time.
-func (handler) Tick(l *netloop.Loop, now int64) time.Duration {
-	lp := l.User.(*loop)
+// closeLate closes the links whose replies are late, and returns when to look again; -1 if no link waits for a reply.
+func (lp *loop) closeLate(now int64) (next int64) {
 	if now < lp.lateAt {
-		return time.Duration(lp.lateAt - now)
+		return lp.lateAt
 	}
-	pending := false
-	for _, k := range lp.open {
-		if k.late(now) {
-			lp.counts[k.server.id].Timeouts++
-			k.fail("no reply within " + k.server.pool.options.Timeout.String())
+	next = -1
+	for _, k := range lp.timed {
+		since, waits := k.waitsSince()
+		timeout := k.peer.branch.layout.options.replyTimeout()
+		if !waits || timeout == 0 {
+			continue
 		}
-		pending = pending || k.server.pool.options.Timeout > 0 && !k.Idle()
-	}
-	if !pending {
-		return -1
-	}
-	lp.lateAt = now + int64(lateEvery)
-	return lateEvery
-}
-
-// pending is told how much output waits for a connection. If all clients of the loop together leave too much waiting,
-// the one with the most is disconnected.
-func (p *Proxy) pending(l *netloop.Loop, c *netloop.Conn, bytes int) {
-	s, ok := c.Data.(*session)
-	if !ok {
-		return
-	}
-	lp := l.User.(*loop)
-	lp.waitingSum += int64(bytes - s.counted) // what clients have read since is taken out below
-	if s.counted = bytes; lp.waitingSum <= p.outputMax {
-		return
-	}
-	lp.waitingSum = 0
-	var most *session
-	l.Each(func(c *netloop.Conn) bool {
-		if s, ok := c.Data.(*session); ok {
-			s.counted = c.PendingOut() + s.Held
-			lp.waitingSum += int64(s.counted)
-			if most == nil || s.counted > most.counted {
-				most = s
-			}
+		if next = now + int64(lateEvery); now-since > timeout {
+			k.timeOut(since)
 		}
-		return true
-	})
-	if lp.waitingSum > p.outputMax {
-		p.log.Warningf("Client %s is disconnected: it does not read its replies, of which %d MB wait", most.conn.RemoteAddr(), most.counted>>20)
-		lp.waitingSum -= int64(most.counted)
-		most.conn.Close()
+		lp.lateAt = next
 	}
+	return next
 }

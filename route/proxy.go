@@ -3,6 +3,8 @@ package route
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,28 +15,22 @@ import (
 	"kvorum/netloop"
 )
 
-// Options are what New needs.
-type Options struct {
-	Pools []PoolOptions
-	Log   *logx.Logger
-	Loops int // number of event loops
-	// OutputMax is how many bytes of replies may wait for clients that do not read them. Beyond it the client with
-	// the most is disconnected.
-	OutputMax int64
-}
-
 // Proxy serves the clients of all pools.
 type Proxy struct {
 	log       *logx.Logger
-	pools     []*Pool
 	commands  *command.Table
 	rules     []rule // by command.Spec.ID
 	net       *netloop.Server
+	loops     []*loop       // by netloop.Loop.ID
 	outputMax int64         // per event loop
 	clientIDs atomic.Uint64 // newest number of a client
+	clients   sync.Map      // *session by its number
 	started   time.Time
 	context   context.Context
 	end       context.CancelFunc // ends what runs beside the event loops
+
+	mu    sync.Mutex // guards pools
+	pools []*Pool
 }
 
 // inputMax is the size in bytes of the longest request, as in Redis (client-query-buffer-limit).
@@ -42,21 +38,12 @@ const inputMax = 1 << 30
 
 // New makes a proxy that does not listen yet. An error says what is wrong with a pool.
 func New(o Options) (*Proxy, error) {
-	commands, err := command.NewTable(all.Families()...)
+	commands, err := commandTable()
 	if err != nil {
 		return nil, err
 	}
 	p := &Proxy{log: o.Log, commands: commands, rules: rulesOf(commands), outputMax: o.OutputMax / int64(o.Loops), started: time.Now()}
 	p.context, p.end = context.WithCancel(context.Background())
-	servers := 0
-	for i := range o.Pools {
-		pool, err := newPool(p, &o.Pools[i], servers)
-		if err != nil {
-			return nil, fmt.Errorf("pool %s: %w", o.Pools[i].Name, err)
-		}
-		p.pools = append(p.pools, pool)
-		servers += len(pool.servers)
-	}
 	p.net, err = netloop.New(netloop.Config{
 		Loops:       o.Loops,
 		MaxInput:    func() int64 { return inputMax },
@@ -64,26 +51,43 @@ func New(o Options) (*Proxy, error) {
 		AcceptError: func(err error) { p.log.Warningf("A client could not be accepted: %s", logx.Reason(err)) },
 		IOUring:     netloop.IOUringAuto,
 		RingFailed:  func(err error) { p.log.Warningf("The event loops do not use io_uring: %s", logx.Reason(err)) },
-	}, handler{})
+	}, handler{p})
 	if err != nil {
 		return nil, err
 	}
 	for _, l := range p.net.Loops() {
-		l.User = newLoop(p, l, servers)
+		p.loops = append(p.loops, newLoop(p, l))
+	}
+	for i := range o.Pools {
+		s, err := prepare(&o.Pools[i], commands)
+		if err != nil {
+			return nil, err
+		}
+		p.pools = append(p.pools, newPool(p, s))
 	}
 	return p, nil
 }
 
+// Check returns what New would find wrong with pools.
+func Check(pools []PoolOptions) error {
+	commands, err := commandTable()
+	for i := 0; i < len(pools) && err == nil; i++ {
+		_, err = prepare(&pools[i], commands)
+	}
+	return err
+}
+
+// commandTable returns the table of all commands. It is made once, because making it writes to rows that all tables share.
+var commandTable = sync.OnceValues(func() (*command.Table, error) { return command.NewTable(all.Families()...) })
+
 // Listen opens the sockets of all pools.
 func (p *Proxy) Listen() error {
 	for _, pool := range p.pools {
-		o := pool.options.Listen
-		o.Data = pool
-		ln, err := p.net.ListenWith(o)
+		ln, err := pool.listen(pool.setup.options)
 		if err != nil {
-			return fmt.Errorf("pool %s: %w", pool.options.Name, err)
+			return err
 		}
-		pool.address = ln.Addr()
+		pool.listener = ln
 	}
 	return nil
 }
@@ -91,18 +95,22 @@ func (p *Proxy) Listen() error {
 // Start begins to serve clients.
 func (p *Proxy) Start() {
 	for _, pool := range p.pools {
-		p.log.Noticef("Pool %s listens on %s and has %d servers", pool.options.Name, pool.address, len(pool.servers))
+		pool.start()
 	}
 	p.net.Start()
-	for _, l := range p.net.Loops() {
-		l.Post(l.User.(*loop).preconnect)
-	}
+}
+
+// allPools returns the pools in the order of Options.
+func (p *Proxy) allPools() []*Pool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.pools)
 }
 
 // Addresses returns where the pools listen, in the order of Options.
 func (p *Proxy) Addresses() (all []string) {
-	for _, pool := range p.pools {
-		all = append(all, pool.address)
+	for _, pool := range p.allPools() {
+		all = append(all, pool.address())
 	}
 	return all
 }
@@ -115,5 +123,11 @@ func (p *Proxy) Close() error {
 	p.end()
 	limit, cancel := context.WithTimeout(context.Background(), closeMax)
 	defer cancel()
-	return p.net.Shutdown(limit)
+	if err := p.net.Shutdown(limit); err != nil {
+		return fmt.Errorf("the proxy does not end: %w", err)
+	}
+	for _, lp := range p.loops {
+		lp.runJobs() // jobs end when they find their clients gone
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"os"
 	"time"
 
@@ -16,70 +17,84 @@ func (p *Proxy) Report() *stats.Report {
 	now := time.Now()
 	r := &stats.Report{Version: nutcrackerVersion, UptimeSeconds: int64(now.Sub(p.started).Seconds()), UnixSeconds: now.Unix()}
 	r.Source, _ = os.Hostname() // a machine without a name has an empty one in the report
-	for _, pool := range p.pools {
-		r.Pools = append(r.Pools, pool.report())
+	pools := p.allPools()
+	indexes := make([]map[string]int, len(pools))
+	for i, pool := range pools {
+		var report stats.Pool
+		report, indexes[i] = pool.report()
+		r.Pools = append(r.Pools, report)
 	}
 	done := make(chan struct{})
-	for _, l := range p.net.Loops() {
-		if l.Post(func() { l.User.(*loop).addTo(r); done <- struct{}{} }) {
+	for _, lp := range p.loops {
+		add := func() {
+			r.TotalConnections += lp.connections
+			for i, pool := range pools {
+				r.Connections += pool.branches[lp.net.ID].report(&r.Pools[i], indexes[i])
+			}
+			done <- struct{}{}
+		}
+		if lp.net.Post(add) {
 			<-done
 		}
 	}
 	return r
 }
 
-// report returns what all event loops share.
-func (pool *Pool) report() stats.Pool {
+// reportName returns the name of a server in a report. The replicas and successors of a master count with it.
+func (s *server) reportName() string { return cmp.Or(s.name, s.address) }
+
+// report returns what all event loops share, and the index of each server in it by its name.
+func (pool *Pool) report() (r stats.Pool, index map[string]int) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	r := stats.Pool{Name: pool.options.Name, ServerEjects: pool.ejects}
-	for i, s := range pool.servers {
-		server := stats.Server{Name: pool.options.Place.Servers[i].Name}
-		if server.Name == "" {
-			server.Name = s.address
+	r, index = stats.Pool{Name: pool.name, ServerEjects: pool.ejects}, map[string]int{}
+	for _, sh := range pool.layout.shards {
+		if sh.master == nil {
+			continue
 		}
-		if !s.ejectAt.IsZero() {
-			server.EjectedAtMicros = s.ejectAt.UnixMicro()
+		server := stats.Server{Name: sh.master.reportName()}
+		if !sh.master.ejectAt.IsZero() {
+			server.EjectedAtMicros = sh.master.ejectAt.UnixMicro()
 		}
+		index[server.Name] = len(r.Servers)
 		r.Servers = append(r.Servers, server)
 	}
-	return r
+	return r, index
 }
 
-// addTo adds the figures of the loop, which calls it, to a report.
-func (lp *loop) addTo(r *stats.Report) {
-	r.TotalConnections += lp.connections
-	for i, pool := range lp.proxy.pools {
-		to, from := &r.Pools[i], &lp.pools[i]
-		to.ClientEOFs += from.ClientEOFs
-		to.ClientErrors += from.ClientErrors
-		to.ClientConnections += from.ClientConnections
-		to.ForwardErrors += from.ForwardErrors
-		r.Connections += from.ClientConnections
-		for j, s := range pool.servers {
-			to, from := &to.Servers[j], &lp.counts[s.id]
-			to.EOFs += from.EOFs
-			to.Errors += from.Errors
-			to.Timeouts += from.Timeouts
-			to.Requests += from.Requests
-			to.RequestBytes += from.RequestBytes
-			to.Responses += from.Responses
-			to.ResponseBytes += from.ResponseBytes
+// report adds the figures of the event loop, which calls it, to those of the pool, and returns the number of its connections.
+func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64) {
+	r.ClientEOFs += b.counts.ClientEOFs
+	r.ClientErrors += b.counts.ClientErrors
+	r.ClientConnections += b.counts.ClientConnections
+	r.ForwardErrors += b.counts.ForwardErrors
+	connections = b.counts.ClientConnections
+	for s, p := range b.peers {
+		to, from := &stats.Server{}, &p.counts
+		if i, ok := index[s.reportName()]; ok {
+			to = &r.Servers[i]
+		}
+		to.EOFs += from.EOFs
+		to.Errors += from.Errors
+		to.Timeouts += from.Timeouts
+		to.Requests += from.Requests
+		to.RequestBytes += from.RequestBytes
+		to.Responses += from.Responses
+		to.ResponseBytes += from.ResponseBytes
+		for k := range p.open {
+			requests, bytes := k.Unanswered()
+			if k.state != ready {
+				to.InQueue += requests
+				to.InQueueBytes += bytes
+			} else {
+				to.OutQueue += requests
+				to.OutQueueBytes += bytes
+			}
+			if k.state != connecting {
+				to.Connections++
+				connections++
+			}
 		}
 	}
-	for _, k := range lp.open {
-		to := &r.Pools[k.server.pool.number].Servers[k.server.index]
-		requests, bytes := k.Unanswered()
-		if k.state != ready {
-			to.InQueue += requests
-			to.InQueueBytes += bytes
-		} else {
-			to.OutQueue += requests
-			to.OutQueueBytes += bytes
-		}
-		if k.state != connecting {
-			to.Connections++
-			r.Connections++
-		}
-	}
+	return connections
 }

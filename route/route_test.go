@@ -80,6 +80,7 @@ func fakeServer(t *testing.T, answer func(key string) string) place.Server {
 func startProxy(t *testing.T, outputMax int64, o PoolOptions) (address string, log *lines) {
 	t.Helper()
 	log = &lines{}
+	o.SlowerThan = -1
 	o.Name, o.Listen = "main", netloop.ListenOptions{Network: "tcp", Addr: "127.0.0.1:0", Backlog: 16}
 	p, err := New(Options{Pools: []PoolOptions{o}, Log: logx.New(logx.Options{Stdout: log}), Loops: 2, OutputMax: outputMax})
 	if err != nil {

@@ -1,262 +1,213 @@
 package route
 
 import (
-	"strings"
-
-	"kvorum/base/ascii"
-
-	"kvorum/command"
+	"kvorum/acl"
 	"kvorum/netloop"
 	"kvorum/resp"
 	"kvorum/route/order"
-	"kvorum/route/place"
 )
 
-const (
-	// A client whose requests of more than waitingMax bytes have no reply yet is not read until half of them are
-	// answered: what a slow server has not taken must not fill the memory.
-	waitingMax = 4 << 20
-
-	errNoAuth = "-NOAUTH Authentication required\r\n" // as nutcracker words it, without a full stop
-	errEjects = "-ERR all servers of the pool are ejected\r\n"
-)
+// A client whose requests of more than waitingMax bytes have no reply yet is not read until half of them are
+// answered: what a slow server has not taken must not fill the memory.
+const waitingMax = 4 << 20
 
 // session is one client.
 type session struct {
 	order.Client
 
-	loop    *loop
-	pool    *Pool
-	conn    *netloop.Conn
-	parser  resp.Parser
-	proto   uint8 // 2 or 3
-	known   bool  // the client has given the password, or needs none
-	counted int   // bytes of waiting output that loop.waitingSum includes
-	id      uint64
-	name    string
+	loop   *loop
+	branch *branch
+	layout *layout // by which the requests were sent that have no reply yet
+	conn   *netloop.Conn
+	parser resp.Parser
+	kind   linkKind // of the links that the client's requests take
+	job    *job     // not nil while a job serves the client
+
+	special   bool // requests have to pass admit
+	known     bool // the client has logged in, or need not
+	anonymous bool // the servers have not been asked yet whether they let a client in that does not log in
+	gone      bool
+	noEvict   bool
+	writes    bool   // a request without a reply may change data
+	resends   bool   // a request without a reply may have to be sent again
+	header    bool   // the header of the PROXY protocol is still to come
+	last      uint16 // rule.id of the newest command
+	replies   replyMode
+
+	requests uint64  // how many requests the client has sent, which is the number of the one that is being served
+	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
+	learned  uint64  // 1 + number of the newest request about whose command a server was asked
+	wrote    []*link // links that have carried writes since the last WAIT that succeeded
+
+	txn    *transaction // not nil between MULTI and EXEC
+	watch  *watch       // not nil while the client watches keys
+	topics *topics      // not nil while the client is subscribed
+	cache  *cache       // not nil with CLIENT TRACKING
+	user   *acl.User    // nil in a pool without an ACL file
+	quota  *quota       // nil if the client's user has no limits
+	spool  *spool       // not nil while replies wait in a file
+
+	counted int // bytes of waiting output that loop.waitingSum includes
+	identity
 }
 
-// gone is called when the connection has ended.
-func (s *session) gone() {
-	counts := &s.loop.pools[s.pool.number]
-	counts.ClientConnections--
-	counts.ClientEOFs++
+// identity is what CLIENT LIST tells of a client.
+type identity struct {
+	id            uint64
+	created, seen int64  // netloop.Server.Mono
+	address       string // "" unless the PROXY protocol has told it
+	userName      string
+	name          string
+	lib, version  string
+}
+
+func newSession(b *branch, c *netloop.Conn) *session {
+	lp := b.loop
+	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: linkKind{proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
+	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
+	s.Init(&lp.calls, c, s)
+	lp.proxy.clients.Store(s.id, s)
+	lp.connections++
+	b.counts.ClientConnections++
+	return s
+}
+
+// review sets special after the state of the client has changed.
+func (s *session) review() {
+	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn
+}
+
+// closed is called when the connection has ended.
+func (s *session) closed() {
+	s.gone = true
+	s.branch.counts.ClientConnections--
+	s.branch.counts.ClientEOFs++
 	if s.Held > s.loop.calls.HeldMax { // package order has disconnected the client
-		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.conn.RemoteAddr(), s.Held>>20)
+		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.remote(), s.Held>>20)
 	}
 	s.Gone()
+	s.forget()
+	s.leaveQuota()
+	if s.spool != nil {
+		s.spool.remove()
+	}
+	if s.job != nil {
+		s.job.Wake()
+	}
+	s.loop.proxy.clients.Delete(s.id)
 }
 
-// run is a series of requests of one client to one server, which lie one behind the other in the input.
-type run struct {
-	link     *link // nil if there is no run
-	from, to int
+// forget ends the client's transaction, its subscriptions and its tracking.
+func (s *session) forget() {
+	s.txn = nil
+	s.unwatch()
+	s.branch.channels.leaveAll(s)
+	s.branch.caches.turnOff(s)
 }
 
-func newSession(lp *loop, pool *Pool, c *netloop.Conn) *session {
-	s := &session{loop: lp, pool: pool, conn: c, proto: 2, known: pool.options.Password == "", id: lp.proxy.clientIDs.Add(1)}
-	s.Init(&lp.calls, c)
-	lp.connections++
-	lp.pools[pool.number].ClientConnections++
-	return s
+// remote returns the client's address.
+func (s *session) remote() string {
+	if s.address != "" {
+		return s.address
+	}
+	return s.conn.RemoteAddr()
 }
 
 // serve sends the requests in the input on their way.
 func (s *session) serve(in []byte) (consumed, need int) {
 	lp := s.loop
-	for consumed < len(in) {
-		if s.Ending() {
-			consumed = len(in)
-			break
+	if s.header {
+		if consumed = s.readHeader(in); s.header {
+			return consumed, 0
 		}
-		if s.Waiting > waitingMax {
+	}
+	if s.layout != s.branch.layout { // a request must not overtake one that went to the former master of its key
+		if !s.alone() {
+			return consumed, 0
+		}
+		s.layout = s.branch.layout
+	}
+	s.seen = lp.net.Now
+	n, need := s.serveRequests(in[consumed:])
+	lp.flush(in[consumed:])
+	if s.Aside > 0 && !s.Owed() {
+		s.Settled()
+	}
+	return consumed + n, need
+}
+
+// serveRequests serves requests until one has to wait.
+func (s *session) serveRequests(in []byte) (consumed, need int) {
+	lp := s.loop
+	for consumed < len(in) {
+		switch {
+		case s.Ending():
+			return len(in), 0
+		case s.job != nil || s.Aside > 0:
+			s.conn.Park()
+			return consumed, 0
+		case s.Waiting > waitingMax:
 			s.ResumeAt = waitingMax / 2
 			s.conn.Park()
-			break
-		}
-		if s.conn.Full() {
-			need = netloop.Later
-			break
+			return consumed, 0
+		case s.conn.Full():
+			return consumed, netloop.Later
 		}
 		limits := &lp.limits
-		if !s.known {
+		if !s.known && !s.anonymous {
 			limits = &lp.strangers
 		}
 		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)
 		if err != nil {
-			lp.flush(in)
-			lp.pools[s.pool.number].ClientErrors++
+			s.branch.counts.ClientErrors++
 			s.Answer(errorReply(err.Text))
 			s.End()
 			return len(in), 0
 		}
 		if !ok {
-			consumed, need = consumed+n, wanted-n
-			break
+			return consumed + n, wanted - n
 		}
-		s.serveRequest(in, consumed, consumed+n)
+		if !s.serveRequest(in, consumed, consumed+n) {
+			s.conn.Park()
+			return consumed, 0
+		}
+		s.requests++
 		consumed += n
 	}
-	lp.flush(in)
-	return consumed, need
+	return consumed, 0
 }
 
-// flush sends the requests of the current run.
-func (lp *loop) flush(in []byte) {
-	if r := &lp.run; r.link != nil {
-		r.link.send(in[r.from:r.to])
-		r.link = nil
+// alone reports whether all requests of the client have their replies. If not, the client is served again when they have.
+func (s *session) alone() bool {
+	if s.Idle() && s.job == nil {
+		return true
 	}
-}
-
-// serveRequest sends loop.request, which is in[from:to], on its way.
-func (s *session) serveRequest(in []byte, from, to int) {
-	lp := s.loop
-	args := lp.request.Args
-	commands := lp.proxy.commands
-	spec := commands.Find(args)
-	if spec == nil && (ascii.EqualFold(args[0], "post") || ascii.EqualFold(args[0], "host:")) {
-		// A web page may make a browser send commands in the body of a request: nothing more is read.
-		lp.proxy.log.Warningf("Client %s speaks HTTP and is disconnected: somebody may try to send commands through a browser", s.conn.RemoteAddr())
-		s.End()
-		return
-	}
-	if spec == nil {
-		s.Answer(errorReply(commands.ErrUnknown(args)))
-		return
-	}
-	r := &lp.proxy.rules[spec.ID]
-	if !s.known && r.way != here {
-		s.Answer([]byte(errNoAuth))
-		return
-	}
-	var key []byte
-	switch r.way {
-	case here:
-		r.answer(s, args)
-		return
-	case refused:
-		s.refuse(spec, len(args), r.why)
-		return
-	case notBlocked:
-		if blocks(args) {
-			s.refuse(spec, len(args), r.why)
-			return
-		}
-	case inParts:
-		if len(args) > 1+r.step {
-			s.split(in, from, to, spec, r)
-			return
-		}
-	case toAny:
-		key = placeholder
-	}
-	if key == nil {
-		at := lp.firstKey(spec, args)
-		if at == 0 {
-			s.refuse(spec, len(args), noKey)
-			return
-		}
-		key = args[at]
-	}
-	places := s.pool.places.Load()
-	at := places.Find(key)
-	if at < 0 {
-		lp.pools[s.pool.number].ForwardErrors++
-		s.Answer([]byte(errEjects))
-		return
-	}
-	if r.way != toAny && len(s.pool.servers) > 1 && lp.apart(spec, args, places, at) {
-		s.pool.warnApart(spec, lp.net.Now)
-	}
-	s.sendTo(s.pool.servers[at], in, from, to)
-}
-
-// placeholder is the key whose server gets requests without keys, as with nutcracker.
-var placeholder = []byte("placeholder")
-
-// sendTo sends the request in[from:to] to a server.
-func (s *session) sendTo(to *server, in []byte, from, end int) {
-	lp := s.loop
-	k, problem := lp.linkTo(to, s.proto)
-	if k == nil {
-		lp.pools[s.pool.number].ForwardErrors++
-		s.Answer(problem)
-		return
-	}
-	k.Expect(&s.Client, end-from, lp.net.Now)
-	k.count(end - from)
-	if lp.request.Inline {
-		lp.flush(in)
-		k.send(resp.AppendCommand(nil, lp.request.Args...))
-		return
-	}
-	if r := &lp.run; r.link == k && r.to == from {
-		r.to = end
-	} else {
-		lp.flush(in)
-		*r = run{k, from, end}
-	}
-}
-
-// firstKey returns the number of the argument that is the first key, 0 if there is none.
-func (lp *loop) firstKey(spec *command.Spec, args [][]byte) int {
-	if first, _, _, ok := spec.KeyRange(len(args)); ok {
-		if first < len(args) {
-			return first
-		}
-		return 0
-	}
-	refs, _ := spec.AppendKeys(args, lp.refs[:0])
-	lp.refs = refs[:0]
-	if len(refs) == 0 || refs[0].Arg >= len(args) {
-		return 0
-	}
-	return refs[0].Arg
-}
-
-// apart reports whether any key of the request is not on the server at, which has the first one.
-func (lp *loop) apart(spec *command.Spec, args [][]byte, places *place.Map, at int) bool {
-	if first, last, step, ok := spec.KeyRange(len(args)); ok {
-		for i := first + step; i > first && i <= last && i < len(args); i += step { // step may be 0 if there is one key
-			if places.Find(args[i]) != at {
-				return true
-			}
-		}
-		return false
-	}
-	refs, _ := spec.AppendKeys(args, lp.refs[:0])
-	for _, r := range refs {
-		if r.Arg < len(args) && places.Find(args[r.Arg]) != at {
-			return true
-		}
-	}
+	s.TellSettled = s.Owed()
+	s.conn.Park()
 	return false
 }
 
-// blocks reports whether a request of XREAD or XREADGROUP has the option BLOCK.
-func blocks(args [][]byte) bool {
-	for i := 1; i < len(args) && !ascii.EqualFold(args[i], "streams"); i++ {
-		switch {
-		case ascii.EqualFold(args[i], "block"):
-			return true
-		case ascii.EqualFold(args[i], "group"):
-			i += 2 // the names of a group and a consumer may be any word
+// say answers with a text that is one line.
+func (s *session) say(line string) { s.Answer(lineReply(line)) }
+
+// lineReply returns a status or an error, whose text begins with + or -, as it is sent.
+func lineReply(line string) []byte { return append(resp.AppendLine(nil, line), "\r\n"...) }
+
+// writer returns a writer of replies in the client's protocol.
+func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.proto} }
+
+// push sends a message. It does not overtake the reply to a request that came before it: the message may say that this reply is
+// out of date.
+func (s *session) push(message []byte) {
+	switch {
+	case s.job != nil && s.job.waiter == nil:
+		s.job.pushes = append(s.job.pushes, message...)
+		if len(s.job.pushes) > s.loop.calls.HeldMax {
+			s.conn.Close()
 		}
+	case s.replies != repliesOn:
+		s.output().Send(message)
+	default:
+		s.Answer(message)
 	}
-	return false
-}
-
-// nameOf returns the name of a command as people write it: "CLIENT LIST".
-func nameOf(spec *command.Spec) string {
-	return strings.ToUpper(strings.ReplaceAll(spec.FullName(), "|", " "))
-}
-
-// refuse answers a request of n arguments that the proxy cannot send to a server. why is the end of the error.
-func (s *session) refuse(spec *command.Spec, n int, why string) {
-	if !spec.ArityOK(n) {
-		s.Answer(errorReply(spec.ErrArity()))
-		return
-	}
-	s.Answer(errorReply("the proxy does not pass " + nameOf(spec) + " on: " + why))
 }

@@ -1,7 +1,10 @@
 package conncmd
 
 import (
+	"kvorum/base/ascii"
 	"kvorum/command"
+	"kvorum/resp"
+	"kvorum/tracking"
 )
 
 var clientCachingSpec = &command.Spec{
@@ -38,36 +41,42 @@ const (
 )
 
 func clientCaching(c *command.Ctx) {
-	mode := trackMode(c.Sess)
-	switch {
-	case mode == nil:
-		c.Err(errNotTracking)
-		return
-	case c.Is(2, "yes"):
-		if !mode.OptIn {
-			c.Err(errNotOptIn)
-			return
-		}
-	case c.Is(2, "no"):
-		if !mode.OptOut {
-			c.Err(errNotOptOut)
-			return
-		}
-	default:
-		c.Err(command.ErrSyntax)
+	if problem := RefuseCaching(trackMode(c.Sess), c.Args[2]); problem != "" {
+		c.Err(problem)
 		return
 	}
 	c.Sess.Flags |= command.Caching
 	c.W.OK()
 }
 
+// RefuseCaching returns the error if a client with a mode (nil: none) cannot send CLIENT CACHING with an argument, else "".
+func RefuseCaching(mode *tracking.Mode, arg []byte) string {
+	switch yes, no := ascii.EqualFold(arg, "yes"), ascii.EqualFold(arg, "no"); {
+	case mode == nil:
+		return errNotTracking
+	case yes && !mode.OptIn:
+		return errNotOptIn
+	case no && !mode.OptOut:
+		return errNotOptOut
+	case !yes && !no:
+		return command.ErrSyntax
+	}
+	return ""
+}
+
 func clientGetredir(c *command.Ctx) { c.W.Int(redirect(c.Sess)) }
 
 func clientTrackinginfo(c *command.Ctx) {
-	w, flags, prefixes := c.W, []string{"off"}, []string(nil)
-	if mode := trackMode(c.Sess); mode != nil {
-		flags[0], prefixes = "on", mode.Prefixes
-		caching := c.Sess.Flags&command.Caching != 0
+	mode := trackMode(c.Sess)
+	WriteTrackingInfo(c.W, mode, c.Sess.Flags&command.Caching != 0, mode != nil && c.Sess.Track.Broken())
+}
+
+// WriteTrackingInfo writes the reply to CLIENT TRACKINGINFO for a client with a mode (nil: none). caching says that CLIENT CACHING was
+// its last command, broken that the client which gets its messages is gone.
+func WriteTrackingInfo(w *resp.Writer, mode *tracking.Mode, caching, broken bool) {
+	flags, prefixes, target := []string{"off"}, []string(nil), int64(-1)
+	if mode != nil {
+		flags[0], prefixes, target = "on", mode.Prefixes, int64(mode.Redirect)
 		for _, f := range []struct {
 			on   bool
 			name string
@@ -76,7 +85,7 @@ func clientTrackinginfo(c *command.Ctx) {
 			{mode.OptIn, "optin"}, {mode.OptIn && caching, "caching-yes"},
 			{mode.OptOut, "optout"}, {mode.OptOut && caching, "caching-no"},
 			{mode.NoLoop, "noloop"},
-			{c.Sess.Track.Broken(), "broken_redirect"},
+			{broken, "broken_redirect"},
 		} {
 			if f.on {
 				flags = append(flags, f.name)
@@ -90,7 +99,7 @@ func clientTrackinginfo(c *command.Ctx) {
 		w.BulkString(name)
 	}
 	w.BulkString("redirect")
-	w.Int(redirect(c.Sess))
+	w.Int(target)
 	w.BulkString("prefixes")
 	w.Array(len(prefixes))
 	for _, p := range prefixes {

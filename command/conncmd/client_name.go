@@ -31,8 +31,8 @@ func clientGetname(c *command.Ctx) {
 }
 
 func clientSetname(c *command.Ctx) {
-	if !printable(c.Args[2]) {
-		c.Err(errClientName)
+	if !Printable(c.Args[2]) {
+		c.Err(ErrClientName)
 		return
 	}
 	c.Sess.Name = string(c.Args[2])

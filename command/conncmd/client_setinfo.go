@@ -29,7 +29,7 @@ func clientSetinfo(c *command.Ctx) {
 		c.Err("-ERR Unrecognized option '" + command.Text(c.Args[2]) + "'")
 		return
 	}
-	if !printable(c.Args[3]) {
+	if !Printable(c.Args[3]) {
 		c.Err("-ERR " + command.Text(c.Args[2]) + " cannot contain spaces, newlines or special characters.")
 		return
 	}

@@ -3,6 +3,7 @@ package conncmd
 import (
 	"strings"
 
+	"kvorum/base/ascii"
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/tracking"
@@ -41,13 +42,14 @@ const (
 )
 
 func clientTracking(c *command.Ctx) {
-	mode, ok := trackingOptions(c)
-	if !ok {
+	mode, problem := ParseTracking(c.Args, c.Tracking.Has)
+	if problem != "" {
+		c.Err(problem)
 		return
 	}
 	switch {
 	case c.Is(2, "on"):
-		if text := refuseMode(c.Sess.Track.Mode(), &mode); text != "" {
+		if text := RefuseMode(c.Sess.Track.Mode(), &mode); text != "" {
 			c.Err(text)
 			return
 		}
@@ -70,48 +72,43 @@ func untrack(c *command.Ctx) {
 	}
 }
 
-// trackingOptions reads the options; ok is false after the error reply.
-func trackingOptions(c *command.Ctx) (m tracking.Mode, ok bool) {
-	for i := 3; i < len(c.Args); i++ {
-		more := i+1 < len(c.Args)
-		switch {
-		case c.Is(i, "redirect") && more:
+// ParseTracking reads the options of a request of CLIENT TRACKING, or returns the error. exists reports whether a client has a number.
+func ParseTracking(args [][]byte, exists func(id uint64) bool) (m tracking.Mode, problem string) {
+	for i := 3; i < len(args); i++ {
+		switch option, more := args[i], i+1 < len(args); {
+		case ascii.EqualFold(option, "redirect") && more:
 			i++
 			if m.Redirect != 0 {
-				c.Err(errTwoRedirects)
-				return m, false
+				return m, errTwoRedirects
 			}
-			id, ok := num.ParseInt64(c.Args[i])
+			id, ok := num.ParseInt64(args[i])
 			if !ok {
-				c.Err(command.ErrNotInt)
-				return m, false
+				return m, command.ErrNotInt
 			}
-			if m.Redirect = uint64(id); !c.Tracking.Has(m.Redirect) {
-				c.Err(errNoRedirect)
-				return m, false
+			if m.Redirect = uint64(id); !exists(m.Redirect) {
+				return m, errNoRedirect
 			}
-		case c.Is(i, "bcast"):
+		case ascii.EqualFold(option, "bcast"):
 			m.Bcast = true
-		case c.Is(i, "optin"):
+		case ascii.EqualFold(option, "optin"):
 			m.OptIn = true
-		case c.Is(i, "optout"):
+		case ascii.EqualFold(option, "optout"):
 			m.OptOut = true
-		case c.Is(i, "noloop"):
+		case ascii.EqualFold(option, "noloop"):
 			m.NoLoop = true
-		case c.Is(i, "prefix") && more:
+		case ascii.EqualFold(option, "prefix") && more:
 			i++
-			m.Prefixes = append(m.Prefixes, string(c.Args[i]))
+			m.Prefixes = append(m.Prefixes, string(args[i]))
 		default:
-			c.Err(command.ErrSyntax)
-			return m, false
+			return m, command.ErrSyntax
 		}
 	}
-	return m, true
+	return m, ""
 }
 
-// refuseMode returns the error if a client with the mode old (nil: none) cannot get the mode m,
+// RefuseMode returns the error if a client with the mode old (nil: none) cannot get the mode m,
 // else "".
-func refuseMode(old, m *tracking.Mode) string {
+func RefuseMode(old, m *tracking.Mode) string {
 	switch {
 	case !m.Bcast && len(m.Prefixes) > 0:
 		return errPrefixMode

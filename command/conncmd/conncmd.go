@@ -18,9 +18,9 @@ func Specs() []*command.Spec {
 	}
 }
 
-// printable reports whether a name has only characters that do not break the lines of CLIENT LIST.
+// Printable reports whether a name has only characters that do not break the lines of CLIENT LIST.
 // As in Redis, characters behind a NUL byte are not checked.
-func printable(name []byte) bool {
+func Printable(name []byte) bool {
 	for _, c := range ascii.CString(name) {
 		if c < '!' || c > '~' {
 			return false

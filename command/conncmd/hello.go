@@ -1,6 +1,7 @@
 package conncmd
 
 import (
+	"kvorum/base/ascii"
 	"kvorum/base/num"
 	"kvorum/command"
 )
@@ -29,37 +30,42 @@ const (
 	errProtoNotInt  = "-ERR Protocol version is not an integer or out of range"
 	errNoProto      = "-NOPROTO unsupported protocol version"
 	errHelloOption  = "-ERR Syntax error in HELLO option '"
-	errHelloNoAuth  = "-NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
-	errClientName   = "-ERR Client names cannot contain spaces, newlines or special characters."
 	serverNameHello = "redis" // client libraries check this name
 )
 
-// helloOptions are the arguments of HELLO. All are checked before any of them takes effect.
-type helloOptions struct {
-	proto          uint8 // 2 or 3; 0: no change
-	user, password []byte
-	login          bool
-	name           []byte
-	named          bool
+// Error texts that the proxy has, too.
+const (
+	ErrHelloNoAuth = "-NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+	ErrClientName  = "-ERR Client names cannot contain spaces, newlines or special characters."
+)
+
+// HelloOptions are the arguments of HELLO. All are checked before any of them takes effect.
+type HelloOptions struct {
+	Proto          uint8 // 2 or 3; 0: no change
+	User, Password []byte
+	Login          bool
+	Name           []byte
+	Named          bool
 }
 
 func hello(c *command.Ctx) {
-	var o helloOptions
-	if !o.parse(c) {
+	o, problem := ParseHello(c.Args)
+	if problem != "" {
+		c.Err(problem)
 		return
 	}
-	if o.login && !login(c, o.user, o.password) {
+	if o.Login && !login(c, o.User, o.Password) {
 		return
 	}
 	if c.Sess.Flags&command.Authenticated == 0 {
-		c.Err(errHelloNoAuth)
+		c.Err(ErrHelloNoAuth)
 		return
 	}
-	if o.named {
-		c.Sess.Name = string(o.name)
+	if o.Named {
+		c.Sess.Name = string(o.Name)
 	}
-	if o.proto != 0 {
-		speak(c, o.proto)
+	if o.Proto != 0 {
+		speak(c, o.Proto)
 	}
 	helloReply(c)
 }
@@ -82,40 +88,36 @@ func speak(c *command.Ctx, proto uint8) {
 	s.Proto, c.W.Proto = proto, proto
 }
 
-// parse reads the arguments; it returns false after an error reply.
-func (o *helloOptions) parse(c *command.Ctx) bool {
-	if len(c.Args) == 1 {
-		return true
+// ParseHello reads a request of HELLO, whose arguments the result borrows, or returns the error.
+func ParseHello(args [][]byte) (o HelloOptions, problem string) {
+	if len(args) == 1 {
+		return o, ""
 	}
-	n, ok := num.ParseInt64(c.Args[1])
+	n, ok := num.ParseInt64(args[1])
 	switch {
 	case !ok:
-		c.Err(errProtoNotInt)
-		return false
+		return o, errProtoNotInt
 	case n != 2 && n != 3:
-		c.Err(errNoProto)
-		return false
+		return o, errNoProto
 	}
-	o.proto = uint8(n)
-	for i := 2; i < len(c.Args); i++ {
-		more := len(c.Args) - 1 - i
+	o.Proto = uint8(n)
+	for i := 2; i < len(args); i++ {
+		more := len(args) - 1 - i
 		switch {
-		case c.Is(i, "auth") && more >= 2:
-			o.user, o.password, o.login = c.Args[i+1], c.Args[i+2], true
+		case ascii.EqualFold(args[i], "auth") && more >= 2:
+			o.User, o.Password, o.Login = args[i+1], args[i+2], true
 			i += 2
-		case c.Is(i, "setname") && more >= 1:
-			o.name, o.named = c.Args[i+1], true
-			if !printable(o.name) {
-				c.Err(errClientName)
-				return false
+		case ascii.EqualFold(args[i], "setname") && more >= 1:
+			o.Name, o.Named = args[i+1], true
+			if !Printable(o.Name) {
+				return o, ErrClientName
 			}
 			i++
 		default:
-			c.Err(errHelloOption + command.Text(c.Args[i]) + "'")
-			return false
+			return o, errHelloOption + command.Text(args[i]) + "'"
 		}
 	}
-	return true
+	return o, ""
 }
 
 func helloReply(c *command.Ctx) {

@@ -55,7 +55,8 @@ var layout = []room{
 	{folder: "remote", zone: shell},
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
 	// The proxy, without its program. It must not execute commands.
-	{folder: "route", zone: shell, sees: []string{"internal/invariants", "base", "resp", "config", "route/place", "route/stats", "route/view", "command", "client", "netloop"}},
+	{folder: "route", zone: shell, sees: []string{
+		"internal/invariants", "base", "resp", "config", "route/place", "route/stats", "route/view", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},

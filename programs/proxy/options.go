@@ -18,8 +18,9 @@ type options struct {
 	level      int64  // as in nutcracker: 0 nothing, 5 what an operator wants to know, 11 everything
 	pidFile    string
 	background bool
-	test       bool  // only check the configuration
-	statsPort  int64 // 0: there is no statistics port
+	test       bool   // only check the configuration
+	instead    string // not "": only tell what the configuration changes, compared with this one
+	statsPort  int64  // 0: there is no statistics port
 	statsAddr  string
 }
 
@@ -50,13 +51,15 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker.
+// sections are all options: those of nutcracker, and --instead-of.
 var sections = []usage.Group[options]{
 	{Title: "Options", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-c", "--conf-file"}, Value: "FILE", Help: "the configuration, another way to name it", File: true},
 			Set: func(o *options, v string) error { o.file = v; return nil }},
 		{Option: usage.Option{Names: []string{"-t", "--test-conf"}, Help: "only check the configuration", Common: true},
 			Set: usage.Flag(func(o *options) { o.test = true })},
+		{Option: usage.Option{Names: []string{"--instead-of"}, Value: "OLD", Help: "only tell how many keys FILE looks for on other servers than the file OLD", File: true},
+			Set: func(o *options, v string) error { o.instead = v; return nil }},
 		{Option: usage.Option{Names: []string{"-d", "--daemonize"}, Help: "run in the background", Common: true},
 			Set: usage.Flag(func(o *options) { o.background = true })},
 		{Option: usage.Option{Names: []string{"-o", "--output"}, Value: "FILE", Help: "write the log to a file instead of standard error", Common: true, File: true},

@@ -8,22 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/signal"
 	"runtime"
-	"strconv"
 	"syscall"
-	"time"
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
 
-	"kvorum/netloop"
 	"kvorum/process"
 	"kvorum/route"
-	"kvorum/route/pools"
 )
 
 // Main runs the program and returns the exit status. name is how the operator called it.
@@ -45,7 +39,7 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 		daemon, err = process.Child()
 	}
 	if err == nil {
-		err = o.run(name, daemon, problems)
+		err = o.run(name, daemon, out, problems)
 	}
 	if err == nil {
 		return 0
@@ -58,10 +52,13 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 }
 
 // run checks the configuration, and serves clients until a signal ends the program.
-func (o *options) run(name string, daemon *process.Daemon, problems io.Writer) error {
-	list, err := o.pools()
+func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writer) error {
+	list, err := readPools(o.file)
 	if err != nil {
 		return err
+	}
+	if o.instead != "" {
+		return o.tellChanges(list, out)
 	}
 	if o.test {
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is ok\n", name, o.file)
@@ -81,8 +78,8 @@ func (o *options) run(name string, daemon *process.Daemon, problems io.Writer) e
 	}
 	signals := make(chan os.Signal, 4)
 	// The log file is opened for each line, so log rotation needs no SIGHUP.
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1, syscall.SIGUSR2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGTTIN, syscall.SIGTTOU)
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGTTIN, syscall.SIGTTOU)
 	p, err := route.New(route.Options{Pools: list, Log: log, Loops: loopCount(), OutputMax: outputMax()})
 	if err != nil {
 		return err
@@ -110,6 +107,8 @@ func (o *options) run(name string, daemon *process.Daemon, problems io.Writer) e
 	}
 	for s := range signals {
 		switch s {
+		case syscall.SIGUSR1:
+			o.reload(p, log)
 		case syscall.SIGTTIN:
 			o.level = min(o.level+1, levelMax)
 		case syscall.SIGTTOU:
@@ -132,42 +131,31 @@ func outputMax() int64 {
 	return max(process.AvailableMemory()/4, least)
 }
 
-// pools returns the pools of the configuration.
-func (o *options) pools() (list []route.PoolOptions, err error) {
-	text, err := os.ReadFile(o.file)
+// reload reads the configuration again. If it has a mistake, the proxy goes on as it is.
+func (o *options) reload(p *route.Proxy, log *logx.Logger) {
+	list, err := readPools(o.file)
+	if err == nil {
+		err = p.Reload(list)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("configuration file '%s' cannot be read: %s", o.file, logx.Reason(err))
+		log.Warningf("The pools stay as they are: %v", err)
+		return
 	}
-	all, err := pools.Read(text)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file '%s' syntax is invalid: %w", o.file, err)
-	}
-	for i := range all {
-		p := &all[i]
-		if !p.Redis {
-			return nil, fmt.Errorf("%s:%d: pool %s is for memcached, which the proxy does not support: a pool of Redis servers has the line \"redis: true\"", o.file, p.Line, p.Name)
-		}
-		list = append(list, poolOf(p))
-	}
-	return list, nil
+	log.Noticef("The file %s has been read again", o.file)
 }
 
-// keepAliveSec is for how many seconds a client may be silent before the system asks whether it is still there, with
-// tcpkeepalive. It is Redis's value, too.
-const keepAliveSec = 300
-
-// poolOf returns a pool of the file as package route needs it.
-func poolOf(p *pools.Pool) route.PoolOptions {
-	listen := netloop.ListenOptions{Network: "tcp", Addr: net.JoinHostPort(p.Listen.Host, strconv.Itoa(p.Listen.Port)), Backlog: p.Backlog}
-	if p.Listen.Path != "" {
-		listen = netloop.ListenOptions{Network: "unix", Addr: p.Listen.Path, Backlog: p.Backlog, Mode: os.FileMode(p.Listen.Mode)}
+// tellChanges prints what would happen if a proxy that runs with another file got these pools.
+func (o *options) tellChanges(list []route.PoolOptions, out io.Writer) error {
+	before, err := readPools(o.instead)
+	if err != nil {
+		return err
 	}
-	if listen.ReusePort = p.ReusePort; p.TCPKeepalive {
-		listen.KeepAlive = keepAliveSec
+	lines, err := route.Changes(before, list)
+	if len(lines) == 0 && err == nil {
+		lines = append(lines, "every key stays on its server")
 	}
-	return route.PoolOptions{
-		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Password: p.RedisAuth, DB: p.RedisDB,
-		Timeout: time.Duration(p.TimeoutMs) * time.Millisecond, Preconnect: p.Preconnect,
-		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: time.Duration(p.ServerRetryTimeoutMs) * time.Millisecond,
+	for _, line := range lines {
+		fmt.Fprintln(out, line)
 	}
+	return err
 }

@@ -12,6 +12,13 @@ type Output interface {
 	CloseAfterWrite()
 }
 
+// Owner is whoever sends the requests of a client.
+type Owner interface {
+	// Settled is called when no server owes the client a reply any more, if requests are set aside or
+	// Client.TellSettled is set. It must not send anything.
+	Settled()
+}
+
 const (
 	shortMax = 16 << 10 // longest reply that is copied so that it can be written together with others
 	giveMin  = 64 << 10 // shortest held reply whose memory is given to the connection
@@ -19,73 +26,35 @@ const (
 
 // Client is the queue of one client's requests that are not answered.
 type Client struct {
-	Out Output
+	Out   Output
+	Owner Owner
 	// Waiting is the size in bytes of the requests that servers have not answered.
 	Waiting int
 	// Held is the size in bytes of the replies that are held back.
 	Held int
 	// ResumeAt ends a pause of the connection when Waiting has fallen to it; -1: there is no pause.
 	ResumeAt int
+	// Aside is the number of requests, and parts of requests, that are set aside.
+	Aside int32
+	// TellSettled asks for one call of Owner.Settled.
+	TellSettled bool
 
+	ends        bool  // the connection ends after the last reply
+	owed        int32 // entries that are in the queues of links
 	calls       *Calls
 	first, last *call
-	ends        bool // the connection ends after the last reply
-}
-
-// call is an entry of the queues: requests of one client that one server answers one after the other, or a
-// reply that was made here.
-type call struct {
-	client *Client // nil if the client is gone
-	next   *call   // the client's next entry
-	after  *call   // the link's next entry
-	left   int     // replies that the server still owes
-	size   int     // bytes of the requests
-	since  int64   // time of the requests
-	done   bool    // all replies are in held
-	held   []byte  // replies that the client does not get yet
-	split  *Split  // request that this entry is a part of, or nil
-	part   int     // number of the part
-}
-
-// Calls keeps unused entries of the clients and links of one event loop.
-type Calls struct {
-	// HeldMax is how many bytes of replies may be held back for one client. Beyond it the client is disconnected.
-	HeldMax int
-
-	free   *call
-	splits *Split
-	merged []byte // memory in which replies are put together
-}
-
-// heldKept is the largest buffer that an unused entry keeps.
-const heldKept = 4 << 10
-
-func (q *Calls) take() *call {
-	c := q.free
-	if c == nil {
-		return &call{}
-	}
-	q.free = c.next
-	c.next = nil
-	return c
-}
-
-func (q *Calls) put(c *call) {
-	held := c.held[:0]
-	if cap(held) > heldKept {
-		held = nil
-	}
-	*c = call{next: q.free, held: held}
-	q.free = c
 }
 
 // Init prepares the queue of a new client.
-func (cl *Client) Init(calls *Calls, out Output) {
-	cl.calls, cl.Out, cl.ResumeAt = calls, out, -1
+func (cl *Client) Init(calls *Calls, out Output, owner Owner) {
+	cl.calls, cl.Out, cl.Owner, cl.ResumeAt = calls, out, owner, -1
 }
 
 // Idle reports whether every request has been answered.
 func (cl *Client) Idle() bool { return cl.first == nil }
+
+// Owed reports whether a server owes the client a reply.
+func (cl *Client) Owed() bool { return cl.owed > 0 }
 
 // append puts an entry at the end of the queue.
 func (cl *Client) append(c *call) {
@@ -99,16 +68,16 @@ func (cl *Client) append(c *call) {
 	cl.last = c
 }
 
-// Answer replies to a request that no server gets. b is copied.
+// Answer sends a reply that no server makes, or a message, behind the replies to all earlier requests. b is copied.
 func (cl *Client) Answer(b []byte) {
 	if cl.first == nil {
 		cl.Out.Send(b)
 		return
 	}
 	c := cl.last
-	if !c.done {
+	if c.state != madeHere {
 		c = cl.calls.take()
-		c.done = true
+		c.state = madeHere
 		cl.append(c)
 	}
 	c.hold(b)
@@ -129,19 +98,16 @@ func (cl *Client) Ending() bool { return cl.ends }
 func (cl *Client) Gone() {
 	for c := cl.first; c != nil; {
 		next := c.next
-		c.client, c.next = nil, nil
-		if c.done {
-			cl.calls.put(c)
+		if c.split != nil {
+			for _, part := range c.split.parts {
+				cl.calls.abandon(part)
+			}
+			c.state = answered
 		}
+		cl.calls.abandon(c)
 		c = next
 	}
-	cl.first, cl.last, cl.Held, cl.Waiting = nil, nil, 0, 0
-}
-
-// hold keeps replies until the client has got the earlier ones.
-func (c *call) hold(b []byte) {
-	c.held = append(c.held, b...)
-	c.client.holds(len(b))
+	cl.first, cl.last, cl.Held, cl.Waiting, cl.Aside, cl.owed = nil, nil, 0, 0, 0, 0
 }
 
 // holds counts bytes of replies that are held back.
@@ -155,17 +121,18 @@ func (cl *Client) holds(n int) {
 func (q *Calls) deliver(c *call, b []byte, done bool) {
 	cl := c.client
 	switch {
-	case c.split != nil:
-		q.deliverPart(c, b, done)
+	case c.question != nil:
+		q.answerQuestion(c, b, done)
 	case cl == nil:
 		if done {
 			q.put(c)
 		}
 	case cl.first != c:
 		c.hold(b)
-		c.done = done
 		if done {
 			cl.answered(c)
+			cl.release() // c may have been the last part of the oldest request
+			cl.left()
 		}
 	case !done:
 		cl.send(b)
@@ -175,14 +142,11 @@ func (q *Calls) deliver(c *call, b []byte, done bool) {
 		if cl.first != nil {
 			cl.send(b)
 			cl.release()
-			return
-		}
-		if len(b) <= shortMax {
-			cl.Out.Reply(b)
 		} else {
-			cl.Out.SendNow(b)
+			cl.sendLast(b)
+			cl.emptied()
 		}
-		cl.emptied()
+		cl.left()
 	}
 }
 
@@ -195,13 +159,34 @@ func (cl *Client) send(b []byte) {
 	}
 }
 
-// answered takes the requests of an entry out of the sum of those that wait.
+// sendLast writes the last reply that the client waits for.
+func (cl *Client) sendLast(b []byte) {
+	if len(b) <= shortMax {
+		cl.Out.Reply(b)
+	} else {
+		cl.Out.SendNow(b)
+	}
+}
+
+// answered notes that an entry has all its replies.
 func (cl *Client) answered(c *call) {
+	c.state = answered
+	if c.whole != nil {
+		c.whole.left--
+	}
 	cl.Waiting -= c.size
 	c.size = 0
 	if cl.Waiting <= cl.ResumeAt {
 		cl.ResumeAt = -1
 		cl.Out.Resume()
+	}
+}
+
+// left notes that an entry has left the queue of its link.
+func (cl *Client) left() {
+	if cl.owed--; cl.owed == 0 && (cl.TellSettled || cl.Aside > 0) {
+		cl.TellSettled = false
+		cl.Owner.Settled()
 	}
 }
 
@@ -214,25 +199,36 @@ func (cl *Client) remove() {
 	cl.calls.put(c)
 }
 
-// release sends the held replies that are next.
+// release sends the held replies that are next. The queue is not empty.
 func (cl *Client) release() {
 	for c := cl.first; c != nil; c = cl.first {
-		if n := len(c.held); n > 0 {
-			cl.Held -= n
-			if n >= giveMin {
-				cl.Out.Give(c.held)
-				c.held = nil
-			} else {
-				cl.send(c.held)
-				c.held = c.held[:0]
-			}
-		}
-		if !c.done {
+		switch {
+		case c.state == setAside, c.split != nil && c.split.left > 0:
 			return
+		case c.split != nil:
+			cl.sendMerged(c)
+		default:
+			if cl.sendHeld(c); c.state == sent {
+				return
+			}
 		}
 		cl.remove()
 	}
 	cl.emptied()
+}
+
+// sendHeld sends what is held of the replies of the oldest entry.
+func (cl *Client) sendHeld(c *call) {
+	n := len(c.held)
+	cl.Held -= n
+	switch {
+	case n >= giveMin:
+		cl.Out.Give(c.held)
+		c.held = nil
+	case n > 0:
+		cl.send(c.held)
+		c.held = c.held[:0]
+	}
 }
 
 // emptied is called when the last reply has been sent.

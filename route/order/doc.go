@@ -9,13 +9,18 @@
 // link says whose reply is the next one. Where the client still waits for an earlier reply of another
 // server, the reply is held back. Requests that follow each other at the client and at the server share one entry.
 //
+// A request that may be sent again has an entry of its own. If its server refuses it, or its connection ends, the
+// request is set aside: it keeps its place in the client's queue until [Client.Finish] gives it a reply.
+// A [Question] is a request whose reply the proxy itself wants.
+//
 // Everything belongs to one event loop: no method may be called by two goroutines at a time.
 //
-//  1. Every request gets exactly one reply: that of its server, or the error that [Link.Fail] is given.
+//  1. Every request gets exactly one reply: that of its server, the error that [Link.Fail] is given, or that of Finish.
 //  2. A Link belongs to one connection. It ends with it, so a reply never reaches a request that was sent
 //     through another connection.
 //  3. A client that has got a part of a reply whose rest is lost is disconnected: any further byte would be taken for the rest.
-//  4. In steady state nothing is allocated.
+//  4. A request that changes data is set aside only if its server has certainly not executed it.
+//  5. In steady state nothing is allocated.
 //
 // The package must not know sockets, the time, or what a command means.
 package order

@@ -10,14 +10,22 @@ import (
 // ErrUnasked says that a server has sent a reply for which there is no request.
 var ErrUnasked = errors.New("the server has sent a reply that nobody asked for")
 
+// Observer sees the replies of a link.
+type Observer interface {
+	// Refuses gets each reply that is an error, and reports whether the error says that the request was not executed and may
+	// succeed later or elsewhere.
+	Refuses(reply []byte) bool
+	// Answered is told that count requests of a client, all of one command, have their replies. request is the first of them, or
+	// its beginning.
+	Answered(cl *Client, command uint16, count int, since int64, request []byte)
+}
+
 // Link is the queue of the requests that one connection to a server carries.
 type Link struct {
-	// Refused is set when a reply says that the server cannot work now: it loads its data, runs a script that does
-	// not end, or is out of memory.
-	Refused bool
 	// Replies is the number of replies that the server has sent.
 	Replies int64
 
+	observer    Observer
 	calls       *Calls
 	first, last *call
 	cutter      resp.ReplyCutter
@@ -25,7 +33,7 @@ type Link struct {
 }
 
 // Init prepares the queue of a new connection.
-func (k *Link) Init(calls *Calls) { k.calls = calls }
+func (k *Link) Init(calls *Calls, observer Observer) { k.calls, k.observer = calls, observer }
 
 // Idle reports whether the server has answered every request.
 func (k *Link) Idle() bool { return k.first == nil }
@@ -42,16 +50,17 @@ func (k *Link) Unanswered() (requests, bytes int64) {
 	return requests, bytes
 }
 
-// Expect notes that the next request of the link comes from a client. size is the number of its bytes, now the time.
-func (k *Link) Expect(cl *Client, size int, now int64) {
-	cl.Waiting += size
-	if c := cl.last; c != nil && c == k.last && c.since == now && c.split == nil {
+// Expect notes that the next request of the link comes from a client.
+func (k *Link) Expect(cl *Client, r *Request) {
+	cl.Waiting += len(r.Bytes)
+	if c := cl.last; c != nil && c == k.last && c.since == r.Now && c.command == r.Command && c.again|r.Again == Never {
 		c.left++
-		c.size += size
+		c.count++
+		c.size += len(r.Bytes)
 		return
 	}
-	c := k.calls.take()
-	c.left, c.size, c.since = 1, size, now
+	c := k.calls.takeFor(r)
+	cl.owed++
 	cl.append(c)
 	k.append(c)
 }
@@ -99,14 +108,12 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 			k.partial += n
 			break
 		}
-		if in[at] == '-' && k.partial == 0 {
-			k.Refused = k.Refused || refuses(in[at:])
-		}
+		refused := in[at] == '-' && k.partial == 0 && k.observer.Refuses(in[at:at+n])
 		at += n
 		k.partial = 0
 		k.Replies++
 		if k.first.left--; k.first.left == 0 {
-			k.calls.deliver(k.remove(), in[from:at], true)
+			k.finish(in[from:at], refused)
 			from = at
 		}
 	}
@@ -114,6 +121,20 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 		k.calls.deliver(k.first, in[from:at], false)
 	}
 	return at, err
+}
+
+// finish gives the oldest entry the end of its replies.
+func (k *Link) finish(b []byte, refused bool) {
+	c := k.remove()
+	if cl := c.client; cl != nil {
+		if refused && c.again != Never {
+			c.putAside(b)
+			cl.left()
+			return
+		}
+		k.observer.Answered(cl, c.command, int(c.count), c.since, c.request)
+	}
+	k.calls.deliver(c, b, true)
 }
 
 // shortReply returns the size of the reply at the front of b if it is a string of up to 9 bytes or a status or number of up to
@@ -138,45 +159,37 @@ func shortReply(b []byte, c *resp.ReplyCutter) (n int, ended bool) {
 	return 0, false
 }
 
-// refuses reports whether an error says that the server cannot work now.
-func refuses(b []byte) bool {
-	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
-}
-
-// Fail answers all requests of the link with an error, because its connection has ended. reply is the error
-// as it is sent.
-func (k *Link) Fail(reply []byte) {
+// Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
+// sent. unsent says that the server has got none of the requests.
+func (k *Link) Fail(reply []byte, unsent bool) {
 	cut := k.partial
 	k.partial, k.cutter = 0, resp.ReplyCutter{}
-	for k.first != nil {
+	for ; k.first != nil; cut = 0 {
 		c := k.remove()
-		if cut > 0 {
-			c.uncut(cut)
-			cut = 0
-		}
-		if c.left == 1 {
+		if q := c.question; q != nil {
+			q.Reply, q.Lost, q.Unsent = q.Reply[:0], true, unsent
 			k.calls.deliver(c, reply, true)
 			continue
 		}
-		k.calls.deliver(c, bytes.Repeat(reply, c.left), true)
+		cl := c.client
+		if cl != nil && c.uncut(cut) && (c.again == IfNoAnswer || c.again == IfNotDone && unsent) {
+			c.putAside(reply)
+			cl.left()
+			continue
+		}
+		c.unknown = !unsent
+		k.calls.deliver(c, bytes.Repeat(reply, int(c.left)), true)
 	}
 }
 
 // uncut forgets the n bytes of a reply whose rest will not come. If the client has got some of them already, it is
-// disconnected.
-func (c *call) uncut(n int) {
-	switch {
-	case c.split != nil:
-		if cl := c.split.owner.client; cl != nil {
-			answer := &c.split.answers[c.part]
-			*answer = (*answer)[:len(*answer)-n]
-			cl.Held -= n
-		}
-	case c.client == nil:
-	case len(c.held) >= n:
-		c.held = c.held[:len(c.held)-n]
-		c.client.Held -= n
-	default:
+// disconnected, and uncut returns false.
+func (c *call) uncut(n int) bool {
+	if len(c.held) < n {
 		c.client.Out.Close()
+		return false
 	}
+	c.held = c.held[:len(c.held)-n]
+	c.client.Held -= n
+	return true
 }

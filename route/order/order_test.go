@@ -1,6 +1,7 @@
 package order
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -41,9 +42,19 @@ type world struct {
 // player is a client that checks its replies.
 type player struct {
 	Client
-	out  *output
-	want []string // what each reply must contain; any reply may be an error instead
+	out     *output
+	want    []string // what each reply must contain; any reply may be an error instead
+	settled bool     // Settled was called, and the requests that are set aside have no replies yet
 }
+
+func (p *player) Settled() { p.settled = true }
+
+// observer takes -LOADING for a refusal.
+type observer struct{}
+
+func (observer) Refuses(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-LOADING")) }
+
+func (observer) Answered(*Client, uint16, int, int64, []byte) {}
 
 // wire is a connection with the replies that its server will send.
 type wire struct {
@@ -67,13 +78,13 @@ func newWorld(seed uint64) *world {
 
 func (w *world) newPlayer() *player {
 	p := &player{out: &output{}}
-	p.Init(&w.calls, p.out)
+	p.Init(&w.calls, p.out, p)
 	return p
 }
 
 func (w *world) newWire() *wire {
 	k := &wire{}
-	k.Init(&w.calls)
+	k.Init(&w.calls, observer{})
 	return k
 }
 
@@ -95,13 +106,48 @@ func (w *world) reply(number int) string {
 
 func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 
+// request returns a request whose bytes are the reply that it gets when it is sent again.
+func (w *world) request(reply string) *Request {
+	return &Request{Bytes: []byte(reply), Now: w.now, Again: Again(w.r.IntN(2) * w.r.IntN(4))}
+}
+
+// sendAgain gives the requests of a client that are set aside their replies, and now and then repeats one that has a reply.
+func (w *world) sendAgain(t *testing.T, p *player) {
+	if p.Aside == 0 || p.Owed() {
+		if p.settled && p.Aside == 0 {
+			t.Fatal("Settled was called without a reason")
+		}
+		return
+	}
+	p.settled = false
+	var aside []Entry
+	for _, e := range p.Entries() {
+		if e.Aside() && e.Unknown() {
+			t.Fatal("a request that may have been executed is set aside")
+		}
+		if !e.Aside() && aside != nil && e.Again() == IfNoAnswer && w.r.IntN(2) == 0 {
+			p.Reopen(e)
+		}
+		if e.Aside() {
+			aside = append(aside, e)
+		}
+	}
+	for _, e := range aside {
+		p.Finish(e, bytes.Clone(e.Request()))
+	}
+}
+
 // ask lets a client send a request, whole or in parts.
 func (w *world) ask(p *player) {
 	w.number++
 	if w.r.IntN(4) > 0 {
 		k := w.links[w.r.IntN(len(w.links))]
-		k.Expect(&p.Client, 10, w.now)
-		k.coming = append(k.coming, w.reply(w.number)...)
+		if r := w.request(w.reply(w.number)); r.Again != Never && w.r.IntN(10) == 0 {
+			p.SetAside(r, []byte(lost))
+		} else {
+			k.Expect(&p.Client, r)
+			k.coming = append(k.coming, w.reply(w.number)...)
+		}
 		p.want = append(p.want, fmt.Sprint("n", w.number, ";"))
 		return
 	}
@@ -110,7 +156,7 @@ func (w *world) ask(p *player) {
 		p.want = append(p.want, fmt.Sprint("n", w.number, ";"))
 		return
 	}
-	s := p.Split(Elements, len(w.links), 10, w.now)
+	s := p.Split(Elements, len(w.links))
 	parts := make([]string, len(w.links))
 	counts := make([]int, len(w.links))
 	var want strings.Builder
@@ -127,12 +173,19 @@ func (w *world) ask(p *player) {
 	}
 	p.want = append(p.want, want.String())
 	for i, k := range w.links {
-		if w.r.IntN(20) == 0 {
-			w.calls.FailPart(s, i, []byte(lost))
-			continue
+		r := w.request(fmt.Sprintf("*%d\r\n%s", counts[i], parts[i]))
+		switch fate := w.r.IntN(20); {
+		case fate == 0:
+			s.AnswerPart([]byte(lost))
+		case fate == 1 && r.Again != Never:
+			s.SetPartAside(r, []byte(lost))
+		case fate == 2 && r.Again != Never:
+			k.ExpectPart(s, r)
+			k.coming = append(k.coming, "-LOADING\r\n"...)
+		default:
+			k.ExpectPart(s, r)
+			k.coming = append(k.coming, r.Bytes...)
 		}
-		k.ExpectPart(s, i, 10, w.now)
-		k.coming = append(k.coming, fmt.Sprintf("*%d\r\n%s", counts[i], parts[i])...)
 	}
 }
 
@@ -182,7 +235,7 @@ func (p *player) check(t *testing.T, whole bool) {
 	}
 }
 
-// Connections to servers break at any byte and clients leave at any moment, and yet every client gets the replies
+// Connections to servers break at any byte, servers refuse requests, and clients leave at any moment, and yet every client gets the replies
 // to its own requests, one for each, in their order.
 func TestNoReplyReachesAnotherRequest(t *testing.T) {
 	first := rand.Uint64()
@@ -200,14 +253,16 @@ func (w *world) run(t *testing.T) {
 		p, k := w.clients[i], w.links[j]
 		switch w.r.IntN(20) {
 		case 0:
-			k.Fail([]byte(lost))
+			k.Fail([]byte(lost), w.r.IntN(4) == 0)
 			w.links[j] = w.newWire()
 		case 1:
 			p.check(t, false)
 			p.Gone()
 			w.clients[i] = w.newPlayer()
-		case 2, 3:
+		case 2:
 			w.now++
+		case 3:
+			w.sendAgain(t, p)
 		case 4, 5, 6, 7, 8, 9:
 			w.arrive(t, k, 1+w.r.IntN(50))
 		case 10:
@@ -225,31 +280,33 @@ func (w *world) run(t *testing.T) {
 		}
 	}
 	for _, p := range w.clients {
+		w.sendAgain(t, p)
 		p.check(t, true)
-		if !p.Idle() || p.out.open || p.Held != 0 || p.Waiting != 0 {
+		if !p.Idle() || p.out.open || p.Held != 0 || p.Waiting != 0 || p.Aside != 0 || p.Owed() {
 			t.Fatalf("after the last reply: idle %v, kept open %v, %d bytes held, %d bytes waiting", p.Idle(), p.out.open, p.Held, p.Waiting)
 		}
 	}
 }
 
-// Steady traffic takes no memory (invariant 4).
+// Steady traffic takes no memory (invariant 5).
 func TestRepliesAllocateNothing(t *testing.T) {
 	calls := Calls{HeldMax: 1 << 20}
 	out := &output{got: make([]byte, 0, 1<<20)}
 	var client Client
 	var links [2]Link
-	client.Init(&calls, out)
-	links[0].Init(&calls)
-	links[1].Init(&calls)
+	client.Init(&calls, out, nil)
+	links[0].Init(&calls, observer{})
+	links[1].Init(&calls, observer{})
+	request := &Request{Bytes: []byte("request"), Again: IfNoAnswer}
 	part := []byte("*2\r\n$1\r\na\r\n$-1\r\n")
 	turn := func() {
 		out.got = out.got[:0]
-		links[0].Expect(&client, 10, 1)
-		links[1].Expect(&client, 10, 1)
-		s := client.Split(Elements, 2, 10, 1)
+		links[0].Expect(&client, request)
+		links[1].Expect(&client, request)
+		s := client.Split(Elements, 2)
 		s.Order = append(s.Order, 0, 1, 1, 0)
 		for i := range links {
-			links[i].ExpectPart(s, i, 10, 1)
+			links[i].ExpectPart(s, request)
 		}
 		for i := range links {
 			for _, in := range [][]byte{ok, part} {

@@ -47,12 +47,25 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"replica_lag_max": func(p *Pool, v string) string { return number(&p.ReplicaLagMaxMs, v) },
 	"zone":            func(p *Pool, v string) string { p.Zone = v; return "" },
 
+	"aclfile":        func(p *Pool, v string) string { p.ACLFile = v; return "" },
+	"client_auth":    func(p *Pool, v string) string { return either(&p.ServerUsers, v, "proxy", "servers") },
+	"user_limits":    (*Pool).addLimits,
+	"proxy_protocol": func(p *Pool, v string) string { return boolean(&p.ProxyProtocol, v) },
+
+	"tls_cert_file":           func(p *Pool, v string) string { p.ClientTLS.CertFile = v; return "" },
+	"tls_key_file":            func(p *Pool, v string) string { p.ClientTLS.KeyFile = v; return "" },
+	"tls_ca_cert_file":        func(p *Pool, v string) string { p.ClientTLS.CAFile = v; return "" },
+	"server_tls":              func(p *Pool, v string) string { return boolean(&p.EncryptServers, v) },
+	"server_tls_cert_file":    func(p *Pool, v string) string { p.ServerTLS.CertFile = v; return "" },
+	"server_tls_key_file":     func(p *Pool, v string) string { p.ServerTLS.KeyFile = v; return "" },
+	"server_tls_ca_cert_file": func(p *Pool, v string) string { p.ServerTLS.CAFile = v; return "" },
+
 	"slowlog_log_slower_than": (*Pool).setSlowerThan,
 	"slowlog_max_len":         func(p *Pool, v string) string { return number(&p.SlowlogMax, v) },
 }
 
 // lists are the directives whose value may be a list. The function in directives is called for each element.
-var lists = []string{"sentinels", "servers"}
+var lists = []string{"sentinels", "servers", "user_limits"}
 
 // directiveNames returns all directives for a message.
 func directiveNames() string {

@@ -14,6 +14,9 @@
 //	redis_user                                  the name that goes with redis_auth
 //	keys_apart                                  commands that need keys of several servers at one moment
 //	read_from, replica_lag_max, zone            reading from replicas
+//	aclfile, client_auth, user_limits           who the clients are, and what they may do
+//	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
+//	proxy_protocol                              a load balancer tells the address of each client
 //	slowlog_log_slower_than, slowlog_max_len    the log of slow requests
 //
 // Whoever has a file without these directives can use it here, and go back to nutcracker with it:
@@ -25,7 +28,7 @@
 //     version 0.5.0, a pool on a host that has no address yet, and tabs in some places.
 //  3. Each error says what to do, and names the line if there is one.
 //
-// A pool with sentinels or cluster: true may write its lists in any form: a line for each element,
+// A pool with sentinels, user_limits or cluster: true may write its lists in any form: a line for each element,
 // [a, b], or a single value. A directive of the table above that would have no effect is an error.
 //
 // YAML is read with go.yaml.in/yaml/v4. It is developed by the YAML project, and a port of libyaml, the
@@ -70,6 +73,15 @@ type Pool struct {
 	ReadReplicas    bool   // commands that only read may go to replicas
 	ReplicaLagMaxMs int    // a replica whose data may be older is not read from
 	Zone            string // availability zone whose servers are preferred for reading; or empty
+
+	ACLFile       string            // users of the clients; or empty
+	ServerUsers   bool              // clients log in at the servers, by way of the proxy
+	UserLimits    map[string]Limits // by the names of users
+	ProxyProtocol bool
+
+	ClientTLS      TLS // the connections of clients are encrypted if it has a CertFile
+	EncryptServers bool
+	ServerTLS      TLS // for servers and Sentinels
 
 	SlowerThanUs int // requests that take longer enter the slow log; -1: none does
 	SlowlogMax   int // most entries of the slow log
@@ -179,7 +191,7 @@ func newPool(e *entry) (Pool, error) {
 	}
 	follows := p.Cluster || len(p.Sentinels) > 0
 	switch {
-	case !follows && e.listProblem != nil:
+	case !follows && p.UserLimits == nil && e.listProblem != nil:
 		return p, e.listProblem
 	case lines["listen"] == 0:
 		return p, &Error{e.line, fmt.Sprintf("the pool %s does not say where it listens: add a line like listen: 127.0.0.1:22121", p.Name)}
@@ -216,6 +228,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 	const (
 		bySlots       = "cannot be used with cluster: true, since a cluster places its keys by slots: remove the line"
 		needsReplicas = "needs read_from: replicas in the same pool: add that line, or remove this one"
+		needsTLS      = "needs server_tls: true in the same pool"
 		needsSentinel = "needs sentinels in the same pool: add them, or remove the line"
 	)
 	for _, rule := range []struct {
@@ -238,6 +251,15 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"keys_apart", p.Cluster && !p.RefuseApart, "must be refuse with cluster: true, since a node serves only the keys of its own slots"},
 		{"replica_lag_max", !p.ReadReplicas, needsReplicas},
 		{"zone", !p.ReadReplicas, needsReplicas},
+		{"tls_cert_file", p.ClientTLS.KeyFile == "", "needs tls_key_file in the same pool"},
+		{"tls_cert_file", p.Listen.Path != "", "needs a TCP port in listen: Unix sockets are not encrypted"},
+		{"tls_key_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
+		{"tls_ca_cert_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
+		{"proxy_protocol", p.ProxyProtocol && p.ClientTLS.CertFile != "", "cannot be used with tls_cert_file: let the load balancer decrypt the connections"},
+		{"server_tls_ca_cert_file", !p.EncryptServers, needsTLS},
+		{"server_tls_cert_file", !p.EncryptServers, needsTLS},
+		{"server_tls_cert_file", p.ServerTLS.KeyFile == "", "needs server_tls_key_file in the same pool"},
+		{"server_tls_key_file", p.ServerTLS.CertFile == "", "needs server_tls_cert_file in the same pool"},
 	} {
 		if line := lines[rule.directive]; line > 0 && rule.wrong {
 			return &Error{line, rule.directive + " " + rule.problem}

@@ -121,7 +121,7 @@ func (e *entry) readSettings(body *yaml.Node) error {
 				e.listProblem = &Error{value.Line, flowProblem}
 			}
 			if _, known := directives[name.Value]; known && !slices.Contains(lists, name.Value) {
-				stray = &Error{value.Line, fmt.Sprintf("%s takes one value: only %s can be lists", name.Value, strings.Join(lists, " and "))}
+				stray = &Error{value.Line, fmt.Sprintf("%s takes one value: only %s can be lists", name.Value, strings.Join(lists, ", "))}
 			}
 		}
 		for i, v := range values {

@@ -51,9 +51,8 @@ func TestGoRedis(t *testing.T) {
 		if n, err := c.Del(ctx, "a", "b", "c", "h").Result(); err != nil || n != 4 {
 			t.Errorf("RESP%d: DEL: %d, error %v", proto, n, err)
 		}
-		if _, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, "a", "1", 0).Err() }); err == nil || !strings.Contains(err.Error(), "transactions are not supported") {
-			t.Errorf("RESP%d: transaction: error %v", proto, err)
-		}
+		_, err = c.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, "a", "1", 0).Err() })
+		check("transaction", err)
 	}
 }
 

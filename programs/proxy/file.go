@@ -1,0 +1,112 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"kvorum/base/logx"
+
+	"kvorum/certs"
+	"kvorum/netloop"
+	"kvorum/route"
+	"kvorum/route/pools"
+)
+
+// readPools returns the pools of a configuration, with the certificates and users of the files that it names.
+func readPools(file string) (list []route.PoolOptions, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file '%s' cannot be read: %s", file, logx.Reason(err))
+	}
+	all, err := pools.Read(text)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file '%s' syntax is invalid: %w", file, err)
+	}
+	for i := range all {
+		p := &all[i]
+		if !p.Redis {
+			return nil, fmt.Errorf("%s:%d: pool %s is for memcached, which the proxy does not support: a pool of Redis servers has the line \"redis: true\"", file, p.Line, p.Name)
+		}
+		o := poolOf(p)
+		if err := addFiles(&o, p); err != nil {
+			return nil, fmt.Errorf("%s:%d: pool %s: %w", file, p.Line, p.Name, err)
+		}
+		list = append(list, o)
+	}
+	return list, route.Check(list)
+}
+
+// keepAliveSec is for how many seconds a client may be silent before the system asks whether it is still there, with
+// tcpkeepalive. It is Redis's value, too.
+const keepAliveSec = 300
+
+// poolOf returns a pool of the file as package route needs it, without what other files have.
+func poolOf(p *pools.Pool) route.PoolOptions {
+	listen := netloop.ListenOptions{Network: "tcp", Addr: net.JoinHostPort(p.Listen.Host, strconv.Itoa(p.Listen.Port)), Backlog: p.Backlog}
+	if p.Listen.Path != "" {
+		listen = netloop.ListenOptions{Network: "unix", Addr: p.Listen.Path, Backlog: p.Backlog, Mode: os.FileMode(p.Listen.Mode)}
+	}
+	if listen.ReusePort = p.ReusePort; p.TCPKeepalive {
+		listen.KeepAlive = keepAliveSec
+	}
+	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+	o := route.PoolOptions{
+		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: route.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
+		Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, RefuseApart: p.RefuseApart,
+		Sentinels: p.Sentinels, SentinelAccess: route.Access{User: p.SentinelUser, Password: p.SentinelAuth},
+		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs),
+		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,
+		Clients:    route.ClientOptions{UsersFile: p.ACLFile, ServerUsers: p.ServerUsers, ProxyProtocol: p.ProxyProtocol, Limits: map[string]route.Limits{}},
+		SlowerThan: time.Duration(p.SlowerThanUs) * time.Microsecond, SlowlogMax: p.SlowlogMax,
+	}
+	switch {
+	case p.Cluster:
+		o.Kind = route.Cluster
+	case len(p.Sentinels) > 0:
+		o.Kind = route.Sentinels
+	}
+	if !p.ServerUsers || p.ACLFile != "" {
+		o.Clients.Password = p.RedisAuth
+	}
+	for user, limits := range p.UserLimits {
+		o.Clients.Limits[user] = route.Limits(limits)
+	}
+	return o
+}
+
+// addFiles reads the users and the certificates of a pool.
+func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
+	if p.ACLFile != "" {
+		if o.Clients.Users, err = os.ReadFile(p.ACLFile); err != nil {
+			return fmt.Errorf("aclfile %s cannot be read: %s", p.ACLFile, logx.Reason(err))
+		}
+	}
+	if p.ClientTLS.CertFile != "" {
+		if o.Clients.TLS, err = clientTLS(p.ClientTLS); err != nil {
+			return err
+		}
+	}
+	if t := p.ServerTLS; p.EncryptServers {
+		o.Access.TLS, err = (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config()
+		o.SentinelAccess.TLS = o.Access.TLS
+	}
+	return err
+}
+
+// clientTLS returns the rules for the connections of clients. With authorities, every client needs a certificate.
+func clientTLS(t pools.TLS) (*tls.Config, error) {
+	settings := certs.Settings{CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.CAFile, Sessions: true, SessionAge: 5 * time.Minute}
+	if t.CAFile != "" {
+		settings.Auth = certs.AuthYes
+	}
+	rules, err := certs.Load(&settings)
+	if err != nil {
+		return nil, err
+	}
+	return rules.Server, nil
+}

@@ -1,0 +1,94 @@
+package route
+
+import (
+	"kvorum/acl"
+	"kvorum/command"
+)
+
+// verdict is what admit says of a request.
+type verdict uint8
+
+const (
+	admitted  verdict = iota // the request goes its way
+	dealtWith                // the request has its reply
+	deferred                 // the request has to wait, and is served once more
+)
+
+// errNoAuth is worded as by nutcracker, without a full stop.
+const errNoAuth = "-NOAUTH Authentication required"
+
+// admit looks at a request of a client that is in a special state, before the request goes its way.
+func (s *session) admit(r *rule, args [][]byte) verdict {
+	if v := s.admitAny(r.spec.Flags&command.NoAuth != 0); v != admitted {
+		return v
+	}
+	switch {
+	case !r.spec.ArityOK(len(args)):
+		s.refuse(r, r.spec.ErrArity())
+	case s.user != nil && s.lacksRight(r, args):
+	case s.topics != nil && s.kind.proto == 2 && !r.spec.WhileSubscribed:
+		s.refuse(r, "-ERR Can't execute '"+r.spec.FullName()+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case s.txn != nil && !r.spec.AtOnce:
+		s.enqueue(r, args)
+	default:
+		if s.cache != nil {
+			s.branch.caches.note(s, r, args, s.requests)
+		}
+		return admitted
+	}
+	return dealtWith
+}
+
+// admitAny does the part of admit that does not depend on the command. free says that the client need not be logged in.
+func (s *session) admitAny(free bool) verdict {
+	if s.replies == replySkipped && s.requests > s.skipped {
+		if !s.alone() {
+			return deferred
+		}
+		s.setReplies(repliesOn)
+	}
+	switch {
+	case free:
+	case !s.known && s.anonymous:
+		if s.alone() {
+			s.begin((*job).tryAnonymous)
+		}
+		return deferred
+	case !s.known:
+		s.say(errNoAuth)
+		return dealtWith
+	case s.quota != nil:
+		return s.withinQuota()
+	}
+	return admitted
+}
+
+// refuse answers a request with an error, which lets the client's transaction fail. r is nil for an unknown command.
+func (s *session) refuse(r *rule, text string) {
+	switch {
+	case s.txn == nil:
+	case r != nil && r.spec.FullName() == "exec":
+		s.txn, text = nil, execRefused+string(errorText([]byte(text)))
+		s.unwatch()
+		s.review()
+	default:
+		s.txn.failed = true
+	}
+	s.say(text)
+}
+
+// lacksRight refuses a request that the ACL file forbids to the client's user, and reports whether it did.
+func (s *session) lacksRight(r *rule, args [][]byte) bool {
+	limits := s.user.Limits()
+	if limits == nil {
+		return false
+	}
+	why := acl.DeniedCommand // rules cannot name a command that only the servers know
+	if int(r.id) < len(s.loop.proxy.rules) {
+		why, _ = limits.Check(s.loop.rights.Request(r.spec, args))
+	}
+	if why != acl.Allowed {
+		s.refuse(r, "-NOPERM "+why.Text(s.userName, r.spec.FullName()))
+	}
+	return why != acl.Allowed
+}

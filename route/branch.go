@@ -1,0 +1,176 @@
+package route
+
+import (
+	"slices"
+	"time"
+
+	"kvorum/route/stats"
+)
+
+// branch is what one event loop has of a pool.
+type branch struct {
+	loop   *loop
+	pool   *Pool
+	layout *layout
+
+	peers   map[*server]*peer
+	masters []*peer   // by shard; nobody for a shard without a master
+	readers [][]*peer // by shard
+	all     []*peer   // the masters that have keys, each once; it has nobody if a part of the keys has no master
+	nobody  *peer     // stands for masters that are not known
+
+	paused    map[*job]struct{} // jobs that wait for another layout
+	sweep     timer
+	databases int // every database below this number is known to exist
+
+	channels channels
+	caches   caches
+	bells    map[int32]*bell // by database
+	scripts  scriptsSeen
+	foreign  map[string]*foreignCommand
+	logins   map[credentials]*login
+	hot      hotKeys
+
+	counts stats.Pool
+	ended  bool // the file does not have the pool any more
+}
+
+func newBranch(lp *loop, pool *Pool, l *layout) *branch {
+	b := &branch{
+		loop: lp, pool: pool, layout: l, databases: 1,
+		peers: map[*server]*peer{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
+		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{},
+	}
+	b.nobody, b.sweep.fn = &peer{branch: b}, b.closeUnused
+	b.channels.init(b)
+	b.caches.init(b)
+	b.addInspection()
+	b.findPeers()
+	return b
+}
+
+// peerOf returns the loop's state of a server.
+func (b *branch) peerOf(s *server) *peer {
+	if s == nil {
+		return b.nobody
+	}
+	p := b.peers[s]
+	if p == nil {
+		p = &peer{branch: b, server: s}
+		b.peers[s] = p
+	}
+	return p
+}
+
+// peerAt returns the loop's state of the node of a cluster that has an address. The layout need not know the node.
+func (b *branch) peerAt(address string) *peer {
+	if i := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.server.address == address }); i >= 0 {
+		return b.masters[i]
+	}
+	for s, p := range b.peers {
+		if s.address == address && s.access == b.layout.options.Access {
+			return p
+		}
+	}
+	return b.peerOf(newServer(b.pool, b.layout.options, serverKey{address: address}))
+}
+
+// masterAt returns the master of a place.
+func (b *branch) masterAt(place int) *peer {
+	if shard := b.layout.shardOf(place); shard >= 0 {
+		return b.masters[shard]
+	}
+	return b.nobody
+}
+
+// masterOf returns the master that has a key.
+func (b *branch) masterOf(key []byte) *peer { return b.masterAt(b.layout.placeOf(key)) }
+
+// findPeers sets masters, readers and all by the layout.
+func (b *branch) findPeers() {
+	b.masters, b.readers, b.all = nil, nil, nil
+	for _, p := range b.peers {
+		p.inLayout = false
+	}
+	addresses := map[string]bool{}
+	for _, sh := range b.layout.shards {
+		master := b.peerOf(sh.master)
+		master.inLayout = true
+		var readers []*peer
+		for _, s := range sh.readers {
+			readers = append(readers, b.peerOf(s))
+			b.peerOf(s).inLayout = true
+		}
+		b.masters, b.readers = append(b.masters, master), append(b.readers, readers)
+		if !sh.ejected && !addresses[master.address()] {
+			addresses[master.address()] = true
+			b.all = append(b.all, master)
+		}
+	}
+	if len(b.all) == 0 {
+		b.all = append(b.all, b.nobody)
+	}
+	if b.layout.options.Place.Distribution == "random" {
+		b.all = b.all[:1] // every server has all keys
+	}
+}
+
+// use takes a new layout into use.
+func (b *branch) use(l *layout) {
+	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
+	b.layout = l
+	b.findPeers()
+	for _, p := range before {
+		if p.deposed() {
+			p.depose()
+		}
+	}
+	if l.options != options {
+		b.reloaded(options)
+	}
+	if l.options.Preconnect {
+		for _, p := range b.masters {
+			p.link(linkKind{proto: 2})
+		}
+	}
+	for j := range b.paused {
+		j.Wake()
+	}
+	b.channels.tend()
+	b.caches.tend()
+	for _, bell := range b.bells {
+		bell.tend()
+	}
+}
+
+const (
+	sweepEvery = 10 * time.Second
+	unusedMax  = time.Minute // a link that nobody has used for so long is closed
+)
+
+// closeUnused closes the links that nobody needs, and forgets servers that the pool does not have any more. Each server of the
+// layout keeps its link for ordinary requests.
+func (b *branch) closeUnused() {
+	now := b.loop.now()
+	for s, p := range b.peers {
+		for _, k := range slices.Concat(p.links, p.spare) {
+			if p.inLayout && k.kind == (linkKind{proto: 2}) || !k.Idle() {
+				continue
+			}
+			if unused := time.Duration(now - k.usedAt); unused > unusedMax || !p.inLayout && unused > sweepEvery {
+				k.close()
+			}
+		}
+		if !p.inLayout && len(p.open) == 0 {
+			delete(b.peers, s)
+		}
+		if len(p.open) > 0 {
+			b.loop.soon(&b.sweep, sweepEvery)
+		}
+	}
+	for db, bell := range b.bells {
+		if bell.closeIfUnused(now) {
+			delete(b.bells, db)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package route
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/netloop"
+	"kvorum/resp"
+)
+
+// step is one request of the greeting of a link.
+type step struct {
+	words []string
+	// tolerates reports whether the link can be used after an error reply; nil: after none.
+	tolerates func(reply []byte) bool
+}
+
+func anyError([]byte) bool { return true }
+
+// noHello reports whether a server before Redis 6 has answered HELLO. Its replies are in the older protocol then, which every client
+// understands that speaks the newer one.
+func noHello(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR unknown command")) }
+
+// greeting returns what a server has to answer before a link is ready.
+func (k *link) greeting() (steps []step) {
+	s, o := k.peer.server, k.peer.branch.layout.options
+	who := credentials{s.access.User, s.access.Password}
+	if k.kind.login != nil {
+		who = k.kind.login.credentials
+	}
+	if who != (credentials{}) {
+		steps = append(steps, step{words: client.Login(who.user, who.password)})
+	}
+	if k.kind.proto == 3 {
+		steps = append(steps, step{[]string{"HELLO", "3"}, noHello})
+	}
+	if db := s.db + int(k.kind.db); db != 0 {
+		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
+	}
+	if k.kind.noTouch {
+		steps = append(steps, step{words: []string{"CLIENT", "NO-TOUCH", "ON"}})
+	}
+	if k.kind.replica && o.Kind == Cluster {
+		steps = append(steps, step{words: []string{"READONLY"}})
+	}
+	switch {
+	case k.kind.use == private:
+		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
+	case len(steps) == 0 && (o.follows() || k.kind.replica):
+		// The system accepts connections for a server that hangs. What was not sent to it can go to its successor.
+		steps = append(steps, step{[]string{"PING"}, anyError})
+	}
+	return steps
+}
+
+// opened greets the server, and returns false if the link is not needed any more.
+func (k *link) opened(c *netloop.Conn) bool {
+	if k.state == broken {
+		return false
+	}
+	lp := k.peer.branch.loop
+	lp.connections++
+	k.conn, k.state, k.greets = c, greeting, k.greeting()
+	for _, s := range k.greets {
+		lp.net.Out = resp.AppendCommandStrings(lp.net.Out, s.words...)
+	}
+	if len(k.greets) == 0 {
+		k.greeted()
+	}
+	return true
+}
+
+// greeted sends the requests that have waited for the end of the greeting.
+func (k *link) greeted() {
+	a := &k.peer.away
+	k.state, k.readyAt = ready, k.peer.branch.loop.now()
+	a.reply, a.slow = nil, false
+	k.conn.Send(k.waiting)
+	k.waiting = nil
+	k.wakeJobs()
+}
+
+// acceptGreeting reads the replies to the greeting and returns how many bytes it has consumed.
+func (k *link) acceptGreeting(in []byte) (consumed int) {
+	for ; len(k.greets) > 0; k.greets = k.greets[1:] {
+		var c resp.ReplyCutter
+		n, ended, err := c.Next(in[consumed:])
+		if err != nil {
+			k.fail(err.Error())
+			return consumed
+		}
+		if !ended {
+			return consumed // the replies are short: the next call begins once more
+		}
+		reply, tolerates := in[consumed:consumed+n], k.greets[0].tolerates
+		if reply[0] == '-' && (tolerates == nil || !tolerates(reply)) {
+			k.refusal = bytes.Clone(reply)
+			k.fail("it refuses the proxy: " + strings.TrimSpace(string(reply[1:])))
+			return consumed
+		}
+		if reply[0] == ':' {
+			k.id = bytes.Clone(bytes.TrimSpace(reply[1:]))
+		}
+		consumed += n
+	}
+	k.greeted()
+	return consumed
+}

@@ -1,0 +1,102 @@
+package route
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"net/netip"
+	"strings"
+)
+
+// A load balancer that speaks the PROXY protocol begins each connection with the address of the client, in one of two forms:
+//
+//	PROXY TCP4 192.0.2.1 192.0.2.2 56324 6379\r\n
+//	12 bytes of signature | version and command | family | length of the rest, 2 bytes | source, target, their ports | more
+
+var (
+	textSignature   = []byte("PROXY ")
+	binarySignature = []byte("\r\n\r\n\x00\r\nQUIT\n")
+	errNoHeader     = errors.New("the connection does not begin with a header of the PROXY protocol")
+)
+
+// parseHeader returns the size of the header at the front of the input, 0 if it is not whole yet, and the client's address. The address
+// is "" if the load balancer speaks for itself, as in its health checks.
+func parseHeader(in []byte) (size int, address string, err error) {
+	begins := func(signature []byte) bool { return bytes.HasPrefix(in, signature) || bytes.HasPrefix(signature, in) }
+	switch {
+	case begins(textSignature):
+		return parseTextHeader(in)
+	case begins(binarySignature):
+		return parseBinaryHeader(in)
+	}
+	return 0, "", errNoHeader
+}
+
+func parseTextHeader(in []byte) (size int, address string, err error) {
+	const lineMax = 107
+	end := bytes.Index(in[:min(len(in), lineMax)], []byte("\r\n"))
+	switch {
+	case end < 0 && len(in) < lineMax:
+		return 0, "", nil
+	case end < 0:
+		return 0, "", errNoHeader
+	}
+	fields := strings.Split(string(in[:end]), " ")
+	if fields[1] == "UNKNOWN" {
+		return end + 2, "", nil
+	}
+	if len(fields) != 6 || fields[1] != "TCP4" && fields[1] != "TCP6" {
+		return 0, "", errNoHeader
+	}
+	if fields[1] == "TCP6" {
+		fields[2] = "[" + fields[2] + "]"
+	}
+	from, err := netip.ParseAddrPort(fields[2] + ":" + fields[4])
+	if err != nil || from.Addr().Zone() != "" {
+		return 0, "", errNoHeader
+	}
+	return end + 2, from.String(), nil
+}
+
+func parseBinaryHeader(in []byte) (size int, address string, err error) {
+	const (
+		fixed          = 16
+		local, proxied = 0x20, 0x21
+		inet, inet6    = 1, 2
+	)
+	if len(in) < fixed {
+		return 0, "", nil
+	}
+	command, family := in[12], in[13]>>4
+	if command != local && command != proxied {
+		return 0, "", errNoHeader
+	}
+	if size = fixed + int(binary.BigEndian.Uint16(in[14:])); len(in) < size {
+		return 0, "", nil
+	}
+	if command == local || family != inet && family != inet6 {
+		return size, "", nil
+	}
+	width, rest := 4, in[fixed:size]
+	if family == inet6 {
+		width = 16
+	}
+	if len(rest) < 2*width+4 {
+		return 0, "", errNoHeader
+	}
+	ip, _ := netip.AddrFromSlice(rest[:width]) // the width is right
+	return size, netip.AddrPortFrom(ip, binary.BigEndian.Uint16(rest[2*width:])).String(), nil
+}
+
+// readHeader takes the header of the PROXY protocol from the input if it is whole, and returns how many bytes it has consumed.
+func (s *session) readHeader(in []byte) (consumed int) {
+	size, address, err := parseHeader(in)
+	if err != nil {
+		s.branch.counts.ClientErrors++
+		s.Answer(errorReply(err.Error()))
+		s.End()
+		return len(in)
+	}
+	s.header, s.address = size == 0, address
+	return size
+}

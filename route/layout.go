@@ -1,0 +1,139 @@
+package route
+
+import (
+	"hash/crc32"
+	"slices"
+
+	"kvorum/base/slot"
+
+	"kvorum/route/place"
+	"kvorum/route/view"
+)
+
+// layout says which server has each key of a pool. It never changes: a failover, an ejection or a new file makes another one.
+type layout struct {
+	*setup
+	shards []shard
+	places *place.Map // without the ejected servers; nil for a cluster
+	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
+	stamp  uint32     // checksum of the masters and their keys; the same in all proxies of a deployment
+}
+
+// shard is a part of the keys with its servers.
+type shard struct {
+	master  *server   // nil while no master is known
+	readers []*server // servers that answer commands that only read; empty: the master does
+	ejected bool
+}
+
+func (a shard) equal(b shard) bool {
+	return a.master == b.master && a.ejected == b.ejected && slices.Equal(a.readers, b.readers)
+}
+
+// noSlots is the slots of a cluster that has not answered yet.
+var noSlots = make([]uint16, slot.Count)
+
+// placeOf returns a number that is the same for keys that one command may name together: the slot in a cluster, else the shard.
+// It is -1 if all servers are ejected.
+func (l *layout) placeOf(key []byte) int {
+	if l.places == nil {
+		return slot.Of(key)
+	}
+	return l.places.Find(key)
+}
+
+// shardOf returns the shard of a place, -1 if it has none.
+func (l *layout) shardOf(place int) int {
+	if l.places == nil {
+		return int(l.slots[place]) - 1
+	}
+	return place
+}
+
+// placeCount returns the number of places.
+func (l *layout) placeCount() int { return max(len(l.slots), len(l.shards)) }
+
+// lay returns the layout that follows from the options, the view and the ejections. pool.mu is held.
+func (pool *Pool) lay() *layout {
+	l := &layout{setup: pool.setup, places: pool.setup.places}
+	o, before := l.options, pool.servers
+	pool.servers = map[serverKey]*server{}
+	serverAt := func(name, address string) *server {
+		key := serverKey{name, address}
+		if pool.servers[key] == nil {
+			if pool.servers[key] = before[key]; before[key] == nil {
+				pool.servers[key] = newServer(pool, o, key)
+			}
+		}
+		return pool.servers[key]
+	}
+	var ejected []bool
+	var sum []byte
+	for i, known := range pool.knownShards() {
+		name := ""
+		if o.Kind != Cluster {
+			name = o.Place.Servers[i].Name
+		}
+		var sh shard
+		if known.Master.Address != "" {
+			sh.master = serverAt(name, known.Master.Address)
+			sh.ejected = sh.master.ejected
+		}
+		for _, address := range readersOf(&known, o) {
+			sh.readers = append(sh.readers, serverAt(name, address))
+		}
+		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
+		if sum = append(sum, ' '); !sh.ejected {
+			sum = append(sum, known.Master.Address...)
+		}
+	}
+	if o.Kind == Cluster {
+		if l.slots = noSlots; pool.view != nil {
+			l.slots = pool.view.Slots
+		}
+		for _, n := range l.slots {
+			sum = append(sum, byte(n), byte(n>>8))
+		}
+	} else if slices.Contains(ejected, true) {
+		l.places = l.places.Without(ejected)
+	}
+	l.stamp = crc32.ChecksumIEEE(sum)
+	return l
+}
+
+// knownShards returns the shards as far as they are known. pool.mu is held.
+func (pool *Pool) knownShards() []view.Shard {
+	o := pool.setup.options
+	var all []view.Shard
+	if o.Kind != Cluster {
+		all = make([]view.Shard, len(o.Place.Servers))
+	}
+	if pool.view != nil {
+		all = slices.Clone(pool.view.Shards)
+	}
+	if o.Kind == Fixed {
+		for i, s := range o.Place.Servers {
+			all[i].Master.Address = addressOf(s)
+		}
+	}
+	return all
+}
+
+// readersOf returns the addresses of the replicas that answer reads: those in the proxy's zone whose data are new enough. If there
+// is none, the master answers if it is in this zone, and otherwise replicas of any zone do.
+func readersOf(sh *view.Shard, o *PoolOptions) []string {
+	var near, far []string
+	for _, r := range sh.Replicas {
+		switch {
+		case !o.ReadReplicas || r.Lag > o.LagMax:
+		case o.Zone == "" || r.Zone == o.Zone:
+			near = append(near, r.Address)
+		default:
+			far = append(far, r.Address)
+		}
+	}
+	if near != nil || sh.Master.Zone == o.Zone {
+		return near
+	}
+	return far
+}

@@ -1,0 +1,114 @@
+package route
+
+import (
+	"crypto/tls"
+	"time"
+
+	"kvorum/base/logx"
+
+	"kvorum/netloop"
+	"kvorum/route/place"
+)
+
+// Options are what New needs.
+type Options struct {
+	Pools []PoolOptions
+	Log   *logx.Logger
+	Loops int // number of event loops
+	// OutputMax is how many bytes of replies may wait for clients that do not read them, in memory and in files. Beyond it the
+	// client with the most is disconnected.
+	OutputMax int64
+}
+
+// Kind says how a pool learns which server has a key.
+type Kind uint8
+
+// The kinds of pools.
+const (
+	Fixed     Kind = iota // the servers of PoolOptions.Place
+	Sentinels             // the masters that Sentinels know by the names of these servers
+	Cluster               // the cluster that these servers are nodes of
+)
+
+// String returns the word that INFO shows.
+func (k Kind) String() string { return [...]string{"fixed", "sentinels", "cluster"}[k] }
+
+// Access is what a connection to a server or a Sentinel needs.
+type Access struct {
+	User, Password string      // "" for none
+	TLS            *tls.Config // nil: connections are not encrypted
+}
+
+// PoolOptions describe one address for clients and the servers behind it.
+type PoolOptions struct {
+	Name   string
+	Listen netloop.ListenOptions
+	Kind   Kind
+	Place  place.Options // the servers, and which of them has a key
+	Access Access        // for the servers
+	DB     int           // database of the servers that the clients see as their only one; 0: clients see all databases
+	// Timeout is how long a request may wait for its reply. 0 means for ever with fixed servers, and 2 s in other pools.
+	Timeout time.Duration
+
+	Sentinels      []string // addresses
+	SentinelAccess Access
+
+	Preconnect   bool          // connect to all servers at the start
+	Eject        bool          // the keys of a server that fails go to the others until it answers again
+	FailureLimit int           // failures in a row after which a server is ejected
+	RetryAfter   time.Duration // how often an ejected server is asked whether it answers
+
+	// RefuseApart refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.
+	RefuseApart bool
+
+	ReadReplicas bool          // replicas answer commands that only read
+	LagMax       time.Duration // a replica whose data may be older gets no requests
+	Zone         string        // servers in this zone are preferred for reading
+
+	Clients ClientOptions
+
+	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
+	SlowlogMax int           // entries of the slow log
+}
+
+// ClientOptions say who may be a client of a pool, and what a client may do.
+type ClientOptions struct {
+	TLS      *tls.Config // nil: connections are not encrypted
+	Password string      // of the user default; "" for none
+	// Users is the text of an ACL file, whose name is UsersFile; nil if there is none.
+	Users     []byte
+	UsersFile string
+	// ServerUsers lets each client log in at the servers, by way of the proxy, so that the servers decide what it may do.
+	ServerUsers bool
+	Limits      map[string]Limits // by the names of users
+	// ProxyProtocol says that each connection begins with a header of the PROXY protocol, which has the client's address.
+	ProxyProtocol bool
+}
+
+// Limits hold for all clients of a user together. 0 means no limit.
+type Limits struct {
+	Clients        int
+	RequestsPerSec int
+}
+
+// timeoutDefault is the Timeout of pools that follow their masters, and limits connecting in all pools without one.
+const timeoutDefault = 2 * time.Second
+
+// follows reports whether the masters of the pool may change.
+func (o *PoolOptions) follows() bool { return o.Kind != Fixed }
+
+// replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.
+func (o *PoolOptions) replyTimeout() int64 {
+	if o.follows() {
+		return int64(o.patience())
+	}
+	return int64(o.Timeout)
+}
+
+// patience returns how long the proxy waits for a connection, or for a master.
+func (o *PoolOptions) patience() time.Duration {
+	if o.Timeout > 0 {
+		return o.Timeout
+	}
+	return timeoutDefault
+}

@@ -1,0 +1,127 @@
+package order
+
+// Again says when a request is set aside, so that it can be sent again.
+type Again uint8
+
+// The values of Again.
+const (
+	Never      Again = iota
+	IfRefused        // the server has said that it has not executed the request
+	IfNotDone        // as IfRefused, or the request was not sent: for requests that change data
+	IfNoAnswer       // as IfNotDone, or the connection has ended before the reply: for requests that only read
+)
+
+// Request is a request of a client on its way to a server.
+type Request struct {
+	Bytes   []byte // borrowed
+	Now     int64
+	Command uint16 // number of the command, for Observer
+	Again   Again
+}
+
+// state says how far an entry is.
+type state uint8
+
+const (
+	sent     state = iota // the entry is in the queue of a link
+	answered              // all replies have come
+	setAside              // the entry waits for Finish; held has the reason as an error reply
+	madeHere              // held has replies that no server has made
+)
+
+// call is an entry of the queues: requests of one client that one server answers one after the other, or a
+// reply that was made here.
+type call struct {
+	client  *Client // nil if the client is gone
+	next    *call   // the client's next entry
+	after   *call   // the link's next entry
+	left    int32   // replies that the server still owes
+	count   int32   // number of the requests
+	size    int     // bytes of the requests
+	since   int64   // time of the requests
+	command uint16
+	again   Again
+	state   state
+	unknown bool   // the server may or may not have executed the request
+	request []byte // the whole request if it may be sent again, else the beginning of the first one
+	held    []byte // replies that the client does not get yet
+
+	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no link
+	whole    *Split // the request that the entry is a part of; such an entry is in no client's queue
+	question *Question
+}
+
+// Calls keeps unused entries of the clients and links of one event loop.
+type Calls struct {
+	// HeldMax is how many bytes of replies may be held back for one client. Beyond it the client is disconnected.
+	HeldMax int
+
+	free      *call
+	freeCount int
+	splits    *Split
+	merged    []byte // memory in which replies are put together
+}
+
+const (
+	bufferKept = 4 << 10 // largest buffer that an unused entry keeps
+	freeMax    = 4096    // most unused entries that are kept
+	headMax    = 128     // bytes that are kept of a request that is never sent again
+)
+
+func (q *Calls) take() *call {
+	c := q.free
+	if c == nil {
+		return &call{}
+	}
+	q.free, c.next = c.next, nil
+	q.freeCount--
+	return c
+}
+
+// takeFor returns an entry for one request of a client.
+func (q *Calls) takeFor(r *Request) *call {
+	c := q.take()
+	c.left, c.count, c.size, c.since, c.command, c.again = 1, 1, len(r.Bytes), r.Now, r.Command, r.Again
+	if r.Again == Never {
+		c.request = append(c.request, r.Bytes[:min(len(r.Bytes), headMax)]...)
+	} else {
+		c.request = append(c.request, r.Bytes...)
+	}
+	return c
+}
+
+func (q *Calls) put(c *call) {
+	if q.freeCount == freeMax {
+		return
+	}
+	*c = call{next: q.free, held: emptied(c.held), request: emptied(c.request)}
+	q.free = c
+	q.freeCount++
+}
+
+// emptied returns a buffer without its bytes, or nil if it is too large to be kept.
+func emptied(b []byte) []byte {
+	if cap(b) > bufferKept {
+		return nil
+	}
+	return b[:0]
+}
+
+// abandon forgets an entry whose client is gone. An entry in the queue of a link stays there until its reply has come.
+func (q *Calls) abandon(c *call) {
+	if c.client, c.next, c.whole = nil, nil, nil; c.state != sent {
+		q.put(c)
+	}
+}
+
+// hold keeps replies until the client has got the earlier ones.
+func (c *call) hold(b []byte) {
+	c.held = append(c.held, b...)
+	c.client.holds(len(b))
+}
+
+// drop forgets the replies that are held.
+func (c *call) drop() {
+	c.client.Held -= len(c.held)
+	c.held = c.held[:0]
+}

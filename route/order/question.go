@@ -1,0 +1,30 @@
+package order
+
+// Question is a series of requests whose replies the proxy itself wants.
+type Question struct {
+	// Reply has all replies, one behind the other; after the end of the connection only the error that Link.Fail was given.
+	Reply  []byte
+	Done   bool // Reply is whole
+	Lost   bool // the connection has ended before the last reply
+	Unsent bool // with Lost: the server has got none of the requests
+	// Asker is told when Done is set. It must not send anything.
+	Asker interface{ Wake() }
+}
+
+// Ask notes that the next count requests of the link, of size bytes in all, are those of a question.
+func (k *Link) Ask(q *Question, count, size int, now int64) {
+	c := k.calls.take()
+	c.left, c.size, c.since, c.question = int32(count), size, now, q
+	k.append(c)
+}
+
+// answerQuestion keeps replies, or a part of one.
+func (q *Calls) answerQuestion(c *call, b []byte, done bool) {
+	question := c.question
+	question.Reply = append(question.Reply, b...)
+	if done {
+		q.put(c)
+		question.Done = true
+		question.Asker.Wake()
+	}
+}

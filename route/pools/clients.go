@@ -1,0 +1,43 @@
+package pools
+
+import (
+	"fmt"
+	"strings"
+)
+
+// TLS are the files with which one side of a pool encrypts its connections.
+type TLS struct {
+	CertFile, KeyFile string // the proxy's own certificate
+	CAFile            string // authorities by which the certificates of the other side must be signed
+}
+
+// Limits hold for all clients of a user together; 0 means no limit.
+type Limits struct {
+	Clients        int
+	RequestsPerSec int
+}
+
+// addLimits reads USER clients=N requests_per_second=N, where one of the two limits may be left out.
+func (p *Pool) addLimits(v string) string {
+	const form = "%q must be a user and its limits, like: shop clients=100 requests_per_second=5000"
+	words := strings.Fields(v)
+	if len(words) < 2 {
+		return fmt.Sprintf(form, v)
+	}
+	if _, has := p.UserLimits[words[0]]; has {
+		return fmt.Sprintf("the user %s has two lines: write all its limits in one", words[0])
+	}
+	var limits Limits
+	for _, word := range words[1:] {
+		name, value, _ := strings.Cut(word, "=")
+		to := map[string]*int{"clients": &limits.Clients, "requests_per_second": &limits.RequestsPerSec}[name]
+		if to == nil || number(to, value) != "" {
+			return fmt.Sprintf(form, v)
+		}
+	}
+	if p.UserLimits == nil {
+		p.UserLimits = map[string]Limits{}
+	}
+	p.UserLimits[words[0]] = limits
+	return ""
+}

@@ -1,0 +1,105 @@
+package route
+
+import (
+	"bytes"
+	"net"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+)
+
+// refusal says why a server has not executed a request that may succeed later or elsewhere.
+type refusal uint8
+
+const (
+	notRefused refusal = iota
+	moved              // another node serves the slot
+	asked              // the slot moves, and another node has the key
+	unsettled          // the slot moves, and both nodes have some of the keys
+	unable             // the server is away, is no master, loads its data, or finds its cluster down
+	noScript           // the server does not have the script
+)
+
+// refusals are the beginnings of such errors. They are longer than the codes, because a script can return errors of its own after
+// it has changed data.
+var refusals = []struct {
+	begins  string
+	why     refusal
+	cluster bool // only nodes of a cluster send it
+}{
+	{"MOVED ", moved, true},
+	{"ASK ", asked, true},
+	{"TRYAGAIN Multiple keys request during rehashing", unsettled, true},
+	{"CLUSTERDOWN The cluster is down", unable, true},
+	{"CLUSTERDOWN Hash slot not served", unable, true},
+	{"READONLY You can't write against a read only", unable, false},
+	{"READONLY Can not run script with write flag on readonly", unable, false},
+	{"LOADING Redis is loading", unable, false},
+	{"LOADING Valkey is loading", unable, false},
+	{"MASTERDOWN Link with MASTER is down", unable, false},
+	{"UNBLOCKED force unblock from blocking operation, instance state changed", unable, false},
+}
+
+// execRefused begins the reply to an EXEC that is refused itself; the reason follows.
+const execRefused = "-EXECABORT Transaction discarded because of: "
+
+// refusalOf returns what a reply means in a pool.
+func refusalOf(reply []byte, o *PoolOptions) refusal {
+	if len(reply) == 0 || reply[0] != '-' {
+		return notRefused
+	}
+	if bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script")) {
+		return noScript
+	}
+	if !o.follows() && !o.ReadReplicas {
+		return notRefused
+	}
+	text := errorText(reply)
+	for _, r := range refusals {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Kind == Cluster) {
+			return r.why
+		}
+	}
+	return notRefused
+}
+
+// errorText returns an error reply without its dash and its line end; of a refused EXEC the reason.
+func errorText(reply []byte) []byte {
+	if reason, ok := bytes.CutPrefix(reply, []byte(execRefused)); ok {
+		return bytes.TrimSpace(reason)
+	}
+	return bytes.TrimSpace(reply[1:])
+}
+
+// redirection returns the address in MOVED or ASK, "" if it has none. from is the address of the node that has sent the reply: a node
+// may leave out a host that is its own.
+func redirection(reply []byte, from string) string {
+	words := strings.Fields(string(errorText(reply)))
+	if len(words) < 3 {
+		return ""
+	}
+	colon := strings.LastIndexByte(words[2], ':')
+	port, err := strconv.Atoi(words[2][colon+1:])
+	if colon < 0 || err != nil {
+		return ""
+	}
+	host := strings.Trim(words[2][:colon], "[]")
+	if host == "" || host == "?" {
+		if host, _, err = net.SplitHostPort(from); err != nil {
+			return ""
+		}
+	}
+	return client.Address(host, port)
+}
+
+// errMoving takes the place of a redirection that the proxy could not follow.
+const errMoving = "-TRYAGAIN the keys are moving to another server, and the command was not executed\r\n"
+
+// forClient returns a refusal as the client gets it. Clients of the proxy know no redirections.
+func forClient(reply []byte, o *PoolOptions) []byte {
+	if why := refusalOf(reply, o); why == moved || why == asked {
+		return []byte(errMoving)
+	}
+	return reply
+}

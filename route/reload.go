@@ -1,0 +1,169 @@
+package route
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"kvorum/netloop"
+)
+
+// Reload gives a proxy that has started other pools. A pool that keeps its name keeps its clients; those of a pool that is gone are
+// disconnected. After an error nothing has changed. Only one goroutine may call Reload at a time.
+//
+// A listener stays if its address does. Its other options hold from the next start on, except for the certificates.
+func (p *Proxy) Reload(list []PoolOptions) error {
+	before := p.allPools()
+	pools, setups, listeners := make([]*Pool, len(list)), make([]*setup, len(list)), make([]*netloop.Listener, len(list))
+	for i := range list {
+		o := &list[i]
+		s, err := prepare(o, p.commands)
+		if at := slices.IndexFunc(before, func(pool *Pool) bool { return pool.name == o.Name }); err == nil && at >= 0 {
+			pools[i], err = before[at], before[at].canBecome(o)
+		} else if err == nil {
+			pools[i] = newPool(p, s)
+		}
+		if old := pools[i]; err == nil && (old.listener == nil || old.setup.options.Listen.Addr != o.Listen.Addr) {
+			listeners[i], err = old.listenInstead(o, before)
+		}
+		if setups[i] = s; err != nil {
+			for _, ln := range slices.DeleteFunc(listeners, func(ln *netloop.Listener) bool { return ln == nil }) {
+				_ = ln.Close() // err says what is wrong
+			}
+			return err
+		}
+	}
+	for i, pool := range pools {
+		if slices.Contains(before, pool) {
+			pool.become(setups[i], listeners[i])
+		} else {
+			pool.listener = listeners[i]
+			pool.start()
+		}
+	}
+	for _, pool := range before {
+		if !slices.Contains(pools, pool) {
+			pool.end()
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pools = pools
+	return nil
+}
+
+// canBecome returns an error if the pool cannot get other options while it runs.
+func (pool *Pool) canBecome(o *PoolOptions) error {
+	if old := pool.setup.options; old.Listen.Addr == o.Listen.Addr && (old.Clients.TLS == nil) != (o.Clients.TLS == nil) {
+		return fmt.Errorf("pool %s: turning TLS on or off at the same address needs a restart", o.Name)
+	}
+	return nil
+}
+
+// listenInstead does what listen does, unless one of the running pools has the address.
+func (pool *Pool) listenInstead(o *PoolOptions, running []*Pool) (*netloop.Listener, error) {
+	for _, other := range running {
+		if other.setup.options.Listen.Addr == o.Listen.Addr {
+			return nil, fmt.Errorf("pool %s: pool %s listens on %s; give the address up first, and read the file again then", o.Name, other.name, o.Listen.Addr)
+		}
+	}
+	return pool.listen(o)
+}
+
+// become gives a pool other options. ln is its new listener, nil if the address stays.
+func (pool *Pool) become(s *setup, ln *netloop.Listener) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	old, o, log := pool.setup.options, s.options, pool.proxy.log
+	if ln != nil {
+		_ = pool.listener.Close() // the pool has another socket, whatever becomes of this one
+		pool.listener = ln
+		log.Noticef("Pool %s listens on %s", pool.name, ln.Addr())
+	}
+	if text := describeChange(pool.setup, s); text != "" {
+		log.Noticef("Pool %s: %s", pool.name, text)
+	}
+	if o.Clients.TLS != nil {
+		pool.certificates.Store(o.Clients.TLS)
+	}
+	pool.endFollow()
+	if old.Access != o.Access || old.DB != o.DB {
+		pool.servers = nil // their links are of no use any more
+	}
+	if old.Kind != o.Kind || o.Kind != Cluster && !reflect.DeepEqual(old.Place.Servers, o.Place.Servers) {
+		pool.view = nil
+	}
+	pool.setup = s
+	pool.follow()
+	for _, server := range pool.servers {
+		if server.ejected = server.ejected && o.Eject; server.ejected {
+			go server.awaitReturn(pool.background, o)
+		}
+	}
+	pool.change()
+}
+
+// end stops a pool and disconnects its clients.
+func (pool *Pool) end() {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.proxy.log.Noticef("Pool %s has ended", pool.name)
+	_ = pool.listener.Close() // nothing is left to do about a socket that does not close
+	pool.endFollow()
+	for _, b := range pool.branches {
+		b.loop.net.Post(b.end)
+	}
+}
+
+// end closes all connections of the branch.
+func (b *branch) end() {
+	b.ended = true
+	b.eachClient(func(s *session) { s.conn.Close() })
+	b.channels.want(false)
+	b.caches.want(false)
+	for _, bell := range b.bells {
+		bell.want(false)
+	}
+	for _, p := range b.peers {
+		for k := range p.open {
+			k.close()
+		}
+	}
+}
+
+// reloaded gives the clients their users and limits anew, after the pool has got other options. A client whose user is gone, or may not
+// hear one of its channels any more, is disconnected, as by ACL LOAD.
+func (b *branch) reloaded(before *PoolOptions) {
+	o := b.layout.options
+	b.databases = 1
+	b.eachClient(func(s *session) {
+		switch {
+		case o.Clients.ServerUsers && !before.Clients.ServerUsers: // the proxy does not have the client's password
+			s.forget()
+			s.welcome()
+			return
+		case !o.Clients.ServerUsers:
+			s.kind.login = nil
+		}
+		if !s.known {
+			s.welcome()
+			return
+		}
+		if s.become(s.userName); b.layout.users != nil && (s.user == nil || !s.mayHearAll()) {
+			s.conn.Close()
+		}
+	})
+}
+
+// mayHearAll reports whether the client's user may have all its subscriptions.
+func (s *session) mayHearAll() bool {
+	if s.topics == nil {
+		return true
+	}
+	for t := range s.topics.all {
+		if !s.user.Rules().Hears([]byte(t.name), t.kind == patternTopic) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,196 @@
+package route
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"kvorum/base/ascii"
+	"kvorum/base/num"
+
+	"kvorum/resp"
+	"kvorum/route/order"
+)
+
+// A command that waits for keys of one place waits at their server, on a private link. One that waits for keys of several places
+// never waits at a server, because two servers could each give it an element: see bell.go.
+
+// waiter is the state of a client that waits for keys or replicas.
+type waiter struct {
+	unblocked bool // CLIENT UNBLOCK has ended the wait
+	asError   bool // with unblocked: the client gets an error instead of the reply for a timeout
+
+	rung  bool   // one of the keys may have changed
+	group string // group of the command: only clients of one group can take each other's elements
+}
+
+// errUnblocked is the reply after CLIENT UNBLOCK with the option ERROR.
+const errUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+// timeout is the argument of a request that says how long it may wait.
+type timeout struct {
+	at     int // number of the argument; 0 if the request does not wait
+	unit   time.Duration
+	until  int64 // end of the wait, or never
+	broken bool  // the argument is no valid timeout
+}
+
+// timeoutOf reads the timeout of a request.
+func (j *job) timeoutOf(r *rule, args [][]byte) timeout {
+	t := timeout{at: len(args) - 1, unit: time.Second, until: never}
+	switch r.spec.Name {
+	case "blmpop", "bzmpop":
+		t.at = 1
+	case "xread", "xreadgroup":
+		t.at, t.unit = blockOption(args), time.Millisecond
+	case "wait", "waitaof":
+		t.unit = time.Millisecond
+	}
+	if t.at == 0 {
+		return t
+	}
+	n, ok := num.ParseFloat(args[t.at])
+	if _, whole := num.ParseInt64(args[t.at]); t.unit == time.Millisecond && !whole {
+		ok = false
+	}
+	switch ns := n * float64(t.unit); {
+	case !ok || !(ns >= 0) || ns/float64(time.Millisecond) > math.MaxInt64/2:
+		t.broken = true
+	case ns > 0 && ns < math.MaxInt64/2:
+		t.until = j.loop.now() + int64(ns)
+	}
+	return t
+}
+
+// rest returns the argument for the time that is left.
+func (t *timeout) rest(now int64) []byte {
+	ms := max((t.until-now+int64(time.Millisecond)-1)/int64(time.Millisecond), 1)
+	if t.unit == time.Millisecond {
+		return strconv.AppendInt(nil, ms, 10)
+	}
+	return strconv.AppendFloat(nil, float64(ms)/1000, 'f', -1, 64)
+}
+
+// blockOption returns the argument of XREAD or XREADGROUP that is the value of BLOCK, 0 if there is none.
+func blockOption(args [][]byte) (at int) {
+	for i := 1; i+1 < len(args) && !ascii.EqualFold(args[i], "streams"); i++ {
+		switch {
+		case ascii.EqualFold(args[i], "block"):
+			at = i + 1
+		case ascii.EqualFold(args[i], "group"):
+			i += 2 // the names of a group and a consumer may be any word
+		}
+	}
+	return at
+}
+
+// readsAtOnce reports whether a request of XREAD or XREADGROUP is an ordinary one: it does not wait, and its streams are at one place.
+func readsAtOnce(s *session, r *rule, args [][]byte) bool {
+	return blockOption(args) == 0 && !s.loop.apart(s.layout, r, args, s.layout.placeOf(s.loop.firstKey(r, args)))
+}
+
+// waitForKeys serves a command that may wait for keys.
+func (j *job) waitForKeys(r *rule, args [][]byte) []byte {
+	l, t, key := j.branch.layout, j.timeoutOf(r, args), j.loop.firstKey(r, args)
+	apart := j.loop.apart(l, r, args, l.placeOf(key))
+	if r.spec.Name == "xread" && t.at != 0 && (apart || l.options.follows()) {
+		if problem := j.fixLastIDs(r, args); problem != nil {
+			return problem
+		}
+	}
+	if apart {
+		if sources := j.sourcesOf(r, args, t.at); sources == nil && !j.toleratesApart(r) {
+			return errApart(l)
+		} else if sources != nil && !t.broken {
+			return j.waitApart(r, sources, &t)
+		} else if sources != nil {
+			args = sources[0].alone // the server says what is wrong with the timeout
+		}
+	}
+	return j.waitAtServer(newErrand(key, r.reads, args...), args, &t)
+}
+
+// fixLastIDs replaces each $ of XREAD by the ID that it stands for now, so that a second attempt misses no entry. It returns an error
+// reply, or nil.
+func (j *job) fixLastIDs(r *rule, args [][]byte) []byte {
+	keys := slices.Clone(j.loop.keysOf(r, args))
+	ids := args[len(args)-len(keys):]
+	for i, key := range keys {
+		if string(ids[i]) != "$" {
+			continue
+		}
+		reply := j.run(newErrand(key, true, slices.Insert(words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...))
+		if isError(reply) {
+			return reply
+		}
+		if ids[i] = []byte("0-0"); len(elementsOf(reply)) > 0 {
+			ids[i] = textOf(elementsOf(elementsOf(reply)[0])[0])
+		}
+	}
+	return nil
+}
+
+// hangUpAfter is how long a request is at its server before the end of the client's stream ends the wait. A client that sends a
+// request and shuts its sending side down gets an element that is there already.
+const hangUpAfter = 2 * time.Millisecond
+
+// beginWait marks the client as waiting. From now on its connection ends when it hangs up, so that no element is taken for it.
+func (j *job) beginWait(w *waiter) {
+	j.waiter = w
+	if pushes := j.pushes; len(pushes) > 0 {
+		j.pushes = nil
+		j.push(pushes)
+	}
+	j.Out.KeepOpen(false)
+	j.conn.Pause()
+}
+
+// waitAtServer carries out an errand whose last request, args, may wait at its server.
+func (j *job) waitAtServer(e *errand, args [][]byte, t *timeout) []byte {
+	w, attempts := &waiter{}, 0
+	e.own = func(k *link) *order.Question {
+		if attempts++; attempts > 1 && t.until != never {
+			args[t.at] = t.rest(j.loop.now())
+			e.request = resp.AppendCommand(nil, args...)
+		}
+		q := j.send(k, e)
+		j.awaitWaiting(k, q, w, t)
+		if k.giveBack(); j.waiter != nil {
+			j.since = j.loop.now() // the time for a failover begins when the wait has ended
+		}
+		return q
+	}
+	return j.run(e)
+}
+
+// awaitWaiting waits for the reply to a request that may wait at its server.
+func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout) {
+	done := func() bool { return q.Done }
+	if j.await(j.loop.now()+int64(hangUpAfter), done) || j.gone {
+		return
+	}
+	j.beginWait(w)
+	late := int64(never)
+	if t.until != never {
+		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
+		late = t.until + int64(serverTick+j.branch.layout.options.patience())
+	}
+	if j.await(late, func() bool { return q.Done || w.unblocked }) && !q.Done {
+		how := "TIMEOUT"
+		if w.asError {
+			how = "ERROR"
+		}
+		// Only the server knows whether it has just given the client an element.
+		e := newErrand(nil, true, words("CLIENT", "UNBLOCK", string(k.id), how)...)
+		e.kind = &linkKind{proto: 2}
+		if reply, _ := j.attempt(e, k.peer); isError(reply) {
+			k.fail("CLIENT UNBLOCK has failed: " + string(errorText(reply)))
+		}
+		j.await(j.replyLimit(), done)
+	}
+	if !q.Done && !j.gone {
+		k.fail("no reply after the timeout of the command")
+		j.await(never, done)
+	}
+}
