@@ -93,14 +93,26 @@ func (c *Config) rewriteLines(d *Directive, v, def value) (lines []string, force
 		if v.equal(def) {
 			return nil, nil
 		}
-		return []string{line + orEmptyQuotes(text(d, v))}, nil
+		return []string{line + orEmptyQuotes(addressText(v.words))}, nil
 	case KindReplicaOf:
 		if len(v.words) == 0 || c.Bool("cluster-enabled") {
 			return nil, nil
 		}
-		return []string{line + text(d, v)}, nil
+		return []string{line + addressText(v.words)}, nil
 	}
 	return []string{line + text(d, v)}, []bool{!v.equal(def)}
+}
+
+// addressText joins the words of bind or replicaof. A word with a byte outside of printable ASCII stands in quotes: without
+// them Load might refuse the byte, or take it for a space.
+func addressText(words []string) string {
+	written := slices.Clone(words)
+	for i, word := range words {
+		if strings.ContainsFunc(word, func(c rune) bool { return c < ' ' || c > '~' }) {
+			written[i] = string(quote.Append(nil, word))
+		}
+	}
+	return strings.Join(written, " ")
 }
 
 func orEmptyQuotes(s string) string {
@@ -232,6 +244,9 @@ func (r *rewriter) text() []byte {
 		}
 		empty = line == ""
 		b = append(append(b, line...), '\n')
+	}
+	if utf16Order(b) != nil { // Decode would take a zero byte in a comment at the very beginning for a sign of UTF-16
+		return append([]byte{'\n'}, b...)
 	}
 	return b
 }
