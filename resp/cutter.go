@@ -98,10 +98,10 @@ func (c *ReplyCutter) line(b []byte) (size int, err error) {
 // lengthLine reads a line of a type and a number, such as "$5\r\n", and returns its size, 0 if it has
 // not arrived whole.
 func lengthLine(b []byte) (count int64, size int, err error) {
-	const digitsMax = 18
+	const tooLarge = 1e17 // for one more digit
 	i := 1
 	negative := len(b) > 1 && b[1] == '-'
-	if negative {
+	if negative || len(b) > 1 && b[1] == '+' {
 		i = 2
 	}
 	for from := i; i < len(b); i++ {
@@ -118,7 +118,7 @@ func lengthLine(b []byte) (count int64, size int, err error) {
 			}
 			return count, i + 2, nil
 		}
-		if i-from == digitsMax {
+		if count >= tooLarge || i > replyLineMax+replyBufSize { // only leading zeros make a line so long
 			break
 		}
 		count = 10*count + int64(d)

@@ -83,6 +83,8 @@ func FuzzCutterAgreesWithParser(f *testing.F) {
 	for _, reply := range replies {
 		f.Add([]byte(reply), 3)
 	}
+	f.Add([]byte("$+5\r\nhello\r\n"), 3)
+	f.Add([]byte("$00000000000000000000005\r\nhello\r\n"), 3)
 	f.Fuzz(func(t *testing.T, in []byte, cut int) {
 		_, want, _, err := NewReplyParser(1 << 20).Next(in)
 		if err != nil || want == 0 {
