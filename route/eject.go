@@ -25,8 +25,12 @@ func (s *server) failed(since int64) {
 	s.ejected, s.ejectAt = true, time.Now()
 	pool.ejects++
 	pool.change()
-	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: its keys go to the other servers until it answers PING",
-		pool.name, s.title, s.failures)
+	probe := "PING"
+	if o.Memcached {
+		probe = "the request version"
+	}
+	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: its keys go to the other servers until it answers %s",
+		pool.name, s.title, s.failures, probe)
 	go s.awaitReturn(pool.background, o)
 }
 
@@ -59,7 +63,7 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 			return
 		case <-time.After(max(o.RetryAfter, awayFor)):
 		}
-		back = s.answers(ctx, o.patience())
+		back = s.answers(ctx, o)
 		s.pool.mu.Lock()
 		if s.ejected = !back; back {
 			s.failures = 0
@@ -72,9 +76,12 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 	}
 }
 
-// answers reports whether the server answers PING.
-func (s *server) answers(ctx context.Context, patience time.Duration) bool {
-	conn, err := s.access.connect(ctx, s.address, patience)
+// answers reports whether the server answers PING, or as a memcached the request version.
+func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
+	if o.Memcached {
+		return s.tellsVersion(ctx, o.patience())
+	}
+	conn, err := s.access.connect(ctx, s.address, o.patience())
 	if err != nil {
 		return false
 	}

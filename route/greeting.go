@@ -26,6 +26,9 @@ func noHello(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR unk
 // greeting returns what a server has to answer before a link is ready.
 func (k *link) greeting() (steps []step) {
 	s, o := k.peer.server, k.peer.branch.layout.options
+	if o.Memcached {
+		return nil
+	}
 	who := credentials{s.access.User, s.access.Password}
 	if k.kind.login != nil {
 		who = k.kind.login.credentials

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/netloop"
 	"kvorum/resp"
+	"kvorum/route/memcache"
 	"kvorum/route/order"
 )
 
@@ -56,6 +57,8 @@ type link struct {
 	jobs    []*job // jobs that wait until the link is ready or broken
 	ear     *ear   // not nil for a listening link
 
+	memcached *memcache.Cutter // not nil for a link to memcached
+
 	begun   int64 // netloop.Server.Mono when the link was made
 	readyAt int64
 	usedAt  int64
@@ -68,7 +71,10 @@ type link struct {
 func newLink(p *peer, kind linkKind) *link {
 	lp, s := p.branch.loop, p.server
 	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now()}
-	k.Init(&lp.calls, k)
+	if k.Init(&lp.calls, k); p.branch.layout.options.Memcached {
+		k.memcached = &memcache.Cutter{}
+		k.Init(&lp.calls, unobserved{})
+	}
 	if kind.use != private {
 		lp.timed = append(lp.timed, k)
 	}
@@ -124,6 +130,9 @@ func (k *link) unreachable(why string) {
 // end sets all requests of the link aside or answers them with an error, and gives up the link's place.
 func (k *link) end(reply []byte) {
 	lp, unsent := k.peer.branch.loop, k.state != ready
+	if k.memcached != nil {
+		reply = memcachedError(reply)
+	}
 	k.state, k.waiting, k.ending = broken, nil, reply
 	k.peer.forget(k)
 	if k.kind.use != private {
@@ -226,7 +235,13 @@ func (k *link) serve(in []byte) (consumed, need int) {
 		return consumed + n, need
 	}
 	p, before := k.peer, k.Replies
-	n, err := k.Take(in[consumed:])
+	var n int
+	var err error
+	if k.memcached == nil {
+		n, err = k.Take(in[consumed:])
+	} else {
+		n, err = k.TakeBy(k.memcached, in[consumed:])
+	}
 	p.counts.Responses += k.Replies - before
 	p.counts.ResponseBytes += int64(n)
 	k.usedAt = p.branch.loop.net.Now
@@ -234,7 +249,7 @@ func (k *link) serve(in []byte) (consumed, need int) {
 		p.counts.Errors++
 		k.fail(err.Error())
 	}
-	if k.refused {
+	if k.refused || err != nil {
 		k.refused = false
 	} else {
 		p.away.since = 0

@@ -50,6 +50,8 @@ type PoolOptions struct {
 	// Timeout is how long a request may wait for its reply. 0 means for ever with fixed servers, and 2 s in other pools.
 	Timeout time.Duration
 
+	Memcached bool // clients and servers speak memcached's text protocol; Kind is Fixed
+
 	Sentinels      []string // addresses
 	SentinelAccess Access
 

@@ -54,6 +54,9 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 
 // canBecome returns an error if the pool cannot get other options while it runs.
 func (pool *Pool) canBecome(o *PoolOptions) error {
+	if pool.setup.options.Memcached != o.Memcached {
+		return fmt.Errorf("pool %s: changing between Redis and memcached needs a restart", o.Name)
+	}
 	if old := pool.setup.options; old.Listen.Addr == o.Listen.Addr && (old.Clients.TLS == nil) != (o.Clients.TLS == nil) {
 		return fmt.Errorf("pool %s: turning TLS on or off at the same address needs a restart", o.Name)
 	}

@@ -47,6 +47,8 @@ type session struct {
 	quota  *quota       // nil if the client's user has no limits
 	spool  *spool       // not nil while replies wait in a file
 
+	memcached *memcachedClient // nil in a pool of Redis servers
+
 	counted int // bytes of waiting output that loop.waitingSum includes
 	identity
 }
@@ -120,6 +122,10 @@ func (s *session) serve(in []byte) (consumed, need int) {
 		if consumed = s.readHeader(in); s.header {
 			return consumed, 0
 		}
+	}
+	if s.layout.options.Memcached {
+		n, need := s.serveMemcached(in[consumed:])
+		return consumed + n, need
 	}
 	if s.layout != s.branch.layout { // a request must not overtake one that went to the former master of its key
 		if !s.alone() {

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs what the tests need beside Go: a real redis-server and its tools to
-# compare with, the real twemproxy and Lua, openssl, tcl for the Tcl suite, a C compiler for the race
+# compare with, the real twemproxy, memcached and Lua, openssl, tcl for the Tcl suite, a C compiler for the race
 # detector, ip for tests in network namespaces, node with npm and the client
 # libraries of test/interop/node. KVORUM_NO_NODE=1 leaves the last two out, and their tests then
 # say that they are skipped.
-# Does nothing when all is there. The services of redis-server and nutcracker are not started:
+# Does nothing when all is there. The services of redis-server, nutcracker and memcached are not started:
 # tests start their own servers.
 set -u -o pipefail
 cd "$(dirname "$0")/.."
@@ -17,6 +17,7 @@ want redis-server redis-server
 want redis-cli redis-tools
 want redis-benchmark redis-tools
 PATH=$PATH:/usr/sbin want nutcracker nutcracker
+want memcached memcached
 want tclsh tcl
 want lua5.1 lua5.1
 want openssl openssl

@@ -37,6 +37,7 @@ var layout = []room{
 	{folder: "rules", zone: pure, sees: []string{"internal/invariants", "base", "resp", "config"}},
 	{folder: "route/place", zone: pure, sees: []string{"base"}},
 	{folder: "route/pools", zone: pure, sees: []string{"base", "config", "route/place"}},
+	{folder: "route/memcache", zone: pure, sees: []string{"base"}},
 	{folder: "route/stats", zone: pure, sees: []string{"route/place"}},
 	{folder: "programs/manager/plan", zone: pure, sees: []string{"base"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
@@ -56,7 +57,7 @@ var layout = []room{
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "route", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "route/place", "route/stats", "route/view", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},

@@ -29,9 +29,6 @@ func readPools(file string) (list []route.PoolOptions, err error) {
 	}
 	for i := range all {
 		p := &all[i]
-		if !p.Redis {
-			return nil, fmt.Errorf("%s:%d: pool %s is for memcached, which the proxy does not support: a pool of Redis servers has the line \"redis: true\"", file, p.Line, p.Name)
-		}
 		o := poolOf(p)
 		if err := addFiles(&o, p); err != nil {
 			return nil, fmt.Errorf("%s:%d: pool %s: %w", file, p.Line, p.Name, err)
@@ -57,7 +54,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	o := route.PoolOptions{
 		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: route.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
-		Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, RefuseApart: p.RefuseApart,
+		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, RefuseApart: p.RefuseApart,
 		Sentinels: p.Sentinels, SentinelAccess: route.Access{User: p.SentinelUser, Password: p.SentinelAuth},
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs),
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,

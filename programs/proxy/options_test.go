@@ -58,8 +58,8 @@ func TestMistakesAreNamed(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		strings.Replace(good, "redis: true", "hash: crc32", 1): "pool a is for memcached",
-		strings.Replace(good, "redis:", "radis:", 1):           "syntax is invalid: line 3",
+		strings.Replace(good, "redis: true", "aclfile: a", 1): "line 3: aclfile needs redis: true",
+		strings.Replace(good, "redis:", "radis:", 1):          "syntax is invalid: line 3",
 	} {
 		var out bytes.Buffer
 		if status := Main("kvorum proxy", []string{"-t", file(text)}, "1", &out, &out); status != 1 || !strings.Contains(out.String(), want) {

@@ -67,6 +67,9 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 // lists are the directives whose value may be a list. The function in directives is called for each element.
 var lists = []string{"sentinels", "servers", "user_limits"}
 
+// onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
+var onlyForRedis = []string{"keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
+
 // directiveNames returns all directives for a message.
 func directiveNames() string {
 	return strings.Join(slices.Sorted(maps.Keys(directives)), ", ")

@@ -265,5 +265,10 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 			return &Error{line, rule.directive + " " + rule.problem}
 		}
 	}
+	for _, directive := range onlyForRedis {
+		if line := lines[directive]; line > 0 && !p.Redis {
+			return &Error{line, directive + " needs redis: true in the same pool, since it means nothing for memcached: add that line, or remove this one"}
+		}
+	}
 	return nil
 }
