@@ -84,6 +84,9 @@ func (c *Config) Load(text []byte, l Loader) error {
 // checkLoaded checks directives that depend on each other.
 func (c *Config) checkLoaded() error {
 	if !c.Bool("cluster-enabled") {
+		if c.Int("cluster-plain-port") != 0 {
+			return &LoadError{Problem: "cluster-plain-port is for nodes of a cluster: it needs cluster-enabled yes"}
+		}
 		return nil
 	}
 	if _, _, replica := c.ReplicaOf(); replica {

@@ -23,11 +23,11 @@ func (d deadlines) Len() int           { return len(d) }
 func (d deadlines) Less(i, j int) bool { return d[i].Wait.UntilMs < d[j].Wait.UntilMs }
 func (d deadlines) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].deadlineIndex, d[j].deadlineIndex = i, j
+	d[i].deadlineIndex, d[j].deadlineIndex = int32(i), int32(j)
 }
 func (d *deadlines) Push(x any) {
 	cl := x.(*Client)
-	cl.deadlineIndex = len(*d)
+	cl.deadlineIndex = int32(len(*d))
 	*d = append(*d, cl)
 }
 func (d *deadlines) Pop() any {
@@ -92,7 +92,7 @@ func (cl *Client) removeWait() {
 	state := cl.state
 	f.blocked.Add(-1)
 	if cl.Session.Wait.UntilMs > 0 && cl.deadlineIndex >= 0 {
-		heap.Remove(&state.deadlines, cl.deadlineIndex)
+		heap.Remove(&state.deadlines, int(cl.deadlineIndex))
 		f.timed.Add(-1)
 	}
 	if w := cl.Session.Wait; w.Overdue != nil {

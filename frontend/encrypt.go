@@ -132,9 +132,10 @@ func (s *Sockets) filesState() string {
 }
 
 // RefreshCertificates reads the files of certificates again after they have changed, and warns once a day of
-// certificates that end soon. One goroutine has to call it about once a second.
+// certificates that end soon. One goroutine has to call it about once a second. renewed is called, with the lock of the
+// configuration, when there are new certificates.
 // COMPAT: tls-renewal: Redis reads them again only after CONFIG SET.
-func (f *Frontend) RefreshCertificates(now time.Time) {
+func (f *Frontend) RefreshCertificates(now time.Time, renewed func()) {
 	s := &f.Sockets
 	if !s.encrypts() || now.Sub(s.lookedAt) < certsLook {
 		return
@@ -142,6 +143,14 @@ func (f *Frontend) RefreshCertificates(now time.Time) {
 	s.lookedAt = now
 	f.ConfigMu.Lock()
 	defer f.ConfigMu.Unlock()
+	before := s.encryption.Load()
+	if s.refreshCertificates(now); s.encryption.Load() != before {
+		renewed()
+	}
+}
+
+// refreshCertificates does the work of RefreshCertificates. The caller holds the lock of the configuration.
+func (s *Sockets) refreshCertificates(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.encryption.Load()

@@ -34,6 +34,7 @@ import (
 	"kvorum/engine"
 	"kvorum/netloop"
 	"kvorum/pubsub"
+	"kvorum/route"
 )
 
 // Replicas is the part of replication that handles the connections of replicas. Methods with a
@@ -91,6 +92,9 @@ type Frontend struct {
 	loops    []*loopState
 	stats    counters
 
+	node  *route.Node     // the proxy behind cluster-plain-port; nil without this port
+	links netloop.Handler // serves the connections that node has made
+
 	Sockets Sockets
 	Memory  ClientMemory
 	Rest    Rest
@@ -143,14 +147,15 @@ type loopState struct {
 type Client struct {
 	*command.Session
 	Conn   *netloop.Conn
-	state  *loopState // state of the loop that serves the connection
+	state  *loopState   // state of the loop that serves the connection
+	guest  *route.Guest // nil unless the client has come through cluster-plain-port
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool
 	gone           atomic.Bool // the connection has ended; read by the goroutine of a long command
 
-	rosterIndex     int   // index in roster.list
-	deadlineIndex   int   // index in loopState.deadlines during a wait with a deadline; -1 when the deadline has passed
+	rosterIndex     int32 // index in roster.list
+	deadlineIndex   int32 // index in loopState.deadlines during a wait with a deadline; -1 when the deadline has passed
 	seenIn, seenOut int   // bytes that were buffered at the last visit of the sweep
 	softSince       int64 // Unix seconds since when the client's output has been over the soft limit; 0 if it is not
 	counted         int64 // memory of the client that is included in loopState.clientBytes
@@ -245,6 +250,7 @@ func (f *Frontend) FollowConfig() {
 	cfg.OnChange(f.Sockets.renewCertificates, tlsDirectives...)
 	cfg.OnChange(func() error { return f.Sockets.relisten(errListenPort) }, "port", "tls-port")
 	cfg.OnChange(func() error { return f.Sockets.relisten(errListenBind) }, "bind")
+	cfg.OnChange(f.Sockets.relistenRouted, "bind", "port", "tls-port", "tls-cluster")
 }
 
 // Loops returns the event loops. Any goroutine.
@@ -257,13 +263,21 @@ func (f *Frontend) Rings() int { return f.net.Rings() }
 func (f *Frontend) Start() { f.net.Start() }
 
 // Shutdown ends all connections and loops. Pending replies are written until ctx ends.
-func (f *Frontend) Shutdown(ctx context.Context) error { return f.net.Shutdown(ctx) }
+func (f *Frontend) Shutdown(ctx context.Context) error {
+	if f.node != nil {
+		f.node.Stop()
+	}
+	return f.net.Shutdown(ctx)
+}
 
 // Close releases the workers of the loops, after Shutdown. It waits for the loops, which Shutdown may
 // have left behind, and for the goroutines of long commands, so nothing may pause them any more.
 func (f *Frontend) Close() {
 	f.tasks.Wait()
 	f.net.Wait()
+	if f.node != nil {
+		f.node.Close()
+	}
 	for _, l := range f.loops {
 		l.worker.Close()
 	}

@@ -7,6 +7,7 @@ import (
 	"kvorum/base/quote"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/route"
 )
 
 // handler implements netloop.Handler: it connects the event loops with the engine.
@@ -19,6 +20,9 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		out.Opened(c)
 		return true
 	}
+	if route.IsLink(c) {
+		return f.links.Open(l, c)
+	}
 	if f.Log.Enabled(logx.LevelVerbose) {
 		f.logAccepted(c)
 	}
@@ -30,7 +34,10 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	f.stats.accepted.Add(1)
 	state := l.User.(*loopState)
 	cl := &Client{Session: f.eng.NewSession(c), Conn: c, state: state, waitUsec: -1}
-	c.Data = cl
+	_, plain := c.Data.(plainPort)
+	if c.Data = cl; plain {
+		cl.guest = f.node.Welcome(c)
+	}
 	cl.ReplyRoom, cl.peakSince = replyRoomMax, cl.Created
 	cl.Inbox = state.inbox
 	if c.Encrypted() {
@@ -45,9 +52,15 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 // Closed releases what the Frontend knows of a connection that has ended.
 func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	cl, ok := c.Data.(*Client)
-	if !ok {
+	switch {
+	case route.IsLink(c):
+		h.f.links.Closed(l, c)
+		return
+	case !ok:
 		c.Data.(Outgoing).Ended()
 		return
+	case cl.guest != nil:
+		cl.guest.Closed()
 	}
 	cl.closed = true
 	cl.gone.Store(true)
@@ -100,15 +113,23 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	if len(state.deadlines) > 0 {
 		wait = state.expireWaits(wait)
 	}
+	if h.f.links != nil {
+		wait = h.f.tickLinks(l, nowMono, wait)
+	}
 	return wait
 }
 
 // overflow logs a client that sent more input than client-query-buffer-limit allows.
 func (f *Frontend) overflow(_ *netloop.Loop, c *netloop.Conn, input []byte) {
-	c.Data.(*Client).closedByServer = true
+	cl, ok := c.Data.(*Client)
+	if !ok {
+		f.Log.Warningf("Closing the connection to %s, which has sent more than client-query-buffer-limit at once", c.RemoteAddr())
+		return
+	}
+	cl.closedByServer = true
 	f.stats.greedy.Add(1)
 	start := quote.Append(nil, input[:min(len(input), overflowShown)])
-	f.Log.Warningf("Closing client that reached max query buffer length: %s (qbuf initial bytes: %s)", c.Data.(*Client).Describe(), start)
+	f.Log.Warningf("Closing client that reached max query buffer length: %s (qbuf initial bytes: %s)", cl.Describe(), start)
 }
 
 // logLeft logs that a client has closed its connection, except while the server is shutting down.

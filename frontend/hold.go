@@ -132,7 +132,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 func (cl *Client) sendReply(reply []byte, wrote bool) {
 	f := cl.state.f
 	if !f.durable.on.Load() && cl.held.size == 0 {
-		cl.Conn.Give(reply)
+		cl.give(reply)
 		return
 	}
 	number := uint64(0)
@@ -140,7 +140,7 @@ func (cl *Client) sendReply(reply []byte, wrote bool) {
 		number = f.eng.Feed.Taken()
 	}
 	if number <= f.durable.logged.Load() && cl.held.size == 0 {
-		cl.Conn.Give(reply)
+		cl.give(reply)
 		return
 	}
 	cl.state.addHeld(cl, reply, true, number)
@@ -212,13 +212,13 @@ func (state *loopState) releaseHeld() {
 // sendHeld sends the replies that a client has waited for. On its loop.
 func (cl *Client) sendHeld(waited *held) {
 	cl.checkOutput(cl.Conn.PendingOut() + waited.size)
-	if cap(waited.replies) <= heldKept {
+	if cap(waited.replies) <= heldKept && !cl.recovers() {
 		cl.Conn.Reply(waited.replies)
 	} else {
-		cl.Conn.Give(waited.replies)
+		cl.give(waited.replies)
 	}
 	for _, piece := range waited.long {
-		cl.Conn.Give(piece)
+		cl.give(piece)
 	}
 	switch {
 	case cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:

@@ -49,19 +49,21 @@ type Sockets struct {
 	lookedAt   time.Time                  // when RefreshCertificates last looked at files
 	lastFiles  string                     // filesState at that look
 
-	mu    sync.Mutex // guards the fields below once the server has started
-	plain portSockets
-	tls   portSockets
-	unix  *netloop.Listener
-	ready bool // the start is over: changes of ports, addresses and certificates now apply at once
+	mu     sync.Mutex // guards the fields below once the server has started
+	plain  portSockets
+	tls    portSockets
+	routed portSockets // cluster-plain-port
+	unix   *netloop.Listener
+	ready  bool // the start is over: changes of ports, addresses and certificates now apply at once
 }
 
-// portSockets are the sockets of the directive port or tls-port.
+// portSockets are the sockets of the directive port, tls-port or cluster-plain-port.
 type portSockets struct {
 	list    []tcpSocket  // in the order of bind
 	port    int          // 0 for none
 	hadPort bool         // there has been a port since the start: INFO and the log still mention it
 	tls     *netloop.TLS // how connections are encrypted; nil if they are not
+	data    any          // what Open finds in the Data of the connections
 }
 
 // tcpSocket is a listening socket with the configuration that it was opened for.
@@ -111,6 +113,9 @@ func (s *Sockets) listen() error {
 	}
 	if !s.listenTCP(&s.tls, tlsPort) {
 		return s.refused(tlsPort, "tls")
+	}
+	if !s.listenRouted() {
+		return s.refused(int(s.cfg.Int("cluster-plain-port")), "cluster-plain-port")
 	}
 	if len(s.plain.list)+len(s.tls.list) == 0 && s.unix == nil {
 		return errors.New(errNowhere)
@@ -164,11 +169,11 @@ func (s *Sockets) listenTCP(at *portSockets, port int) bool {
 		if next[i].Listener != nil {
 			continue
 		}
-		ln, err := s.listenAddr(bind, port, at.tls)
+		ln, err := s.listenAddr(bind, port, at)
 		if errors.Is(err, syscall.EADDRINUSE) && len(old) > 0 {
 			s.closeSockets(old)
 			old = nil
-			ln, err = s.listenAddr(bind, port, at.tls)
+			ln, err = s.listenAddr(bind, port, at)
 		}
 		if err == nil {
 			next[i] = tcpSocket{ln, bind, port}
@@ -211,15 +216,15 @@ func (s *Sockets) closeSockets(list []tcpSocket) {
 	}
 }
 
-// listenAddr opens a socket for one address of bind. encryption is nil for a plain port.
-func (s *Sockets) listenAddr(bind string, port int, encryption *netloop.TLS) (*netloop.Listener, error) {
+// listenAddr opens a socket for one address of bind.
+func (s *Sockets) listenAddr(bind string, port int, at *portSockets) (*netloop.Listener, error) {
 	ip, err := resolveBind(strings.TrimPrefix(bind, "-"))
 	if err != nil {
 		return nil, err
 	}
 	return s.net.ListenWith(netloop.ListenOptions{
 		Network: "tcp", Addr: netip.AddrPortFrom(ip, uint16(port)).String(),
-		Backlog: int(s.cfg.Int("tcp-backlog")), Mark: uint32(s.cfg.Int("socket-mark-id")), TLS: encryption,
+		Backlog: int(s.cfg.Int("tcp-backlog")), Mark: uint32(s.cfg.Int("socket-mark-id")), TLS: at.tls, Data: at.data,
 	})
 }
 
@@ -390,10 +395,13 @@ func (s *Sockets) Lines() []string {
 	if s.tls.hadPort {
 		lines = append(lines, "listener2:"+s.tls.describe("tls"))
 	}
+	if s.routed.hadPort {
+		lines = append(lines, "listener3:"+s.routed.describe("cluster-plain"))
+	}
 	return lines
 }
 
-// describe returns what INFO says of the sockets, whose kind is tcp or tls.
+// describe returns what INFO says of the sockets, whose kind is tcp, tls or cluster-plain.
 func (p *portSockets) describe(kind string) string {
 	line := "name=" + kind
 	for _, t := range p.list {

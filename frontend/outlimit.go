@@ -28,7 +28,7 @@ func (cl *Client) class() config.OutputClass {
 	switch {
 	case cl.Flags&command.Replica != 0:
 		return config.ClassReplica
-	case cl.Flags&command.Subscribed != 0:
+	case cl.subscribed():
 		return config.ClassPubSub
 	}
 	return config.ClassNormal

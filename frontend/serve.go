@@ -4,6 +4,7 @@ import (
 	"kvorum/command"
 	"kvorum/engine"
 	"kvorum/netloop"
+	"kvorum/route"
 )
 
 // Serve executes the requests that have arrived, in steps that follow one another here. Where the place of a step matters,
@@ -12,6 +13,9 @@ import (
 func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, need int) {
 	cl, ok := c.Data.(*Client)
 	if !ok {
+		if route.IsLink(c) {
+			return h.f.links.Serve(l, c, in)
+		}
 		return c.Data.(Outgoing).Heard(in), 0
 	}
 	state := cl.state
@@ -21,6 +25,17 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	}
 	if cl.Dialogue != nil || in[0] == tlsRecord && cl.beginsTLS(in) {
 		return h.f.hearOther(cl, in), 0
+	}
+	var run route.Run // of a client of the plain port: the requests that the engine gets
+	whole := len(in)
+	if cl.guest != nil {
+		var waits bool
+		if run, waits = cl.direct(in); waits {
+			return 0, 0
+		} else if run.Requests == 0 {
+			return cl.route(in)
+		}
+		in = in[:run.Bytes]
 	}
 	replica := cl.Flags&command.Replica != 0
 	if replica {
@@ -33,6 +48,12 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LastLogged()
 	consumed, need = state.execute(cl, in)
+	held := false
+	if cl.guest != nil {
+		if held = cl.ran(run, int(cl.Commands-commands), in[:consumed], from); consumed < whole {
+			need = engine.More
+		}
+	}
 
 	l.ReplyAfterFlush = state.worker.Broadcasts() // clients that track key prefixes are told before this client gets its reply
 	if replica && (len(l.Out) > from || cl.Task != nil) {
@@ -47,10 +68,10 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
 		state.throttlePublish()
 	}
-	held := (h.f.durable.on.Load() || cl.held.size > 0) && cl.hold(from, logged)
+	held = held || (h.f.durable.on.Load() || cl.held.size > 0) && cl.hold(from, logged)
 	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
-			return len(in), 0
+			return whole, 0
 		}
 		return consumed, 0
 	}

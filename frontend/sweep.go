@@ -30,7 +30,7 @@ type roster struct {
 }
 
 func (r *roster) add(cl *Client) {
-	cl.rosterIndex = len(r.list)
+	cl.rosterIndex = int32(len(r.list))
 	r.list = append(r.list, cl)
 }
 
@@ -85,14 +85,14 @@ func (cl *Client) maintain(now int64) {
 		return
 	}
 	in, out := cl.Conn.InputBuffered(), cl.Conn.PendingOut()
-	if in != cl.seenIn || out != cl.seenOut {
-		// Part of a request has arrived, or part of a reply was sent. No command has ended, but
-		// the client is not idle.
+	if in != cl.seenIn || out != cl.seenOut || cl.guest != nil && cl.guest.Busy() {
+		// Part of a request has arrived, part of a reply was sent, or a node is to answer. No command
+		// has ended, but the client is not idle.
 		cl.seenIn, cl.seenOut = in, out
 		cl.LastSeen = max(cl.LastSeen, now)
 	}
 	if idle := f.idleSec.Load(); idle > 0 && now/clock.MsPerSec-cl.LastSeen/clock.MsPerSec > idle &&
-		cl.Task == nil && cl.Flags&(command.Monitor|command.Postponed|command.Blocked|command.Subscribed|command.Replica) == 0 {
+		cl.Task == nil && !cl.subscribed() && cl.Flags&(command.Monitor|command.Postponed|command.Blocked|command.Replica) == 0 {
 		f.Log.Verbosef("Closing idle client")
 		cl.End()
 		return

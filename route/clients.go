@@ -19,7 +19,7 @@ import (
 // eachClient calls fn for every client of the pool on this event loop.
 func (b *branch) eachClient(fn func(s *session)) {
 	b.loop.net.Each(func(c *netloop.Conn) bool {
-		if s, ok := c.Data.(*session); ok && s.branch == b {
+		if s := sessionOf(c); s != nil && s.branch == b {
 			fn(s)
 		}
 		return true

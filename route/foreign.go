@@ -57,7 +57,8 @@ func (s *session) serveUnknown(args [][]byte) bool {
 		return v == dealtWith
 	}
 	commands := lp.proxy.commands
-	if len(args[0]) <= nameMax && s.known && commands.Lookup(args[0]) == nil && s.learned != s.requests+1 {
+	// A node asks nobody: the command may be one that rename-command has taken away.
+	if lp.proxy.node == nil && len(args[0]) <= nameMax && s.known && commands.Lookup(args[0]) == nil && s.learned != s.requests+1 {
 		name := ascii.Lower(string(args[0]))
 		if c := s.branch.foreign[name]; c == nil || lp.net.Now-c.askedAt > int64(unknownFor) {
 			if s.alone() {

@@ -82,7 +82,7 @@ func newLink(p *peer, kind linkKind) *link {
 	go func() {
 		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
 		defer cancel()
-		conn, err := dial(ctx, s.address)
+		conn, err := dial(ctx, lp.proxy.sourceFor(s.address), s.address)
 		switch {
 		case err != nil:
 		case s.access.TLS == nil || isSocket(s.address):

@@ -29,7 +29,9 @@ const checkedFor = time.Second
 func (s *session) welcome() {
 	l := s.branch.layout
 	s.known, s.anonymous = false, l.options.Clients.ServerUsers
-	switch {
+	switch host, atNode := s.conn.Data.(Host); {
+	case atNode:
+		s.welcomeAtNode(host)
 	case l.users != nil && !l.users.Open(), l.users == nil && l.options.Clients.Password != "":
 		s.anonymous = false
 	case !s.anonymous:
@@ -117,6 +119,9 @@ const loginsMax = 4096
 
 // checkAtServer asks a server whether it accepts credentials, and returns its error if it does not.
 func (j *job) checkAtServer(who credentials) (*login, []byte) {
+	if host, atNode := j.conn.Data.(Host); atNode {
+		return j.checkAtNode(host, who)
+	}
 	b := j.branch
 	if l := b.logins[who]; l != nil && j.loop.now()-l.checked < int64(checkedFor) {
 		return l, nil
@@ -131,14 +136,19 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 	if reply := j.runAs(kind, newErrand(b.anyKey(), true, question...)); isError(reply) {
 		return nil, reply
 	}
+	return b.remember(who), nil
+}
+
+// remember returns the login for credentials that a server has just accepted.
+func (b *branch) remember(who credentials) *login {
 	if b.logins[who] == nil {
 		if len(b.logins) == loginsMax {
 			clear(b.logins)
 		}
 		b.logins[who] = &login{credentials: who}
 	}
-	b.logins[who].checked = j.loop.now()
-	return b.logins[who], nil
+	b.logins[who].checked = b.loop.now()
+	return b.logins[who]
 }
 
 // nobodyLoggedIn is the login of links that send no password.

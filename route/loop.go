@@ -86,8 +86,13 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	case *link:
 		d.closed()
 	}
-	if len(h.proxy.loops[l.ID].runnable) > 0 {
-		l.Post(func() {}) // connections are also closed behind Tick: the jobs need another round
+	h.proxy.loops[l.ID].runJobsSoon()
+}
+
+// runJobsSoon gives the jobs that were woken another round. It is for events that may come behind Tick, such as the end of a connection.
+func (lp *loop) runJobsSoon() {
+	if len(lp.runnable) > 0 {
+		lp.net.Post(func() {})
 	}
 }
 

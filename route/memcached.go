@@ -180,7 +180,7 @@ func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}
 func (s *server) tellsVersion(ctx context.Context, patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	conn, err := dial(ctx, s.address)
+	conn, err := dial(ctx, "", s.address)
 	if err == nil && s.access.TLS != nil && !isSocket(s.address) {
 		conn, err = client.Encrypt(ctx, conn, s.access.TLS, hostOf(s.address))
 	}

@@ -103,6 +103,9 @@ func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
 
 // whyNobody returns the error reply for keys without a master.
 func (b *branch) whyNobody() []byte {
+	if b.loop.proxy.node != nil {
+		return errorReply("-CLUSTERDOWN Hash slot not served")
+	}
 	f := b.pool.follower.Load()
 	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
 		return errorReply("all servers of the pool are ejected")

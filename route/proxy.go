@@ -29,6 +29,9 @@ type Proxy struct {
 	context   context.Context
 	end       context.CancelFunc // ends what runs beside the event loops
 
+	node         *Node // nil unless the proxy is part of a node of a cluster
+	nodeSettings atomic.Pointer[NodeSettings]
+
 	mu    sync.Mutex // guards pools
 	pools []*Pool
 }
@@ -42,9 +45,8 @@ func New(o Options) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{log: o.Log, commands: commands, rules: rulesOf(commands), outputMax: o.OutputMax / int64(o.Loops), started: time.Now()}
-	p.context, p.end = context.WithCancel(context.Background())
-	p.net, err = netloop.New(netloop.Config{
+	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
+	net, err := netloop.New(netloop.Config{
 		Loops:       o.Loops,
 		MaxInput:    func() int64 { return inputMax },
 		Pending:     p.pending,
@@ -55,9 +57,7 @@ func New(o Options) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range p.net.Loops() {
-		p.loops = append(p.loops, newLoop(p, l))
-	}
+	p.useLoops(net)
 	for i := range o.Pools {
 		s, err := prepare(&o.Pools[i], commands)
 		if err != nil {
@@ -66,6 +66,21 @@ func New(o Options) (*Proxy, error) {
 		p.pools = append(p.pools, newPool(p, s))
 	}
 	return p, nil
+}
+
+// newProxy returns a proxy without event loops and pools.
+func newProxy(log *logx.Logger, commands *command.Table, outputMax int64) *Proxy {
+	p := &Proxy{log: log, commands: commands, rules: rulesOf(commands), outputMax: outputMax, started: time.Now()}
+	p.context, p.end = context.WithCancel(context.Background())
+	return p
+}
+
+// useLoops gives the proxy its event loops.
+func (p *Proxy) useLoops(net *netloop.Server) {
+	p.net = net
+	for _, l := range net.Loops() {
+		p.loops = append(p.loops, newLoop(p, l))
+	}
 }
 
 // Check returns what New would find wrong with pools.
@@ -126,8 +141,13 @@ func (p *Proxy) Close() error {
 	if err := p.net.Shutdown(limit); err != nil {
 		return fmt.Errorf("the proxy does not end: %w", err)
 	}
+	p.endJobs()
+	return nil
+}
+
+// endJobs is called when the event loops have ended.
+func (p *Proxy) endJobs() {
 	for _, lp := range p.loops {
 		lp.runJobs() // jobs end when they find their clients gone
 	}
-	return nil
 }

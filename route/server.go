@@ -55,13 +55,13 @@ func addressOf(s place.Server) string {
 // isSocket reports whether an address is the path of a Unix socket.
 func isSocket(address string) bool { return strings.HasPrefix(address, "/") }
 
-// dial makes a connection that is not encrypted.
-func dial(ctx context.Context, address string) (net.Conn, error) {
+// dial makes a connection that is not encrypted. source is its local address, if that can be used; "" for any.
+func dial(ctx context.Context, source, address string) (net.Conn, error) {
 	if isSocket(address) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", address)
 	}
-	return client.Dial(ctx, net.Dialer{}, "", address, nil)
+	return client.Dial(ctx, net.Dialer{}, source, address, func(error) {})
 }
 
 // hostOf returns the host of HOST:PORT.
@@ -74,7 +74,7 @@ func hostOf(address string) string {
 func (a *Access) connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	raw, err := dial(ctx, address)
+	raw, err := dial(ctx, "", address)
 	if err == nil && a.TLS != nil && !isSocket(address) {
 		raw, err = client.Encrypt(ctx, raw, a.TLS, hostOf(address))
 	}

@@ -101,6 +101,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	c.worker, c.session = s.eng.NewWorker(), s.eng.NewInternal()
 	s.cfg.OnChange(c.reconfigure)
 	s.cluster, parts.Cluster = c, c
+	s.plain = s.newPlainPort()
 	return nil
 }
 

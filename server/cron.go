@@ -55,7 +55,7 @@ func (s *Server) cron() {
 		s.reports.sampleRates(now.Sub(last))
 		last = now
 		s.targets.Retire(now)
-		s.front.RefreshCertificates(now)
+		s.front.RefreshCertificates(now, s.plain.certificatesChanged)
 		s.retireTracking()
 		if turns%cronPerSec < pace.step {
 			s.process.FollowLog()

@@ -99,6 +99,7 @@ func (c *clustering) keep(v *cluster.View) {
 	for old := c.latest.Load(); old.Number < v.Number && !c.latest.CompareAndSwap(old, v); {
 		old = c.latest.Load()
 	}
+	c.s.plain.viewChanged()
 }
 
 // newest returns the latest View, with the slots that are held.

@@ -106,6 +106,7 @@ type Server struct {
 	sentinel      *sentinelnode.Driver // nil unless the server is a Sentinel
 	sentinelState string               // path of the Sentinel's state file; "": the configuration file has the state
 	cluster       *clustering          // nil unless the server is a node of a cluster
+	plain         *plainPort           // nil without cluster-plain-port
 }
 
 // commandTable returns the table of all commands. All servers in one process share it, because a
@@ -203,6 +204,11 @@ func (s *Server) Run() error {
 	}
 	if s.cluster != nil {
 		if err := s.cluster.listen(); err != nil {
+			return err
+		}
+	}
+	if s.plain != nil {
+		if err := s.plain.begin(); err != nil {
 			return err
 		}
 	}

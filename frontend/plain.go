@@ -1,0 +1,197 @@
+package frontend
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+
+	"kvorum/acl"
+	"kvorum/command"
+	"kvorum/netloop"
+	"kvorum/route"
+)
+
+// On the port cluster-plain-port a cluster looks like one server. A client of this port is an ordinary Client, with all limits of
+// such, that also has a route.Guest. The Guest says which requests the engine may execute; it serves all others itself, over
+// connections to the nodes. So the engine never sees a request of such a client that names no keys.
+
+// plainPort is the Data of a connection that the plain port has accepted, until Open.
+type plainPort struct{}
+
+// OpenPlainPort returns the proxy behind the plain port. It must be called after Attach and before Sockets.Listen. outputMax is how
+// many bytes of replies may wait for earlier ones.
+func (f *Frontend) OpenPlainPort(outputMax int64) *route.Node {
+	f.node = route.NewNode(route.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax})
+	f.links, f.Sockets.routed.data = f.node.Handler(), plainPort{}
+	return f.node
+}
+
+// listenRouted opens the sockets of cluster-plain-port, or makes them follow bind and the encryption of the node. It returns false
+// after a failure, which has been logged.
+func (s *Sockets) listenRouted() bool {
+	at := &s.routed
+	if at.data == nil {
+		return true
+	}
+	var encryption *netloop.TLS
+	if s.nodesUseTLS() {
+		encryption = s.tls.tls
+	}
+	if at.tls != encryption {
+		s.closeSockets(at.list)
+		at.list, at.tls = nil, encryption
+	}
+	return s.listenTCP(at, int(s.cfg.Int("cluster-plain-port")))
+}
+
+// nodesUseTLS reports whether the plain port is encrypted, and the connections that pass its requests on.
+func (s *Sockets) nodesUseTLS() bool {
+	return s.cfg.Bool("tls-cluster") || s.cfg.Int("port") == 0 && s.cfg.Int("tls-port") != 0
+}
+
+// relistenRouted is the hook of the directives that the sockets of cluster-plain-port depend on.
+func (s *Sockets) relistenRouted() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ready && !s.listenRouted() {
+		return errors.New(errListenBind)
+	}
+	return nil
+}
+
+// NodeAccess returns where the node reaches its own port for clients, and the encryption for this port and those of other nodes;
+// address is "" if the node has no such port. The caller holds the lock of the configuration.
+func (s *Sockets) NodeAccess() (address string, access route.Access) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at := &s.plain
+	if e := s.encryption.Load(); e != nil && s.nodesUseTLS() {
+		at, access.TLS = &s.tls, e.Client
+	}
+	for _, t := range at.list {
+		own := netip.MustParseAddrPort(t.Addr())
+		switch ip := own.Addr(); {
+		case ip.IsLoopback():
+			return t.Addr(), access
+		case ip.IsUnspecified() && ip.Is4():
+			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), own.Port()).String(), access
+		case ip.IsUnspecified():
+			return netip.AddrPortFrom(netip.IPv6Loopback(), own.Port()).String(), access
+		case address == "":
+			address = t.Addr()
+		}
+	}
+	return address, access
+}
+
+// Guest implements route.Host.
+func (cl *Client) Guest() *route.Guest { return cl.guest }
+
+// LogIn implements route.Host.
+func (cl *Client) LogIn(user, password string) (refusal string) {
+	f := cl.state.f
+	users := f.eng.Users
+	if user == "" {
+		if user = acl.DefaultName; users.NeedsNoPassword() {
+			return errNoPassword
+		}
+	}
+	u := users.Login([]byte(user), []byte(password))
+	if u == nil {
+		users.Log.Add(acl.Entry{Reason: acl.DeniedLogin, Context: "toplevel", Object: "AUTH", User: user, Client: cl.Describe()}, f.Clock.NowMs())
+		return errWrongPass
+	}
+	cl.User = u
+	cl.Flags |= command.Authenticated
+	return ""
+}
+
+// Errors of LogIn, as AUTH words them.
+const (
+	errNoPassword = "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
+	errWrongPass  = "-WRONGPASS invalid username-password pair or user is disabled."
+)
+
+// LogOut implements route.Host.
+func (cl *Client) LogOut() (known bool) {
+	users := cl.state.f.eng.Users
+	cl.User, known = users.Default(), users.Open()
+	if cl.Flags &^= command.Authenticated; known {
+		cl.Flags |= command.Authenticated
+	}
+	return known
+}
+
+// direct returns the requests at the front of the input that the engine executes now, and prepares the session for them. waits says
+// that the client must not be served at all now.
+func (cl *Client) direct(in []byte) (run route.Run, waits bool) {
+	g, eng := cl.guest, cl.state.f.eng
+	switch {
+	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after route.Guest.Recover
+		cl.Conn.Pause()
+		return run, true
+	case cl.Flags&command.Postponed != 0, cl.Task != nil, cl.held.size > 0:
+		cl.Conn.Park()
+		return run, true
+	case cl.PinWait != nil: // only the engine can end the wait of its request
+		return g.First(in), !g.Alone()
+	}
+	if run = g.Direct(in, &eng.View().Own); run.Requests == 0 {
+		return run, false
+	}
+	db, proto, noTouch := g.Choices()
+	if eng.KS.DB(db) == nil { // other nodes have more databases than this one
+		return route.Run{}, false
+	}
+	cl.DB, cl.Proto = eng.KS.DB(db), proto
+	if cl.Flags &^= command.NoTouch; noTouch {
+		cl.Flags |= command.NoTouch
+	}
+	return run, false
+}
+
+// route gives the input to the client's Guest.
+func (cl *Client) route(in []byte) (consumed, need int) {
+	cl.LastSeen = cl.state.f.Clock.NowMs()
+	return cl.guest.Serve(in)
+}
+
+// ran is called when the engine has consumed requests of a Run, has executed count of them, and has appended their replies to the loop's
+// output from a position on. If the node has sent a request away, ran holds the replies and returns true: the Guest gets them when the
+// log has the writes among the requests.
+func (cl *Client) ran(run route.Run, count int, requests []byte, from int) (held bool) {
+	state, l := cl.state, cl.state.loop
+	cl.guest.Ran(run, count)
+	if count == run.Requests || !cl.guest.Recover(requests, l.Out[from:]) {
+		return false
+	}
+	state.addHeld(cl, l.Out[from:], false, state.worker.LastLogged())
+	l.Out = l.Out[:from]
+	return true
+}
+
+// recovers reports whether the replies of the engine go to the client's Guest.
+func (cl *Client) recovers() bool { return cl.guest != nil && cl.guest.Recovers() }
+
+// give sends a reply that was not made by Serve. The reply belongs to the connection from now on.
+func (cl *Client) give(reply []byte) {
+	if cl.recovers() {
+		cl.guest.Take(reply)
+	} else {
+		cl.Conn.Give(reply)
+	}
+}
+
+// subscribed reports whether the client has subscriptions.
+func (cl *Client) subscribed() bool {
+	return cl.Flags&command.Subscribed != 0 || cl.guest != nil && cl.guest.Subscribed()
+}
+
+// tickLinks lets the proxy behind the plain port do its work. It returns the time until it has more, at most wait; a negative time
+// means no limit.
+func (f *Frontend) tickLinks(l *netloop.Loop, nowMono int64, wait time.Duration) time.Duration {
+	if next := f.links.Tick(l, nowMono); next >= 0 && (wait < 0 || next < wait) {
+		return next
+	}
+	return wait
+}

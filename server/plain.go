@@ -1,0 +1,155 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"time"
+
+	"kvorum/base/slot"
+	"kvorum/client"
+	"kvorum/process"
+	"kvorum/route"
+	"kvorum/route/view"
+	"kvorum/rules/cluster"
+)
+
+// plainPort keeps the proxy behind cluster-plain-port informed of the configuration and of the cluster.
+type plainPort struct {
+	s       *Server
+	node    *route.Node
+	changed chan struct{} // has a value while node does not know the newest View
+
+	mu      sync.Mutex // guards the fields below, and is held while node is told a View
+	address string     // where the node reaches itself; "" before the server listens
+	tls     bool       // the connections to the nodes are encrypted
+}
+
+// plainOutputMin is how many bytes of replies may at least wait for earlier ones; with much memory it is a quarter of the memory.
+const plainOutputMin = 256 << 20
+
+// A request of the plain port waits for as long as a replica needs to take over: cluster-node-timeout, and electionTime more.
+const (
+	electionTime      = 2 * time.Second
+	plainTimeoutMaxMs = 3600_000 // a longer cluster-node-timeout counts as this one
+)
+
+// newPlainPort returns nil if the configuration has no plain port.
+func (s *Server) newPlainPort() *plainPort {
+	if s.cfg.Int("cluster-plain-port") == 0 {
+		return nil
+	}
+	p := &plainPort{s: s, node: s.front.OpenPlainPort(max(process.AvailableMemory()/4, plainOutputMin)), changed: make(chan struct{}, 1)}
+	s.cfg.OnChange(func() error {
+		if !p.begun() {
+			return nil
+		}
+		return p.configure()
+	})
+	return p
+}
+
+func (p *plainPort) begun() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.address != ""
+}
+
+// begin is called when the server listens, before it serves clients.
+func (p *plainPort) begin() error {
+	s := p.s
+	s.cfgMu.RLock()
+	defer s.cfgMu.RUnlock()
+	if err := p.configure(); err != nil {
+		return err
+	}
+	s.log.Noticef("Clients that do not know clusters see one server on port %d", s.cfg.Int("cluster-plain-port"))
+	s.done.Add(1)
+	go s.guard(nil, p.follow)
+	return nil
+}
+
+// configure gives the proxy the present settings. The caller holds the lock of the configuration.
+func (p *plainPort) configure() error {
+	cfg := p.s.cfg
+	address, access := p.s.front.Sockets.NodeAccess()
+	if address == "" {
+		return errors.New("cluster-plain-port needs the port for clients that the other nodes use: port, or tls-port with tls-cluster")
+	}
+	if access.Password = cmp.Or(cfg.String("masterauth"), cfg.String("requirepass")); cfg.String("masterauth") != "" {
+		access.User = cfg.String("masteruser")
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.node.Configure(route.NodeSettings{
+		Access: access, Address: address, Source: cfg.String("bind-source-addr"), BulkMax: cfg.Int("proto-max-bulk-len"),
+		Timeout:    time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
+		SlowerThan: time.Duration(cfg.Int("slowlog-log-slower-than")) * time.Microsecond, SlowlogMax: int(cfg.Int("slowlog-max-len")),
+	})
+	if tls := access.TLS != nil; address != p.address || tls != p.tls {
+		p.address, p.tls = address, tls
+		p.show()
+	}
+	return nil
+}
+
+// certificatesChanged is called when the server has read changed files of certificates. The caller holds the lock of the configuration.
+func (p *plainPort) certificatesChanged() {
+	if p != nil && p.begun() {
+		_ = p.configure() // the ports are as they were
+	}
+}
+
+// viewChanged says that the node has a newer View. It never waits. Any goroutine.
+func (p *plainPort) viewChanged() {
+	if p == nil {
+		return
+	}
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
+}
+
+// showEvery is the shortest time between two Views that the proxy is told: operators may move thousands of slots one by one. Meanwhile
+// the proxy follows redirections.
+const showEvery = 10 * time.Millisecond
+
+// follow tells the proxy new Views until the server ends.
+func (p *plainPort) follow() {
+	defer p.s.done.Done()
+	for {
+		select {
+		case <-p.s.stop:
+			return
+		case <-p.changed:
+		}
+		p.mu.Lock()
+		p.show()
+		p.mu.Unlock()
+		time.Sleep(showEvery)
+	}
+}
+
+// show tells the proxy the newest View. The caller holds mu.
+func (p *plainPort) show() {
+	v := p.s.cluster.latest.Load()
+	told, numbers := &view.View{Slots: make([]uint16, slot.Count)}, map[*cluster.Place]uint16{}
+	for _, served := range v.Served() {
+		m := served.Master
+		if numbers[m] == 0 {
+			address := ""
+			if m.ID == v.Self.ID {
+				address = p.address
+			} else if m.IP != "" && m.PortFor(p.tls) != 0 {
+				address = client.Address(m.IP, m.PortFor(p.tls))
+			}
+			told.Shards = append(told.Shards, view.Shard{Name: m.ID.String(), Master: view.Node{Address: address}})
+			numbers[m] = uint16(len(told.Shards))
+		}
+		for s := served.First; s <= served.Last; s++ {
+			told.Slots[s] = numbers[m]
+		}
+	}
+	p.node.Show(told)
+}
