@@ -6,6 +6,22 @@ import (
 	"strings"
 )
 
+// ways says how programs reach the running deployment: first the way that every program can take.
+func (r *run) ways() string {
+	lines := func(d *deployment) string {
+		if d.TLS {
+			return d.connectTLS(r.dir)
+		}
+		return d.connect()
+	}
+	if !r.plain {
+		return "Connect:\n" + lines(r.d)
+	}
+	plain := &deployment{Kind: single, Port: r.d.Port + plainOffset, TLS: r.d.TLS}
+	return fmt.Sprintf("Connect, as to one server (any of the ports %d to %d):\n%s\nOr with a client that knows clusters, which is faster:\n%s",
+		plain.Port, plain.Port+len(r.nodes)-1, lines(plain), lines(r.d))
+}
+
 // connect says how programs reach the deployment.
 func (d *deployment) connect() string {
 	var b strings.Builder
@@ -45,7 +61,10 @@ func (d *deployment) describe() string {
 		return fmt.Sprintf("a master on port %d, %s and %d Sentinels", d.Port, count(d.Replicas, "replica"), sentinelCount)
 	}
 	text := fmt.Sprintf("a cluster of %s with %s each, on ports %d to %d", count(d.Masters, "master"), count(d.Replicas, "replica"),
-		d.Port, d.Port+d.Masters*(1+d.Replicas)-1)
+		d.firstPort(), d.firstPort()+d.Masters*(1+d.Replicas)-1)
+	if d.Kind == proxied {
+		text = fmt.Sprintf("a proxy on port %d before %s", d.Port, text)
+	}
 	if d.Masters < 3 && d.Replicas > 0 {
 		text += " (replicas take over by themselves only if there are 3 masters)"
 	}

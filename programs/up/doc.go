@@ -1,9 +1,9 @@
 // Package up starts a complete deployment on this machine and keeps it running: one server, a master
-// with replicas, the same watched by Sentinels, or a cluster.
+// with replicas, the same watched by Sentinels, a cluster, or a cluster behind a proxy.
 //
 //	kvorum up ─┬─ plan      which nodes there are, and the files that each begins with
 //	           ├─ folder    the data, and locks so that nobody starts a deployment twice
-//	           ├─ node      a process: kvorum server or kvorum sentinel
+//	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
 //	           ├─ health    what the nodes say about themselves
 //	           └─ watch     what has changed, as lines of text
 //
@@ -12,6 +12,7 @@
 // first start is the same as any later one.
 //
 // U1: nodes end when the program ends, whatever ends it: on Linux the kernel sends them SIGTERM. U2: a
-// port that is in use is reported before anything has started or changed. U3: data of a deployment are
+// port that is in use is reported before anything has started or changed, except for the
+// plain ports of a cluster, without which it starts. U3: data of a deployment are
 // never removed.
 package up

@@ -22,6 +22,7 @@ const (
 	pidFile    = "up.pid"     // locked by the program as long as it runs
 	nodesLock  = "nodes.lock" // locked as long as any node runs: nodes inherit the lock
 	configFile = "kvorum.conf"
+	proxyFile  = "nutcracker.yml"
 	logFile    = "kvorum.log"
 	ownLog     = "up.log" // output of a deployment in the background
 )

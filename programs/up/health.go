@@ -73,6 +73,9 @@ func (n *node) look(d *deployment) state {
 	if n.role == isSentinel {
 		return n.lookAtSentinel(d)
 	}
+	if n.role == isProxy {
+		return n.lookAtProxy()
+	}
 	info, err := n.health.ask(n.port, "INFO", "everything")
 	if err != nil {
 		return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
@@ -91,7 +94,7 @@ func (n *node) look(d *deployment) state {
 			s.trouble = fmt.Sprintf("is not synchronized with %d", s.master)
 		}
 	}
-	if d.Kind == clustered {
+	if d.isCluster() {
 		n.lookAtCluster(&s)
 	}
 	return s
@@ -118,6 +121,18 @@ func (n *node) lookAtCluster(s *state) {
 	if err != nil && s.trouble == "" {
 		s.trouble = err.Error()
 	}
+}
+
+// lookAtProxy asks the proxy a question that it answers without the servers.
+func (n *node) lookAtProxy() state {
+	text, err := n.health.ask(n.port, "INFO", "proxy")
+	if err != nil {
+		return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+	}
+	if problem := client.ParseInfo(text)["problem"]; problem != "" {
+		return state{trouble: "does not know all masters: " + problem}
+	}
+	return state{}
 }
 
 func (n *node) lookAtSentinel(d *deployment) state {

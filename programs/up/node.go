@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -51,18 +52,8 @@ func (n *node) start(s child.Starter) error {
 	if err := os.Remove(filepath.Join(n.dir, endedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	program := "server"
-	if n.role == isSentinel {
-		program = "sentinel"
-	}
-	// The folder is an argument, so that a deployment still works after somebody has moved it.
-	words := []string{"kvorum", program, filepath.Join(n.dir, configFile), "--dir", n.dir}
-	words = append(words, n.first...)
-	if n.role != isSentinel {
-		words = append(words, n.args...)
-	}
 	n.cmd = &exec.Cmd{
-		Path: path, Args: words, Dir: n.dir, Stdout: log, Stderr: log,
+		Path: path, Args: n.commandLine(), Dir: n.dir, Stdout: log, Stderr: log,
 		ExtraFiles: []*os.File{n.lock}, SysProcAttr: child.EndsWithParent(),
 	}
 	if err := s.Start(n.cmd); err != nil {
@@ -76,6 +67,19 @@ func (n *node) start(s child.Starter) error {
 		close(done)
 	}()
 	return nil
+}
+
+// commandLine returns the words that start the process of a node.
+func (n *node) commandLine() []string {
+	// The folder is an argument, so that a deployment still works after somebody has moved it.
+	own := []string{filepath.Join(n.dir, configFile), "--dir", n.dir}
+	switch n.role {
+	case isProxy:
+		return []string{"kvorum", "proxy", filepath.Join(n.dir, proxyFile)}
+	case isSentinel:
+		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.first)
+	}
+	return slices.Concat([]string{"kvorum", "server"}, own, n.first, n.args)
 }
 
 func openLog(path string) (*os.File, error) {

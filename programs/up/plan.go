@@ -16,13 +16,15 @@ const (
 	replication = "replication"
 	sentinel    = "sentinel"
 	clustered   = "cluster"
+	proxied     = "proxy"
 )
 
-var kinds = []string{single, replication, sentinel, clustered}
+var kinds = []string{single, replication, sentinel, clustered, proxied}
 
 const (
 	host           = "127.0.0.1"
 	busOffset      = 10000 // a node of a cluster talks to others on its port plus this
+	plainOffset    = 250   // cluster-plain-port of a node minus its port: between the round ports that people give to other deployments
 	sentinelOffset = 20000 // port of the first Sentinel minus port of the master
 	sentinelCount  = 3
 	masterName     = "mymaster" // what Sentinels call the master
@@ -35,7 +37,7 @@ type deployment struct {
 	Kind     string `json:"kind"`
 	Masters  int    `json:"masters"`
 	Replicas int    `json:"replicas"`      // replicas of each master
-	Port     int    `json:"port"`          // port of the first node; the other nodes have the ports after it
+	Port     int    `json:"port"`          // port of the proxy, or else of the first node; the other nodes have the ports after it
 	TLS      bool   `json:"tls,omitempty"` // all connections are encrypted
 }
 
@@ -46,6 +48,7 @@ const (
 	isMaster role = iota
 	isReplica
 	isSentinel
+	isProxy
 )
 
 // spec describes a node of a new deployment.
@@ -59,9 +62,23 @@ type spec struct {
 // name is the name of the node's folder.
 func (s *spec) name() string { return strconv.Itoa(s.port) }
 
-// ports returns all ports that a node listens on.
+// hasData reports whether a node is a server.
+func (s *spec) hasData() bool { return s.role == isMaster || s.role == isReplica }
+
+// isCluster reports whether the servers are nodes of a cluster.
+func (d *deployment) isCluster() bool { return d.Kind == clustered || d.Kind == proxied }
+
+// firstPort returns the port of the first server.
+func (d *deployment) firstPort() int {
+	if d.Kind == proxied {
+		return d.Port + 1
+	}
+	return d.Port
+}
+
+// ports returns the ports that a node cannot do without.
 func (d *deployment) ports(s *spec) []int {
-	if d.Kind == clustered {
+	if d.isCluster() && s.hasData() {
 		return []int{s.port, s.port + busOffset}
 	}
 	return []int{s.port}
@@ -72,7 +89,7 @@ func (d *deployment) check() error {
 	switch {
 	case d.Masters < 1 || d.Replicas < 0:
 		return fmt.Errorf("a deployment has at least one master, and no negative number of replicas")
-	case d.Kind != clustered && d.Masters != 1:
+	case !d.isCluster() && d.Masters != 1:
 		return fmt.Errorf("%s has one master; several masters share the keys in a cluster: up cluster --masters %d", d.Kind, d.Masters)
 	case d.Kind == single && d.Replicas != 0:
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
@@ -93,19 +110,23 @@ func (d *deployment) check() error {
 	return nil
 }
 
-// nodes returns the nodes: first the masters, then the replicas by turns, then the Sentinels.
+// nodes returns the nodes: first the masters, then the replicas by turns, then the Sentinels or the proxy.
 func (d *deployment) nodes() []spec {
 	var list []spec
+	first := d.firstPort()
 	for i := range d.Masters {
-		list = append(list, spec{port: d.Port + i, role: isMaster})
+		list = append(list, spec{port: first + i, role: isMaster})
 	}
 	for i := range d.Masters * d.Replicas {
-		list = append(list, spec{port: d.Port + d.Masters + i, role: isReplica, master: d.Port + i%d.Masters})
+		list = append(list, spec{port: first + d.Masters + i, role: isReplica, master: first + i%d.Masters})
 	}
 	if d.Kind == sentinel {
 		for i := range sentinelCount {
 			list = append(list, spec{port: d.Port + sentinelOffset + i, role: isSentinel})
 		}
+	}
+	if d.Kind == proxied {
+		list = append(list, spec{port: d.Port, role: isProxy})
 	}
 	return list
 }
@@ -130,11 +151,14 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	if s.role == isSentinel {
 		return map[string]string{configFile: d.sentinelConfig(s, all)}
 	}
+	if s.role == isProxy {
+		return map[string]string{proxyFile: d.proxyConfig(all)}
+	}
 	lines := []string{
-		"# Written once, when kvorum up made this node. Changes are kept.",
+		writtenOnce,
 		"bind " + host, "port " + s.name(), "appendonly yes", "repl-diskless-sync-delay 0",
 	}
-	if d.Kind != clustered {
+	if !d.isCluster() {
 		if s.role == isReplica {
 			lines = append(lines, fmt.Sprintf("replicaof %s %d", host, s.master))
 		}
@@ -142,6 +166,24 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	}
 	lines = append(lines, "cluster-enabled yes", "cluster-config-file nodes.conf", "cluster-node-timeout 5000")
 	return map[string]string{configFile: text(lines), "nodes.conf": d.clusterView(s, all)}
+}
+
+// writtenOnce is the first line of the configuration of a server or a proxy.
+const writtenOnce = "# Written once, when kvorum up made this node. Changes are kept."
+
+// proxyConfig returns the configuration of the proxy. Its requests wait for longer than a replica needs to take over.
+func (d *deployment) proxyConfig(all []spec) string {
+	lines := []string{writtenOnce, "cluster:", fmt.Sprintf("  listen: %s:%d", host, d.Port), "  redis: true", "  cluster: true", "  timeout: 10000"}
+	if d.TLS {
+		lines = append(lines, proxyTLS()...)
+	}
+	lines = append(lines, "  servers:")
+	for _, n := range all {
+		if n.hasData() {
+			lines = append(lines, fmt.Sprintf("   - %s:%d", host, n.port))
+		}
+	}
+	return text(lines)
 }
 
 func text(lines []string) string { return strings.Join(lines, "\n") + "\n" }
@@ -168,9 +210,12 @@ func (d *deployment) sentinelConfig(s *spec, all []spec) string {
 func (d *deployment) clusterView(s *spec, all []spec) string {
 	var lines []string
 	for i, n := range all {
+		if !n.hasData() {
+			continue
+		}
 		flags, master, slots, epoch := "master", "-", "", i+1
 		if n.role == isReplica {
-			of := n.master - d.Port
+			of := n.master - d.firstPort()
 			flags, master, epoch = "slave", all[of].id, of+1
 		} else {
 			slots = fmt.Sprintf(" %d-%d", i*slot.Count/d.Masters, (i+1)*slot.Count/d.Masters-1)

@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -32,6 +34,7 @@ type run struct {
 	starter child.Starter
 	signals chan os.Signal
 	watch   watcher
+	plain   bool // the nodes have the plain ports that plainOffset gives them
 }
 
 // portsInUse says which ports of a deployment another program has.
@@ -39,15 +42,38 @@ func portsInUse(d *deployment) []int {
 	var used []int
 	for _, s := range d.nodes() {
 		for _, p := range d.ports(&s) {
-			l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(p)))
-			if err != nil {
+			if inUse(p) {
 				used = append(used, p)
-				continue
 			}
-			_ = l.Close() // nobody has connected
 		}
 	}
 	return used
+}
+
+func inUse(port int) bool {
+	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	if err == nil {
+		_ = l.Close() // nobody has connected
+	}
+	return err != nil
+}
+
+// plainDirective opens the port of a node on which the cluster looks like one server.
+const plainDirective = "--cluster-plain-port"
+
+// opensPlainPorts reports whether the nodes get plain ports: in a cluster, unless the user's directives say something about them. A
+// cluster also works without them, so one that is in use does not keep it from starting.
+func (r *run) opensPlainPorts(args []string) bool {
+	if r.d.Kind != clustered || slices.ContainsFunc(args, func(word string) bool { return strings.EqualFold(word, plainDirective) }) {
+		return false
+	}
+	for _, s := range r.d.nodes() {
+		if p := s.port + plainOffset; inUse(p) {
+			r.say("Another program listens on port %d of %s, so the nodes have no ports for programs that do not know clusters.", p, host)
+			return false
+		}
+	}
+	return true
 }
 
 func (r *run) say(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }
@@ -66,10 +92,16 @@ func (r *run) begin(args []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	r.plain = r.opensPlainPorts(args)
 	for _, s := range r.d.nodes() {
 		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, lock: r.locks.nodes, health: healthConn{trust: trust}}
 		if r.d.TLS {
 			n.first = tlsArgs(r.dir, &s)
+		}
+		if r.plain {
+			n.first = append(n.first, plainDirective, strconv.Itoa(s.port+plainOffset))
+		} else if r.d.Kind == clustered {
+			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		if err := n.start(r.starter); err != nil {
 			return false, err
@@ -179,7 +211,7 @@ func (r *run) revive() (allDown bool) {
 	return allDown
 }
 
-// end ends all nodes: Sentinels first, for they must not replace anybody now, masters last, for then no
+// end ends all nodes: the proxy and Sentinels first, which must not replace anybody now, masters last, for then no
 // replica takes over. Another signal ends them at once.
 func (r *run) end() {
 	hurry := make(chan struct{})
@@ -193,8 +225,8 @@ func (r *run) end() {
 		}
 	}()
 	for _, which := range []func(n *node) bool{
-		func(n *node) bool { return n.role == isSentinel },
-		func(n *node) bool { return n.role != isSentinel && n.seen.master != 0 },
+		func(n *node) bool { return !n.hasData() },
+		func(n *node) bool { return n.hasData() && n.seen.master != 0 },
 		func(n *node) bool { return true },
 	} {
 		var wg sync.WaitGroup

@@ -26,6 +26,15 @@ func tlsArgs(dir string, s *spec) []string {
 	}
 }
 
+// proxyTLS returns the lines by which the proxy uses nothing but TLS. Paths begin in the proxy's folder, in which it runs.
+func proxyTLS() []string {
+	file := func(name string) string { return filepath.Join("..", tlsFolder, name) }
+	return []string{
+		"  tls_cert_file: " + file(certs.CreatedCert), "  tls_key_file: " + file(certs.CreatedKey),
+		"  server_tls: true", "  server_tls_ca_cert_file: " + file(certs.CreatedCA),
+	}
+}
+
 // trust returns the settings for connections to the nodes; nil if they are not encrypted.
 func (d *deployment) trust(dir string) (*tls.Config, error) {
 	if !d.TLS {

@@ -14,16 +14,19 @@ import (
 	"time"
 )
 
-const usage = `usage: kvorum up [cluster|sentinel|replication|single] [options] [-- directives]
+const usage = `usage: kvorum up [cluster|proxy|sentinel|replication|single] [options] [-- directives]
        kvorum up status [kind] [--dir DIR]
        kvorum up down   [kind] [--dir DIR]
 
 Starts a complete deployment on this machine, waits until it is healthy, and
 tells what happens until Ctrl-C ends it. Data are kept for the next start.
 
+Each node of a cluster has a second port, 250 above its own, on which every
+program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
+
   --masters N    masters of a cluster (3)
   --replicas N   replicas of each master (1 in a cluster, else 2)
-  --port N       port of the first node; the others follow (6379)
+  --port N       port of the proxy or the first node; the others follow (6379)
   --tls          encrypt all connections, with certificates made for this
   --dir DIR      folder for data (~/.local/share/kvorum/KIND; KIND-PORT for
                  another deployment of the same kind on another port)
@@ -31,6 +34,7 @@ tells what happens until Ctrl-C ends it. Data are kept for the next start.
 
 examples:
   kvorum up                                 3 masters, each with a replica
+  kvorum up proxy                           the same behind a proxy on port 6379
   kvorum up sentinel --port 7000            a master that is replaced if it fails
   kvorum up single -- --maxmemory 1gb       directives for every server
   kvorum up down                            end what runs in the background
@@ -42,6 +46,7 @@ var defaults = map[string]deployment{
 	replication: {Kind: replication, Masters: 1, Replicas: 2, Port: 6379},
 	sentinel:    {Kind: sentinel, Masters: 1, Replicas: 2, Port: 6379},
 	clustered:   {Kind: clustered, Masters: 3, Replicas: 1, Port: 6379},
+	proxied:     {Kind: proxied, Masters: 3, Replicas: 1, Port: 6379},
 }
 
 // request is a command line.
@@ -188,11 +193,7 @@ func (r *request) up(out io.Writer) (err error) {
 	if err != nil || !healthy {
 		return err
 	}
-	connect := d.connect()
-	if d.TLS {
-		connect = d.connectTLS(dir)
-	}
-	run.say("\nConnect:\n%s\nData are in %s and stay there.", connect, dir)
+	run.say("\n%s\nData are in %s and stay there.", run.ways(), dir)
 	if inBackground {
 		run.say("%s shows the nodes, %s ends them.", r.command("status"), r.command("down"))
 	} else {
@@ -260,6 +261,8 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 		switch {
 		case silent(&seen):
 			what = ""
+		case s.role == isProxy:
+			what = "proxy"
 		case s.role == isSentinel:
 			what = fmt.Sprintf("Sentinel, master is %d", seen.master)
 		case seen.master != 0:
@@ -274,7 +277,7 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 		if seen.refused {
 			seen.trouble = howEnded(filepath.Join(dir, s.name()))
 		}
-		if s.role != isSentinel && !silent(&seen) && !seen.refused {
+		if s.hasData() && !silent(&seen) && !seen.refused {
 			line += fmt.Sprintf(" %9d keys  %8s", seen.keys, seen.memory)
 		}
 		if seen.trouble != "" {

@@ -20,6 +20,7 @@ import (
 
 	"kvorum/client"
 	"kvorum/internal/wait"
+	"kvorum/programs/proxy"
 	"kvorum/programs/up"
 	"kvorum/server"
 )
@@ -27,6 +28,8 @@ import (
 const (
 	patience  = 2 * time.Minute
 	lookEvery = 10 * time.Millisecond
+
+	plainOffset = 250 // the plain port of a node minus its port
 )
 
 // The test binary is also the program: a deployment starts its own binary as kvorum server.
@@ -37,6 +40,8 @@ func TestMain(m *testing.M) {
 	switch args := os.Args[2:]; os.Args[1] {
 	case "up":
 		os.Exit(up.Main(args, os.Stdout, os.Stderr))
+	case "proxy":
+		os.Exit(proxy.Main("kvorum proxy", args, server.Version, os.Stdout, os.Stderr))
 	case "sentinel":
 		os.Exit(server.MainSentinel(args))
 	default:
@@ -45,7 +50,7 @@ func TestMain(m *testing.M) {
 }
 
 // reserve returns the first of several ports that no other program gets until the test ends, and neither
-// the ports for the cluster bus and for Sentinels. Sockets are bound to them and never listen.
+// the plain ports, nor those for the cluster bus and for Sentinels. Sockets are bound to them and never listen.
 func reserve(t *testing.T, count int) int {
 	t.Helper()
 	bind := func(port int) (fd int, ok bool) {
@@ -63,7 +68,7 @@ func reserve(t *testing.T, count int) int {
 		first := 10000 + rand.IntN(2500)
 		var held []int
 		all := true
-		for _, offset := range []int{0, 10000, 20000} {
+		for _, offset := range []int{0, plainOffset, 10000, 20000} {
 			for i := range count {
 				fd, ok := bind(first + offset + i)
 				held, all = append(held, fd), all && ok
@@ -213,6 +218,14 @@ func TestClusterSurvives(t *testing.T) {
 	if v := ask(t, port+2, "SET", "a", "kept"); v != "OK" { // a is in slot 15495
 		t.Fatal(v)
 	}
+	if _, first, _ := strings.Cut(p.output(), " cli "); !strings.HasPrefix(first, fmt.Sprintf("-p %d\n", port+plainOffset)) {
+		t.Errorf("the plain port is not named first:\n%s", p.output())
+	}
+	for i := range 6 {
+		if v := ask(t, port+plainOffset+i, "GET", "a"); v != "kept" {
+			t.Errorf("plain port of node %d: %s", port+i, v)
+		}
+	}
 	if err := syscall.Kill(pid(t, port+1), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +241,13 @@ func TestClusterSurvives(t *testing.T) {
 		t.Error("a node is left")
 	}
 
+	other, err := net.Listen("tcp", client.Address("127.0.0.1", port+plainOffset+1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
 	p = start(t, args...)
+	p.await("so the nodes have no ports for programs that do not know clusters")
 	p.await("Ctrl-C ends")
 	if v := ask(t, port+2, "GET", "a"); v != "kept" {
 		t.Errorf("after the next start the key has the value %q", v)
@@ -240,6 +259,26 @@ func TestClusterSurvives(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "that nodes end with their program", p, func() bool { return !nodesRun(t, dir) })
+}
+
+// The port of the deployment is the proxy's, behind which are all keys.
+func TestProxyBeforeACluster(t *testing.T) {
+	port, dir := reserve(t, 4), t.TempDir()
+	text, status := run(t, "proxy", "--replicas", "0", "--port", strconv.Itoa(port), "--dir", dir, "--detach")
+	defer run(t, "down", "--dir", dir)
+	if status != 0 || !strings.Contains(text, fmt.Sprintf(" cli -p %d\n", port)) {
+		t.Fatalf("status %d:\n%s", status, text)
+	}
+	if set, get := ask(t, port, "MSET", "a", "1", "b", "2"), ask(t, port+3, "GET", "a"); set != "OK" || get != "1" {
+		t.Errorf("MSET at the proxy: %s; GET at the last node: %s", set, get)
+	}
+	wait.For(t, "the status shows a healthy proxy", func() bool {
+		text, status := run(t, "status", "--dir", dir)
+		return status == 0 && strings.Contains(text, fmt.Sprintf("%d  proxy", port))
+	})
+	if text, status := run(t, "down", "--dir", dir); status != 0 || nodesRun(t, dir) {
+		t.Errorf("nodes are left; status %d:\n%s", status, text)
+	}
 }
 
 func TestOtherKinds(t *testing.T) {
@@ -272,9 +311,9 @@ func TestOtherKinds(t *testing.T) {
 
 // With --tls nodes talk to each other and to clients with TLS only, also after the next start.
 func TestEncryptedDeployments(t *testing.T) {
-	for _, kind := range []string{"sentinel", "cluster"} {
+	for _, kind := range []string{"sentinel", "cluster", "proxy"} {
 		t.Run(kind, func(t *testing.T) {
-			port, dir := reserve(t, 6), t.TempDir()
+			port, dir := reserve(t, 7), t.TempDir()
 			for range 2 {
 				text, status := run(t, kind, "--tls", "--port", strconv.Itoa(port), "--dir", dir, "--detach")
 				if status != 0 || !strings.Contains(text, "Healthy after") || !strings.Contains(text, "kvorum cli ") || !strings.Contains(text, "--tls --cacert "+dir) {
@@ -290,8 +329,8 @@ func TestEncryptedDeployments(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if v, err := client.New(conn, 10*time.Second).Do("PING"); err != nil || string(v.Str) != "PONG" {
-					t.Errorf("PING: %q, %v", v.Str, err)
+				if v, err := client.New(conn, 10*time.Second).Do("DBSIZE"); err != nil || v.IsError() {
+					t.Errorf("DBSIZE: %q, %v", v.Str, err)
 				}
 				_ = conn.Close() // nobody uses the connection any more
 				if v := ask(t, port, "PING"); v == "PONG" {

@@ -48,7 +48,7 @@ func (w *watcher) compare(r *run) {
 		if now.trouble != "" {
 			trouble = trouble || !n.stays
 		}
-		if silent(now) || n.role == isSentinel {
+		if silent(now) || !n.hasData() {
 			if silent(now) && !silent(old) && !n.ended() {
 				r.event("%d %s", n.port, now.trouble)
 			}
@@ -93,7 +93,7 @@ func (w *watcher) keepRole(r *run, n *node) {
 
 // compareSlots tells which slots are served by another master than before.
 func (w *watcher) compareSlots(r *run) {
-	if r.d.Kind != clustered || time.Since(w.toldAt) < slotsEvery {
+	if !r.d.isCluster() || time.Since(w.toldAt) < slotsEvery {
 		return
 	}
 	now := owners(w.before)
