@@ -26,8 +26,17 @@ type Ring struct {
 
 // StartRing starts masters that have the same number of slots each.
 func StartRing(ctx context.Context, p Program, masters int, extra ...string) (*Ring, error) {
+	return StartRingWith(ctx, p, masters, func() ([]string, error) { return extra, nil })
+}
+
+// StartRingWith does what StartRing does. It calls args for the further arguments of each node.
+func StartRingWith(ctx context.Context, p Program, masters int, args func() ([]string, error)) (*Ring, error) {
 	r := &Ring{}
 	for range masters {
+		extra, err := args()
+		if err != nil {
+			return nil, errors.Join(err, r.Stop())
+		}
 		s, err := startNode(ctx, p, extra)
 		if err != nil {
 			return nil, errors.Join(err, r.Stop())
