@@ -192,7 +192,7 @@ func (k *link) timeOut(since int64) {
 	if k.problem == "" {
 		p.counts.Timeouts++
 	}
-	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String()
+	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String() + " (Connection timed out)" // programs look for twemproxy's words
 	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
 		p.away.reply = errorReply("no connection to server " + p.server.title + ": " + why)
 	}

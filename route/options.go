@@ -69,6 +69,8 @@ type PoolOptions struct {
 
 	Clients ClientOptions
 
+	Unused []string // directives of the file that have no effect, for the log
+
 	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
 	SlowlogMax int           // entries of the slow log
 }

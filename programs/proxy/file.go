@@ -59,7 +59,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs),
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,
 		Clients:    route.ClientOptions{UsersFile: p.ACLFile, ServerUsers: p.ServerUsers, ProxyProtocol: p.ProxyProtocol, Limits: map[string]route.Limits{}},
-		SlowerThan: time.Duration(p.SlowerThanUs) * time.Microsecond, SlowlogMax: p.SlowlogMax,
+		SlowerThan: time.Duration(p.SlowerThanUs) * time.Microsecond, SlowlogMax: p.SlowlogMax, Unused: p.Unused,
 	}
 	switch {
 	case p.Cluster:

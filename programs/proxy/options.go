@@ -28,6 +28,8 @@ const (
 	levelMax     = 11
 	levelDefault = 5
 	statsDefault = 22222
+	mbufMin      = 512
+	mbufMax      = 16 << 20
 )
 
 // Nutcracker reads the first of these files if it is given none: the first is its own default, the second Debian's.
@@ -65,11 +67,15 @@ var sections = []usage.Group[options]{
 		{Option: usage.Option{Names: []string{"-o", "--output"}, Value: "FILE", Help: "write the log to a file instead of standard error", Common: true, File: true},
 			Set: func(o *options, v string) error { o.log = v; return nil }},
 		{Option: usage.Option{Names: []string{"-v", "--verbose"}, Value: "LEVEL", Help: "how much is logged: 0 nothing to 11 everything (5)"},
-			Set: func(o *options, v string) (err error) { o.level, err = usage.Number(v); return err }},
+			Set: func(o *options, v string) (err error) {
+				o.level, err = numberIn(v, 0, math.MaxInt64)
+				o.level = min(o.level, levelMax)
+				return err
+			}},
 		{Option: usage.Option{Names: []string{"-p", "--pid-file"}, Value: "FILE", Help: "write the process ID to a file", File: true},
 			Set: func(o *options, v string) error { o.pidFile = v; return nil }},
 		{Option: usage.Option{Names: []string{"-m", "--mbuf-size"}, Value: "BYTES", Help: "no effect: buffers grow and shrink by themselves"},
-			Set: func(_ *options, v string) error { _, err := usage.Number(v); return err }},
+			Set: func(_ *options, v string) error { _, err := numberIn(v, mbufMin, mbufMax); return err }},
 		{Option: usage.Option{Names: []string{"-s", "--stats-port"}, Value: "PORT", Help: "tell twemproxy's statistics, in JSON, to everybody who connects to this port", Common: true},
 			Set: func(o *options, v string) (err error) {
 				if o.statsPort, err = usage.Number(v); err == nil && (o.statsPort < 1 || o.statsPort > math.MaxUint16) {
@@ -80,19 +86,33 @@ var sections = []usage.Group[options]{
 		{Option: usage.Option{Names: []string{"-a", "--stats-addr"}, Value: "ADDRESS", Help: "listen for -s on this address only"},
 			Set: func(o *options, v string) error { o.statsAddr = v; return nil }},
 		{Option: usage.Option{Names: []string{"-i", "--stats-interval"}, Value: "MS", Help: "no effect: the statistics are always those of now"},
-			Set: func(_ *options, v string) error { _, err := usage.Number(v); return err }},
+			Set: func(_ *options, v string) error { _, err := numberIn(v, 0, math.MaxInt64); return err }},
 	}},
 	{Title: "About", Rows: []usage.Setting[options]{
+		{Option: usage.Option{Names: []string{"-D", "--describe-stats"}, Help: "print what the counters of the statistics port mean"},
+			Set: func(*options, string) error { return usage.Shown("--describe-stats") }},
 		{Option: usage.Option{Names: []string{"-V", "--version"}, Help: "print the version"}, Set: func(*options, string) error { return usage.Shown("--version") }},
 		{Option: usage.Option{Names: []string{"-h", "-?", "--help"}, Help: "print a short help"}, Set: func(*options, string) error { return usage.Shown("--help") }},
 	}},
 }
 
+// numberIn reads a whole number within bounds.
+func numberIn(text string, least, most int64) (int64, error) {
+	n, err := usage.Number(text)
+	switch {
+	case err == nil && n < least:
+		err = &usage.BadValue{Problem: fmt.Sprintf("%d is less than %d", n, least)}
+	case err == nil && n > most:
+		err = &usage.BadValue{Problem: fmt.Sprintf("%d is more than %d", n, most)}
+	}
+	return n, err
+}
+
 // parse reads the command line. name is how the operator called the program: under the name nutcracker it has a statistics
-// port also if nothing is said about it.
+// port and Debian's files also if nothing is said about them.
 func parse(name string, args []string) (*options, error) {
 	o := &options{level: levelDefault}
-	if strings.HasSuffix(name, page.Alias) {
+	if isNutcracker(name) {
 		o.statsPort = statsDefault
 	}
 	rest, err := usage.Take(o, sections, spread(args))
@@ -105,20 +125,25 @@ func parse(name string, args []string) (*options, error) {
 	if len(rest) == 1 {
 		o.file = rest[0]
 	}
-	if o.file == "" {
-		for _, name := range defaultFiles {
-			if _, err := os.Stat(name); err == nil {
-				o.file = name
-				return o, nil
-			}
+	for _, file := range defaultFiles {
+		if o.file != "" {
+			break
 		}
+		if _, err := os.Stat(file); err == nil {
+			o.file = file
+		}
+	}
+	if o.file == "" {
 		return nil, errors.New("which file? Name the configuration: kvorum proxy FILE")
+	}
+	if isNutcracker(name) {
+		o.useDebianFiles("/")
 	}
 	return o, nil
 }
 
-// spread writes each option and its value as words of their own, as nutcracker's users need not do: -dc FILE, -cFILE
-// and --conf-file=FILE mean what they mean there.
+// spread writes each option and its value as words of their own, as nutcracker's users need not do: -dc FILE, -cFILE,
+// --conf-file=FILE and --conf FILE mean what they mean there.
 func spread(args []string) (words []string) {
 	for i, arg := range args {
 		name, value, hasValue := strings.Cut(arg, "=")
@@ -126,7 +151,9 @@ func spread(args []string) (words []string) {
 		case i > 0 && len(words) > 0 && takesValue(words[len(words)-1]):
 			words = append(words, arg)
 		case strings.HasPrefix(arg, "--") && hasValue:
-			words = append(words, name, value)
+			words = append(words, completed(name), value)
+		case strings.HasPrefix(arg, "--"):
+			words = append(words, completed(arg))
 		case len(arg) > 2 && arg[0] == '-' && arg[1] != '-':
 			for j := 1; j < len(arg); j++ {
 				letter := "-" + arg[j:j+1]
@@ -140,6 +167,24 @@ func spread(args []string) (words []string) {
 		}
 	}
 	return words
+}
+
+// completed returns the only option that begins with a text, or the text if no option or several do.
+func completed(begin string) string {
+	var found []string
+	for _, group := range sections {
+		for _, row := range group.Rows {
+			for _, name := range row.Names {
+				if strings.HasPrefix(name, begin) {
+					found = append(found, name)
+				}
+			}
+		}
+	}
+	if len(found) != 1 {
+		return begin
+	}
+	return found[0]
 }
 
 // takesValue reports whether a value must follow an option.

@@ -16,6 +16,7 @@ func TestOptionsOfNutcracker(t *testing.T) {
 		"f.yml":                               {file: "f.yml", level: 5},
 		"-c f.yml":                            {file: "f.yml", level: 5},
 		"-cf.yml -v11":                        {file: "f.yml", level: 11},
+		"--test --conf f.yml --verb=99":       {file: "f.yml", level: 11, test: true},
 		"-dtc f.yml":                          {file: "f.yml", level: 5, background: true, test: true},
 		"--conf-file=f.yml --verbose 6":       {file: "f.yml", level: 6},
 		"-d -o a.log -p a.pid -m 512 f.yml":   {file: "f.yml", level: 5, background: true, log: "a.log", pidFile: "a.pid"},

@@ -25,11 +25,8 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 	o, err := parse(name, args)
 	shown, unknown := usage.Shown(""), usage.BadOption("")
 	switch {
-	case errors.As(err, &shown) && shown == "--help":
-		fmt.Fprint(out, Page().Help("All options: kvorum help proxy."))
-		return 0
 	case errors.As(err, &shown):
-		fmt.Fprintf(out, "This is nutcracker-0.5.0 (kvorum %s)\n", version)
+		show(shown, name, version, out, problems)
 		return 0
 	case errors.As(err, &unknown):
 		err = fmt.Errorf("there is no option %q, or its value is missing", string(unknown))
@@ -44,7 +41,7 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintf(problems, "%s: %v\n", name, err)
+	o.tellFailure(name, err, problems)
 	if daemon != nil {
 		daemon.Fail(err.Error())
 	}
@@ -76,6 +73,7 @@ func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writ
 	if err := log.Probe(); err != nil {
 		return fmt.Errorf("%s: %w", o.log, err)
 	}
+	tellUnused(list, log)
 	signals := make(chan os.Signal, 4)
 	// The log file is opened for each line, so log rotation needs no SIGHUP.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR2)
@@ -141,6 +139,7 @@ func (o *options) reload(p *route.Proxy, log *logx.Logger) {
 		log.Warningf("The pools stay as they are: %v", err)
 		return
 	}
+	tellUnused(list, log)
 	log.Noticef("The file %s has been read again", o.file)
 }
 

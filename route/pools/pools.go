@@ -94,6 +94,8 @@ type Pool struct {
 	TCPKeepalive      bool
 	ReusePort         bool // several processes may listen on the same port
 
+	Unused []string // directives of the file that the proxy reads only because nutcracker accepts them
+
 	AutoEjectHosts       bool // leave servers out that fail
 	ServerRetryTimeoutMs int  // how long a server is left out
 	ServerFailureLimit   int  // successive failures after which a server is left out
@@ -202,6 +204,11 @@ func newPool(e *entry) (Pool, error) {
 	p.RefuseApart = p.RefuseApart || p.Cluster && lines["keys_apart"] == 0
 	if err := p.checkCombinations(lines); err != nil {
 		return p, err
+	}
+	for _, name := range []string{"client_connections", "server_connections", "redis_db"} {
+		if lines[name] > 0 && (name != "redis_db" || !p.Redis) {
+			p.Unused = append(p.Unused, name)
+		}
 	}
 	if _, err := place.New(p.Options(func(int) int { return 0 })); err != nil {
 		return p, &Error{lines["servers"], "servers: " + err.Error()}
