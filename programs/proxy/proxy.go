@@ -75,9 +75,9 @@ func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writ
 	}
 	tellUnused(list, log)
 	signals := make(chan os.Signal, 4)
-	// The log file is opened for each line, so log rotation needs no SIGHUP.
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGTTIN, syscall.SIGTTOU)
+	logCrashes(log)
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGUSR2)
+	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGTTIN, syscall.SIGTTOU)
 	p, err := route.New(route.Options{Pools: list, Log: log, Loops: loopCount(), OutputMax: outputMax()})
 	if err != nil {
 		return err
@@ -104,7 +104,8 @@ func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writ
 		daemon.Ready()
 	}
 	for s := range signals {
-		switch s {
+		switch noteSignal(s, log); s {
+		case syscall.SIGHUP:
 		case syscall.SIGUSR1:
 			o.reload(p, log)
 		case syscall.SIGTTIN:

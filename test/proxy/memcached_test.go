@@ -313,7 +313,7 @@ func TestMemcachedFailures(t *testing.T) {
 	}
 	awaitReply("get "+kept+" "+lost, "SERVER_ERROR no connection to server server0")
 	reload("has been read again", "auto_eject_hosts: true", "server_retry_timeout: 20")
-	c.expect("delete "+lost+" noreply\r\nget "+kept, valueOf(kept, "x"))
+	awaitReply("delete "+lost+" noreply\r\nget "+kept, valueOf(kept, "x"))
 	awaitReply(storing("set", lost, "other"), "STORED")
 	dialText(t, all[1].sock).expect("get "+lost, valueOf(lost, "other"))
 	all[0].runMemcached(t)
@@ -411,4 +411,27 @@ func TestMemcachedRepliesStayWithRequests(t *testing.T) {
 		})
 	}
 	clients.Wait()
+}
+
+// The log names directives without effect. After a rotation the new log gets signals and a crash, as that of nutcracker does.
+func TestLogAsOfNutcracker(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "log")
+	p := memcachedProxy(t, memcacheds(t, 1), []string{"server_connections: 4", "redis_db: 1"}, "-o", log)
+	await := func(want string) {
+		wait.For(t, "the log says: "+want, func() bool {
+			text, _ := os.ReadFile(log) // the file may be still to come
+			return strings.Contains(string(text), want)
+		})
+	}
+	await("Pool main: these directives have no effect: server_connections, redis_db\n")
+	dialText(t, p.sock).expect("version", "VERSION")
+	if err := os.Rename(log, log+".1"); err != nil {
+		t.Fatal(err)
+	}
+	for i, s := range []os.Signal{syscall.SIGHUP, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGSEGV} {
+		if err := p.Signal(s); err != nil {
+			t.Fatal(err)
+		}
+		await([]string{"SIGHUP", "SIGTTIN", "SIGTTOU", "SIGSEGV"}[i])
+	}
 }
