@@ -1,6 +1,8 @@
 package route
 
 import (
+	"strings"
+
 	"kvorum/acl"
 	"kvorum/command"
 )
@@ -22,6 +24,9 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	if v := s.admitAny(r.spec.Flags&command.NoAuth != 0); v != admitted {
 		return v
 	}
+	if s.cache != nil {
+		s.cache.next(s, r)
+	}
 	switch {
 	case !r.spec.ArityOK(len(args)):
 		s.refuse(r, r.spec.ErrArity())
@@ -32,7 +37,7 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 		s.enqueue(r, args)
 	default:
 		if s.cache != nil {
-			s.branch.caches.note(s, r, args, s.requests)
+			s.branch.caches.note(s, r, args)
 		}
 		return admitted
 	}
@@ -65,13 +70,11 @@ func (s *session) admitAny(free bool) verdict {
 
 // refuse answers a request with an error, which lets the client's transaction fail. r is nil for an unknown command.
 func (s *session) refuse(r *rule, text string) {
-	switch {
-	case s.txn == nil:
-	case r != nil && r.spec.FullName() == "exec":
-		s.txn, text = nil, execRefused+string(errorText([]byte(text)))
+	if r != nil && r.spec.Name == "exec" {
+		s.txn, text = nil, execRefused+strings.TrimPrefix(string(errorText([]byte(text))), "ERR ")
 		s.unwatch()
 		s.review()
-	default:
+	} else if s.txn != nil {
 		s.txn.failed = true
 	}
 	s.say(text)

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"time"
 
@@ -59,6 +60,11 @@ const (
 
 // waitApart serves a request that waits for keys of several places.
 func (j *job) waitApart(r *rule, sources []source, t *timeout) []byte {
+	if r.spec.Name == "xreadgroup" {
+		if problem := j.checkGroups(sources[1:]); problem != nil {
+			return problem
+		}
+	}
 	if reply := j.take(r, sources, true); reply != nil {
 		return reply
 	}
@@ -92,6 +98,32 @@ func (j *job) waitApart(r *rule, sources []source, t *timeout) []byte {
 			return nothing.B
 		}
 	}
+}
+
+// streamID matches what XREADGROUP takes as an ID.
+var streamID = regexp.MustCompile(`^(>|[0-9]{1,19}(-[0-9]{1,19})?)$`)
+
+// checkGroups returns the error that XREADGROUP would get for one of the sources, or nil. A server hands out no entry of one stream if
+// it refuses the request for another one.
+func (j *job) checkGroups(sources []source) []byte {
+	for _, s := range sources {
+		at := slices.IndexFunc(s.take, func(a []byte) bool { return ascii.EqualFold(a, "group") })
+		if at < 0 || at+1 == len(s.take) {
+			return nil // the first source gets the error
+		}
+		pending := slices.Concat(words("XPENDING"), [][]byte{s.key, s.take[at+1]}, words("+", "+", "1"))
+		if streamID.Match(s.take[len(s.take)-1]) && !isError(j.run(newErrand(s.key, true, pending...))) {
+			continue
+		}
+		probe := slices.Clone(s.take)
+		if id := &probe[len(probe)-1]; streamID.Match(*id) {
+			*id = []byte("18446744073709551615-0") // behind all entries
+		}
+		if reply := j.run(newErrand(s.key, true, probe...)); isError(reply) {
+			return reply
+		}
+	}
+	return nil
 }
 
 // take looks at each source once, and returns the reply for the client; nil if no source has anything. first says that the client

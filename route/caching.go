@@ -18,9 +18,10 @@ import (
 
 // cache is the tracking of one client.
 type cache struct {
-	mode    tracking.Mode
-	caching uint64 // 1 + number of the request that CLIENT CACHING is about; 0: there is none
-	broken  bool   // the client that gets the invalidations is gone
+	mode       tracking.Mode
+	caching    bool   // CLIENT CACHING holds
+	cachingFor uint64 // number of the last request that it holds for
+	broken     bool   // the client that gets the invalidations is gone
 }
 
 // caches are the clients of an event loop that cache keys.
@@ -99,7 +100,10 @@ func (c *caches) turnOn(s *session, mode tracking.Mode) {
 		mode.Prefixes = slices.Compact(mode.Prefixes)
 		c.broadcast[s] = struct{}{}
 	}
-	s.cache, c.clients[s.id] = &cache{mode: mode}, s
+	if s.cache == nil {
+		s.cache, c.clients[s.id] = &cache{}, s
+	}
+	s.cache.mode, s.cache.broken = mode, false
 	s.review()
 	c.want(true)
 }
@@ -118,9 +122,20 @@ func (c *caches) turnOff(s *session) {
 	}
 }
 
-// note remembers the keys that a request reads. number is that of the request, or of the MULTI before it.
-func (c *caches) note(s *session, r *rule, args [][]byte, number uint64) {
-	mode, said := &s.cache.mode, s.cache.caching == number+1
+// next is told of the client's next request. CLIENT CACHING holds for one command, or for a whole transaction; commands that begin with
+// CLIENT do not count.
+func (c *cache) next(s *session, r *rule) {
+	c.caching = c.caching && s.requests <= c.cachingFor
+	switch name := r.spec.FullName(); {
+	case name == "exec" || name == "discard":
+	case name == "multi" || s.txn != nil || strings.HasPrefix(name, "client|"):
+		c.cachingFor = s.requests + 1
+	}
+}
+
+// note remembers the keys that a request reads.
+func (c *caches) note(s *session, r *rule, args [][]byte) {
+	mode, said := &s.cache.mode, s.cache.caching
 	if mode.Bcast || !r.keyed {
 		return
 	}
@@ -262,7 +277,7 @@ func caching(s *session, args [][]byte) []byte {
 	if problem := conncmd.RefuseCaching(s.trackMode(), args[2]); problem != "" {
 		return lineReply(problem)
 	}
-	s.cache.caching = s.requests + 2
+	s.cache.caching = true
 	return okReply
 }
 
@@ -270,6 +285,6 @@ func getRedirect(s *session, _ [][]byte) []byte { return intReply(s.redirect()) 
 
 func trackingInfo(s *session, _ [][]byte) []byte {
 	w := s.writer()
-	conncmd.WriteTrackingInfo(w, s.trackMode(), s.cache != nil && s.cache.caching == s.requests+1, s.cache != nil && s.cache.broken)
+	conncmd.WriteTrackingInfo(w, s.trackMode(), s.cache != nil && s.cache.caching, s.cache != nil && s.cache.broken)
 	return w.B
 }

@@ -61,7 +61,7 @@ func (s *session) line() string {
 	}
 	in, out := s.conn.InputBuffered(), s.backlog()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
-		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		s.id, s.remote(), s.conn.LocalAddr(), s.conn.FD(), s.name, (now-s.created)/int64(time.Second), (now-s.seen)/int64(time.Second),
 		s.flags(), s.kind.db, subscribed[channelTopic], subscribed[patternTopic], subscribed[shardTopic], queued,
 		in, out, in+out, last, s.userName, s.redirect(), s.kind.proto, s.lib, s.version)
@@ -80,21 +80,26 @@ func (f filter) passes(s *session) bool {
 	return !slices.ContainsFunc(f, func(test func(*session) bool) bool { return !test(s) })
 }
 
-// parseFilter reads the options of CLIENT LIST or CLIENT KILL, or returns the error. skipMe is the default of the option SKIPME.
-func (s *session) parseFilter(args [][]byte, skipMe bool) (f filter, problem string) {
+// parseFilter reads the options of CLIENT LIST or CLIENT KILL, or returns the error. kill says that the option SKIPME is yes by default.
+func (s *session) parseFilter(args [][]byte, kill bool) (f filter, problem string) {
+	skipMe := kill
 	for ; len(args) > 0; args = args[2:] {
-		if len(args) < 2 {
+		if len(args) < 2 || len(f) > 0 && !kill {
 			return nil, command.ErrSyntax
 		}
 		value := string(args[1])
 		n, isNumber := num.ParseInt64(args[1])
 		switch option, word := ascii.Lower(string(args[0])), ascii.Lower(value); {
-		case option == "id" && (!isNumber || n < 1):
+		case option == "id" && !isNumber && !kill:
+			return nil, "-ERR Invalid client ID"
+		case option == "id" && (!isNumber || n < 1) && kill:
 			return nil, "-ERR client-id should be greater than 0"
 		case option == "id":
 			ids := []uint64{uint64(n)}
 			for ; len(args) > 2; args = args[1:] {
-				if n, isNumber = num.ParseInt64(args[2]); !isNumber {
+				if n, isNumber = num.ParseInt64(args[2]); !isNumber && !kill {
+					return nil, "-ERR Invalid client ID"
+				} else if !isNumber {
 					break
 				}
 				ids = append(ids, uint64(n))
@@ -110,6 +115,8 @@ func (s *session) parseFilter(args [][]byte, skipMe bool) (f filter, problem str
 			f = append(f, func(c *session) bool { return c.remote() == value })
 		case option == "laddr":
 			f = append(f, func(c *session) bool { return c.conn.LocalAddr() == value })
+		case option == "user" && !s.branch.layout.mayHaveUser(value):
+			return nil, "-ERR No such user '" + command.Text(args[1]) + "'"
 		case option == "user":
 			f = append(f, func(c *session) bool { return c.userName == value })
 		case option == "maxage" && isNumber:

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,7 +28,7 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 	}
 	switch {
 	case !r.spec.ArityOK(len(args)) && r.way > inParts:
-		s.say(r.spec.ErrArity())
+		s.refuse(r, r.spec.ErrArity())
 	case r.way == toKeys:
 		s.toKeys(r, in, from, to)
 	case r.way == inParts && len(args) > 1+r.step:
@@ -258,12 +259,13 @@ func patternsApart(l *layout, args [][]byte, place int) bool {
 			continue
 		}
 		i++
-		pattern, _, _ := bytes.Cut(args[i], []byte("->"))
-		if bytes.IndexByte(pattern, '*') < 0 {
+		before, after, starred := bytes.Cut(args[i], []byte("*"))
+		if !starred {
 			continue
 		}
+		after, _, _ = bytes.Cut(after, []byte("->")) // a field of a hash follows
 		for _, sample := range strings.Fields("0 1 a zz 42 key 1000000 some:longer:text") {
-			if l.placeOf(bytes.Replace(pattern, []byte("*"), []byte(sample), 1)) != place {
+			if l.placeOf(slices.Concat(before, []byte(sample), after)) != place {
 				return true
 			}
 		}

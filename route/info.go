@@ -129,12 +129,9 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 		case s == nil && asksFor(own.title):
 			all = append(all, own)
 		case s == nil:
-		case own.title == "Replication":
-			*s = *own
 		default:
-			for _, name := range own.names {
-				s.set(name, own.values[name])
-			}
+			s.names = slices.DeleteFunc(s.names, func(name string) bool { return strings.HasPrefix(s.values[name], "ip=") }) // replicas
+			maps.Copy(s.values, own.values)                                                                                  // a field that the servers do not have stays out
 		}
 	}
 	w := j.writer()
@@ -217,7 +214,7 @@ func (j *job) ownSections() []*section {
 		newSection("Clients", "connected_clients", number(c.clients), "blocked_clients", number(c.waiting),
 			"tracking_clients", number(c.caching), "pubsub_clients", number(c.subscribers)),
 		newSection("Persistence", "loading", "0"),
-		newSection("Replication", "role", "master", "connected_slaves", "0", "master_repl_offset", "0"),
+		newSection("Replication", "role", "master", "connected_slaves", "0"),
 		newSection("Cluster", "cluster_enabled", "0"),
 		j.branch.proxySection(c),
 	}

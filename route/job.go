@@ -51,8 +51,13 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 	args, since := cloneArgs(args), s.loop.net.Now
 	s.begin(func(j *job) {
 		reply := steps(j, r, args)
-		if !s.gone {
-			j.record(r, args, since)
+		if s.gone {
+			return
+		}
+		j.record(r, args, since)
+		if r.confirms && !isError(reply) {
+			j.pushes = append(reply, j.pushes...)
+		} else {
 			s.Answer(reply)
 		}
 		if j.final {

@@ -40,6 +40,14 @@ func (s *session) welcome() {
 	s.become(acl.DefaultName)
 }
 
+// mayHaveUser reports whether a client can be a user.
+func (l *layout) mayHaveUser(name string) bool {
+	if l.users != nil {
+		return l.users.Find(name) != nil
+	}
+	return name == acl.DefaultName || l.options.Clients.ServerUsers
+}
+
 // become makes the client a user.
 func (s *session) become(name string) {
 	l := s.branch.layout
@@ -88,16 +96,14 @@ func (j *job) logIn(who credentials) (refusal []byte) {
 		name = acl.DefaultName
 	}
 	switch {
-	case l.users != nil:
-		if l.users.Login([]byte(name), []byte(who.password)) == nil {
-			return lineReply("-WRONGPASS invalid username-password pair or user is disabled.")
-		}
-	case o.ServerUsers:
+	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.password)) == nil:
+		return lineReply("-WRONGPASS invalid username-password pair or user is disabled.")
+	case l.users != nil, o.ServerUsers:
 	case o.Password == "":
 		if who.user != acl.DefaultName { // some client libraries always log in as default, and a server without a password lets them
 			return lineReply("-ERR Client sent AUTH, but no password is set")
 		}
-	case name != acl.DefaultName || subtle.ConstantTimeCompare([]byte(who.password), []byte(o.Password)) != 1:
+	case subtle.ConstantTimeCompare([]byte(who.password), []byte(o.Password)) != 1:
 		j.known = false
 		j.review()
 		return lineReply("-ERR invalid password")

@@ -37,14 +37,15 @@ type rule struct {
 	use  use
 	txn  inTxn
 
-	reads   bool // the command changes nothing, so that it can be sent twice
-	keyed   bool // the command names keys
-	oneKey  bool // it names one key at most
-	byText  bool // argument 1 is a script
-	byName  bool // argument 1 is the name of a script
-	alone   bool // with here: earlier requests must have their replies, because later ones take another link or output
-	guarded bool // no server executes the command, so the proxy has to ask whether the client's user may use it
-	first   int  // argument that is the first key; 0 if that depends on the request
+	reads    bool // the command changes nothing, so that it can be sent twice
+	keyed    bool // the command names keys
+	oneKey   bool // it names one key at most
+	byText   bool // argument 1 is a script
+	byName   bool // argument 1 is the name of a script
+	alone    bool // with here: earlier requests must have their replies, because later ones take another link or output
+	guarded  bool // no server executes the command, so the proxy has to ask whether the client's user may use it
+	confirms bool // the reply is a message, which a client gets also if it wants no replies
+	first    int  // argument that is the first key; 0 if that depends on the request
 
 	merge  order.Merge                                   // with inParts, and for commands that all servers get
 	step   int                                           // with inParts: arguments per key
@@ -68,6 +69,7 @@ func special() map[string]rule {
 	reading := func(r rule) rule { r.reads = true; return r }
 	anyServer := rule{way: toKeys, txn: atServer, reads: true}
 	subscribe, unsubscribe := guarded(steps((*job).subscribe)), steps((*job).unsubscribe)
+	subscribe.confirms, unsubscribe.confirms = true, true
 	publish := rule{way: published, txn: atServer, first: 1}
 	read := rule{way: inSteps, txn: ownLink, steps: (*job).waitForKeys, direct: readsAtOnce}
 	wait := rule{way: inSteps, txn: ownLink, steps: (*job).waitForReplicas}

@@ -26,8 +26,8 @@ func (l *layout) scanStamp() uint64 { return 1 + uint64(l.stamp)%(1<<stampBits-1
 // scan serves SCAN.
 func (j *job) scan(_ *rule, args [][]byte) []byte {
 	b := j.branch
-	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
-	if err != nil || len(b.layout.shards) == 1 && !b.layout.options.follows() { // the server's cursor is good, or the server says why not
+	cursor, ok := num.ParseCursor(args[1])
+	if !ok || len(b.layout.shards) == 1 && !b.layout.options.follows() { // the server's cursor is good, or the server says why not
 		return j.run(newErrand(b.anyKey(), true, args...))
 	}
 	var keys [][]byte

@@ -127,6 +127,9 @@ const errSlowlogCount = "-ERR count should be greater than or equal to -1"
 
 func slowlogGet(s *session, args [][]byte) []byte {
 	count, ok := countArg(args[2:], slowlogCount)
+	if len(args) > 3 {
+		return lineReply("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try SLOWLOG HELP.")
+	}
 	if !ok {
 		return lineReply(errSlowlogCount)
 	}

@@ -21,7 +21,6 @@ type transaction struct {
 	key    []byte // the first key; nil if no command names one
 	size   int    // bytes of all arguments
 	failed bool   // a command was refused
-	begun  uint64 // number of the request MULTI
 }
 
 // queued is a command of a transaction.
@@ -41,7 +40,7 @@ func multi(s *session, _ [][]byte) []byte {
 	if s.txn != nil {
 		return lineReply("-ERR MULTI calls can not be nested")
 	}
-	s.txn = &transaction{begun: s.requests}
+	s.txn = &transaction{}
 	s.review()
 	return okReply
 }
@@ -128,7 +127,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 	}
 	for _, c := range t.queue {
 		if j.cache != nil {
-			j.branch.caches.note(j.session, c.rule, c.args, t.begun)
+			j.branch.caches.note(j.session, c.rule, c.args)
 		}
 	}
 	reply := j.execAtServer(t)
@@ -140,6 +139,8 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		switch {
 		case j.gone:
 			return errGone
+		case c.rule.spec.Name == "ssubscribe":
+			all = append(all, lineReply("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
 		case c.rule.txn == beside:
 			all = append(all, j.perform(c.rule, c.args)...)
 		case len(results) == 0:

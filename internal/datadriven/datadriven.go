@@ -131,12 +131,27 @@ func Run(t *testing.T, path string, exec Exec) {
 // server are deleted first. It ignores -oracle.
 func RunServer(t *testing.T, path, addr string) {
 	t.Helper()
+	RunHelped(t, path, addr, nil)
+}
+
+// Helper sees each command of a script and the server's replies, and returns the replies that count. It can execute elsewhere
+// what a proxy has refused.
+type Helper func(conn string, proto int, args [][]byte, reply []byte) []byte
+
+// RunHelped does what RunServer does, with a helper if it is not nil. The configuration that a helper changes is not restored.
+func RunHelped(t *testing.T, path, addr string, help Helper) {
+	t.Helper()
 	s := mustParse(t, path)
 	srv, err := dialServer(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	report(t, s, s.run(srv))
+	if help == nil {
+		report(t, s, s.run(srv))
+	} else {
+		srv.config = nil
+		report(t, s, s.run(helped{srv, help}))
+	}
 	if err := srv.close(); err != nil {
 		t.Error(err)
 	}

@@ -24,6 +24,20 @@ func (e execTarget) do(conn string, proto int, args [][]byte, _ int) ([]byte, er
 	return e.exec(conn, proto, args), nil
 }
 
+// helped is a server with a helper.
+type helped struct {
+	*server
+	help Helper
+}
+
+func (h helped) do(conn string, proto int, args [][]byte, replies int) ([]byte, error) {
+	reply, err := h.server.do(conn, proto, args, replies)
+	if err != nil || args == nil {
+		return reply, err
+	}
+	return h.help(conn, proto, args, reply), nil
+}
+
 // fault is one difference between a reply and the script, with the line in the script.
 type fault struct {
 	line int

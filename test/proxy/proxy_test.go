@@ -33,17 +33,29 @@ type pool struct {
 
 // text returns the pool as it stands in the file, and where it listens.
 func (p *pool) text(t testing.TB) (file []byte, sock string) {
-	sock = filepath.Join(t.TempDir(), "proxy")
+	sock = filepath.Join(shortDir(t), "proxy")
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "main:\n  listen: %s\n  redis: true\n", sock)
 	for _, line := range p.lines {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
-	b.WriteString("  servers:\n")
+	if len(p.servers) > 0 { // otherwise the lines name them
+		b.WriteString("  servers:\n")
+	}
 	for i, s := range p.servers {
 		fmt.Fprintf(&b, "   - %s:1 server%d\n", s.Sock(), i)
 	}
 	return b.Bytes(), sock
+}
+
+// shortDir returns a folder whose name is short enough for the path of a Unix socket, whatever the test is called.
+func shortDir(t testing.TB) string {
+	dir, err := os.MkdirTemp("", "kv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
 }
 
 // start runs kvorum proxy with the pool until the end of the test and returns where it listens.

@@ -1,0 +1,386 @@
+package proxy
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kvorum/certs"
+	kvclient "kvorum/client"
+	"kvorum/internal/wait"
+	"kvorum/test/peer"
+)
+
+// running is a proxy whose file a test can change.
+type running struct {
+	deployment
+	t    *testing.T
+	file string
+	pid  int
+}
+
+// poolText returns a pool with servers, which have the names server0 and so on.
+func poolText(name, listen string, all []*peer.Server, lines ...string) string {
+	text := fmt.Sprintf("%s:\n  listen: %s\n  redis: true\n  %s\n  servers:\n", name, listen, strings.Join(append(lines, patient), "\n  "))
+	for i, s := range all {
+		text += fmt.Sprintf("   - %s:1 server%d\n", s.Sock(), i)
+	}
+	return text
+}
+
+func write(t *testing.T, file, text string) string {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// startChangeable starts a proxy with one pool, called main.
+func startChangeable(t *testing.T, all []*peer.Server, lines ...string) *running {
+	r := &running{t: t}
+	pidFile := filepath.Join(t.TempDir(), "pid")
+	r.sock, r.log = start(t, pool{all, append(lines, patient)}, "-p", pidFile)
+	wait.For(t, "the pid file", func() bool {
+		text, _ := os.ReadFile(pidFile)
+		r.pid, _ = strconv.Atoi(strings.TrimSuffix(string(text), "\n"))
+		return bytes.HasSuffix(text, []byte("\n"))
+	})
+	arguments, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", r.pid))
+	if err != nil {
+		t.Skip("the name of the proxy's file is read from /proc")
+	}
+	words := strings.Split(strings.TrimRight(string(arguments), "\x00"), "\x00")
+	r.file = words[len(words)-1]
+	return r
+}
+
+// reload gives the proxy another file, and waits until its log has a text once more.
+func (r *running) reload(text, logged string) {
+	r.t.Helper()
+	before := strings.Count(r.log.Text(), logged)
+	write(r.t, r.file, text)
+	if err := syscall.Kill(r.pid, syscall.SIGUSR1); err != nil {
+		r.t.Fatal(err)
+	}
+	wait.For(r.t, logged, func() bool { return strings.Count(r.log.Text(), logged) > before })
+}
+
+const reloaded = "has been read again"
+
+// SIGUSR1 brings in servers and pools, and takes them out, while clients go on. A file with a mistake changes nothing.
+func TestReload(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 3)
+	r := startChangeable(t, all[:2])
+	c, subscriber, waiter := r.client(t), r.client(t), r.client(t)
+	subscriber.want("SUBSCRIBE news", "[subscribe news 1]")
+	second := filepath.Join(shortDir(t), "second")
+	three, two := poolText("main", r.sock, all), poolText("second", second, all[:1], "redis_db: 5")
+
+	next := write(t, filepath.Join(t.TempDir(), "next.yml"), three+two)
+	out, err := exec.Command(peer.Binary(t), "proxy", "--instead-of", r.file, next).CombinedOutput()
+	if !regexp.MustCompile(`^pool main: server server2 is new, about [234]\d % of the keys are looked for on another server\npool second is new\n$`).Match(out) {
+		t.Errorf("--instead-of says %q, error %v", out, err)
+	}
+	r.reload(three+"  timeout: soon\n", "The pools stay as they are: configuration file")
+	c.await("INFO proxy", "shards:2\r\n")
+	r.reload(three+two, reloaded)
+	c.await("INFO proxy", "shards:3\r\n")
+	direct := client{connect(t, all[2].Sock()), t}
+	direct.awaitIs("PUBLISH news hello", "1")
+	subscriber.wantNext("[message news hello]")
+
+	guest := client{connect(t, second), t}
+	guest.want("SET k 5", "OK")
+	c.want("SET k 0", "OK")
+	guest.want("SELECT 1", "-ERR DB index is out of range")
+	guest.want("FLUSHALL", "OK")
+	c.want("GET k", "0")
+	waiter.send("BLPOP l 0")
+	c.awaitWaiting(1)
+	r.reload(three, reloaded)
+	if _, err := guest.Reply(); err == nil {
+		t.Error("the client of a pool that has ended is still connected")
+	}
+	c.want("RPUSH l a", "1")
+	waiter.wantNext("[l a]")
+}
+
+// The users of an ACL file have their rights and limits, and lose them when the file is read again.
+func TestUsersOfAFile(t *testing.T) {
+	t.Parallel()
+	all, file := servers(t, 2), filepath.Join(t.TempDir(), "users.acl")
+	const users = "user default off\nuser admin on >a ~* &* +@all\nuser slow on >s ~* +@all\n"
+	write(t, file, users+"user shop on >secret ~shop:* &news +@read +@write +@transaction +subscribe +acl|whoami\n")
+	lines := []string{"aclfile: " + file, "user_limits:", " - shop clients=2", " - slow requests_per_second=100"}
+	r := startChangeable(t, all, lines...)
+	login := func(line string) client { c := r.client(t); c.want(line, "OK"); return c }
+	stranger := r.client(t)
+	stranger.want("GET shop:1", "-NOAUTH")
+	stranger.want("AUTH shop wrong", "-WRONGPASS")
+	shop := login("AUTH shop secret")
+	shop.want("ACL WHOAMI", "shop")
+	shop.want("MSET shop:1 a shop:2 b", "OK")
+	shop.want("MGET shop:1 bank:1", "-NOPERM No permissions to access a key")
+	shop.want("CLIENT LIST", "-NOPERM User shop has no permissions to run the 'client|list' command")
+	shop.want("PROXY HOTKEYS", "-NOPERM")
+	shop.want("SUBSCRIBE other", "-NOPERM No permissions to access a channel")
+	shop.want("MULTI", "OK")
+	shop.want("DEL bank:1", "-NOPERM")
+	shop.want("EXEC", "-EXECABORT")
+	login("AUTH shop secret").want("GET shop:1", "a")
+	login("AUTH shop secret").want("GET shop:1", "-ERR max number of clients reached for user shop")
+
+	slow, begun := login("AUTH slow s"), time.Now()
+	for range 40 {
+		slow.send("PING")
+	}
+	for range 40 {
+		slow.wantNext("PONG")
+	}
+	if took := time.Since(begun); took < 250*time.Millisecond {
+		t.Errorf("40 requests of a user with 100 per second took %v", took)
+	}
+
+	admin := login("AUTH admin a")
+	admin.want("ACL USERS", "[admin default shop slow]")
+	write(t, file, users)
+	r.reload(poolText("main", r.sock, all, lines...), reloaded)
+	if _, err := shop.Reply(); err == nil {
+		t.Error("the client of a user that is gone is still connected")
+	}
+	admin.want("GET shop:2", "b")
+}
+
+// With client_auth: servers, the servers decide what a client may do, also in scripts and in what the proxy answers.
+func TestUsersOfTheServers(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	for _, s := range all {
+		direct := client{connect(t, s.Sock()), t}
+		direct.want("ACL SETUSER proxy on >p ~* &* +@all", "OK")
+		direct.want("ACL SETUSER shop on >secret ~shop:* &news +@all -@admin", "OK")
+		direct.want("ACL SETUSER default resetpass >d", "OK")
+		t.Cleanup(func() { direct.Do("ACL", "SETUSER", "default", "nopass") })
+	}
+	sock, _ := start(t, pool{all, []string{"client_auth: servers", "redis_user: proxy", "redis_auth: p", patient}})
+	c, other := client{connect(t, sock), t}, client{connect(t, sock), t}
+	c.want("PING", "-NOAUTH")
+	c.want("AUTH p", "-WRONGPASS")
+	c.want("AUTH shop wrong", "-WRONGPASS")
+	c.want("SUBSCRIBE news", "-NOAUTH")
+	c.want("AUTH shop secret", "OK")
+	other.want("AUTH d", "OK")
+	other.want("MSET shop:1 a bank:1 b", "OK")
+	c.want("GET shop:1", "a")
+	c.want("GET bank:1", "-NOPERM")
+	c.want("EVAL return(redis.call('GET','bank:1')) 0", "-ERR The user executing the script can't access")
+	c.want("CLIENT KILL TYPE normal", "-NOPERM")
+	c.want("SLOWLOG GET", "-NOPERM")
+	c.want("SUBSCRIBE secrets", "-NOPERM")
+	c.want("SUBSCRIBE news", "[subscribe news 1]")
+	c.want("RESET", "RESET")
+	c.want("GET shop:1", "-NOAUTH")
+	other.want("GET bank:1", "b")
+}
+
+// Connections are encrypted on both sides, and each side checks the other's certificate.
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	dir, strangers := t.TempDir(), t.TempDir()
+	if err := errors.Join(certs.Create(dir), certs.Create(strangers)); err != nil {
+		t.Fatal(err)
+	}
+	files := func(prefix, dir string) []string {
+		return []string{prefix + "_cert_file: " + dir + "/" + certs.CreatedCert, prefix + "_key_file: " + dir + "/" + certs.CreatedKey, prefix + "_ca_cert_file: " + dir + "/" + certs.CreatedCA}
+	}
+	serverPort, port := peer.ReservePort(t), peer.ReservePort(t)
+	peer.StartOracle(t, "--save", "", "--bind", "127.0.0.1", "--tls-port", fmt.Sprint(serverPort),
+		"--tls-cert-file", dir+"/"+certs.CreatedCert, "--tls-key-file", dir+"/"+certs.CreatedKey, "--tls-ca-cert-file", dir+"/"+certs.CreatedCA)
+	r := startChangeable(t, servers(t, 1))
+	configure := func(clients, servers string) {
+		lines := append(append(files("tls", clients), files("server_tls", servers)...), "server_tls: true")
+		r.reload(poolText("secure", fmt.Sprint("127.0.0.1:", port), nil, lines...)+fmt.Sprintf("   - 127.0.0.1:%d:1\n", serverPort), reloaded)
+	}
+	dial := func(dir string) (*kvclient.Conn, error) {
+		config, err := (&certs.Tool{CAFile: dir + "/" + certs.CreatedCA, CertFile: dir + "/" + certs.CreatedCert, KeyFile: dir + "/" + certs.CreatedKey}).Config()
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, err := tls.Dial("tcp", fmt.Sprint("127.0.0.1:", port), config)
+		if err != nil {
+			return nil, err
+		}
+		t.Cleanup(func() { raw.Close() })
+		return kvclient.New(raw, patience), nil
+	}
+	configure(dir, dir)
+	c, err := dial(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	long := strings.Repeat("x", 1<<20)
+	for _, step := range [][]string{{"SET", "k", long, "OK"}, {"GET", "k", long}} {
+		if v, err := c.Do(step[:len(step)-1]...); err != nil || string(v.Str) != step[len(step)-1] {
+			t.Fatalf("%s: %.100s, error %v", step[0], v.Str, err)
+		}
+	}
+	if _, err := dial(strangers); err == nil {
+		t.Error("a client trusts the proxy although another authority has signed its certificate")
+	}
+	configure(strangers, strangers)
+	if _, err := dial(strangers); err != nil {
+		t.Errorf("the proxy does not use its new certificate: %v", err)
+	}
+	wait.For(t, "the proxy does not trust the server", func() bool {
+		v, err := c.Do("STRLEN", "k")
+		return err == nil && strings.Contains(string(v.Str), "certificate")
+	})
+}
+
+// Behind a load balancer the proxy knows its clients by the header of the PROXY protocol, however the header is cut.
+func TestProxyProtocol(t *testing.T) {
+	t.Parallel()
+	sock, _ := start(t, pool{servers(t, 1), []string{"proxy_protocol: true"}})
+	const signature = "\r\n\r\n\x00\r\nQUIT\n"
+	for header, want := range map[string]string{
+		"PROXY TCP4 192.0.2.1 192.0.2.2 56324 6379\r\n":    "addr=192.0.2.1:56324 ",
+		"PROXY TCP6 2001:db8::1 2001:db8::2 4000 6379\r\n": "addr=[2001:db8::1]:4000 ",
+		"PROXY UNKNOWN\r\n": "addr=" + sock,
+		signature + "\x21\x11\x00\x0f\xc0\x00\x02\x07\xc0\x00\x02\x02\x04\xd2\x18\xeb\x04\x00\x00": "addr=192.0.2.7:1234 ",
+		signature + "\x20\x00\x00\x00":   "addr=" + sock,
+		signature + "\x21\x11\x00\x02ab": "does not begin with a header of the PROXY protocol",
+		"PROXY TCP4 here there 1 2\r\n":  "does not begin with a header of the PROXY protocol",
+		"":                               "does not begin with a header of the PROXY protocol",
+	} {
+		for _, cut := range []int{0, min(3, len(header)), len(header) / 2} {
+			c := client{connect(t, sock), t}
+			c.Send([]byte(header[:cut]))
+			c.Send(append([]byte(header[cut:]), request("CLIENT", "INFO")...))
+			if got := c.next(); !strings.Contains(got, want) {
+				t.Errorf("%q: have %q, want %q", header, got, want)
+			}
+		}
+	}
+}
+
+// The slow log tells where the time went, and hot keys and histograms tell who causes the load.
+func TestWhatOperatorsSee(t *testing.T) {
+	t.Parallel()
+	sock, _ := start(t, pool{servers(t, 2), []string{"slowlog_log_slower_than: 200000", "slowlog_max_len: 2", patient}})
+	c := client{connect(t, sock), t}
+	const script = "local t=redis.call('TIME') repeat local n=redis.call('TIME') until (n[1]-t[1])*1e6+n[2]-t[2]>250000"
+	if _, err := c.Must("EVAL", script, "1", "k"); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.ask("SLOWLOG GET 1"); !strings.Contains(got, "[EVAL local t=") {
+		t.Errorf("SLOWLOG GET: %s", got)
+	}
+	entry, err := c.Must("PROXY", "SLOWLOG", "-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := map[string]int64{}
+	for fields := entry.Elems[len(entry.Elems)-1].Elems; len(fields) > 0; fields = fields[2:] {
+		f[string(fields[0].Str)] = fields[1].Int
+	}
+	if rest := f["total_usec"] - f["queue_usec"] - f["server_usec"] - f["network_usec"]; f["server_usec"] < 250_000 || rest < 0 || rest > 3 {
+		t.Errorf("PROXY SLOWLOG: %v", f)
+	}
+
+	const requests = 30_000
+	var out bytes.Buffer
+	for i := range requests / 2 {
+		out.Write(request("GET", "hot"))
+		out.Write(request("GET", fmt.Sprint("cold", i)))
+	}
+	go c.Send(out.Bytes())
+	for range requests {
+		c.wantNext("nil")
+	}
+	if got := c.ask("PROXY HOTKEYS 1"); !strings.HasPrefix(got, "[[key hot requests ") {
+		t.Errorf("PROXY HOTKEYS: %s", got)
+	}
+	if got := c.ask("LATENCY HISTOGRAM get"); !strings.HasPrefix(got, fmt.Sprint("[get [calls ", requests, " histogram_usec [")) {
+		t.Errorf("LATENCY HISTOGRAM: %s", got)
+	}
+	if got := c.ask("PROXY LATENCY"); strings.Count(got, "command get calls") != 2 {
+		t.Errorf("PROXY LATENCY: %s", got)
+	}
+}
+
+// Commands that only the servers know go to the server of their keys, as COMMAND says.
+func TestCommandsThatKvorumLacks(t *testing.T) {
+	t.Parallel()
+	var all []*peer.Server
+	for range 3 {
+		all = append(all, peer.StartOracle(t, "--save", "", "--rename-command", "append", "x.add", "--rename-command", "zunion", "x.union",
+			"--rename-command", "brpop", "x.wait", "--rename-command", "bgsave", "x.save"))
+	}
+	sock, _ := start(t, pool{all, []string{"keys_apart: refuse", "hash: murmur", patient}})
+	c, waiter := client{connect(t, sock), t}, client{connect(t, sock), t}
+	one, other := c.apart("k")
+	for _, key := range []string{one, other} {
+		c.want("X.Add "+key+" abc", "3")
+		c.want("GETDEL "+key, "abc")
+		c.want("ZADD "+key+" 1 m", "1")
+		c.want("X.UNION 1 "+key, "[m]")
+	}
+	c.want("X.UNION 2 "+one+" "+other, "-CROSSSLOT")
+	waiter.send("X.WAIT l 0")
+	c.awaitWaiting(1)
+	c.want("RPUSH l a", "1")
+	waiter.wantNext("[l a]")
+	c.want("X.SAVE", "-ERR the proxy does not pass X.SAVE on")
+	c.want("X.NONE k", "-ERR unknown command 'X.NONE'")
+	c.want("PING", "PONG")
+}
+
+// Replies that a client does not read wait in a file, and arrive whole and in order, also if the client has ended its stream.
+func TestRepliesWaitInAFile(t *testing.T) {
+	t.Parallel()
+	r := startChangeable(t, servers(t, 2))
+	c := r.client(t)
+	const size = 40 << 20
+	c.want(fmt.Sprint("SETRANGE long ", size-3, " end"), fmt.Sprint(size))
+	slow, err := net.Dial("unix", r.sock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+	slow.Write(append(request("GET", "long"), "PING\r\nSTRLEN long\r\n"...))
+	slow.(*net.UnixConn).CloseWrite()
+	files := func() (sizes int64) {
+		links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", r.pid))
+		for _, link := range links {
+			target, _ := os.Readlink(link)
+			if info, err := os.Stat(link); err == nil && strings.Contains(target, "kvorum-proxy-") {
+				sizes += info.Size()
+			}
+		}
+		return sizes
+	}
+	wait.For(t, "most of the reply is in a file", func() bool { return files() > size-8<<20 })
+	c.want("PING", "PONG")
+	var got bytes.Buffer
+	slow.SetDeadline(time.Now().Add(patience))
+	if _, err := got.ReadFrom(slow); err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("$%d\r\n%send\r\n+PONG\r\n:%d\r\n", size, make([]byte, size-3), size); got.String() != want {
+		t.Errorf("%d bytes have come instead of %d; the last ones are %q", got.Len(), len(want), got.Bytes()[max(got.Len()-40, 0):])
+	}
+	wait.For(t, "the file is gone", func() bool { return files() == 0 })
+}
