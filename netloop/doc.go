@@ -17,6 +17,9 @@
 // goroutines over package net; their loop is a context protected by a mutex. Both pass the same
 // tests.
 //
+// On Linux listening sockets and connections without TLS can go to another process
+// (carry_linux.go).
+//
 // Who may call what. Handler methods, functions given to Post, and the functions in Config that
 // take a loop run "on the loop": never two at a time for one loop. Methods of Conn, and
 // Loop.Each, may only be called there, for connections of the same loop. Any goroutine may call

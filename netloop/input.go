@@ -206,6 +206,15 @@ func (c *Conn) dropInput(need int) {
 	c.granted, c.need = 0, need
 }
 
+// Unread gives c the input that Detach has returned with its socket. The handler calls it in Open. The input is copied, and is
+// served before anything that the socket has.
+func (c *Conn) Unread(input []byte) {
+	if len(input) > 0 {
+		c.extend(input)
+		c.loop.markReady(c)
+	}
+}
+
 // lendMin is the size in bytes of the shortest input that LendInput lends.
 const lendMin = 1 << 20
 

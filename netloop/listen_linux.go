@@ -88,6 +88,7 @@ func (ln *Listener) closeSocket() error {
 		return nil
 	}
 	err := ln.file.remove()
+	ln.unregister() // another process may have the socket, too
 	closeFd(ln.fd)
 	ln.fd = -1
 	return err
@@ -120,8 +121,10 @@ func (ln *Listener) bind(o *ListenOptions) error {
 		}
 		sa = sa6
 	}
-	if err := ln.open(family, sa, o); err != nil {
-		return err
+	if !ln.inherit(hostPort(ip.WithZone(""), int(tcp.Port())), o) {
+		if err := ln.open(family, sa, o); err != nil {
+			return err
+		}
 	}
 	ln.addr = socketName(ln.fd)
 	return nil
@@ -134,6 +137,9 @@ func (ln *Listener) bindUnix(o *ListenOptions) error {
 		name = "./" + name // package syscall would take it for a socket without a file
 	}
 	ln.addr, ln.file.path, ln.medium = o.Addr, name, &medium{unix: ln}
+	if _, err := os.Lstat(name); err == nil && ln.inherit(name, o) { // nobody could reach a socket whose file is gone
+		return nil
+	}
 	if err := ln.file.clear(); err != nil {
 		return err
 	}

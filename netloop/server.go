@@ -140,6 +140,7 @@ type Server struct {
 	started   bool
 	stopped   bool
 	listeners []*Listener           // index is the listener's id; never shrinks, closed ones are nil
+	inherited []int                 // listening sockets of another process that no listener uses yet
 	shaking   map[net.Conn]struct{} // sockets of the handshakes in progress
 }
 

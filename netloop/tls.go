@@ -49,6 +49,9 @@ func (t turnstile) shake(conn *tls.Conn) error {
 	return err
 }
 
+// Handshakes returns how many accepted connections are in their handshake now.
+func (s *Server) Handshakes() int { return int(s.handshakes.Load()) }
+
 // FailedHandshakes returns how many connections have been closed because their handshake failed or
 // took too long.
 func (s *Server) FailedHandshakes() int64 { return s.failedHandshakes.Load() }

@@ -5,6 +5,8 @@
 //	Child ── configuration ─┬─ Spawn: the parent of a program in the background ends here
 //	                        └─ New ── Begin ── Ready ── Stopping ── End
 //
+// Apart from this, a Lineage lets a new process take over from a running one (successor.go).
+//
 // Who may call what: Child, OwnArgs, Spawn, New, Begin and End are called one after the other by
 // the goroutine that starts the program; other methods say in their comments if any goroutine may
 // call them. A nil *Process stands for a program without a process of its own, as in tests: its

@@ -14,7 +14,7 @@
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs
-// on the event loops.
+// on the event loops. Bequest, Inherit, Dismiss and Receive let another process take over (carry.go).
 //
 //  1. A request that may change data is sent again only if its server has certainly not executed it.
 //  2. Between two connections to a server no reply is carried over.

@@ -29,6 +29,7 @@ type loop struct {
 
 	runnable []*job // jobs that go on at the end of the round
 	timers   timers
+	parting  Parting // set when the proxy is about to end
 
 	connections int64 // made since the start, of clients and to servers
 	lateAt      int64 // when the links are looked at for late replies
@@ -66,6 +67,8 @@ func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		s.welcome()
 	case *link:
 		return d.opened(c)
+	case *arrival:
+		return d.opened(l, c)
 	}
 	return true
 }

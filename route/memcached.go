@@ -46,6 +46,10 @@ func (s *session) serveMemcached(in []byte) (consumed, need int) {
 	}
 	s.layout, s.seen = s.branch.layout, s.loop.net.Now
 	for consumed < len(in) && !s.Ending() {
+		if s.parts() {
+			s.conn.Park()
+			return consumed, 0
+		}
 		if s.parkFor(&s.Client) || s.parkFor(&m.silent) {
 			return consumed, 0
 		}

@@ -112,6 +112,7 @@ func (p *Proxy) Start() {
 	for _, pool := range p.pools {
 		pool.start()
 	}
+	p.net.CloseInherited()
 	p.net.Start()
 }
 

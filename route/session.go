@@ -149,7 +149,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		switch {
 		case s.Ending():
 			return len(in), 0
-		case s.job != nil || s.Aside > 0:
+		case s.job != nil || s.Aside > 0, s.parts():
 			s.conn.Park()
 			return consumed, 0
 		case s.Waiting > waitingMax:

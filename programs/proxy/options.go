@@ -22,6 +22,8 @@ type options struct {
 	instead    string // not "": only tell what the configuration changes, compared with this one
 	statsPort  int64  // 0: there is no statistics port
 	statsAddr  string
+
+	takeoverWait int64 // seconds for which clients may stay with a process that has been replaced
 }
 
 const (
@@ -53,7 +55,7 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker, and --instead-of.
+// sections are all options: those of nutcracker, --instead-of and --takeover-wait.
 var sections = []usage.Group[options]{
 	{Title: "Options", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-c", "--conf-file"}, Value: "FILE", Help: "the configuration, another way to name it", File: true},
@@ -74,6 +76,11 @@ var sections = []usage.Group[options]{
 			}},
 		{Option: usage.Option{Names: []string{"-p", "--pid-file"}, Value: "FILE", Help: "write the process ID to a file", File: true},
 			Set: func(o *options, v string) error { o.pidFile = v; return nil }},
+		{Option: usage.Option{Names: []string{"--takeover-wait"}, Value: "SECONDS", Help: "after SIGUSR2, how long clients that cannot go to the new process stay connected (30)"},
+			Set: func(o *options, v string) (err error) {
+				o.takeoverWait, err = numberIn(v, 0, math.MaxInt32)
+				return err
+			}},
 		{Option: usage.Option{Names: []string{"-m", "--mbuf-size"}, Value: "BYTES", Help: "no effect: buffers grow and shrink by themselves"},
 			Set: func(_ *options, v string) error { _, err := numberIn(v, mbufMin, mbufMax); return err }},
 		{Option: usage.Option{Names: []string{"-s", "--stats-port"}, Value: "PORT", Help: "tell twemproxy's statistics, in JSON, to everybody who connects to this port", Common: true},
@@ -111,7 +118,7 @@ func numberIn(text string, least, most int64) (int64, error) {
 // parse reads the command line. name is how the operator called the program: under the name nutcracker it has a statistics
 // port and Debian's files also if nothing is said about them.
 func parse(name string, args []string) (*options, error) {
-	o := &options{level: levelDefault}
+	o := &options{level: levelDefault, takeoverWait: takeoverWaitDefault}
 	if isNutcracker(name) {
 		o.statsPort = statsDefault
 	}

@@ -22,6 +22,7 @@ func TestOptionsOfNutcracker(t *testing.T) {
 		"-d -o a.log -p a.pid -m 512 f.yml":   {file: "f.yml", level: 5, background: true, log: "a.log", pidFile: "a.pid"},
 		"-c f.yml -s 22222 -a 0.0.0.0 -i 100": {file: "f.yml", level: 5, statsPort: 22222, statsAddr: "0.0.0.0"},
 	} {
+		want.takeoverWait = takeoverWaitDefault
 		o, err := parse("kvorum proxy", strings.Fields(line))
 		if err != nil {
 			t.Errorf("%s: %v", line, err)

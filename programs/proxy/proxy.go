@@ -1,5 +1,7 @@
 // Package proxy is the program kvorum proxy: it reads nutcracker.yml and serves its pools by package route.
 //
+// SIGTERM lets the requests under way finish (drain.go); after SIGUSR2 a new process takes over (successor.go).
+//
 // Main may be called once. The program has an event loop for every second processor: the rest is for the servers' and
 // the kernel's work. It must not decide where a key is.
 package proxy
@@ -8,9 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
 	"runtime"
+	"sync"
 	"syscall"
 
 	"kvorum/base/logx"
@@ -31,12 +35,16 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 	case errors.As(err, &unknown):
 		err = fmt.Errorf("there is no option %q, or its value is missing", string(unknown))
 	}
+	lineage, lineageErr := process.NewLineage()
+	if err == nil {
+		err = lineageErr
+	}
 	var daemon *process.Daemon
 	if err == nil {
 		daemon, err = process.Child()
 	}
 	if err == nil {
-		err = o.run(name, daemon, out, problems)
+		err = o.run(name, daemon, lineage, out, problems)
 	}
 	if err == nil {
 		return 0
@@ -45,11 +53,14 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 	if daemon != nil {
 		daemon.Fail(err.Error())
 	}
+	if lineage != nil {
+		lineage.Fail(err.Error())
+	}
 	return 1
 }
 
 // run checks the configuration, and serves clients until a signal ends the program.
-func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writer) error {
+func (o *options) run(name string, daemon *process.Daemon, lineage *process.Lineage, out, problems io.Writer) error {
 	list, err := readPools(o.file)
 	if err != nil {
 		return err
@@ -61,7 +72,7 @@ func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writ
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is ok\n", name, o.file)
 		return nil
 	}
-	if o.background && daemon == nil {
+	if o.background && daemon == nil && lineage.Predecessor == nil {
 		dir, err := os.Getwd()
 		if err != nil {
 			return err
@@ -76,47 +87,113 @@ func (o *options) run(name string, daemon *process.Daemon, out, problems io.Writ
 	tellUnused(list, log)
 	signals := make(chan os.Signal, 4)
 	logCrashes(log)
-	signal.Ignore(syscall.SIGPIPE, syscall.SIGUSR2)
-	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGTTIN, syscall.SIGTTOU)
+	signal.Ignore(syscall.SIGPIPE)
+	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTTIN, syscall.SIGTTOU)
 	p, err := route.New(route.Options{Pools: list, Log: log, Loops: loopCount(), OutputMax: outputMax()})
 	if err != nil {
 		return err
 	}
-	if err := p.Listen(); err != nil {
+	r := &running{options: o, proxy: p, log: log, signals: signals, lineage: lineage, received: make(chan struct{})}
+	if err := r.start(); err != nil {
 		return err
-	}
-	statistics, err := o.listenStats()
-	if err != nil {
-		return err
-	}
-	if o.pidFile != "" {
-		if err := os.WriteFile(o.pidFile, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o644); err != nil {
-			return err
-		}
-		defer os.Remove(o.pidFile)
-	}
-	p.Start()
-	if statistics != nil {
-		go serveStats(statistics, p)
-		defer statistics.Close()
 	}
 	if daemon != nil {
 		daemon.Ready()
 	}
-	for s := range signals {
-		switch noteSignal(s, log); s {
+	return r.serve()
+}
+
+// running is the program from the moment at which it has its proxy.
+type running struct {
+	*options
+	proxy    *route.Proxy
+	log      *logx.Logger
+	signals  chan os.Signal
+	lineage  *process.Lineage
+	received chan struct{} // closed when no earlier process sends clients any more
+
+	stats       net.Listener   // nil without a statistics port
+	statsServed sync.WaitGroup // the goroutine of the statistics port
+}
+
+// start opens the sockets, or takes those of the process that this one replaces, and begins to serve clients.
+func (r *running) start() (err error) {
+	predecessor := r.lineage.Predecessor
+	if predecessor != nil {
+		if err := r.inherit(predecessor); err != nil {
+			return err
+		}
+	}
+	if err := r.proxy.Listen(); err != nil {
+		return err
+	}
+	if r.stats == nil {
+		if r.stats, err = r.listenStats(); err != nil {
+			return err
+		}
+	}
+	if err := r.lineage.Claim(r.pidFile, r.log); err != nil {
+		return err
+	}
+	r.proxy.Start()
+	if r.stats != nil {
+		r.statsServed.Go(func() { serveStats(r.stats, r.proxy) })
+	}
+	if r.lineage.Ready(); predecessor != nil {
+		go r.receiveClients(predecessor)
+	} else {
+		close(r.received)
+	}
+	return nil
+}
+
+// serve follows signals until one ends the proxy, or another process has taken over.
+func (r *running) serve() error {
+	for {
+		s := <-r.signals
+		switch noteSignal(s, r.log); s {
 		case syscall.SIGHUP:
 		case syscall.SIGUSR1:
-			o.reload(p, log)
+			r.reload(r.proxy, r.log)
+		case syscall.SIGUSR2:
+			if successor := r.startSuccessor(); successor != nil {
+				return r.retire(successor)
+			}
 		case syscall.SIGTTIN:
-			o.level = min(o.level+1, levelMax)
+			r.level = min(r.level+1, levelMax)
 		case syscall.SIGTTOU:
-			o.level = max(o.level-1, 0)
+			r.level = max(r.level-1, 0)
 		default:
-			log.Noticef("The proxy ends: %s", s)
-			return p.Close()
+			return r.end(s)
 		}
-		log.SetLevel(levelOf(o.level))
+		r.log.SetLevel(levelOf(r.level))
+	}
+}
+
+// end ends the proxy: after SIGTERM when the requests under way have their replies, after SIGINT at once.
+func (r *running) end(s os.Signal) error {
+	r.proxy.CloseListeners()
+	r.closeStats()
+	r.log.Noticef("The proxy ends: %s", s)
+	if s == syscall.SIGTERM {
+		r.drain(nil)
+	}
+	if r.pidFile != "" {
+		defer os.Remove(r.pidFile)
+	}
+	return r.proxy.Close()
+}
+
+// retire ends the proxy of a process that has been replaced. The first process of a program in the foreground stays as the keeper.
+func (r *running) retire(successor *process.Successor) error {
+	r.drain(successor)
+	r.statsServed.Wait()
+	if err := r.proxy.Close(); err != nil {
+		r.log.Warningf("Process %d: %v", os.Getpid(), err)
+	}
+	r.log.Noticef("Process %d serves no clients any more", os.Getpid())
+	if k := r.lineage.Keeper; k != nil {
+		return k.Wait(r.signals)
 	}
 	return nil
 }

@@ -31,3 +31,10 @@ func (o *options) listenStats() (net.Listener, error) {
 	}
 	return net.Listen("tcp", net.JoinHostPort(o.statsAddr, strconv.FormatInt(o.statsPort, 10)))
 }
+
+// closeStats closes the statistics port, if there is one.
+func (r *running) closeStats() {
+	if r.stats != nil {
+		_ = r.stats.Close() // nothing is left to do about a socket that does not close
+	}
+}

@@ -1,0 +1,134 @@
+package process
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"sync"
+	"syscall"
+)
+
+// Keeper is what is left of a program that was started in the foreground and has been replaced. A shell, a supervisor or a
+// container takes the end of the first process for the end of the program, so this process stays: it passes signals on to the
+// newest successor, and ends when all successors have ended.
+//
+//	supervisor ─signals─► keeper ─signals─► newest successor
+//	                         ▲──── its process ID ────┘
+//
+// All successors share one socket to the keeper. Each writes its process ID there (4 bytes, big endian), and ends when the keeper is gone.
+type Keeper struct {
+	socket *os.File
+	alone  chan struct{} // closed when no successor has the socket any more
+
+	mu     sync.Mutex     // guards the fields below
+	newest int            // process ID of the successor that serves the clients
+	ending syscall.Signal // SIGTERM or SIGINT if one was passed on, else 0
+}
+
+// newKeeper returns a keeper and the socket for its successors.
+func newKeeper() (k *Keeper, theirs *os.File, err error) {
+	if err := adoptOrphans(); err != nil {
+		return nil, nil, err
+	}
+	ours, theirs, err := socketPair()
+	return &Keeper{socket: ours, alone: make(chan struct{})}, theirs, err
+}
+
+// begin follows the successors, of which the first has the process ID pid.
+func (k *Keeper) begin(pid int) {
+	k.newest = pid
+	go func() {
+		defer close(k.alone)
+		for {
+			n, _, err := syscall.Recvfrom(int(k.socket.Fd()), make([]byte, 1), syscall.MSG_PEEK)
+			if n <= 0 && err != syscall.EINTR {
+				return
+			}
+			k.mu.Lock()
+			k.readClaims()
+			k.mu.Unlock()
+		}
+	}()
+}
+
+// readClaims reads the process IDs that successors have sent, without waiting for more. k.mu is held.
+func (k *Keeper) readClaims() {
+	for {
+		var pid [4]byte
+		if n, _, _ := syscall.Recvfrom(int(k.socket.Fd()), pid[:], syscall.MSG_DONTWAIT); n != len(pid) { // nothing more has come
+			return
+		}
+		if k.newest = int(binary.BigEndian.Uint32(pid[:])); k.ending != 0 { // the signal went to a process that was being replaced
+			_ = syscall.Kill(k.newest, k.ending) // fails if the process has ended
+		}
+	}
+}
+
+// Pass sends a signal to the newest successor.
+func (k *Keeper) Pass(s os.Signal) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.readClaims()
+	number := s.(syscall.Signal)
+	if number == syscall.SIGTERM || number == syscall.SIGINT {
+		k.ending = number
+	}
+	_ = syscall.Kill(k.newest, number) // fails if the process has ended, and then Wait returns
+}
+
+// Wait passes signals on until all successors have ended. It returns an error unless the newest one has ended with status 0.
+func (k *Keeper) Wait(signals <-chan os.Signal) error {
+	debug.FreeOSMemory()
+	go func() {
+		for s := range signals {
+			k.Pass(s)
+		}
+	}()
+	type end struct {
+		pid    int
+		status syscall.WaitStatus
+	}
+	ends := make(chan end)
+	go func() {
+		defer close(ends)
+		for {
+			var status syscall.WaitStatus
+			if pid, err := syscall.Wait4(-1, &status, 0, nil); err == nil {
+				ends <- end{pid, status}
+			} else if err != syscall.EINTR {
+				return
+			}
+		}
+	}()
+	statuses := map[int]syscall.WaitStatus{}
+	for alone := k.alone; ; {
+		select {
+		case e, more := <-ends:
+			if more {
+				statuses[e.pid] = e.status
+			} else {
+				ends = nil
+			}
+		case <-alone:
+			alone = nil
+		}
+		if alone != nil {
+			continue
+		}
+		switch status, known := statuses[k.newest]; { // newest does not change any more
+		case known && status.Signaled():
+			return fmt.Errorf("process %d, which served the clients, has ended by a signal: %v", k.newest, status.Signal())
+		case known && status.ExitStatus() != 0:
+			return fmt.Errorf("process %d, which served the clients, has ended with status %d", k.newest, status.ExitStatus())
+		case known || ends == nil:
+			return nil
+		}
+	}
+}
+
+// endWithKeeper ends this process by SIGTERM when its keeper is gone: whoever has killed the keeper meant the program.
+func endWithKeeper(socket *os.File) {
+	_, _ = socket.Read(make([]byte, 1))            // the keeper sends nothing
+	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // a process may always send signals to itself
+}

@@ -1,0 +1,85 @@
+package proxy
+
+import (
+	"os"
+	"syscall"
+	"time"
+
+	"kvorum/process"
+	"kvorum/route"
+)
+
+const (
+	drainMax   = 5 * time.Second      // how long the requests under way may take when the proxy ends
+	drainEvery = 2 * time.Millisecond // pause between two looks for clients that can go
+
+	takeoverWaitDefault = 30 // seconds
+)
+
+// drain lets all clients go, to the successor as far as possible. successor is nil if no process has taken over. The listeners have ended.
+func (r *running) drain(successor *process.Successor) {
+	how := route.Parting{Carry: successor != nil}
+	limit := time.NewTimer(time.Duration(r.takeoverWait) * time.Second)
+	end := func() {
+		if !how.End {
+			how.End = true
+			limit.Reset(drainMax)
+		}
+	}
+	var successorGone <-chan struct{}
+	if successor == nil {
+		end()
+	} else {
+		successorGone = successor.Gone
+		defer successor.Close()
+	}
+	for {
+		moreCome := how.Carry && !isClosed(r.received) // an earlier process still sends clients, which are passed on
+		carried, remaining := r.proxy.Dismiss(how)
+		if len(carried) > 0 {
+			if err := sendClients(successor.Line, carried); err != nil {
+				r.log.Warningf("Process %d takes no more clients: %v", successor.Pid, err)
+				how.Carry = false
+				end()
+			}
+		}
+		if remaining == 0 && !moreCome {
+			return
+		}
+		select {
+		case <-time.After(drainEvery):
+		case <-successorGone:
+			successorGone, how.Carry = nil, false
+			end()
+		case <-limit.C:
+			if how.End {
+				r.log.Warningf("%d connections are closed before they have all their replies", remaining)
+				return
+			}
+			r.log.Noticef("Process %d ends its last %d connections: --takeover-wait is over", os.Getpid(), remaining)
+			end()
+		case s := <-r.signals:
+			if r.passOn(s); s == syscall.SIGINT {
+				return
+			} else if s == syscall.SIGTERM {
+				end()
+			}
+		}
+	}
+}
+
+// passOn gives a signal to the process that serves the clients, if this process stays as its keeper.
+func (r *running) passOn(s os.Signal) {
+	if k := r.lineage.Keeper; k != nil {
+		k.Pass(s)
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

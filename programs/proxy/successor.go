@@ -1,0 +1,162 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"kvorum/netloop"
+	"kvorum/process"
+	"kvorum/route"
+)
+
+// After SIGUSR2 a new process takes over. The old process sends it messages through a process.Line:
+//
+//	greeting │ a listening socket │ ... │ begin │ (the new process is ready) │ a client │ ... │ the line is closed
+//
+// Both processes accept clients until the old one has heard that the new one is ready, so no connection is refused.
+
+// formatVersion changes only if a program of an earlier version would misunderstand the messages. New fields and new kinds of
+// messages need no new version: the receiver ignores them.
+const formatVersion = 1
+
+// The kinds of messages.
+const (
+	kindGreeting = "greeting"
+	kindListener = "listener" // comes with the listening socket of a pool
+	kindStats    = "stats"    // comes with the listening socket of the statistics port
+	kindBegin    = "begin"    // all listening sockets have been sent
+	kindClient   = "client"   // comes with the client's socket
+)
+
+// message is what the old process sends to the new one.
+type message struct {
+	Kind    string         `json:"kind"`
+	Version int            `json:"version,omitempty"` // in the greeting: formatVersion
+	LastID  uint64         `json:"last_id,omitempty"` // in the greeting: no client of the old process has a higher number
+	Client  *route.Carried `json:"client,omitempty"`
+}
+
+// startSuccessor starts a new process, and returns it when it accepts clients. If it returns nil the proxy goes on as it is.
+func (r *running) startSuccessor() *process.Successor {
+	if !netloop.Carries {
+		r.log.Warningf("The proxy goes on: on this system no new process can take over")
+		return nil
+	}
+	r.log.Noticef("A new process is started to take over")
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM) // r.signals gets the signal, too
+	defer stop()
+	successor, err := r.lineage.Start(ctx, !r.background, r.greet)
+	if err != nil {
+		err = errors.Join(err, r.lineage.Claim(r.pidFile, r.log))
+		r.log.Warningf("The proxy goes on, because the new process has not started: %v", err)
+		return nil
+	}
+	r.proxy.ReleaseListeners()
+	r.closeStats()
+	r.log.Noticef("Process %d has taken over from process %d", successor.Pid, os.Getpid())
+	return successor
+}
+
+// greet sends what a new process needs to begin.
+func (r *running) greet(line *process.Line) error {
+	sockets, lastID := r.proxy.Bequest()
+	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID}, process.NoSocket)
+	for i := 0; i < len(sockets) && err == nil; i++ {
+		err = line.Send(message{Kind: kindListener}, sockets[i])
+	}
+	if r.stats != nil && err == nil {
+		var raw syscall.RawConn
+		if raw, err = r.stats.(syscall.Conn).SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { err = line.Send(message{Kind: kindStats}, int(fd)) }) // the listener is open
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return line.Send(message{Kind: kindBegin}, process.NoSocket)
+}
+
+// inherit takes the listening sockets of the old process.
+func (r *running) inherit(line *process.Line) error {
+	var greeting message
+	if _, err := line.Receive(&greeting); err != nil {
+		return fmt.Errorf("the old process does not greet: %w", err)
+	}
+	if greeting.Version != formatVersion {
+		return fmt.Errorf("the old process hands over in format %d, and this program reads format %d: a restart is needed", greeting.Version, formatVersion)
+	}
+	var sockets []int
+	for {
+		var m message
+		fd, err := line.Receive(&m)
+		switch {
+		case err != nil:
+		case m.Kind == kindBegin:
+			r.proxy.Inherit(sockets, greeting.LastID)
+			return nil
+		case m.Kind != kindListener && m.Kind != kindStats:
+			closeSocket(fd)
+		case fd == process.NoSocket:
+			err = syscall.EMFILE
+		case m.Kind == kindListener:
+			sockets = append(sockets, fd)
+		default:
+			f := os.NewFile(uintptr(fd), "statistics port")
+			r.stats, err = net.FileListener(f)
+			_ = f.Close() // the listener has a descriptor of its own
+		}
+		if err != nil {
+			return fmt.Errorf("the sockets of the old process have not arrived: %w", err)
+		}
+	}
+}
+
+// receiveClients serves the clients that the old process sends, until it closes the line.
+func (r *running) receiveClients(line *process.Line) {
+	defer close(r.received)
+	defer line.Close()
+	for {
+		var m message
+		fd, err := line.Receive(&m)
+		switch {
+		case errors.Is(err, io.EOF):
+			return
+		case err != nil:
+			r.log.Warningf("No more clients come from the old process: %v", err)
+			return
+		case m.Kind != kindClient || m.Client == nil:
+			closeSocket(fd)
+		case fd == process.NoSocket:
+			r.log.Warningf("Client %d of the old process is disconnected: %v", m.Client.ID, syscall.EMFILE)
+		default:
+			m.Client.Socket = fd
+			if err := r.proxy.Receive(m.Client); err != nil {
+				r.log.Verbosef("Client %d of the old process is disconnected: %v", m.Client.ID, err)
+			}
+		}
+	}
+}
+
+// sendClients gives clients to the new process. After an error the remaining ones are disconnected.
+func sendClients(line *process.Line, clients []*route.Carried) (err error) {
+	for _, c := range clients {
+		if err == nil {
+			err = line.Send(message{Kind: kindClient, Client: c}, c.Socket)
+		}
+		closeSocket(c.Socket)
+	}
+	return err
+}
+
+// closeSocket closes a descriptor, which may be process.NoSocket.
+func closeSocket(fd int) {
+	if fd != process.NoSocket {
+		_ = syscall.Close(fd) // the descriptor is closed all the same
+	}
+}
