@@ -15,6 +15,8 @@ import (
 // While an event loop has clients with CLIENT TRACKING, every master tells it of all keys that change. The loop remembers which of its
 // clients has read which key, from the moment of the request on, and sends an invalidation behind the replies that the client still waits
 // for. So no old value arrives behind its invalidation. Whenever a change may have gone unheard, all clients are told to forget all keys.
+//
+// COMPAT: proxy-noloop: servers do not tell who has changed a key.
 
 // cache is the tracking of one client.
 type cache struct {

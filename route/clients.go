@@ -15,6 +15,8 @@ import (
 )
 
 // CLIENT LIST and CLIENT KILL are about the clients of one pool of the proxy, not about those of the servers.
+//
+// COMPAT: proxy-clients: they have the filters of Redis 7.2.
 
 // eachClient calls fn for every client of the pool on this event loop.
 func (b *branch) eachClient(fn func(s *session)) {

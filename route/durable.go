@@ -13,6 +13,8 @@ import (
 // A server's WAIT is about the writes of the connection that sends it, and holds that connection up. The client's writes went through
 // a shared link, so the proxy first makes a change on a private link, which comes behind them in the server's stream, and then sends
 // WAIT there. The change is a key that one transaction sets and deletes: no client can read it.
+//
+// COMPAT: proxy-wait: the servers see this change.
 
 // markPrefix begins the name of that key.
 const markPrefix = "__kvorum_wait__:"

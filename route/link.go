@@ -100,6 +100,8 @@ func newLink(p *peer, kind linkKind) *link {
 }
 
 // errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
+//
+// COMPAT: proxy-errors: twemproxy has the texts of the C library.
 func errorReply(text string) []byte {
 	if text[0] != '-' {
 		text = "-ERR " + text

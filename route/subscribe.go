@@ -18,6 +18,8 @@ import (
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
 // wherever their keys are. A cluster brings each message to all its nodes, so there the loop listens to one of them, its voice; only
 // keyspace events stay on their node. PUBLISH goes to the server of its channel.
+//
+// COMPAT: proxy-messages: messages and replies take different links.
 
 // topicKind says what a subscription names.
 type topicKind uint8

@@ -14,6 +14,8 @@ import (
 // The proxy keeps the commands of a transaction until EXEC, and then sends MULTI, the commands and EXEC to the server of their keys in
 // one piece. So a transaction takes the link that clients share, and is sent again like any write. Only WATCH needs a private link:
 // the server forgets the watched keys with the connection, so EXEC fails, as if a key had changed, when the link has ended.
+//
+// COMPAT: proxy-queued: the server sees the commands only at EXEC.
 
 // transaction is the commands between MULTI and EXEC.
 type transaction struct {

@@ -18,3 +18,9 @@ restart() {
 	fi
 }
 #replace sudo systemctl restart nutcracker => restart
+
+## A cluster
+shows open redis-cli -p 22131 GET order:1
+
+## Changing the file
+shows pears redis-cli -p 22141 GET cart:2
