@@ -30,6 +30,7 @@ type branch struct {
 	foreign  map[string]*foreignCommand
 	logins   map[credentials]*login
 	hot      hotKeys
+	big      []bigKey
 
 	counts stats.Pool
 	ended  bool // the file does not have the pool any more

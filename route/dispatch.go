@@ -102,7 +102,7 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 		}
 	}
 	if r.keyed {
-		s.sample(key)
+		s.noteRequest(r, key, to-from)
 	} else if r.reads {
 		place = s.layout.placeOf(s.branch.anyKey())
 	}

@@ -19,6 +19,8 @@ var proxyHelp = []string{
 	"    Return the address of the master that has <key>.",
 	"HOTKEYS [<count>]",
 	"    Return the <count> keys (default: 10) with the most requests in the last minutes, and about how many they had.",
+	"BIGKEYS [<count>]",
+	"    Return the <count> keys (default: 10) with the largest requests or replies since the start, from 64 KB on.",
 	"LATENCY",
 	"    Return, for each server and command, the number of requests and their microseconds: percentiles and a histogram.",
 	"SLOWLOG [<count>]",
@@ -50,10 +52,12 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 		w.BulkString(j.branch.masterOf(args[2]).address())
 	case name == "latency" && len(args) == 2:
 		j.writeLatencies(w)
-	case (name == "hotkeys" || name == "slowlog") && !isCount:
+	case (name == "hotkeys" || name == "bigkeys" || name == "slowlog") && !isCount:
 		w.Err(errSlowlogCount)
 	case name == "hotkeys":
 		j.writeHotKeys(w, count)
+	case name == "bigkeys":
+		j.writeBigKeys(w, count)
 	case name == "slowlog":
 		writeSlowlog(w, j.branch.pool.slowlog.newest(count))
 	default:

@@ -74,6 +74,8 @@ func newLink(p *peer, kind linkKind) *link {
 	if k.Init(&lp.calls, k); p.branch.layout.options.Memcached {
 		k.memcached = &memcache.Cutter{}
 		k.Init(&lp.calls, unobserved{})
+	} else {
+		k.Large = k.largeReply
 	}
 	if kind.use != private {
 		lp.timed = append(lp.timed, k)

@@ -93,6 +93,7 @@ type ClientOptions struct {
 type Limits struct {
 	Clients        int
 	RequestsPerSec int
+	RequestBytes   int // size of one request
 }
 
 // timeoutDefault is the Timeout of pools that follow their masters, and limits connecting in all pools without one.

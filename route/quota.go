@@ -1,6 +1,7 @@
 package route
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -76,6 +77,10 @@ func (s *session) withinQuota() verdict {
 			s.End()
 			return dealtWith
 		}
+	}
+	if size := s.loop.request.Size; q.RequestBytes > 0 && size > q.RequestBytes {
+		s.refuse(nil, fmt.Sprintf("-ERR the request has %d bytes, and user %s may send %d at most", size, s.userName, q.RequestBytes))
+		return dealtWith
 	}
 	if q.RequestsPerSec == 0 {
 		return admitted

@@ -20,10 +20,16 @@ type Observer interface {
 	Answered(cl *Client, command uint16, count int, since int64, request []byte)
 }
 
+// LargeMin is the size in bytes from which on a reply is large.
+const LargeMin = 64 << 10
+
 // Link is the queue of the requests that one connection to a server carries.
 type Link struct {
 	// Replies is the number of replies that the server has sent.
 	Replies int64
+	// Large, if it is not nil, is told of a reply of at least LargeMin bytes, unless its request shares an entry with an earlier one.
+	// request is as for Observer.Answered.
+	Large func(command uint16, request []byte, size int)
 
 	observer    Observer
 	calls       *Calls
@@ -109,6 +115,9 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 			break
 		}
 		refused := in[at] == '-' && k.partial == 0 && k.observer.Refuses(in[at:at+n])
+		if c := k.first; k.partial+n >= LargeMin && c.left == c.count && k.Large != nil {
+			k.Large(c.command, c.request, k.partial+n)
+		}
 		at += n
 		k.partial = 0
 		k.Replies++

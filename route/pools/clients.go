@@ -15,11 +15,12 @@ type TLS struct {
 type Limits struct {
 	Clients        int
 	RequestsPerSec int
+	RequestBytes   int // size of one request
 }
 
-// addLimits reads USER clients=N requests_per_second=N, where one of the two limits may be left out.
+// addLimits reads USER clients=N requests_per_second=N request_bytes=N, where any two of the limits may be left out.
 func (p *Pool) addLimits(v string) string {
-	const form = "%q must be a user and its limits, like: shop clients=100 requests_per_second=5000"
+	const form = "%q must be a user and its limits, like: shop clients=100 requests_per_second=5000 request_bytes=1000000"
 	words := strings.Fields(v)
 	if len(words) < 2 {
 		return fmt.Sprintf(form, v)
@@ -30,7 +31,7 @@ func (p *Pool) addLimits(v string) string {
 	var limits Limits
 	for _, word := range words[1:] {
 		name, value, _ := strings.Cut(word, "=")
-		to := map[string]*int{"clients": &limits.Clients, "requests_per_second": &limits.RequestsPerSec}[name]
+		to := map[string]*int{"clients": &limits.Clients, "requests_per_second": &limits.RequestsPerSec, "request_bytes": &limits.RequestBytes}[name]
 		if to == nil || number(to, value) != "" {
 			return fmt.Sprintf(form, v)
 		}

@@ -129,6 +129,16 @@ var mistakes = []struct{ lines, problem string }{
 	{"cluster: true\nservers: a:7000,b:7000", `line 4: servers: "a:7000,b:7000" must be one HOST:PORT`},
 	{"cluster: true\nservers: a:7000:2", `line 4: servers: the weight "2" of "a:7000:2" has no meaning in a cluster`},
 
+	{"redis: true\nclient_auth: yes" + oneServer, `line 4: client_auth: "yes" is unknown: choose one of proxy, servers`},
+	{"redis: true\nuser_limits: shop" + oneServer, `line 4: user_limits: "shop" must be a user and its limits`},
+	{"redis: true\nuser_limits: shop requests=5" + oneServer, `line 4: user_limits: "shop requests=5" must be a user and its limits`},
+	{"redis: true\nuser_limits:\n- a clients=1\n- a clients=2" + oneServer, "line 6: user_limits: the user a has two lines"},
+	{"redis: true\ntls_cert_file: c" + oneServer, "line 4: tls_cert_file needs tls_key_file"},
+	{"redis: true\ntls_key_file: k" + oneServer, "line 4: tls_key_file needs tls_cert_file"},
+	{"redis: true\ntls_ca_cert_file: c" + oneServer, "line 4: tls_ca_cert_file needs tls_cert_file"},
+	{"redis: true\nserver_tls_ca_cert_file: c" + oneServer, "line 4: server_tls_ca_cert_file needs server_tls: true"},
+	{"redis: true\nserver_tls: true\nserver_tls_cert_file: c" + oneServer, "line 5: server_tls_cert_file needs server_tls_key_file"},
+
 	{"keys_apart: first" + oneServer, `line 3: keys_apart: "first" is unknown: choose one of first_server, refuse`},
 	{"read_from: slaves" + oneServer, `line 3: read_from: "slaves" is unknown: choose one of master, replicas`},
 	{"replica_lag_max: 1s" + oneServer, `line 3: replica_lag_max: "1s" must be a number`},

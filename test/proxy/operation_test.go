@@ -124,7 +124,7 @@ func TestUsersOfAFile(t *testing.T) {
 	all, file := servers(t, 2), filepath.Join(t.TempDir(), "users.acl")
 	const users = "user default off\nuser admin on >a ~* &* +@all\nuser slow on >s ~* +@all\n"
 	write(t, file, users+"user shop on >secret ~shop:* &news +@read +@write +@transaction +subscribe +acl|whoami\n")
-	lines := []string{"aclfile: " + file, "user_limits:", " - shop clients=2", " - slow requests_per_second=100"}
+	lines := []string{"aclfile: " + file, "user_limits:", " - shop clients=2 request_bytes=200", " - slow requests_per_second=100"}
 	r := startChangeable(t, all, lines...)
 	login := func(line string) client { c := r.client(t); c.want(line, "OK"); return c }
 	stranger := r.client(t)
@@ -137,6 +137,7 @@ func TestUsersOfAFile(t *testing.T) {
 	shop.want("CLIENT LIST", "-NOPERM User shop has no permissions to run the 'client|list' command")
 	shop.want("PROXY HOTKEYS", "-NOPERM")
 	shop.want("SUBSCRIBE other", "-NOPERM No permissions to access a channel")
+	shop.want("SET shop:1 "+strings.Repeat("x", 200), "-ERR the request has 233 bytes, and user shop may send 200 at most")
 	shop.want("MULTI", "OK")
 	shop.want("DEL bank:1", "-NOPERM")
 	shop.want("EXEC", "-EXECABORT")
@@ -319,6 +320,10 @@ func TestWhatOperatorsSee(t *testing.T) {
 	if got := c.ask("PROXY LATENCY"); strings.Count(got, "command get calls") != 2 {
 		t.Errorf("PROXY LATENCY: %s", got)
 	}
+	c.want("SET written "+strings.Repeat("x", 100_000), "OK")
+	c.want("SETRANGE read 199999 x", "200000")
+	c.ask("GET read")
+	c.want("PROXY BIGKEYS", "[[key read bytes 200011 command get] [key written bytes 100037 command set]]")
 }
 
 // Commands that only the servers know go to the server of their keys, as COMMAND says.
