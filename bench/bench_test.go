@@ -18,10 +18,10 @@ import (
 
 func TestParseStandardCSV(t *testing.T) {
 	out := "WARNING: Could not fetch server CONFIG\n\"test\",\"rps\",\"avg_latency_ms\"\n\"SETEX key:__rand_int__ 1, x\",\"697674.38\",\"1.065\"\n"
-	if rps, err := load.BenchmarkRate(out); err != nil || rps != 697674.38 {
+	if rps, err := load.BenchmarkFigure(out, "rps"); err != nil || rps != 697674.38 {
 		t.Errorf("rps = %v, %v", rps, err)
 	}
-	if _, err := load.BenchmarkRate("nothing"); err == nil {
+	if _, err := load.BenchmarkFigure("nothing", "rps"); err == nil {
 		t.Error("no table: no error")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -25,7 +26,8 @@ const (
 )
 
 func failoverScenario() *scenario {
-	return replacementScenario("failover", "the masters are killed, one after the other, at random moments", (*run).failOver)
+	return replacementScenario("failover", "the masters are killed, one after the other, at random moments", (*run).failOver,
+		must{kind: oursAtMost, bound: 1})
 }
 
 func silenceScenario() *scenario {
@@ -33,7 +35,7 @@ func silenceScenario() *scenario {
 		"and answer nothing, as if their host had vanished", (*run).fallSilent)
 }
 
-func replacementScenario(name, what string, run func(*run) error) *scenario {
+func replacementScenario(name, what string, run func(*run) error, proxyMusts ...must) *scenario {
 	musts := []must{{kind: ratioAtMost, bound: 0.7}}
 	return &scenario{
 		name: name,
@@ -44,6 +46,7 @@ func replacementScenario(name, what string, run func(*run) error) *scenario {
 			{"median", "time until the new master takes a write, median", "s", musts},
 			{"p95", "the same, p95", "s", musts},
 			{"client", "time until a client of go-redis with default settings has written again, median", "s", nil},
+			{"proxy", "time until a plain client of kvorum proxy has written again, median", "s", proxyMusts},
 		},
 		run: run,
 	}
@@ -100,12 +103,44 @@ func (r *run) replaceMasters(fault syscall.Signal) (err error) {
 			}
 		}
 	}
-	var times, clientTimes []float64
+	var proxy *launch.Server
+	if !r.side.IsRedis() && r.wants("proxy") {
+		var masters []*launch.Server
+		for _, group := range groups {
+			masters = append(masters, group[0])
+		}
+		if proxy, err = r.launchProxy(r.side, []string{"proxy"}, masters, "sentinels: "+strings.Join(addresses(sentinels), " ")); err != nil {
+			return err
+		}
+		started = append(started, proxy)
+	}
+	return r.timeReplacements(fault, groups, sentinels, proxy)
+}
+
+// timeReplacements sends a signal to the first server of each group and records the figures. proxy may be nil.
+func (r *run) timeReplacements(fault syscall.Signal, groups [][]*launch.Server, sentinels []*launch.Server, proxy *launch.Server) error {
+	var times []float64
+	clientTimes := map[string][]float64{} // by figure
 	for i, group := range groups {
 		client := load.Follower(addresses(sentinels), fmt.Sprint("m", i))
 		defer client.Close()
-		if err := client.Set(r.ctx, "k", "v", 0).Err(); err != nil {
-			return err
+		writers := map[string]func() error{"client": func() error { return client.Set(r.ctx, "k", "v", 0).Err() }}
+		if proxy != nil {
+			plain, err := load.Dial(proxy.Addr)
+			if err != nil {
+				return err
+			}
+			defer plain.Close()
+			key, err := keyAt(plain, group[0])
+			if err != nil {
+				return err
+			}
+			writers["proxy"] = func() error { _, err := plain.Do("SET", key, "v"); return err }
+		}
+		for _, write := range writers {
+			if err := write(); err != nil {
+				return err
+			}
 		}
 		if err := r.pause(rand.N(time.Second)); err != nil {
 			return err
@@ -114,19 +149,18 @@ func (r *run) replaceMasters(fault syscall.Signal) (err error) {
 		if err := group[0].Signal(fault); err != nil {
 			return err
 		}
-		written := make(chan float64, 1)
-		go func() {
-			for ok := false; !ok && time.Since(start) < failoverLimit; time.Sleep(time.Millisecond) {
-				// The old master may answer a little longer than the call that ends it takes.
-				ok = client.Set(r.ctx, "k", "v", 0).Err() == nil && time.Since(start) > failoverDownAfter/2*time.Millisecond
-			}
-			written <- time.Since(start).Seconds()
-		}()
+		written := map[string]<-chan float64{}
+		for figure, write := range writers {
+			written[figure] = writeAgain(write, start)
+		}
 		took, err := load.FirstWritable(addresses(group[1:]), "k", start, failoverLimit)
 		if err != nil {
 			return err
 		}
-		times, clientTimes = append(times, took.Seconds()), append(clientTimes, <-written)
+		times = append(times, took.Seconds())
+		for figure, seconds := range written {
+			clientTimes[figure] = append(clientTimes[figure], <-seconds)
+		}
 		if fault == syscall.SIGSTOP { // a stopped process would not end in order
 			if err := group[0].Kill(); err != nil {
 				return err
@@ -136,8 +170,35 @@ func (r *run) replaceMasters(fault syscall.Signal) (err error) {
 	slices.Sort(times)
 	r.set("median", drive.Median(times))
 	r.set("p95", times[(95*len(times)+99)/100-1])
-	r.set("client", drive.Median(clientTimes))
+	for figure, seconds := range clientTimes {
+		r.set(figure, drive.Median(seconds))
+	}
 	return nil
+}
+
+// writeAgain repeats a write until a new master takes it. The channel gets the seconds since start.
+func writeAgain(write func() error, start time.Time) <-chan float64 {
+	written := make(chan float64, 1)
+	go func() {
+		for ok := false; !ok && time.Since(start) < failoverLimit; time.Sleep(time.Millisecond) {
+			// The old master may answer a little longer than the call that ends it takes.
+			ok = write() == nil && time.Since(start) > failoverDownAfter/2*time.Millisecond
+		}
+		written <- time.Since(start).Seconds()
+	}()
+	return written
+}
+
+// keyAt returns a key that a proxy sends to a master.
+func keyAt(proxy *load.Client, master *launch.Server) (string, error) {
+	for i := range 10_000 {
+		key := fmt.Sprint(i, ":key") // the default hash spreads keys that differ at their beginning
+		where, err := proxy.Do("PROXY", "WHERE", key)
+		if err != nil || strings.HasSuffix(where, master.Addr) {
+			return key, err
+		}
+	}
+	return "", fmt.Errorf("the proxy sends no key to %s", master.Addr)
 }
 
 // addresses returns the addresses of servers.

@@ -3,21 +3,29 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"kvorum/bench/launch"
+	"kvorum/bench/load"
+	"kvorum/bench/proc"
 )
 
 // kvorum proxy beside twemproxy (nutcracker), both in front of the peer's servers.
 
 const (
 	proxyServers = 4
-	proxyKeys    = 100 // keys of one MGET
+	proxyKeys    = 100         // keys of one MGET
+	proxyRate    = 20_000      // requests per second while latency is measured
+	unreadBytes  = 100_000_000 // length of the value that a client does not read
 )
 
 // nutcrackerPath returns the program that kvorum proxy is compared with: $NUTCRACKER, or that of the Debian package.
@@ -46,25 +54,32 @@ func (r *run) startProxy(servers []*launch.Server) error {
 		}
 		side.Binary, words = path, []string{"-a", "127.0.0.1", "-s", stats}
 	}
-	srv, err := launch.StartProcess(r.ctx, side, func(port, dir string) ([]string, error) {
+	srv, err := r.launchProxy(side, words, servers, "")
+	r.srv, r.isProxy = srv, true
+	return err
+}
+
+// launchProxy starts a program with the words before its options, and with one pool. The servers are named m0, m1 and so on, as
+// launch.StartSentinel names masters. directive is a further line of the pool, or empty.
+func (r *run) launchProxy(p launch.Program, words []string, servers []*launch.Server, directive string) (*launch.Server, error) {
+	r.log.add(fmt.Sprintf("%s %s -c FILE, %d servers behind it", launch.DisplayPath(p.Binary), strings.Join(words, " "), len(servers)))
+	return launch.StartProcess(r.ctx, p, func(port, dir string) ([]string, error) {
 		var b strings.Builder
-		fmt.Fprintf(&b, "bench:\n  listen: 127.0.0.1:%s\n  redis: true\n  servers:\n", port)
+		fmt.Fprintf(&b, "bench:\n  listen: 127.0.0.1:%s\n  redis: true\n", port)
+		if directive != "" {
+			fmt.Fprintf(&b, "  %s\n", directive)
+		}
+		b.WriteString("  servers:\n")
 		for i, s := range servers {
-			fmt.Fprintf(&b, "   - %s:1 server%d\n", s.Addr, i)
+			fmt.Fprintf(&b, "   - %s:1 m%d\n", s.Addr, i)
 		}
 		file := filepath.Join(dir, "nutcracker.yml")
 		return append(words, "-o", filepath.Join(dir, "proxy.log"), "-c", file), os.WriteFile(file, []byte(b.String()), 0o600)
 	})
-	if err != nil {
-		return err
-	}
-	r.srv = srv
-	r.log.add(fmt.Sprintf("%s %s -c FILE, %d servers behind it", launch.DisplayPath(side.Binary), strings.Join(words, " "), len(servers)))
-	return nil
 }
 
 // behindProxy starts servers, a proxy before them and has the keys stored. It stops the servers after fn.
-func (r *run) behindProxy(count int, fn func() error) (err error) {
+func (r *run) behindProxy(count int, fn func(servers []*launch.Server) error) (err error) {
 	var servers []*launch.Server
 	defer func() {
 		err = firstError(err, r.stop())
@@ -85,13 +100,13 @@ func (r *run) behindProxy(count int, fn func() error) (err error) {
 	if err := r.loadKeys(smallKeys); err != nil {
 		return err
 	}
-	return fn()
+	return fn(servers)
 }
 
 func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
 	s := &scenario{
 		name: fmt.Sprintf("proxy-p%d", depth),
-		doc:  fmt.Sprintf("kvorum proxy and twemproxy in front of one server of the peer, redis-benchmark, %d clients, %d keys, pipeline %d; CPU is that of the proxy", stdClients, smallKeys, depth),
+		doc:  fmt.Sprintf("kvorum proxy and twemproxy in front of one server of the peer, kvorum benchmark, %d clients, %d keys, pipeline %d; CPU is that of the proxy", stdClients, smallKeys, depth),
 		secs: 16,
 	}
 	for _, test := range []string{"set", "get"} {
@@ -100,7 +115,7 @@ func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
 			row{test + "-cpu", fmt.Sprintf("%s through a proxy, P=%d: CPU of the proxy per request", test, depth), "µs", []must{{kind: ratioAtMost, bound: maxCPU}}})
 	}
 	s.run = func(r *run) error {
-		return r.behindProxy(1, func() error { return r.standardTests([]string{"set", "get"}, smallKeys, depth) })
+		return r.behindProxy(1, func([]*launch.Server) error { return r.standardTests([]string{"set", "get"}, smallKeys, depth) })
 	}
 	return s
 }
@@ -108,11 +123,11 @@ func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
 func proxyKeysScenario() *scenario {
 	return &scenario{
 		name: "proxy-keys",
-		doc:  fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of %d servers of the peer, %d clients", proxyKeys, proxyServers, stdClients),
+		doc:  fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of %d servers of the peer, kvorum benchmark, %d clients", proxyKeys, proxyServers, stdClients),
 		secs: 12,
 		rows: []row{{"mget-rps", fmt.Sprintf("MGET of %d keys of %d servers through a proxy", proxyKeys, proxyServers), "req/s", []must{{kind: ratioAtLeast, bound: 2}}}},
 		run: func(r *run) error {
-			return r.behindProxy(proxyServers, func() error {
+			return r.behindProxy(proxyServers, func([]*launch.Server) error {
 				command := []string{"MGET"}
 				for range proxyKeys {
 					command = append(command, "key:__rand_int__")
@@ -123,4 +138,129 @@ func proxyKeysScenario() *scenario {
 			})
 		},
 	}
+}
+
+func proxyLatencyScenario() *scenario {
+	return &scenario{
+		name: "proxy-latency",
+		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of one server of the peer; kvorum benchmark sends %d requests/s one by one over %d clients, "+
+			"and times count from when a request was due", proxyRate, stdClients),
+		secs: 14,
+		rows: []row{
+			{"set-p99", fmt.Sprintf("set through a proxy at %d req/s: p99", proxyRate), "µs", []must{{kind: ratioAtMost, bound: 1}}},
+			{"get-p99", fmt.Sprintf("get through a proxy at %d req/s: p99", proxyRate), "µs", []must{{kind: ratioAtMost, bound: 1}}},
+		},
+		run: func(r *run) error {
+			return r.behindProxy(1, func([]*launch.Server) error {
+				for _, test := range []string{"set", "get"} {
+					if !r.wants(test + "-p99") {
+						continue
+					}
+					p99, err := r.proxyP99(test)
+					if err != nil {
+						return err
+					}
+					r.set(test+"-p99", p99)
+				}
+				return nil
+			})
+		},
+	}
+}
+
+// proxyP99 returns the p99 of a test of kvorum benchmark at proxyRate, in µs.
+func (r *run) proxyP99(test string) (float64, error) {
+	args := func(port string) []string {
+		return strings.Fields(fmt.Sprintf("benchmark -h 127.0.0.1 -p %s -c %d -d %d -r %d --rate %d --warm-up 0.5 --duration %d --csv -t %s",
+			port, stdClients, stdValueSize, smallKeys, proxyRate, r.opt.pick(5, 1), test))
+	}
+	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(args("PORT"), " "))
+	ms, err := benchmarkFigure(r.ctx, r.opt.ours, args(r.srv.Port), "p99_latency_ms")
+	return ms * 1e3, err
+}
+
+func proxyIdleScenario() *scenario {
+	return &scenario{
+		name: "proxy-idle",
+		doc:  fmt.Sprintf("growth of the resident memory (1 MB = 10⁶ B) of kvorum proxy and twemproxy by %d clients that sent one PING each and rest", idleConns),
+		secs: 7,
+		rows: []row{{"conns", fmt.Sprintf("%d idle clients of a proxy: memory", idleConns), "MB", []must{{kind: oursAtMost, bound: 10}}}},
+		run: func(r *run) error {
+			return r.behindProxy(1, func([]*launch.Server) error { return r.idleConnections(idleConns) })
+		},
+	}
+}
+
+func proxyUnreadScenario() *scenario {
+	what := fmt.Sprintf("a client of a proxy does not read a reply of %d MB", unreadBytes/1_000_000)
+	return &scenario{
+		name: "proxy-unread",
+		doc: what + "; the most resident memory of the proxy from the request on, less the memory before; " +
+			"GETs of other clients as in proxy-latency, before the request and while the reply waits",
+		secs: 16,
+		rows: []row{
+			{"memory", what + ": memory", "MB", []must{{kind: oursAtMost, bound: 16}}},
+			{"p99", what + ": p99 of other clients", "µs", nil},
+			{"p99-ratio", what + ": p99 of other clients / their p99 without that client", "×", []must{{kind: oursAtMost, bound: 1.5}}},
+		},
+		run: func(r *run) error {
+			return r.behindProxy(1, func(servers []*launch.Server) error { return r.leaveUnread(servers[0]) })
+		},
+	}
+}
+
+// leaveUnread measures the proxy in front of a server while a large reply waits for its client.
+func (r *run) leaveUnread(server *launch.Server) error {
+	if _, err := server.Do("SETRANGE", "large", fmt.Sprint(unreadBytes-1), "x"); err != nil {
+		return err
+	}
+	alone, err := r.proxyP99("get")
+	if err != nil {
+		return err
+	}
+	before, err := proc.Resident(r.srv.Pid())
+	if err != nil {
+		return err
+	}
+	r.log.add("own generator: `GET large`, whose reply is read only after the measurement")
+	sampler := proc.StartSampler(r.srv.Pid(), 10*time.Millisecond)
+	beside, err := r.proxyP99BesideUnread()
+	most := before
+	for _, s := range sampler.Finish() {
+		most = max(most, s.Bytes)
+	}
+	r.set("memory", float64(most-before)/1e6)
+	r.set("p99", beside)
+	r.set("p99-ratio", beside/alone)
+	return err
+}
+
+// proxyP99BesideUnread asks for the large value and returns the p99 of other clients' GETs while the reply waits.
+func (r *run) proxyP99BesideUnread() (float64, error) {
+	c, err := load.DialPlain(r.srv.Addr)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	if err := c.SetDeadline(time.Now().Add(stdTimeout)); err != nil {
+		return 0, err
+	}
+	if _, err := io.WriteString(c, "*2\r\n$3\r\nGET\r\n$5\r\nlarge\r\n"); err != nil {
+		return 0, err
+	}
+	reply := bufio.NewReader(c)
+	if head, err := reply.ReadString('\n'); head != fmt.Sprintf("$%d\r\n", unreadBytes) {
+		return 0, errors.Join(fmt.Errorf("the large reply begins with %q", head), err)
+	}
+	if err := r.pause(time.Second); err != nil { // the reply passes from the server to the proxy
+		return 0, err
+	}
+	p99, err := r.proxyP99("get")
+	if err != nil {
+		return 0, err
+	}
+	if _, err := reply.Discard(unreadBytes); err != nil { // a proxy must not save memory by dropping the client
+		return 0, fmt.Errorf("the rest of the large reply: %w", err)
+	}
+	return p99, nil
 }

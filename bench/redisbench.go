@@ -16,7 +16,7 @@ import (
 	"kvorum/bench/proc"
 )
 
-// Running Debian's redis-benchmark and reading its CSV.
+// Running Debian's redis-benchmark, or kvorum benchmark with the same options, and reading its CSV.
 
 // stdBench is one execution of redis-benchmark: 50 clients, 32-byte values unless
 // size says otherwise.
@@ -30,6 +30,7 @@ type stdBench struct {
 	threads  int      // --threads, 0 = none
 	tlsPort  string   // port for encrypted connections, which are used then; "" for plain ones
 	cluster  bool     // the server is a node of a cluster, and all nodes get requests
+	byKvorum bool     // the program is kvorum benchmark
 }
 
 const (
@@ -49,6 +50,9 @@ func (b *stdBench) args(port string) []string {
 	}
 	a := []string{"-h", "127.0.0.1", "-p", port, "-c", strconv.Itoa(stdClients), "-d", strconv.Itoa(size),
 		"-n", strconv.Itoa(b.requests), "-r", strconv.Itoa(b.keys), "-P", strconv.Itoa(b.depth)}
+	if b.byKvorum {
+		a = append([]string{"benchmark"}, a...)
+	}
 	a = append(a, encrypted...)
 	if b.threads > 0 {
 		a = append(a, "--threads", strconv.Itoa(b.threads))
@@ -75,28 +79,33 @@ func (b *stdBench) run(ctx context.Context, program string, srvs ...*launch.Serv
 	if err != nil {
 		return stdResult{}, err
 	}
+	rps, err := benchmarkFigure(ctx, program, b.args(srvs[0].Port), "rps")
+	if err != nil {
+		return stdResult{}, err
+	}
+	after, err := cpuOf(srvs)
+	if err != nil {
+		return stdResult{}, err
+	}
+	return stdResult{rps: rps, cpuUsPerReq: float64(after-before) / 1e3 / float64(b.requests)}, nil
+}
+
+// benchmarkFigure runs a benchmark program and returns one column of its CSV.
+func benchmarkFigure(ctx context.Context, program string, args []string, column string) (float64, error) {
 	limited, cancel := context.WithTimeout(ctx, stdTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(limited, program, b.args(srvs[0].Port)...).Output()
+	out, err := exec.CommandContext(limited, program, args...).Output()
 	if limited.Err() != nil {
-		return stdResult{}, fmt.Errorf("redis-benchmark: not done after %v", stdTimeout)
+		return 0, fmt.Errorf("%s: not done after %v", launch.DisplayPath(program), stdTimeout)
 	}
 	if err != nil {
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
 		}
-		return stdResult{}, fmt.Errorf("redis-benchmark: %w", err)
+		return 0, fmt.Errorf("%s: %w", launch.DisplayPath(program), err)
 	}
-	after, err := cpuOf(srvs)
-	if err != nil {
-		return stdResult{}, err
-	}
-	rps, err := load.BenchmarkRate(string(out))
-	if err != nil {
-		return stdResult{}, err
-	}
-	return stdResult{rps: rps, cpuUsPerReq: float64(after-before) / 1e3 / float64(b.requests)}, nil
+	return load.BenchmarkFigure(string(out), column)
 }
 
 // cpuOf returns the processor time of all servers together.

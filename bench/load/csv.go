@@ -3,23 +3,24 @@ package load
 import (
 	"encoding/csv"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// BenchmarkRate returns the requests per second of the only test in the output of redis-benchmark --csv.
-func BenchmarkRate(out string) (float64, error) {
+// BenchmarkFigure returns a column, such as rps, of the table that redis-benchmark or kvorum benchmark prints with --csv for one test.
+func BenchmarkFigure(out, column string) (float64, error) {
 	// Warnings precede the table on the same stream.
 	i := strings.Index(out, `"test",`)
 	if i < 0 {
-		return 0, fmt.Errorf("redis-benchmark: no table in %q", out)
+		return 0, fmt.Errorf("benchmark: no table in %q", out)
 	}
 	rows, err := csv.NewReader(strings.NewReader(out[i:])).ReadAll()
 	if err != nil {
-		return 0, fmt.Errorf("redis-benchmark: %w", err)
+		return 0, fmt.Errorf("benchmark: %w", err)
 	}
-	if len(rows) != 2 || len(rows[1]) < 2 || rows[0][1] != "rps" {
-		return 0, fmt.Errorf("redis-benchmark: unexpected table %q", out[i:])
+	if len(rows) != 2 || !slices.Contains(rows[0], column) {
+		return 0, fmt.Errorf("benchmark: unexpected table %q", out[i:])
 	}
-	return strconv.ParseFloat(rows[1][1], 64)
+	return strconv.ParseFloat(rows[1][slices.Index(rows[0], column)], 64)
 }
