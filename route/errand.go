@@ -53,7 +53,9 @@ func (j *job) run(e *errand) []byte {
 		}
 		reply, why := j.attempt(e, p)
 		if why == notRefused {
-			j.since = j.loop.now()
+			if j.since = j.loop.now(); !e.reads && j.served != nil {
+				j.noteWrite(j.served)
+			}
 			return reply
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {

@@ -172,6 +172,9 @@ func TestPlainPortShowsOneServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.want("WAIT 1 0 => :1\nSET {a}k 1 => +OK\nWAIT 1 50 => :0")
+	c.Masters[1].Must("CLUSTER", "SETSLOT", "0", "IMPORTING", c.Masters[0].ID)
+	c.Masters[0].Must("CLUSTER", "SETSLOT", "0", "MIGRATING", c.Masters[1].ID)
+	dialPlain(t, c.Masters[0]).want("SET {06S}redirected 1 => +OK\nWAIT 1 500 => :0")
 
 	// Clients that wait or are subscribed are not idle.
 	listener, waiter := dialPlain(t, c.Masters[0]), dialPlain(t, c.Masters[0])
