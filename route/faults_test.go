@@ -1,4 +1,4 @@
-package route
+package route_test
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 
 	"kvorum/internal/wait"
 	"kvorum/resp"
+	"kvorum/route"
 	"kvorum/route/place"
 	"kvorum/server/servertest"
 )
@@ -229,15 +230,15 @@ func TestSessionsUnderFaults(t *testing.T) {
 func underFaults(t *testing.T, seed uint64) {
 	var faulty atomic.Bool
 	var faults atomic.Int64
-	o := PoolOptions{Timeout: faultTimeout, RefuseApart: true, Place: place.Options{Hash: "murmur"}}
+	o := route.PoolOptions{Timeout: faultTimeout, RefuseApart: true, Place: place.Options{Hash: "murmur"}}
 	for i := range uint64(3) {
 		port := cable{servertest.Start(t).Socket, &faulty, &faults}.lay(t, seed<<2+i)
 		o.Place.Servers = append(o.Place.Servers, place.Server{Name: fmt.Sprint("m", i), Host: "127.0.0.1", Port: port, Weight: 1})
 	}
 	if seed%2 == 1 { // a pool that sends requests again; no Sentinel answers, so it keeps the masters of its file
-		o.Kind, o.Sentinels = Sentinels, []string{t.TempDir() + "/none"}
+		o.Kind, o.Sentinels = route.Sentinels, []string{t.TempDir() + "/none"}
 	}
-	address, _ := startProxy(t, 1<<30, o)
+	address, _ := route.StartProxy(t, 1<<30, o)
 	var all sync.WaitGroup
 	var working atomic.Int64
 	const actors, faultsWanted = 6, 60
