@@ -9,8 +9,9 @@ type Parting struct {
 	End   bool // all other clients are disconnected; those that wait for keys or replicas get an error first
 }
 
-// carriedMax is how many clients an event loop gives away at a time, so that the others are served in between.
-const carriedMax = 256
+// An event loop gives a client without a request away only while it has given fewer than carriedMax clients in this turn. So a client
+// whose request waits is not held up by thousands that are in no hurry.
+const carriedMax = 64
 
 // CloseListeners lets the pools accept no more clients.
 func (p *Proxy) CloseListeners() { p.net.CloseListeners() }
@@ -48,7 +49,7 @@ func (lp *loop) dismiss(how Parting) (carried []*Carried, remaining int) {
 			s.job.Wake()
 		case s.job != nil || !s.Idle() || s.Ending(), s.memcached != nil && !s.memcached.silent.Idle():
 		case how.Carry && s.movable():
-			if s.spool != nil {
+			if s.spool != nil || c.InputBuffered() == 0 && len(carried) >= carriedMax {
 				break
 			}
 			if socket, input, ok := c.Detach(); ok {
@@ -57,7 +58,7 @@ func (lp *loop) dismiss(how Parting) (carried []*Carried, remaining int) {
 		case how.End, s.redirect() > 0 && s.branch.clientBy(uint64(s.redirect())) == nil: // nobody would get its invalidations
 			s.End()
 		}
-		return len(carried) < carriedMax
+		return true
 	})
 	if remaining == 0 {
 		remaining = lp.busyLinks()
