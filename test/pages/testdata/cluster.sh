@@ -22,4 +22,4 @@ id=$(redis-cli -p 7001 CLUSTER MYID)
 
 ## Move a server into the cluster
 kvorum server --bind 10.0.0.5 --port 6379 --protected-mode no --save ''
-redis-cli -h 10.0.0.5 MSET a 1 b 2 >/run/output
+redis-cli -h 10.0.0.5 MSET imported 1 copied 2 >/run/output
