@@ -3,4 +3,13 @@ package route
 // What the tests in package route_test use. They start servers, and package server imports this package.
 const Patience = patience
 
-var StartProxy = startProxy
+var StartProxy, DialProxy = startProxy, dialProxy
+
+// AwaitLoops returns when every event loop has run what was posted to it before.
+func (p *Proxy) AwaitLoops() {
+	for _, lp := range p.loops {
+		done := make(chan struct{})
+		lp.net.Post(func() { close(done) })
+		<-done
+	}
+}

@@ -105,9 +105,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	b := j.branch
 	key := j.loop.firstKey(r, args)
 	e := newErrand(key, r.reads, args...)
-	if r.byName {
-		e.script = args[1]
-	}
+	e.script = scriptName(r, args)
 	why := refusalOf(refused, b.layout.options)
 	switch {
 	case len(refused) == 0:

@@ -1,0 +1,127 @@
+package route_test
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/base/logx"
+
+	"kvorum/netloop"
+	"kvorum/resp"
+	"kvorum/route"
+	"kvorum/route/place"
+	"kvorum/server/servertest"
+)
+
+// rig is a proxy with one pool whose options a test can change.
+type rig struct {
+	t       *testing.T
+	proxy   *route.Proxy
+	options route.PoolOptions
+}
+
+// placesOf returns the places of a pool of servers.
+func placesOf(servers ...*servertest.Instance) place.Options {
+	o := place.Options{Hash: "murmur"}
+	for i, s := range servers {
+		o.Servers = append(o.Servers, place.Server{Name: fmt.Sprint("m", i), Host: s.Socket, Weight: 1})
+	}
+	return o
+}
+
+func startRig(t *testing.T, o route.PoolOptions) *rig {
+	t.Helper()
+	o.Name, o.Listen = "main", netloop.ListenOptions{Network: "tcp", Addr: "127.0.0.1:0", Backlog: 16}
+	if o.Timeout == 0 {
+		o.Timeout = time.Minute
+	}
+	p, err := route.New(route.Options{Pools: []route.PoolOptions{o}, Log: logx.New(logx.Options{Stdout: io.Discard}), Loops: 2, OutputMax: 1 << 30})
+	if err == nil {
+		err = p.Listen()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Start()
+	t.Cleanup(func() { p.Close() })
+	return &rig{t, p, o}
+}
+
+// reload changes the options of the pool, and waits until the event loop has them.
+func (r *rig) reload(change func(o *route.PoolOptions)) {
+	r.t.Helper()
+	change(&r.options)
+	if err := r.proxy.Reload([]route.PoolOptions{r.options}); err != nil {
+		r.t.Fatal(err)
+	}
+	r.proxy.AwaitLoops()
+}
+
+// talker is a client of a rig. Its requests and replies are words with spaces between them.
+type talker struct {
+	t    *testing.T
+	conn net.Conn
+	in   *resp.ReplyReader
+}
+
+func (r *rig) client() *talker {
+	c := route.DialProxy(r.t, r.proxy.Addresses()[0])
+	return &talker{r.t, c, resp.NewReplyReader(c)}
+}
+
+func (c *talker) send(line string) {
+	c.conn.SetDeadline(time.Now().Add(route.Patience))
+	c.conn.Write(resp.AppendCommandStrings(nil, strings.Fields(line)...)) // next tells if the connection has ended
+}
+
+// next returns the next reply or message; "closed" if the proxy has closed the connection.
+func (c *talker) next() string {
+	c.t.Helper()
+	v, err := c.in.Read()
+	if e, ok := err.(net.Error); ok && e.Timeout() {
+		c.t.Fatal(err)
+	}
+	switch {
+	case err != nil:
+		return "closed"
+	case v.Null:
+		return "nil"
+	}
+	return textsOf(v)
+}
+
+func (c *talker) ask(line string) string {
+	c.t.Helper()
+	c.send(line)
+	return c.next()
+}
+
+// want sends requests, each of which is followed by the beginning of its reply.
+func (c *talker) want(pairs ...string) {
+	c.t.Helper()
+	for i := 0; i < len(pairs); i += 2 {
+		if have := c.ask(pairs[i]); !strings.HasPrefix(have, pairs[i+1]) {
+			c.t.Errorf("%s: have %q, want %q", pairs[i], have, pairs[i+1])
+		}
+	}
+}
+
+// keyAt returns a key that lies on a server.
+func (c *talker) keyAt(s *servertest.Instance) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("k", i); c.ask("PROXY WHERE "+key) == s.Socket {
+			return key
+		}
+	}
+}
+
+// A request without its arguments gets an error also if it has to be sent again.
+func TestShortRequestWhileTheMasterIsAway(t *testing.T) {
+	none := t.TempDir() + "/none"
+	r := startRig(t, route.PoolOptions{Kind: route.Sentinels, Sentinels: []string{none}, Timeout: 200 * time.Millisecond, Place: placesOf(&servertest.Instance{Socket: none})})
+	r.client().want("EVALSHA", "ERR ", "PING", "PONG")
+}
