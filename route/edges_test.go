@@ -125,3 +125,24 @@ func TestShortRequestWhileTheMasterIsAway(t *testing.T) {
 	r := startRig(t, route.PoolOptions{Kind: route.Sentinels, Sentinels: []string{none}, Timeout: 200 * time.Millisecond, Place: placesOf(&servertest.Instance{Socket: none})})
 	r.client().want("EVALSHA", "ERR ", "PING", "PONG")
 }
+
+// A transaction has the database, the protocol and the user that its client has at EXEC, not those that it had at WATCH.
+func TestClientChangesBetweenWatchAndExec(t *testing.T) {
+	s := servertest.Start(t, "user reader on >r ~* +@all -@write")
+	r := startRig(t, route.PoolOptions{Place: placesOf(s), Clients: route.ClientOptions{ServerUsers: true}})
+	c, other := r.client(), r.client()
+	c.want("WATCH k", "OK", "SELECT 1", "OK", "MULTI", "OK", "SET k 1", "QUEUED", "EXEC", "OK", "GET k", "1")
+	other.want("GET k", "nil", "WATCH k", "OK", "MULTI", "OK", "EXISTS k", "QUEUED", "EXEC", "0")
+
+	c.want("SELECT 0", "OK", "WATCH a", "OK", "SELECT 1", "OK", "WATCH k", "OK")
+	other.want("SELECT 1", "OK", "SET k 2", "OK")
+	c.want("MULTI", "OK", "SET k 3", "QUEUED", "EXEC", "nil")
+
+	c.want("HSET h f v", "1", "WATCH h", "OK", "HELLO 3", "server", "MULTI", "OK", "HGETALL h", "QUEUED")
+	c.send("EXEC")
+	if v, err := c.in.Read(); err != nil || len(v.Elems) != 1 || v.Elems[0].Type != '%' {
+		t.Errorf("EXEC after HELLO 3: %s, error %v", v.Text(), err)
+	}
+
+	c.want("WATCH k", "OK", "AUTH reader r", "OK", "MULTI", "OK", "SET k 4", "QUEUED", "EXEC", "nil", "GET k", "2")
+}

@@ -3,6 +3,7 @@ package route
 import (
 	"bytes"
 	"slices"
+	"strconv"
 
 	"kvorum/base/num"
 
@@ -207,7 +208,7 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 	switch {
 	case t.key != nil && j.watchesElsewhere(t.key):
 		return append([]byte(execRefused), errApart(l)[1:]...)
-	case w.link == nil || w.link.state != ready || w.link.conn.Closing():
+	case !j.updateWatchLink():
 		return aborted.B
 	case l.options.Kind != Cluster && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
 		return aborted.B // another master has the keys now, and nobody has watched them there
@@ -227,6 +228,30 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 	}
 	j.branch.pool.hurry()
 	return aborted.B
+}
+
+// updateWatchLink gives the link that watches the client's keys the database and the protocol that the client has now, and reports whether
+// the link can be used. A link cannot be used if the client has become another user since WATCH.
+func (j *job) updateWatchLink() bool {
+	k, kind := j.watch.link, j.kind
+	if k == nil || k.state != ready || k.conn.Closing() {
+		return false
+	}
+	accepts := func(request ...string) bool {
+		q := j.send(k, newErrand(nil, true, words(request...)...))
+		j.awaitReply(k, q)
+		return !j.gone && !isError(q.Reply) && k.state == ready
+	}
+	if kind.db != k.kind.db && accepts("SELECT", strconv.Itoa(int(kind.db))) {
+		k.kind.db = kind.db
+	}
+	if kind.proto != k.kind.proto && !j.gone && accepts("HELLO", strconv.Itoa(int(kind.proto))) {
+		k.kind.proto = kind.proto
+	}
+	if kind.use = private; kind != k.kind {
+		k.close()
+	}
+	return k.state == ready
 }
 
 // watchesElsewhere reports whether a key is on another server than the keys that the client watches.
@@ -274,7 +299,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 func (j *job) watchMore(e *errand) []byte {
 	w := j.watch
 	k := w.link
-	if k == nil || k.state != ready {
+	if !j.updateWatchLink() {
 		return okReply // EXEC fails anyway
 	}
 	e.asking = w.asking
