@@ -146,3 +146,20 @@ func TestClientChangesBetweenWatchAndExec(t *testing.T) {
 
 	c.want("WATCH k", "OK", "AUTH reader r", "OK", "MULTI", "OK", "SET k 4", "QUEUED", "EXEC", "nil", "GET k", "2")
 }
+
+// WAIT is also about the writes of transactions and of commands that may wait.
+func TestWaitKnowsAllWrites(t *testing.T) {
+	one, other := servertest.Start(t), servertest.Start(t)
+	r := startRig(t, route.PoolOptions{Place: placesOf(one, other)})
+	c, direct := r.client(), other.Dial()
+	a, b := c.keyAt(one), c.keyAt(other)
+	for _, write := range [][]string{{"MULTI", "OK", "RPUSH " + b + " x", "QUEUED", "EXEC", "1"}, {"BLPOP " + b + " 0", b + " x"}} {
+		direct.Do("CONFIG", "RESETSTAT")
+		c.want("SET "+a+" 1", "OK")
+		c.want(write...)
+		c.want("WAIT 0 0", "0")
+		if !strings.Contains(direct.Str("INFO", "commandstats"), "cmdstat_wait:") {
+			t.Errorf("after %v the server has not got WAIT", write)
+		}
+	}
+}
