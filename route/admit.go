@@ -1,7 +1,10 @@
 package route
 
 import (
+	"slices"
 	"strings"
+
+	"kvorum/base/ascii"
 
 	"kvorum/acl"
 	"kvorum/command"
@@ -88,10 +91,26 @@ func (s *session) lacksRight(r *rule, args [][]byte) bool {
 	}
 	why := acl.DeniedCommand // rules cannot name a command that only the servers know
 	if int(r.id) < len(s.loop.proxy.rules) {
-		why, _ = limits.Check(s.loop.rights.Request(r.spec, args))
+		request := s.loop.rights.Request(r.spec, args)
+		if why, _ = limits.Check(request); why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
+			if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
+				s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")
+				return true
+			}
+		}
 	}
 	if why != acl.Allowed {
 		s.refuse(r, "-NOPERM "+why.Text(s.userName, r.spec.FullName()))
 	}
 	return why != acl.Allowed
+}
+
+// patternOption returns the first option of SORT, BY or GET, whose pattern names other keys; "" if there is none.
+func patternOption(args [][]byte) string {
+	for i := 2; i+1 < len(args); i++ {
+		if (ascii.EqualFold(args[i], "by") || ascii.EqualFold(args[i], "get")) && slices.Contains(args[i+1], '*') {
+			return strings.ToUpper(string(args[i]))
+		}
+	}
+	return ""
 }

@@ -163,3 +163,12 @@ func TestWaitKnowsAllWrites(t *testing.T) {
 		}
 	}
 }
+
+// SORT does not show keys that the ACL file hides from a user.
+func TestSortKeepsToTheKeysOfItsUser(t *testing.T) {
+	users := []byte("user default on nopass ~* +@all\nuser shop on >s ~shop:* +@all\n")
+	c := startRig(t, route.PoolOptions{Place: placesOf(servertest.Start(t)), Clients: route.ClientOptions{Users: users}}).client()
+	c.want("SET bank:1 secret", "OK", "RPUSH shop:l 1", "1", "SORT shop:l GET bank:*", "secret", "AUTH shop s", "OK")
+	c.want("SORT shop:l GET bank:*", "ERR GET option of SORT denied", "SORT_RO shop:l BY bank:*", "ERR BY option of SORT denied")
+	c.want("SORT shop:l BY nosort", "1", "SORT shop:l LIMIT 0 1", "1")
+}
