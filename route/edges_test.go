@@ -172,3 +172,27 @@ func TestSortKeepsToTheKeysOfItsUser(t *testing.T) {
 	c.want("SORT shop:l GET bank:*", "ERR GET option of SORT denied", "SORT_RO shop:l BY bank:*", "ERR BY option of SORT denied")
 	c.want("SORT shop:l BY nosort", "1", "SORT shop:l LIMIT 0 1", "1")
 }
+
+// No client keeps its connection through a reload that would give it more rights, or a database that is not the pool's.
+func TestReloadGivesNoRights(t *testing.T) {
+	const shop = "user shop on >s ~shop:* +@all"
+	s := servertest.Start(t, shop)
+	for name, test := range map[string]struct {
+		before route.ClientOptions
+		first  string
+		after  route.PoolOptions
+	}{
+		"the ACL file is gone":       {route.ClientOptions{Users: []byte(shop)}, "AUTH shop s", route.PoolOptions{Clients: route.ClientOptions{Password: "p"}}},
+		"the servers decide no more": {route.ClientOptions{ServerUsers: true}, "SET k 1", route.PoolOptions{Clients: route.ClientOptions{Password: "p"}}},
+		"the servers decide":         {route.ClientOptions{}, "MULTI", route.PoolOptions{Clients: route.ClientOptions{ServerUsers: true}}},
+		"one database":               {route.ClientOptions{}, "SELECT 1", route.PoolOptions{DB: 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := startRig(t, route.PoolOptions{Place: placesOf(s), Clients: test.before})
+			c := r.client()
+			c.want(test.first, "OK")
+			r.reload(func(o *route.PoolOptions) { o.Clients, o.DB = test.after.Clients, test.after.DB })
+			c.want("SET bank:1 x", "closed")
+		})
+	}
+}

@@ -113,6 +113,9 @@ func (j *job) logIn(who credentials) (refusal []byte) {
 		if accepted == nil {
 			return problem
 		}
+		if j.branch.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
+			return j.logIn(who)
+		}
 		j.kind.login = accepted
 	}
 	j.known, j.anonymous = true, false

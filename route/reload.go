@@ -135,25 +135,21 @@ func (b *branch) end() {
 }
 
 // reloaded gives the clients their users and limits anew, after the pool has got other options. A client whose user is gone, or may not
-// hear one of its channels any more, is disconnected, as by ACL LOAD.
+// hear one of its channels any more, is disconnected, as by ACL LOAD. So is a client whose database the pool does not offer any more, and
+// every client when the servers begin or cease to decide who a client is.
 func (b *branch) reloaded(before *PoolOptions) {
 	o := b.layout.options
 	b.databases = 1
 	b.eachClient(func(s *session) {
 		switch {
-		case o.Clients.ServerUsers && !before.Clients.ServerUsers: // the proxy does not have the client's password
-			s.forget()
-			s.welcome()
-			return
-		case !o.Clients.ServerUsers:
-			s.kind.login = nil
-		}
-		if !s.known {
-			s.welcome()
-			return
-		}
-		if s.become(s.userName); b.layout.users != nil && (s.user == nil || !s.mayHearAll()) {
+		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.db != 0, !b.layout.mayHaveUser(s.userName):
 			s.conn.Close()
+		case !s.known:
+			s.welcome()
+		default:
+			if s.become(s.userName); s.user != nil && !s.mayHearAll() {
+				s.conn.Close()
+			}
 		}
 	})
 }
