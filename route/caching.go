@@ -142,7 +142,7 @@ func (c *caches) note(s *session, r *rule, args [][]byte) {
 		return
 	}
 	if !r.reads && !r.spec.RunsScripts {
-		if mode.NoLoop { // the client knows of its own change
+		if mode.NoLoop && overwrites(r, args) { // the client knows of its own change
 			c.forgetReader(s, s.loop.keysOf(r, args))
 		}
 		return
@@ -161,6 +161,18 @@ func (c *caches) note(s *session, r *rule, args [][]byte) {
 			c.readers[string(key)] = append(ids, s.id)
 		}
 	}
+}
+
+// overwrites reports whether a request changes all its keys, whatever they hold. Any other write may leave a key as the client has it.
+func overwrites(r *rule, args [][]byte) bool {
+	switch r.spec.Name {
+	case "setex", "psetex", "mset":
+		return true
+	case "set":
+		expires := func(option []byte) bool { return ascii.EqualFold(option, "ex") || ascii.EqualFold(option, "px") }
+		return len(args) == 3 || len(args) == 5 && expires(args[3])
+	}
+	return false
 }
 
 // forgetReader forgets that a client has read some keys.

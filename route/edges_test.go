@@ -196,3 +196,19 @@ func TestReloadGivesNoRights(t *testing.T) {
 		})
 	}
 }
+
+// With NOLOOP a client still hears of a key that one of its writes has named and not changed.
+func TestNoLoopAfterAWriteThatChangesNothing(t *testing.T) {
+	r := startRig(t, route.PoolOptions{Place: placesOf(servertest.Start(t))})
+	other := r.client()
+	for i, write := range []string{"SETNX K 2", "SET K 2 NX", "COPY K copy"} {
+		c, key := r.client(), fmt.Sprint("k", i)
+		c.want("HELLO 3", "server", "SET "+key+" 1", "OK", "CLIENT TRACKING ON NOLOOP", "OK", "GET "+key, "1")
+		c.ask(strings.Replace(write, " K ", " "+key+" ", 1))
+		other.want("SET "+key+" 3", "OK")
+		if have := c.next(); have != "invalidate "+key {
+			t.Errorf("after %s: %q", write, have)
+		}
+		c.want("CLIENT TRACKING OFF", "OK")
+	}
+}
