@@ -105,7 +105,7 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 	}
 	e := newErrand(nil, false, args...)
 	q := j.send(k, e)
-	j.awaitWaiting(k, q, w, t)
+	j.awaitWaiting(k, q, w, t, nil)
 	reply, _ := j.result(e, k, q)
 	if isError(reply) {
 		return nil, reply

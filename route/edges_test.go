@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/logx"
 
+	"kvorum/internal/wait"
 	"kvorum/netloop"
 	"kvorum/resp"
 	"kvorum/route"
@@ -210,5 +211,21 @@ func TestNoLoopAfterAWriteThatChangesNothing(t *testing.T) {
 			t.Errorf("after %s: %q", write, have)
 		}
 		c.want("CLIENT TRACKING OFF", "OK")
+	}
+}
+
+// A client that waits for a key follows the key to another server.
+func TestWaitingClientFollowsItsKey(t *testing.T) {
+	one, other := servertest.Start(t), servertest.Start(t)
+	r := startRig(t, route.PoolOptions{Place: placesOf(one, other)})
+	c, waiter, direct := r.client(), r.client(), one.Dial()
+	key := c.keyAt(other)
+	r.reload(func(o *route.PoolOptions) { o.Place = placesOf(one) })
+	waiter.send("BLPOP " + key + " 0")
+	wait.For(t, "the client waits", func() bool { return direct.Info("blocked_clients") == "1" })
+	r.reload(func(o *route.PoolOptions) { o.Place = placesOf(one, other) })
+	c.want("RPUSH "+key+" x", "1")
+	if have := waiter.next(); have != key+" x" {
+		t.Errorf("BLPOP: %q", have)
 	}
 }

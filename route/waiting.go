@@ -20,6 +20,7 @@ import (
 type waiter struct {
 	unblocked bool // CLIENT UNBLOCK has ended the wait
 	asError   bool // with unblocked: the client gets an error instead of the reply for a timeout
+	moved     bool // another server has got the key, so the wait was ended at the former one
 
 	rung  bool   // one of the keys may have changed
 	group string // group of the command: only clients of one group can take each other's elements
@@ -155,17 +156,29 @@ func (j *job) waitAtServer(e *errand, args [][]byte, t *timeout) []byte {
 			e.request = resp.AppendCommand(nil, args...)
 		}
 		q := j.send(k, e)
-		j.awaitWaiting(k, q, w, t)
+		j.awaitWaiting(k, q, w, t, e.key)
 		if k.giveBack(); j.waiter != nil {
 			j.since = j.loop.now() // the time for a failover begins when the wait has ended
 		}
 		return q
 	}
-	return j.run(e)
+	for {
+		w.moved = false
+		if reply := j.run(e); !w.moved || !isNull(reply) || w.unblocked || j.loop.now() >= t.until {
+			return reply
+		}
+	}
 }
 
-// awaitWaiting waits for the reply to a request that may wait at its server.
-func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout) {
+// hasLost reports whether a reload or an ejection has given a key of a server to another one, while both stay in the pool. The nodes of a
+// cluster tell waiting clients of a move by themselves.
+func (p *peer) hasLost(key []byte) bool {
+	o, master := p.branch.layout.options, p.branch.masterOf(key)
+	return p.inLayout && o.Kind != Cluster && o.Place.Distribution != "random" && master.server != nil && master != p
+}
+
+// awaitWaiting waits for the reply to a request that may wait at its server. key is the key that it waits for, or nil.
+func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, key []byte) {
 	done := func() bool { return q.Done }
 	if j.await(j.loop.now()+int64(hangUpAfter), done) || j.gone {
 		return
@@ -176,21 +189,32 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout) {
 		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
 		late = t.until + int64(serverTick+j.branch.layout.options.patience())
 	}
-	if j.await(late, func() bool { return q.Done || w.unblocked }) && !q.Done {
-		how := "TIMEOUT"
-		if w.asError {
-			how = "ERROR"
-		}
-		// Only the server knows whether it has just given the client an element.
-		e := newErrand(nil, true, words("CLIENT", "UNBLOCK", string(k.id), how)...)
-		e.kind = &linkKind{proto: 2}
-		if reply, _ := j.attempt(e, k.peer); isError(reply) {
-			k.fail("CLIENT UNBLOCK has failed: " + string(errorText(reply)))
-		}
-		j.await(j.replyLimit(), done)
+	j.branch.paused[j] = struct{}{}
+	ends := j.await(late, func() bool {
+		w.moved = key != nil && !q.Done && k.peer.hasLost(key)
+		return q.Done || w.unblocked || w.moved
+	})
+	if delete(j.branch.paused, j); ends {
+		j.unblockAtServer(k, q, w.asError)
 	}
 	if !q.Done && !j.gone {
 		k.fail("no reply after the timeout of the command")
 		j.await(never, done)
+	}
+}
+
+// unblockAtServer ends the wait of a request, and waits for its reply. Only the server knows whether it has just given the client an element.
+func (j *job) unblockAtServer(k *link, q *order.Question, asError bool) {
+	how := "TIMEOUT"
+	if asError {
+		how = "ERROR"
+	}
+	e := newErrand(nil, true, words("CLIENT", "UNBLOCK", string(k.id), how)...)
+	e.kind = &linkKind{proto: 2}
+	for limit := j.replyLimit(); !q.Done && !j.gone && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
+		if reply, _ := j.attempt(e, k.peer); isError(reply) {
+			k.fail("CLIENT UNBLOCK has failed: " + string(errorText(reply)))
+		}
+		j.await(j.loop.now()+int64(pauseMax), func() bool { return q.Done })
 	}
 }
