@@ -45,7 +45,7 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b.nobody, b.sweep.fn = &peer{branch: b}, b.closeUnused
 	b.channels.init(b)
 	b.caches.init(b)
-	b.addInspection()
+	b.foreign["proxy"] = &foreignCommand{rule: lp.inspection}
 	b.findPeers()
 	return b
 }

@@ -158,6 +158,9 @@ func (c *caches) note(s *session, r *rule, args [][]byte) {
 	}
 	for _, key := range s.loop.keysOf(r, args) {
 		if ids := c.readers[string(key)]; !slices.Contains(ids, s.id) {
+			if len(ids) == cap(ids) { // a key that never changes must not collect the numbers of clients that are gone
+				ids = slices.DeleteFunc(ids, func(id uint64) bool { return c.clients[id] == nil })
+			}
 			c.readers[string(key)] = append(ids, s.id)
 		}
 	}

@@ -30,9 +30,9 @@ var proxyHelp = []string{
 	"    Print this help.",
 }
 
-// addInspection gives the branch the rule of PROXY.
-func (b *branch) addInspection() {
-	b.foreign["proxy"] = &foreignCommand{rule: b.loop.addRule(rule{way: inSteps, steps: (*job).inspect, guarded: true}, &command.Spec{Name: "proxy", Arity: -2})}
+// addInspection gives the loop the rule of PROXY, before the loop runs: a reload makes branches on another goroutine.
+func (lp *loop) addInspection() {
+	lp.inspection = lp.addRule(rule{way: inSteps, steps: (*job).inspect, guarded: true}, &command.Spec{Name: "proxy", Arity: -2})
 }
 
 // inspect serves PROXY.

@@ -101,6 +101,7 @@ func (lp *loop) runJobs() {
 func (j *job) end() {
 	s := j.session
 	if s.job = nil; s.gone {
+		s.forget() // a reply that came just before the client's end may have given it a link for WATCH
 		return
 	}
 	if len(j.pushes) > 0 {

@@ -17,6 +17,8 @@ type loop struct {
 	timed []*link  // links that are closed when a reply is late
 	names []string // names of the commands by rule.id
 
+	inspection *rule // the rule of PROXY
+
 	request   resp.Request
 	limits    resp.Limits // limits of requests
 	strangers resp.Limits // limits of requests from clients that have not given the password
@@ -46,6 +48,7 @@ func newLoop(p *Proxy, l *netloop.Loop) *loop {
 	for _, s := range p.commands.Specs() {
 		lp.names = append(lp.names, s.FullName())
 	}
+	lp.addInspection()
 	return lp
 }
 
