@@ -53,9 +53,7 @@ func (j *job) run(e *errand) []byte {
 		}
 		reply, why := j.attempt(e, p)
 		if why == notRefused {
-			if j.since = j.loop.now(); !e.reads && j.served != nil {
-				j.noteWrite(j.served)
-			}
+			j.since = j.loop.now()
 			return reply
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
@@ -192,8 +190,11 @@ func (j *job) awaitReply(k *link, q *order.Question) {
 	j.await(never, done)
 }
 
-// result returns the result of an errand, and why it was not executed.
+// result returns the result of an errand, and why it was not executed. It notes a write for WAIT.
 func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why refusal) {
+	if !e.reads && !q.Unsent {
+		j.noteWrite(k)
+	}
 	switch {
 	case !q.Done:
 		return errGone, notRefused
