@@ -168,13 +168,3 @@ func anyOne(_ []byte, answers [][]byte, _ []uint16) []byte {
 	}
 	return answers[0]
 }
-
-// anySuccess is the order.Merge for commands that kill a script: a server that runs none does not count.
-func anySuccess(_ []byte, answers [][]byte, _ []uint16) []byte {
-	for _, answer := range answers {
-		if !bytes.HasPrefix(answer, []byte("-NOTBUSY")) {
-			return answer
-		}
-	}
-	return answers[0]
-}

@@ -39,7 +39,7 @@ func (k *link) greeting() (steps []step) {
 	if k.kind.proto == 3 {
 		steps = append(steps, step{[]string{"HELLO", "3"}, noHello})
 	}
-	if db := s.db + int(k.kind.db); db != 0 {
+	if db := s.db + int(k.kind.db); db != 0 && k.kind.use != kills { // a busy server refuses SELECT
 		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
 	}
 	if k.kind.noTouch {

@@ -27,6 +27,7 @@ const (
 	light     use = iota // requests of all clients
 	heavy                // requests of all clients that may take long or have large replies
 	passwords            // nothing but AUTH, by which passwords are checked
+	kills                // nothing but SCRIPT KILL and FUNCTION KILL, which must not wait behind the script
 	private              // requests of one client at a time
 	listening            // messages: see ears
 )

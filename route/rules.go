@@ -104,7 +104,7 @@ func special() map[string]rule {
 		"flushall": allKeys(steps((*job).flushAll)), "swapdb": allKeys(all(order.First)),
 
 		"script|load": steps((*job).loadScript), "script|flush": steps((*job).flushScripts), "script|exists": steps((*job).scriptsExist),
-		"script|kill": reading(all(anySuccess)), "function|kill": reading(all(anySuccess)),
+		"script|kill": steps((*job).killScript), "function|kill": steps((*job).killScript),
 		"function|load": all(order.First), "function|delete": all(order.First), "function|flush": all(order.First), "function|restore": all(order.First),
 		"function|list": anyServer, "function|dump": anyServer, "function|stats": anyServer,
 

@@ -109,6 +109,24 @@ func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 	return reply
 }
 
+// killScript serves SCRIPT KILL and FUNCTION KILL.
+func (j *job) killScript(_ *rule, args [][]byte) []byte {
+	usual := j.kind
+	j.kind = linkKind{login: usual.login, proto: usual.proto, use: kills} // messages that come meanwhile need the client's protocol
+	defer func() { j.kind = usual }()
+	return anySuccess(j.askAll(true, args))
+}
+
+// anySuccess returns the reply to a command that kills a script: a server that runs none does not count.
+func anySuccess(answers [][]byte) []byte {
+	for _, answer := range answers {
+		if !bytes.HasPrefix(answer, []byte("-NOTBUSY")) {
+			return answer
+		}
+	}
+	return answers[0]
+}
+
 // scriptsExist serves SCRIPT EXISTS: a script exists if all masters have it, or if one has it and the proxy can give it to the others.
 func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
 	answers := j.askAll(true, args)
