@@ -40,7 +40,7 @@ func startRig(t *testing.T, o route.PoolOptions) *rig {
 	if o.Timeout == 0 {
 		o.Timeout = time.Minute
 	}
-	p, err := route.New(route.Options{Pools: []route.PoolOptions{o}, Log: logx.New(logx.Options{Stdout: io.Discard}), Loops: 2, OutputMax: 1 << 30})
+	p, err := route.New(route.Options{Pools: []route.PoolOptions{o}, Log: logx.New(logx.Options{Stdout: io.Discard}), Loops: 1, OutputMax: 1 << 30})
 	if err == nil {
 		err = p.Listen()
 	}
@@ -148,13 +148,18 @@ func TestClientChangesBetweenWatchAndExec(t *testing.T) {
 	c.want("WATCH k", "OK", "AUTH reader r", "OK", "MULTI", "OK", "SET k 4", "QUEUED", "EXEC", "nil", "GET k", "2")
 }
 
-// WAIT is also about the writes of transactions and of commands that may wait.
+// WAIT is also about the writes of transactions, of commands that may wait, and of commands for all servers.
 func TestWaitKnowsAllWrites(t *testing.T) {
 	one, other := servertest.Start(t), servertest.Start(t)
 	r := startRig(t, route.PoolOptions{Place: placesOf(one, other)})
 	c, direct := r.client(), other.Dial()
 	a, b := c.keyAt(one), c.keyAt(other)
-	for _, write := range [][]string{{"MULTI", "OK", "RPUSH " + b + " x", "QUEUED", "EXEC", "1"}, {"BLPOP " + b + " 0", b + " x"}} {
+	for _, write := range [][]string{
+		{"MULTI", "OK", "RPUSH " + b + " x", "QUEUED", "EXEC", "1"},
+		{"BLPOP " + b + " 0", b + " x"},
+		{"WATCH " + b, "OK", "MULTI", "OK", "RPUSH " + b + " x", "QUEUED", "EXEC", "1"},
+		{"FLUSHDB", "OK"},
+	} {
 		direct.Do("CONFIG", "RESETSTAT")
 		c.want("SET "+a+" 1", "OK")
 		c.want(write...)
@@ -228,4 +233,27 @@ func TestWaitingClientFollowsItsKey(t *testing.T) {
 	if have := waiter.next(); have != key+" x" {
 		t.Errorf("BLPOP: %q", have)
 	}
+}
+
+// SCRIPT KILL does not wait behind the script, whichever link carries the script.
+func TestScriptKillOvertakesTheScript(t *testing.T) {
+	s := servertest.Start(t, "busy-reply-threshold 10")
+	r := startRig(t, route.PoolOptions{Place: placesOf(s), DB: 1})
+	runner, killer := r.client(), r.client()
+	runner.want("MULTI", "OK", "EVAL repeat(type)(1)until(false) 0", "QUEUED")
+	runner.send("EXEC")
+	wait.For(t, "the script is killed", func() bool { return killer.ask("SCRIPT KILL") == "OK" })
+	if have := runner.next(); !strings.Contains(have, "killed") {
+		t.Errorf("EXEC: %q", have)
+	}
+}
+
+// Clients forget what they have cached when a reload gives the keys to other servers of the pool.
+func TestCachesEndWhenKeysChangePlaces(t *testing.T) {
+	one, other := servertest.Start(t), servertest.Start(t)
+	r := startRig(t, route.PoolOptions{Place: placesOf(one, other)})
+	c := r.client()
+	c.want("HELLO 3", "server", "CLIENT TRACKING ON", "OK", "GET k", "nil")
+	r.reload(func(o *route.PoolOptions) { o.Place.Hash = "md5" })
+	c.want("PING", "invalidate")
 }

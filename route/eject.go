@@ -65,8 +65,8 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 		}
 		back = s.answers(ctx, o)
 		s.pool.mu.Lock()
-		if s.ejected = !back; back {
-			s.failures = 0
+		if back { // otherwise ejected stays as it is: a reload may have ended the ejection meanwhile
+			s.ejected, s.failures = false, 0
 			s.failing.Store(false)
 			s.pool.change()
 			s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.title)

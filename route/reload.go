@@ -139,7 +139,9 @@ func (b *branch) end() {
 // every client when the servers begin or cease to decide who a client is.
 func (b *branch) reloaded(before *PoolOptions) {
 	o := b.layout.options
-	b.databases = 1
+	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
+		b.caches.allChanged()
+	}
 	b.eachClient(func(s *session) {
 		switch {
 		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.db != 0, !b.layout.mayHaveUser(s.userName):
