@@ -215,6 +215,11 @@ func TestPlainPortIsProtectedAsTheNode(t *testing.T) {
 		STRLEN {b}k => -ERR unknown command
 		LENGTH {a}k => :1
 		LENGTH {b}k => :2
+		MULTI => +OK
+		MODULE LOAD /nosuch.so => -ERR the proxy does not pass
+		DEBUG SLEEP 0 => -ERR the proxy does not pass
+		CONFIG SET dir /tmp => -ERR the proxy does not pass
+		EXEC => -EXECABORT
 		SUBSCRIBE news => *3
 		RESET => +RESET
 		GET {b}k => -NOAUTH
