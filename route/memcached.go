@@ -24,6 +24,8 @@ type memcachedClient struct {
 }
 
 // nowhere is the output for the replies to requests with noreply.
+//
+// COMPAT: proxy-memcached: the servers answer these requests.
 type nowhere struct{ muted }
 
 // KeepOpen implements order.Output.

@@ -128,7 +128,7 @@ func (j *job) executeParts(r *rule, args [][]byte, whole *errand) []byte {
 	if p.divide(j.branch.layout, args, r.step); len(p.list) == 1 {
 		return j.run(whole)
 	}
-	p.write(args, r.step)
+	p.write(r, args)
 	answers := make([][]byte, len(p.list))
 	for i := range p.list {
 		answers[i] = j.run(&errand{key: p.list[i].key, request: p.list[i].request, count: 1, reads: r.reads})

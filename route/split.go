@@ -53,11 +53,12 @@ func (p *parts) add(place int, key []byte) uint16 {
 	return uint16(n)
 }
 
-// write makes the requests of the parts.
-func (p *parts) write(args [][]byte, step int) {
+// write makes the requests of the parts. The command is in lower case, as twemproxy sends it.
+func (p *parts) write(r *rule, args [][]byte) {
+	step := r.step
 	for i := range p.list {
 		t := &p.list[i]
-		t.request = resp.AppendBulk(resp.AppendArrayHead(t.request, 1+t.keys*step), args[0])
+		t.request = resp.AppendBulk(resp.AppendArrayHead(t.request, 1+t.keys*step), []byte(r.spec.Name))
 	}
 	for i, n := range p.of {
 		t := &p.list[n]
@@ -84,7 +85,7 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		return
 	}
 	lp.flush(in)
-	p.write(args, r.step)
+	p.write(r, args)
 	whole := s.Split(r.merge, len(p.list))
 	whole.Order = append(whole.Order, p.of...)
 	for i := range p.list {

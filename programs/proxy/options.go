@@ -56,6 +56,8 @@ var page = usage.Page{
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
 // sections are all options: those of nutcracker, --instead-of and --takeover-wait.
+//
+// COMPAT: proxy-program: texts and two signals differ from those of nutcracker.
 var sections = []usage.Group[options]{
 	{Title: "Options", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-c", "--conf-file"}, Value: "FILE", Help: "the configuration, another way to name it", File: true},
