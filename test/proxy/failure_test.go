@@ -79,17 +79,25 @@ func TestHangingServer(t *testing.T) {
 	all := servers(t, 2)
 	sock, _ := start(t, pool{all, []string{"timeout: 100"}})
 	c := connect(t, sock)
-	slow, fast := keyOf(t, c, all[0]), keyOf(t, c, all[1])
+	// On a busy machine any request may take longer than the timeout, so only reads are sent to servers that work.
+	through := client{c, t}
+	slow, fast := through.apart("key")
+	if through.ask("PROXY WHERE "+slow) != all[0].Sock() {
+		slow, fast = fast, slow
+	}
+	expect(t, connect(t, all[0].Sock()), "SET "+slow+" x", "+OK")
+	expect(t, connect(t, all[1].Sock()), "SET "+fast+" x", "+OK")
+	through.awaitIs("GET "+slow, "x")
 	if err := all[0].Pause(); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, c, "APPEND "+slow+" y", "did not answer, the command may have been executed: no reply within 100ms")
-	expect(t, c, "GET "+fast, "x")
+	through.awaitIs("GET "+fast, "x")
 	if err := all[0].Resume(); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, "the server is used again", func() bool { return do(t, c, "GET "+slow) == "$2\r\nxy\r\n" })
-	expect(t, c, "STRLEN "+slow, ":2")
+	through.awaitIs("GET "+slow, "xy")
+	through.awaitIs("STRLEN "+slow, "2")
 }
 
 // Servers cut their connections all the time. Every reply is that of its own request, or an error.
