@@ -21,6 +21,9 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 	if r == nil {
 		return s.serveUnknown(args)
 	}
+	if s.atReplica && !r.reads && !s.alone() { // a write must not overtake a read that is on its way to a replica
+		return false
+	}
 	if s.special {
 		if verdict := s.admit(r, args); verdict != admitted {
 			return verdict == dealtWith
@@ -158,7 +161,7 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, problem []byte) {
 	b, o := s.branch, s.layout.options
 	if !s.Owed() { // requests keep their order only on one link
-		s.kind.use, s.writes, s.resends = r.use, false, false
+		s.kind.use, s.writes, s.resends, s.atReplica = r.use, false, false, false
 	}
 	switch {
 	case !o.follows():
@@ -172,7 +175,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 	}
 	if o.ReadReplicas && r.reads && r.keyed {
 		if k = s.replicaLink(place); k != nil {
-			s.resends = true
+			s.resends, s.atReplica = true, true
 			return k, order.IfNoAnswer, nil
 		}
 	}

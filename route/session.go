@@ -29,6 +29,7 @@ type session struct {
 	gone      bool
 	noEvict   bool
 	writes    bool   // a request without a reply may change data
+	atReplica bool   // a request without a reply may be at a replica
 	resends   bool   // a request without a reply may have to be sent again
 	header    bool   // the header of the PROXY protocol is still to come
 	last      uint16 // rule.id of the newest command

@@ -50,7 +50,9 @@
 package datadriven
 
 import (
+	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -131,30 +133,36 @@ func Run(t *testing.T, path string, exec Exec) {
 // server are deleted first. It ignores -oracle.
 func RunServer(t *testing.T, path, addr string) {
 	t.Helper()
-	RunHelped(t, path, addr, nil)
+	s := mustParse(t, path)
+	srv, err := dialServer(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report(t, s, s.run(srv))
+	if err := srv.close(); err != nil {
+		t.Error(err)
+	}
 }
 
 // Helper sees each command of a script and the server's replies, and returns the replies that count. It can execute elsewhere
 // what a proxy has refused.
 type Helper func(conn string, proto int, args [][]byte, reply []byte) []byte
 
-// RunHelped does what RunServer does, with a helper if it is not nil. The configuration that a helper changes is not restored.
-func RunHelped(t *testing.T, path, addr string, help Helper) {
+// RunHelped does what RunServer does, with a helper, and returns what differs instead of failing the test. The configuration is not
+// restored.
+func RunHelped(t *testing.T, path, addr string, help Helper) error {
 	t.Helper()
 	s := mustParse(t, path)
 	srv, err := dialServer(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if help == nil {
-		report(t, s, s.run(srv))
-	} else {
-		srv.config = nil
-		report(t, s, s.run(helped{srv, help}))
+	var all []error
+	for _, f := range s.run(helped{srv, help}) {
+		all = append(all, fmt.Errorf("%s:%d: %s", path, f.line, f.text))
 	}
-	if err := srv.close(); err != nil {
-		t.Error(err)
-	}
+	srv.config = nil
+	return errors.Join(append(all, srv.close())...)
 }
 
 func runOracle(t *testing.T, path, addr string, rewrite bool) {

@@ -276,8 +276,9 @@ func TestMasterThatStaysAway(t *testing.T) {
 func TestReadsFromReplicas(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "krk", "kkr", "--cluster-node-timeout", "600000")
-	reader := behindCluster(t, c, patient, "read_from: replicas", "replica_lag_max: 60000").client(t)
+	d := behindCluster(t, c, patient, "read_from: replicas", "replica_lag_max: 60000")
 	for i, replica := range c.Replicas {
+		reader, other := d.client(t), d.client(t)
 		key := reader.keyAt("key", c.Masters[i].Port)
 		reader.send("SET " + key + " new")
 		reader.send("STRLEN " + key)
@@ -288,8 +289,21 @@ func TestReadsFromReplicas(t *testing.T) {
 			reader.want("GET "+key, "new")
 			return strings.Contains(replica.Ask("INFO", "commandstats"), "cmdstat_get:")
 		})
+		if err := replica.Pause(); err != nil {
+			t.Fatal(err)
+		}
+		if err := reader.Send(slices.Concat(request("GET", key), request("SET", key, "later"), request("SET", key, "new"))); err != nil {
+			t.Fatal(err)
+		}
+		other.want("PING", "PONG")
+		if sets := c.Masters[i].Ask("INFO", "commandstats"); !strings.Contains(sets, "cmdstat_set:calls=2,") { // one is that of WAIT
+			t.Errorf("a write has overtaken a read that waits at a replica:\n%s", sets)
+		}
 		if err := replica.Kill(); err != nil {
 			t.Fatal(err)
+		}
+		for _, want := range []string{"new", "OK", "OK"} {
+			reader.wantNext(want)
 		}
 		reader.want("GET "+key, "new")
 	}

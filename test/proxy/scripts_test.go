@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,11 +72,27 @@ func TestScriptsOfAllCommands(t *testing.T) {
 			if among(ofOneShard, name) {
 				count = 1
 			}
-			s := startShards(t, count)
-			datadriven.RunHelped(t, file, s.proxy, s.help)
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for try := 1; ; try++ {
+				s := startShards(t, count)
+				if err = datadriven.RunHelped(t, file, s.proxy, s.help); err == nil || try == 3 || !readsTheClock.Match(text) {
+					break
+				}
+				t.Log(err)
+			}
+			if err != nil {
+				t.Error(err)
+			}
 		})
 	}
 }
+
+// readsTheClock matches scripts whose replies are right only if little time passes between two commands: OBJECT IDLETIME is 0 unless a
+// second begins in between. Such a script has three tries; a fault of the proxy fails all of them.
+var readsTheClock = regexp.MustCompile(`(?i)idle|ttl|expire| px `)
 
 // shards are servers behind a proxy, and a spare one for commands that need keys of several.
 type shards struct {
