@@ -19,7 +19,8 @@
 // configuration. I3: the expected transcript always comes from a real server in the same run. The
 // texts of a server before 7.2 are changed to those of 7.2 where they are known to differ.
 //
-// All programs also run over encrypted connections (tls_test.go).
+// All programs also run over encrypted connections (tls_test.go), and through kvorum proxy
+// (proxy_test.go), which names the scenarios that it leaves out.
 //
 // The Node programs need node 18 and the modules of node/package-lock.json, which
 // `make deps` installs. Without them their tests are skipped with a reason.

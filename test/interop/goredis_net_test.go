@@ -316,7 +316,7 @@ func (g *goRedis) resp2() {
 }
 
 func (g *goRedis) unix() {
-	g.with(func(o *redis.Options) { o.Network, o.Addr, o.TLSConfig = "unix", g.srv.Sock(), nil }, func(c *redis.Client) {
+	g.with(func(o *redis.Options) { o.Network, o.Addr, o.TLSConfig = "unix", g.sock(), nil }, func(c *redis.Client) {
 		done(g, c.Set(g.ctx, "a", "over a socket", 0))
 		done(g, c.Get(g.ctx, "a"))
 		info := c.ClientInfo(g.ctx).Val()
@@ -339,7 +339,7 @@ func (g *goRedis) restart() {
 	ctx := g.ctx
 	g.ok(g.Set(ctx, "a", "1", 0).Err())
 	done(g, g.Get(ctx, "a"))
-	g.ok(g.srv.Restart())
+	g.ok(g.restartServers())
 	g.until("the data are gone, the client is not", func() bool { return g.Get(ctx, "a").Err() == redis.Nil })
 	done(g, g.Set(ctx, "a", "2", 0))
 	done(g, g.Get(ctx, "a"))
@@ -374,7 +374,7 @@ func (g *goRedis) busyRestart() {
 		})
 	}
 	g.until("all work", func() bool { return g.DBSize(g.ctx).Val() == workers })
-	g.ok(g.srv.Restart())
+	g.ok(g.restartServers())
 	g.until("all work again", func() bool { return g.DBSize(g.ctx).Val() == workers })
 	close(stop)
 	wg.Wait()

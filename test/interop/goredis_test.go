@@ -63,7 +63,7 @@ var goRedisScenarios = []struct {
 func runGoRedis(r *recorder, lacks []string) {
 	redis.SetLogger(quiet{}) // scenarios break connections on purpose, and the library would log it
 	for _, s := range goRedisScenarios {
-		if slices.Contains(lacks, s.needs) {
+		if slices.Contains(lacks, s.needs) || slices.Contains(lacks, s.name) {
 			continue
 		}
 		r.scenario = s.name
@@ -240,9 +240,12 @@ func (g *goRedis) hyperloglog() {
 	done(g, g.PFAdd(ctx, "h", "a", "b", "c"))
 	done(g, g.PFAdd(ctx, "h", "a"))
 	done(g, g.PFCount(ctx, "h"))
+	pipe := g.Pipeline()
 	for i := range 5000 {
-		g.ok(g.PFAdd(ctx, "i", i).Err())
+		pipe.PFAdd(ctx, "i", i)
 	}
+	_, err := pipe.Exec(ctx)
+	g.ok(err)
 	done(g, g.PFCount(ctx, "i"))
 	done(g, g.PFCount(ctx, "h", "i", "none"))
 	done(g, g.PFMerge(ctx, "m", "h", "i"))

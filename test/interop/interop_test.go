@@ -31,7 +31,8 @@ var optional = []struct {
 	{"redis 8.8", (*recorder).countsWithLimits},
 }
 
-// programs are the libraries; run performs all scenarios of a library against a server.
+// programs are the libraries; run performs the scenarios of a library against a server.
+// lacks names the features and the scenarios that are left out.
 var programs = []struct {
 	name    string
 	library string // regular expression for the name that the library gives itself
@@ -81,7 +82,7 @@ func TestLibrariesSeeNoDifference(t *testing.T) {
 func start(t *testing.T, how func(testing.TB, ...string) *peer.Server, args ...string) *site {
 	t.Helper()
 	port := peer.ReservePort(t)
-	return &site{how(t, append(args, "--bind", "127.0.0.1", "--port", strconv.Itoa(port))...), port, nil, nil}
+	return &site{srv: how(t, append(args, "--bind", "127.0.0.1", "--port", strconv.Itoa(port))...), port: port}
 }
 
 // lacking returns the optional features that at least one of the servers does not have.
@@ -156,12 +157,21 @@ func node(t testing.TB) string {
 	return bin
 }
 
+// hasNode reports whether the Node libraries can run. If not, a skipped subtest gives the reason.
+func hasNode(t *testing.T) (has bool) {
+	t.Run("node", func(t *testing.T) {
+		node(t)
+		has = true
+	})
+	return has
+}
+
 // runNode runs node/main.mjs against the server of r. The program prints its transcript: one JSON
 // array of scenario and text per line. Two scenarios are messages to the test: "!restart" asks
 // for a restart of the server, which the test confirms with an empty line; "!library" has the
 // library's name and version from CLIENT INFO.
 func runNode(r *recorder, library string, lacks []string) {
-	where, err := json.Marshal(map[string]any{"host": "127.0.0.1", "port": r.port, "path": r.srv.Sock(), "lacks": lacks, "tls": r.pem})
+	where, err := json.Marshal(map[string]any{"host": "127.0.0.1", "port": r.port, "path": r.sock(), "lacks": lacks, "tls": r.pem})
 	r.ok(err)
 	ctx, cancel := context.WithTimeout(context.Background(), 6*patience)
 	defer cancel()
@@ -192,7 +202,7 @@ func (r *recorder) read(out io.Reader, in io.Writer) error {
 		}
 		switch r.scenario = l[0]; r.scenario {
 		case "!restart":
-			if err := r.srv.Restart(); err != nil {
+			if err := r.restartServers(); err != nil {
 				return err
 			}
 			if _, err := io.WriteString(in, "\n"); err != nil {

@@ -29,12 +29,13 @@ import (
 // patience is the longest wait for one condition.
 const patience = 2 * time.Minute
 
-// site is a server that the programs use one after the other.
+// site is a server, or a proxy, that the programs use one after the other.
 type site struct {
-	srv  *peer.Server
-	port int
-	tls  *tls.Config // for the clients; nil if the port is a plain one
-	pem  *pemTexts   // certificates and key for clients in Node; nil if the port is a plain one
+	srv   *peer.Server // the server, or the first one behind the proxy
+	proxy *proxy       // nil if the programs connect to srv
+	port  int
+	tls   *tls.Config // for the clients; nil if the port is a plain one
+	pem   *pemTexts   // certificates and key for clients in Node; nil if the port is a plain one
 }
 
 // pemTexts are the certificate of the authority, and those of a client with its key, in PEM form.
@@ -45,6 +46,30 @@ type pemTexts struct {
 }
 
 func (s *site) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port)) }
+
+// sock returns the path of the Unix socket for the programs.
+func (s *site) sock() string {
+	if s.proxy != nil {
+		return s.proxy.sock
+	}
+	return s.srv.Sock()
+}
+
+// servers returns the servers that have the site's data.
+func (s *site) servers() []*peer.Server {
+	if s.proxy != nil {
+		return s.proxy.masters
+	}
+	return []*peer.Server{s.srv}
+}
+
+// restartServers restarts the servers without their data. A proxy keeps running.
+func (s *site) restartServers() (err error) {
+	for _, srv := range s.servers() {
+		err = errors.Join(err, srv.Restart())
+	}
+	return err
+}
 
 // line is one line of a transcript.
 type line struct{ scenario, text string }
@@ -118,19 +143,21 @@ func (r *recorder) countsWithLimits() bool {
 	return len(v.Elems) == 1 && !v.Elems[0].Null
 }
 
-// must sends a command without the library; an error ends the test.
-func (r *recorder) must(words ...string) resp.Value {
-	c, err := r.srv.Dial()
-	r.ok(err)
-	defer c.Close()
-	v, err := c.Must(words...)
-	r.ok(err)
+// must sends a command to each server without the library, and returns the last reply; an error ends the test.
+func (r *recorder) must(words ...string) (v resp.Value) {
+	for _, srv := range r.servers() {
+		c, err := srv.Dial()
+		r.ok(err)
+		v, err = c.Must(words...)
+		c.Close()
+		r.ok(err)
+	}
 	return v
 }
 
 func (r *recorder) add(text string) {
 	text = regexp.MustCompile(fmt.Sprintf(`\b%d\b`, r.port)).ReplaceAllString(text, "PORT")
-	text = strings.ReplaceAll(text, r.srv.Sock(), "SOCKET")
+	text = strings.ReplaceAll(text, r.sock(), "SOCKET")
 	r.lines = append(r.lines, line{r.scenario, text})
 }
 

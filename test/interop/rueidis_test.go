@@ -59,7 +59,7 @@ var rueidisScenarios = []struct {
 
 func runRueidis(r *recorder, lacks []string) {
 	for _, s := range rueidisScenarios {
-		if slices.Contains(lacks, s.needs) {
+		if slices.Contains(lacks, s.needs) || slices.Contains(lacks, s.name) {
 			continue
 		}
 		r.scenario = s.name
@@ -345,11 +345,11 @@ func (u *ruei) dedicated() {
 // Client-side caching, the library's default: a value that was read stays in the process until
 // the server sends an invalidation.
 func (u *ruei) caching() {
+	u.done(u.B().Set().Key("a").Value("1").Build()) // before tracking begins: a proxy may tell of this change after the first GET
 	u.with(func(o *rueidis.ClientOption) { o.DisableCache = false }, func(c rueidis.Client) {
 		get := func() rueidis.RedisResult {
 			return c.DoCache(u.ctx, c.B().Get().Key("a").Cache(), time.Hour)
 		}
-		u.done(u.B().Set().Key("a").Value("1").Build())
 		v, err := get().ToString()
 		u.note("get", v, err)
 		u.check("the second one is local", get().IsCacheHit(), nil)
@@ -468,7 +468,7 @@ func (u *ruei) resp2() {
 
 func (u *ruei) unix() {
 	u.with(func(o *rueidis.ClientOption) {
-		*o = rueidis.MustParseURL("unix://" + u.srv.Sock())
+		*o = rueidis.MustParseURL("unix://" + u.sock())
 		o.DisableCache = true
 	}, func(c rueidis.Client) {
 		u.on(c, u.B().Set().Key("a").Value("over a socket").Build(), u.B().Get().Key("a").Build())
@@ -489,7 +489,7 @@ func (u *ruei) timeout() {
 
 func (u *ruei) restart() {
 	u.done(u.B().Set().Key("a").Value("1").Build())
-	u.ok(u.srv.Restart())
+	u.ok(u.restartServers())
 	u.until("the data are gone, the client is not", func() bool {
 		return rueidis.IsRedisNil(u.Do(u.ctx, u.B().Get().Key("a").Build()).Error())
 	})

@@ -109,11 +109,7 @@ func countByNode(t *testing.T, library string, sentinels []string, key string) {
 // Clients go on when a killed master is replaced, and when an operator asks for a failover.
 func TestLibrariesFollowFailovers(t *testing.T) {
 	t.Parallel() // the test mostly waits for the Sentinels
-	hasNode := false
-	t.Run("node", func(t *testing.T) {
-		node(t)
-		hasNode = true
-	})
+	withNode := hasNode(t)
 	for _, sentinels := range []string{"kkk", "rrr"} {
 		t.Run(sentinels, func(t *testing.T) {
 			t.Parallel()
@@ -123,7 +119,7 @@ func TestLibrariesFollowFailovers(t *testing.T) {
 				addrs = append(addrs, net.JoinHostPort(s.Host, strconv.Itoa(s.Port)))
 			}
 			for name, start := range followers {
-				if hasNode || name == "go-redis" || name == "rueidis" {
+				if withNode || name == "go-redis" || name == "rueidis" {
 					start(t, addrs, name)
 					keys = append(keys, name)
 				}

@@ -27,8 +27,8 @@ func startTLS(t *testing.T, a *certstest.Authority, how func(testing.TB, ...stri
 		return string(text)
 	}
 	return &site{
-		srv, port, &tls.Config{RootCAs: a.Pool, Certificates: []tls.Certificate{client.TLS}},
-		&pemTexts{read(a.File), read(client.Cert), read(client.Key)},
+		srv: srv, port: port, tls: &tls.Config{RootCAs: a.Pool, Certificates: []tls.Certificate{client.TLS}},
+		pem: &pemTexts{read(a.File), read(client.Cert), read(client.Key)},
 	}
 }
 

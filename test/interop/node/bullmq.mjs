@@ -1,10 +1,12 @@
 // Runs jobs through BullMQ, whose scripts use cmsgpack, cjson, undeclared keys and packets of arguments.
-// Its argument is the port of the server. It prints what happened, in an order that does not depend on time.
+// Its arguments are the port of the server and the prefix of the keys.
+// It prints what happened, in an order that does not depend on time.
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq'
 
 const connection = { host: '127.0.0.1', port: Number(process.argv[2]), maxRetriesPerRequest: null }
-const queue = new Queue('work', { connection })
-const events = new QueueEvents('work', { connection })
+const prefix = process.argv[3]
+const queue = new Queue('work', { connection, prefix })
+const events = new QueueEvents('work', { connection, prefix })
 await events.waitUntilReady()
 
 const tries = new Map()
@@ -15,7 +17,7 @@ const worker = new Worker('work', async job => {
   if (job.name === 'broken') throw new Error('never')
   if (job.name === 'parent') return Object.values(await job.getChildrenValues()).sort((a, b) => a.data.n - b.data.n)
   return { name: job.name, data: job.data }
-}, { connection, concurrency: 4 })
+}, { connection, prefix, concurrency: 4 })
 worker.on('error', err => { console.error(err); process.exit(1) })
 
 const jobs = [
@@ -25,7 +27,7 @@ const jobs = [
   await queue.add('broken', {}, { attempts: 2 }),
   ...await queue.addBulk([1, 2, 3, 4, 5].map(n => ({ name: `bulk${n}`, data: { n }, opts: { priority: n } }))),
 ]
-const flow = await new FlowProducer({ connection }).add({
+const flow = await new FlowProducer({ connection, prefix }).add({
   name: 'parent', queueName: 'work', children: [1, 2, 3].map(n => ({ name: `child${n}`, queueName: 'work', data: { n } })),
 })
 jobs.push(flow.job)

@@ -197,11 +197,11 @@ async function chat(r, c) {
 
 // A client keeps what it has read until the server says that it has changed.
 async function cache(r, c) {
+  await c.set('a', '1'); // before tracking begins: a proxy may tell of this change after the first GET
   const client = createClient({ socket: address(r.where), RESP: 3, clientSideCache: { ttl: 0, maxEntries: 100, evictPolicy: 'LRU' } });
   client.on('error', () => {});
   await client.connect();
   const n = r.noted(client);
-  await c.set('a', '1');
   await n.get('a');
   const calls = async () => Number(/cmdstat_get:calls=(\d+)/.exec(await c.info('commandstats'))?.[1] ?? 0);
   const before = await calls();
