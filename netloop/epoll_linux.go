@@ -176,7 +176,9 @@ func (l *Loop) sysInit() (err error) {
 	}
 	l.events = make([]syscall.EpollEvent, eventsMin)
 	l.rbuf = make([]byte, readSize)
-	l.pollNs = pollTime(l.pollCost())
+	if !l.server.cfg.PollOnce {
+		l.pollNs = pollTime(l.pollCost())
+	}
 	return nil
 }
 

@@ -32,6 +32,13 @@ const (
 // call is an entry of the queues: requests of one client that one server answers one after the other, or a
 // reply that was made here.
 type call struct {
+	fields
+	// room is the first memory of request and held: short ones then lie in the cache lines next to their entry.
+	room [2][64]byte
+}
+
+// fields are all of an entry that is set anew for each use.
+type fields struct {
 	client  *Client // nil if the client is gone
 	next    *call   // the client's next entry
 	after   *call   // the link's next entry
@@ -71,7 +78,9 @@ const (
 func (q *Calls) take() *call {
 	c := q.free
 	if c == nil {
-		return &call{}
+		c = &call{}
+		c.request, c.held = c.room[0][:0], c.room[1][:0]
+		return c
 	}
 	q.free, c.next = c.next, nil
 	q.freeCount--
@@ -94,7 +103,8 @@ func (q *Calls) put(c *call) {
 	if q.freeCount == freeMax {
 		return
 	}
-	*c = call{next: q.free, held: emptied(c.held), request: emptied(c.request)}
+	held, request := emptied(c.held), emptied(c.request)
+	c.fields = fields{next: q.free, held: held, request: request}
 	q.free = c
 	q.freeCount++
 }

@@ -146,7 +146,7 @@ func (k *Link) finish(b []byte, refused bool) {
 	k.calls.deliver(c, b, true)
 }
 
-// shortReply returns the size of the reply at the front of b if it is a string of up to 9 bytes or a status or number of up to
+// shortReply returns the size of the reply at the front of b if it is a string of up to 99 bytes or a status or number of up to
 // 5, the most frequent ones; else 0.
 func shortReply(b []byte, c *resp.ReplyCutter) (n int, ended bool) {
 	if len(b) < 9 || c.Within() {
@@ -156,6 +156,9 @@ func shortReply(b []byte, c *resp.ReplyCutter) (n int, ended bool) {
 	case '$':
 		if d := int(b[1] - '0'); d <= 9 && b[2] == '\r' && d+6 <= len(b) {
 			return d + 6, true
+		}
+		if tens, d := int(b[1]-'0'), int(b[2]-'0'); tens <= 9 && d <= 9 && b[3] == '\r' && 10*tens+d+7 <= len(b) {
+			return 10*tens + d + 7, true
 		}
 	case '+', ':':
 		if b[3] == '\n' {
