@@ -26,7 +26,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if cl.Dialogue != nil || in[0] == tlsRecord && cl.beginsTLS(in) {
 		return h.f.hearOther(cl, in), 0
 	}
-	var run route.Run // of a client of the plain port: the requests that the engine gets
+	var run route.Run // the requests that the engine gets of a client of the plain port
 	whole := len(in)
 	if cl.guest != nil {
 		var waits bool

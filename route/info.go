@@ -22,7 +22,7 @@ import (
 // section is a section of INFO.
 type section struct {
 	title  string
-	names  []string // of the fields, in their order
+	names  []string // names of the fields, in their order
 	values map[string]string
 }
 

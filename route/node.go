@@ -40,7 +40,7 @@ type NodeOptions struct {
 // NodeSettings are the settings of the server that a Node follows.
 type NodeSettings struct {
 	Access     Access        // for the nodes of the cluster
-	Address    string        // of the node itself, as views name it
+	Address    string        // address of the node itself, as views name it
 	Source     string        // local address of connections to other nodes; "" for any
 	BulkMax    int64         // bytes of one argument
 	Timeout    time.Duration // as in PoolOptions, and so are the fields below

@@ -78,7 +78,7 @@ type PoolOptions struct {
 // ClientOptions say who may be a client of a pool, and what a client may do.
 type ClientOptions struct {
 	TLS      *tls.Config // nil: connections are not encrypted
-	Password string      // of the user default; "" for none
+	Password string      // password of the user default; "" for none
 	// Users is the text of an ACL file, whose name is UsersFile; nil if there is none.
 	Users     []byte
 	UsersFile string

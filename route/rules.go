@@ -39,7 +39,7 @@ type rule struct {
 
 	reads    bool // the command changes nothing, so that it can be sent twice
 	keyed    bool // the command names keys
-	oneKey   bool // it names one key at most
+	oneKey   bool // the command names one key at most
 	byText   bool // argument 1 is a script
 	byName   bool // argument 1 is the name of a script
 	alone    bool // with here: earlier requests must have their replies, because later ones take another link or output

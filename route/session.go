@@ -20,7 +20,7 @@ type session struct {
 	layout *layout // by which the requests were sent that have no reply yet
 	conn   *netloop.Conn
 	parser resp.Parser
-	kind   linkKind // of the links that the client's requests take
+	kind   linkKind // kind of the links that the client's requests take
 	job    *job     // not nil while a job serves the client
 
 	special   bool // requests have to pass admit

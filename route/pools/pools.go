@@ -61,7 +61,7 @@ type Pool struct {
 	RedisUser string // name for RedisAuth at the servers; empty: the user default
 	RedisDB   int    // database that is selected on the servers
 
-	Sentinels    []string // HOST:PORT of each; the names of Servers are the Sentinels' names of the masters
+	Sentinels    []string // HOST:PORT of each Sentinel; the names of Servers are the Sentinels' names of the masters
 	SentinelUser string   // name for SentinelAuth; empty: the user default
 	SentinelAuth string   // password of the Sentinels; or empty
 	Cluster      bool     // Servers are only the first nodes to ask, and all have the weight 1

@@ -104,7 +104,7 @@ func separateComment(lines []string, e *yaml.LoadError) bool {
 // readSettings reads the directives of a pool. Nutcracker wants exactly one list in each pool, which may belong to any
 // directive.
 func (e *entry) readSettings(body *yaml.Node) error {
-	count := 0       // of lists
+	count := 0       // number of lists
 	var stray *Error // about a list whose directive takes one value
 	for ; len(body.Content) > 0; body.Content = body.Content[2:] {
 		name, value := body.Content[0], body.Content[1]

@@ -56,7 +56,7 @@ type member struct {
 	id       string
 	source   *source   // nil while the address is unknown
 	listedAt time.Time // when an answer has last listed the node
-	masterID string    // of a replica; else ""
+	masterID string    // ID of the master if the node is a replica; else ""
 	serves   bool      // the table gives the node a slot
 	down     bool      // the cluster agrees that the node has failed
 	disputed bool      // an answer disagrees with the table about a slot of this node, so the next round asks it

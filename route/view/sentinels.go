@@ -61,7 +61,7 @@ type sentinel struct {
 	isSeed   bool
 	listedID string    // the ID with which other Sentinels list this one
 	listedAt time.Time // when another Sentinel has last listed this one
-	reports  []report  // of its newest answer, one for each watch
+	reports  []report  // what the Sentinel has said last, one report for each watch
 
 	due         bool               // a regular round has begun since the newest question, so the next one is thorough
 	again       bool               // the Sentinel has announced something since the open question was sent

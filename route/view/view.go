@@ -31,7 +31,7 @@ import (
 type Node struct {
 	Address string        // HOST:PORT or path of a Unix socket
 	Zone    string        // availability_zone of INFO; "" if it has none, and without Options.Replicas
-	Lag     time.Duration // of a replica: how old its data may be, as far as one measurement a second shows
+	Lag     time.Duration // how old the data of a replica may be, as far as one measurement a second shows
 }
 
 // Shard is a master with its replicas.

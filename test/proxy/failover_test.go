@@ -20,7 +20,7 @@ import (
 // counters are clients that count up keys of their own in pipelines, transactions and scripts, and read them in between.
 type counters struct {
 	t      *testing.T
-	rounds []atomic.Int64 // of each client
+	rounds []atomic.Int64 // rounds that each client has finished
 	unsure atomic.Int64   // writes whose error said that they may have been executed
 	mayLag bool           // a master fails, so its successor may lack the newest writes
 	stop   atomic.Bool
