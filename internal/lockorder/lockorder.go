@@ -39,10 +39,15 @@ type thing struct {
 }
 
 // Holder is what one goroutine has. Not safe for concurrent use.
+//
+// A goroutine gets the Holder of one that has ended, and the race detector does not know that the runtime has ordered the two. So
+// all functions that touch a Holder are hidden from the detector, and none copies the list by copy or append, which the runtime would report.
 type Holder struct{ has []thing }
 
 // Wait tells that the goroutine is about to wait for a thing. It fails if the goroutine has one that comes
 // behind it, or the same.
+//
+//go:norace
 func (h *Holder) Wait(kind Kind, number int) {
 	for _, t := range h.has {
 		if t.kind > kind || t.kind == kind && t.number >= number {
@@ -52,13 +57,27 @@ func (h *Holder) Wait(kind Kind, number int) {
 }
 
 // Take tells that the goroutine has got a thing, with or without waiting.
-func (h *Holder) Take(kind Kind, number int) { h.has = append(h.has, thing{kind, number}) }
+//
+//go:norace
+func (h *Holder) Take(kind Kind, number int) {
+	if len(h.has) == cap(h.has) {
+		larger := make([]thing, len(h.has), 2*len(h.has)+8)
+		for i := 0; i < len(larger); i++ {
+			larger[i] = thing{h.has[i].kind, h.has[i].number}
+		}
+		h.has = larger
+	}
+	h.has = append(h.has, thing{kind, number})
+}
 
 // Give tells that the goroutine gives a thing back. It fails if the goroutine does not have it.
+//
+//go:norace
 func (h *Holder) Give(kind Kind, number int) {
 	for i := len(h.has) - 1; i >= 0; i-- {
 		if h.has[i] == (thing{kind, number}) {
-			h.has = append(h.has[:i], h.has[i+1:]...)
+			last := len(h.has) - 1
+			h.has[i], h.has = h.has[last], h.has[:last] // the order of the list does not matter
 			return
 		}
 	}

@@ -1,6 +1,9 @@
 package lockorder
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+)
 
 // A wait against the order fails, whoever has the thing. What could break: a way to a deadlock is not found.
 func TestWaitsAgainstTheOrderFail(t *testing.T) {
@@ -40,4 +43,27 @@ func TestGivenBack(t *testing.T) {
 	h.Wait(Shard, 4)
 	h.Give(Shard, 1)
 	h.Wait(Pins, 0)
+}
+
+// A goroutine gets the Holder of one that has ended, although nothing that the race detector sees orders the two. That is no race.
+func TestHolderOfAnEndedGoroutine(t *testing.T) {
+	if !Enabled {
+		t.Skip("normal builds have no holders")
+	}
+	before := runtime.NumGoroutine()
+	for count := range 100 {
+		go func() {
+			for n := range count {
+				Here().Wait(Shard, n)
+				Here().Take(Shard, n)
+			}
+			Accept(HandOver())
+			for n := range count {
+				Here().Give(Shard, n)
+			}
+		}()
+		for runtime.NumGoroutine() > before { // a channel would order the goroutines
+			runtime.Gosched()
+		}
+	}
 }

@@ -40,6 +40,8 @@ func Here() *Holder {
 type Held struct{ has []thing }
 
 // HandOver takes from the calling goroutine all that it has, for another one that goes on with its work.
+//
+//go:norace
 func HandOver() (h Held) {
 	here := Here()
 	h.has, here.has = here.has, nil
@@ -47,6 +49,8 @@ func HandOver() (h Held) {
 }
 
 // Accept gives the calling goroutine what another one has handed over.
+//
+//go:norace
 func Accept(h Held) {
 	here := Here()
 	if len(here.has) > 0 {
