@@ -47,6 +47,8 @@ func TestReplicaWithAFullDisk(t *testing.T) {
 	m.giveAll(0)
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
 	await(t, func() bool { return logRewritten(c) })
+	// The test's disk fails only for the files of changes, so a new base file has to be held up in another way while the disk is full.
+	c.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "100000000")
 	d.fails.Store(true)
 	sent := 0
 	for i := range 100 {
@@ -55,9 +57,10 @@ func TestReplicaWithAFullDisk(t *testing.T) {
 		sent += len(set)
 	}
 	awaitInfo(t, c, "slave_repl_offset", strconv.Itoa(sent))
-	awaitInfo(t, c, "aof_last_write_status", "err")
 	await(t, func() bool { return strings.Contains(s.Log.String(), "so the append-only log is written anew") })
+	awaitInfo(t, c, "aof_last_write_status", "err")
 	d.fails.Store(false)
+	c.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "0")
 	awaitInfo(t, c, "aof_last_write_status", "ok")
 	digest := c.Do("DEBUG", "DIGEST")
 	c.Want("+OK", "DEBUG", "LOADAOF")
