@@ -250,7 +250,7 @@ func TestTargetWithTooFewDatabases(t *testing.T) {
 	})
 	from, to := c.Masters[0], c.Masters[1]
 	put(t, from, []int{0, 1}, "06S", "", 10)
-	put(t, from, []int{3}, "bar", "", 10) // of a slot that stays
+	put(t, from, []int{3}, "bar", "", 10) // keys of a slot that stays
 	mustFail := func() {
 		t.Helper()
 		awaitMove(t, c, from, "failed")

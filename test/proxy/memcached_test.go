@@ -192,7 +192,7 @@ func TestMemcachedAsWithNutcracker(t *testing.T) {
 	lines, all := []string{`hash_tag: "{}"`, "redis_db: 2"}, [2][]*daemon{memcacheds(t, 4), memcacheds(t, 4)}
 	theirs, port := filepath.Join(t.TempDir(), "p"), strconv.Itoa(peer.ReservePort(t))
 	theirCounts := nutcracker.Start(t, memcachedPool(theirs, all[0], lines...))
-	wait.For(t, "nutcracker listens", func() bool { return knock(theirs) == nil }) // its statistics port opens first
+	wait.For(t, "nutcracker listens", func() bool { return knock(theirs) == nil }) // nutcracker's statistics port opens before its pools
 	want, have := dialText(t, theirs), dialText(t, memcachedProxy(t, all[1], lines, "-s", port, "-a", "127.0.0.1").sock)
 	compare := func(texts ...string) {
 		for _, text := range texts {

@@ -281,7 +281,7 @@ func scriptsAndFunctions(t *testing.T, d *deployment) {
 	c.want(run+one, "-NOSCRIPT")
 	c.want("EVAL "+script+" 1 "+one, one)
 	c.want("SCRIPT EXISTS "+sha+" "+strings.Repeat("0", 40), "[1 0]")
-	c.want(run+other, other) // this server has never seen the script
+	c.want(run+other, other) // the server of the other key has never seen the script
 	c.want("SCRIPT FLUSH", "OK")
 	c.want("SCRIPT LOAD "+script, sha)
 	c.want(run+other, other)
