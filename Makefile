@@ -16,6 +16,7 @@
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, and a cluster of 1000 nodes
 #   make chaos            replicas over bad networks, for longer; needs root
+#   make metrics          the board and the alerts of contrib with a real Prometheus
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            side by side with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
@@ -64,7 +65,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos sim bench suite suite-src package package-try install clean
+	fuzz fuzz-short cross scripts random lua crash chaos metrics sim bench suite suite-src package package-try install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -193,6 +194,10 @@ sim:
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop
+
+metrics:
+	@tools/deps.sh prometheus
+	KVORUM_PROMETHEUS=1 $(GO) test -count=1 $(HANGS) ./test/metrics
 
 suite: suite-src build
 	$(GO) run ./test/suite -src $(SRC) $(SUITEFLAGS)

@@ -117,6 +117,8 @@ var generalRows = []Directive{
 	{Name: "slowlog-max-len", Newer: "commandlog-slow-execution-max-len", Kind: KindInt, Max: longMax, Default: "128", Unit: "entries"},
 	{Name: "latency-tracking", Kind: KindBool, Default: "yes"},
 	{Name: "latency-tracking-info-percentiles", Kind: KindPercentiles, Flags: MultiArg, Default: "50 99 99.9", Unit: "%"},
+	{Name: "metrics-port", Kind: KindInt, Max: portMax, Default: "0"},
+	{Name: "metrics-bind", Kind: KindString, Flags: EmptyIsUnset},
 	{Name: "latency-monitor-threshold", Kind: KindInt, Max: longMax, Default: "0", Unit: "ms"},
 	{Name: "notify-keyspace-events", Kind: KindNotifyEvents},
 	{Name: "shutdown-timeout", Kind: KindInt, Max: intMax, Default: "10", Unit: "s"},

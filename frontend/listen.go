@@ -229,8 +229,17 @@ func (s *Sockets) listenAddr(bind string, port int, at *portSockets) (*netloop.L
 }
 
 // ListenBus opens sockets at another port on all addresses of bind, for the cluster bus.
-func (s *Sockets) ListenBus(port int) (list []net.Listener, err error) {
-	for _, bind := range s.cfg.Bind() {
+func (s *Sockets) ListenBus(port int) ([]net.Listener, error) {
+	list, err := s.ListenAt(s.cfg.Bind(), port, "cluster")
+	if err == nil && len(list) == 0 {
+		return nil, errors.New("No bind address is configured, but it is required for the Cluster bus.")
+	}
+	return list, err
+}
+
+// ListenAt opens sockets that no event loop serves. addresses are written as in bind; kind names the port in the error, which has been logged.
+func (s *Sockets) ListenAt(addresses []string, port int, kind string) (list []net.Listener, err error) {
+	for _, bind := range addresses {
 		ip, err := resolveBind(strings.TrimPrefix(bind, "-"))
 		if err == nil {
 			network := "tcp4"
@@ -247,11 +256,8 @@ func (s *Sockets) ListenBus(port int) (list []net.Listener, err error) {
 			for _, ln := range list {
 				_ = ln.Close() // nobody has connected yet
 			}
-			return nil, s.refused(port, "cluster")
+			return nil, s.refused(port, kind)
 		}
-	}
-	if len(list) == 0 {
-		return nil, errors.New("No bind address is configured, but it is required for the Cluster bus.")
 	}
 	return list, nil
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/base/hist"
+
 	"kvorum/route/stats"
 )
 
@@ -32,15 +34,16 @@ type branch struct {
 	hot      hotKeys
 	big      []bigKey
 
-	counts stats.Pool
-	ended  bool // the file does not have the pool any more
+	retired map[string]*hist.Histogram // by command: the latencies of the peers that were forgotten
+	counts  stats.Pool
+	ended   bool // the file does not have the pool any more
 }
 
 func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b := &branch{
 		loop: lp, pool: pool, layout: l, databases: 1,
 		peers: map[*server]*peer{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
-		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{},
+		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{}, retired: map[string]*hist.Histogram{},
 	}
 	b.nobody, b.sweep.fn = &peer{branch: b}, b.closeUnused
 	b.channels.init(b)
@@ -163,6 +166,7 @@ func (b *branch) closeUnused() {
 			}
 		}
 		if !p.inLayout && len(p.open) == 0 {
+			p.addLatencies(b.retired)
 			delete(b.peers, s)
 		}
 		if len(p.open) > 0 {

@@ -70,30 +70,37 @@ func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64)
 	r.ForwardErrors += b.counts.ForwardErrors
 	connections = b.counts.ClientConnections
 	for s, p := range b.peers {
-		to, from := &stats.Server{}, &p.counts
+		to := &stats.Server{}
 		if i, ok := index[s.reportName()]; ok {
 			to = &r.Servers[i]
 		}
-		to.EOFs += from.EOFs
-		to.Errors += from.Errors
-		to.Timeouts += from.Timeouts
-		to.Requests += from.Requests
-		to.RequestBytes += from.RequestBytes
-		to.Responses += from.Responses
-		to.ResponseBytes += from.ResponseBytes
-		for k := range p.open {
-			requests, bytes := k.Unanswered()
-			if k.state != ready {
-				to.InQueue += requests
-				to.InQueueBytes += bytes
-			} else {
-				to.OutQueue += requests
-				to.OutQueueBytes += bytes
-			}
-			if k.state != connecting {
-				to.Connections++
-				connections++
-			}
+		connections += p.addCounts(to)
+	}
+	return connections
+}
+
+// addCounts adds what the event loop has counted of a server, and returns the number of its connections to the server.
+func (p *peer) addCounts(to *stats.Server) (connections int64) {
+	from := &p.counts
+	to.EOFs += from.EOFs
+	to.Errors += from.Errors
+	to.Timeouts += from.Timeouts
+	to.Requests += from.Requests
+	to.RequestBytes += from.RequestBytes
+	to.Responses += from.Responses
+	to.ResponseBytes += from.ResponseBytes
+	for k := range p.open {
+		requests, bytes := k.Unanswered()
+		if k.state != ready {
+			to.InQueue += requests
+			to.InQueueBytes += bytes
+		} else {
+			to.OutQueue += requests
+			to.OutQueueBytes += bytes
+		}
+		if k.state != connecting {
+			to.Connections++
+			connections++
 		}
 	}
 	return connections

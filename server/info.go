@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/clock"
+	"kvorum/base/hist"
 	"kvorum/frontend"
 	"kvorum/persist"
 	"kvorum/process"
@@ -141,6 +142,7 @@ type report struct {
 	dbs        []dbFigures
 	loops      frontend.LoopSums
 	loopsRead  bool
+	measured   []*hist.Histogram
 
 	filesRead bool
 	filesNow  persist.Figures
@@ -251,6 +253,14 @@ func (r *report) errorStats() {
 	}
 }
 
+// latencies returns the histograms of the commands by Spec.ID, which are read only once.
+func (r *report) latencies() []*hist.Histogram {
+	if r.measured == nil {
+		r.measured = r.s.eng.Latencies(r.exclusive)
+	}
+	return r.measured
+}
+
 func (r *report) latencyStats() {
 	var points []float64
 	r.s.cfgMu.RLock()
@@ -261,7 +271,7 @@ func (r *report) latencyStats() {
 	if len(points) == 0 {
 		return
 	}
-	measured := r.s.eng.Latencies(r.exclusive)
+	measured := r.latencies()
 	for _, spec := range r.s.table.Specs() {
 		h := measured[spec.ID]
 		if h == nil {

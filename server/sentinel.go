@@ -146,7 +146,7 @@ func (s *Server) runSentinel() {
 	s.files.SweepConfigTemps()
 	s.identify()
 	s.eng.PauseBackground(true) // there are no data to maintain
-	s.front.Start()
+	s.beginServing()
 	s.done.Add(1)
 	go s.guard(nil, func() {
 		defer s.done.Done()

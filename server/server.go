@@ -96,6 +96,7 @@ type Server struct {
 	done     sync.WaitGroup
 
 	latency    latencyMonitor
+	metrics    *metricsPort
 	repl       *replnode.Node
 	targets    *remote.Pool // connections of MIGRATE
 	cronPaused atomic.Bool  // DEBUG PAUSE-CRON
@@ -170,6 +171,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	})
 	parts.Saves, parts.Libraries = s.files, s.files.Libraries()
 	s.hookConfig()
+	s.metrics = s.newMetricsPort()
 	s.repl.Attach(s.files)
 	if machine != nil {
 		if err := s.watch(machine, parts); err != nil {
@@ -207,6 +209,9 @@ func (s *Server) Run() error {
 			return err
 		}
 	}
+	if err := s.metrics.listen(); err != nil {
+		return err
+	}
 	if s.plain != nil {
 		if err := s.plain.begin(); err != nil {
 			return err
@@ -227,7 +232,7 @@ func (s *Server) Run() error {
 	}
 	s.warnOfFolder()
 	s.repl.RefreshRole()
-	if err := s.files.Load(s.front.Start); err != nil {
+	if err := s.files.Load(s.beginServing); err != nil {
 		s.Stop()
 		return errors.Join(err, s.end())
 	}
@@ -251,6 +256,12 @@ func (s *Server) Run() error {
 	return s.end()
 }
 
+// beginServing lets clients and Prometheus in.
+func (s *Server) beginServing() {
+	s.front.Start()
+	s.metrics.serve()
+}
+
 // Files returns the part of the server that keeps the data on disk.
 func (s *Server) Files() *persist.Store { return s.files }
 
@@ -270,7 +281,8 @@ func (s *Server) end() error {
 	s.process.End()
 	s.eng.EndScripts(engine.EndAll)
 	s.eng.Exclusive(func() {}) // returns when no script runs
-	s.files.StopBackground()   // background saves need the loops, which are about to end
+	s.metrics.end()
+	s.files.StopBackground() // background saves need the loops, which are about to end
 	s.repl.StopSnapshots()
 	s.targets.End()
 	s.front.Sockets.CloseUnix()

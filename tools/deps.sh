@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Installs what the tests need beside Go: a real redis-server and its tools to
-# compare with, the real twemproxy, memcached and Lua, openssl, tcl for the Tcl suite, a C compiler for the race
+# compare with, the real twemproxy, memcached, Lua and exporter for Prometheus, openssl, tcl for the Tcl suite, a C compiler for the race
 # detector, ip for tests in network namespaces, node with npm and the client
 # libraries of test/interop/node. KVORUM_NO_NODE=1 leaves the last two out, and their tests then
 # say that they are skipped.
-# Does nothing when all is there. The services of redis-server, nutcracker and memcached are not started:
+# Arguments name groups of further programs, which only some targets of make need.
+# Does nothing when all is there. The services of the packages are not started:
 # tests start their own servers.
 set -u -o pipefail
 cd "$(dirname "$0")/.."
@@ -18,6 +19,7 @@ want redis-cli redis-tools
 want redis-benchmark redis-tools
 PATH=$PATH:/usr/sbin want nutcracker nutcracker
 want memcached memcached
+want prometheus-redis-exporter prometheus-redis-exporter
 want tclsh tcl
 want lua5.1 lua5.1
 want openssl openssl
@@ -27,6 +29,12 @@ if [ -z "${KVORUM_NO_NODE:-}" ]; then
 	want node nodejs
 	want npm npm
 fi
+for group in "$@"; do
+	case $group in
+	prometheus) want promtool prometheus ;;
+	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;
+	esac
+done
 
 if ! command -v go >/dev/null 2>&1; then
 	echo "Go is missing: install Go 1.26 or later from https://go.dev/dl/ and put it in PATH." >&2

@@ -66,6 +66,8 @@ for unit in redis-server redis-sentinel; do
 	sed "s|/usr/local/bin|/usr/bin|" "docs/ops/instead-of-$unit.conf" >"$root/usr/share/kvorum/instead-of-$unit.conf"
 done
 install -m 755 tools/deb/take-over "$root/usr/share/kvorum/take-over"
+install -D -m 644 contrib/grafana/kvorum.json "$root/usr/share/kvorum/grafana/kvorum.json"
+install -D -m 644 contrib/prometheus/alerts.yml "$root/usr/share/kvorum/prometheus/alerts.yml"
 install -D -m 755 contrib/vip/vip.sh "$root/usr/share/kvorum/vip/vip.sh"
 install -m 644 contrib/vip/README.md contrib/vip/service.conf "$root/usr/share/kvorum/vip"
 install -D -m 644 tools/deb/logrotate "$root/etc/logrotate.d/kvorum"

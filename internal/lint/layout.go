@@ -51,6 +51,7 @@ var layout = []room{
 
 	{folder: "certs", zone: shell},
 	{folder: "client", zone: shell},
+	{folder: "metrics", zone: shell, sees: []string{"base"}},
 	{folder: "netloop", zone: shell},
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
@@ -64,7 +65,7 @@ var layout = []room{
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "netloop", "process", "route", "route/pools", "route/view"}},
+		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/pools", "route/view"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

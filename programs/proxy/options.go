@@ -23,6 +23,10 @@ type options struct {
 	statsPort  int64  // 0: there is no statistics port
 	statsAddr  string
 
+	metricsPort int64 // 0: there is no port for Prometheus
+	metricsAddr string
+	version     string // of the program
+
 	takeoverWait int64 // seconds for which clients may stay with a process that has been replaced
 }
 
@@ -55,7 +59,7 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker, --instead-of and --takeover-wait.
+// sections are all options: those of nutcracker, --instead-of, --takeover-wait and the two for metrics.
 //
 // COMPAT: proxy-program: texts and two signals differ from those of nutcracker.
 var sections = []usage.Group[options]{
@@ -96,6 +100,13 @@ var sections = []usage.Group[options]{
 			Set: func(o *options, v string) error { o.statsAddr = v; return nil }},
 		{Option: usage.Option{Names: []string{"-i", "--stats-interval"}, Value: "MS", Help: "no effect: the statistics are always those of now"},
 			Set: func(_ *options, v string) error { _, err := numberIn(v, 0, math.MaxInt64); return err }},
+		{Option: usage.Option{Names: []string{"--metrics-port"}, Value: "PORT", Help: "tell metrics to Prometheus at /metrics of this port; 0: none"},
+			Set: func(o *options, v string) (err error) {
+				o.metricsPort, err = numberIn(v, 0, math.MaxUint16)
+				return err
+			}},
+		{Option: usage.Option{Names: []string{"--metrics-bind"}, Value: "ADDRESS", Help: "listen for --metrics-port on this address only"},
+			Set: func(o *options, v string) error { o.metricsAddr = v; return nil }},
 	}},
 	{Title: "About", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-D", "--describe-stats"}, Help: "print what the counters of the statistics port mean"},
@@ -130,6 +141,9 @@ func parse(name string, args []string) (*options, error) {
 	}
 	if len(rest) > 1 || len(rest) == 1 && o.file != "" {
 		return nil, fmt.Errorf("%q is one file too many: all pools stand in one file", rest[len(rest)-1])
+	}
+	if o.metricsAddr != "" && o.metricsPort == 0 {
+		return nil, errors.New("--metrics-bind needs --metrics-port")
 	}
 	if len(rest) == 1 {
 		o.file = rest[0]

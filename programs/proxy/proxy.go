@@ -20,6 +20,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/usage"
 
+	"kvorum/metrics"
 	"kvorum/process"
 	"kvorum/route"
 )
@@ -44,6 +45,7 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 		daemon, err = process.Child()
 	}
 	if err == nil {
+		o.version = version
 		err = o.run(name, daemon, lineage, out, problems)
 	}
 	if err == nil {
@@ -114,6 +116,9 @@ type running struct {
 
 	stats       net.Listener   // nil without a statistics port
 	statsServed sync.WaitGroup // the goroutine of the statistics port
+
+	metricsSocket net.Listener     // nil without --metrics-port
+	metrics       *metrics.Service // nil without --metrics-port
 }
 
 // start opens the sockets, or takes those of the process that this one replaces, and begins to serve clients.
@@ -132,6 +137,11 @@ func (r *running) start() (err error) {
 			return err
 		}
 	}
+	if r.metricsSocket == nil {
+		if r.metricsSocket, err = r.listenMetrics(); err != nil {
+			return err
+		}
+	}
 	if err := r.lineage.Claim(r.pidFile, r.log); err != nil {
 		return err
 	}
@@ -139,6 +149,7 @@ func (r *running) start() (err error) {
 	if r.stats != nil {
 		r.statsServed.Go(func() { serveStats(r.stats, r.proxy) })
 	}
+	r.serveMetrics()
 	if r.lineage.Ready(); predecessor != nil {
 		go r.receiveClients(predecessor)
 	} else {
@@ -174,6 +185,7 @@ func (r *running) serve() error {
 func (r *running) end(s os.Signal) error {
 	r.proxy.CloseListeners()
 	r.closeStats()
+	r.closeMetrics()
 	r.log.Noticef("The proxy ends: %s", s)
 	if s == syscall.SIGTERM {
 		r.drain(nil)
@@ -188,6 +200,8 @@ func (r *running) end(s os.Signal) error {
 func (r *running) retire(successor *process.Successor) error {
 	r.drain(successor)
 	r.statsServed.Wait()
+	r.drainMetrics()
+	r.closeMetrics()
 	if err := r.proxy.Close(); err != nil {
 		r.log.Warningf("Process %d: %v", os.Getpid(), err)
 	}

@@ -30,6 +30,7 @@ const (
 	kindGreeting = "greeting"
 	kindListener = "listener" // comes with the listening socket of a pool
 	kindStats    = "stats"    // comes with the listening socket of the statistics port
+	kindMetrics  = "metrics"  // comes with the listening socket of --metrics-port
 	kindBegin    = "begin"    // all listening sockets have been sent
 	kindClient   = "client"   // comes with the client's socket
 )
@@ -59,6 +60,7 @@ func (r *running) startSuccessor() *process.Successor {
 	}
 	r.proxy.ReleaseListeners()
 	r.closeStats()
+	r.stopAcceptingMetrics()
 	r.log.Noticef("Process %d has taken over from process %d", successor.Pid, os.Getpid())
 	return successor
 }
@@ -70,16 +72,35 @@ func (r *running) greet(line *process.Line) error {
 	for i := 0; i < len(sockets) && err == nil; i++ {
 		err = line.Send(message{Kind: kindListener}, sockets[i])
 	}
-	if r.stats != nil && err == nil {
-		var raw syscall.RawConn
-		if raw, err = r.stats.(syscall.Conn).SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { err = line.Send(message{Kind: kindStats}, int(fd)) }) // the listener is open
-		}
+	if err == nil {
+		err = sendListener(line, kindStats, r.stats)
+	}
+	if err == nil {
+		err = sendListener(line, kindMetrics, r.metricsSocket)
 	}
 	if err != nil {
 		return err
 	}
 	return line.Send(message{Kind: kindBegin}, process.NoSocket)
+}
+
+// sendListener sends a message with a listening socket. It sends nothing if ln is nil.
+func sendListener(line *process.Line, kind string, ln net.Listener) error {
+	if ln == nil {
+		return nil
+	}
+	raw, err := ln.(syscall.Conn).SyscallConn()
+	if err == nil {
+		_ = raw.Control(func(fd uintptr) { err = line.Send(message{Kind: kind}, int(fd)) }) // the listener is open
+	}
+	return err
+}
+
+// listenerOf makes a listener of the descriptor of a listening socket, which it closes.
+func listenerOf(fd int) (net.Listener, error) {
+	f := os.NewFile(uintptr(fd), "listening socket")
+	defer f.Close() // the listener has a descriptor of its own
+	return net.FileListener(f)
 }
 
 // inherit takes the listening sockets of the old process.
@@ -100,16 +121,16 @@ func (r *running) inherit(line *process.Line) error {
 		case m.Kind == kindBegin:
 			r.proxy.Inherit(sockets, greeting.LastID)
 			return nil
-		case m.Kind != kindListener && m.Kind != kindStats:
+		case m.Kind != kindListener && m.Kind != kindStats && m.Kind != kindMetrics:
 			closeSocket(fd)
 		case fd == process.NoSocket:
 			err = syscall.EMFILE
 		case m.Kind == kindListener:
 			sockets = append(sockets, fd)
+		case m.Kind == kindStats:
+			r.stats, err = listenerOf(fd)
 		default:
-			f := os.NewFile(uintptr(fd), "statistics port")
-			r.stats, err = net.FileListener(f)
-			_ = f.Close() // the listener has a descriptor of its own
+			r.metricsSocket, err = listenerOf(fd)
 		}
 		if err != nil {
 			return fmt.Errorf("the sockets of the old process have not arrived: %w", err)

@@ -1,0 +1,153 @@
+# Alerts for servers, Sentinels, clusters and proxies of kvorum that Prometheus reads at their metrics-port.
+# Name this file under rule_files in prometheus.yml. The jobs may have any names. docs/ops/monitoring.md has more.
+groups:
+  - name: kvorum
+    rules:
+      # A program that has ended gives no redis_up. Prometheus's own metric up says that it cannot be read.
+      - alert: KvorumDown
+        expr: |
+          up{job=~".*kvorum.*"} == 0
+          or (up == 0 and on (job, instance) max_over_time(kvorum_build_info[1d]))
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "The process has ended or hangs, or Prometheus cannot reach it."
+      # Targets that Prometheus discovers, such as pods, have not even the metric up once they are gone.
+      - alert: KvorumJobGone
+        expr: group by (job) (max_over_time(kvorum_build_info[1h])) unless group by (job) (up)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The job {{ $labels.job }} has no targets any more"
+          description: "Prometheus found programs of kvorum there within the last hour."
+      - alert: KvorumScriptBusy
+        expr: kvorum_script_busy == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "A script keeps {{ $labels.instance }} busy"
+          description: "All clients get BUSY. SCRIPT KILL or FUNCTION KILL ends a script that has not written."
+      - alert: KvorumRestarting
+        expr: changes(redis_start_time_seconds[15m]) > 2 and on (job, instance) kvorum_build_info
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has started {{ $value }} times in 15 minutes"
+          description: "Its log says why it has ended; if it says nothing, the system may have killed it for its memory."
+
+      - alert: KvorumMemoryNearlyFull
+        expr: |
+          redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
+          and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+          description: "The policy is noeviction: at 100 % writes are refused."
+      - alert: KvorumWritesRefused
+        expr: |
+          increase(redis_errors_total{err=~"OOM|MISCONF|NOREPLICAS"}[2m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes with {{ $labels.err }}"
+          description: "OOM: the memory is full. MISCONF: the disk is full or fails. NOREPLICAS: too few replicas follow."
+      - alert: KvorumSaveFailed
+        expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its data to the disk"
+          description: "The disk is full or fails; the log has the reason."
+      - alert: KvorumClientsNearLimit
+        expr: redis_connected_clients / redis_config_maxclients > 0.9
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of maxclients"
+          description: "CLIENT LIST shows who does not close connections."
+      - alert: KvorumConnectionsRefused
+        expr: increase(redis_rejected_connections_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections"
+          description: "It has maxclients clients, or it is in protected mode and has no password."
+      - alert: KvorumOverloaded
+        expr: rate(kvorum_event_loop_busy_seconds_total[5m]) / kvorum_event_loops > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The event loops of {{ $labels.instance }} work {{ $value | humanizePercentage }} of the time"
+          description: "Requests wait. HOTKEYS and CLIENT LIST show who causes the load; io-threads gives the server more processors."
+      - alert: KvorumCertificateExpires
+        expr: kvorum_tls_server_cert_expires_in_seconds < 7 * 86400 or kvorum_tls_ca_cert_expires_in_seconds < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace its file: the server reads it without a restart."
+
+      - alert: KvorumReplicaDisconnected
+        expr: redis_master_link_up == 0 unless on (job, instance) redis_master_sync_in_progress == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not follow {{ $labels.master_host }}:{{ $labels.master_port }}"
+          description: "The field master_sync_last_error of INFO has the reason."
+      - alert: KvorumReplicaSilent
+        expr: redis_connected_slave_lag_seconds{slave_state="online"} > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} has not answered {{ $labels.instance }} for {{ $value }} s"
+          description: "It hangs, or the network between the two is overloaded."
+      - alert: KvorumFullSyncsRepeat
+        expr: increase(redis_replica_resyncs_full[30m]) > 2 * clamp_min(redis_connected_slaves, 1) + 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sends all its data to replicas again and again"
+          description: "The fields sync_partial_last_err and sync_full_last_err of INFO have the reasons."
+
+      - alert: KvorumSentinelMasterDown
+        expr: max by (job, instance, master_name) (redis_sentinel_master_status) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The master {{ $labels.master_name }} is down and has not been replaced"
+          description: "SENTINEL EXPLAIN {{ $labels.master_name }} at {{ $labels.instance }} says why."
+      - alert: KvorumSentinelNoQuorum
+        expr: max by (job, instance, master_name) (redis_sentinel_master_ckquorum_status) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Too few Sentinels answer to replace the master {{ $labels.master_name }}"
+          description: "SENTINEL EXPLAIN {{ $labels.master_name }} at {{ $labels.instance }} says which are missing."
+      - alert: KvorumSentinelNoReplica
+        expr: max by (job, instance, master_name) (redis_sentinel_master_ok_slaves) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.master_name }} has no replica that could take over"
+          description: "The Sentinel {{ $labels.instance }} reaches none."
+
+      - alert: KvorumClusterDown
+        expr: redis_cluster_state == 0 or redis_cluster_slots_ok < 16384
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} sees slots that nobody serves"
+          description: "kvorum cluster check says which."
+
+      - alert: KvorumProxyServerDown
+        expr: kvorum_proxy_server_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} cannot reach {{ $labels.server }} of the pool {{ $labels.pool }}"
+          description: "INFO proxy at the pool's port shows the state of each server."
+      - alert: KvorumProxyNoMaster
+        expr: kvorum_proxy_shards_without_master > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} knows no master for a part of the pool {{ $labels.pool }}"
+          description: "The field problem of INFO proxy says why."

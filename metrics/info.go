@@ -1,0 +1,134 @@
+package metrics
+
+import (
+	"strconv"
+	"strings"
+)
+
+// AddInfo adds the metrics that follow from the text of INFO ALL, which that of CLUSTER INFO may follow. The first databases
+// get their metrics also if they are empty, and so have no line.
+func (p *Page) AddInfo(text string, databases int) {
+	info := map[string]string{}
+	var names []string
+	for line := range strings.Lines(text) {
+		line = strings.TrimRight(line, "\r\n")
+		name, value, ok := strings.Cut(line, ":")
+		if at := strings.LastIndex(line, ":count="); at >= 0 && strings.HasPrefix(line, "errorstat_") {
+			name, value = line[:at], line[at+1:] // scripts choose the codes of their errors, colons and all
+		}
+		if ok {
+			info[name], names = value, append(names, name)
+		}
+	}
+	p.addIdentity(info)
+	for _, name := range names {
+		p.addField(info, name)
+	}
+	for db := range databases {
+		p.addKeys("db"+strconv.Itoa(db), 0, 0)
+	}
+}
+
+// addIdentity adds what the server is, and whom it follows.
+func (p *Page) addIdentity(info map[string]string) {
+	var labels []string
+	for _, name := range []string{"maxmemory_policy", "os", "process_id", "redis_build_id", "redis_mode", "redis_version", "role", "run_id", "tcp_port"} {
+		labels = append(labels, name, info[name])
+	}
+	p.Add(Gauge, "redis_instance_info", "What the server is, in labels.", 1, labels...)
+	if info["role"] != "slave" {
+		return
+	}
+	master := []string{"master_host", info["master_host"], "master_port", info["master_port"]}
+	p.Add(Gauge, "redis_slave_info", "Whom the replica follows, in labels.", 1, with(master, "read_only", info["slave_read_only"])...)
+	p.Add(Gauge, "redis_master_link_up", "1 while the replica follows its master.", OneIf(info["master_link_status"] == "up"), master...)
+	for _, name := range []string{"master_last_io_seconds_ago", "master_sync_in_progress", "slave_repl_offset"} {
+		p.Add(Gauge, "redis_"+name, helpOf(name), number(info[name]), master...)
+	}
+}
+
+func helpOf(field string) string { return "The field " + field + " of INFO." }
+
+// addField adds the metrics of one line, if it has any.
+func (p *Page) addField(info map[string]string, name string) {
+	value := info[name]
+	if m, ok := plainFields[name]; ok {
+		if m.help == "" {
+			m.help = helpOf(name)
+		}
+		p.Add(m.kind, m.name, m.help, number(value)/max(m.divisor, 1))
+	} else if strings.HasPrefix(name, "cluster_") {
+		p.Add(Gauge, "redis_"+strings.ReplaceAll(name, "-", "_"), "The field "+name+" of INFO or CLUSTER INFO.", number(value))
+	} else if command, ok := strings.CutPrefix(name, "cmdstat_"); ok {
+		p.addCommand(command, parts(value), info["latency_percentiles_usec_"+command])
+	} else if code, ok := strings.CutPrefix(name, "errorstat_"); ok {
+		p.Add(Counter, "redis_errors_total", "Error replies by their first word.", number(parts(value)["count"]), "err", code)
+	} else if isNumbered(name, "db") {
+		db := parts(value)
+		p.addKeys(name, number(db["keys"]), number(db["expires"]))
+		p.Add(Gauge, "redis_db_avg_ttl_seconds", "Average time to live of the keys that have one.", number(db["avg_ttl"])/perMs, "db", name)
+	} else if isNumbered(name, "slave") {
+		replica := parts(value)
+		labels := []string{"slave_ip", replica["ip"], "slave_port", replica["port"], "slave_state", replica["state"]}
+		p.Add(Gauge, "redis_connected_slave_offset_bytes", "Offset that a replica has acknowledged.", number(replica["offset"]), labels...)
+		p.Add(Gauge, "redis_connected_slave_lag_seconds", "Time since the last acknowledgement of a replica.", number(replica["lag"]), labels...)
+	} else if isNumbered(name, "master") {
+		master := parts(value)
+		labels := []string{"master_address", master["address"], "master_name", master["name"]}
+		p.Add(Gauge, "redis_sentinel_master_status", "1 while the master answers.", OneIf(master["status"] == "ok"), with(labels, "master_status", master["status"])...)
+		p.Add(Gauge, "redis_sentinel_master_slaves", "Replicas that the Sentinel knows.", number(master["slaves"]), labels...)
+		p.Add(Gauge, "redis_sentinel_master_sentinels", "Sentinels that watch the master, this one included.", number(master["sentinels"]), labels...)
+	}
+}
+
+// addKeys adds the numbers of keys of a database, unless the page has them.
+func (p *Page) addKeys(db string, keys, expiring float64) {
+	p.Add(Gauge, "redis_db_keys", "Keys of a database.", keys, "db", db)
+	p.Add(Gauge, "redis_db_keys_expiring", "Keys of a database that have a time to live.", expiring, "db", db)
+}
+
+// addCommand adds the lines of the sections Commandstats and Latencystats about a command; percentiles may be "".
+func (p *Page) addCommand(command string, stats map[string]string, percentiles string) {
+	labels := []string{"cmd", command}
+	calls, usec := number(stats["calls"]), number(stats["usec"])
+	p.Add(Counter, "redis_commands_total", "Calls of a command.", calls, labels...)
+	p.Add(Counter, "redis_commands_duration_seconds_total", "Time of all calls of a command.", usec/perUs, labels...)
+	p.Add(Counter, "redis_commands_rejected_calls_total", "Calls that were refused before they ran.", number(stats["rejected_calls"]), labels...)
+	p.Add(Counter, "redis_commands_failed_calls_total", "Calls that ran and replied an error.", number(stats["failed_calls"]), labels...)
+	if percentiles == "" {
+		return
+	}
+	const name = "redis_latency_percentiles_usec"
+	f := p.family(summary, name, "Microseconds that some percent of all calls have not exceeded.")
+	for part := range strings.SplitSeq(percentiles, ",") {
+		point, value, _ := strings.Cut(strings.TrimPrefix(part, "p"), "=")
+		p.line(f, name, number(value), with(labels, "quantile", point))
+	}
+	p.line(f, name+"_sum", usec, labels)
+	p.line(f, name+"_count", calls, labels)
+}
+
+// isNumbered reports whether a name is a word and a number, such as db0.
+func isNumbered(name, word string) bool {
+	digits, ok := strings.CutPrefix(name, word)
+	return ok && digits != "" && strings.Trim(digits, "0123456789") == ""
+}
+
+// parts returns the parts of a value such as keys=1,expires=0 by their names.
+func parts(value string) map[string]string {
+	all := map[string]string{}
+	for part := range strings.SplitSeq(value, ",") {
+		name, text, _ := strings.Cut(part, "=")
+		all[name] = text
+	}
+	return all
+}
+
+// number returns the value of a field: a number, 1 for ok, and 0 for any other word, such as err or fail.
+func number(text string) float64 {
+	n, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return OneIf(text == "ok")
+	}
+	return n
+}

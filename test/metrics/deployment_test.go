@@ -1,0 +1,200 @@
+package metrics
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/internal/child"
+	"kvorum/test/peer"
+)
+
+func TestMain(m *testing.M) { peer.Main(m) }
+
+// patience only ends tests that hang.
+const patience = 2 * time.Minute
+
+// program is a running program of kvorum with a port for metrics.
+type program struct {
+	*peer.Server        // nil for a proxy
+	sock         string // where clients connect
+	metrics      string // address of metrics-port
+}
+
+// deployment has one program of each kind.
+type deployment struct{ master, replica, sentinel, node *program }
+
+func (d *deployment) servers() map[string]*program {
+	return map[string]*program{"master": d.master, "replica": d.replica, "sentinel": d.sentinel, "node": d.node}
+}
+
+func freePort(t *testing.T) string { return strconv.Itoa(peer.ReservePort(t)) }
+
+func startServer(t *testing.T, port string, args ...string) *program {
+	metrics := freePort(t)
+	s := peer.StartKvorum(t, append([]string{"--bind", "127.0.0.1", "--port", port, "--metrics-port", metrics, "--save", ""}, args...)...)
+	return &program{s, s.Sock(), "127.0.0.1:" + metrics}
+}
+
+// startDeployment returns when each server has something to tell in every section of INFO. extra are arguments of the master.
+func startDeployment(t *testing.T, extra ...string) *deployment {
+	port, metrics := freePort(t), freePort(t)
+	d := &deployment{master: startServer(t, port, append([]string{"--appendonly", "yes", "--maxmemory", "500mb", "--repl-diskless-sync-delay", "0",
+		"--latency-monitor-threshold", "1", "--enable-debug-command", "yes"}, extra...)...)}
+	d.replica = startServer(t, freePort(t), "--replicaof", "127.0.0.1", port)
+	d.node = startServer(t, freePort(t), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+	d.node.ask(t, "CLUSTER ADDSLOTSRANGE 0 16383")
+	d.master.await(t, "INFO replication", "state=online")
+	s := peer.StartSentinel(t, nil, true, "bind 127.0.0.1", "port "+freePort(t), "metrics-port "+metrics,
+		"sentinel monitor shop 127.0.0.1 "+port+" 1", "sentinel down-after-milliseconds shop 600000")
+	d.sentinel = &program{s, s.Sock(), "127.0.0.1:" + metrics}
+	d.work(t)
+	d.master.ask(t, "DEBUG SLEEP 0.02")
+	d.replica.await(t, "INFO keyspace", "expires=1")
+	d.replica.await(t, "INFO replication", "master_link_status:up")
+	d.sentinel.await(t, "INFO sentinel", "slaves=1")
+	return d
+}
+
+// work sends the master some commands, among them a miss and an error.
+func (d *deployment) work(t *testing.T) {
+	for _, line := range []string{"SET a 1", "SET b 2 EX 100000", "GET a", "GET none", "LPUSH a x"} {
+		d.master.ask(t, line)
+	}
+}
+
+// startProxy starts a proxy with one pool, shop, in front of a server.
+func startProxy(t *testing.T, server *program) (*program, *child.Process) {
+	dir, err := os.MkdirTemp("", "kv") // short enough for the path of a Unix socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	port, file := freePort(t), filepath.Join(dir, "nutcracker.yml")
+	p := &program{sock: filepath.Join(dir, "proxy"), metrics: "127.0.0.1:" + port}
+	write(t, file, fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  servers:\n   - %s:1\n", p.sock, server.sock))
+	return p, run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), "proxy", "--metrics-port", port, "--metrics-bind", "127.0.0.1", file)
+}
+
+func write(t *testing.T, path, text string) {
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run starts a program that ends with the test, and returns when it serves a URL.
+func run(t *testing.T, url, name string, args ...string) *child.Process {
+	log := &child.Log{}
+	p, err := child.Start(exec.Command(name, args...), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if p.End(patience, false); t.Failed() {
+			t.Logf("log of %s:\n%s", name, log.Tail())
+		}
+	})
+	if err := p.Await(t.Context(), patience, func() error { _, err := fetch(url); return err }); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// ask returns the reply to a command as text.
+func (p *program) ask(t *testing.T, line string) string {
+	t.Helper()
+	c, err := peer.Connect(p.sock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	v, err := c.Do(strings.Fields(line)...)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return v.Text()
+}
+
+// await repeats a command until its reply has a text.
+func (p *program) await(t *testing.T, line, want string) {
+	t.Helper()
+	until(t, func() string {
+		if have := p.ask(t, line); !strings.Contains(have, want) {
+			return fmt.Sprintf("%s lacks %q: %s", line, want, have)
+		}
+		return ""
+	})
+}
+
+// until calls problem until it returns "". The test ends with the last problem if that takes too long.
+func until(t *testing.T, problem func() string) {
+	t.Helper()
+	const pause = 20 * time.Millisecond
+	for end := time.Now().Add(patience); ; time.Sleep(pause) {
+		text := problem()
+		if text == "" {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatal(text)
+		}
+	}
+}
+
+func fetch(url string) (string, error) {
+	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	r, err := client.Get(url)
+	if err != nil {
+		return "", err
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	if err == nil && r.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s: %s", url, r.Status, body)
+	}
+	return string(body), err
+}
+
+// page is what a port for metrics has sent.
+type page struct {
+	text   string
+	kinds  map[string]string  // by the names of the metrics
+	values map[string]float64 // by name and labels, as they are written
+}
+
+func (p *program) page(t *testing.T) page { return readPage(t, "http://"+p.metrics+"/metrics") }
+
+func readPage(t *testing.T, url string) page {
+	t.Helper()
+	text, err := fetch(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := page{text, map[string]string{}, map[string]float64{}}
+	for line := range strings.Lines(text) {
+		if words := strings.Fields(line); words[0] != "#" {
+			at := strings.LastIndexByte(line, ' ')
+			if p.values[line[:at]], err = strconv.ParseFloat(words[len(words)-1], 64); err != nil {
+				t.Fatalf("%q: %v", line, err)
+			}
+		} else if words[1] == "TYPE" {
+			p.kinds[words[2]] = words[3]
+		}
+	}
+	return p
+}
+
+// want checks the value of a series.
+func (p page) want(t *testing.T, series string, want float64) {
+	t.Helper()
+	if have, ok := p.values[series]; !ok || have != want {
+		t.Errorf("%s is %v (on the page: %v), want %v", series, have, ok, want)
+	}
+}

@@ -1,0 +1,66 @@
+package metrics
+
+import (
+	"math"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// exporterVersion is the version whose metrics package metrics has: that of Debian 12.
+const exporterVersion = "1.45."
+
+// startExporter returns the address of an exporter that looks at the server that a request names.
+func startExporter(t *testing.T) string {
+	const name = "prometheus-redis-exporter"
+	if version, _ := exec.Command(name, "-version").CombinedOutput(); !strings.Contains(string(version), exporterVersion) {
+		t.Skipf("%s %sx is not installed", name, exporterVersion)
+	}
+	address := "127.0.0.1:" + freePort(t)
+	run(t, "http://"+address+"/health", name, "-web.listen-address", address, "-redis.addr", "")
+	return address
+}
+
+// ofExporter matches the metrics that the exporter gives about itself.
+var ofExporter = regexp.MustCompile(`^redis_(exporter_|target_|last_key_groups_scrape_)`)
+
+// restless matches the series whose values change between two looks: time passes, and looking is load. The others
+// must be equal.
+var restless = regexp.MustCompile(`^redis_(allocator_|mem_|memory_used_|cpu_|net_|uptime_|start_time_|db_avg_ttl|client_recent_|connected_clients|` +
+	`connections_received|commands_processed|total_(reads|writes|error)|io_threaded|errors_total\{err="ERR"|latency_|.*slow|.*offset|.*backlog_history|` +
+	`aof_pending_bio|aof_buffer|pubsub_channels|lazyfree_|.*lag_seconds|.*seconds_ago|.*\{cmd="(info|ping|publish|replconf|client\||config\||latency\||slowlog\||cluster\|info))`)
+
+// Every series of the exporter is there with its name, type and labels, and with its value unless that changes all the time. The page
+// is read between two looks of the exporter, and must have what both have.
+func TestPageHasAllThatTheExporterGives(t *testing.T) {
+	t.Parallel()
+	exporter, d := startExporter(t), startDeployment(t)
+	for kind, server := range d.servers() {
+		url := "http://" + exporter + "/scrape?target=unix://" + server.sock
+		before, ours, after := readPage(t, url), server.page(t), readPage(t, url)
+		before.want(t, "redis_up", 1)
+		for name, want := range before.kinds {
+			if have := ours.kinds[name]; have != want && after.kinds[name] == want && !ofExporter.MatchString(name) {
+				t.Errorf("%s: %s has the type %q, want %s", kind, name, have, want)
+			}
+		}
+		for series, want := range before.values {
+			later, lasts := after.values[series]
+			if have, ok := ours.values[series]; !lasts || ofExporter.MatchString(series) {
+				continue
+			} else if !ok {
+				t.Errorf("%s: %s is missing", kind, series)
+			} else if later == want && math.Abs(have-want) > 1e-9 && !restless.MatchString(series) {
+				t.Errorf("%s: %s is %v, want %v", kind, series, have, want)
+			}
+		}
+		for name := range ours.kinds {
+			// The exporter gives the memory of the machine only if it is asked to.
+			if strings.HasPrefix(name, "redis_") && before.kinds[name]+after.kinds[name] == "" && name != "redis_total_system_memory_bytes" {
+				t.Errorf("%s: the exporter has no %s", kind, name)
+			}
+		}
+		t.Logf("%s: the exporter has %d series, the page %d", kind, len(before.values), len(ours.values))
+	}
+}

@@ -1,0 +1,177 @@
+# For `promtool test rules`: figures with a value for each minute, and the alert that fires after 20 minutes, if any.
+rule_files: [../../../contrib/prometheus/alerts.yml]
+tests:
+  - name: a server has ended
+    interval: 1m
+    input_series:
+      - {series: 'up{job="cache", instance="a"}', values: 1 1 0x38}
+      - {series: 'kvorum_build_info{job="cache", instance="a"}', values: 1 1 stale}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumDown"}', value: 1}]}
+  - name: a target that was never kvorum has ended
+    interval: 1m
+    input_series:
+      - {series: 'up{job="cache", instance="a"}', values: 1 1 0x38}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a server of a job called kvorum has never answered
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kvorum", instance="a"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumDown"}', value: 1}]}
+  - name: all pods are gone
+    interval: 1m
+    input_series:
+      - {series: 'up{job="cache", instance="a"}', values: 1 1 stale}
+      - {series: 'kvorum_build_info{job="cache", instance="a"}', values: 1 1 stale}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumJobGone"}', value: 1}]}
+  - name: a script does not end
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_script_busy{job="cache", instance="a"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumScriptBusy"}', value: 1}]}
+  - name: a server starts every minute
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_build_info{job="cache", instance="a"}', values: 1x40}
+      - {series: 'up{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_start_time_seconds{job="cache", instance="a"}', values: 0+60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumRestarting"}', value: 1}]}
+  - name: a store is nearly full
+    interval: 1m
+    input_series:
+      - {series: 'redis_memory_used_bytes{job="cache", instance="a"}', values: 95x40}
+      - {series: 'redis_memory_max_bytes{job="cache", instance="a"}', values: 100x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", maxmemory_policy="noeviction"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumMemoryNearlyFull"}', value: 1}]}
+  - name: a cache is full
+    interval: 1m
+    input_series:
+      - {series: 'redis_memory_used_bytes{job="cache", instance="a"}', values: 99x40}
+      - {series: 'redis_memory_max_bytes{job="cache", instance="a"}', values: 100x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", maxmemory_policy="allkeys-lru"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a store has no maxmemory
+    interval: 1m
+    input_series:
+      - {series: 'redis_memory_used_bytes{job="cache", instance="a"}', values: 95x40}
+      - {series: 'redis_memory_max_bytes{job="cache", instance="a"}', values: 0x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", maxmemory_policy="noeviction"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: writes get OOM
+    interval: 1m
+    input_series:
+      - {series: 'redis_errors_total{job="cache", instance="a", err="OOM"}', values: 0+5x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumWritesRefused"}', value: 1}]}
+  - name: the log cannot be written
+    interval: 1m
+    input_series:
+      - {series: 'redis_rdb_last_bgsave_status{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_aof_last_write_status{job="cache", instance="a"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSaveFailed"}', value: 1}]}
+  - name: clients leave their connections open
+    interval: 1m
+    input_series:
+      - {series: 'redis_connected_clients{job="cache", instance="a"}', values: 95x40}
+      - {series: 'redis_config_maxclients{job="cache", instance="a"}', values: 100x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumClientsNearLimit"}', value: 1}]}
+  - name: connections are refused
+    interval: 1m
+    input_series:
+      - {series: 'redis_rejected_connections_total{job="cache", instance="a"}', values: 0+1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumConnectionsRefused"}', value: 1}]}
+  - name: two event loops always work
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_event_loop_busy_seconds_total{job="cache", instance="a"}', values: 0+118x40}
+      - {series: 'kvorum_event_loops{job="cache", instance="a"}', values: 2x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumOverloaded"}', value: 1}]}
+  - name: one of two event loops always works
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_event_loop_busy_seconds_total{job="cache", instance="a"}', values: 0+60x40}
+      - {series: 'kvorum_event_loops{job="cache", instance="a"}', values: 2x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a certificate has a day left
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_tls_server_cert_expires_in_seconds{job="cache", instance="a"}', values: 86400-60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumCertificateExpires"}', value: 1}]}
+  - name: a replica has lost its master
+    interval: 1m
+    input_series:
+      - {series: 'redis_master_link_up{job="cache", instance="a"}', values: 0x40}
+      - {series: 'redis_master_sync_in_progress{job="cache", instance="a"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaDisconnected"}', value: 1}]}
+  - name: a replica loads much data
+    interval: 1m
+    input_series:
+      - {series: 'redis_master_link_up{job="cache", instance="a"}', values: 0x40}
+      - {series: 'redis_master_sync_in_progress{job="cache", instance="a"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a replica hangs
+    interval: 1m
+    input_series:
+      - {series: 'redis_connected_slave_lag_seconds{job="cache", instance="a", slave_state="online"}', values: 30x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaSilent"}', value: 1}]}
+  - name: a replica synchronizes every minute
+    interval: 1m
+    input_series:
+      - {series: 'redis_replica_resyncs_full{job="cache", instance="a"}', values: 0+1x40}
+      - {series: 'redis_connected_slaves{job="cache", instance="a"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumFullSyncsRepeat"}', value: 1}]}
+  - name: a master is not replaced
+    interval: 1m
+    input_series:
+      - {series: 'redis_sentinel_master_status{job="cache", instance="a", master_name="shop"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSentinelMasterDown"}', value: 1}]}
+  - name: Sentinels are missing
+    interval: 1m
+    input_series:
+      - {series: 'redis_sentinel_master_ckquorum_status{job="cache", instance="a", master_name="shop"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSentinelNoQuorum"}', value: 1}]}
+  - name: a master has no replica
+    interval: 1m
+    input_series:
+      - {series: 'redis_sentinel_master_ok_slaves{job="cache", instance="a", master_name="shop"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSentinelNoReplica"}', value: 1}]}
+  - name: a cluster that needs no full coverage has lost a master
+    interval: 1m
+    input_series:
+      - {series: 'redis_cluster_state{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_cluster_slots_ok{job="cache", instance="a"}', values: 10923x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumClusterDown"}', value: 1}]}
+  - name: a proxy cannot connect
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_proxy_server_up{job="cache", instance="a", pool="shop", server="b"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumProxyServerDown"}', value: 1}]}
+  - name: a proxy has heard of no master
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_proxy_shards_without_master{job="cache", instance="a", pool="shop"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumProxyNoMaster"}', value: 1}]}
