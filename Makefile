@@ -21,6 +21,8 @@
 #   make bench            side by side with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
 #   make package          a Debian package and an archive in dist/
+#   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
+#   make image-test       unpacks and starts them as Docker would; needs root
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -65,7 +67,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos metrics sim bench suite suite-src package package-try install clean
+	fuzz fuzz-short cross scripts random lua crash chaos metrics sim bench suite suite-src package package-try image image-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -233,6 +235,19 @@ package: build
 # For CI: the package is installed into an empty root and serves there.
 package-try: package
 	tools/try-package.sh 'dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'
+
+ARCHS ?= amd64 arm64
+image: LDFLAGS += -s -w
+image:
+	for arch in $(ARCHS); do GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o bin/linux-$$arch/kvorum ./cmd/kvorum; done
+	tools/image.sh $(RELEASE) '$(VERSION)' $(foreach arch,$(ARCHS),$(arch)=bin/linux-$(arch)/kvorum)
+
+# test/kube is a module of its own, so that the program does not depend on Helm and Kubernetes.
+KUBETEST = KVORUM_IMAGE='$(CURDIR)/dist/image' KVORUM_IMAGE_TAG=$(RELEASE) KVORUM_IMAGE_ARCHS='$(ARCHS)' \
+	$(GO) -C test/kube test -pgo=off -count=1 $(HANGS) $(TESTFLAGS)
+image-test: image
+	@tools/deps.sh containers
+	$(KUBETEST) ./image
 
 clean:
 	rm -rf bin dist

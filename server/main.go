@@ -37,12 +37,14 @@ func VersionLine() string {
 
 // Main is the program redis-server: args are the words after the program's name. It returns the
 // exit status.
-func Main(args []string) int { return start(args, slices.Contains(args, "--sentinel")) }
+func Main(args []string) int { return Start(args, slices.Contains(args, "--sentinel"), nil) }
 
 // MainSentinel is the program redis-sentinel.
-func MainSentinel(args []string) int { return start(args, true) }
+func MainSentinel(args []string) int { return Start(args, true, nil) }
 
-func start(args []string, watches bool) int {
+// Start runs a data server, or a Sentinel if watches is true. complete may be nil; otherwise it is called when the
+// configuration has been read and before any port is open, and may add lines to the configuration with load.
+func Start(args []string, watches bool, complete func(cfg *config.Config, load func(lines string) error) error) int {
 	args = process.OwnArgs(args)
 	if status, done := answerOption(args); done {
 		return status
@@ -51,10 +53,10 @@ func start(args []string, watches bool) int {
 	if watches {
 		role = logx.RoleSentinel
 	}
-	b := &boot{args: args, watches: watches, log: logx.New(logx.Options{Role: role})}
+	b := &boot{args: args, watches: watches, complete: complete, log: logx.New(logx.Options{Role: role})}
 	b.supervisor.Log = b.log
 	if len(args) > 0 && args[0] == "--check-config" {
-		b.args = args[1:]
+		b.args, b.complete = args[1:], nil // completing may write files and wait for other servers
 		return b.checkConfig()
 	}
 	status, err := b.start()
@@ -97,6 +99,7 @@ type boot struct {
 	supervisor process.Supervisor
 	daemon     *process.Daemon // nil, except in a process that was started to run in the background
 	extra      extraLines
+	complete   func(cfg *config.Config, load func(lines string) error) error // see Start; may be nil
 }
 
 // start runs the server, or starts the process that does so in the background, and returns the
@@ -264,8 +267,14 @@ func (b *boot) read(args []string) error {
 	if b.extra.table, err = table(); err != nil {
 		return fmt.Errorf("server: %w", err)
 	}
-	if err := b.cfg.Load(cl.Text(text, b.stdin), config.Loader{Include: include, Extra: b.extra.take, Sentinel: b.watches}); err != nil {
+	loader := config.Loader{Include: include, Extra: b.extra.take, Sentinel: b.watches}
+	if err := b.cfg.Load(cl.Text(text, b.stdin), loader); err != nil {
 		return err
+	}
+	if b.complete != nil {
+		if err := b.complete(b.cfg, func(lines string) error { return b.cfg.Load([]byte(lines), loader) }); err != nil {
+			return err
+		}
 	}
 	return b.extra.check()
 }

@@ -32,6 +32,7 @@ fi
 for group in "$@"; do
 	case $group in
 	prometheus) want promtool prometheus ;;
+	containers) want umoci umoci; want nsenter util-linux ;;
 	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;
 	esac
 done

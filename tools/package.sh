@@ -25,25 +25,6 @@ documents() {
 	cp -r README.md COMPAT.md LICENSE kvorum.conf sentinel.conf docs "$1"
 }
 
-# licenses prints the licenses of all code that is in the binary, in the form that Debian reads.
-licenses() {
-	local apache='/^ *Apache License$/,/^ *END OF TERMS/c\Apache License 2.0: /usr/share/common-licenses/Apache-2.0'
-	field() { sed -e "$apache" -e 's/[[:space:]]*$//' "$1" | sed -e 's/^$/./' -e 's/^/ /'; }
-	echo "Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/"
-	echo "Upstream-Name: kvorum"
-	printf '\nFiles: *\nCopyright: %s\nLicense: BSD-3-Clause\n' "$(sed -n 's/^Copyright (c) //p' LICENSE)"
-	field LICENSE
-	{
-		echo "the Go standard library=$(go env GOROOT)"
-		go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}}={{.Dir}}{{end}}{{end}}' ./cmd/kvorum | sort -u
-	} | while IFS='=' read -r module dir; do
-		printf '\nFiles: usr/bin/kvorum\nComment: contains %s\n' "$module"
-		file=$(find "$dir/" -maxdepth 1 -iname 'licen[sc]e*' | sort | head -1)
-		printf 'Copyright: %s\nLicense: of-%s\n' "$(sed -n 's/^ *Copyright *//p' "$file" | head -1)" "$(tr ' /' -- <<<"$module")"
-		field "$file"
-	done
-}
-
 # changes prints the newest commits as the changelog of this version.
 changes() {
 	printf 'kvorum (%s) unstable; urgency=medium\n\n' "$version"
@@ -56,7 +37,7 @@ root=$work/deb
 install -D -m 755 "$BINARY" "$root/usr/bin/kvorum"
 documents "$root/usr/share/doc/kvorum"
 rm "$root/usr/share/doc/kvorum/LICENSE"
-licenses >"$root/usr/share/doc/kvorum/copyright"
+tools/licenses.sh >"$root/usr/share/doc/kvorum/copyright"
 changes | gzip -9n >"$root/usr/share/doc/kvorum/changelog.gz"
 tools/describe.sh "$root/usr/share"
 gzip -9n "$root"/usr/share/man/man*/*
@@ -101,7 +82,7 @@ dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/kvorum_${version}_$arc
 
 install -D -m 755 "$BINARY" "$work/$name/bin/kvorum"
 documents "$work/$name"
-licenses >"$work/$name/LICENSES"
+tools/licenses.sh >"$work/$name/LICENSES"
 tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$work" -c "$name" |
 	gzip -n >"$dist/$name.tar.gz"
 

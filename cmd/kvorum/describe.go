@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/usage"
 	"kvorum/programs/cli"
+	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
 	"kvorum/programs/proxy"
@@ -15,7 +16,7 @@ import (
 
 // pages returns the descriptions of the programs that have one.
 func pages() map[string]*usage.Page {
-	return map[string]*usage.Page{"cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page()}
+	return map[string]*usage.Page{"cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page()}
 }
 
 // shortHelp explains programs that have neither a page nor the option --help.
@@ -28,6 +29,12 @@ keeps in it what it learns, so it must be able to write the file. It begins with
 one line for each master:
 
   sentinel monitor NAME ADDRESS PORT QUORUM
+`,
+	"container": `usage: kvorum container [COMMAND] [ARGUMENT]...
+
+The entry point of the container image. Without a command it starts a server, as
+the official images of Redis and Valkey and those of Bitnami do, with their
+arguments, variables and folders. See docs/ops/containers.md.
 `,
 	"version": "usage: kvorum version\n\nPrints the version of kvorum, and that of Redis whose commands it has.\n",
 	"help":    "usage: kvorum help [PROGRAM]\n\nPrints the list of programs, or all options of one of them.\n",

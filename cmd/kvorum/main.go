@@ -11,6 +11,8 @@ import (
 	"kvorum/process"
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
+	"kvorum/programs/container"
+	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
 	"kvorum/programs/proxy"
@@ -34,6 +36,8 @@ programs:
   check-aof check and repair an append-only log (arguments of redis-check-aof)
   check-rdb look at an RDB file (arguments of redis-check-rdb; --report)
   restore   give a server the data of a backup
+  health    say by the exit status whether a server lives, or is ready for clients
+  container the entry point of the container image
   completion  let bash, zsh or fish complete command lines
   manual    print a manual page: manual kvorum, manual server, manual cli
   version   print the version
@@ -43,7 +47,7 @@ A link whose name ends in -server, -sentinel, -cli, -benchmark, -check-aof, -che
 
 // byName maps the ending of the name the binary is started under to a program.
 var byName = map[string]string{"-server": "server", "-sentinel": "sentinel", "-cli": "cli", "-benchmark": "benchmark", "-check-aof": "check-aof", "-check-rdb": "check-rdb",
-	"-trib": "cluster", "-trib.rb": "cluster", "nutcracker": "proxy"}
+	"-trib": "cluster", "-trib.rb": "cluster", "nutcracker": "proxy", "entrypoint.sh": "container", "run.sh": "container"}
 
 func main() {
 	nameBuild()
@@ -62,8 +66,13 @@ func main() {
 
 // run runs a program; name is how the operator called it, for its messages.
 func run(name, program string, args []string) int {
+	if program == "container" {
+		return container.Main(name, args, server.Start)
+	}
 	if program != "server" && program != "sentinel" { // these two handle signals themselves
 		process.QuitEnds()
+	} else if container.Inside() {
+		return container.Serve(args, program == "sentinel", server.Start)
 	}
 	switch program {
 	case "server":
@@ -89,6 +98,8 @@ func run(name, program string, args []string) int {
 		return proxy.Main(name, args, server.Version, os.Stdout, os.Stderr)
 	case "restore":
 		return restore.Main(args, server.ReadConfig, os.Stdout, os.Stderr)
+	case "health":
+		return health.Main(args, os.Stdout)
 	case "version", "-v", "--version":
 		fmt.Println(server.VersionLine())
 		return 0

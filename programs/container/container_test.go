@@ -1,0 +1,79 @@
+package container
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/config"
+)
+
+// completed returns a configuration after fill has completed it, with some variables set.
+func completed(t *testing.T, fill func(*Setup) error, text string, variables ...string) (*config.Config, error) {
+	for _, v := range variables {
+		name, value, _ := strings.Cut(v, "=")
+		t.Setenv(name, value)
+	}
+	cfg := config.New(config.Options{})
+	load := func(lines string) error { return cfg.Load([]byte(lines), config.Loader{}) }
+	if err := load(text); err != nil {
+		t.Fatal(err)
+	}
+	return cfg, Completing(fill)(cfg, load)
+}
+
+func TestVariablesFillWhatTheConfigurationLeavesOpen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("secret", []byte("a \"b\"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct{ text, variables, want string }{
+		{"", "REDIS_PASSWORD_FILE=secret", `requirepass=a "b",masterauth=a "b",appendonly=yes,save=,protected-mode=no`},
+		{"port 7000\nappendonly no", "VALKEY_PASSWORD=p,VALKEY_PORT_NUMBER=8000,VALKEY_AOF_ENABLED=yes", "port=7000,appendonly=no"},
+		{"", "ALLOW_EMPTY_PASSWORD=true,REDIS_AOF_ENABLED=false,REDIS_RDB_POLICY=900#1 300#10", "appendonly=no,save=900 1 300 10"},
+		{"", "VALKEY_PASSWORD=p,VALKEY_REPLICATION_MODE=replica,VALKEY_PRIMARY_HOST=m,VALKEY_PRIMARY_PASSWORD=q", "replicaof=m 6379,masterauth=q"},
+		{"", "REDIS_PASSWORD=p,REDIS_TLS_ENABLED=yes,REDIS_TLS_AUTH_CLIENTS=false", "port=0,tls-port=6379,tls-auth-clients=no,tls-replication=yes"},
+		{"", "REDIS_PASSWORD=p,REDIS_TLS_ENABLED=yes,REDIS_PORT_NUMBER=6380", "port=6380,tls-port=6379"},
+	} {
+		t.Run(row.variables, func(t *testing.T) {
+			cfg, err := completed(t, (*Setup).bitnami, row.text, strings.Split(row.variables, ",")...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for pair := range strings.SplitSeq(row.want, ",") {
+				name, want, _ := strings.Cut(pair, "=")
+				if have, _ := cfg.Text(name); have != want {
+					t.Errorf("%s is %q, want %q", name, have, want)
+				}
+			}
+		})
+	}
+}
+
+func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
+	const log, dump = "appendonlydir/appendonly.aof.1.incr.aof", "dump.rdb"
+	for _, row := range []struct {
+		text  string
+		files []string // the oldest first
+		want  bool
+	}{
+		{"", nil, false}, {"", []string{log}, true}, {"", []string{"appendonly.aof"}, true}, {"", []string{dump, log}, true},
+		{"", []string{log, dump}, false}, {"appendonly no", []string{log}, false}, {"", []string{"appendonlydir/appendonly.aof.lock"}, false},
+	} {
+		t.Chdir(t.TempDir())
+		for i, name := range row.files {
+			written := time.Unix(int64(1e9+i), 0)
+			for _, err := range []error{os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o644), os.Chtimes(name, written, written)} {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		cfg, err := completed(t, func(s *Setup) error { s.Defaults(); return nil }, row.text)
+		if err != nil || cfg.Bool("appendonly") != row.want {
+			t.Errorf("%+v: appendonly is %v: %v", row, cfg.Bool("appendonly"), err)
+		}
+	}
+}

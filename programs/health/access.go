@@ -1,0 +1,139 @@
+package health
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvorum/certs"
+	"kvorum/client"
+	"kvorum/config"
+	"kvorum/programs/cli/link"
+	"kvorum/programs/manager/wire"
+)
+
+// answerMax is the longest wait for a connection, and then for each reply.
+const answerMax = 3 * time.Second
+
+// Access says how servers let a client in.
+type Access struct {
+	Port           int
+	User, Password string
+	TLS            *certs.Tool // nil: plain connections. The files are read for each connection, because they may change
+}
+
+// AccessOf returns how the server with this configuration lets a client in.
+func AccessOf(cfg *config.Config) Access {
+	a := Access{Port: int(cfg.Int("port")), Password: cfg.String("requirepass")}
+	if port := int(cfg.Int("tls-port")); port != 0 && (a.Port == 0 || cfg.Bool("tls-replication")) {
+		a.Port = port
+		a.TLS = &certs.Tool{CAFile: cfg.String("tls-ca-cert-file"), CADir: cfg.String("tls-ca-cert-dir")}
+		if cfg.Enum("tls-auth-clients") == "no" {
+			return a
+		}
+		a.TLS.CertFile, a.TLS.KeyFile = cfg.String("tls-cert-file"), cfg.String("tls-key-file")
+		if file := cfg.String("tls-client-cert-file"); file != "" {
+			a.TLS.CertFile, a.TLS.KeyFile = file, cfg.String("tls-client-key-file")
+		}
+	}
+	return a
+}
+
+// Dial connects to the server on a host and logs in. With port 0, host is the path of a Unix socket.
+// Errors: *wire.ReplyError if the server refuses the login. A server that needs no password is no error.
+func (a Access) Dial(host string) (*wire.Conn, error) {
+	to := link.Target{Host: host, Port: a.Port, Timeout: answerMax}
+	c := &wire.Conn{Address: client.Address(host, a.Port)}
+	if a.Port == 0 {
+		to.Socket, c.Address = host, host
+	}
+	var err error
+	if a.TLS != nil {
+		if to.TLS, err = a.TLS.Config(); err != nil {
+			return nil, err
+		}
+	}
+	conn, err := to.Connect()
+	if err != nil {
+		return nil, err
+	}
+	c.Conn = client.New(conn, answerMax)
+	if a.Password == "" {
+		return c, nil
+	}
+	_, err = c.Do(client.Login(a.User, a.Password)...)
+	var reply *wire.ReplyError
+	if err != nil && !(errors.As(err, &reply) && strings.Contains(reply.Text, "without any password configured")) {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// NoteVariable is the variable that names the file of the Note. The container image sets it.
+const NoteVariable = "KVORUM_HEALTH_FILE"
+
+// Note is what a starting process tells the health checks of its container, so that these need no options.
+type Note struct {
+	Host string // address of the server in the container; with port 0 the path of its Unix socket
+	Access
+	Waiting   string // why the server does not serve yet; "" if nothing keeps it from serving
+	NeedsPods bool   // the server waits for pods that Kubernetes may start only when this pod is ready
+	Joining   bool   // the server runs, and has not found its place in its cluster yet
+}
+
+// NoteOf returns the Note of the server with this configuration.
+func NoteOf(cfg *config.Config) Note {
+	n := Note{Host: "127.0.0.1", Access: AccessOf(cfg)}
+	if bind := cfg.Bind(); n.Port == 0 {
+		n.Host = cfg.String("unixsocket")
+	} else if len(bind) > 0 {
+		switch first := strings.TrimPrefix(bind[0], "-"); first {
+		case "*", "0.0.0.0":
+		case "::*", "::":
+			n.Host = "::1"
+		default:
+			n.Host = first
+		}
+	}
+	return n
+}
+
+// Leave writes the Note to the file that NoteVariable names, for this user only. Without the variable it does nothing.
+func (n Note) Leave() error {
+	path := os.Getenv(NoteVariable)
+	if path == "" {
+		return nil
+	}
+	text, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name()) // the first error is the one to report
+	}
+	return err
+}
+
+// readNote fills in what the Note of this container says. Without a Note it changes nothing.
+func readNote(n *Note) error {
+	text, err := os.ReadFile(os.Getenv(NoteVariable))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, n)
+}
