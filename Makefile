@@ -17,6 +17,7 @@
 #                         over, 400 masters that fail at once, and a cluster of 1000 nodes
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make metrics          the board and the alerts of contrib with a real Prometheus
+#   make move             a pool moves to a cluster while each process is killed at each step
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            side by side with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
@@ -67,7 +68,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos metrics sim bench suite suite-src package package-try image image-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos metrics move sim bench suite suite-src package package-try image image-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -200,6 +201,9 @@ chaos:
 metrics:
 	@tools/deps.sh prometheus
 	KVORUM_PROMETHEUS=1 $(GO) test -count=1 $(HANGS) ./test/metrics
+
+move: deps
+	KVORUM_MOVES=all $(GO) test -count=1 -timeout 1800s -v ./test/move
 
 suite: suite-src build
 	$(GO) run ./test/suite -src $(SRC) $(SUITEFLAGS)

@@ -105,7 +105,9 @@ func (b *branch) findPeers() {
 			readers = append(readers, b.peerOf(s))
 			b.peerOf(s).inLayout = true
 		}
-		b.masters, b.readers = append(b.masters, master), append(b.readers, readers)
+		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
+			b.masters[len(b.masters)-1] = b.nobody
+		}
 		if !sh.ejected && !addresses[master.address()] {
 			addresses[master.address()] = true
 			b.all = append(b.all, master)
@@ -122,6 +124,9 @@ func (b *branch) findPeers() {
 // use takes a new layout into use.
 func (b *branch) use(l *layout) {
 	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
+	if b.layout.held && !l.held {
+		before, b.nobody.away = b.all, away{} // the next request without a master has all its time to wait
+	}
 	b.layout = l
 	b.findPeers()
 	for _, p := range before {

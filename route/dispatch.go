@@ -99,6 +99,9 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 		if r.byText {
 			s.branch.noteScript(args[1])
 		}
+		if r.way == toKeys {
+			s.noteSlots("", r, args, key)
+		}
 		if lp.apart(s.layout, r, args, place) && !s.toleratesApart(r) {
 			s.Answer(errApart(s.layout))
 			return

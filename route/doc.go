@@ -11,6 +11,8 @@
 //	shared by all loops   Pool    its layout: which server has which keys    server   address, ejection
 //	of one loop           branch  its clients, subscriptions, waiting keys   peer     links, counters
 //
+// The keys of a pool can move to a cluster while clients go on (moving.go).
+//
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs

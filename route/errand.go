@@ -86,7 +86,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 	if why == moved {
 		b.pool.hurry()
 	}
-	if address := redirection(reply, p.address()); (why == moved || why == asked) && address != "" && try%(hopsAtOnce+1) < hopsAtOnce {
+	if address := redirection(reply, p.address()); (why == moved || why == asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
 		e.to, e.asking = b.peerAt(address), why == asked
 		return true
 	}

@@ -8,6 +8,7 @@ import (
 	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/resp"
+	"kvorum/route/move"
 )
 
 // step is one request of the greeting of a link.
@@ -48,6 +49,9 @@ func (k *link) greeting() (steps []step) {
 	if k.kind.replica && o.Kind == Cluster {
 		steps = append(steps, step{words: []string{"READONLY"}})
 	}
+	if o.Move != nil && s.inCluster { // a move back ends the connections that have this name
+		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", move.LinkName(o.Name)}})
+	}
 	switch {
 	case k.kind.use == private:
 		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
@@ -87,6 +91,10 @@ func (k *link) greeted() {
 
 // acceptGreeting reads the replies to the greeting and returns how many bytes it has consumed.
 func (k *link) acceptGreeting(in []byte) (consumed int) {
+	if len(k.greets) == 0 { // the link waits for checkSide
+		k.fail("it has sent a reply that nobody asked for")
+		return 0
+	}
 	for ; len(k.greets) > 0; k.greets = k.greets[1:] {
 		var c resp.ReplyCutter
 		n, ended, err := c.Next(in[consumed:])
@@ -107,6 +115,12 @@ func (k *link) acceptGreeting(in []byte) (consumed int) {
 			k.id = bytes.Clone(bytes.TrimSpace(reply[1:]))
 		}
 		consumed += n
+	}
+	if pool := k.peer.branch.pool; pool.checksLinks.Load() {
+		if w := pool.watcher.Load(); w != nil {
+			k.checkSide(w)
+			return consumed
+		}
 	}
 	k.greeted()
 	return consumed

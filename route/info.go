@@ -228,6 +228,14 @@ func (b *branch) proxySection(c *census) *section {
 	if f := b.pool.follower.Load(); f != nil && f.Problem() != "" {
 		s.set("problem", f.Problem())
 	}
+	if w := b.pool.watcher.Load(); w != nil {
+		b.pool.mu.Lock()
+		s.set("move", b.pool.entry.String())
+		b.pool.mu.Unlock()
+		if problem := w.Problem(); problem != "" {
+			s.set("problem", problem)
+		}
+	}
 	roles := map[string]string{}
 	for i, sh := range l.shards {
 		for _, r := range sh.readers {

@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/slot"
 
+	"kvorum/route/move"
 	"kvorum/route/place"
 	"kvorum/route/view"
 )
@@ -17,6 +18,7 @@ type layout struct {
 	places *place.Map // without the ejected servers; nil for a cluster
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	stamp  uint32     // checksum of the masters and their keys; the same in all proxies of a deployment
+	held   bool       // no key has a master until the entry of a move says where the keys are
 }
 
 // shard is a part of the keys with its servers.
@@ -55,7 +57,7 @@ func (l *layout) placeCount() int { return max(len(l.slots), len(l.shards)) }
 
 // lay returns the layout that follows from the options, the view and the ejections. pool.mu is held.
 func (pool *Pool) lay() *layout {
-	l := &layout{setup: pool.setup, places: pool.setup.places}
+	l := &layout{setup: pool.setup, places: pool.setup.places, held: pool.entryAwaited || pool.entry.Step == move.Closing}
 	o, before := l.options, pool.servers
 	pool.servers = map[serverKey]*server{}
 	serverAt := func(name, address string) *server {

@@ -69,10 +69,20 @@ type PoolOptions struct {
 
 	Clients ClientOptions
 
+	Move *MoveOptions // nil unless the keys are going to move to a cluster, or have moved
+
 	Unused []string // directives of the file that have no effect, for the log
 
 	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
 	SlowlogMax int           // entries of the slow log
+}
+
+// MoveOptions name the cluster that the keys of a pool move to.
+type MoveOptions struct {
+	Nodes  []place.Server
+	Access Access
+
+	sameTags bool // keys with the same hash tag of a cluster are on the same old server, too
 }
 
 // ClientOptions say who may be a client of a pool, and what a client may do.
@@ -100,20 +110,20 @@ type Limits struct {
 const timeoutDefault = 2 * time.Second
 
 // follows reports whether the masters of the pool may change.
-func (o *PoolOptions) follows() bool { return o.Kind != Fixed }
+func (o *PoolOptions) follows() bool { return o.Kind != Fixed || o.Move != nil }
 
 // replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.
 func (o *PoolOptions) replyTimeout() int64 {
-	if o.follows() {
-		return int64(o.patience())
+	if o.Kind != Fixed && o.Timeout == 0 {
+		return int64(timeoutDefault)
 	}
 	return int64(o.Timeout)
 }
 
 // patience returns how long the proxy waits for a connection, or for a master.
 func (o *PoolOptions) patience() time.Duration {
-	if o.Timeout > 0 {
+	if o.Timeout > 0 && o.Move == nil {
 		return o.Timeout
 	}
-	return timeoutDefault
+	return max(o.Timeout, timeoutDefault)
 }

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -105,6 +106,9 @@ func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
 func (b *branch) whyNobody() []byte {
 	if b.loop.proxy.node != nil {
 		return errorReply("-CLUSTERDOWN Hash slot not served")
+	}
+	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
+		return errorReply(cmp.Or(w.Problem(), "the move to the cluster is not decided yet"))
 	}
 	f := b.pool.follower.Load()
 	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {

@@ -13,6 +13,7 @@ import (
 	"kvorum/client"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/route/move"
 	"kvorum/route/place"
 	"kvorum/route/view"
 )
@@ -25,13 +26,18 @@ type Pool struct {
 	follower     atomic.Pointer[view.Follower]
 	certificates atomic.Pointer[tls.Config] // for the next client
 
+	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
+	checksLinks atomic.Bool                  // a new link waits for a look at the entry of the move
+	refused     refusedCommands
+
 	scripts  scriptTexts
 	audience audience
 	slowlog  slowlog
 	quotas   quotas
 
 	mu         sync.Mutex // guards the fields below, and the failures of the servers
-	setup      *setup
+	given      *setup     // as the file says
+	setup      *setup     // given, or what follows from it when the keys have moved to a cluster
 	listener   *netloop.Listener
 	view       *view.View            // what the follower has told last; nil before its first word
 	servers    map[serverKey]*server // the servers of the layout
@@ -39,6 +45,10 @@ type Pool struct {
 	endFollow  context.CancelFunc // ends the follower and the questions to ejected servers
 	background context.Context    // ended by endFollow
 	ejects     int64              // how often a server was ejected
+
+	entry        move.Entry         // what the watcher has told last
+	entryAwaited bool               // the pool has begun with PoolOptions.Move, and the watcher has told nothing yet
+	endWatch     context.CancelFunc // ends the watcher; nil if there has been none
 
 	apart   atomic.Int64 // commands that named keys of several servers and went to one of them
 	apartAt atomic.Int64 // netloop.Server.Mono of the newest line in the log about them; 0: there is none
@@ -55,6 +65,9 @@ type setup struct {
 func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) {
 	o := *given
 	s = &setup{options: &o}
+	if o.Move != nil {
+		o.Move = &MoveOptions{o.Move.Nodes, o.Move.Access, o.Place.Tag == "{}"}
+	}
 	if o.Kind != Cluster {
 		s.places, err = place.New(o.Place)
 	}
@@ -70,7 +83,8 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 
 // newPool returns a pool that neither listens nor follows its masters yet.
 func newPool(p *Proxy, s *setup) *Pool {
-	pool := &Pool{proxy: p, name: s.options.Name, setup: s}
+	pool := &Pool{proxy: p, name: s.options.Name, given: s, setup: s, entryAwaited: s.options.Move != nil}
+	pool.checksLinks.Store(pool.entryAwaited)
 	pool.layout = pool.lay()
 	for _, lp := range p.loops {
 		pool.branches = append(pool.branches, newBranch(lp, pool, pool.layout))
@@ -115,6 +129,7 @@ func (pool *Pool) start() {
 		Cluster:   "follows a cluster",
 	}
 	pool.proxy.log.Noticef("Pool %s listens on %s and %s", pool.name, pool.listener.Addr(), what[o.Kind])
+	pool.watchMove()
 	pool.follow()
 	pool.publish()
 }
@@ -162,12 +177,15 @@ func (pool *Pool) hurry() {
 	if f := pool.follower.Load(); f != nil {
 		f.Hurry()
 	}
+	if w := pool.watcher.Load(); w != nil {
+		w.Hurry()
+	}
 }
 
 // change gives the event loops a new layout if it differs from theirs. pool.mu is held.
 func (pool *Pool) change() {
 	old, now := pool.layout, pool.lay()
-	if old.setup == now.setup && old.stamp == now.stamp && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
+	if old.setup == now.setup && old.stamp == now.stamp && old.held == now.held && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
 		return
 	}
 	pool.layout = now

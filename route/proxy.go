@@ -99,7 +99,7 @@ var commandTable = sync.OnceValues(func() (*command.Table, error) { return comma
 // Listen opens the sockets of all pools.
 func (p *Proxy) Listen() error {
 	for _, pool := range p.pools {
-		ln, err := pool.listen(pool.setup.options)
+		ln, err := pool.listen(pool.given.options)
 		if err != nil {
 			return err
 		}

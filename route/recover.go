@@ -124,10 +124,18 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 
 // executeParts does what execute does for a command that may be split. whole is the errand for all of the request.
 func (j *job) executeParts(r *rule, args [][]byte, whole *errand) []byte {
+	if j.branch.layout.options.Move != nil {
+		return j.executeByKey(r, args)
+	}
 	var p parts
 	if p.divide(j.branch.layout, args, r.step); len(p.list) == 1 {
 		return j.run(whole)
 	}
+	return j.runParts(r, args, &p)
+}
+
+// runParts has the parts of a request executed one after the other, and returns the reply to the request.
+func (j *job) runParts(r *rule, args [][]byte, p *parts) []byte {
 	p.write(r, args)
 	answers := make([][]byte, len(p.list))
 	for i := range p.list {

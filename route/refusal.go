@@ -56,12 +56,22 @@ func refusalOf(reply []byte, o *PoolOptions) refusal {
 		return notRefused
 	}
 	text := errorText(reply)
+	if o.Move != nil && refusesForMove(text) {
+		return unable
+	}
 	for _, r := range refusals {
-		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Kind == Cluster) {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Kind == Cluster || o.Move != nil) {
 			return r.why
 		}
 	}
 	return notRefused
+}
+
+// refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 7.0
+// wraps the error of a script; the script has changed nothing, because its first write is refused.
+func refusesForMove(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("NOREPLICAS Not enough good")) ||
+		bytes.HasPrefix(text, []byte("ERR Error running script")) && bytes.Contains(text, []byte("-READONLY You can't write against a read only"))
 }
 
 // errorText returns an error reply without its dash and its line end; of a refused EXEC the reason.

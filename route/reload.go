@@ -23,7 +23,7 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 		} else if err == nil {
 			pools[i] = newPool(p, s)
 		}
-		if old := pools[i]; err == nil && (old.listener == nil || old.setup.options.Listen.Addr != o.Listen.Addr) {
+		if old := pools[i]; err == nil && (old.listener == nil || old.given.options.Listen.Addr != o.Listen.Addr) {
 			listeners[i], err = old.listenInstead(o, before)
 		}
 		if setups[i] = s; err != nil {
@@ -54,11 +54,16 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 
 // canBecome returns an error if the pool cannot get other options while it runs.
 func (pool *Pool) canBecome(o *PoolOptions) error {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
 	if pool.setup.options.Memcached != o.Memcached {
 		return fmt.Errorf("pool %s: changing between Redis and memcached needs a restart", o.Name)
 	}
 	if old := pool.setup.options; old.Listen.Addr == o.Listen.Addr && (old.Clients.TLS == nil) != (o.Clients.TLS == nil) {
 		return fmt.Errorf("pool %s: turning TLS on or off at the same address needs a restart", o.Name)
+	}
+	if pool.entry.InCluster && o.Move == nil && o.Kind != Cluster {
+		return fmt.Errorf("pool %s: its keys have moved to the cluster of moves_to: keep this line, or make the pool one with cluster: true", o.Name)
 	}
 	return nil
 }
@@ -66,7 +71,7 @@ func (pool *Pool) canBecome(o *PoolOptions) error {
 // listenInstead does what listen does, unless one of the running pools has the address.
 func (pool *Pool) listenInstead(o *PoolOptions, running []*Pool) (*netloop.Listener, error) {
 	for _, other := range running {
-		if other.setup.options.Listen.Addr == o.Listen.Addr {
+		if other.given.options.Listen.Addr == o.Listen.Addr {
 			return nil, fmt.Errorf("pool %s: pool %s listens on %s; give the address up first, and read the file again then", o.Name, other.name, o.Listen.Addr)
 		}
 	}
@@ -77,20 +82,29 @@ func (pool *Pool) listenInstead(o *PoolOptions, running []*Pool) (*netloop.Liste
 func (pool *Pool) become(s *setup, ln *netloop.Listener) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	old, o, log := pool.setup.options, s.options, pool.proxy.log
+	o, log := s.options, pool.proxy.log
 	if ln != nil {
 		_ = pool.listener.Close() // the pool has another socket, whatever becomes of this one
 		pool.listener = ln
 		log.Noticef("Pool %s listens on %s", pool.name, ln.Addr())
 	}
-	if text := describeChange(pool.setup, s); text != "" {
-		log.Noticef("Pool %s: %s", pool.name, text)
-	}
 	if o.Clients.TLS != nil {
 		pool.certificates.Store(o.Clients.TLS)
 	}
+	pool.given = s
+	pool.watchMove()
+	s = pool.currentSetup()
+	if text := describeChange(pool.setup, s); text != "" {
+		log.Noticef("Pool %s: %s", pool.name, text)
+	}
+	pool.adopt(s)
+}
+
+// adopt makes a pool use the servers of another setup. pool.mu is held.
+func (pool *Pool) adopt(s *setup) {
+	old, o := pool.setup.options, s.options
 	pool.endFollow()
-	if old.Access != o.Access || old.DB != o.DB {
+	if old.Access != o.Access || old.DB != o.DB || (old.Kind == Cluster) != (o.Kind == Cluster) {
 		pool.servers = nil // their links are of no use any more
 	}
 	if old.Kind != o.Kind || o.Kind != Cluster && !reflect.DeepEqual(old.Place.Servers, o.Place.Servers) {
@@ -113,6 +127,9 @@ func (pool *Pool) end() {
 	pool.proxy.log.Noticef("Pool %s has ended", pool.name)
 	_ = pool.listener.Close() // nothing is left to do about a socket that does not close
 	pool.endFollow()
+	if pool.endWatch != nil {
+		pool.endWatch()
+	}
 	for _, b := range pool.branches {
 		b.loop.net.Post(b.end)
 	}

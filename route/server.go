@@ -28,6 +28,8 @@ type server struct {
 	access Access
 	db     int // PoolOptions.DB
 
+	inCluster bool // the server is a node of a cluster
+
 	failing atomic.Bool // failures is not 0
 	// Pool.mu guards the fields below.
 	failures int       // failures in a row
@@ -37,7 +39,7 @@ type server struct {
 }
 
 func newServer(pool *Pool, o *PoolOptions, key serverKey) *server {
-	s := &server{serverKey: key, pool: pool, title: key.address, access: o.Access, db: o.DB}
+	s := &server{serverKey: key, pool: pool, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster}
 	if key.name != "" && key.name != key.address {
 		s.title = key.name + " (" + key.address + ")"
 	}

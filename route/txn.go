@@ -106,7 +106,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 	if first == nil {
 		first = s.loop.firstKey(r, args)
 	}
-	if s.loop.apart(l, r, args, l.placeOf(first)) {
+	if s.noteSlots("MULTI", r, args, first); s.loop.apart(l, r, args, l.placeOf(first)) {
 		return string(errApart(l))
 	}
 	return ""
@@ -210,7 +210,7 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 		return append([]byte(execRefused), errApart(l)[1:]...)
 	case !j.updateWatchLink():
 		return aborted.B
-	case l.options.Kind != Cluster && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
+	case (l.options.Kind != Cluster || !w.link.peer.server.inCluster) && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
 		return aborted.B // another master has the keys now, and nobody has watched them there
 	}
 	k := w.link
@@ -265,6 +265,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if j.txn != nil {
 		return lineReply("-ERR WATCH inside MULTI is not allowed")
 	}
+	j.noteSlots("", r, args, args[1])
 	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watchesElsewhere(args[1]) {
 		j.unwatch()
 		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check

@@ -95,6 +95,9 @@ func readsAtOnce(s *session, r *rule, args [][]byte) bool {
 func (j *job) waitForKeys(r *rule, args [][]byte) []byte {
 	l, t, key := j.branch.layout, j.timeoutOf(r, args), j.loop.firstKey(r, args)
 	apart := j.loop.apart(l, r, args, l.placeOf(key))
+	if l.options.Move != nil && j.sourcesOf(r, args, t.at) == nil {
+		j.noteSlots("", r, args, key)
+	}
 	if r.spec.Name == "xread" && t.at != 0 && (apart || l.options.follows()) {
 		if problem := j.fixLastIDs(r, args); problem != nil {
 			return problem

@@ -25,11 +25,7 @@ func (r *Recoder) For(valkey bool, payload []byte) []byte {
 	if from < VersionTimed || valkey == (from >= VersionValkeyMin) {
 		return payload
 	}
-	if r.arena == nil {
-		r.arena = mem.NewArena()
-		r.builder.Limits = DefaultLimits()
-	}
-	rec, err := r.builder.BuildPayload(r.arena, []byte("value"), payload, 0, false)
+	rec, err := r.build([]byte("value"), payload)
 	if err != nil {
 		return payload
 	}
@@ -40,6 +36,26 @@ func (r *Recoder) For(valkey bool, payload []byte) []byte {
 	r.out, r.frames = r.finisher.AppendDump(r.out[:0], r.frames, rec, &form, Options{Compress: true})
 	object.Free(rec)
 	return r.out
+}
+
+// AppendCommands appends the commands that give a key that does not exist the value in a payload, for servers that cannot read the payload.
+func (r *Recoder) AppendCommands(dst, key, payload []byte) ([]byte, error) {
+	rec, err := r.build(key, payload)
+	if err != nil {
+		return dst, err
+	}
+	defer object.Free(rec)
+	form := Form{Version: VersionMax}
+	r.frames = form.StageKey(r.frames[:0], rec)
+	return new(Commander).Append(dst, r.frames), nil
+}
+
+func (r *Recoder) build(key, payload []byte) (mem.Handle, error) {
+	if r.arena == nil {
+		r.arena = mem.NewArena()
+		r.builder.Limits = DefaultLimits()
+	}
+	return r.builder.BuildPayload(r.arena, key, payload, 0, false)
 }
 
 // Close frees the memory outside of Go's heap.

@@ -56,16 +56,17 @@ var layout = []room{
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
+	{folder: "route/move", zone: shell, sees: []string{"base", "resp", "route/place", "programs/manager/plan", "client"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "route", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/pools", "route/view"}},
+		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/place", "route/pools", "route/view", "route/move"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

@@ -26,7 +26,7 @@ func commands() []subcommand {
 		{"meet", -1, (*session).meetAll, "host1:port1 ... hostN:portN", ""},
 		{"call", -2, (*session).call, "host:port command arg arg .. arg", "only-masters,only-replicas"},
 		{"set-timeout", 2, (*session).setTimeout, "host:port milliseconds", ""},
-		{"import", 1, (*session).importKeys, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,resume"},
+		{"import", 1, (*session).importKeys, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,resume,from-pool <arg>,pool <arg>,strays <leave|take>,hold <arg>,back,close"},
 		{"backup", 2, (*session).backup, "host:port backup_directory", ""},
 		{"help", 0, (*session).help, "", ""},
 	}
@@ -81,7 +81,7 @@ func Page() *usage.Page {
 			{Name: "meet", Args: "NODE...", Help: "reunite nodes whose addresses have changed"},
 			{Name: "call", Args: "NODE WORD...", Help: "send a command to all nodes"},
 			{Name: "set-timeout", Args: "NODE MS", Help: "change cluster-node-timeout of all nodes"},
-			{Name: "import", Args: "NODE", Help: "copy a server, a cluster or a file into the cluster"},
+			{Name: "import", Args: "NODE", Help: "copy a server, a cluster, a pool or a file into the cluster"},
 			{Name: "backup", Args: "NODE FOLDER", Help: "save the data of all masters"},
 			{Name: "help", Help: "show the options of each command"},
 		},

@@ -29,8 +29,10 @@ func (s *session) importKeys(words []string) error {
 	if err := s.checkImport(); err != nil {
 		return err
 	}
-	what := s.from + s.fromFile + s.fromMaster
-	s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
+	what := s.from + s.fromFile + s.fromMaster + s.pool.source()
+	if !s.pool.back && !s.pool.close {
+		s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
+	}
 	if err := s.open(first); err != nil {
 		return err
 	}
@@ -60,13 +62,16 @@ func (s *session) importKeys(words []string) error {
 	if s.fromFile != "" {
 		return s.importFile(ctx, job)
 	}
+	if s.pool.source() != "" {
+		return s.importPool(job)
+	}
 	return s.importServers(job)
 }
 
 // checkImport returns an error if the options of import do not fit together.
 func (s *session) checkImport() error {
 	given := 0
-	for _, o := range []string{s.from, s.fromFile, s.fromMaster} {
+	for _, o := range []string{s.from, s.fromFile, s.fromMaster, s.pool.file} {
 		if o != "" {
 			given++
 		}
@@ -75,13 +80,13 @@ func (s *session) checkImport() error {
 	case given == 0:
 		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
 	case given > 1:
-		return usageError("[ERR] Options --cluster-from, --from-master and --from-file exclude each other.")
+		return usageError("[ERR] Options --cluster-from, --from-master, --from-pool and --from-file exclude each other.")
 	case (s.fromMaster == "") != (s.fromSentinels == ""):
 		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
 	case s.pattern != "" && s.fromFile == "" && !s.copy:
 		return usageError("[ERR] Only all keys can be moved: --pattern needs --cluster-copy.")
 	}
-	return nil
+	return s.checkPoolOptions()
 }
 
 // journalPath returns where the notes about an import are, by which it can be continued.
@@ -170,7 +175,8 @@ func (s *session) importServers(job *ingest.Job) error {
 	}
 	var source *node
 	if s.fromMaster != "" {
-		source, err = s.askSentinels(login)
+		sentinels := wire.Login{User: s.sentinelUser, Password: s.sentinelPassword, On: s.sentinelPassword != "", TLS: login.TLS}
+		source, err = askSentinels(strings.Split(s.fromSentinels, ","), sentinels, s.fromMaster)
 	} else if source, err = parseAddress(s.from); err != nil {
 		err = usageError("[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
 	}
@@ -197,6 +203,14 @@ func (s *session) importServers(job *ingest.Job) error {
 
 // importFrom runs the import of servers.
 func (s *session) importFrom(job *ingest.Job) error {
+	if err := s.announceServers(job); err != nil || s.dryRun {
+		return err
+	}
+	return job.Run()
+}
+
+// announceServers does what announceImport does for the sources of a job.
+func (s *session) announceServers(job *ingest.Job) error {
 	sizes := map[int]int64{}
 	for _, from := range job.Sources {
 		c, err := wire.Dial(from.Host, from.Port, from.Login)
@@ -212,10 +226,7 @@ func (s *session) importFrom(job *ingest.Job) error {
 			sizes[db] += keys
 		}
 	}
-	if err := s.announceImport(job, sizes); err != nil || s.dryRun {
-		return err
-	}
-	return job.Run()
+	return s.announceImport(job, sizes)
 }
 
 // sourceLogin returns how the imported server lets somebody in.
@@ -233,27 +244,27 @@ func (s *session) sourceLogin() (l wire.Login, err error) {
 }
 
 // askSentinels asks Sentinels for the address of a master, one after the other until one knows it.
-func (s *session) askSentinels(login wire.Login) (*node, error) {
+func askSentinels(addresses []string, login wire.Login, master string) (*node, error) {
 	var reasons []string
-	for address := range strings.SplitSeq(s.fromSentinels, ",") {
+	for _, address := range addresses {
 		sentinel, err := parseAddress(strings.TrimSpace(address))
 		if err != nil {
 			return nil, usageError(fmt.Sprintf("[ERR] %q is no address of a Sentinel. --from-sentinels takes them with commas: 10.0.0.1:26379,10.0.0.2:26379", address))
 		}
-		c, err := wire.Dial(sentinel.Host, sentinel.Port, wire.Login{User: s.sentinelUser, Password: s.sentinelPassword, On: s.sentinelPassword != "", TLS: login.TLS})
+		c, err := wire.Dial(sentinel.Host, sentinel.Port, login)
 		if err == nil {
-			v, errReply := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.fromMaster)
+			v, errReply := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", master)
 			c.Close()
 			if err = errReply; err == nil && len(v.Elems) == 2 {
 				return parseAddress(string(v.Elems[0].Str), string(v.Elems[1].Str))
 			}
 			if err == nil {
-				err = fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), s.fromMaster)
+				err = fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), master)
 			}
 		}
 		reasons = append(reasons, err.Error())
 	}
-	return nil, fmt.Errorf("[ERR] No Sentinel tells the address of the master %s:\n%s", s.fromMaster, strings.Join(reasons, "\n"))
+	return nil, fmt.Errorf("[ERR] No Sentinel tells the address of the master %s:\n%s", master, strings.Join(reasons, "\n"))
 }
 
 // sourceCluster makes all masters of a cluster the sources of an import.

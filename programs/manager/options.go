@@ -46,6 +46,8 @@ type options struct {
 	fromSentinels          string      // addresses of these Sentinels
 	sentinelUser           string      // login at these Sentinels
 	sentinelPassword       string
+	pool                   poolOptions
+	databasesGiven         bool
 	databases              []int  // databases to import; nil for all
 	pattern                string // only keys that match
 	copy                   bool   // the source keeps its keys
@@ -117,6 +119,7 @@ func optionSections() []optionSection {
 		}},
 		{"For reshard, rebalance and drain", moveRows},
 		{"For import", importRows},
+		{"For import of a pool behind proxies", poolRows},
 	}
 }
 
@@ -196,7 +199,7 @@ var importRows = []option{
 }
 
 func setDatabases(o *options, v string) error {
-	o.databases = nil
+	o.databases, o.databasesGiven = nil, true
 	if v == "all" {
 		return nil
 	}

@@ -67,6 +67,9 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	case len(p.Sentinels) > 0:
 		o.Kind = route.Sentinels
 	}
+	if p.MovesTo != nil {
+		o.Move = &route.MoveOptions{Nodes: p.MovesTo, Access: route.Access{User: p.MovesToUser, Password: p.MovesToAuth}}
+	}
 	if !p.ServerUsers || p.ACLFile != "" {
 		o.Clients.Password = p.RedisAuth
 	}
@@ -88,9 +91,16 @@ func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
 			return err
 		}
 	}
-	if t := p.ServerTLS; p.EncryptServers {
-		o.Access.TLS, err = (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config()
-		o.SentinelAccess.TLS = o.Access.TLS
+	if !p.EncryptServers && !p.MovesToTLS {
+		return nil
+	}
+	t := p.ServerTLS
+	config, err := (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config()
+	if p.EncryptServers {
+		o.Access.TLS, o.SentinelAccess.TLS = config, config
+	}
+	if p.MovesToTLS {
+		o.Move.Access.TLS = config
 	}
 	return err
 }

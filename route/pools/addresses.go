@@ -35,6 +35,27 @@ func (p *Pool) addSentinels(v string) string {
 	return ""
 }
 
+func (p *Pool) addMovesTo(v string) string {
+	nodes, problem := Nodes(v)
+	p.MovesTo = append(p.MovesTo, nodes...)
+	return problem
+}
+
+// Nodes reads addresses HOST:PORT of nodes of a cluster that are separated by spaces or commas. problem is "" if nothing is wrong.
+func Nodes(v string) (nodes []place.Server, problem string) {
+	for word := range strings.FieldsFuncSeq(v, func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+		s, ok := node(word)
+		if !ok || s.Port == 0 {
+			return nil, fmt.Sprintf("%q must be HOST:PORT of a node of the cluster, like 127.0.0.1:7000, without a weight or a name", word)
+		}
+		nodes = append(nodes, s)
+	}
+	if nodes == nil {
+		return nil, fmt.Sprintf("%q has no address: write HOST:PORT of a node of the cluster, like 127.0.0.1:7000", v)
+	}
+	return nodes, ""
+}
+
 // addNode reads a server of a cluster: HOST:PORT or /PATH, which may have the weight 1 and a name as other servers do.
 func (p *Pool) addNode(v string) string {
 	address, name, _ := strings.Cut(v, " ")

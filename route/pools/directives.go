@@ -43,6 +43,11 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"cluster":       func(p *Pool, v string) string { return boolean(&p.Cluster, v) },
 	"keys_apart":    func(p *Pool, v string) string { return either(&p.RefuseApart, v, "first_server", "refuse") },
 
+	"moves_to":      (*Pool).addMovesTo,
+	"moves_to_user": func(p *Pool, v string) string { p.MovesToUser = v; return "" },
+	"moves_to_auth": func(p *Pool, v string) string { p.MovesToAuth = v; return "" },
+	"moves_to_tls":  func(p *Pool, v string) string { return boolean(&p.MovesToTLS, v) },
+
 	"read_from":       func(p *Pool, v string) string { return either(&p.ReadReplicas, v, "master", "replicas") },
 	"replica_lag_max": func(p *Pool, v string) string { return number(&p.ReplicaLagMaxMs, v) },
 	"zone":            func(p *Pool, v string) string { p.Zone = v; return "" },
@@ -65,10 +70,10 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 }
 
 // lists are the directives whose value may be a list. The function in directives is called for each element.
-var lists = []string{"sentinels", "servers", "user_limits"}
+var lists = []string{"moves_to", "sentinels", "servers", "user_limits"}
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
-var onlyForRedis = []string{"keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
+var onlyForRedis = []string{"moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
 
 // directiveNames returns all directives for a message.
 func directiveNames() string {

@@ -11,6 +11,7 @@
 //
 //	sentinels, sentinel_user, sentinel_auth     Sentinels say where the masters are
 //	cluster                                     the servers are the first nodes of a cluster to ask
+//	moves_to, moves_to_...                      the cluster that the keys are going to move to
 //	redis_user                                  the name that goes with redis_auth
 //	keys_apart                                  commands that need keys of several servers at one moment
 //	read_from, replica_lag_max, zone            reading from replicas
@@ -28,7 +29,7 @@
 //     version 0.5.0, a pool on a host that has no address yet, and tabs in some places.
 //  3. Each error says what to do, and names the line if there is one.
 //
-// A pool with sentinels, user_limits or cluster: true may write its lists in any form: a line for each element,
+// A pool with sentinels, moves_to, user_limits or cluster: true may write its lists in any form: a line for each element,
 // [a, b], or a single value. A directive of the table above that would have no effect is an error.
 //
 // YAML is read with go.yaml.in/yaml/v4. It is developed by the YAML project, and a port of libyaml, the
@@ -65,6 +66,11 @@ type Pool struct {
 	SentinelUser string   // name for SentinelAuth; empty: the user default
 	SentinelAuth string   // password of the Sentinels; or empty
 	Cluster      bool     // Servers are only the first nodes to ask, and all have the weight 1
+
+	MovesTo     []place.Server // some nodes of the cluster that the keys move to; or empty
+	MovesToUser string         // name for MovesToAuth; empty: the user default
+	MovesToAuth string         // password of these nodes; or empty
+	MovesToTLS  bool           // connections to these nodes are encrypted, with the certificates of ServerTLS
 
 	// RefuseApart: a command that needs keys of several servers at one moment gets an error. Otherwise it goes to the
 	// server of its first key. Always true in a cluster.
@@ -193,7 +199,7 @@ func newPool(e *entry) (Pool, error) {
 	}
 	follows := p.Cluster || len(p.Sentinels) > 0
 	switch {
-	case !follows && p.UserLimits == nil && e.listProblem != nil:
+	case !follows && p.UserLimits == nil && p.MovesTo == nil && e.listProblem != nil:
 		return p, e.listProblem
 	case lines["listen"] == 0:
 		return p, &Error{e.line, fmt.Sprintf("the pool %s does not say where it listens: add a line like listen: 127.0.0.1:22121", p.Name)}
@@ -236,8 +242,10 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		bySlots       = "cannot be used with cluster: true, since a cluster places its keys by slots: remove the line"
 		needsReplicas = "needs read_from: replicas in the same pool: add that line, or remove this one"
 		needsTLS      = "needs server_tls: true in the same pool"
+		needsMove     = "needs moves_to in the same pool: add it, or remove the line"
 		needsSentinel = "needs sentinels in the same pool: add them, or remove the line"
 	)
+	moves, encrypts := p.MovesTo != nil, p.EncryptServers || p.MovesToTLS
 	for _, rule := range []struct {
 		directive string
 		wrong     bool
@@ -256,6 +264,14 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"auto_eject_hosts", p.Cluster, bySlots},
 		{"redis_db", p.Cluster && p.RedisDB != 0, "must be 0 with cluster: true, since a cluster has one database"},
 		{"keys_apart", p.Cluster && !p.RefuseApart, "must be refuse with cluster: true, since a node serves only the keys of its own slots"},
+		{"moves_to", p.Cluster, "cannot be used with cluster: true, since the keys are in a cluster already: remove the line"},
+		{"moves_to_auth", !moves, needsMove},
+		{"moves_to_tls", !moves, needsMove},
+		{"moves_to_user", p.MovesToAuth == "", "needs moves_to_auth in the same pool: add the password of the user"},
+		{"auto_eject_hosts", moves && p.AutoEjectHosts, "must be false with moves_to, since each key has to stay on one server during the move"},
+		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
+		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
+		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
 		{"replica_lag_max", !p.ReadReplicas, needsReplicas},
 		{"zone", !p.ReadReplicas, needsReplicas},
 		{"tls_cert_file", p.ClientTLS.KeyFile == "", "needs tls_key_file in the same pool"},
@@ -263,8 +279,8 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"tls_key_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"tls_ca_cert_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"proxy_protocol", p.ProxyProtocol && p.ClientTLS.CertFile != "", "cannot be used with tls_cert_file: let the load balancer decrypt the connections"},
-		{"server_tls_ca_cert_file", !p.EncryptServers, needsTLS},
-		{"server_tls_cert_file", !p.EncryptServers, needsTLS},
+		{"server_tls_ca_cert_file", !encrypts, needsTLS},
+		{"server_tls_cert_file", !encrypts, needsTLS},
 		{"server_tls_cert_file", p.ServerTLS.KeyFile == "", "needs server_tls_key_file in the same pool"},
 		{"server_tls_key_file", p.ServerTLS.CertFile == "", "needs server_tls_cert_file in the same pool"},
 	} {

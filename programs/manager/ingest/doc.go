@@ -13,6 +13,9 @@
 // A server that refuses PSYNC has neither a snapshot nor a stream for us: its keys are read by SCAN and DUMP, and the import
 // tells since when writes may be missing.
 //
+// The servers of a pool are copied in the same way, each with the keys that the proxies look for there. Instead of the pause and the
+// end, the proxies switch to the cluster: see Pool.
+//
 // A key that was written is copied as a whole, so no command has to be executed twice or divided between nodes.
 //
 // A cluster with one database gets the keys of all imported databases there. In one with several databases each key

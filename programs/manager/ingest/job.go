@@ -30,6 +30,8 @@ type Job struct {
 	Journal   string // path of the journal
 	Resume    bool   // an import with this journal was interrupted, and goes on
 
+	home    func(key []byte) int // not nil: Masters are the old servers of a pool, and this is the index of a key's server
+	inPool  bool                 // the keys of a pool move, to the cluster or back
 	journal *Journal
 	shown   *progress
 	copied  atomic.Int64 // keys that were copied from a snapshot or a file
@@ -78,6 +80,7 @@ func (j *Job) newPart(src *source) (*part, error) {
 		if err != nil {
 			return nil, err
 		}
+		k.byCommands = j.home != nil
 		p.sinks = append(p.sinks, k)
 		for number := m.Slots.Next(0); number < slot.Count; number = m.Slots.Next(number + 1) {
 			p.owner[number] = k
@@ -131,15 +134,7 @@ func (j *Job) mayEnd() bool {
 }
 
 // each calls f for all parts at the same time, and waits.
-func (j *Job) each(f func(p *part) error) error {
-	errs := make([]error, len(j.parts))
-	var wg sync.WaitGroup
-	for i, p := range j.parts {
-		wg.Go(func() { errs[i] = f(p) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
+func (j *Job) each(f func(p *part) error) error { return eachOf(j.parts, f) }
 
 // begin opens the journal.
 func (j *Job) begin() (err error) {
@@ -206,6 +201,20 @@ func (j *Job) Run() (err error) {
 		return err
 	}
 	defer func() { err = j.finish(err) }()
+	if err := j.connect(); err != nil {
+		return err
+	}
+	if err := j.copy(); err != nil {
+		return err
+	}
+	if err := j.compare(); err != nil {
+		return err
+	}
+	return j.cutOver()
+}
+
+// connect makes a part for each source, and finds out what the sources refuse.
+func (j *Job) connect() error {
 	for _, s := range j.Sources {
 		src, err := openSource(s, j.Databases, j.Layout)
 		if err != nil {
@@ -221,6 +230,9 @@ func (j *Job) Run() (err error) {
 		if err := src.mayRead(); err != nil {
 			return err
 		}
+		if j.inPool { // its writers are refused instead of paused, and its databases are never merged
+			continue
+		}
 		if err := p.mayPause(); err != nil {
 			return err
 		}
@@ -233,13 +245,7 @@ func (j *Job) Run() (err error) {
 			}
 		}
 	}
-	if err := j.copy(); err != nil {
-		return err
-	}
-	if err := j.compare(); err != nil {
-		return err
-	}
-	return j.cutOver()
+	return nil
 }
 
 // copy copies everything but the newest writes.
@@ -347,14 +353,22 @@ func (p *part) forget() error {
 	return nil
 }
 
-// covers reports whether the source of the part serves the slot of a key.
+// covers reports whether a key belongs to the source of the part: by its slot, or by its place in a pool.
 func (p *part) covers(key string) bool {
+	if has := p.src.server.has; has != nil && !has([]byte(key)) {
+		return false
+	}
 	served := &p.src.server.Slots
 	return served.Len() == 0 || served.Has(slot.Of([]byte(key)))
 }
 
 // ownerOf returns the way to the master of a key.
-func (p *part) ownerOf(key []byte) *sink { return p.owner[slot.Of(key)] }
+func (p *part) ownerOf(key []byte) *sink {
+	if p.home != nil {
+		return p.sinks[p.home(key)]
+	}
+	return p.owner[slot.Of(key)]
+}
 
 // wants reports whether a key is copied. While somebody moves slots of a cluster, two of its nodes may have a key.
 func (p *part) wants(key []byte) bool {

@@ -28,6 +28,10 @@ type Server struct {
 	Login wire.Login
 	ID    string   // name of the node in its cluster; "" for a server outside of clusters
 	Slots slot.Set // slots that the node of a cluster serves
+
+	Name string                // name of an old server in its pool
+	DB   int                   // the server's database that stands for database 0
+	has  func(key []byte) bool // not nil: only these keys of the server count
 }
 
 // reader is a connection to a server whose keys are read. It stays open however long nobody uses it.
@@ -36,9 +40,10 @@ type reader struct {
 	busy sync.Mutex         // held from a request until its replies have been read
 	stop context.CancelFunc // ends attend
 
-	due string // command that tells when a key expires; "" if this is not known yet
-	db  int    // selected database
-	fit int    // keys whose values can be dumped at once; follows from the newest values
+	due  string // command that tells when a key expires; "" if this is not known yet
+	db   int    // selected database
+	base int    // Server.DB
+	fit  int    // keys whose values can be dumped at once; follows from the newest values
 
 	requests []byte // memory of the newest requests
 	piece    []byte // memory for replies, of which the first bytes are used
@@ -51,7 +56,11 @@ func (s *Server) dial() (*reader, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	r := &reader{Conn: c, stop: stop, fit: dumpFirst}
+	r := &reader{Conn: c, stop: stop, fit: dumpFirst, db: -s.DB, base: s.DB}
+	if err := r.use(0); err != nil {
+		r.Close()
+		return nil, err
+	}
 	go r.attend(ctx, pingEvery)
 	return r, nil
 }
@@ -100,7 +109,7 @@ func (r *reader) use(db int) error {
 	if db == r.db {
 		return nil
 	}
-	_, err := r.Do("SELECT", strconv.Itoa(db))
+	_, err := r.Do("SELECT", strconv.Itoa(r.base+db))
 	if err == nil {
 		r.db = db
 	}
@@ -384,6 +393,13 @@ func valueText(kind string, v *resp.Value) string {
 	case "set":
 	case "hash":
 		step = 2
+	case "zset": // old servers write scores with 17 digits, newer ones with as few as possible
+		for i := 1; i < len(v.Elems); i += 2 {
+			if score, err := strconv.ParseFloat(string(v.Elems[i].Str), 64); err == nil {
+				v.Elems[i].Str = strconv.AppendFloat(nil, score, 'g', -1, 64)
+			}
+		}
+		return v.Text()
 	default:
 		return v.Text()
 	}

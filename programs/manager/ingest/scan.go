@@ -37,6 +37,9 @@ func (src *source) scans() bool { return !src.compared.IsZero() }
 // copyByScan copies a source that has refused PSYNC with a reply.
 func (p *part) copyByScan(reply string) error {
 	address := p.src.asks.Address
+	if p.inPool {
+		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the move.", address, reply)
+	}
 	if p.Move {
 		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\n"+
 			"Without it nobody knows when the cluster has all keys, so they cannot be moved, only copied: add --cluster-copy.", address, reply)

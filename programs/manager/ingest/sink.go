@@ -28,18 +28,19 @@ type batch struct {
 // sink sends requests about keys to a master of the cluster while further ones are being made. One goroutine calls
 // its methods.
 type sink struct {
-	to      *reader
-	kvorum  bool // the master is a kvorum server, which reads payloads of all servers
-	valkey  bool // the master is a server of Valkey 9 or later
-	recoder rdb.Recoder
-	journal *Journal  // learns of the keys before they are sent
-	shown   *progress // where the result for each key is shown; nil for nowhere. It changes only while no batch is under way
-	next    *batch
-	queue   chan *batch
-	free    chan *batch    // batches whose memory can be used again
-	wg      sync.WaitGroup // batches that are not done
-	mu      sync.Mutex
-	err     error // the first error
+	to         *reader
+	kvorum     bool // the master is a kvorum server, which reads payloads of all servers
+	valkey     bool // the master is a server of Valkey 9 or later
+	byCommands bool // the server may be too old for the payloads, so keys are written by ordinary commands
+	recoder    rdb.Recoder
+	journal    *Journal  // learns of the keys before they are sent
+	shown      *progress // where the result for each key is shown; nil for nowhere. It changes only while no batch is under way
+	next       *batch
+	queue      chan *batch
+	free       chan *batch    // batches whose memory can be used again
+	wg         sync.WaitGroup // batches that are not done
+	mu         sync.Mutex
+	err        error // the first error
 }
 
 // newSink connects to a master.
@@ -90,7 +91,7 @@ func (k *sink) failed() error {
 	return k.err
 }
 
-// send sends a batch and reads the replies, none of which has more than one line.
+// send sends a batch and reads the replies.
 func (k *sink) send(b *batch) error {
 	if err := k.to.use(b.db); err != nil {
 		return fmt.Errorf("[ERR] Node %s takes no keys of database %d: %w", k.to.Address, b.db, err)
@@ -102,11 +103,11 @@ func (k *sink) send(b *batch) error {
 	}
 	var first error
 	for _, key := range b.keys {
-		line, err := k.to.Line()
+		line, err := k.reply()
 		if err != nil {
 			return k.to.Failed(nil, err)
 		}
-		if k.shown != nil {
+		if k.shown != nil && !k.byCommands {
 			k.shown.restored(key, k.to.Address, line)
 		}
 		if first == nil && bytes.HasPrefix(line, []byte("-")) {
@@ -119,11 +120,26 @@ func (k *sink) send(b *batch) error {
 	return first
 }
 
+// reply reads a reply, and returns its line if it is an error or the reply to RESTORE.
+func (k *sink) reply() ([]byte, error) {
+	if !k.byCommands {
+		return k.to.Line()
+	}
+	v, err := k.to.Read()
+	if v.IsError() {
+		return append([]byte{'-'}, v.Str...), err
+	}
+	return nil, err
+}
+
 // restore adds a request that writes a key. value is its type and its bytes, as an RDB file has them, and the end of a
 // payload. due is a Unix time in milliseconds, or negative.
 func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	if err := k.turnTo(n.db); err != nil {
 		return err
+	}
+	if k.byCommands {
+		return k.rebuild(n.key, value, due)
 	}
 	if !k.kvorum {
 		value = k.recoder.For(k.valkey, value)
@@ -150,10 +166,32 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	return k.add(n.key, b)
 }
 
+// rebuild does what restore does, by commands that make the value anew.
+func (k *sink) rebuild(key string, value []byte, due int64) error {
+	b := resp.AppendCommandStrings(k.next.requests, "DEL", key)
+	from := len(b)
+	b, err := k.recoder.AppendCommands(b, []byte(key), value)
+	if err != nil {
+		return fmt.Errorf("[ERR] The value of the key %q cannot be read: %w", key, err)
+	}
+	if due >= 0 {
+		b = resp.AppendCommandStrings(b, "PEXPIREAT", key, strconv.FormatInt(due, 10))
+	}
+	for from < len(b) { // each command has a reply
+		var c resp.ReplyCutter
+		n, _, _ := c.Next(b[from:]) // a command has the form of an array
+		from, k.next.keys = from+n, append(k.next.keys, key)
+	}
+	return k.add(key, b)
+}
+
 // unlink adds a request that deletes a key.
 func (k *sink) unlink(n name) error {
 	if err := k.turnTo(n.db); err != nil {
 		return err
+	}
+	if k.byCommands { // Redis before 4.0 has no UNLINK
+		return k.add(n.key, resp.AppendCommandStrings(k.next.requests, "DEL", n.key))
 	}
 	return k.add(n.key, resp.AppendCommandStrings(k.next.requests, "UNLINK", n.key))
 }

@@ -35,6 +35,8 @@ type source struct {
 	written map[name]bool // keys that were written and not copied since
 	offset  int64         // how far the stream has been read
 	err     error         // why the stream has ended, or is of no use
+	frozen  bool          // the server is told to change no more, and may end the stream
+	ended   bool          // the stream has ended since
 }
 
 // openSource connects to a server whose databases dbs are copied. Without any, all are.
@@ -94,6 +96,9 @@ func (src *source) follow() {
 		db := 0
 		for {
 			v, err := replies.Read()
+			if err != nil && src.endsInOrder() {
+				return
+			}
 			if err != nil {
 				src.fail(fmt.Errorf("%w\nIf its log says that the output buffer of a replica was full: raise client-output-buffer-limit there", src.link.Failed(nil, err)))
 				return
@@ -119,6 +124,14 @@ func (src *source) follow() {
 			}
 		}
 	}()
+}
+
+// endsInOrder notes the end of the stream, and reports whether it is expected.
+func (src *source) endsInOrder() bool {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	src.ended = src.frozen
+	return src.ended
 }
 
 // fail records why the stream is of no use. The first reason stays.
@@ -246,15 +259,22 @@ func (src *source) reach() error {
 	if err != nil {
 		return fmt.Errorf("Node %s does not tell its master_repl_offset", src.asks.Address)
 	}
+	return src.reachOffset(offset)
+}
+
+// reachOffset waits until the stream has been read up to an offset.
+func (src *source) reachOffset(offset int64) error {
 	for end := time.Now().Add(wire.AnswerMost); ; time.Sleep(time.Millisecond) {
 		src.mu.Lock()
-		at, err := src.offset, src.err
+		at, ended, err := src.offset, src.ended, src.err
 		src.mu.Unlock()
 		switch {
 		case err != nil:
 			return err
 		case at >= offset:
 			return nil
+		case ended:
+			return fmt.Errorf("[ERR] Node %s has ended its stream before the last writes.", src.asks.Address)
 		case time.Now().After(end):
 			return fmt.Errorf("[ERR] Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
 		}

@@ -1,6 +1,6 @@
 cd /run
 for port in 7001 7002; do
-	/usr/bin/kvorum server --port $port --save '' --daemonize yes --pidfile /run/$port.pid --logfile /run/$port.log
+	/usr/bin/kvorum server --port $port --save '' --repl-diskless-sync-delay 0 --daemonize yes --pidfile /run/$port.pid --logfile /run/$port.log
 done
 
 ## From twemproxy
@@ -23,4 +23,5 @@ restart() {
 shows open redis-cli -p 22131 GET order:1
 
 ## Changing the file
+shows carl redis-cli -p 22151 GET user:3
 shows pears redis-cli -p 22141 GET cart:2

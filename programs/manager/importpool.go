@@ -1,0 +1,334 @@
+package manager
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/manager/ingest"
+	"kvorum/programs/manager/wire"
+	"kvorum/route/move"
+)
+
+// poolOptions are the options of import for servers behind proxies.
+type poolOptions struct {
+	file, name  string // file of the proxies, and the pool in it
+	strays      string // one of strayChoices, or ""
+	holdMs      int
+	back, close bool
+}
+
+const (
+	holdDefault = 300 // milliseconds
+	straysShown = 100
+)
+
+var strayChoices = []string{"leave", "take"}
+
+var poolRows = []option{
+	{names: "from-pool", value: "FILE", help: "move a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
+		set: func(o *options, v string) error { o.pool.file = v; return nil }},
+	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.pool.name }),
+	{names: "strays", value: "CHOICE", help: "what becomes of keys that are only on a server where no proxy looks for them", kinds: strayChoices,
+		set: func(o *options, v string) error {
+			if o.pool.strays = v; !slices.Contains(strayChoices, v) {
+				return fmt.Errorf("%q is neither leave nor take", v)
+			}
+			return nil
+		}},
+	{names: "hold", value: "MS", help: "the proxies give the move up when requests have waited for so long (300)", set: func(o *options, v string) (err error) {
+		if o.pool.holdMs, err = strconv.Atoi(v); err != nil || o.pool.holdMs < 1 {
+			return fmt.Errorf("%q is not a number of milliseconds", v)
+		}
+		return nil
+	}},
+	flagOption("back", "move the keys from the cluster back to the old servers", func(o *options) *bool { return &o.pool.back }),
+	flagOption("close", "close the way back", func(o *options) *bool { return &o.pool.close }),
+}
+
+// source returns what names the servers; "" if no pool is imported.
+func (o *poolOptions) source() string {
+	if o.name != "" {
+		return o.file + " (" + o.name + ")"
+	}
+	return o.file
+}
+
+// checkPoolOptions returns an error if the options for pools do not fit the others.
+func (s *session) checkPoolOptions() error {
+	switch o := s.pool; {
+	case o.file == "" && o != poolOptions{}:
+		return usageError("[ERR] Options --pool, --strays, --hold, --back and --close need --from-pool.")
+	case o.source() == "":
+	case s.copy:
+		return usageError("[ERR] A pool cannot be copied, only moved: leave out --cluster-copy. The old servers keep their keys all the same.")
+	case o.back && o.close:
+		return usageError("[ERR] Options --back and --close exclude each other.")
+	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != ""):
+		return usageError("[ERR] Options --resume, --replace, --databases and --strays mean nothing with --back or --close.")
+	}
+	return nil
+}
+
+// oldPool is a pool with what only the command needs of it.
+type oldPool struct {
+	ingest.Pool
+	// findServers sets Servers, Home, Placement and Unchanged. With onlyLook it changes nothing.
+	findServers func(onlyLook bool) error
+	// checkProxies returns an error if a proxy that is known otherwise is not among those that have a report; nil if none is known.
+	checkProxies func(reports map[string]move.Report) error
+}
+
+// importPool moves the keys of a pool to the cluster or back, or closes the way back.
+func (s *session) importPool(job *ingest.Job) error {
+	p, err := s.twemproxyPool()
+	if err != nil {
+		return err
+	}
+	var addresses []string
+	for _, n := range s.nodes {
+		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.nodeLogin()}), append(addresses, n.address())
+	}
+	p.Hold, p.Store = time.Duration(cmp.Or(s.pool.holdMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
+	defer p.Store.Close()
+	e, err := p.Look()
+	switch {
+	case err != nil:
+		return err
+	case s.pool.close:
+		return s.closeWayBack(p, e)
+	case s.pool.back:
+		return s.moveBack(job, p, e)
+	case e.InCluster:
+		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
+		_ = os.Remove(job.Journal) // there is one if the import was killed after its decision
+		return nil
+	}
+	return s.movePool(job, p, e)
+}
+
+// dialNode connects to a node of the cluster for questions that are short.
+func (s *session) dialNode(address string) (*client.Conn, error) {
+	n, err := parseAddress(address)
+	if err != nil {
+		return nil, err
+	}
+	c, err := wire.Dial(n.Host, n.Port, s.nodeLogin())
+	if err != nil {
+		return nil, err
+	}
+	c.SetTimeout(wire.DialMost)
+	return c.Conn, nil
+}
+
+// movePool looks for all that stands in the way, and then moves the keys to the cluster.
+func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
+	if err := p.findServers(s.dryRun); err != nil {
+		return err
+	}
+	if !s.dryRun {
+		if err := p.Settle(); err != nil {
+			return err
+		}
+	}
+	if e.Step == move.Moved {
+		if err := s.checkEmptied(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.DB != 0 && s.databasesGiven:
+		return usageError("[ERR] The pool has only the database of its redis_db: leave out --databases.")
+	case p.DB != 0:
+		s.databases, job.Layout = []int{p.DB}, ingest.Merged
+	case !s.databasesGiven:
+		s.databases, job.Layout = nil, ingest.Apart
+	default:
+		job.Layout = ingest.Apart
+	}
+	job.Databases, job.Sources = s.databases, p.Servers
+	settings, err := p.Settings()
+	if err != nil {
+		return err
+	}
+	reports, err := s.proxiesOf(p)
+	if err != nil {
+		return err
+	}
+	refuses := s.tellRefused(reports)
+	if err := s.announceServers(job); err != nil {
+		return err
+	}
+	strays, err := s.straysOf(p, job.Databases)
+	switch {
+	case err != nil:
+		return err
+	case s.dryRun:
+		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
+		return nil
+	case len(strays) > 0 && s.pool.strays == "":
+		return errors.New("[ERR] Say what becomes of these keys: with --strays leave they stay behind; with --strays take they first move to the server " +
+			"on which the proxies look for them, so that clients see them. Nothing was imported.")
+	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
+		return errors.New("*** Nothing was imported.")
+	case s.pool.strays == "take":
+		if err := p.BringHome(strays); err != nil {
+			return err
+		}
+	}
+	if err := p.Move(job, settings); err != nil {
+		return err
+	}
+	s.printf("The old servers refuse clients now. The same command with --back brings the keys back to them; with --close it closes this way.\n")
+	return nil
+}
+
+// checkEmptied returns an error if the cluster still has keys after a move back: those that clients have deleted since would return.
+func (s *session) checkEmptied() error {
+	keys := int64(-1) // the entry of the move is one
+	for _, m := range s.masters() {
+		n, err := m.size()
+		if err != nil {
+			return err
+		}
+		keys += n
+	}
+	if keys > 0 {
+		return fmt.Errorf("[ERR] The cluster still has %d keys from before the move back. Empty it first: kvorum cluster call %s FLUSHALL --cluster-only-masters",
+			keys, s.nodes[0].address())
+	}
+	return nil
+}
+
+// proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
+func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
+	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
+		if reports, err = p.Store.Reports(); err != nil {
+			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
+		}
+		if err = p.judge(reports); err == nil {
+			break
+		}
+		if time.Now().After(end) {
+			return nil, err
+		}
+	}
+	s.step(">>> These proxies follow the move. Any other program that uses the old servers will be refused.\n")
+	for _, name := range slices.Sorted(maps.Keys(reports)) {
+		if r := reports[name]; r.Age >= ingest.ReportMost {
+			s.warn("    %s has been silent for %s\n", name, r.Age)
+		} else {
+			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
+		}
+	}
+	return reports, nil
+}
+
+// judge returns an error if the reports of the proxies do not allow a move.
+func (p *oldPool) judge(reports map[string]move.Report) error {
+	alive := maps.Clone(reports)
+	maps.DeleteFunc(alive, func(_ string, r move.Report) bool { return r.Age >= ingest.ReportMost })
+	if p.checkProxies != nil {
+		if err := p.checkProxies(alive); err != nil {
+			return err
+		}
+	}
+	if len(alive) == 0 {
+		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1.", p.Name)
+	}
+	for name, r := range alive {
+		if r.Placement != p.Placement {
+			return fmt.Errorf("[ERR] The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
+		}
+	}
+	return nil
+}
+
+// tellRefused lists the commands in use that a cluster refuses, and reports whether there are any.
+func (s *session) tellRefused(reports map[string]move.Report) bool {
+	counts := map[string]int64{}
+	for _, r := range reports {
+		for command, n := range r.Refused {
+			counts[command] += n
+		}
+	}
+	if len(counts) == 0 {
+		s.good("[OK] The proxies have seen no command that a cluster refuses.\n")
+		return false
+	}
+	s.warn("*** A cluster refuses these commands, because their keys are in several slots. Keys with the same {hash tag} are in one slot.\n")
+	for _, command := range slices.Sorted(maps.Keys(counts)) {
+		s.warn("    %s: %d times\n", command, counts[command])
+	}
+	return true
+}
+
+// straysOf returns and lists the keys that are only on a server where the proxies do not look for them.
+func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) {
+	strays, shadowed, err := p.Strays(databases)
+	if shadowed > 0 {
+		s.warn("*** %d keys are on several servers. Of each, the one counts that the proxies look for.\n", shadowed)
+	}
+	if len(strays) > 0 {
+		s.warn("*** %d keys are only on a server where the proxies do not look for them:\n", len(strays))
+	}
+	for i, stray := range strays {
+		if i == straysShown && !s.verbose {
+			s.warn("    --verbose lists the others\n")
+			break
+		}
+		s.warn("    %s\n", stray)
+	}
+	return strays, err
+}
+
+// moveBack moves the keys of the cluster to the old servers.
+func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
+	switch {
+	case !e.InCluster:
+		s.good("[OK] The keys of the pool %s are on the old servers.\n", p.Name)
+		return nil
+	case e.Step == move.Final:
+		return fmt.Errorf("[ERR] The way back of the pool %s is closed.", p.Name)
+	case len(s.lost) > 0:
+		return fmt.Errorf("[ERR] Node %s cannot be reached. The way back needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
+	}
+	if err := p.findServers(s.dryRun); err != nil {
+		return err
+	}
+	if _, err := s.proxiesOf(p); err != nil {
+		return err
+	}
+	if s.dryRun {
+		s.wouldDo("%d old servers would be emptied and get all keys of the cluster", len(p.Servers))
+		return nil
+	}
+	if !s.yes && !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
+		return errors.New("*** Nothing was changed.")
+	}
+	s.step(">>> Moving the keys of the pool %s back\n", p.Name)
+	return p.MoveBack(job)
+}
+
+// closeWayBack makes the move final.
+func (s *session) closeWayBack(p *oldPool, e move.Entry) error {
+	switch {
+	case !e.InCluster:
+		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no way back to close.", p.Name)
+	case s.dryRun:
+		s.wouldDo("the way back would be closed")
+		return nil
+	}
+	if err := p.Close(); err != nil {
+		return err
+	}
+	s.good("[OK] The way back is closed, and the old servers can be stopped.\n")
+	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s.\n", move.Key(p.Name))
+	return nil
+}

@@ -1,0 +1,257 @@
+package ingest
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/base/checksum"
+	"kvorum/programs/manager/wire"
+	"kvorum/route/move"
+)
+
+// Pool is servers behind proxies, whose keys move to the cluster or back while clients go on. Package move has the rules that the
+// import and the proxies keep.
+type Pool struct {
+	Name      string
+	Servers   []*Server            // the old masters
+	Home      func(key []byte) int // index of the server on which the proxies look for a key
+	Placement string               // as in move.Report
+	DB        int                  // the only database that the pool's clients use; 0: they see all
+	Unchanged func() error         // returns an error if the pool has other masters now, or a proxy that cannot follow
+	Nodes     []*Server            // all nodes of the cluster
+	Store     *move.Store
+	Hold      time.Duration // longest time for which requests wait at the end
+
+	entry move.Entry // as it was read or written last
+}
+
+// storeMost is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
+const storeMost = time.Minute
+
+// patiently calls f until it succeeds, for at most storeMost.
+func patiently(f func() error) error {
+	for end := time.Now().Add(storeMost); ; time.Sleep(20 * time.Millisecond) {
+		if err := f(); err == nil {
+			return nil
+		} else if time.Now().After(end) {
+			return fmt.Errorf("[ERR] The entry of the move cannot be used: %w", err)
+		}
+	}
+}
+
+// Look returns the entry of the pool.
+func (p *Pool) Look() (move.Entry, error) {
+	err := patiently(func() error {
+		e, err := p.Store.Look()
+		if err == nil {
+			p.entry = e
+		}
+		return err
+	})
+	return p.entry, err
+}
+
+// errOvertaken says that somebody else has changed the entry.
+var errOvertaken = errors.New("[ERR] Another import of this pool has begun, or the entry of the move was deleted.")
+
+// change replaces the entry that was read or written last.
+func (p *Pool) change(to move.Entry) error {
+	changed := false
+	err := patiently(func() error {
+		now, ours, err := p.Store.Change(p.entry, to)
+		if err == nil {
+			p.entry, changed = now, ours
+		}
+		return err
+	})
+	if err == nil && !changed {
+		return errOvertaken
+	}
+	return err
+}
+
+// Settle gives up a move to the cluster that an earlier import has left undecided, and makes the old servers serve clients again.
+func (p *Pool) Settle() error {
+	if p.entry.Step == move.Closing {
+		if err := p.change(p.entry.With(move.GivenUp)); err != nil {
+			return err
+		}
+	}
+	return p.reopen()
+}
+
+// reopen makes the old servers serve clients again, unless the entry forbids it.
+func (p *Pool) reopen() error {
+	var mu sync.Mutex // guards the store
+	return eachOf(p.Servers, func(s *Server) error {
+		was := p.entry.Servers[s.Name]
+		if was == nil {
+			return nil
+		}
+		c, err := wire.Dial(s.Host, s.Port, s.Login)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = move.Reopen(c.Conn, was, false, func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			e, err := p.Store.Look()
+			return err == nil && !e.InCluster && e.Step != move.Closing
+		})
+		return about(c.Address, "may still refuse clients", err)
+	})
+}
+
+// about returns an error that names a server and what is wrong with it; nil if err is nil.
+func about(address, what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("[ERR] %s %s: %w", address, what, err)
+}
+
+// eachOf calls f for all elements of a list at the same time, and waits.
+func eachOf[T any](list []T, f func(T) error) error {
+	errs := make([]error, len(list))
+	var wg sync.WaitGroup
+	for i, element := range list {
+		wg.Go(func() { errs[i] = f(element) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// Settings returns what the old servers have to get back if the move is given up. An error says that a server cannot be made to refuse.
+func (p *Pool) Settings() (map[string]move.Settings, error) {
+	all := map[string]move.Settings{}
+	for _, s := range p.Servers {
+		c, err := wire.Dial(s.Host, s.Port, s.Login)
+		if err != nil {
+			return nil, err
+		}
+		if all[s.Name], err = move.ReadSettings(c.Do); err == nil {
+			err = move.Disconnect(c.Do, func(map[string]string) bool { return false })
+		}
+		if c.Close(); err != nil {
+			return nil, about(c.Address, "cannot be made to refuse clients, which takes CONFIG, CLIENT and SLAVEOF", err)
+		}
+	}
+	return all, nil
+}
+
+// Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
+func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
+	j.inPool, j.Move, j.Sources = true, false, nil
+	for i, s := range p.Servers {
+		source := *s
+		source.has = func(key []byte) bool { return p.Home(key) == i }
+		j.Sources = append(j.Sources, &source)
+	}
+	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings}, func() error { return nil })
+}
+
+// MoveBack empties the old servers, copies the keys of the cluster of a job to them, and has the proxies switch.
+func (p *Pool) MoveBack(j *Job) error {
+	j.inPool, j.Move, j.Replace, j.home = true, false, true, p.Home
+	j.Databases, j.Layout, j.Sources = p.entry.Databases, Apart, nil
+	if p.DB != 0 {
+		j.Databases = []int{0}
+	}
+	for _, m := range j.Masters {
+		if source := *m; m.Slots.Len() > 0 {
+			source.has = func(key []byte) bool { return !strings.HasPrefix(string(key), move.Key("")) }
+			j.Sources = append(j.Sources, &source)
+		}
+	}
+	j.Masters = nil
+	conns := map[*Server]*wire.Conn{} // made before the entry changes: a later import ends them
+	for _, s := range p.Servers {
+		c, err := wire.Dial(s.Host, s.Port, s.Login)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		target := *s
+		target.DB, conns[s] = p.DB, c
+		j.Masters = append(j.Masters, &target)
+	}
+	j.Journal += "-back"
+	defer os.Remove(j.Journal) // a move back always begins anew
+	return p.run(j, p.entry, func() error {
+		return eachOf(p.Servers, func(s *Server) error {
+			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
+		})
+	})
+}
+
+// empty makes an old server a master without clients and without the keys of the pool.
+func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
+	if _, err := move.Reopen(c.Conn, was, true, func() bool { return true }); err != nil {
+		return err
+	}
+	c.WaitForReplies() // old servers take long to free their keys
+	if p.entry.Databases == nil {
+		_, err := c.Do("FLUSHALL")
+		return err
+	}
+	for _, db := range p.entry.Databases {
+		if _, err := c.Do("SELECT", strconv.Itoa(db)); err != nil {
+			return err
+		}
+		if _, err := c.Do("FLUSHDB"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close closes the way back.
+func (p *Pool) Close() error { return p.change(p.entry.With(move.Final)) }
+
+// run moves the keys from the side that the entry first names to the other one. prepare is called when the entry belongs to this import.
+func (p *Pool) run(j *Job, first move.Entry, prepare func() error) (err error) {
+	defer j.close()
+	if err := j.begin(); err != nil {
+		return err
+	}
+	m := &mover{Pool: p, job: j, back: first.InCluster, name: rand.Text()}
+	defer func() {
+		if err = j.finish(err); err != nil {
+			err = m.giveUp(err)
+		}
+	}()
+	first.Step, first.Attempt, first.HoldMs = move.Copying, m.name, p.Hold.Milliseconds()
+	for _, step := range []func() error{func() error { return p.change(first) }, prepare, j.connect, m.excludeOthers, j.copy, j.compare, m.switchOver} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// excludeOthers ends the connections by which an earlier import of the pool, which may only hang, could still write keys.
+func (m *mover) excludeOthers() error {
+	prefix := fmt.Sprintf("kvorum-import-%x-", checksum.CRC64(0, []byte(m.Name)))
+	for _, p := range m.job.parts {
+		for _, k := range p.sinks {
+			if _, err := k.to.Do("CLIENT", "SETNAME", prefix+m.name); err != nil {
+				return err
+			}
+		}
+	}
+	if _, err := m.Look(); err != nil || !m.ownsEntry() { // a later import finds these connections by their names
+		return errors.Join(err, errOvertaken)
+	}
+	return eachOf(m.job.parts[0].sinks, func(k *sink) error {
+		return move.Disconnect(k.to.Do, func(c map[string]string) bool {
+			return strings.HasPrefix(c["name"], prefix) && c["name"] != prefix+m.name
+		})
+	})
+}

@@ -1,0 +1,125 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/programs/manager/wire"
+)
+
+// Stray is a key that an old server has although the proxies look for it on another one, which does not have it. An ejection, a change of
+// the list of servers or a command with keys of several servers has put it there.
+type Stray struct {
+	Key      string
+	DB       int
+	At, Home *Server
+}
+
+// String returns the key and its two servers.
+func (s Stray) String() string {
+	return fmt.Sprintf("%s: on %s instead of %s", name{s.DB, strconv.Quote(s.Key)}, s.At.Name, s.Home.Name)
+}
+
+// connections are one connection to each old server.
+type connections map[*Server]*reader
+
+func (p *Pool) connect() (connections, error) {
+	all := connections{}
+	for _, s := range p.Servers {
+		r, err := s.dial()
+		if err != nil {
+			all.close()
+			return nil, err
+		}
+		all[s] = r
+	}
+	return all, nil
+}
+
+func (all connections) close() {
+	for _, r := range all {
+		r.Close()
+	}
+}
+
+// Strays returns the strays in some databases, in all if there are none. shadowed counts the copies of keys that their home has, too.
+func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error) {
+	conns, err := p.connect()
+	if err != nil {
+		return nil, 0, err
+	}
+	defer conns.close()
+	for _, at := range p.Servers {
+		if err := conns[at].scanAll(func(db int, keys []string) error {
+			foreign := map[*Server][]string{}
+			for _, key := range keys {
+				if home := p.Servers[p.Home([]byte(key))]; home != at && (databases == nil || slices.Contains(databases, db)) {
+					foreign[home] = append(foreign[home], key)
+				}
+			}
+			for home, keys := range foreign {
+				if err := conns[home].use(db); err != nil {
+					return err
+				}
+				there, err := conns[home].exist(keys)
+				if err != nil {
+					return err
+				}
+				for i, key := range keys {
+					if there[i] {
+						shadowed++
+					} else {
+						strays = append(strays, Stray{key, db, at, home})
+					}
+				}
+			}
+			return nil
+		}); err != nil {
+			return nil, 0, err
+		}
+	}
+	slices.SortStableFunc(strays, func(a, b Stray) int { return compareNames(name{a.DB, a.Key}, name{b.DB, b.Key}) })
+	return slices.Compact(strays), shadowed, nil
+}
+
+// BringHome moves strays to the servers on which the proxies look for them. A key that is there by now stays as it is.
+func (p *Pool) BringHome(strays []Stray) error {
+	conns, err := p.connect()
+	if err != nil {
+		return err
+	}
+	defer conns.close()
+	for _, s := range strays {
+		at, home := conns[s.At], conns[s.Home]
+		if err := errors.Join(at.use(s.DB), home.use(s.DB)); err != nil {
+			return err
+		}
+		found, err := at.dump([]string{s.Key})
+		if err != nil {
+			return err
+		}
+		if found[0].value == nil {
+			continue
+		}
+		ttl := int64(0)
+		if found[0].due >= 0 {
+			ttl = max(found[0].due-time.Now().UnixMilli(), 1)
+		}
+		_, err = home.Do("RESTORE", s.Key, strconv.FormatInt(ttl, 10), string(found[0].value))
+		var reply *wire.ReplyError
+		if errors.As(err, &reply) && strings.HasPrefix(reply.Text, "BUSYKEY") {
+			continue
+		}
+		if err == nil {
+			_, err = at.Do("DEL", s.Key)
+		}
+		if err != nil {
+			return fmt.Errorf("[ERR] The key %s cannot be brought home: %w", s, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/route/move"
+)
+
+// The end of a move, during which the proxies let requests wait:
+//
+//	         to the cluster                                   back
+//	entry    Closing                                          Closing
+//	stop     the old servers refuse writes                    the nodes end the connections of the proxies
+//	copy     the newest writes                                the newest writes
+//	freeze   the old servers cannot change any more
+//	compare  the last keys                                    the last keys
+//	secure   replicas have everything; reads are refused      replicas have everything
+//	entry    Moved                                            Moved
+//
+// An attempt that the proxies give up before the freeze is repeated.
+
+const (
+	attemptsMost = 10
+	// ReportMost is the age from which on the report of a proxy is taken for that of a proxy that has ended.
+	ReportMost = 5 * time.Second
+	// securedMost is how long replicas may take for the keys that were copied before the end.
+	securedMost = 20 * time.Second
+)
+
+// mover is one import of a pool.
+type mover struct {
+	*Pool
+	job  *Job
+	back bool      // the keys move from the cluster to the old servers
+	name string    // begins Entry.Attempt of all attempts
+	all  []*reader // for the way back: connections to all nodes
+}
+
+// errTooSlow ends an attempt that a proxy has given up.
+var errTooSlow = errors.New("[ERR] The end of the move has taken longer than --hold allows.")
+
+func (m *mover) ownsEntry() bool { return strings.HasPrefix(m.entry.Attempt, m.name) }
+
+// switchOver brings the newest writes to the other side and has the proxies switch.
+func (m *mover) switchOver() error {
+	if m.back {
+		for _, n := range m.Nodes {
+			r, err := n.dial()
+			if err != nil {
+				return err
+			}
+			defer r.Close()
+			m.all = append(m.all, r)
+		}
+	} else if err := m.job.functions(); err != nil { // the old servers keep their libraries for the way back
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		if err := m.prepareEnd(); err != nil {
+			return err
+		}
+		if !m.job.mayEnd() {
+			return errInterrupted
+		}
+		began := time.Now()
+		again, err := m.end(m.name + "-" + strconv.Itoa(attempt))
+		if err == nil {
+			m.job.Out.Good("[OK] %s all keys, and the proxies use %s. Requests waited for %d ms.\n",
+				map[bool]string{false: "The cluster has", true: "The old servers have"}[m.back],
+				map[bool]string{false: "it", true: "them"}[m.back], time.Since(began).Milliseconds())
+			return nil
+		}
+		if !again || attempt == attemptsMost {
+			return err
+		}
+		m.job.Out.Warn("*** The end of the move has taken longer than %s, so clients go on, and it is tried again.\n", m.Hold)
+		if err := errors.Join(m.reopen(), m.change(m.entry.With(move.Copying))); err != nil {
+			return err
+		}
+		time.Sleep(m.Hold) // the requests that have waited come first
+	}
+}
+
+// prepareEnd does all that need not be done while requests wait. It returns when all proxies have seen the step Copying, at which they
+// look at the entry often.
+func (m *mover) prepareEnd() error {
+	if err := m.Unchanged(); err != nil {
+		return err
+	}
+	m.awaitProxies(ReportMost, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
+	return m.job.each(func(p *part) error {
+		if err := p.catchUp(); err != nil {
+			return err
+		}
+		if err := m.secure(p, securedMost); err != nil {
+			return err
+		}
+		return p.catchUp()
+	})
+}
+
+// awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than most. Nothing is lost if a proxy is
+// late: its requests are refused.
+func (m *mover) awaitProxies(most time.Duration, holds func(move.Report) bool) {
+	for end := time.Now().Add(most); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+		reports, err := m.Store.Reports()
+		all := err == nil
+		for _, r := range reports {
+			all = all && (r.Age >= ReportMost || holds(r))
+		}
+		if all {
+			return
+		}
+	}
+}
+
+// secure waits until the replicas of all masters have what a part has written.
+func (m *mover) secure(p *part, most time.Duration) error {
+	await := move.AwaitReplicas
+	if m.back {
+		await = move.AwaitOldReplicas
+	}
+	return eachOf(p.sinks, func(k *sink) error { return about(k.to.Address, "is not safe", await(k.to.Do, most)) })
+}
+
+// end makes one attempt. again says that another one may follow.
+func (m *mover) end(attempt string) (again bool, err error) {
+	j, closing := m.job, m.entry.With(move.Closing)
+	closing.Attempt = attempt
+	if err := m.change(closing); err != nil {
+		return false, err
+	}
+	m.awaitProxies(m.Hold/4, func(r move.Report) bool { return r.Seen == attempt })
+	if err := m.stopWriters(); err != nil {
+		return false, err
+	}
+	if err := j.each((*part).copyNewest); err != nil {
+		return false, err
+	}
+	if _, err := m.Look(); err != nil || !m.ownsEntry() {
+		return false, errors.Join(err, errOvertaken)
+	}
+	if m.entry.Step != move.Closing {
+		return true, errTooSlow
+	}
+	if err := j.each(m.finishPart); err != nil {
+		return false, err
+	}
+	if err := m.Unchanged(); err != nil {
+		return false, err
+	}
+	moved := m.entry.With(move.Moved)
+	moved.InCluster = !m.back
+	if err = m.change(moved); errors.Is(err, errOvertaken) && m.ownsEntry() {
+		return m.back, errTooSlow
+	}
+	return false, err
+}
+
+// stopWriters keeps the proxies from writing to the side that has the keys.
+func (m *mover) stopWriters() error {
+	if m.back {
+		name := move.LinkName(m.Name)
+		return eachOf(m.all, func(r *reader) error {
+			return move.Disconnect(r.Do, func(c map[string]string) bool { return c["name"] == name })
+		})
+	}
+	return m.job.each(func(p *part) error {
+		return about(p.src.asks.Address, "does not refuse writes", move.RefuseWrites(p.src.asks.Do))
+	})
+}
+
+// copyNewest copies the keys that have been written up to now. They become suspects, which are compared at the very end.
+func (p *part) copyNewest() error {
+	if err := p.src.reach(); err != nil {
+		return err
+	}
+	return p.copyWritten()
+}
+
+func (p *part) copyWritten() error {
+	written, err := p.src.take()
+	if err != nil {
+		return err
+	}
+	p.suspects = append(p.suspects, written...)
+	return p.again(written)
+}
+
+// finishPart makes sure that the other side and its replicas have all keys of a source, and that the source serves no proxy any more.
+func (m *mover) finishPart(p *part) error {
+	asks := p.src.asks
+	if m.back {
+		if err := errors.Join(p.src.unmoved(), p.src.reach()); err != nil {
+			return err
+		}
+	} else if err := p.src.freeze(); err != nil {
+		return err
+	}
+	if err := p.copyWritten(); err != nil {
+		return err
+	}
+	slices.SortFunc(p.suspects, compareNames)
+	differ, err := p.compareKeys(p.readers(), slices.Compact(p.suspects))
+	if p.suspects = nil; err != nil {
+		return err
+	}
+	if len(differ) > 0 {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.list(differ)
+	}
+	if err := m.secure(p, m.Hold); err != nil || m.back {
+		return err
+	}
+	return about(asks.Address, "does not refuse reads", move.RefuseReads(asks.Do))
+}
+
+// freeze makes sure that an old server changes no more, and reads its stream to the end.
+func (src *source) freeze() error {
+	if err := src.reach(); err != nil {
+		return err
+	}
+	src.mu.Lock()
+	src.frozen = true
+	src.mu.Unlock()
+	offset, err := move.Freeze(src.asks.Do)
+	if err != nil {
+		return about(src.asks.Address, "may still change", err)
+	}
+	return src.reachOffset(offset)
+}
+
+// giveUp ends a move after an error, and returns the error with what the operator has to know.
+func (m *mover) giveUp(cause error) error {
+	_, err := m.Look()
+	if step := m.entry.Step; err == nil && m.ownsEntry() && (step == move.Copying || step == move.Closing) {
+		if err = m.change(m.entry.With(move.GivenUp)); errors.Is(err, errOvertaken) { // a proxy was faster
+			err = nil
+		}
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w\n%w\nThe proxies follow the entry as soon as the cluster answers. The same command tells then where the keys are.", cause, err)
+	case !m.ownsEntry():
+		return cause
+	case m.entry.InCluster != m.back:
+		return fmt.Errorf("%w\nThe keys have moved all the same.", cause)
+	case m.back:
+		return fmt.Errorf("%w\nThe move back is given up: clients go on with the cluster. The same command, without --resume, begins anew.", cause)
+	}
+	next := "The same command begins anew."
+	if Exists(m.job.Journal) {
+		next = "The same command with --resume tries again."
+	}
+	return errors.Join(fmt.Errorf("%w\nThe move is given up: clients go on with the old servers. %s", cause, next), m.reopen())
+}

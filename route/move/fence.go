@@ -1,0 +1,165 @@
+package move
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/resp"
+)
+
+// An old server is made to refuse clients in three steps, by commands that Redis has had since version 2.8:
+//
+//	RefuseWrites   it wants more replicas than it has            NOREPLICAS; its replicas go on getting the stream
+//	Freeze         it is the replica of a master that is none    READONLY, also for scripts of Redis before 7.0
+//	RefuseReads    it does not serve stale data                  MASTERDOWN
+//
+// None of this is written to the server's file.
+
+const (
+	minReplicas = "min-slaves-to-write"
+	maxLag      = "min-slaves-max-lag"
+	readOnly    = "slave-read-only"
+	serveStale  = "slave-serve-stale-data"
+
+	tooMany = "1000000" // value of minReplicas, by which a server that refuses is known
+	// Nobody can listen on port 0.
+	noMasterHost, noMasterPort = "127.0.0.1", "0"
+)
+
+// Settings are the values that an old server had before it was made to refuse, by the names of their directives.
+type Settings map[string]string
+
+// ReadSettings returns the settings of a server. It sets each one to its own value, so that a server that does not allow this says so now.
+func ReadSettings(d Do) (Settings, error) {
+	all := Settings{}
+	for _, name := range []string{minReplicas, maxLag, readOnly, serveStale} {
+		value, err := setting(d, name)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := d.must("CONFIG", "SET", name, value); err != nil {
+			return nil, err
+		}
+		all[name] = value
+	}
+	if all[minReplicas] == tooMany {
+		return nil, fmt.Errorf("it refuses writes because of another move: %s is %s", minReplicas, tooMany)
+	}
+	v, err := d.must("COMMAND", "INFO", "SLAVEOF")
+	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {
+		return nil, errors.New("it has no command SLAVEOF")
+	}
+	return all, nil
+}
+
+func setting(d Do, name string) (string, error) {
+	v, err := d.must("CONFIG", "GET", name)
+	if err != nil || len(v.Elems) < 2 {
+		return "", errors.Join(err, fmt.Errorf("it does not tell its directive %s", name))
+	}
+	return string(v.Elems[1].Str), nil
+}
+
+// RefuseWrites makes a server refuse writes. The entry must be at the step Closing. First the connections end on which somebody may be
+// about to reopen the server because of an earlier entry: see Reopen.
+func RefuseWrites(d Do) error {
+	err := Disconnect(d, func(c map[string]string) bool {
+		return strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof"
+	})
+	if err == nil {
+		_, err = d.must("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
+	}
+	if err == nil {
+		_, err = d.must("CONFIG", "SET", minReplicas, tooMany)
+	}
+	return err
+}
+
+// Freeze makes sure that the data of a server do not change any more, and returns the offset at which its replication stream ends. The
+// server may disconnect its replicas.
+func Freeze(d Do) (offset int64, err error) {
+	var v resp.Value
+	for _, words := range [][]string{
+		{"CONFIG", "SET", readOnly, "yes"}, {"CONFIG", "SET", serveStale, "yes"},
+		{"MULTI"}, {"INFO", "replication"}, {"SLAVEOF", noMasterHost, noMasterPort}, {"EXEC"},
+	} {
+		if v, err = d.must(words...); err != nil {
+			return 0, err
+		}
+	}
+	if len(v.Elems) != 2 || v.Elems[1].IsError() {
+		return 0, fmt.Errorf("it does not become a replica: %s", v.Text())
+	}
+	return strconv.ParseInt(client.ParseInfo(string(v.Elems[0].Str))["master_repl_offset"], 10, 64)
+}
+
+// RefuseReads makes a server refuse reads, after Freeze.
+func RefuseReads(d Do) error {
+	_, err := d.must("CONFIG", "SET", serveStale, "no")
+	return err
+}
+
+// Reopen makes a server serve clients again if it refuses them, and reports whether it did. allowed has to look at the entry. It is called
+// when RefuseWrites can know the connection by its last command, so a later move ends the connection before its own refusal begins.
+// With alone, all other clients of the server are disconnected in the same moment, whether it refuses them or not.
+func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reopened bool, err error) {
+	wants, err := setting(c.Do, minReplicas)
+	if err != nil {
+		return false, err
+	}
+	master, err := setting(c.Do, "slaveof")
+	if err != nil {
+		return false, err
+	}
+	frozen := master == noMasterHost+" "+noMasterPort
+	if wants != tooMany && !frozen && !alone || !allowed() {
+		return false, nil
+	}
+	var requests []byte
+	count := 0
+	add := func(words ...string) { requests, count = resp.AppendCommandStrings(requests, words...), count+1 }
+	if alone {
+		add("CONFIG", "SET", serveStale, "yes") // otherwise Redis before 6.0 refuses CLIENT
+		add("CLIENT", "KILL", "TYPE", "normal")
+	}
+	if frozen {
+		add("SLAVEOF", "NO", "ONE")
+	}
+	for _, name := range []string{serveStale, readOnly, maxLag, minReplicas} {
+		if value, known := was[name]; known {
+			add("CONFIG", "SET", name, value)
+		}
+	}
+	err = c.Send(requests)
+	for ; count > 0 && err == nil; count-- {
+		var v resp.Value
+		if v, err = c.Read(); err == nil && v.IsError() {
+			err = refusal(v.Str)
+		}
+	}
+	return err == nil, err
+}
+
+// Disconnect ends the connections of a server that match. matches gets the fields of a line of CLIENT LIST.
+func Disconnect(d Do, matches func(client map[string]string) bool) error {
+	v, err := d.must("CLIENT", "LIST")
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(v.Str)) {
+		fields := map[string]string{}
+		for word := range strings.FieldsSeq(line) {
+			name, value, _ := strings.Cut(word, "=")
+			fields[name] = value
+		}
+		if matches(fields) {
+			if _, err := d.must("CLIENT", "KILL", "ID", fields["id"]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/client"
+)
+
+// Pauses between two looks at the entry.
+const (
+	idleEvery    = time.Second // also the time between two reports
+	copyingEvery = 20 * time.Millisecond
+	hurriedEvery = 2 * time.Millisecond  // at the step Closing, and the least pause
+	failedEvery  = 50 * time.Millisecond // the least pause after a look that has failed
+)
+
+// restoreWithin is how old the knowledge of a proxy may be that writes the entry anew after FLUSHALL. No move back can have passed
+// unseen in this time: the import waits for longer until the proxies have seen it begin.
+const restoreWithin = 3 * time.Second
+
+// Proxy is what a Watcher needs of the pool of a proxy.
+type Proxy struct {
+	Name  string // tells the proxies of a pool apart
+	Store *Store
+	Log   *logx.Logger
+	Title string // begins each line of the log
+
+	// Changed gets the first entry and each different one. At the step Closing it returns when the requests under way have their
+	// replies, or have had enough time.
+	Changed func(Entry)
+	Report  func() Report
+	// DialOld returns a connection to the old server with a name. The connection is logged in and has a time limit.
+	DialOld func(name string) (*client.Conn, error)
+}
+
+// Watcher follows the entry of a pool for a proxy. It gives a move up that is not decided in time, and reopens the old servers then.
+type Watcher struct {
+	Proxy
+	ctx       context.Context
+	wake      chan struct{}
+	refused   atomic.Bool // a server has refused a request since the newest look began
+	reopening atomic.Bool
+
+	mu      sync.Mutex
+	askers  []chan Entry // callers of Decided who wait for the next look
+	problem string       // why the newest look has failed; "" if it has not
+
+	// Only the goroutine of run uses these fields.
+	entry    Entry
+	known    bool      // a look has succeeded
+	seenAt   time.Time // when entry was seen first
+	lookedAt time.Time // when the newest look began that has succeeded
+	toldAt   time.Time // when the newest report was written
+}
+
+// Watch returns a Watcher that works until ctx ends, or the way back is closed.
+func Watch(ctx context.Context, p Proxy) *Watcher {
+	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1)}
+	var end context.CancelFunc
+	w.ctx, end = context.WithCancel(ctx)
+	go func() {
+		defer end()
+		defer p.Store.Close()
+		w.run()
+	}()
+	return w
+}
+
+// Hurry says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
+func (w *Watcher) Hurry() {
+	if !w.refused.Load() && !w.refused.Swap(true) {
+		w.lookSoon()
+	}
+}
+
+func (w *Watcher) lookSoon() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Problem returns why the entry cannot be read, "" if it can. Any goroutine.
+func (w *Watcher) Problem() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.problem
+}
+
+// Decided returns the entry of a look that begins after the call and does not find the step Closing. Any goroutine.
+func (w *Watcher) Decided(most time.Duration) (Entry, error) {
+	answer := make(chan Entry, 1)
+	w.mu.Lock()
+	w.askers = append(w.askers, answer)
+	w.mu.Unlock()
+	w.lookSoon()
+	select {
+	case e, ok := <-answer:
+		if ok {
+			return e, nil
+		}
+	case <-w.ctx.Done():
+	case <-time.After(most):
+	}
+	if problem := w.Problem(); problem != "" {
+		return Entry{}, errors.New(problem)
+	}
+	return Entry{}, errors.New("the move to the cluster is not decided yet")
+}
+
+func (w *Watcher) run() {
+	var askers []chan Entry
+	for w.entry.Step != Final {
+		w.mu.Lock()
+		askers, w.askers = append(askers, w.askers...), nil
+		w.mu.Unlock()
+		least, pause := hurriedEvery, idleEvery
+		switch err := w.look(); {
+		case !w.note(err):
+			for _, a := range askers {
+				close(a)
+			}
+			if askers, least = nil, failedEvery; w.entry.Step == Closing || !w.known {
+				pause = 0
+			}
+		case w.entry.Step == Closing:
+			pause = 0
+		default:
+			for _, a := range askers {
+				a <- w.entry
+			}
+			if askers = nil; w.entry.Step == Copying {
+				pause = copyingEvery
+			}
+		}
+		time.Sleep(least)
+		select {
+		case <-w.ctx.Done():
+			return
+		case <-w.wake:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// note records how a look has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged.
+func (w *Watcher) note(err error) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := w.problem
+	if w.problem = ""; err != nil {
+		w.problem = "the cluster of moves_to does not tell where the keys are: " + err.Error()
+	}
+	if err != nil && before == "" {
+		w.Log.Warningf("%s: %s", w.Title, w.problem)
+	} else if err == nil && before != "" {
+		w.Log.Noticef("%s: the cluster of moves_to answers again", w.Title)
+	}
+	return err == nil
+}
+
+// look reads the entry and does what it asks for.
+func (w *Watcher) look() error {
+	refused := w.refused.Swap(false)
+	began := time.Now()
+	e, err := w.Store.Look()
+	switch {
+	case err != nil:
+	case e.Step == "" && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) && time.Since(w.lookedAt) < restoreWithin:
+		e, _, err = w.Store.Change(e, w.entry)
+	case e.Step == Closing && e.Is(w.entry) && time.Since(w.seenAt) >= e.Hold():
+		var changed bool
+		if e, changed, err = w.Store.Change(e, e.With(GivenUp)); changed {
+			w.Log.Warningf("%s: the import has not decided within %s, so the move is given up", w.Title, e.Hold())
+		}
+	}
+	if err != nil || w.ctx.Err() != nil {
+		return err
+	}
+	w.lookedAt = began
+	isNew := !w.known || !e.Is(w.entry)
+	if isNew {
+		w.entry, w.known, w.seenAt = e, true, time.Now()
+		w.Changed(e)
+	}
+	if (isNew || refused) && !e.InCluster && e.Step != Closing && len(e.Servers) > 0 && !w.reopening.Swap(true) {
+		go w.reopen(e.Servers)
+	}
+	if e.Step == Final || !isNew && time.Since(w.toldAt) < idleEvery {
+		return nil
+	}
+	r := w.Report()
+	r.Seen = e.Attempt
+	if w.Store.Tell(w.Name, r) == nil { // the import names the proxies whose reports are old
+		w.toldAt = time.Now()
+	}
+	return nil
+}
+
+// reopen makes the old servers serve clients again if a move that was given up has left them refusing.
+func (w *Watcher) reopen(servers map[string]Settings) {
+	const patience = 2 * time.Second
+	defer w.reopening.Store(false)
+	var all sync.WaitGroup
+	for name, settings := range servers {
+		all.Go(func() {
+			c, err := w.DialOld(name)
+			if err != nil {
+				return // the requests for this server tell what is wrong
+			}
+			defer c.Close()
+			reopened, err := Reopen(c, settings, false, func() bool {
+				e, err := w.Decided(patience)
+				return err == nil && !e.InCluster
+			})
+			if err != nil {
+				w.Log.Warningf("%s: server %s may still refuse clients because of a move: %s", w.Title, name, logx.Reason(err))
+			} else if reopened {
+				w.Log.Noticef("%s: server %s serves clients again", w.Title, name)
+			}
+		})
+	}
+	all.Wait()
+	time.Sleep(copyingEvery) // a server that fails hurries the Watcher all the time
+}

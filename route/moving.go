@@ -1,0 +1,208 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"sync"
+	"time"
+
+	"kvorum/base/slot"
+
+	"kvorum/client"
+	"kvorum/route/move"
+	"kvorum/route/place"
+)
+
+// A pool with PoolOptions.Move has two setups: that of its old servers and that of the cluster. An entry in the cluster says which one
+// holds (package move). While a move is being decided the layout is held: no key has a master, so requests wait as they do in a failover.
+
+// clusterSetup returns the setup that a pool has when its keys are in the cluster.
+func (s *setup) clusterSetup() *setup {
+	o := *s.options
+	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
+	return &setup{options: &o, users: s.users}
+}
+
+// currentSetup returns the setup for the side that has the keys. pool.mu is held.
+func (pool *Pool) currentSetup() *setup {
+	if pool.given.options.Move != nil && pool.entry.InCluster {
+		return pool.given.clusterSetup()
+	}
+	return pool.given
+}
+
+// watchMove follows the entry of the move, if the options name a cluster. pool.mu is held.
+func (pool *Pool) watchMove() {
+	if pool.endWatch != nil {
+		pool.endWatch()
+	}
+	o := pool.given.options
+	if o.Move == nil {
+		pool.entry, pool.entryAwaited = move.Entry{}, false
+		pool.checksLinks.Store(false)
+		pool.watcher.Store(nil)
+		return
+	}
+	ctx, cancel := context.WithCancel(pool.proxy.context)
+	pool.endWatch = cancel
+	var nodes []string
+	for _, n := range o.Move.Nodes {
+		nodes = append(nodes, addressOf(n))
+	}
+	const patience = time.Second
+	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
+	pool.refused.begin()
+	pool.watcher.Store(move.Watch(ctx, move.Proxy{
+		Name: host + "/" + pool.listener.Addr(), Log: pool.proxy.log, Title: "Pool " + pool.name,
+		Store:   move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.connect(ctx, address, patience) }),
+		Changed: func(e move.Entry) { pool.followEntry(ctx, e) },
+		Report:  pool.moveReport,
+		DialOld: func(name string) (*client.Conn, error) {
+			address := pool.masterCalled(name)
+			if address == "" {
+				return nil, errors.New("the pool has no such server")
+			}
+			return o.Access.connect(ctx, address, patience)
+		},
+	}))
+}
+
+// followEntry brings the pool in line with a new entry, unless ctx has ended.
+func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
+	pool.mu.Lock()
+	if ctx.Err() != nil {
+		pool.mu.Unlock()
+		return
+	}
+	switched := e.InCluster != pool.entry.InCluster
+	pool.entry, pool.entryAwaited = e, false
+	pool.checksLinks.Store(e.Step != move.Final)
+	if switched {
+		pool.adopt(pool.currentSetup())
+	} else {
+		pool.change()
+	}
+	pool.mu.Unlock()
+	pool.proxy.log.Noticef("Pool %s: the entry of the move says %s", pool.name, e)
+	if e.Step == move.Closing {
+		limit, cancel := context.WithTimeout(ctx, e.Hold()/4)
+		defer cancel()
+		pool.awaitReplies(limit, func(string) bool { return true })
+	}
+}
+
+// masterCalled returns the address of the old server with a name, "" if the layout has none.
+func (pool *Pool) masterCalled(name string) string {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, sh := range pool.layout.shards {
+		if sh.master != nil && sh.master.reportName() == name && !sh.master.inCluster {
+			return sh.master.address
+		}
+	}
+	return ""
+}
+
+func (pool *Pool) moveReport() move.Report {
+	r := pool.refused.report()
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	r.Placement = move.Placement(pool.given.options.Place, pool.given.options.DB)
+	return r
+}
+
+// checkSide lets a link that has been greeted become ready if its server is on the side that has the keys now.
+func (k *link) checkSide(w *move.Watcher) {
+	b := k.peer.branch
+	inCluster, patience := k.peer.server.inCluster, b.layout.options.patience()
+	go func() {
+		e, err := w.Decided(patience)
+		b.loop.net.Post(func() {
+			switch {
+			case k.state != greeting:
+			case err != nil:
+				k.fail(err.Error())
+			case b.layout.held: // the import may have been told that no request is under way
+				k.checkSide(w)
+			case e.InCluster != inCluster:
+				k.close()
+			default:
+				k.greeted()
+			}
+			b.loop.runJobsSoon()
+		})
+	}()
+}
+
+// refusedCommands counts the requests that the old servers execute and a cluster would refuse.
+type refusedCommands struct {
+	mu     sync.Mutex
+	since  time.Time
+	counts map[string]int64 // by the names of commands
+}
+
+// begin starts to count, unless this has happened.
+func (c *refusedCommands) begin() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil {
+		c.since, c.counts = time.Now(), map[string]int64{}
+	}
+}
+
+func (c *refusedCommands) report() move.Report {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return move.Report{Seconds: int64(time.Since(c.since).Seconds()), Refused: maps.Clone(c.counts)}
+}
+
+// noteSlots counts a request under a name if the pool is going to move, and the request has a key outside of the slot of first.
+func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
+	if l := s.layout; l.options.Move == nil || l.options.Kind == Cluster {
+		return
+	}
+	number, apart := slot.Of(first), r.spec.Finds != nil && r.spec.Finds(args) && patternOption(args) != ""
+	for _, key := range s.loop.keysOf(r, args) {
+		apart = apart || slot.Of(key) != number
+	}
+	if !apart {
+		return
+	}
+	if name == "" {
+		name = nameOf(r.spec)
+	}
+	c := &s.branch.pool.refused
+	c.begin()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts[name]++
+}
+
+// executeByKey does what executeParts does in a pool whose keys may get other places while the request waits. Only keys with the same hash
+// tag stay together, and only if the tag counts on both sides of a move.
+func (j *job) executeByKey(r *rule, args [][]byte) []byte {
+	var p parts
+	numbers, tags := map[string]int{}, j.branch.layout.options.Move != nil && j.branch.layout.options.Move.sameTags
+	for i := 1; i < len(args); i += r.step {
+		together := args[i]
+		if tags {
+			together = slot.Tag(together)
+		}
+		n, known := numbers[string(together)]
+		if !known {
+			n, numbers[string(together)] = len(p.list), len(p.list)
+			p.list = append(p.list, part{key: args[i]})
+		}
+		p.list[n].keys++
+		p.of = append(p.of, uint16(n))
+	}
+	if len(p.list) > partsMax {
+		return []byte(errMoving)
+	}
+	return j.runParts(r, args, &p)
+}
+
+// partsMax is the most parts that a request can have.
+const partsMax = 1<<16 - 1

@@ -1,0 +1,220 @@
+package move
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvorum/internal/wait"
+	"kvorum/test/peer"
+)
+
+// samples write a key of each type, and read it.
+var samples = []struct{ write, read, want string }{
+	{"SET text hello EX 100000", "GET text", "hello"},
+	{"RPUSH list a b c", "LRANGE list 0 -1", "[a b c]"},
+	{"HMSET hash f 1 g 2", "HMGET hash f g", "[1 2]"},
+	{"SADD set 7", "SMEMBERS set", "[7]"},
+	{"ZADD zset 0.1 a 2 b", "ZRANGEBYSCORE zset 0.1 1", "[a]"},
+	{"PFADD visitors a b", "PFCOUNT visitors", "2"},
+}
+
+func (c client) writeSamples() {
+	c.t.Helper()
+	for _, s := range samples {
+		if reply := c.ask(s.write); reply[0] == '-' {
+			c.t.Fatalf("%s: %s", s.write, reply)
+		}
+	}
+}
+
+func (c client) wantSamples() {
+	c.t.Helper()
+	for _, s := range samples {
+		c.want(s.read, s.want)
+	}
+	c.want("EVAL return(redis.call('TTL',KEYS[1])>1000) 1 text", "1")
+}
+
+// awaitReport waits until a proxy has told the cluster a text.
+func (w *world) awaitReport(pool, text string) {
+	w.t.Helper()
+	wait.For(w.t, "a proxy reports "+text, func() bool {
+		for _, n := range w.cluster.Masters {
+			if v, err := n.Do("HVALS", "__kvorum_move__:"+pool); err == nil && strings.Contains(flat(v), text) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// elsewhere returns a connection to an old server on which the proxies do not look for a key.
+func (w *world) elsewhere(c client, key string) client {
+	if c.ask("PROXY WHERE "+key) == w.old[0].Sock() {
+		return w.connect(w.old[1].Sock())
+	}
+	return w.connect(w.old[0].Sock())
+}
+
+// The whole way of an operator: the objections of the import, the move, the move back, the move again, and its end. No client gets an error.
+func TestPoolMovesToTheClusterAndBack(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "", "--cluster-databases", "2")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...), peer.StartKvorum(t, oldArgs...)}
+	w.addPool(2)
+	c, second, waiter, listener := w.connect(w.proxies[0].sock), w.connect(w.proxies[1].sock), w.connect(w.proxies[1].sock), w.connect(w.proxies[1].sock)
+	c.writeSamples()
+	c.want("XADD stream 1-1 f v", "1-1")
+	second.want("SELECT 1", "OK")
+	second.want("SET text second", "OK")
+	w.elsewhere(c, "text").want("SET text outdated", "OK")
+	w.elsewhere(c, "lost").want("SET lost found", "OK")
+	c.ask("SUNION set other")
+	w.awaitReport("shop", "SUNION")
+	listener.want("SUBSCRIBE news", "[subscribe news 1]")
+	waiter.send("BLPOP jobs 0")
+	cs := w.startClients()
+
+	w.imports("--dry-run", 0, "SUNION: 1 times", `"lost": on server`, "1 keys are on several servers")
+	w.imports("--yes", 1, "--strays leave")
+	w.imports("--strays take", 1, "Move the keys although")
+	w.imports("--close", 1, "no way back to close")
+	w.imports("--yes --strays take", 0, "The cluster has all keys")
+	cs.awaitProgress()
+	c.wantSamples()
+	c.want("GET lost", "found")
+	second.want("GET text", "second")
+	c.await("INFO proxy", "move:keys=cluster,step=moved")
+	for _, s := range w.old {
+		w.connect(s.Sock()).want("GET text", "-MASTERDOWN")
+		w.connect(s.Sock()).want("SET text 1", "-READONLY")
+	}
+	c.want("RPUSH jobs one", "1")
+	if got := waiter.next(); got != "[jobs one]" {
+		t.Errorf("the client that has waited during the move gets %s", got)
+	}
+	wait.For(t, "the subscription goes on", func() bool { return c.ask("PUBLISH news hello") != "" && listener.Arrived() })
+	w.imports("", 0, "moved to the cluster already")
+
+	c.want("DEL lost", "1")
+	c.want("SET fresh 1", "OK")
+	w.imports("--back", 1, "Empty the 2 old servers")
+	w.imports("--back --yes", 0, "The old servers have all keys")
+	cs.awaitProgress()
+	c.wantSamples()
+	c.want("MGET lost fresh", "[nil 1]")
+	c.want("XLEN stream", "1")
+	second.want("GET text", "second")
+	w.connect(c.ask("PROXY WHERE fresh")).want("GET fresh", "1")
+
+	w.imports("--yes", 1, "Empty it first")
+	for _, n := range w.cluster.Masters {
+		n.Must("FLUSHALL")
+	}
+	w.imports("--yes", 0, "The cluster has all keys")
+	w.imports("--close", 0, "The way back is closed")
+	w.imports("--back --yes", 1, "is closed")
+	cs.awaitProgress()
+	c.wantSamples()
+
+	p := w.proxies[0]
+	text, _ := os.ReadFile(p.args[1])
+	w.reload(p, strings.Replace(string(text), "moves_to:", "#", 1), "its keys have moved to the cluster")
+	w.reload(p, fmt.Sprintf("shop:\n  listen: %s\n  cluster: true\n  timeout: 120000\n  servers: %s\n", p.sock, addressOf(w.cluster.Masters[0])), "has been read again")
+	cs.awaitProgress()
+}
+
+// reload gives a proxy another file, and waits until its log has a text.
+func (w *world) reload(p *proxy, file, logged string) {
+	w.t.Helper()
+	before := strings.Count(p.log.Text(), logged)
+	if err := os.WriteFile(p.args[1], []byte(file), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	w.signal(p.program, syscall.SIGUSR1)
+	wait.For(w.t, "the proxy logs "+logged, func() bool { return strings.Count(p.log.Text(), logged) > before })
+}
+
+func (w *world) signal(p program, s syscall.Signal) {
+	w.t.Helper()
+	if err := p.Signal(s); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// An import that is killed while the old servers refuse everything leaves no client with an error: a proxy gives the move up and reopens the
+// servers. The pool has a database of its own, and a proxy that starts after the move needs no old server.
+func TestProxiesGiveUpForAnImportThatIsKilled(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, append(oldArgs, "--min-replicas-max-lag", "7")...)}
+	w.addPool(1, "redis_db: 3")
+	cs, old := w.startClients(), w.connect(w.old[0].Sock())
+	w.trap.set("slave-serve-stale-data", "no")
+	p := w.startImport()
+	w.trap.await(t, p)
+	old.await("GET key", "MASTERDOWN")
+	w.signal(p, syscall.SIGKILL)
+	w.trap.release()
+	w.shortenHold("shop")
+	cs.awaitProgress()
+	old = w.connect(w.old[0].Sock())
+	old.await("CONFIG GET min-replicas-to-write", " 0]")
+	old.want("CONFIG GET min-replicas-max-lag", "[min-replicas-max-lag 7]")
+
+	w.imports("", 1, "--resume")
+	w.imports("--resume", 0, "The cluster has all keys")
+	w.imports("--back --yes", 0, "The old servers have all keys")
+	old = w.connect(w.old[0].Sock())
+	old.want("SELECT 3", "OK")
+	old.want("EXISTS "+counter(0), "1")
+	for _, n := range w.cluster.Masters {
+		n.Must("FLUSHALL")
+	}
+	w.imports("", 0, "The cluster has all keys")
+	cs.awaitProgress()
+	cs.mayFail.Store(true)
+	if err := w.old[0].Kill(); err != nil {
+		t.Fatal(err)
+	}
+	w.signal(w.proxies[0].program, syscall.SIGKILL)
+	w.proxies[0].end(t)
+	w.startAgain(w.proxies[0])
+	cs.awaitProgress()
+}
+
+// shortenHold lets the time pass for which the proxies wait for the import. A short --hold would let them give up before the import has come to
+// the step of the test.
+func (w *world) shortenHold(pool string) {
+	const script = `local e = redis.call('HGET', KEYS[1], 'entry')
+if string.find(e, '"closing"') then redis.call('HSET', KEYS[1], 'entry', (string.gsub(e, '"hold_ms":%d+', '"hold_ms":300'))) end`
+	for _, n := range w.cluster.Masters {
+		_, _ = n.Do("EVAL", script, "1", "__kvorum_move__:"+pool) // the other masters redirect
+	}
+}
+
+// What stands in the way is named before anything changes.
+func TestImportOfAPoolSaysWhatIsWrong(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...), peer.StartOracle(t, append(oldArgs, "--rename-command", "CONFIG", "")...)}
+	w.addPool(1)
+	w.imports("", 1, "cannot be made to refuse clients")
+	w.imports("--copy", 1, "only moved")
+	w.imports("--pool carts", 1, "has no pool carts")
+	one, movesTo := []string{w.old[0].Sock()}, []string{"moves_to: " + w.nodes()}
+	for file, problem := range map[string]string{
+		poolText("/a", one, nil): "has the directive moves_to",
+		poolText("/a", one, movesTo) + strings.Replace(poolText("/b", one, nil), "shop", "carts", 1): "The pool carts uses the server server0, too",
+		poolText("/a", one, append(movesTo, "auto_eject_hosts: true")):                               "auto_eject_hosts must be false",
+		poolText("/a", one, []string{"moves_to: nowhere"}):                                           "must be HOST:PORT",
+		poolText("/a", one, movesTo):                                                                 "looks for keys on other servers",
+	} {
+		w.awaitReport("shop", "placement")
+		w.from[1] = w.write("wrong.yml", file)
+		w.imports("", 1, problem)
+	}
+}
