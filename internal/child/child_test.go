@@ -111,3 +111,10 @@ func TestReservedPortIsFreeForAServerOnly(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPausedProcessStandsStill(t *testing.T) {
+	p, _ := start(t, "echo ready; while :; do :; done")
+	if err := Pause(p.Pid()); err != nil || runs(p.Pid()) {
+		t.Fatalf("the process runs on: %v", err)
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/programs/proxy"
 	"kvorum/programs/up"
@@ -434,7 +435,7 @@ func TestStatusTellsHowNodesAre(t *testing.T) {
 		t.Fatalf("status %d\n%s", status, text)
 	}
 	defer run(t, "down", "--dir", dir)
-	if err := syscall.Kill(pid(t, port+2), syscall.SIGSTOP); err != nil {
+	if err := child.Pause(pid(t, port+2)); err != nil {
 		t.Fatal(err)
 	}
 	shutDown(t, port+1)

@@ -301,7 +301,7 @@ func TestMemcachedFailures(t *testing.T) {
 	awaitReply := func(text, want string) {
 		wait.For(t, "the reply "+want, func() bool { return strings.HasPrefix(c.do(text), want) })
 	}
-	if err := all[0].Signal(syscall.SIGSTOP); err != nil {
+	if err := child.Pause(all[0].Pid()); err != nil {
 		t.Fatal(err)
 	}
 	c.expect("touch "+lost+" 0 noreply\r\nget "+kept, valueOf(kept, "x"))
