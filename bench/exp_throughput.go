@@ -75,6 +75,7 @@ func scenarios() []*scenario {
 		proxyUnreadScenario(),
 		plainOwnScenario(),
 		plainAnyScenario(),
+		watchedScenario(),
 	}
 }
 

@@ -37,6 +37,9 @@ type Host struct {
 	Hellos    HelloHost
 	Debugger  DebuggerHost
 	Users     UserHost
+	Load      LoadHost
+
+	LargeRequests, LargeReplies SlowlogHost // the other two logs of COMMANDLOG
 }
 
 // UserHost is the part of Host that keeps users in the ACL file.
@@ -279,7 +282,7 @@ type ReportHost interface {
 	PauseCron(on bool)
 }
 
-// SlowlogHost is the part of Host that keeps the log of slow commands.
+// SlowlogHost is the part of Host that keeps a log of commands: slow ones, or those with large requests or replies.
 type SlowlogHost interface {
 	// Entries returns up to count entries, the newest first. Anywhere.
 	Entries(count int) []SlowEntry
@@ -397,11 +400,12 @@ type Memory struct {
 	Process     int64 // resident size of the process, 0 where it is not known
 }
 
-// SlowEntry is a line of the slow log. It is never changed.
+// SlowEntry is a line of a SlowlogHost. It is never changed.
 type SlowEntry struct {
 	ID       int64
 	UnixSec  int64
-	Usec     int64 // duration
+	Usec     int64 // duration; in the slow log only
+	Bytes    int64 // size of the request or the reply; in the logs of large ones only
 	Args     []string
 	Addr     string // address of the client
 	ConnName string

@@ -60,7 +60,7 @@ func TestNamesOfNewerServers(t *testing.T) {
 			t.Errorf("%s: %v, want %s", name, got, want)
 		}
 	}
-	if got := c.Get("primary*", "commandlog*", "dual*"); len(got) != 0 {
+	if got := c.Get("primary*", "commandlog-execution*", "dual*"); len(got) != 0 {
 		t.Errorf("a pattern shows %v", got)
 	}
 	for d := range c.Ineffective {

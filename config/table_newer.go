@@ -15,7 +15,6 @@ var newerRows = []Directive{
 	{Name: "prefetch-batch-max-size", Kind: KindInt, Flags: Hidden, Max: 128, Default: "16", Unit: "keys", NoEffect: "every event loop looks keys of a pipeline up together"},
 	{Name: "max-new-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "10", NoEffect: acceptsBeside},
 	{Name: "max-new-tls-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "1", NoEffect: acceptsBeside},
-	{Name: "cluster-slot-stats-enabled", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "the server has no CLUSTER SLOT-STATS"},
 	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s", NoEffect: "a node that was forgotten is kept out for 60 seconds"},
 	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
 	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
@@ -23,10 +22,6 @@ var newerRows = []Directive{
 	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "files of all known versions are read, and those of unknown ones refused"},
 	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "keys that are due are always removed"},
 	// Valkey 8.1
-	{Name: "commandlog-request-larger-than", Kind: KindInt, Flags: Hidden, Min: -1, Max: longMax, Default: "1048576", Unit: "bytes", NoEffect: onlySlowLog},
-	{Name: "commandlog-large-request-max-len", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "128", Unit: "entries", NoEffect: onlySlowLog},
-	{Name: "commandlog-reply-larger-than", Kind: KindInt, Flags: Hidden, Min: -1, Max: longMax, Default: "1048576", Unit: "bytes", NoEffect: onlySlowLog},
-	{Name: "commandlog-large-reply-max-len", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "128", Unit: "entries", NoEffect: onlySlowLog},
 	{Name: "active-defrag-cycle-us", Kind: KindInt, Flags: Hidden, Max: 100000, Default: "500", Unit: "us", NoEffect: ownAllocator},
 	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms", NoEffect: "CLUSTER FAILOVER has 5 seconds"},
 	{Name: "rdma-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: noRDMA},
@@ -63,7 +58,6 @@ const (
 	acceptsBeside = "new connections are accepted beside the requests of others"
 	oneAddress    = "a node announces one address to everybody, see cluster-announce-ip"
 	onePort       = "a node announces one port to everybody, see cluster-announce-port"
-	onlySlowLog   = "only slow commands are logged, see slowlog-log-slower-than"
 	noRDMA        = "the server speaks TCP only"
 	onePath       = "connections use ordinary TCP"
 	ownSlotMoves  = "moves of slots follow their own rules, see CLUSTER MIGRATESLOTS"

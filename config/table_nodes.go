@@ -76,6 +76,7 @@ var clusterRows = []Directive{
 	{Name: "cluster-node-timeout", Kind: KindInt, Max: longMax, Default: "15000", Unit: "ms"},
 	{Name: "cluster-ping-interval", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "0", Unit: "ms"},
 	{Name: "cluster-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
+	{Name: "cluster-slot-stats-enabled", Kind: KindBool, Default: "no"},
 	{Name: "cluster-plain-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: KindInt, Max: intMax, Default: "10"},
 	{Name: "cluster-replica-no-failover", Alias: "cluster-slave-no-failover", Kind: KindBool, Default: "no"},

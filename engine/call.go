@@ -251,13 +251,15 @@ func (w *Worker) account(s *command.Session, spec *command.Spec, args [][]byte, 
 		s.Unfinished.Ticks, w.left = spent, nil
 		return
 	}
-	w.count(s, spec, args, spent, failed)
+	w.count(spec, spent, failed)
+	if spent >= w.reporter.from || len(w.out.B) >= w.reporter.replyFrom {
+		w.reporter.report(s, spec, args, spent)
+	}
 	w.time.keepUp()
 }
 
-// count adds a command that is done to the statistics, and reports it if it was
-// slow.
-func (w *Worker) count(s *command.Session, spec *command.Spec, args [][]byte, spent int64, failed bool) {
+// count adds a command that is done to the statistics.
+func (w *Worker) count(spec *command.Spec, spent int64, failed bool) {
 	w.totals.Commands++
 	st := &w.totals.PerCommand[spec.ID]
 	st.Calls++
@@ -272,8 +274,5 @@ func (w *Worker) count(s *command.Session, spec *command.Spec, args [][]byte, sp
 	}
 	if w.settings.LatencyTrack {
 		st.Record(w.e.clock.TicksToNs(spent))
-	}
-	if spent >= w.reporter.from {
-		w.reporter.report(s, spec, args, spent)
 	}
 }

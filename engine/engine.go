@@ -30,6 +30,7 @@ import (
 	"kvorum/base/clock"
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/load"
 	"kvorum/data/snapshot"
 	"kvorum/engine/gate"
 	"kvorum/engine/tally"
@@ -42,18 +43,23 @@ import (
 	"kvorum/tracking"
 )
 
-// Slow is a command that took longer than the slow log's threshold.
+// Slow is a command that took longer than the slow log's threshold, or whose request or reply is large.
 type Slow struct {
 	Session  *command.Session
+	Spec     *command.Spec
 	Args     [][]byte // borrowed
 	UnixMs   int64
-	Duration int64 // microseconds
+	Duration int64 // microseconds; for OnSlow
+	Bytes    int   // for OnLargeRequest and OnLargeReply
 }
 
 // Hooks are the engine's calls to its surroundings. Any may be nil.
 type Hooks struct {
 	Host   *command.Host
 	OnSlow func(Slow)
+	// OnLargeRequest and OnLargeReply are told of commands of clients with at least Settings.LargeRequest or
+	// Settings.LargeReply bytes. Called by executing goroutines and by Tasks.
+	OnLargeRequest, OnLargeReply func(Slow)
 	// OnLatency is told of commands and background work of at least
 	// Settings.LatencyMs milliseconds. by is the command, nil for background work. Called by
 	// executing goroutines.
@@ -136,8 +142,9 @@ type Engine struct {
 	mu       sync.Mutex
 	workers  []*Worker
 	nextID   atomic.Uint64
-	unusual  atomic.Uint32 // bits of unusual.go
-	pauseEnd atomic.Int64  // Unix ms until which CLIENT PAUSE lasts
+	unusual  atomic.Uint32                // bits of unusual.go
+	hot      atomic.Pointer[load.HotKeys] // see CountHotKeys
+	pauseEnd atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
 	noWrite  atomic.Pointer[string]
 	view     atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
 	lease    atomic.Pointer[lease]        // see ServeUntil
@@ -240,6 +247,7 @@ func (e *Engine) Totals() (sum tally.Totals) {
 func (e *Engine) ResetTotals() {
 	e.Register.Reset()
 	e.ResetExceeded()
+	e.forgetSlots(func(int) bool { return true })
 }
 
 // Exclusive runs fn while no command executes. The caller is not in a batch and

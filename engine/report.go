@@ -5,11 +5,15 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/command"
+	"kvorum/data/load"
+	"kvorum/resp"
 )
 
 // What takes long is told to the server: commands above the threshold of the
 // slow log, and whatever is above that of the latency monitor. A Worker keeps one
-// number for both, so a command that is in time costs one comparison.
+// number for both, so a command that is in time costs one comparison. The same number makes the reporter look at
+// every command of a batch that may have a large request, and at all commands while their load is counted (meter.go). A second
+// comparison finds large replies.
 
 // Names of the latency monitor's events about commands.
 const (
@@ -17,20 +21,45 @@ const (
 	EventFastCommand = "fast-command" // a command with the flag fast took long
 )
 
-// reporter tells the server of what a worker did for long.
+// reporter tells the server of what a worker did for long, and of large requests and replies.
 type reporter struct {
 	*conditions
-	e    *Engine
-	ctx  *command.Ctx
-	out  *output
-	from int64 // ticks from which on a command is reported
+	e   *Engine
+	ctx *command.Ctx
+	out *output
+
+	from        int64 // ticks from which on a command is looked at
+	replyFrom   int   // bytes of a large reply; a command is looked at when the worker's replies have as many
+	usualFrom   int64 // value of from for batches without a large request
+	requestFrom int   // bytes of a large request
+	input       int   // bytes of the running batch or transaction
+
+	slowFrom int64 // ticks from which on a command may be slow
+	queuedAt int   // where the reply to the running command of a transaction begins
+	meter    meter
 }
 
 // adopt takes over new settings.
 func (r *reporter) adopt() {
-	r.from = math.MaxInt64
-	if !r.loads {
-		r.from = r.threshold()
+	r.slowFrom, r.requestFrom, r.replyFrom, r.meter.slots = math.MaxInt64, math.MaxInt, math.MaxInt, nil
+	if s := r.settings; !r.loads {
+		r.slowFrom, r.requestFrom, r.replyFrom, r.meter.slots = r.threshold(), s.LargeRequest, s.LargeReply, s.SlotLoad
+	}
+	r.countIn(r.meter.hot)
+}
+
+// countIn has the keys of commands counted in hot, which may be nil.
+func (r *reporter) countIn(hot *load.HotKeys) {
+	if r.meter.hot, r.usualFrom = hot, r.slowFrom; r.meter.on() && !r.loads {
+		r.usualFrom = math.MinInt64
+	}
+	r.expect(r.input)
+}
+
+// expect is called before requests are executed that have some bytes together.
+func (r *reporter) expect(input int) {
+	if r.input, r.from = input, r.usualFrom; input >= r.requestFrom {
+		r.from = math.MinInt64
 	}
 }
 
@@ -52,8 +81,65 @@ func (r *reporter) threshold() int64 {
 
 const reportSlackTicks = 1 << 10
 
-// report tells of a command that took spent ticks, if it is above a threshold.
+// report looks at a command that took spent ticks, and whose reply is the last one of the worker.
 func (r *reporter) report(s *command.Session, spec *command.Spec, args [][]byte, spent int64) {
+	reply := r.out.replySize()
+	if s.Flags&command.InExec != 0 {
+		reply = len(r.out.B) - r.queuedAt
+	}
+	r.reportSized(s, spec, args, spent, reply)
+}
+
+// reportSized tells of a command what is above a threshold, and counts its load. reply is the size of its reply in bytes.
+func (r *reporter) reportSized(s *command.Session, spec *command.Spec, args [][]byte, spent int64, reply int) {
+	if spent >= r.slowFrom {
+		r.reportSlow(s, spec, args, spent)
+	}
+	request := 0
+	switch {
+	case r.loads, s.Flags&command.InScript != 0:
+		return
+	case s.Flags&command.Internal != 0, spec.Mode == command.Transaction: // the commands of a transaction have been looked at one by one
+		request, reply = requestBytes(args), 0
+	default:
+		request = requestBytes(args)
+		r.e.reportLarge(r.e.hooks.OnLargeRequest, r.requestFrom, Slow{Session: s, Spec: spec, Args: args, UnixMs: r.ctx.Now, Bytes: request})
+		r.e.reportLarge(r.e.hooks.OnLargeReply, r.replyFrom, Slow{Session: s, Spec: spec, Args: args, UnixMs: r.ctx.Now, Bytes: reply})
+		if s.Flags&command.InExec != 0 {
+			reply += queuedBytes
+		}
+	}
+	if r.meter.on() {
+		r.meter.note(spec, args, load.SlotCost{Ns: uint64(r.e.clock.TicksToNs(max(spent, 0))), In: uint64(request), Out: uint64(reply)})
+	}
+}
+
+// reportLarge tells a hook of a request or a reply if it has at least from bytes.
+func (e *Engine) reportLarge(hook func(Slow), from int, large Slow) {
+	if large.Bytes >= from && hook != nil && large.Spec.Flags&command.SkipSlowlog == 0 {
+		hook(large)
+	}
+}
+
+// followLate returns a Task that runs the Task of a command of a transaction, and then looks at its time and its reply.
+func (r *reporter) followLate(s *command.Session, q *command.Queued, task command.Task) command.Task {
+	if s.Flags&command.Internal != 0 {
+		return task
+	}
+	e, from, m := r.e, r.replyFrom, r.meter.forTask()
+	large := Slow{Session: s, Spec: q.Spec, Args: q.Args, UnixMs: r.ctx.Now}
+	return func(out *resp.Writer) {
+		size, began := out.Size(), e.clock.MonoNs()
+		task(out)
+		large.Bytes = max(out.Size()-size, 0)
+		if e.reportLarge(e.hooks.OnLargeReply, from, large); m.on() {
+			m.note(large.Spec, large.Args, load.SlotCost{Ns: uint64(e.clock.MonoNs() - began), Out: uint64(large.Bytes)})
+		}
+	}
+}
+
+// reportSlow tells of a command that took spent ticks, if it is above a threshold.
+func (r *reporter) reportSlow(s *command.Session, spec *command.Spec, args [][]byte, spent int64) {
 	us := r.e.clock.TicksToNs(spent) / clock.NsPerUs
 	set := r.settings
 	if set.LatencyMs > 0 {
@@ -64,7 +150,7 @@ func (r *reporter) report(s *command.Session, spec *command.Spec, args [][]byte,
 		r.sampleUs(event, us, s, spec, args)
 	}
 	if set.SlowlogUsec >= 0 && us >= set.SlowlogUsec && spec.Flags&command.SkipSlowlog == 0 && r.e.hooks.OnSlow != nil {
-		r.e.hooks.OnSlow(Slow{Session: s, Args: args, UnixMs: r.ctx.Now, Duration: us})
+		r.e.hooks.OnSlow(Slow{Session: s, Spec: spec, Args: args, UnixMs: r.ctx.Now, Duration: us})
 	}
 }
 

@@ -22,6 +22,7 @@ func (e *Engine) SetView(v *cluster.View) {
 			e.Undisturbed(func() { e.SetViewAlone(v) })
 			return
 		case e.view.CompareAndSwap(old, v):
+			e.forgetMovedSlots(old, v)
 			return
 		}
 	}
@@ -31,6 +32,7 @@ func (e *Engine) SetView(v *cluster.View) {
 func (e *Engine) SetViewAlone(v *cluster.View) {
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
+		e.forgetMovedSlots(old, v)
 	}
 }
 

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"math"
+
 	"kvorum/command"
 	"kvorum/config"
+	"kvorum/data/load"
 	"kvorum/engine/route"
 	"kvorum/engine/upkeep"
 	"kvorum/resp"
@@ -17,6 +20,9 @@ type Settings struct {
 	Limits       resp.Limits // limits for requests of authenticated clients
 	Memory       upkeep.Limit
 	SlowlogUsec  int64          // slower commands are reported to OnSlow; negative: none
+	LargeRequest int            // requests of so many bytes are reported to OnLargeRequest
+	LargeReply   int            // replies of so many bytes are reported to OnLargeReply
+	SlotLoad     *load.Slots    // counts the load of each slot; nil: nothing does
 	LatencyTrack bool           // record the latency histogram of each command
 	LatencyMs    int64          // what takes as long is reported to OnLatency; 0: nothing
 	TrackingMax  int64          // keys remembered for clients that cache; 0: no limit
@@ -29,6 +35,12 @@ func (s *Settings) Read(v *config.View) {
 	s.Settings.Read(v)
 	s.Limits.MaxBulk = s.MaxBulk
 	s.SlowlogUsec = v.Int("slowlog-log-slower-than")
+	s.LargeRequest, s.LargeReply = largeFrom(v.Int("commandlog-request-larger-than")), largeFrom(v.Int("commandlog-reply-larger-than"))
+	if !v.Bool("cluster-slot-stats-enabled") || !v.Bool("cluster-enabled") {
+		s.SlotLoad = nil
+	} else if s.SlotLoad == nil {
+		s.SlotLoad = new(load.Slots)
+	}
 	s.LatencyTrack = v.Bool("latency-tracking")
 	s.LatencyMs = v.Int("latency-monitor-threshold")
 	s.TrackingMax = v.Int("tracking-table-max-keys")
@@ -36,10 +48,18 @@ func (s *Settings) Read(v *config.View) {
 	s.Route = route.Settings{ReadsWhenDown: v.Bool("cluster-allow-reads-when-down"), PubsubWhenDown: v.Bool("cluster-allow-pubsubshard-when-down")}
 }
 
+// largeFrom returns the size in bytes from which on something is large, for a directive in which -1 means never.
+func largeFrom(directive int64) int {
+	if directive < 0 {
+		return math.MaxInt
+	}
+	return int(directive)
+}
+
 // defaultSettings returns the settings of an engine that is given none.
 func defaultSettings() Settings {
 	const hllSparseMax = 3000 // the default of hll-sparse-max-bytes
-	s := Settings{Limits: resp.DefaultLimits(), SlowlogUsec: -1}
+	s := Settings{Limits: resp.DefaultLimits(), SlowlogUsec: -1, LargeRequest: math.MaxInt, LargeReply: math.MaxInt}
 	s.Config = config.New(config.Options{}).Snapshot()
 	s.HLLSparseMax, s.Packing, s.DumpForm = hllSparseMax, command.DefaultPacking(), command.DefaultDump()
 	return s

@@ -61,7 +61,9 @@ func (w *Worker) Finish(s *command.Session, ns int64, pieces [][]byte) {
 	if u.Refused {
 		w.totals.PerCommand[u.Spec.ID].Rejected++
 	} else {
-		w.count(s, u.Spec, u.Args, u.Ticks+w.e.clock.NsToTicks(ns), failed)
+		spent := u.Ticks + w.e.clock.NsToTicks(ns)
+		w.count(u.Spec, spent, failed)
+		w.reporter.reportSized(s, u.Spec, u.Args, spent, size)
 	}
 	if u.Spec.Flags&command.Write != 0 && w.route.View != nil {
 		w.route.disown(s)

@@ -168,6 +168,10 @@ func (tx *transaction) runCommands(s *command.Session, txn *command.Txn) {
 	var late []lateReply
 	tx.w.out.Array(len(txn.Queue))
 	tx.running, tx.brief = txn, true
+	if s.Flags&command.Internal == 0 {
+		tx.w.reporter.expect(max(tx.w.reporter.input, txn.Bytes))
+	}
+	tx.w.reporter.meter.noteTransaction(tx.keys, len(txn.Queue))
 	user := s.User
 	from := 0
 	for i, to := range tx.ends {
@@ -202,6 +206,7 @@ func (tx *transaction) runCommand(s *command.Session, q *command.Queued, keys []
 		tx.w.admission.reply(nil, text)
 		return nil
 	}
+	tx.w.reporter.queuedAt = len(tx.w.out.B)
 	failed := tx.w.call(s, q.Spec, q.Args, keys)
 	if q.Spec.Flags&command.Admin != 0 {
 		tx.w.adoptNew() // CONFIG SET holds for the next command of the transaction
@@ -209,7 +214,9 @@ func (tx *transaction) runCommand(s *command.Session, q *command.Queued, keys []
 			s.User = tx.e.Users.Default() // a client that has deleted its own user has these rights until the transaction ends
 		}
 	}
-	late, s.Task = s.Task, nil
+	if s.Task != nil {
+		late, s.Task = tx.w.reporter.followLate(s, q, s.Task), nil
+	}
 	tx.w.account(s, q.Spec, q.Args, failed)
 	return late
 }

@@ -95,13 +95,16 @@ func (e *Engine) Watch(on bool) {
 }
 
 // look reads what others may have changed while the worker was outside of the gate: what is
-// unusual, and whether commands feed their effects.
+// unusual, whether commands feed their effects, and whether their keys are counted.
 func (w *Worker) look() {
 	w.unusual, w.route.View = w.e.unusual.Load(), w.route.present()
 	if w.loads {
 		w.unusual &^= tracked // clients that cache are told when all data have been loaded
 	}
 	w.updateFeeding()
+	if hot := w.e.hot.Load(); hot != w.reporter.meter.hot {
+		w.reporter.countIn(hot)
+	}
 	if w.unusual&paused != 0 && w.e.PauseLeftMs(w.ctx.Now) == 0 {
 		w.e.Unpause()
 		w.unusual &^= paused

@@ -48,7 +48,7 @@ type Worker struct {
 	// What some commands use. Parts that run commands themselves have the worker; others have only what they need of it.
 	admission   admission      // whether a command may run
 	route       routing        // requests that other nodes of a cluster serve
-	reporter    reporter       // what took long
+	reporter    reporter       // what took long or was large; the load of keys
 	events      eventPublisher // keyspace events
 	tracker     cacheTracker   // clients that cache
 	waiters     waiterQueue    // clients that wait for keys
@@ -93,7 +93,8 @@ func (e *Engine) NewWorker() *Worker {
 // init makes what a worker works with.
 func (w *Worker) init() {
 	e := w.e
-	w.rng.Seed(e.nextID.Add(1)*0x9e3779b97f4a7c15 ^ uint64(e.clock.NowMs()))
+	id := e.nextID.Add(1)
+	w.rng.Seed(id*0x9e3779b97f4a7c15 ^ uint64(e.clock.NowMs()))
 	w.totals.Init(len(e.Table.Specs()))
 	e.Register.Add(&w.totals)
 	w.ctx = command.Ctx{W: &w.out.Writer, KS: e.KS, Host: e.hooks.Host, World: e, Bus: &e.Bus, Users: e.Users, Rng: &w.rng, St: &w.totals.Stats, OnEvent: e.hooks.OnEvent}
@@ -104,6 +105,8 @@ func (w *Worker) init() {
 	w.locks.e, w.events.ctx = e, &w.ctx
 	w.recorder = recorder{Ring: e.Feed.NewRing(), e: e, ctx: &w.ctx}
 	w.reporter = reporter{e: e, conditions: &w.conditions, ctx: &w.ctx, out: &w.out}
+	w.reporter.meter = meter{id: id, finder: keyFinder{ks: e.KS}}
+	w.reporter.meter.random.Seed(id)
 	w.time.clock, w.time.ctx = &e.clock, &w.ctx
 	w.finder = keyFinder{ks: e.KS}
 	w.batch.table, w.batch.finder = e.Table, &w.finder
@@ -242,6 +245,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		need = more
 		w.calls.noteWork(&w.batch, n, used)
 		w.batch.prefetch(s.DB)
+		w.reporter.expect(used)
 		ran := 0
 		switch {
 		case w.apart.suspendable(s):

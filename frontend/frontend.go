@@ -100,6 +100,8 @@ type Frontend struct {
 	Rest    Rest
 	// Slowlog is the log of slow commands.
 	Slowlog Slowlog
+	// LargeRequests and LargeReplies are the other two logs of COMMANDLOG.
+	LargeRequests, LargeReplies Slowlog
 
 	monitors  monitors
 	outLimits atomic.Pointer[outputLimits]
@@ -183,6 +185,7 @@ func New(o Options) *Frontend {
 func (f *Frontend) Hook(h *engine.Hooks) {
 	h.ClientBytes, h.ClientExcess = f.Memory.Bytes, f.Memory.excess
 	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.tell
+	h.OnLargeRequest, h.OnLargeReply = f.LargeRequests.record, f.LargeReplies.record
 	h.Deliver, h.Push, h.Wake, h.Hasten, h.Disown = f.Deliver, f.pushTracked, f.wake, f.hasten, f.CloseClient
 }
 
@@ -245,6 +248,7 @@ func (f *Frontend) FollowConfig() {
 	})
 	cfg.OnChange(func() error { f.Slowlog.setMax(cfg.Int("slowlog-max-len")); return nil })
 	cfg.OnChange(func() error { f.idleSec.Store(cfg.Int("timeout")); return nil })
+	cfg.OnChange(f.followLargeLogs)
 	cfg.OnChange(f.applyOutputLimits)
 	cfg.OnChange(f.Memory.apply)
 	cfg.OnChange(f.Sockets.renewCertificates, tlsDirectives...)

@@ -87,6 +87,9 @@ func (s *Sockets) NodeAccess() (address string, access route.Access) {
 // Guest implements route.Host.
 func (cl *Client) Guest() *route.Guest { return cl.guest }
 
+// Traffic implements route.Host.
+func (cl *Client) Traffic() (in, out uint64) { return cl.NetIn, cl.NetOut }
+
 // LogIn implements route.Host.
 func (cl *Client) LogIn(user, password string) (refusal string) {
 	f := cl.state.f

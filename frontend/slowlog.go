@@ -21,13 +21,13 @@ const (
 
 const redacted = "(redacted)"
 
-// Slowlog is the log of slow commands: a queue of at most max entries. It implements
+// Slowlog is a log of commands, slow ones or those with large requests or replies: a queue of at most max entries. It implements
 // command.SlowlogHost. Any goroutine may use it.
 type Slowlog struct {
 	mu     sync.Mutex
 	list   []command.SlowEntry // oldest first
 	max    int
-	on     bool // slowlog-log-slower-than is not negative: slow commands are recorded
+	on     bool // the log's threshold is not negative: commands are recorded
 	nextID int64
 }
 
@@ -44,12 +44,12 @@ func (f *Frontend) recordSlow(slow engine.Slow) {
 func (l *Slowlog) record(slow engine.Slow) {
 	s := slow.Session
 	e := command.SlowEntry{
-		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Args: clipArgs(slow.Args, secrets(s.LastCmd, slow.Args)), ConnName: s.Name,
+		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Bytes: int64(slow.Bytes), Args: clipArgs(slow.Args, secrets(slow.Spec, slow.Args)), ConnName: s.Name,
 	}
 	if s.Peer != nil {
 		e.Addr = s.Peer.RemoteAddr()
 	}
-	if c, ok := s.Peer.(*netloop.Conn); ok {
+	if c, ok := s.Peer.(*netloop.Conn); ok && slow.Bytes == 0 { // a large reply may be noticed off the loop
 		e.WaitUsec = waitUsec(c, slow.Duration)
 	}
 	l.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"kvorum/base/clock"
 )
@@ -20,6 +21,13 @@ func ReadUsage() (f Usage) {
 	f.System, f.User = usage(syscall.RUSAGE_SELF)
 	f.ChildSystem, f.ChildUser = usage(syscall.RUSAGE_CHILDREN)
 	return f
+}
+
+// ProcessorTimes returns the processor time that the process has used so far, in its own code and in the system's.
+func ProcessorTimes() (user, system time.Duration) {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // after an error the times are 0
+	return time.Duration(u.Utime.Nano()), time.Duration(u.Stime.Nano())
 }
 
 func usage(who int) (system, user string) {

@@ -62,11 +62,17 @@ func (s *session) line() string {
 		subscribed = s.topics.counts
 	}
 	in, out := s.conn.InputBuffered(), s.backlog()
+	received, sent := s.received, s.Sent
+	if host, ok := s.conn.Data.(Host); ok {
+		hostIn, hostOut := host.Traffic()
+		received, sent = received+hostIn, sent+hostOut
+	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
-		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s "+
+		"tot-net-in=%d tot-net-out=%d tot-cmds=%d\n",
 		s.id, s.remote(), s.conn.LocalAddr(), s.conn.FD(), s.name, (now-s.created)/int64(time.Second), (now-s.seen)/int64(time.Second),
 		s.flags(), s.kind.db, subscribed[channelTopic], subscribed[patternTopic], subscribed[shardTopic], queued,
-		in, out, in+out, last, s.userName, s.redirect(), s.kind.proto, s.lib, s.version)
+		in, out, in+out, last, s.userName, s.redirect(), s.kind.proto, s.lib, s.version, received, sent, s.requests)
 }
 
 func clientInfo(s *session, _ [][]byte) []byte {

@@ -25,6 +25,8 @@ type Host interface {
 	LogIn(user, password string) (refusal string)
 	// LogOut makes the client the user default, and reports whether this user needs no password.
 	LogOut() (known bool)
+	// Traffic returns the bytes of the requests that the node has executed directly, and of their replies.
+	Traffic() (in, out uint64)
 }
 
 // Guest is a client of the plain port. Only its event loop may use it.

@@ -36,6 +36,7 @@ type session struct {
 	replies   replyMode
 
 	requests uint64  // how many requests the client has sent, which is the number of the one that is being served
+	received uint64  // bytes of the requests that were served
 	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64  // 1 + number of the newest request about whose command a server was asked
 	wrote    []*link // links that have carried writes since the last WAIT that succeeded
@@ -136,6 +137,7 @@ func (s *session) serve(in []byte) (consumed, need int) {
 	}
 	s.seen = lp.net.Now
 	n, need := s.serveRequests(in[consumed:])
+	s.received += uint64(n)
 	lp.flush(in[consumed:])
 	if s.Aside > 0 && !s.Owed() {
 		s.Settled()
@@ -213,6 +215,7 @@ func (s *session) push(message []byte) {
 			s.conn.Close()
 		}
 	case s.replies != repliesOn:
+		s.Sent += uint64(len(message))
 		s.output().Send(message)
 	default:
 		s.Answer(message)

@@ -149,6 +149,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	s.targets = remote.New(remote.Options{Encrypt: s.front.EncryptBus, Guard: s.guard})
 	s.reports.s, s.shutdown.s = s, s
 	parts := &command.Host{Server: host{&s.shutdown, s}, Clients: s.front, Config: s, Report: &s.reports, Slowlog: &s.front.Slowlog, Targets: s.targets, Hellos: s, Debugger: s, Users: s}
+	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
 	s.parts = parts
 	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnDivergence: func(args [][]byte, reply []byte) { s.repl.Diverged(args, reply) }, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, HeapBytes: goHeapBytes, Hurry: s.targets.Hurry}
 	s.front.Hook(&hooks)

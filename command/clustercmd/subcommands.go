@@ -296,6 +296,7 @@ var subcommands = []*command.Spec{
 		},
 		Handler: inCluster(replicas),
 	},
+	slotStatsSpec,
 	{
 		Name: "slots", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
 		Summary: "Lists ranges of hash slots with their nodes.",

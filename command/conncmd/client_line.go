@@ -20,29 +20,31 @@ func ClientLine(s *command.Session, now int64, buffers int) string {
 // clientFacts is what the line of a client tells. It is filled in on the client's loop, which has
 // other clients to serve; the text of the line is made elsewhere.
 type clientFacts struct {
-	id           uint64
-	peer         command.Peer // RemoteAddr only
-	local        string
-	fd           int
-	name         string
-	created      int64
-	seen         int64
-	flags        string
-	db           int
-	subs         [3]int // channels, patterns, shard channels
-	queued       int
-	watched      int // number of keys
-	queuedBytes  int
-	in, free     int
-	args         int
-	out, chunks  int
-	room, peak   int32 // size in bytes of the reply buffer, and of the longest replies lately
-	memory       int
-	cmd          *command.Spec
-	user         string
-	redir        int64
-	proto        uint8
-	lib, version string
+	id             uint64
+	peer           command.Peer // RemoteAddr only
+	local          string
+	fd             int
+	name           string
+	created        int64
+	seen           int64
+	flags          string
+	db             int
+	subs           [3]int // channels, patterns, shard channels
+	queued         int
+	watched        int // number of keys
+	queuedBytes    int
+	in, free       int
+	args           int
+	out, chunks    int
+	room, peak     int32 // size in bytes of the reply buffer, and of the longest replies lately
+	memory         int
+	cmd            *command.Spec
+	user           string
+	redir          int64
+	proto          uint8
+	lib, version   string
+	received, sent uint64 // bytes since the client has connected
+	commands       uint64 // that are done
 }
 
 // ClientBytes is the memory of a client in bytes, besides its buffers: session, parser, connection,
@@ -62,6 +64,10 @@ func (f *clientFacts) take(s *command.Session, buffers int) {
 		id: s.ID, peer: s.Peer, fd: -1, name: s.Name, created: s.Created, seen: s.LastSeen,
 		flags: flagLetters(s), db: s.DB.Index(), queued: -1, memory: ClientBytes + buffers + s.Bytes(),
 		cmd: s.LastCmd, user: s.User.Name(), redir: redirect(s), proto: max(s.Proto, 2), lib: s.LibName, version: s.LibVer,
+		received: s.NetIn, sent: s.NetOut, commands: s.Commands,
+	}
+	if s.Unfinished != nil && f.commands > 0 {
+		f.commands-- // the last one still waits or runs
 	}
 	if p := s.Peer; p != nil {
 		f.local, f.fd, f.in, f.free = p.LocalAddr(), p.FD(), p.InputBuffered(), p.InputRoom()
@@ -154,6 +160,9 @@ func (f *clientFacts) append(b []byte, now int64) []byte {
 	number(" resp=", int64(f.proto))
 	words(" lib-name=", f.lib)
 	words(" lib-ver=", f.version)
+	number(" tot-net-in=", int64(f.received))
+	number(" tot-net-out=", int64(f.sent))
+	number(" tot-cmds=", int64(f.commands))
 	return b
 }
 

@@ -41,7 +41,9 @@ func clientInfo(c *command.Ctx) {
 	c.Sess.LastCmd, c.Sess.LastSeen = c.Spec, c.Now
 	var f clientFacts
 	f.take(c.Sess, c.Host.Clients.BufferBytes(c.Sess))
-	f.asks(requestOf(c))
+	own := requestOf(c)
+	f.asks(own)
+	f.received += uint64(own.input) // the session counts this input when it has been served
 	c.W.Verbatim("txt", string(append(f.append(nil, c.Now), '\n')))
 }
 

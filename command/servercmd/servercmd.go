@@ -11,7 +11,7 @@ import "kvorum/command"
 // Specs returns the rows of the family.
 func Specs() []*command.Spec {
 	return []*command.Spec{
-		bgrewriteaofSpec, bgsaveSpec, saveSpec, commandSpec, configSpec, dbsizeSpec, debugSpec, flushallSpec, flushdbSpec, infoSpec, lastsaveSpec, latencySpec,
+		bgrewriteaofSpec, bgsaveSpec, saveSpec, commandSpec, commandlogSpec, configSpec, dbsizeSpec, debugSpec, flushallSpec, flushdbSpec, hotkeysSpec, infoSpec, lastsaveSpec, latencySpec,
 		lolwutSpec, memorySpec, moduleSpec, monitorSpec, roleSpec, shutdownSpec, slowlogSpec, swapdbSpec, timeSpec,
 	}
 }

@@ -1,9 +1,6 @@
 package servercmd
 
-import (
-	"kvorum/base/num"
-	"kvorum/command"
-)
+import "kvorum/command"
 
 var slowlogSpec = &command.Spec{
 	Name: "slowlog", Since: "2.2.12", Group: "server", Complexity: "Depends on subcommand.",
@@ -71,10 +68,13 @@ var slowlogWaitSpec = &command.Spec{
 const slowlogDefault = 10
 
 func slowlogGet(c *command.Ctx) {
-	list, ok := slowEntries(c)
-	if !ok {
-		return
+	if list, ok := slowEntries(c); ok {
+		writeEntries(c, list)
 	}
+}
+
+// writeEntries replies entries of any of the logs.
+func writeEntries(c *command.Ctx, list []command.SlowEntry) {
 	c.W.Array(len(list))
 	for i := range list {
 		c.W.Array(slowElements)
@@ -100,23 +100,18 @@ func slowlogWait(c *command.Ctx) {
 // slowEntries returns the entries that the arguments ask for; ok is false after
 // the error reply.
 func slowEntries(c *command.Ctx) (list []command.SlowEntry, ok bool) {
-	count := int64(slowlogDefault)
+	count := slowlogDefault
 	switch len(c.Args) {
 	case 2:
 	case 3:
-		n, ok := num.ParseInt64(c.Args[2])
-		if !ok || n < -1 {
-			c.Err("-ERR count should be greater than or equal to -1")
+		if count, ok = entryCount(c); !ok {
 			return nil, false
-		}
-		if count = n; n == -1 {
-			count = int64(c.Host.Slowlog.Len())
 		}
 	default:
 		command.UnknownForm(c)
 		return nil, false
 	}
-	return c.Host.Slowlog.Entries(int(count)), true
+	return c.Host.Slowlog.Entries(count), true
 }
 
 // slowElements is the number of elements that an entry of SLOWLOG GET has.
@@ -126,7 +121,7 @@ func writeSlow(c *command.Ctx, e *command.SlowEntry) {
 	w := c.W
 	w.Int(e.ID)
 	w.Int(e.UnixSec)
-	w.Int(e.Usec)
+	w.Int(e.Usec + e.Bytes) // an entry has one of the two
 	w.Array(len(e.Args))
 	for _, arg := range e.Args {
 		w.BulkString(arg)

@@ -72,6 +72,7 @@ var bans = []ban{
 			"engine/tally":  "counters summed while loops count",
 			"engine/upkeep": "figures that loops share",
 			"data/keyspace": "shard locks",
+			"data/load":     "all loops count the load of keys and slots",
 			"data/mem":      "arena locks and byte counters",
 
 			"internal/lockorder": "a table of all goroutines, in test builds",

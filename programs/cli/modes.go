@@ -57,7 +57,7 @@ var keyRows = []row{
 		}},
 	{Option: usage.Option{Names: []string{"--top"}, Value: "N", Help: "number of keys that --keystats prints (10)"},
 		Set: func(o *options, v string) (err error) { o.top, err = usage.Number(v); return err }},
-	{Option: usage.Option{Names: []string{"--hotkeys"}, Help: "find the keys that are used most; maxmemory-policy must be one of LFU"},
+	{Option: usage.Option{Names: []string{"--hotkeys"}, Help: "find the keys that are used most: by their LFU counters, or else by watching for -i seconds (5)"},
 		Set: start(func(p *program, t *tool.Tool) error { return keyscan.HotKeys(t, p.keys) })},
 	{Option: usage.Option{Names: []string{"--pattern"}, Value: "PATTERN", Help: "look only at keys that match, such as 'user:*'"},
 		Set: func(o *options, v string) error { o.keys.Pattern = v; return nil }},

@@ -32,6 +32,8 @@ type Client struct {
 	Waiting int
 	// Held is the size in bytes of the replies that are held back.
 	Held int
+	// Sent is the size in bytes of all that was given to Out.
+	Sent uint64
 	// ResumeAt ends a pause of the connection when Waiting has fallen to it; -1: there is no pause.
 	ResumeAt int
 	// Aside is the number of requests, and parts of requests, that are set aside.
@@ -71,6 +73,7 @@ func (cl *Client) append(c *call) {
 // Answer sends a reply that no server makes, or a message, behind the replies to all earlier requests. b is copied.
 func (cl *Client) Answer(b []byte) {
 	if cl.first == nil {
+		cl.Sent += uint64(len(b))
 		cl.Out.Send(b)
 		return
 	}
@@ -152,6 +155,7 @@ func (q *Calls) deliver(c *call, b []byte, done bool) {
 
 // send writes replies that others may follow soon.
 func (cl *Client) send(b []byte) {
+	cl.Sent += uint64(len(b))
 	if len(b) <= shortMax {
 		cl.Out.Send(b)
 	} else {
@@ -161,6 +165,7 @@ func (cl *Client) send(b []byte) {
 
 // sendLast writes the last reply that the client waits for.
 func (cl *Client) sendLast(b []byte) {
+	cl.Sent += uint64(len(b))
 	if len(b) <= shortMax {
 		cl.Out.Reply(b)
 	} else {
@@ -223,6 +228,7 @@ func (cl *Client) sendHeld(c *call) {
 	cl.Held -= n
 	switch {
 	case n >= giveMin:
+		cl.Sent += uint64(n)
 		cl.Out.Give(c.held)
 		c.held = nil
 	case n > 0:

@@ -20,7 +20,8 @@ import (
 var leftOut = map[string][]string{
 	"they administer one server, and look at what that has changed": {
 		"sentinelcmd", "aclcmd/refusals", "aclcmd/setuser", "aclcmd/wire/blocked", "conncmd/auth", "conncmd/hello", "conncmd/wire/client_pause",
-		"replcmd/replicaof", "servercmd/bgrewriteaof", "servercmd/module", "servercmd/slowlog", "servercmd/slowlog_entries", "servercmd/wire/monitor"},
+		"replcmd/replicaof", "servercmd/bgrewriteaof", "servercmd/module", "servercmd/slowlog", "servercmd/slowlog_entries", "servercmd/wire/monitor",
+		"servercmd/commandlog", "servercmd/hotkeys"},
 	"COMPAT.md, proxy-clients: the proxy has the filters of Redis 7.2":  {"conncmd/client_filters"},
 	"COMPAT.md, proxy-messages: messages come a moment after the reply": {"conncmd/wire/tracking", "pubsubcmd/wire/events_all"},
 }

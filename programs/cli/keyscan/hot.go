@@ -17,10 +17,22 @@ type hot struct {
 	name    string
 }
 
-// HotKeys prints the keys that are used most. The server counts accesses only if its maxmemory-policy
-// is one of LFU; otherwise the server's error is returned.
+// HotKeys prints the keys that are used most. With a maxmemory-policy of LFU it reads the counter of each key. Otherwise it
+// watches the commands for a while; from a server that has no HOTKEYS for this, the error about its policy is returned.
+//
+// COMPAT: cli-hotkeys: redis-cli always needs the policy.
 func HotKeys(t *tool.Tool, o Options) error {
 	t.CatchInterrupts()
+	if nodes, err := t.Nodes(); err == nil { // the walk below tells an error
+		defer func() {
+			for _, n := range nodes {
+				_ = n.Conn.Close() // all replies have been read
+			}
+		}()
+		if len(nodes) > 0 && needsWatching(nodes[0]) {
+			return watch(t, nodes, o.Pattern)
+		}
+	}
 	t.Printf("\n# Scanning the entire keyspace to find hot keys as well as\n")
 	t.Printf("# average sizes per key type.  You can use -i 0.1 to sleep 0.1 sec\n")
 	t.Printf("# per 100 SCAN commands (not usually needed).\n\n")
