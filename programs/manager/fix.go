@@ -462,7 +462,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 			continue
 		}
 		s.printf("%s\n%s\n", q[0], plan.SlotText(set))
-		if !s.dryRun && !s.confirm(q[1]) {
+		if !s.dryRun && !s.covers && !s.confirm(q[1]) {
 			continue
 		}
 		owners := map[int]*node{}

@@ -59,6 +59,8 @@ func (s *session) carry(list []*transfer, look style) error {
 		select {
 		case <-signals:
 			interrupted.Store(true)
+		case <-s.stop:
+			interrupted.Store(true)
 		case <-finished:
 		}
 	}()
