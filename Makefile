@@ -16,6 +16,7 @@
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, and a cluster of 1000 nodes
 #   make chaos            replicas over bad networks, for longer; needs root
+#   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
 #   make move             a pool moves to a cluster while each process is killed at each step
 #   make profile          what the compiler is to know of hot code, measured anew
@@ -68,7 +69,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos metrics move sim bench suite suite-src package package-try image image-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos dashboard metrics move sim bench suite suite-src package package-try image image-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -197,6 +198,10 @@ sim:
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop
+
+dashboard: build
+	@tools/deps.sh browser
+	KVORUM_SERVER='$(CURDIR)/bin/kvorum' KVORUM_BROWSER=1 KVORUM_PICTURES='$(CURDIR)/bin/pictures' $(GO) test -count=1 $(HANGS) -run Browser ./test/dashboard
 
 metrics:
 	@tools/deps.sh prometheus

@@ -31,6 +31,10 @@ if [ -z "${KVORUM_NO_NODE:-}" ]; then
 fi
 for group in "$@"; do
 	case $group in
+	browser)
+		want chromium chromium
+		[ -e /usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc ] || need+=(fonts-noto-cjk)
+		;;
 	prometheus) want promtool prometheus ;;
 	containers) want umoci umoci; want nsenter util-linux ;;
 	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/usage"
 	"kvorum/programs/cli"
+	"kvorum/programs/dashboard"
 	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
@@ -16,7 +17,10 @@ import (
 
 // pages returns the descriptions of the programs that have one.
 func pages() map[string]*usage.Page {
-	return map[string]*usage.Page{"cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page()}
+	return map[string]*usage.Page{
+		"cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page(),
+		"dashboard": dashboard.Page(),
+	}
 }
 
 // shortHelp explains programs that have neither a page nor the option --help.

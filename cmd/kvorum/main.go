@@ -12,6 +12,7 @@ import (
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
 	"kvorum/programs/container"
+	"kvorum/programs/dashboard"
 	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
@@ -28,6 +29,7 @@ usage: kvorum <program> [arguments]
 programs:
   up        a whole deployment on this machine: cluster, sentinel, replication, single
   cluster   build, check and change clusters (redis-cli --cluster, redis-trib)
+  dashboard a web page that shows a deployment and changes it
   server    the data server (arguments of redis-server)
   sentinel  watch masters and replace those that fail (arguments of redis-sentinel)
   proxy     many servers behind one address (arguments of nutcracker)
@@ -83,6 +85,8 @@ func run(name, program string, args []string) int {
 		return manager.Main(args, os.Stdin, os.Stdout, os.Stderr)
 	case "up":
 		return up.Main(args, os.Stdout, os.Stderr)
+	case "dashboard":
+		return dashboard.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "cli":
 		if cli.ManagesCluster(args) {
 			return manager.Main(args, os.Stdin, os.Stdout, os.Stderr)

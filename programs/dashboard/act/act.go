@@ -1,0 +1,205 @@
+// Package act changes a deployment: it says what an action would do, and does it when the person has agreed.
+//
+//	Request ─► Prepare ─► Plan (shown) ─► Plan.Run
+//
+// Slots and members of a cluster are changed by package manager, whose dry run is the plan. What the manager has no command
+// for is a list of steps, each a sentence with its commands.
+//
+// A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
+// their slots are those that it was made for.
+//
+// A Plan belongs to one goroutine at a time. The package must not know HTTP.
+package act
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+)
+
+// Request is an action as the form of the page describes it. Each action uses some of the fields.
+type Request struct {
+	Action   string `json:"action"`
+	Group    string `json:"group,omitempty"`
+	Node     string `json:"node,omitempty"`    // address of a node of the deployment
+	To       string `json:"to,omitempty"`      // address of the node that becomes master, or gets slots
+	Address  string `json:"address,omitempty"` // of a node that is to be added
+	Role     string `json:"role,omitempty"`    // of a node that is to be added
+	Slots    string `json:"slots,omitempty"`
+	By       string `json:"by,omitempty"`      // what balancing makes equal
+	Abandon  string `json:"abandon,omitempty"` // "yes": the slots of masters that do not answer go to others, without their keys
+	Name     string `json:"name,omitempty"`    // of a setting
+	Value    string `json:"value,omitempty"`
+	Prefix   string `json:"prefix,omitempty"` // escaped
+	Database int    `json:"database,omitempty"`
+}
+
+// ForLog returns the request without secrets.
+func (r Request) ForLog() Request {
+	if reach.Secret(r.Name) {
+		r.Value = hidden
+	}
+	return r
+}
+
+const hidden = "(hidden)"
+
+// Scene is where an action takes place, and who does it.
+type Scene struct {
+	Survey    *survey.Survey
+	Login     reach.Login
+	BackupDir string // "" if backups are not offered
+}
+
+// Progress is told what an action does. Several goroutines may use it.
+type Progress interface {
+	io.Writer // gets the manager's output
+	Step(text.Phrase)
+}
+
+// Plan says what an action will do.
+type Plan struct {
+	Steps  []text.Phrase `json:"steps"`
+	Risks  []text.Phrase `json:"risks,omitempty"`
+	DryRun string        `json:"dryRun,omitempty"` // output of the manager
+
+	scene  Scene
+	layout string // the masters and their slots when the plan was made
+	work   []func(ctx context.Context, progress Progress) error
+}
+
+// planner makes a plan.
+type planner struct {
+	Scene
+	*Plan
+	Request
+	ctx     context.Context // ends when the plan is made: steps must not use it
+	picture *survey.Picture
+}
+
+// Prepare returns the plan of an action, or why it cannot be done.
+func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
+	picture, _ := scene.Survey.Picture()
+	p := &planner{scene, &Plan{scene: scene, layout: layoutOf(picture)}, r, ctx, picture}
+	prepare := map[string]func() error{
+		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
+		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge,
+	}[r.Action]
+	if prepare == nil {
+		return nil, text.Say("error.unknown", r.Action)
+	}
+	return p.Plan, prepare()
+}
+
+func layoutOf(p *survey.Picture) string {
+	var b strings.Builder
+	for _, g := range p.Groups {
+		fmt.Fprintln(&b, g.Name, g.Master, p.Node(g.Master).Slots, p.Node(g.Master).State)
+	}
+	return b.String()
+}
+
+// Outdated reports whether the masters or their slots have changed since the plan was made.
+func (p *Plan) Outdated() bool {
+	picture, _ := p.scene.Survey.Picture()
+	return layoutOf(picture) != p.layout
+}
+
+// Run carries the plan out, up to the first step that fails. The end of ctx stops it as soon as this is safe.
+func (p *Plan) Run(ctx context.Context, progress Progress) error {
+	for i, work := range p.work {
+		if ctx.Err() != nil {
+			return text.Say("error.stopped")
+		}
+		progress.Step(p.Steps[i])
+		err := work(ctx, progress)
+		if err != nil && ctx.Err() != nil {
+			return text.Say("error.stopped")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *planner) step(says text.Phrase, work func(ctx context.Context, progress Progress) error) {
+	p.Steps, p.work = append(p.Steps, says), append(p.work, work)
+}
+
+// send adds a step that sends commands to one server, one after the other.
+func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
+	p.step(says, func(ctx context.Context, _ Progress) error {
+		c, err := reach.Dial(ctx, address, p.Login)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		for _, words := range commands {
+			if _, err := c.Do(words...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+const (
+	awaitMost  = 90 * time.Second
+	awaitEvery = 100 * time.Millisecond
+)
+
+// await adds a step that waits until done returns true. Servers that are silent meanwhile are asked again.
+func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, error)) {
+	p.step(says, func(ctx context.Context, _ Progress) error {
+		for end := time.Now().Add(awaitMost); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(awaitEvery) {
+			if ok, err := done(ctx); ok || reach.Refused(err) && !reach.Refused(err, "LOADING") {
+				return err
+			}
+		}
+		return text.Say("error.waited", int(awaitMost.Seconds()))
+	})
+}
+
+// info returns INFO of a server as the person sees it.
+func (p *planner) info(ctx context.Context, address string) (client.Info, error) {
+	v, err := reach.Once(ctx, address, p.Login, "INFO")
+	return client.ParseInfo(string(v.Str)), err
+}
+
+func (p *planner) node(address string) (*survey.Node, error) {
+	if n := p.picture.Node(address); n != nil {
+		return n, nil
+	}
+	return nil, text.Say("error.node", address)
+}
+
+func (p *planner) group() (*survey.Group, error) {
+	if g := p.picture.Group(p.Group); g != nil {
+		return g, nil
+	}
+	return nil, text.Say("error.node", p.Group)
+}
+
+// answering returns those of some addresses whose servers answer.
+func (p *planner) answering(addresses []string) (list []string) {
+	for _, address := range addresses {
+		if state := p.picture.Node(address).State; state == survey.Answers || state == survey.Refuses {
+			list = append(list, address)
+		}
+	}
+	return list
+}
+
+// watchedName returns the name of a master as the Sentinels have it.
+func watchedName(g *survey.Group) string {
+	name, _ := text.Unescape(g.Name) // the survey has escaped it
+	return name
+}

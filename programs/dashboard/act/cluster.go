@@ -1,0 +1,148 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/base/slot"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+	"kvorum/programs/manager"
+)
+
+// entry returns the address of a node of the cluster through which the manager finds the others. It is not the node except.
+func (p *planner) entry(except *survey.Node) (string, error) {
+	if !p.picture.Cluster {
+		return "", text.Say("error.cluster")
+	}
+	working := p.picture.Where(func(n *survey.Node) bool { return n.ID != "" && n.Works() && n != except })
+	if len(working) == 0 {
+		return "", text.Say("error.nobody")
+	}
+	return working[0].Address, nil
+}
+
+// manage adds a command of the manager as a step, and its dry run to the plan.
+func (p *planner) manage(says text.Phrase, args ...string) error {
+	var out strings.Builder
+	ok := manager.Run(p.ctx, append(slices.Clone(args), "--dry-run"), p.Login, &out)
+	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
+	if last := lastLine(out.String()); !ok && (args[0] != "fix" || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
+		return text.Say("error.manager", last)
+	}
+	p.DryRun = Condense(out.String())
+	p.step(says, func(ctx context.Context, progress Progress) error {
+		if !manager.Run(ctx, args, p.Login, progress) {
+			return text.Say("error.failed")
+		}
+		return nil
+	})
+	return nil
+}
+
+func lastLine(output string) string {
+	output = strings.TrimSpace(output)
+	return output[strings.LastIndexByte(output, '\n')+1:]
+}
+
+var (
+	slotLine = regexp.MustCompile(`^ *(?:Moving slot|>>> Covering slot) (\d+) (\w+ [^ ]+(?: to [^ ]+)?)`)
+	marks    = regexp.MustCompile(`#{61,}`)
+)
+
+// Condense returns output of the manager as harmless text, in which lines that differ only in their slot are one.
+func Condense(output string) string {
+	var b strings.Builder
+	var run []string // the match of the first line of a run
+	count := 0
+	end := func() {
+		if count > 1 {
+			fmt.Fprintf(&b, "      ... and %d more slots\n", count-1)
+		}
+		run, count = nil, 0
+	}
+	for line := range strings.Lines(marks.ReplaceAllString(output, strings.Repeat("#", 60)+"...")) {
+		match := slotLine.FindStringSubmatch(line)
+		if match != nil && run != nil && (match[2] == run[2] || strings.HasPrefix(line, ">>>")) {
+			count++
+			continue
+		}
+		end()
+		if match != nil {
+			run, count = match, 1
+		}
+		b.WriteString(line)
+	}
+	end()
+	return text.Lines(b.String())
+}
+
+// master returns a master of the cluster.
+func (p *planner) master(address string) (*survey.Node, error) {
+	n, err := p.node(address)
+	if err == nil && (n.Role != survey.Master || n.ID == "") {
+		err = text.Say("error.master", address)
+	}
+	return n, err
+}
+
+func (p *planner) move() error {
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	from, err := p.master(p.Node)
+	if err != nil {
+		return err
+	}
+	to, err := p.master(p.To)
+	if err != nil {
+		return err
+	}
+	if from == to {
+		return text.Say("error.same")
+	}
+	count, err := strconv.Atoi(p.Slots)
+	if err != nil || count < 1 || count > min(from.SlotCount, slot.Count) {
+		return text.Say("error.slots", from.Address, from.SlotCount)
+	}
+	return p.manage(text.Say("step.move", count, from.Address, to.Address), "reshard", entry, "--from", from.ID, "--to", to.ID, "--slots", p.Slots)
+}
+
+func (p *planner) drain() error {
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	n, err := p.master(p.Node)
+	if err != nil {
+		return err
+	}
+	return p.manage(text.Say("step.drain", n.Address, n.SlotCount), "drain", entry, n.ID)
+}
+
+func (p *planner) balance() error {
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	return p.manage(text.Say("step.balance"), "rebalance", entry, "--use-empty-masters", "--by", p.By)
+}
+
+func (p *planner) repair() error {
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	if p.Abandon != "yes" {
+		return p.manage(text.Say("step.repair"), "fix", entry)
+	}
+	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
+		p.Risks = append(p.Risks, text.Say("risk.abandon", n.Address, n.SlotCount))
+	}
+	return p.manage(text.Say("step.repair"), "fix", entry, "--fix-with-unreachable-masters")
+}

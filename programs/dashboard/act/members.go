@@ -1,0 +1,216 @@
+package act
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+)
+
+func (p *planner) add() error {
+	address := reach.Join(reach.Split(strings.TrimSpace(p.Address)))
+	if address == "" {
+		return text.Say("error.address", p.Address)
+	}
+	if n := p.picture.Node(address); n != nil && (p.Role != survey.Sentinel || n.Role != survey.Sentinel) && (p.picture.Cluster || n.Role != survey.Master) {
+		return text.Say("error.member", address)
+	}
+	if err := p.mustBeAdministrator(); err != nil {
+		return err
+	}
+	if p.Role == survey.Master {
+		entry, err := p.entry(nil)
+		if err != nil {
+			return err
+		}
+		return p.manage(text.Say("step.add.master", address), "add-node", address, entry)
+	}
+	g, err := p.group()
+	switch {
+	case err != nil:
+		return err
+	case p.Role == survey.Sentinel:
+		return p.addSentinel(g, address)
+	case p.Role != survey.Replica:
+		return text.Say("error.unknown", p.Role)
+	case !p.picture.Cluster:
+		return p.addReplica(g, address)
+	}
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	return p.manage(text.Say("step.follow", address, g.Master), "add-node", address, entry, "--replica", "--master-id", p.picture.Node(g.Master).ID)
+}
+
+// mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
+// page would connect to any address for anybody who may log in.
+func (p *planner) mustBeAdministrator() error {
+	servers := p.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })
+	if len(servers) == 0 {
+		return text.Say("error.nobody")
+	}
+	_, err := reach.Once(p.ctx, servers[0].Address, p.Login, "CONFIG", "GET", "maxmemory")
+	return err
+}
+
+func (p *planner) addReplica(g *survey.Group, address string) error {
+	if n := p.picture.GroupOf(address); n == g || n != nil && len(n.Sentinels) > 0 {
+		return text.Say("error.member", address)
+	}
+	info, err := p.info(p.ctx, address)
+	if err != nil {
+		return err
+	}
+	if info["role"] == "" || info["cluster_enabled"] == "1" || info["pool_kind"] != "" {
+		return text.Say("error.server", address)
+	}
+	if info.Keys() > 0 {
+		p.Risks = append(p.Risks, text.Say("risk.replace", address, info.Keys()))
+	}
+	p.follow(address, g.Master)
+	p.maybeRewrite(address, info["config_file"] != "")
+	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
+		info, err := p.info(ctx, address)
+		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
+			return true, text.Say("error.masterauth", address)
+		}
+		return info["master_link_status"] == "up" || info["master_sync_in_progress"] == "1", err
+	})
+	return nil
+}
+
+func (p *planner) addSentinel(g *survey.Group, address string) error {
+	if slices.Contains(g.Sentinels, address) {
+		return text.Say("error.member", address)
+	}
+	others := p.answering(g.Sentinels)
+	if len(g.Sentinels) == 0 {
+		return text.Say("error.sentinels")
+	}
+	if _, err := reach.Once(p.ctx, address, p.Login, "SENTINEL", "MASTERS"); err != nil {
+		return err
+	}
+	name := watchedName(g)
+	host, port := reach.Split(g.Master)
+	commands := [][]string{{"SENTINEL", "MONITOR", name, host, port, strconv.Itoa(g.Quorum)}}
+	if len(others) > 0 {
+		v, err := reach.Once(p.ctx, others[0], p.Login, "SENTINEL", "MASTER", name)
+		if err != nil {
+			return err
+		}
+		for _, setting := range []string{"down-after-milliseconds", "failover-timeout", "parallel-syncs"} {
+			commands = append(commands, []string{"SENTINEL", "SET", name, setting, reach.Fields(v)[setting]})
+		}
+	}
+	if p.Login.On { // the person's own password is not handed on
+		p.Risks = append(p.Risks, text.Say("risk.sentinel.login", address, g.Name))
+	}
+	p.send(text.Say("step.add.sentinel", address, g.Name, g.Quorum), address, commands...)
+	return nil
+}
+
+func (p *planner) remove() error {
+	n, err := p.node(p.Node)
+	if err != nil {
+		return err
+	}
+	g := p.picture.GroupOf(n.Address)
+	switch {
+	case n.ID != "" && n.SlotCount > 0:
+		return text.Say("error.has.slots", n.Address, n.SlotCount)
+	case n.ID != "":
+		entry, err := p.entry(n)
+		if err != nil {
+			return err
+		}
+		return p.manage(text.Say("step.remove", n.Address), "del-node", entry, n.ID)
+	case n.Role == survey.Master && g != nil && len(g.Replicas)+len(g.Sentinels) > 0:
+		return text.Say("error.has.replicas", n.Address)
+	case n.Role == survey.Sentinel:
+		for _, g := range p.picture.Groups {
+			if !slices.Contains(g.Sentinels, n.Address) {
+				continue
+			}
+			if n.State != survey.Silent {
+				p.send(text.Say("step.unwatch", n.Address, g.Name), n.Address, []string{"SENTINEL", "REMOVE", watchedName(g)})
+			}
+			if err := p.reset(g, n); err != nil {
+				return err
+			}
+		}
+	case n.Role == survey.Replica && n.State != survey.Silent:
+		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
+		p.maybeRewrite(n.Address, n.HasFile)
+	default:
+		if err := p.mustBeAdministrator(); err != nil { // no command is sent that a server could refuse
+			return err
+		}
+	}
+	if n.Role == survey.Replica && g != nil && len(g.Sentinels) > 0 {
+		if err := p.reset(g, n); err != nil {
+			return err
+		}
+	}
+	p.step(text.Say("step.forget", n.Address), func(context.Context, Progress) error {
+		p.Survey.Forget(n.Address)
+		return nil
+	})
+	return nil
+}
+
+// reset makes the Sentinels of a master forget a node. They can only forget all nodes, and then find those again that answer.
+// One Sentinel after the other does so, so that the others can replace the master meanwhile.
+func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
+	if !p.picture.Node(g.Master).Works() {
+		return text.Say("error.reset", g.Master)
+	}
+	if strings.ContainsAny(watchedName(g), `*?[\`) { // SENTINEL RESET takes a pattern
+		return text.Say("error.unknown", g.Name)
+	}
+	isGone := func(address string) bool { return address == gone.Address }
+	sentinels := slices.DeleteFunc(p.answering(g.Sentinels), isGone)
+	if len(sentinels) == 0 {
+		return text.Say("error.sentinels")
+	}
+	if len(sentinels) < g.Quorum {
+		p.Risks = append(p.Risks, text.Say("risk.quorum", len(sentinels), g.Quorum))
+	}
+	for _, address := range slices.Concat(g.Replicas, g.Sentinels) {
+		if p.picture.Node(address).State == survey.Silent && !isGone(address) {
+			p.Risks = append(p.Risks, text.Say("risk.forgotten", address))
+		}
+	}
+	if gone.Role == survey.Replica {
+		// A Sentinel that still knows a replica makes it follow the master again, so all must forget it within some seconds.
+		p.awaitUnlisted(g, gone)
+	}
+	for _, address := range sentinels {
+		p.send(text.Say("step.reset", address, gone.Address), address, []string{"SENTINEL", "RESET", watchedName(g)})
+		if gone.Role == survey.Replica {
+			continue
+		}
+		p.await(text.Say("step.await.reset", address), func(ctx context.Context) (bool, error) {
+			v, err := reach.Once(ctx, address, p.Login, "SENTINEL", "SENTINELS", watchedName(g))
+			return len(v.Elems) >= len(sentinels)-1 && err == nil, err
+		})
+	}
+	return nil
+}
+
+// awaitUnlisted adds a step that waits until a master no longer names a replica, for Sentinels learn of replicas from the master.
+func (p *planner) awaitUnlisted(g *survey.Group, gone *survey.Node) {
+	p.await(text.Say("step.await.unlisted", g.Master, gone.Address), func(ctx context.Context) (bool, error) {
+		info, err := p.info(ctx, g.Master)
+		for name, value := range info {
+			if pairs := reach.Pairs(value); strings.HasPrefix(name, "slave") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
+				return false, nil
+			}
+		}
+		return err == nil, err
+	})
+}

@@ -1,0 +1,172 @@
+package act
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvorum/programs/dashboard/keys"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+	"kvorum/programs/manager"
+)
+
+// setting changes a setting on all masters and replicas. Configuration files are rewritten when all servers have taken the value.
+func (p *planner) setting() error {
+	name := strings.ToLower(strings.TrimSpace(p.Name))
+	var servers []*survey.Node
+	for _, n := range p.picture.Where((*survey.Node).HasData) {
+		if n.State == survey.Silent {
+			p.Risks = append(p.Risks, text.Say("risk.missed", n.Address))
+		} else {
+			servers = append(servers, n)
+		}
+	}
+	if len(servers) == 0 {
+		return text.Say("error.nobody")
+	}
+	values, errs := make([]string, len(servers)), make([]error, len(servers))
+	reach.Each(len(servers), func(i int) {
+		v, err := reach.Once(p.ctx, servers[i].Address, p.Login, "CONFIG", "GET", name)
+		value, known := reach.Fields(v)[name]
+		if err == nil && !known {
+			err = text.Say("error.setting", servers[i].Address, name)
+		}
+		values[i], errs[i] = value, err
+	})
+	shown := p.Request.ForLog().Value
+	for i, n := range servers {
+		if errs[i] != nil {
+			return errs[i]
+		}
+		if reach.Secret(name) {
+			values[i] = hidden
+		}
+		commands := [][]string{{"CONFIG", "SET", name, p.Value}}
+		if n.HasFile && name == "requirepass" { // a later connection could not log in
+			commands = append(commands, []string{"CONFIG", "REWRITE"})
+		}
+		p.send(text.Say("step.set", n.Address, name, values[i], shown), n.Address, commands...)
+	}
+	withoutFile := 0
+	for _, n := range servers {
+		p.maybeRewrite(n.Address, n.HasFile && name != "requirepass")
+		if !n.HasFile {
+			withoutFile++
+		}
+	}
+	if withoutFile > 0 {
+		p.Risks = append(p.Risks, text.Say("risk.file", withoutFile))
+	}
+	return nil
+}
+
+// save lets a server write its data to its own disk, which ends its refusal of writes when there is room again.
+func (p *planner) save() error {
+	n, err := p.node(p.Node)
+	if err != nil {
+		return err
+	}
+	info, err := p.info(p.ctx, n.Address)
+	if err != nil {
+		return err
+	}
+	finished := func(status string) func(context.Context) (bool, error) {
+		return func(ctx context.Context) (bool, error) {
+			info, err := p.info(ctx, n.Address)
+			done := info["rdb_bgsave_in_progress"] == "0" && info["aof_rewrite_in_progress"] == "0" && info["aof_rewrite_scheduled"] == "0"
+			if done && info[status] != "ok" {
+				return true, text.Say("error.save", n.Address)
+			}
+			return done, err
+		}
+	}
+	p.send(text.Say("step.save", n.Address), n.Address, []string{"BGSAVE"})
+	p.await(text.Say("step.await.save"), finished("rdb_last_bgsave_status"))
+	if info["aof_last_bgrewrite_status"] == "err" {
+		p.send(text.Say("step.log", n.Address), n.Address, []string{"BGREWRITEAOF"})
+		p.await(text.Say("step.await.save"), finished("aof_last_bgrewrite_status"))
+	}
+	return nil
+}
+
+// backup saves the data of all masters in a new folder of the machine on which the dashboard runs.
+func (p *planner) backup() error {
+	if p.BackupDir == "" {
+		return text.Say("error.backups")
+	}
+	if len(p.picture.Groups) == 0 {
+		return text.Say("error.nobody")
+	}
+	if err := p.mustBeAdministrator(); err != nil { // the folder is made before a server could refuse
+		return err
+	}
+	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
+	p.step(text.Say("step.folder", dir), func(context.Context, Progress) error { return os.Mkdir(dir, 0o700) })
+	for _, g := range p.picture.Holders() {
+		if p.picture.Node(g.Master).State == survey.Silent {
+			return text.Say("error.silent", g.Master, p.picture.Node(g.Master).Reason)
+		}
+	}
+	if p.picture.Cluster {
+		entry, err := p.entry(nil)
+		if err != nil {
+			return err
+		}
+		// There is no dry run, because the manager's would want a folder that exists.
+		p.step(text.Say("step.backup.cluster", len(p.picture.Groups)), func(ctx context.Context, progress Progress) error {
+			if !manager.Run(ctx, []string{"backup", entry, dir}, p.Login, progress) {
+				return text.Say("error.failed")
+			}
+			return nil
+		})
+		return nil
+	}
+	for _, g := range p.picture.Groups {
+		host, port := reach.Split(g.Master)
+		file := fmt.Sprintf("%s-%s.rdb", host, port)
+		p.step(text.Say("step.backup", g.Master, file), func(_ context.Context, progress Progress) error {
+			return manager.SaveData(g.Master, p.Login, filepath.Join(dir, file), progress)
+		})
+	}
+	return nil
+}
+
+// countMost is how long the keys of a prefix are counted for a plan.
+const countMost = 2 * time.Second
+
+// purge deletes all keys that begin with a prefix.
+func (p *planner) purge() error {
+	prefix, err := text.Unescape(p.Prefix)
+	if err != nil {
+		return err
+	}
+	if prefix == "" {
+		return text.Say("error.prefix")
+	}
+	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}
+	counting, cancel := context.WithTimeout(p.ctx, countMost)
+	defer cancel()
+	count, err := store.Count(counting, prefix)
+	switch {
+	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !reach.Refused(err):
+		p.Risks = append(p.Risks, text.Say("risk.purge.least", count))
+	case err != nil:
+		return err
+	default:
+		p.Risks = append(p.Risks, text.Say("risk.purge", count))
+	}
+	for _, g := range p.picture.Holders() {
+		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {
+			deleted, err := store.Purge(ctx, g.Master, prefix)
+			progress.Step(text.Say("step.purged", deleted))
+			return err
+		})
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/base/quote"
+	"kvorum/command"
+	"kvorum/command/all"
+	"kvorum/programs/cli/reply"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/text"
+	"kvorum/resp"
+)
+
+var commands = sync.OnceValue(func() *command.Table {
+	table, _ := command.NewTable(all.Families()...) // every server makes the same table
+	return table
+})
+
+// keysOf returns the name of a command with its subcommand, and its keys as far as kvorum knows the command.
+func keysOf(words []string) (name string, keys []string) {
+	args := make([][]byte, len(words))
+	for i, w := range words {
+		args[i] = []byte(w)
+	}
+	spec := commands().Find(args)
+	if spec == nil {
+		return strings.ToLower(words[0]), nil
+	}
+	if spec.ArityOK(len(args)) {
+		refs, _ := spec.AppendKeys(args, nil) // the server will say what is wrong with the request
+		for _, ref := range refs {
+			keys = append(keys, words[ref.Arg])
+		}
+	}
+	return spec.FullName(), keys
+}
+
+var (
+	// ofConnection are commands whose effect would end with the line, since each line has a connection of its own.
+	ofConnection = []string{
+		"multi", "exec", "discard", "watch", "unwatch", "select", "auth", "hello", "reset", "quit", "asking", "readonly", "readwrite", "monitor",
+		"subscribe", "psubscribe", "ssubscribe", "sync", "psync", "replconf", "client|reply", "client|tracking", "client|setname", "script|debug",
+	}
+	// grave are commands that need a confirmation.
+	grave = []string{
+		"flushall", "flushdb", "swapdb", "shutdown", "debug", "keys", "replicaof", "slaveof", "failover", "cluster|reset", "cluster|flushslots",
+		"cluster|failover", "cluster|forget", "cluster|delslots", "cluster|delslotsrange", "function|flush", "client|pause", "client|kill",
+	}
+	// once are commands without keys that go to one master, not to each.
+	once = []string{"publish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
+)
+
+// Line is a line of the console.
+type Line struct {
+	Text      string `json:"text"`
+	Node      string `json:"node"`      // "" for the deployment
+	Confirmed bool   `json:"confirmed"` // the person knows that the command is grave
+}
+
+// ForLog returns the name of the command and its keys. The other arguments may be passwords or private data.
+func (l Line) ForLog() string {
+	words, _ := quote.Words(l.Text)
+	if len(words) == 0 {
+		return ""
+	}
+	name, keys := keysOf(words)
+	if name == "config|set" && len(words) > 2 {
+		keys = words[2:3]
+	}
+	return text.Line(text.Head(strings.Join(append([]string{name}, keys...), " "), 500))
+}
+
+// Answer is the reply of one server.
+type Answer struct {
+	Node   string `json:"node"`
+	Text   string `json:"text"`
+	Failed bool   `json:"failed,omitempty"`
+}
+
+// answersBytesMax bounds the text of all replies to one line.
+const answersBytesMax = 1 << 20
+
+// Run sends a line to one node; or else to the master of its keys, or to all masters if it has no keys.
+func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
+	words, ok := quote.Words(l.Text)
+	if !ok || len(words) == 0 {
+		return nil, text.Say("error.quotes")
+	}
+	name, keys := keysOf(words)
+	shown := strings.ToUpper(strings.ReplaceAll(name, "|", " "))
+	if slices.Contains(ofConnection, name) {
+		return nil, text.Say("error.connection", shown)
+	}
+	addresses, err := s.receivers(l.Node, name, words, keys)
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(grave, name) && !l.Confirmed {
+		return nil, text.Say("ask.grave", shown, strings.Join(addresses, ", "))
+	}
+	answers, errs := make([]Answer, len(addresses)), make([]error, len(addresses))
+	reach.Each(len(addresses), func(i int) {
+		answers[i].Node = addresses[i]
+		errs[i] = s.at(ctx, addresses[i], func(c *reach.Conn, asking bool) error {
+			v, err := keyConn{Conn: c, asking: asking}.send(words...)
+			answers[i] = Answer{Node: c.Address, Text: replyText(&v, name, answersBytesMax/len(addresses)), Failed: v.IsError()}
+			if l.Node != "" && reach.Refused(err, "MOVED ", "ASK ") {
+				return nil // the person wants this node's reply
+			}
+			return err
+		})
+		if errs[i] != nil && !answers[i].Failed {
+			answers[i].Text, answers[i].Failed = text.Line(errs[i].Error()), true
+		}
+	})
+	if reach.Refused(errs[0], "NOAUTH") {
+		return nil, errs[0]
+	}
+	return answers, nil
+}
+
+func (s Store) receivers(node, name string, words, keys []string) (addresses []string, err error) {
+	if node != "" {
+		if s.Picture.Node(node) == nil {
+			return nil, text.Say("error.node", node)
+		}
+		return []string{node}, nil
+	}
+	known := commands().Lookup([]byte(words[0])) != nil
+	if len(keys) > 0 || slices.Contains(once, name) || !known { // the commands of modules have keys, and a cluster redirects them
+		address, err := s.place(append(keys, "")[0], "")
+		return []string{address}, err
+	}
+	for _, g := range s.Picture.Groups {
+		addresses = append(addresses, g.Master)
+	}
+	if addresses == nil {
+		return nil, text.Say("error.nobody")
+	}
+	return addresses, nil
+}
+
+// replyText returns a reply as the command-line client prints it.
+func replyText(v *resp.Value, name string, most int) string {
+	style := reply.Style{Format: reply.Standard}
+	shown := ""
+	switch {
+	case v.Type == 0:
+	case v.Type == '$' && slices.Contains([]string{"info", "client|list", "client|info", "cluster|info", "cluster|nodes", "latency|doctor", "memory|doctor", "lolwut"}, name):
+		shown = strings.ReplaceAll(string(v.Str), "\r\n", "\n")
+	default:
+		shown = string(style.Append(nil, v))
+	}
+	if len(shown) > most {
+		shown = text.Head(shown, most) + "\n…"
+	}
+	return text.Lines(strings.TrimRight(shown, "\n"))
+}
+
+const (
+	sampleTime     = 2 * time.Second
+	sampleLinesMax = 20_000 // from each master: MONITOR slows a server down, so a busy one is watched for a moment only
+)
+
+// Hot returns the keys with the most requests in a short sample of all masters. Their Size is the number of requests in a second.
+func (s Store) Hot(ctx context.Context) ([]Found, error) {
+	groups := s.Picture.Holders()
+	found, errs := make([][]Found, len(groups)), make([]error, len(groups))
+	reach.Each(len(groups), func(i int) { found[i], errs[i] = s.sample(ctx, groups[i].Name, groups[i].Master) })
+	return largest(slices.Concat(found...)), cmp.Or(errs...)
+}
+
+func (s Store) sample(ctx context.Context, group, address string) (found []Found, err error) {
+	c, err := reach.Dial(ctx, address, s.Login)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	if _, err := c.Do("MONITOR"); err != nil {
+		return nil, err
+	}
+	began, counts := time.Now(), map[string]int64{}
+	for lines := 0; lines < sampleLinesMax && time.Since(began) < sampleTime; lines++ {
+		c.SetTimeout(sampleTime - time.Since(began))
+		v, err := c.Read()
+		if silence, ok := errors.AsType[*reach.Silence](err); ok && (silence.TimedOut || lines > 0) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range monitoredKeys(string(v.Str), s.Database) {
+			counts[text.Head(key, nameBytesMax)]++
+		}
+	}
+	seconds := time.Since(began).Seconds()
+	for key, count := range counts {
+		found = append(found, Found{Name: text.Escape(key), Group: group, Size: max(int64(float64(count)/seconds), 1)})
+	}
+	return largest(found), nil
+}
+
+// monitoredKeys returns the keys of a line of MONITOR, if it is about a database: TIME [DATABASE CLIENT] "WORD"...
+func monitoredKeys(line string, database int) []string {
+	head, rest, _ := strings.Cut(line, `] "`)
+	words, _ := quote.Words(`"` + rest)
+	if len(words) == 0 || !strings.Contains(head, " ["+strconv.Itoa(database)+" ") {
+		return nil
+	}
+	_, keys := keysOf(words)
+	return keys
+}

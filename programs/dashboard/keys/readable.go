@@ -1,0 +1,94 @@
+package keys
+
+import (
+	"bytes"
+	"compress/gzip"
+	"compress/zlib"
+	"encoding/json"
+	"io"
+	"strings"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	nestingMax     = 64      // of JSON and MessagePack: each level is indented
+	windowBytesMax = 8 << 20 // memory that a zstd frame may ask for
+)
+
+// readable returns a value in a form for people, of about most bytes at most, and the names of its formats. Both are "" if the value
+// has no format that is known here.
+func readable(raw []byte, most int) (format, shown string) {
+	var formats []string
+	cut := false
+	if name, inner := unpack(raw, most+1); name != "" {
+		formats, raw, cut = append(formats, name), inner, len(inner) > most
+	}
+	var out bytes.Buffer
+	switch trimmed := bytes.TrimSpace(raw); {
+	case len(trimmed) > 0 && len(raw) <= wholeBytesMax && (trimmed[0] == '{' || trimmed[0] == '[') && shallow(trimmed) && json.Indent(&out, trimmed, "", "  ") == nil:
+		formats, raw = append(formats, "JSON"), out.Bytes()
+	case appendMessagePack(&out, raw, most):
+		formats, raw = append(formats, "MessagePack"), out.Bytes()
+	case formats == nil:
+		return "", ""
+	}
+	if shown = text.Lines(text.Head(string(raw), most)); cut || len(raw) > most {
+		shown += "\n…"
+	}
+	return strings.Join(formats, ", "), shown
+}
+
+// shallow reports whether brackets are nested so little that indenting does not make a text huge. Brackets in strings count, too.
+func shallow(source []byte) bool {
+	depth := 0
+	for _, c := range source {
+		if c == '{' || c == '[' {
+			depth++
+		} else if c == '}' || c == ']' {
+			depth = max(depth-1, 0)
+		}
+		if depth > nestingMax {
+			return false
+		}
+	}
+	return true
+}
+
+// unpack returns up to most bytes of a compressed value, and the name of the compression; "" if the value is not compressed, or damaged.
+func unpack(raw []byte, most int) (name string, inner []byte) {
+	var r io.Reader
+	var err error
+	switch source := bytes.NewReader(raw); {
+	case bytes.HasPrefix(raw, []byte("\x1f\x8b")):
+		name = "gzip"
+		r, err = gzip.NewReader(source)
+	case len(raw) > 2 && raw[0] == 0x78 && (int(raw[0])<<8|int(raw[1]))%31 == 0:
+		name = "zlib"
+		r, err = zlib.NewReader(source)
+	case bytes.HasPrefix(raw, []byte("\x28\xb5\x2f\xfd")):
+		d, err := zstd.NewReader(source, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytesMax), zstd.WithDecoderMaxMemory(windowBytesMax))
+		if err != nil {
+			return "", nil
+		}
+		defer d.Close()
+		name, r = "zstd", d
+	case bytes.HasPrefix(raw, []byte("\x04\x22\x4d\x18")):
+		name, r = "LZ4", lz4.NewReader(source)
+	case bytes.HasPrefix(raw, []byte("\xff\x06\x00\x00sNaPpY")):
+		name, r = "Snappy", s2.NewReader(source)
+	default:
+		return "", nil
+	}
+	if err == nil {
+		inner, err = io.ReadAll(io.LimitReader(r, int64(most)))
+	}
+	if err != nil {
+		return "", nil
+	}
+	return name, inner
+}

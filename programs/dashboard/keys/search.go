@@ -1,0 +1,305 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	scanCount    = 100 // keys that one SCAN looks at: other clients wait for it no longer than for a few requests
+	sliceTime    = 250 * time.Millisecond
+	namesMax     = 200  // a slice ends when it has found so many
+	foldersMax   = 2000 // the same for prefixes
+	largestMax   = 50
+	nameBytesMax = 64 << 10 // of a longer name only the beginning is shown
+	separator    = ":"
+)
+
+// Query asks for the next slice of a search.
+type Query struct {
+	Mode    string `json:"mode"`    // list, tree or largest
+	Pattern string `json:"pattern"` // as for SCAN, with \xHH for any byte; without * ? [ it is the beginning of the names
+	Type    string `json:"type"`    // "" for all types
+	Folder  string `json:"folder"`  // tree: the escaped prefix whose parts are wanted
+	// Cursors has the places from the slice before, by group; nil begins a search.
+	Cursors map[string]Cursor `json:"cursors"`
+}
+
+// Cursor is how far the search has come on one master.
+type Cursor struct {
+	Next   string `json:"next"` // "" at the end
+	Looked int64  `json:"looked"`
+}
+
+// Found is a key.
+type Found struct {
+	Name  string `json:"name"` // escaped
+	Group string `json:"group"`
+	Type  string `json:"type,omitempty"`
+	Size  int64  `json:"size,omitempty"` // bytes of memory for the largest keys, requests for hot keys
+}
+
+// Slice is what a part of a search has found.
+type Slice struct {
+	Keys    []Found           `json:"keys"`
+	Folders map[string]int    `json:"folders"` // number of keys by escaped prefix
+	Cursors map[string]Cursor `json:"cursors"`
+	Done    bool              `json:"done"`
+	Percent int               `json:"percent"`
+	Missed  []text.Phrase     `json:"missed,omitempty"` // masters that are left out, and why
+}
+
+// search is a slice that is being made.
+type search struct {
+	Store
+	Query
+	folder string
+	match  []string // the options of SCAN
+	end    time.Time
+
+	mu    sync.Mutex
+	slice Slice
+}
+
+// Search walks over the keys of all masters for a short time.
+func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
+	folder, err := text.Unescape(q.Folder)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains([]string{"list", "tree", "largest"}, q.Mode) {
+		return nil, text.Say("error.unknown", q.Mode)
+	}
+	w := &search{Store: s, Query: q, folder: folder, end: time.Now().Add(sliceTime), slice: Slice{Folders: map[string]int{}, Cursors: map[string]Cursor{}}}
+	w.match = []string{"MATCH", patternOf(q.Pattern)}
+	if q.Pattern == "" {
+		w.match[1] = startingWith(folder)
+	}
+	if q.Type != "" {
+		w.match = append(w.match, "TYPE", q.Type)
+	}
+	groups := s.Picture.Holders()
+	if len(groups) == 0 {
+		return nil, text.Say("error.nobody")
+	}
+	cursors, errs := make([]Cursor, len(groups)), make([]error, len(groups))
+	reach.Each(len(groups), func(i int) {
+		cursor, known := q.Cursors[groups[i].Name]
+		if !known {
+			cursor.Next = "0"
+		}
+		cursors[i], errs[i] = w.walk(ctx, groups[i].Name, groups[i].Master, cursor)
+	})
+	w.slice.Done = true
+	var looked, all int64
+	for i, g := range groups {
+		if reach.Refused(errs[i], "NOAUTH", "NOPERM", "WRONGPASS") {
+			return nil, errs[i]
+		}
+		if errs[i] != nil {
+			w.slice.Missed, cursors[i].Next = append(w.slice.Missed, text.Of(errs[i])), ""
+		}
+		w.slice.Cursors[g.Name] = cursors[i]
+		w.slice.Done = w.slice.Done && cursors[i].Next == ""
+		count := s.Picture.Node(g.Master).KeysIn(s.Database)
+		looked, all = looked+min(cursors[i].Looked, count), all+count
+	}
+	w.slice.Percent = int(min(99, 100*looked/max(all, 1)))
+	return &w.slice, nil
+}
+
+// walk goes on with the search on one master until the slice is full.
+func (w *search) walk(ctx context.Context, group, address string, cursor Cursor) (Cursor, error) {
+	if cursor.Next == "" || w.full() {
+		return cursor, nil
+	}
+	c, err := w.dial(ctx, address)
+	if err != nil {
+		return cursor, err
+	}
+	defer c.Close()
+	for more := true; more; more = cursor.Next != "" && !w.full() {
+		var names []string
+		if names, cursor.Next, err = scan(c, cursor.Next, w.match); err != nil {
+			return cursor, err
+		}
+		cursor.Looked += scanCount
+		if err := w.take(c, group, names); err != nil {
+			return cursor, err
+		}
+	}
+	return cursor, nil
+}
+
+func (w *search) full() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.slice.Keys) >= namesMax || len(w.slice.Folders) >= foldersMax || time.Now().After(w.end)
+}
+
+// take adds the names of one SCAN to the slice.
+func (w *search) take(c *reach.Conn, group string, names []string) error {
+	if w.Mode == "tree" {
+		names = w.fold(names)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	var questions [][]string
+	for _, name := range names {
+		questions = append(questions, []string{"TYPE", name})
+		if w.Mode == "largest" {
+			questions = append(questions, []string{"MEMORY", "USAGE", name})
+		}
+	}
+	replies, err := c.Batch(questions...)
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, name := range names {
+		own := replies[i*len(replies)/len(names):]
+		if own[0].IsError() && strings.HasPrefix(string(own[0].Str), "NOPERM") && strings.Contains(string(own[0].Str), "key") {
+			continue // SCAN also names keys that the person may not read
+		}
+		f := Found{Name: text.Escape(text.Head(name, nameBytesMax)), Group: group}
+		if !own[0].IsError() {
+			f.Type = text.Line(string(own[0].Str))
+		}
+		if w.Mode == "largest" {
+			if err := c.Failed(own[1]); reach.Refused(err, "NOPERM", "ERR") {
+				return err
+			}
+			f.Size = own[1].Int
+		}
+		w.slice.Keys = append(w.slice.Keys, f)
+	}
+	if w.Mode == "largest" {
+		w.slice.Keys = largest(w.slice.Keys)
+	}
+	return nil
+}
+
+func largest(list []Found) []Found {
+	slices.SortFunc(list, func(a, b Found) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Name, b.Name)) })
+	return list[:min(len(list), largestMax)]
+}
+
+// fold counts the names that lie in a folder below the one that is wanted, and returns those that lie in it directly.
+func (w *search) fold(names []string) (direct []string) {
+	counts := map[string]int{}
+	for _, name := range names {
+		rest, inside := strings.CutPrefix(name, w.folder)
+		if part, _, deeper := strings.Cut(text.Head(rest, nameBytesMax), separator); inside && deeper {
+			counts[w.folder+part+separator]++
+		} else if inside {
+			direct = append(direct, name)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for folder := range maps.Keys(counts) {
+		w.slice.Folders[text.Escape(folder)] += counts[folder]
+	}
+	return direct
+}
+
+// scan sends one SCAN. next is "" at the end.
+func scan(c *reach.Conn, cursor string, options []string) (names []string, next string, err error) {
+	v, err := c.Do(append([]string{"SCAN", cursor, "COUNT", strconv.Itoa(scanCount)}, options...)...)
+	if err != nil || len(v.Elems) < 2 {
+		return nil, "", err
+	}
+	for _, name := range v.Elems[1].Elems {
+		names = append(names, string(name.Str))
+	}
+	if next = string(v.Elems[0].Str); next == "0" {
+		next = ""
+	}
+	return names, next, nil
+}
+
+// startingWith returns the pattern of all names that begin with some bytes.
+func startingWith(prefix string) string {
+	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`).Replace(prefix) + "*"
+}
+
+// patternOf returns the pattern for SCAN of what a person has typed.
+func patternOf(typed string) string {
+	var b strings.Builder
+	wild := false
+	for i := 0; i < len(typed); i++ {
+		b.WriteByte(typed[i])
+		if typed[i] != '\\' {
+			wild = wild || strings.IndexByte("*?[", typed[i]) >= 0
+		} else if c, ok := text.HexByte(typed[i+1:]); ok {
+			b.WriteByte(c)
+			i += len("xHH")
+		} else if i++; i < len(typed) {
+			b.WriteByte(typed[i])
+		} else {
+			b.WriteByte('\\')
+		}
+	}
+	if !wild {
+		b.WriteByte('*')
+	}
+	return b.String()
+}
+
+// eachBatch calls work with the keys of one master that begin with a prefix, a few at a time.
+func (s Store) eachBatch(ctx context.Context, address, prefix string, work func(c *reach.Conn, names []string) error) error {
+	c, err := s.dial(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for cursor := "0"; cursor != "" && err == nil; {
+		var names []string
+		if names, cursor, err = scan(c, cursor, []string{"MATCH", startingWith(prefix)}); len(names) > 0 {
+			err = work(c, names)
+		}
+	}
+	return err
+}
+
+// Count returns how many keys begin with a prefix. After an error it returns how many it has found.
+func (s Store) Count(ctx context.Context, prefix string) (int64, error) {
+	var count atomic.Int64
+	groups := s.Picture.Holders()
+	errs := make([]error, len(groups))
+	reach.Each(len(groups), func(i int) {
+		errs[i] = s.eachBatch(ctx, groups[i].Master, prefix, func(_ *reach.Conn, names []string) error {
+			count.Add(int64(len(names)))
+			return nil
+		})
+	})
+	return count.Load(), cmp.Or(errs...)
+}
+
+// Purge deletes the keys of one master that begin with a prefix, and returns how many it has deleted.
+func (s Store) Purge(ctx context.Context, address, prefix string) (deleted int64, err error) {
+	err = s.eachBatch(ctx, address, prefix, func(c *reach.Conn, names []string) error {
+		commands := make([][]string, len(names)) // the keys of one command would have to be in one slot
+		for i, name := range names {
+			commands[i] = []string{"UNLINK", name}
+		}
+		replies, err := c.Batch(commands...)
+		for i := range replies {
+			deleted += replies[i].Int
+		}
+		return cmp.Or(err, c.Failed(replies...))
+	})
+	return deleted, err
+}

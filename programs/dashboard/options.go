@@ -1,0 +1,166 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"kvorum/base/usage"
+	"kvorum/programs/cli/link"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+)
+
+const (
+	defaultListen  = "127.0.0.1:6619"
+	defaultConnect = "127.0.0.1:6379"
+
+	passwordVariable         = "REDISCLI_AUTH"
+	sentinelPasswordVariable = "KVORUM_SENTINEL_AUTH"
+)
+
+// commandLine has the options as they are given.
+type commandLine struct {
+	Options
+	user, password                 string
+	sentinelUser, sentinelPassword string
+	security                       link.Security
+	logFile                        string
+}
+
+func optionGroups() []usage.Group[commandLine] {
+	text := func(name, value, help string, common bool, field func(*commandLine) *string) usage.Setting[commandLine] {
+		return usage.Setting[commandLine]{
+			Option: usage.Option{Names: strings.Fields(name), Value: value, Help: help, Common: common, File: value == "FILE" || value == "FOLDER"},
+			Set:    func(c *commandLine, v string) error { *field(c) = v; return nil },
+		}
+	}
+	return []usage.Group[commandLine]{
+		{Title: "The deployment", Rows: []usage.Setting[commandLine]{
+			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any server, Sentinel or proxy of it (" + defaultConnect + ")", Common: true}, Set: addSeeds},
+			text("--user", "NAME", "the account that reads the figures of the first view", true, func(c *commandLine) *string { return &c.user }),
+			text("-a --pass", "PASSWORD", "its password; safer in the variable "+passwordVariable, true, func(c *commandLine) *string { return &c.password }),
+			text("--sentinel-user", "NAME", "the account at Sentinels, if it is another one", false, func(c *commandLine) *string { return &c.sentinelUser }),
+			text("--sentinel-pass", "PASSWORD", "its password; safer in the variable "+sentinelPasswordVariable, false, func(c *commandLine) *string { return &c.sentinelPassword }),
+		}},
+		{Title: "The page", Rows: []usage.Setting[commandLine]{
+			text("--listen", "HOST:PORT", "address of the page ("+defaultListen+"); beyond loopback it needs --url", true, func(c *commandLine) *string { return &c.Listen }),
+			text("--url", "URL", "https://HOST/PATH that browsers use; everybody has to log in then", true, func(c *commandLine) *string { return &c.URL }),
+			text("--https-cert", "FILE", "certificate of the page; without it a proxy before the page must speak TLS", false, func(c *commandLine) *string { return &c.CertFile }),
+			text("--https-key", "FILE", "key of that certificate", false, func(c *commandLine) *string { return &c.KeyFile }),
+			text("--backup-dir", "FOLDER", "where backups go; without it the page makes none", false, func(c *commandLine) *string { return &c.BackupDir }),
+			text("--log", "FILE", "where logins and changes are written, instead of standard output", false, func(c *commandLine) *string { return &c.logFile }),
+		}},
+		{Title: "Encrypted connections to servers", Rows: link.SecurityOptions(func(c *commandLine) *link.Security { return &c.security })},
+		{Title: "About the program", Rows: usage.About[commandLine]()},
+	}
+}
+
+func addSeeds(c *commandLine, list string) error {
+	for word := range strings.SplitSeq(list, ",") {
+		address := reach.Join(reach.Split(word))
+		if address == "" {
+			return &usage.BadValue{Problem: fmt.Sprintf("%q is not HOST:PORT", word)}
+		}
+		c.Survey.Seeds = append(c.Survey.Seeds, address)
+	}
+	return nil
+}
+
+// Page returns the description of the program.
+func Page() *usage.Page {
+	return usage.Describe(usage.Page{
+		Name: "kvorum dashboard", Summary: "a web page that shows a deployment and changes it", Usage: []string{"[--connect HOST:PORT] [OPTION]..."},
+		About: []string{
+			"Finds a whole deployment from one address, of kvorum, Redis or Valkey: a server with its replicas, Sentinels with their masters, a cluster, or the servers behind a proxy.",
+			"The page says what is wrong, shows figures, keys and settings, and has actions such as a failover. What a person asks for goes to the servers with this person's login.",
+		},
+		Examples: []usage.Example{
+			{Line: "kvorum dashboard --connect 10.0.0.1:6379", Does: "Serve the page to this machine"},
+			{Line: "kvorum dashboard --url https://ops.example/kv/", Does: "Serve it to a proxy on this machine that speaks TLS"},
+		},
+		SeeAlso: []string{"kvorum-up", "kvorum-cluster"},
+	}, optionGroups())
+}
+
+// parse reads a command line and the variables with passwords.
+func parse(args []string) (*commandLine, error) {
+	c := &commandLine{Options: Options{Listen: defaultListen}, password: os.Getenv(passwordVariable), sentinelPassword: os.Getenv(sentinelPasswordVariable)}
+	rest, err := usage.Take(c, optionGroups(), args)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(rest) > 0:
+		return nil, fmt.Errorf("what is %q? An address stands behind --connect", rest[0])
+	case c.user != "" && c.password == "":
+		return nil, errors.New("--user needs a password: --pass, or the variable " + passwordVariable)
+	case c.sentinelUser != "" && c.sentinelPassword == "":
+		return nil, errors.New("--sentinel-user needs a password: --sentinel-pass, or the variable " + sentinelPasswordVariable)
+	case !c.security.On && c.security != link.Security{}:
+		return nil, errors.New("the options for encrypted connections to servers need --tls")
+	}
+	own := reach.Login{User: c.user, Password: c.password, On: c.password != ""}
+	if c.security.On {
+		if own.TLS, err = c.security.Config(); err != nil {
+			return nil, err
+		}
+	}
+	if c.Survey.Seeds == nil {
+		c.Survey.Seeds = []string{defaultConnect}
+	}
+	c.Survey = survey.Options{Seeds: c.Survey.Seeds, Login: own, SentinelLogin: own}
+	if c.sentinelPassword != "" {
+		c.Survey.SentinelLogin = reach.Login{User: c.sentinelUser, Password: c.sentinelPassword, On: true, TLS: own.TLS}
+	}
+	return c, nil
+}
+
+// Main is the program kvorum dashboard. It returns the exit status.
+func Main(args []string, version string, out, errOut io.Writer) int {
+	c, err := parse(args)
+	switch shown, _ := errors.AsType[usage.Shown](err); {
+	case shown == "--help":
+		fmt.Fprint(out, Page().Help("All options: kvorum help dashboard"))
+		return 0
+	case shown != "":
+		fmt.Fprintln(out, "kvorum dashboard", version)
+		return 0
+	case err == nil:
+		err = c.serve(out)
+	}
+	if err != nil {
+		fmt.Fprintf(errOut, "kvorum dashboard: %v\n", err)
+		return 1
+	}
+	return 0
+}
+
+// serve runs the dashboard until a signal comes.
+func (c *commandLine) serve(out io.Writer) error {
+	c.Log = out
+	if c.logFile != "" {
+		file, err := os.OpenFile(c.logFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		c.Log = file
+	}
+	ctx, restore := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer restore()
+	d, err := Start(c.Options)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "The dashboard of %s listens on %s. Open %s\n", strings.Join(c.Survey.Seeds, ", "), d.listener.Addr(), cmp.Or(c.URL, d.URL()))
+	<-ctx.Done()
+	restore() // a second signal ends the process at once
+	d.Close()
+	return nil
+}

@@ -1,0 +1,262 @@
+// Package reach connects the dashboard with servers, as its own account or as a person.
+//
+//	Dial ─► Conn ─┬─ Do     one request; an error reply is a *Refusal
+//	              └─ Batch  several requests at once
+//
+// R1: a connection ends with the context that it was made with. R2: every wait and every reply has a limit.
+//
+// A Conn belongs to one goroutine. The package must not choose servers or accounts.
+package reach
+
+import (
+	"context"
+	"errors"
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/client"
+	"kvorum/programs/dashboard/text"
+	"kvorum/programs/manager/wire"
+	"kvorum/resp"
+)
+
+const (
+	dialMost      = 10 * time.Second
+	answerMost    = 30 * time.Second
+	replyBytesMax = 64 << 20 // of all replies to one Batch
+	togetherMax   = 16       // servers that Each works on at the same time
+)
+
+// Login is who connects, and whether connections are encrypted.
+type Login = wire.Login
+
+// Conn is a connection to a server.
+type Conn struct {
+	Address string
+	conn    *client.Conn
+	socket  *limitedSocket
+	unwatch func() bool // after this call the end of the context no longer closes the connection
+}
+
+// Refusal is an error reply.
+type Refusal struct{ Address, Reply string }
+
+// Error names the server and its reply.
+func (r *Refusal) Error() string { return r.Address + ": " + r.Reply }
+
+// Refused reports whether err is an error reply that begins with one of the codes, or any error reply if there are no codes.
+func Refused(err error, codes ...string) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	for _, code := range codes {
+		if ok && strings.HasPrefix(r.Reply, code) {
+			return true
+		}
+	}
+	return ok && len(codes) == 0
+}
+
+// Silence says that a server cannot be reached, or has not answered.
+type Silence struct {
+	Address, Reason string
+	TimedOut        bool
+}
+
+// Error names the server and the reason.
+func (s *Silence) Error() string { return s.Unwrap().Error() }
+
+// Unwrap returns the error as a sentence of the dictionaries.
+func (s *Silence) Unwrap() error { return text.Say("error.silent", s.Address, s.Reason) }
+
+func silence(address string, err error) error {
+	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+		return &Silence{address, "Connection timed out", true}
+	}
+	return &Silence{address, logx.Reason(err), false}
+}
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:%-]{0,252}$`)
+
+// Join returns HOST:PORT, or "" if the two are no address. Servers pass on whatever others have announced as their address.
+func Join(host, port string) string {
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || !hostName.MatchString(host) {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// Split returns the host and the port of an address. An IPv6 address may lack its brackets.
+func Split(address string) (host, port string) {
+	colon := strings.LastIndexByte(address, ':')
+	return strings.Trim(address[:max(colon, 0)], "[]"), address[colon+1:]
+}
+
+// Dial connects to HOST:PORT and logs in. Errors: *Silence, *Refusal.
+func Dial(ctx context.Context, address string, login Login) (*Conn, error) {
+	c, err := DialWithin(ctx, address, login, dialMost)
+	if err == nil {
+		c.SetTimeout(answerMost)
+	}
+	return c, err
+}
+
+// DialWithin does what Dial does, with one limit for the connecting and for each later wait.
+func DialWithin(ctx context.Context, address string, login Login, most time.Duration) (*Conn, error) {
+	host, port := Split(address)
+	if Join(host, port) == "" {
+		return nil, &Silence{Address: address, Reason: "No address is known"}
+	}
+	limited, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	number, _ := strconv.Atoi(port) // Join has checked it
+	socket, err := client.Dial(limited, net.Dialer{}, "", client.Address(host, number), nil)
+	if err == nil && login.TLS != nil {
+		socket, err = client.Encrypt(limited, socket, login.TLS, host)
+	}
+	if err != nil {
+		return nil, silence(address, err)
+	}
+	c := &Conn{Address: address, socket: &limitedSocket{Conn: socket}}
+	c.conn = client.New(c.socket, most)
+	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
+	if login.On {
+		if _, err := c.Do(client.Login(login.User, login.Password)...); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Once sends one command on a connection of its own.
+func Once(ctx context.Context, address string, login Login, words ...string) (resp.Value, error) {
+	c, err := Dial(ctx, address, login)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	return c.Do(words...)
+}
+
+// Close ends the connection.
+func (c *Conn) Close() {
+	c.unwatch()
+	_ = c.conn.Close() // nothing is left to send
+}
+
+// SetTimeout changes how long the server may be silent while a reply is awaited.
+func (c *Conn) SetTimeout(most time.Duration) { c.conn.SetTimeout(most) }
+
+// Select chooses a database.
+func (c *Conn) Select(database int) (err error) {
+	if database != 0 {
+		_, err = c.Do("SELECT", strconv.Itoa(database))
+	}
+	return err
+}
+
+// Do sends a command and returns its reply. Errors: *Silence, *Refusal.
+func (c *Conn) Do(words ...string) (resp.Value, error) {
+	replies, err := c.Batch(words)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	return replies[0], c.Failed(replies...)
+}
+
+// Failed returns the first error reply as a *Refusal, or nil.
+func (c *Conn) Failed(replies ...resp.Value) error {
+	for i := range replies {
+		if replies[i].IsError() {
+			return &Refusal{c.Address, string(replies[i].Str)}
+		}
+	}
+	return nil
+}
+
+// Batch sends commands together and returns their replies, which may be error replies. Errors: *Silence.
+func (c *Conn) Batch(commands ...[]string) ([]resp.Value, error) {
+	var requests []byte
+	for _, words := range commands {
+		requests = resp.AppendCommandStrings(requests, words...)
+	}
+	c.socket.leftBytes = replyBytesMax
+	if err := c.conn.Send(requests); err != nil {
+		return nil, silence(c.Address, err)
+	}
+	replies := make([]resp.Value, len(commands))
+	for i := range replies {
+		var err error
+		if replies[i], err = c.Read(); err != nil {
+			return nil, err
+		}
+	}
+	return replies, nil
+}
+
+// Read returns the next message of a subscription or of MONITOR. Errors: *Silence.
+func (c *Conn) Read() (resp.Value, error) {
+	v, err := c.conn.Read()
+	if err != nil {
+		return v, silence(c.Address, err)
+	}
+	return v, nil
+}
+
+// limitedSocket keeps a huge reply from filling the dashboard's memory.
+type limitedSocket struct {
+	net.Conn
+	leftBytes int
+}
+
+func (s *limitedSocket) Read(p []byte) (int, error) {
+	if s.leftBytes <= 0 {
+		return 0, errors.New("the reply is larger than 64 MiB")
+	}
+	n, err := s.Conn.Read(p)
+	s.leftBytes -= n
+	return n, err
+}
+
+// Fields returns a reply that has names and values in turn.
+func Fields(v resp.Value) map[string]string {
+	fields := map[string]string{}
+	for rest := v.Elems; len(rest) >= 2; rest = rest[2:] {
+		fields[string(rest[0].Str)] = string(rest[1].Str)
+	}
+	return fields
+}
+
+// Pairs returns the parts of a value of INFO such as ip=10.0.0.1,port=6379.
+func Pairs(value string) map[string]string {
+	pairs := map[string]string{}
+	for pair := range strings.SplitSeq(value, ",") {
+		name, v, _ := strings.Cut(pair, "=")
+		pairs[name] = v
+	}
+	return pairs
+}
+
+// Each calls work with the numbers below count, several at a time, and waits for all.
+func Each(count int, work func(i int)) {
+	var wg sync.WaitGroup
+	room := make(chan struct{}, togetherMax)
+	for i := range count {
+		room <- struct{}{}
+		wg.Go(func() {
+			work(i)
+			<-room
+		})
+	}
+	wg.Wait()
+}
+
+// Secret reports whether the value of a setting must be neither shown nor logged.
+func Secret(setting string) bool {
+	name := strings.ToLower(setting)
+	return strings.HasSuffix(name, "pass") || strings.HasSuffix(name, "auth") || strings.Contains(name, "password") || strings.Contains(name, "secret")
+}

@@ -1,0 +1,162 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	// sessionHeader carries the token of a login. A cookie would also be sent to other ports of the same host.
+	sessionHeader = "Kvorum-Session"
+	sessionAge    = 12 * time.Hour
+	sessionsMax   = 1000
+	attemptsMax   = 4 // logins that are checked at the same time
+	failurePause  = 500 * time.Millisecond
+	triedMax      = 3 // servers that are tried for a login
+)
+
+// person is who has sent a request.
+type person struct {
+	login reach.Login // without a login the servers decide what their default user may do
+	from  string      // address of the browser or the proxy
+	token string
+}
+
+func (p *person) name() string { return cmp.Or(p.login.User, "default") }
+
+// session is a login. The password is kept, in memory only, because each request needs it at the servers.
+type session struct {
+	login reach.Login
+	began time.Time
+}
+
+// sessions has the logins by the hash of their token.
+type sessions struct {
+	attempts chan struct{}
+
+	mu  sync.Mutex
+	all map[[sha256.Size]byte]session
+}
+
+func (s *sessions) begin(login reach.Login) (token string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[[sha256.Size]byte]session{}
+	}
+	maps.DeleteFunc(s.all, func(_ [sha256.Size]byte, old session) bool { return time.Since(old.began) > sessionAge })
+	if len(s.all) >= sessionsMax {
+		delete(s.all, slices.MinFunc(slices.Collect(maps.Keys(s.all)), func(a, b [sha256.Size]byte) int { return s.all[a].began.Compare(s.all[b].began) }))
+	}
+	token = rand.Text()
+	s.all[sha256.Sum256([]byte(token))] = session{login, time.Now()}
+	return token
+}
+
+func (s *sessions) find(token string) (reach.Login, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found, ok := s.all[sha256.Sum256([]byte(token))]
+	return found.login, ok && time.Since(found.began) <= sessionAge
+}
+
+func (s *sessions) end(token string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.all, sha256.Sum256([]byte(token)))
+}
+
+// stranger returns the sender of a request as somebody without a login.
+func (d *Dashboard) stranger(r *http.Request) *person {
+	p := &person{login: reach.Login{TLS: d.options.Survey.Login.TLS}, from: r.RemoteAddr}
+	if forwarded := r.Header.Get("X-Forwarded-For"); forwarded != "" && d.public != nil {
+		p.from += " for " + text.Line(text.Head(forwarded, 200))
+	}
+	return p
+}
+
+var errLogin = text.Say("error.login")
+
+// identify returns the sender of a request. The error is errLogin if a login is needed, or has ended.
+func (d *Dashboard) identify(r *http.Request) (*person, error) {
+	p := d.stranger(r)
+	if p.token = r.Header.Get(sessionHeader); p.token == "" && d.public == nil {
+		return p, nil
+	}
+	login, ok := d.sessions.find(p.token)
+	if !ok {
+		return nil, errLogin
+	}
+	p.login = login
+	return p, nil
+}
+
+type credentials struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+// logIn begins a session if a server accepts the user.
+func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
+	select {
+	case d.sessions.attempts <- struct{}{}:
+		defer func() { <-d.sessions.attempts }()
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+	who := d.stranger(r)
+	who.login.User, who.login.Password, who.login.On = cmp.Or(text.Head(c.User, 200), "default"), c.Password, true
+	err := d.verify(r.Context(), who.login)
+	if err == nil && d.public != nil {
+		// A user without a password accepts any. It is meant for a closed network, which the page would open.
+		guess := who.login
+		guess.Password = rand.Text()
+		if err = d.verify(r.Context(), guess); err == nil {
+			err = text.Say("error.nopass", who.name())
+		} else if reach.Refused(err) {
+			err = nil
+		}
+	}
+	if err != nil {
+		_ = d.record(who, "login refused", "error", err.Error()) // the login fails anyway
+		time.Sleep(failurePause)
+		if reach.Refused(err, "WRONGPASS") {
+			return nil, text.Say("error.password")
+		}
+		return nil, err
+	}
+	if err := d.record(who, "login"); err != nil {
+		return nil, err
+	}
+	return map[string]string{"token": d.sessions.begin(who.login), "user": who.name()}, nil
+}
+
+// verify asks a server with data whether it accepts a login; Sentinels only if no such server answers.
+func (d *Dashboard) verify(ctx context.Context, login reach.Login) error {
+	p, _ := d.survey.Picture()
+	servers := p.Where(func(n *survey.Node) bool { return n.State != survey.Silent })
+	order := []string{survey.Master, survey.Replica, survey.Proxy, survey.Sentinel, ""}
+	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return slices.Index(order, a.Role) - slices.Index(order, b.Role) })
+	var err error = text.Say("error.nobody")
+	for _, n := range servers[:min(len(servers), triedMax)] {
+		var c *reach.Conn
+		if c, err = reach.Dial(ctx, n.Address, login); err == nil {
+			c.Close()
+		}
+		if err == nil || reach.Refused(err) {
+			return err
+		}
+	}
+	return text.Say("error.nobody") // somebody without a login is told no addresses
+}

@@ -1,0 +1,76 @@
+package dashboard
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	streamsMax  = 100 // each has a compressor of a megabyte
+	verifyEvery = time.Minute
+)
+
+// frame is an event of the stream: all that the first view shows.
+type frame struct {
+	*survey.Picture
+	Job *jobTitle `json:"job"` // the action that runs; nil if none does
+}
+
+// stream sends each new picture as a server-sent event. A browser that is slow misses some, and never holds up the survey.
+func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
+	who, err := d.identify(r)
+	if err != nil {
+		answer(w, nil, err)
+		return
+	}
+	select {
+	case d.streams <- struct{}{}:
+		defer func() { <-d.streams }()
+	default:
+		answer(w, nil, text.Say("error.streams", streamsMax))
+		return
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would collect the events
+	control := http.NewResponseController(w)
+	out, flush := io.Writer(w), func() error { return nil }
+	if acceptsGzip(r) {
+		w.Header().Set("Content-Encoding", "gzip")
+		packer := gzip.NewWriter(w)
+		defer packer.Close()
+		out, flush = packer, packer.Flush
+	}
+	for verifiedAt := time.Now(); ; {
+		p, next := d.survey.Picture()
+		data, _ := json.Marshal(frame{p, d.jobs.title()})          // these types have nothing that JSON lacks
+		_ = control.SetWriteDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
+		if _, err := io.WriteString(out, "data: "+string(data)+"\n\n"); err != nil || flush() != nil || control.Flush() != nil {
+			return
+		}
+		select {
+		case <-next:
+		case <-r.Context().Done():
+			return
+		}
+		if who.login.On && time.Since(verifiedAt) > verifyEvery { // the user may have been deleted
+			if verifiedAt = time.Now(); reach.Refused(d.verify(r.Context(), who.login), "WRONGPASS") {
+				d.sessions.end(who.token)
+			}
+		}
+		if _, err := d.identify(r); err != nil {
+			return
+		}
+	}
+}
+
+func acceptsGzip(r *http.Request) bool {
+	return strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
+}

@@ -1,0 +1,175 @@
+package survey
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/base/slot"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/manager/plan"
+)
+
+// clusterView is a reply of CLUSTER NODES.
+type clusterView struct {
+	author *member
+	epoch  int64 // cluster_current_epoch of the author
+	lines  []plan.Node
+	own    ownView
+}
+
+// ownView is the part of a node's view that no other node can tell.
+type ownView struct {
+	id      string
+	covered slot.Set // the slots that have a master, as far as the node knows
+	open    []plan.OpenSlot
+	moves   []move
+}
+
+// move is a number of slots that a node gives to another one.
+type move struct{ toID, slots string }
+
+// askCluster adds the node's view to a report if it is due.
+func (p *probe) askCluster(r *report) error {
+	if r.cluster == nil {
+		return nil // the node is loading its data
+	}
+	summary := r.info["role"] + r.info["master_host"] + r.info["master_port"]
+	for _, name := range []string{"state", "slots_assigned", "slots_pfail", "slots_fail", "known_nodes", "size", "current_epoch", "my_epoch"} {
+		summary += " " + r.cluster["cluster_"+name]
+	}
+	if !p.listsDue(summary) {
+		return nil
+	}
+	v, err := p.conn.Do("CLUSTER", "NODES")
+	if err != nil {
+		return err
+	}
+	view := &clusterView{author: p.member, epoch: r.cluster.Number("cluster_current_epoch")}
+	if view.lines, err = plan.ParseNodes(string(v.Str)); err != nil {
+		return &reach.Refusal{Address: p.address, Reply: err.Error()}
+	}
+	view.lines = slices.DeleteFunc(view.lines, func(n plan.Node) bool { return n.Is("handshake") })
+	for i := range view.lines {
+		n := &view.lines[i]
+		for at, bits := range n.Slots {
+			view.own.covered[at] |= bits
+		}
+		if !n.Is("myself") {
+			continue
+		}
+		if n.Host == "" { // a node that has met nobody does not know its address
+			n.Host, _ = reach.Split(p.address)
+		}
+		view.own.id, view.own.open = n.ID, slices.Concat(n.Migrating, n.Importing)
+		for _, open := range n.Migrating[:min(len(n.Migrating), movesMax)] {
+			view.own.moves = append(view.own.moves, move{open.Peer, strconv.Itoa(open.Slot)})
+		}
+	}
+	r.view = view
+	major, _, _ := strings.Cut(r.info["valkey_version"], ".")
+	if valkey, _ := strconv.Atoi(major); r.info["role"] == "master" && (r.info["kvorum_version"] != "" || valkey >= 9) {
+		return p.askMoves(&view.own)
+	}
+	return nil
+}
+
+// movesMax bounds the open slots of a node that are shown as moving.
+const movesMax = 8
+
+// askMoves adds the moves of whole slots that a master has under way.
+func (p *probe) askMoves(own *ownView) error {
+	v, err := p.conn.Do("CLUSTER", "GETSLOTMIGRATIONS")
+	if reach.Refused(err) {
+		return nil // without this right, moves are seen when they have ended
+	}
+	for _, e := range v.Elems {
+		if job := reach.Fields(e); job["operation"] == "EXPORT" && !slices.Contains([]string{"success", "failed", "cancelled"}, job["state"]) {
+			own.moves = append(own.moves, move{job["target_node"], job["slot_ranges"]})
+		}
+	}
+	return err
+}
+
+// addressOf returns the address of a line. A node whose address is lost gets a name with the port 0, which nobody connects to.
+func addressOf(n *plan.Node) string {
+	if address := reach.Join(n.Host, strconv.Itoa(n.Port)); address != "" && !n.Is("noaddr") {
+		return address
+	}
+	return fmt.Sprintf("%.8s:0", n.ID)
+}
+
+// maybeBelieve makes a view the one that is shown, unless there is reason to prefer the one before.
+func (s *Survey) maybeBelieve(view *clusterView) {
+	old := s.view
+	if old != nil && old.own.covered != (slot.Set{}) && view.own.covered == (slot.Set{}) && len(view.lines) == 1 && len(old.lines) > 1 {
+		return // the node has been taken out of the cluster
+	}
+	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
+		known := slices.ContainsFunc(old.lines, func(n plan.Node) bool { return n.ID == view.own.id })
+		cutOff := view.author.cluster["cluster_state"] != "ok" && old.author.cluster["cluster_state"] == "ok"
+		if !known || cutOff || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
+			return
+		}
+	}
+	s.view, s.viewAt = view, time.Now()
+}
+
+// groupsOfCluster adds the shards of the cluster to a picture.
+func (s *Survey) groupsOfCluster(p *Picture) {
+	p.Cluster = true
+	byID := map[string]*Node{}
+	for i := range s.view.lines {
+		line := &s.view.lines[i]
+		n := p.Node(s.canonical(addressOf(line)))
+		if n == nil || n.ID != "" && n.ID == n.member.own.id {
+			continue // a node that was replaced by another one at its address stays in the lines for a while
+		}
+		byID[line.ID] = n
+		n.ID, n.Failed, n.Role, n.Master, n.Slots, n.SlotCount = line.ID, line.Is("fail"), Master, "", nil, 0
+		served := line.Slots
+		if n.State == Answers && n.member.own.id == line.ID { // the others are not told when a master gives a slot up
+			for at := range served {
+				served[at] &= n.member.own.covered[at]
+			}
+		}
+		for _, r := range served.Ranges() {
+			n.Slots = append(n.Slots, [2]int{r.First, r.Last})
+		}
+		n.SlotCount = served.Len()
+	}
+	for i := range s.view.lines {
+		line := &s.view.lines[i]
+		n := byID[line.ID]
+		if n == nil {
+			continue
+		}
+		if line.IsReplica() {
+			n.Role = Replica
+		} else {
+			n.Link = ""
+		}
+		if master := byID[line.MasterID]; master != nil {
+			n.Master = master.Address
+		}
+		for _, m := range n.member.own.moves {
+			if to := byID[m.toID]; to != nil && n.State == Answers {
+				p.Moves = append(p.Moves, Move{n.Address, to.Address, m.slots})
+			}
+		}
+	}
+}
+
+// compareGroups orders shards by their first slot. Groups without slots come last.
+func (p *Picture) compareGroups(a, b *Group) int {
+	first := func(g *Group) int {
+		if n := p.Node(g.Master); len(n.Slots) > 0 {
+			return n.Slots[0][0]
+		}
+		return slot.Count
+	}
+	return cmp.Compare(first(a), first(b))
+}

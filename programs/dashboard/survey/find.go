@@ -1,0 +1,165 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+)
+
+const (
+	membersMax = 2000
+	missedFor  = 24 * time.Hour // a silent server that nobody names any more is shown for so long
+)
+
+// alias says that an address leads to a server that is watched under another one, as localhost does for 127.0.0.1.
+type alias struct {
+	member *member
+	runID  string // the alias holds until the server restarts: addresses may be given out anew then
+}
+
+// canonical returns the address under which the server at an address is watched.
+func (s *Survey) canonical(address string) string {
+	if a := s.aliases[address]; a != nil {
+		return a.member.address
+	}
+	return address
+}
+
+// want returns the member with an address, which is watched from now on. It returns nil for "", and if there are too many.
+func (s *Survey) want(address string, sentinel bool) *member {
+	address = s.canonical(address)
+	if m := s.members[address]; m != nil || address == "" || len(s.members) >= membersMax {
+		return m
+	}
+	ctx, stop := context.WithCancel(s.ctx)
+	m := &member{address: address, stop: stop, state: Asked, since: time.Now()}
+	s.members[address] = m
+	p := &probe{s: s, member: m, address: address, sentinel: sentinel}
+	s.running.Go(func() { p.run(ctx) })
+	return m
+}
+
+func (s *Survey) drop(address string) {
+	if m := s.members[address]; m != nil {
+		m.stop()
+		delete(s.members, address)
+	}
+}
+
+// find begins to watch the servers that others name, and ends the watching of those that are gone.
+func (s *Survey) find() []*ring {
+	s.mergeAliases()
+	s.sort()
+	for _, m := range s.sorted {
+		m.named = false
+	}
+	name := func(address string, managed, sentinel bool) {
+		if m := s.want(address, sentinel); m != nil {
+			m.named, m.managed = true, m.managed || managed
+		}
+	}
+	rings := s.rings()
+	s.hasSentinels.Store(len(rings) > 0)
+	for _, r := range rings {
+		for _, i := range append(r.replicas, r.master) {
+			name(i.address, true, false)
+		}
+		for _, i := range r.sentinels {
+			name(i.address, true, true)
+		}
+	}
+	if s.view != nil {
+		for i := range s.view.lines {
+			name(addressOf(&s.view.lines[i]), true, false)
+		}
+	}
+	anybody := false
+	for _, m := range s.sorted {
+		if m.state == Answers {
+			anybody = true
+			for _, address := range neighbours(m.info) {
+				name(address, false, false)
+			}
+		}
+	}
+	if !anybody { // at the start, and when all servers may have got new addresses
+		for _, seed := range s.options.Seeds {
+			delete(s.aliases, seed)
+			name(seed, false, false)
+		}
+	}
+	for _, m := range s.sorted {
+		given := slices.Contains(s.options.Seeds, m.address)
+		if !m.named && (m.managed || !given && m.state == Silent && (m.info == nil && !m.heard || time.Since(m.since) > missedFor)) {
+			s.drop(m.address)
+		}
+	}
+	s.sort()
+	return rings
+}
+
+func (s *Survey) sort() {
+	s.sorted = slices.SortedFunc(maps.Values(s.members), func(a, b *member) int { return compareAddresses(a.address, b.address) })
+	s.memberCount.Store(int64(len(s.sorted)))
+}
+
+// compareAddresses puts 10.0.0.9 before 10.0.0.10, and the port 7000 before 26379.
+func compareAddresses(a, b string) int {
+	hostA, portA := reach.Split(a)
+	hostB, portB := reach.Split(b)
+	return cmp.Or(cmp.Compare(len(hostA), len(hostB)), cmp.Compare(hostA, hostB), cmp.Compare(len(portA), len(portB)), cmp.Compare(portA, portB))
+}
+
+// neighbours returns the addresses that INFO names: the servers of a proxy, or the master and the replicas of a server.
+func neighbours(info client.Info) (addresses []string) {
+	if info["cluster_enabled"] == "1" {
+		return nil // CLUSTER NODES names them
+	}
+	addresses = append(addresses, reach.Join(info["master_host"], info["master_port"]))
+	for name, value := range info {
+		switch strings.TrimRight(name, "0123456789") {
+		case "slave":
+			pairs := reach.Pairs(value)
+			addresses = append(addresses, reach.Join(pairs["ip"], pairs["port"]))
+		case "server":
+			addresses = append(addresses, reach.Join(reach.Split(reach.Pairs(value)["address"])))
+		}
+	}
+	return addresses
+}
+
+// mergeAliases keeps one member for a server that has answered under two addresses: the one that other servers use.
+func (s *Survey) mergeAliases() {
+	maps.DeleteFunc(s.aliases, func(_ string, a *alias) bool {
+		return s.members[a.member.address] != a.member || a.member.info["run_id"] != a.runID
+	})
+	rank := func(m *member) (n int) {
+		for _, counts := range []bool{m.managed, m.named, !slices.Contains(s.options.Seeds, m.address)} {
+			if n *= 2; counts {
+				n++
+			}
+		}
+		return n
+	}
+	byRunID := map[string]*member{}
+	for _, m := range s.sorted {
+		runID := m.info["run_id"]
+		if runID == "" || isProxy(m.info) || m.state != Answers || s.members[m.address] != m { // a proxy repeats the ID of a master
+			continue
+		}
+		if other := byRunID[runID]; other != nil {
+			if rank(other) >= rank(m) {
+				m, other = other, m
+			}
+			s.drop(other.address)
+			s.aliases[other.address] = &alias{m, runID}
+		}
+		byRunID[runID] = m
+	}
+}

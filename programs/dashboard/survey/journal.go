@@ -1,0 +1,108 @@
+package survey
+
+import (
+	"slices"
+
+	"kvorum/base/slot"
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	eventsMax    = 200
+	sameMoveInMs = 30_000 // slots that move between the same masters within this time are one event
+)
+
+// journal has the newest events.
+type journal struct {
+	events []Event // the newest first; a slice that was published is never changed
+	moved  map[[2]string]*movedSlots
+	owners []*Node // the last master that each slot was seen with
+}
+
+// movedSlots is the event about the slots that one master has given to another one.
+type movedSlots struct {
+	event Event
+	count int
+}
+
+func (j *journal) add(p *Picture, level string, says text.Phrase) Event {
+	e := Event{p.AtMs, level, says}
+	j.events = append([]Event{e}, j.events[:min(len(j.events), eventsMax-1)]...)
+	return e
+}
+
+// compare notes what has changed between two pictures, and returns all events.
+func (j *journal) compare(before, now *Picture) []Event {
+	if before.Ready {
+		j.compareNodes(before, now)
+	} else {
+		j.add(now, Note, text.Say("event.began"))
+	}
+	j.compareSlots(now)
+	same := func(a Problem) func(Problem) bool {
+		return func(b Problem) bool { return a.Says.Key == b.Says.Key && a.Node == b.Node }
+	}
+	for _, p := range slices.Backward(now.Problems) {
+		if !slices.ContainsFunc(before.Problems, same(p)) {
+			j.add(now, p.Level, p.Says)
+		}
+	}
+	if len(before.Problems) > 0 && len(now.Problems) == 0 {
+		j.add(now, Good, text.Say("event.well"))
+	}
+	return j.events
+}
+
+func (j *journal) compareNodes(before, now *Picture) {
+	for _, n := range now.Nodes {
+		switch old := before.Node(n.Address); {
+		case old == nil:
+			j.add(now, Note, text.Say("event.joined", n.Address))
+		case old.State == Silent && n.State == Answers:
+			j.add(now, Good, text.Say("event.back", n.Address))
+		case old.Role == Replica && n.Role == Master && old.Master != "":
+			j.add(now, Good, text.Say("event.promoted", n.Address, old.Master))
+		case n.Role == Replica && n.Master != old.Master && n.Master != "" && old.Role != "":
+			j.add(now, Note, text.Say("event.follows", n.Address, n.Master))
+		}
+	}
+	for _, old := range before.Nodes {
+		if now.Node(old.Address) == nil {
+			j.add(now, Note, text.Say("event.left", old.Address))
+		}
+	}
+}
+
+func (j *journal) compareSlots(now *Picture) {
+	if !now.Cluster {
+		return
+	}
+	if j.owners == nil {
+		j.owners, j.moved = make([]*Node, slot.Count), map[[2]string]*movedSlots{}
+	}
+	counts := map[[2]string]int{}
+	for _, n := range now.Nodes {
+		for _, r := range n.Slots {
+			for number := r[0]; number <= r[1]; number++ {
+				if old := j.owners[number]; old != nil && old.Address != n.Address {
+					counts[[2]string{old.Address, n.Address}]++
+				}
+				j.owners[number] = n
+			}
+		}
+	}
+	for pair, m := range j.moved {
+		if now.AtMs-m.event.AtMs > sameMoveInMs {
+			delete(j.moved, pair)
+		}
+	}
+	for pair, count := range counts {
+		if earlier := j.moved[pair]; earlier != nil {
+			count += earlier.count
+			j.events = slices.DeleteFunc(slices.Clone(j.events), func(e Event) bool {
+				return e.AtMs == earlier.event.AtMs && slices.Equal(e.Says.Args, earlier.event.Says.Args)
+			})
+		}
+		j.moved[pair] = &movedSlots{j.add(now, Note, text.Say("event.slots", count, pair[0], pair[1])), count}
+	}
+}

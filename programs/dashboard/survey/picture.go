@@ -1,0 +1,161 @@
+package survey
+
+import (
+	"slices"
+
+	"kvorum/programs/dashboard/text"
+)
+
+// The roles of a node. A node that has never answered, and that nobody has described, has the role "".
+const (
+	Master   = "master"
+	Replica  = "replica"
+	Sentinel = "sentinel"
+	Proxy    = "proxy"
+)
+
+// The states of a node.
+const (
+	Asked   = "asked" // the first answer is awaited
+	Answers = "ok"
+	Silent  = "silent"
+	Refuses = "refuses" // the node answers the dashboard's account with an error
+)
+
+// Picture is a deployment at one moment.
+type Picture struct {
+	AtMs     int64     `json:"at"`
+	Ready    bool      `json:"ready"` // every server that was found at the start has been asked once
+	Cluster  bool      `json:"cluster"`
+	Nodes    []*Node   `json:"nodes"` // sorted by address
+	Groups   []*Group  `json:"groups"`
+	Problems []Problem `json:"problems"` // the worst first
+	Moves    []Move    `json:"moves"`
+	Events   []Event   `json:"events"` // the newest first
+	Total    Figures   `json:"total"`
+
+	byAddress map[string]*Node
+}
+
+// Figures are the numbers of a server, or of all servers together.
+type Figures struct {
+	Requests    int64 `json:"requests"` // in a second
+	Memory      int64 `json:"memory"`   // bytes
+	MemoryMost  int64 `json:"memoryMost,omitempty"`
+	Keys        int64 `json:"keys"`
+	Clients     int64 `json:"clients"`
+	LatencyUsec int64 `json:"latency"` // how long the answer to INFO took; in a total the longest
+	CPUPercent  int64 `json:"cpu"`     // of one core
+	BehindMs    int64 `json:"behindMs,omitempty"`
+}
+
+// Node is a server, a Sentinel or a proxy.
+type Node struct {
+	Address string `json:"address"`
+	Role    string `json:"role"`
+	State   string `json:"state"`
+	Reason  string `json:"reason,omitempty"` // why the node is silent, or what it refuses with
+	Failed  bool   `json:"failed,omitempty"` // Sentinels or the cluster count the node as failed
+	Version string `json:"version,omitempty"`
+	Master  string `json:"master,omitempty"` // address that a replica follows
+	Link    string `json:"link,omitempty"`   // of a replica: up, sync or down
+	Figures
+	BehindBytes int64         `json:"behindBytes,omitempty"`
+	Slots       [][2]int      `json:"slots,omitempty"` // first and last slot of each range
+	SlotCount   int           `json:"slotCount,omitempty"`
+	Databases   map[int]int64 `json:"databases,omitempty"` // number of keys in each database that has some
+	ID          string        `json:"-"`                   // in a cluster
+	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
+
+	member *member // only the owner may use it
+}
+
+// Works reports whether the node answers, and nobody counts it as failed.
+func (n *Node) Works() bool { return n.State == Answers && !n.Failed }
+
+// HasData reports whether the node is a master or a replica.
+func (n *Node) HasData() bool { return n.Role == Master || n.Role == Replica }
+
+func (n *Node) down() bool { return n.State == Silent || n.Failed }
+
+// Group is a master with its replicas.
+type Group struct {
+	Name        string   `json:"name"` // the Sentinels' name of the master, escaped; else its address
+	Master      string   `json:"master"`
+	Replicas    []string `json:"replicas"`
+	Sentinels   []string `json:"sentinels,omitempty"`
+	Quorum      int      `json:"quorum,omitempty"`
+	FailingOver bool     `json:"failingOver,omitempty"`
+
+	usable int // the most Sentinels that one of them can reach, itself included
+}
+
+// Move is a number of slots on their way.
+type Move struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Slots string `json:"slots"`
+}
+
+// Event is something that has happened.
+type Event struct {
+	AtMs  int64       `json:"at"`
+	Level string      `json:"level"`
+	Says  text.Phrase `json:"says"`
+}
+
+// Node returns the node with an address, or nil.
+func (p *Picture) Node(address string) *Node { return p.byAddress[address] }
+
+// Group returns the group with a name, or nil.
+func (p *Picture) Group(name string) *Group {
+	return p.firstGroup(func(g *Group) bool { return g.Name == name })
+}
+
+// GroupOf returns the first group in which an address is the master, a replica or a Sentinel; or nil.
+func (p *Picture) GroupOf(address string) *Group {
+	return p.firstGroup(func(g *Group) bool {
+		return g.Master == address || slices.Contains(g.Replicas, address) || slices.Contains(g.Sentinels, address)
+	})
+}
+
+func (p *Picture) firstGroup(fits func(*Group) bool) *Group {
+	if at := slices.IndexFunc(p.Groups, fits); at >= 0 {
+		return p.Groups[at]
+	}
+	return nil
+}
+
+// Where returns the nodes that fit.
+func (p *Picture) Where(fits func(*Node) bool) []*Node {
+	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool { return !fits(n) })
+}
+
+// Holders returns the groups that can have keys: in a cluster only those with slots.
+func (p *Picture) Holders() []*Group {
+	return slices.DeleteFunc(slices.Clone(p.Groups), func(g *Group) bool { return p.Cluster && p.Node(g.Master).SlotCount == 0 })
+}
+
+// Owner returns the master of a slot, or nil.
+func (p *Picture) Owner(slot int) *Node {
+	for _, n := range p.Nodes {
+		if slices.ContainsFunc(n.Slots, func(r [2]int) bool { return r[0] <= slot && slot <= r[1] }) {
+			return n
+		}
+	}
+	return nil
+}
+
+// Successor returns the replica that is best suited to replace the master of a group, or nil if none works.
+func (p *Picture) Successor(g *Group) (best *Node) {
+	for _, address := range g.Replicas {
+		n := p.Node(address)
+		if n.Works() && n.Link != "sync" && (best == nil || n.BehindBytes < best.BehindBytes) {
+			best = n
+		}
+	}
+	return best
+}
+
+// KeysIn returns the number of keys that the node has in a database.
+func (n *Node) KeysIn(database int) int64 { return n.Databases[database] }

@@ -1,0 +1,198 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+)
+
+const (
+	askEvery    = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
+	answerMost  = 2 * time.Second        // a server that needs longer counts as silent
+	listenEvery = 15 * time.Second       // between two searches for the Sentinels of a master
+	listenMost  = 3 * time.Second        // Sentinels announce themselves every two seconds
+)
+
+// report is what one round of questions has found out about a server.
+type report struct {
+	from     *member
+	at       time.Time
+	took     time.Duration
+	err      error
+	info     client.Info
+	cluster  client.Info  // CLUSTER INFO; nil for a server that is no node of a cluster
+	view     *clusterView // nil if the node was not asked for it
+	watches  []watch      // the masters of a Sentinel
+	sentinel string       // address of a Sentinel that has announced itself; the report says nothing else then
+}
+
+func isSentinel(info client.Info) bool {
+	return info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel"
+}
+
+func isProxy(info client.Info) bool { return info["pool_kind"] != "" }
+
+// probe asks one server. All of it belongs to its goroutine.
+type probe struct {
+	s          *Survey
+	member     *member // only to be named in reports
+	address    string
+	conn       *reach.Conn
+	sentinel   bool // the server is known to be a Sentinel
+	proxy      bool
+	inCluster  bool
+	summary    string    // what the short replies said when the long ones were last asked for
+	listedAt   time.Time // when the long replies were last asked for
+	watches    []watch
+	listenedAt time.Time
+}
+
+func (p *probe) run(ctx context.Context) {
+	// The first pause is of any length, so that the servers are not all asked at the same moment.
+	for pause := rand.N(askEvery); ; pause = askEvery {
+		began := time.Now()
+		r := &report{from: p.member}
+		reused := p.conn != nil
+		r.err = p.ask(ctx, r)
+		if s, ok := errors.AsType[*reach.Silence](r.err); ok && reused && !s.TimedOut { // a failover closes all connections
+			r.err = p.ask(ctx, r)
+		}
+		p.s.deliver(ctx, r)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause - time.Since(began)):
+		}
+	}
+}
+
+// ask fills a report. After an error there is no connection.
+func (p *probe) ask(ctx context.Context, r *report) (err error) {
+	if p.conn == nil {
+		if p.conn, err = p.dial(ctx); err != nil {
+			return err
+		}
+		p.summary, p.proxy, p.inCluster = "", false, false // another program may have the address now
+	}
+	if err = p.askFigures(r); err == nil {
+		switch {
+		case p.sentinel:
+			err = p.askSentinel(r)
+		case p.inCluster:
+			err = p.askCluster(r)
+		case !p.proxy:
+			p.maybeListen(ctx, r.info)
+		}
+	}
+	if err != nil {
+		p.conn.Close()
+		p.conn = nil
+	}
+	return err
+}
+
+// dial connects with the first login that the server accepts. An address that was given may be a Sentinel's, and one server may
+// need no password although others do.
+func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
+	o := &p.s.options
+	logins := []reach.Login{o.Login, o.SentinelLogin}
+	if p.sentinel {
+		logins = logins[1:]
+	}
+	var refusal error
+	for _, login := range slices.Compact(logins) {
+		if !login.On {
+			continue
+		}
+		c, err := reach.DialWithin(ctx, p.address, login, answerMost)
+		if !reach.Refused(err) {
+			return c, err
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	c, err := reach.DialWithin(ctx, p.address, reach.Login{TLS: o.Login.TLS}, answerMost)
+	if err == nil && refusal != nil {
+		if _, err = c.Do("PING"); err != nil {
+			c.Close()
+			return nil, refusal
+		}
+	}
+	return c, err
+}
+
+// askFigures asks the questions of every round.
+func (p *probe) askFigures(r *report) error {
+	questions := [][]string{{"INFO"}}
+	if p.proxy {
+		questions[0] = []string{"INFO", "proxy"} // for the other sections the proxy would ask all masters
+	} else if p.inCluster {
+		questions = append(questions, []string{"CLUSTER", "INFO"})
+	}
+	began := time.Now()
+	replies, err := p.conn.Batch(questions...)
+	r.at, r.took = time.Now(), time.Since(began)
+	if err == nil {
+		err = p.conn.Failed(replies[0])
+	}
+	if err != nil {
+		return err
+	}
+	r.info = client.ParseInfo(string(replies[0].Str))
+	p.sentinel, p.proxy = isSentinel(r.info), isProxy(r.info)
+	if !p.inCluster && r.info["cluster_enabled"] == "1" {
+		p.inCluster = true
+		return p.askFigures(r)
+	}
+	if len(replies) > 1 && r.info["loading"] != "1" {
+		r.cluster = client.ParseInfo(string(replies[1].Str))
+		return p.conn.Failed(replies[1])
+	}
+	return nil
+}
+
+// listsDue reports whether the long replies are to be asked for, and notes that they are.
+func (p *probe) listsDue(summary string) bool {
+	if summary != p.summary && p.summary != "" {
+		p.s.Hurry()
+	}
+	if summary == p.summary && time.Since(p.listedAt) < p.s.listEvery() {
+		return false
+	}
+	p.summary, p.listedAt = summary, time.Now()
+	return true
+}
+
+const helloChannel = "__sentinel__:hello"
+
+// maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
+func (p *probe) maybeListen(ctx context.Context, info client.Info) {
+	if info["role"] != "master" || info.Number("pubsub_channels") == 0 || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
+		return
+	}
+	p.listenedAt = time.Now()
+	if v, err := p.conn.Do("PUBSUB", "NUMSUB", helloChannel); err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
+		return
+	}
+	p.s.running.Go(func() {
+		c, err := reach.DialWithin(ctx, p.address, p.s.options.Login, listenMost)
+		if err != nil {
+			return // the probe reports what is wrong with the server
+		}
+		defer c.Close()
+		if _, err := c.Do("SUBSCRIBE", helloChannel); err != nil {
+			return
+		}
+		if v, err := c.Read(); err == nil && len(v.Elems) == 3 {
+			if words := strings.Split(string(v.Elems[2].Str), ","); len(words) > 2 && reach.Join(words[0], words[1]) != "" {
+				p.s.deliver(ctx, &report{from: p.member, sentinel: reach.Join(words[0], words[1])})
+			}
+		}
+	})
+}

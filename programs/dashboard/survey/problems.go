@@ -1,0 +1,307 @@
+package survey
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/base/num"
+	"kvorum/base/slot"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/text"
+)
+
+// The levels of problems and events.
+const (
+	Bad     = "bad"  // clients get errors, or nothing would replace a master
+	Warning = "warn" // clients are served
+	Good    = "good"
+	Note    = "note"
+)
+
+const (
+	behindWarnMs   = 10_000
+	nearlyPercent  = 90               // of maxmemory and of maxclients
+	recently       = 10 * time.Second // a counter of errors that has grown within this time is a problem
+	syncsWithin    = 10 * time.Minute // repeated synchronizations are counted for so long
+	syncsCalmAfter = 30 * time.Second // a replica that has followed for so long has stopped repeating them
+	openMost       = 30 * time.Second // a slot that is open for longer is not being moved any more
+)
+
+// Problem is something that is wrong. The dictionaries have its advice under the key of Says with ".do" behind it.
+type Problem struct {
+	Level  string      `json:"level"`
+	Says   text.Phrase `json:"says"`
+	Node   string      `json:"node,omitempty"`
+	Reason string      `json:"reason,omitempty"` // in the words of a server
+	Fixes  []Fix       `json:"fixes,omitempty"`
+}
+
+// Fix is an action that may end a problem: the fields of its form on the page.
+type Fix map[string]string
+
+// problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
+var problemOrder = []string{
+	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
+	"problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.full", "problem.syncs", "problem.cluster",
+	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
+	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
+	"problem.unprotected", "problem.syncing",
+}
+
+// diagnosis collects the problems of a picture.
+type diagnosis struct {
+	*Picture
+	found []Problem
+}
+
+func problemsOf(p *Picture) []Problem {
+	d := &diagnosis{Picture: p}
+	if silent := p.Where(func(n *Node) bool { return n.State == Silent }); len(silent) == len(p.Nodes) && len(silent) > 0 {
+		d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
+		return d.found
+	}
+	d.machines()
+	d.slots()
+	for _, g := range p.Groups {
+		d.master(g)
+		d.sentinels(g)
+	}
+	for _, n := range p.Nodes {
+		if n.State != Answers {
+			d.absent(n)
+			continue
+		}
+		d.storage(n)
+		d.memory(n)
+		d.replica(n)
+		d.others(n)
+	}
+	slices.SortStableFunc(d.found, func(a, b Problem) int {
+		// "bad" comes before "warn" in the alphabet, too.
+		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))
+	})
+	return d.found
+}
+
+// add notes a problem. n may be nil, and so may each fix.
+func (d *diagnosis) add(level string, n *Node, says text.Phrase, reason string, fixes ...Fix) {
+	p := Problem{Level: level, Says: says, Reason: text.Line(text.Head(reason, 500)), Fixes: slices.DeleteFunc(fixes, func(f Fix) bool { return f == nil })}
+	if n != nil {
+		p.Node = n.Address
+	}
+	d.found = append(d.found, p)
+}
+
+// failover returns the fix that replaces a master, or nil if n is none or has no replica that works.
+func (d *diagnosis) failover(n *Node) Fix {
+	if g := d.GroupOf(n.Address); g != nil && g.Master == n.Address && d.Successor(g) != nil {
+		return Fix{"action": "failover", "group": g.Name}
+	}
+	return nil
+}
+
+func setting(name string, value any) Fix {
+	return Fix{"action": "setting", "name": name, "value": text.Say("verbatim", value).Args[0]}
+}
+
+// machines finds hosts on which several servers are watched, and none answers.
+func (d *diagnosis) machines() {
+	all, silent := map[string]int{}, map[string]int{}
+	var hosts []string
+	for _, n := range d.Nodes {
+		host, _ := reach.Split(n.Address)
+		if all[host]++; all[host] == 1 {
+			hosts = append(hosts, host)
+		}
+		if n.State == Silent {
+			silent[host]++
+		}
+	}
+	for _, host := range hosts {
+		if all[host] > 1 && silent[host] == all[host] {
+			d.add(Bad, nil, text.Say("problem.machine", host, all[host]), "")
+		}
+	}
+}
+
+func (d *diagnosis) slots() {
+	if !d.Cluster {
+		return
+	}
+	unserved, masterDown := slot.Count, false
+	var sayDown []*Node
+	for _, n := range d.Nodes {
+		unserved -= n.SlotCount
+		masterDown = masterDown || n.SlotCount > 0 && n.down()
+		if n.State != Answers {
+			continue
+		}
+		if n.member.cluster["cluster_state"] == "fail" {
+			sayDown = append(sayDown, n)
+		}
+		if open := n.member.own.open; len(open) > 0 && n.member.at.Sub(n.member.openedAt) > openMost {
+			d.add(Warning, n, text.Say("problem.slots.open", n.Address, open[0].Slot), "", Fix{"action": "repair"})
+		}
+	}
+	if unserved > 0 {
+		d.add(Bad, nil, text.Say("problem.slots.unserved", unserved), "", Fix{"action": "repair"})
+	} else if len(sayDown) > 0 && !masterDown {
+		d.add(Bad, sayDown[0], text.Say("problem.cluster", sayDown[0].Address, len(sayDown)), "")
+	}
+}
+
+func (d *diagnosis) master(g *Group) {
+	n := d.Node(g.Master)
+	switch successor := d.Successor(g); {
+	case !n.down():
+		d.replication(g, n)
+	case d.Cluster && n.SlotCount == 0:
+		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
+	case successor == nil && d.Cluster:
+		d.add(Bad, n, text.Say("problem.slots.lost", n.Address, n.SlotCount), n.Reason, Fix{"action": "repair", "abandon": "yes"})
+	case successor == nil:
+		d.add(Bad, n, text.Say("problem.master.alone", n.Address), n.Reason)
+	case g.FailingOver:
+		d.add(Bad, n, text.Say("problem.master.replacing", n.Address), n.Reason)
+	case n.Failed:
+		d.add(Bad, n, text.Say("problem.master.failed", n.Address), n.Reason, d.failover(n))
+	case d.Cluster || len(g.Sentinels) > 0:
+		d.add(Bad, n, text.Say("problem.master.down", n.Address), n.Reason, d.failover(n))
+	default:
+		d.add(Bad, n, text.Say("problem.master.manual", n.Address, successor.Address), n.Reason, d.failover(n))
+	}
+}
+
+// replication finds what is wrong between a master that is not down and its replicas.
+func (d *diagnosis) replication(g *Group, n *Node) {
+	if n.State != Answers {
+		return
+	}
+	m := n.member
+	if m.info["role"] == "slave" && !d.Cluster && !g.FailingOver {
+		d.add(Bad, n, text.Say("problem.master.follows", n.Address), "")
+	}
+	if m.info["sync_promise"] == "broken" {
+		d.add(Bad, n, text.Say("problem.promise", n.Address), m.info["sync_promise_reason"])
+	}
+	if m.info["min_slaves_good_slaves"] == "0" {
+		d.add(Bad, n, text.Say("problem.few", n.Address), "")
+	}
+	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
+	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
+	// Each new replica needs one synchronization, and may need a second one after a restart.
+	if count := m.grown(syncsWithin, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || m.grown(syncsCalmAfter, fullSyncs) > 0) {
+		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20
+		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info["sync_full_last_err"], m.info["sync_partial_last_err"]),
+			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))
+	}
+	othersHave := d.Cluster && n.SlotCount > 0 && slices.ContainsFunc(d.Groups, func(g *Group) bool { return len(g.Replicas) > 0 })
+	if len(g.Replicas) == 0 && (othersHave || len(g.Sentinels) > 0) {
+		d.add(Warning, n, text.Say("problem.unprotected", n.Address), "", Fix{"action": "add", "role": Replica, "group": g.Name})
+	}
+}
+
+func (d *diagnosis) sentinels(g *Group) {
+	needed := max(g.Quorum, len(g.Sentinels)/2+1)
+	unknown := slices.ContainsFunc(g.Sentinels, func(address string) bool { return d.Node(address).State == Refuses })
+	if len(g.Sentinels) > 0 && g.usable < needed && (g.usable > 0 || !unknown) {
+		d.add(Bad, nil, text.Say("problem.majority", g.Name, g.usable, needed), "", Fix{"action": "add", "role": Sentinel, "group": g.Name})
+	}
+}
+
+// absent finds what is to be said about a node that gives no figures.
+func (d *diagnosis) absent(n *Node) {
+	remove := Fix{"action": "remove", "node": n.Address}
+	switch {
+	case n.State == Refuses:
+		d.add(Warning, n, text.Say("problem.refuses", n.Address), n.Reason)
+	case n.State == Asked || n.Role == Master:
+	case n.Role == Replica:
+		d.add(Warning, n, text.Say("problem.replica.down", n.Address), n.Reason, remove)
+	case n.Role == Sentinel:
+		d.add(Warning, n, text.Say("problem.sentinel.down", n.Address), n.Reason, remove)
+	case n.Role == Proxy:
+		d.add(Bad, n, text.Say("problem.proxy.down", n.Address), n.Reason, remove)
+	default:
+		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, remove)
+	}
+}
+
+// levelOf returns the level of a problem that makes a server refuse writes.
+func levelOf(n *Node) string {
+	if n.Role == Master {
+		return Bad
+	}
+	return Warning
+}
+
+func (d *diagnosis) storage(n *Node) {
+	if !n.HasData() {
+		return
+	}
+	info := n.member.info
+	var failed []string
+	for _, name := range []string{"aof_last_write_status", "rdb_last_bgsave_status", "aof_last_bgrewrite_status"} {
+		if info[name] == "err" {
+			failed = append(failed, name+":err")
+		}
+	}
+	if len(failed) > 0 {
+		d.add(levelOf(n), n, text.Say("problem.disk", n.Address), strings.Join(failed, ", "), d.failover(n), Fix{"action": "save", "node": n.Address})
+	}
+	if info["loading"] == "1" {
+		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(info["loading_loaded_perc"], "0")), "")
+	}
+}
+
+func (d *diagnosis) memory(n *Node) {
+	if n.Role != Master || n.MemoryMost == 0 {
+		return
+	}
+	m := n.member
+	used, evicts := n.Memory-m.info.Number("mem_not_counted_for_evict"), m.info["maxmemory_policy"] != "noeviction"
+	nearly := used*100 >= n.MemoryMost*nearlyPercent
+	more := setting("maxmemory", strconv.FormatInt(max(used, n.MemoryMost)*3/2>>20+1, 10)+"mb")
+	switch {
+	case !evicts && used >= n.MemoryMost, nearly && m.grown(recently, func(k *mark) int64 { return k.outOfMemory }) > 0:
+		d.add(Bad, n, text.Say("problem.memory.full", n.Address, num.HumanBytes(n.MemoryMost)), "", more)
+	case !evicts && nearly:
+		d.add(Warning, n, text.Say("problem.memory.nearly", n.Address, used*100/n.MemoryMost), "", more)
+	}
+}
+
+func (d *diagnosis) replica(n *Node) {
+	if master := d.Node(n.Master); n.Role != Replica || master != nil && master.down() {
+		return // the problem is the master's
+	}
+	switch info := n.member.info; {
+	case info["role"] == "master":
+		d.add(Warning, n, text.Say("problem.replica.master", n.Address), "")
+	case n.Link == "down":
+		d.add(Warning, n, text.Say("problem.link", n.Address, n.Master), info["master_sync_last_error"])
+	case n.Link == "sync":
+		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info["master_sync_last_full_reason"])
+	case n.BehindMs >= behindWarnMs:
+		d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
+	}
+}
+
+// others finds problems of connections, and those that Sentinels and proxies report about themselves.
+func (d *diagnosis) others(n *Node) {
+	m := n.member
+	switch most := m.info.Number("maxclients"); {
+	case n.Role == Proxy && m.info["problem"] != "":
+		d.add(Warning, n, text.Say("problem.proxy", n.Address), m.info["problem"])
+	case m.info["sentinel_tilt"] == "1":
+		d.add(Warning, n, text.Say("problem.tilt", n.Address), "")
+	case !n.HasData() || most == 0 || n.Clients*100 < most*nearlyPercent:
+	case m.grown(recently, func(k *mark) int64 { return k.turnedAway }) > 0:
+		d.add(Bad, n, text.Say("problem.clients.full", n.Address, most), "", setting("maxclients", 2*most))
+	default:
+		d.add(Warning, n, text.Say("problem.clients.nearly", n.Address, n.Clients, most), "", setting("maxclients", 2*most))
+	}
+}

@@ -1,0 +1,97 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/client"
+)
+
+// pictureOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
+// separated by semicolons.
+func pictureOf(replies map[string][]string) *Picture {
+	ctx, end := context.WithCancel(context.Background())
+	end() // no probe asks anybody
+	s := &Survey{ctx: ctx, members: map[string]*member{}}
+	began := time.Now()
+	for address, list := range replies {
+		s.members[address] = &member{address: address, state: Asked}
+		for i, reply := range list {
+			s.take(&report{from: s.members[address], at: began.Add(time.Duration(i) * time.Second), info: client.ParseInfo(strings.ReplaceAll(reply, ";", "\r\n"))})
+		}
+	}
+	s.sort()
+	p := s.compose(nil, nil)
+	p.Problems = problemsOf(p)
+	return p
+}
+
+func TestProblemsOfAMaster(t *testing.T) {
+	for replies, want := range map[string]string{
+		"sync_promise:holds": "",
+		"sync_promise:broken;sync_promise_reason:one replica is away":                            "problem.promise one replica is away",
+		"min_slaves_good_slaves:0":                                                               "problem.few",
+		"aof_last_write_status:err;used_memory:95;maxmemory:100;maxmemory_policy:noeviction":     "problem.disk aof_last_write_status:err problem.memory.nearly",
+		"used_memory:100;maxmemory:100;maxmemory_policy:allkeys-lru":                             "", // a full cache
+		"|used_memory:100;maxmemory:100;maxmemory_policy:volatile-lru;errorstat_OOM:count=3":     "problem.memory.full",
+		"used_memory:100;mem_not_counted_for_evict:50;maxmemory:100;maxmemory_policy:noeviction": "",
+		"|connected_clients:10;maxclients:10;rejected_connections:1":                             "problem.clients.full",
+		"connected_clients:9;maxclients:10;rejected_connections:1":                               "problem.clients.nearly", // clients were turned away long ago
+		"sync_full:500":                       "",
+		"sync_full:5|sync_full:6|sync_full:7": "problem.syncs",
+		"run_id:a|run_id:b;sync_full:3":       "", // the server has restarted
+		"loading:1;loading_loaded_perc:40.00": "problem.loading",
+	} {
+		var list []string
+		for reply := range strings.SplitSeq(replies, "|") {
+			list = append(list, "role:master;"+reply)
+		}
+		have := ""
+		for _, p := range pictureOf(map[string][]string{"a:1": list}).Problems {
+			have = strings.TrimSpace(have + " " + p.Says.Key + " " + p.Reason)
+		}
+		if have != want {
+			t.Errorf("%s: have %q, want %q", replies, have, want)
+		}
+	}
+}
+
+// A replica is as far behind as the oldest answer of its master with a higher offset is old.
+func TestReplicaBehind(t *testing.T) {
+	for stuckAt, want := range map[int]string{2000: "0 0 0", 1500: "400 4000 0", 500: "1400 14000 1"} {
+		var master, replica []string
+		for second := range 21 {
+			master = append(master, fmt.Sprint("role:master;master_repl_offset:", 100*second))
+			replica = append(replica, fmt.Sprint("role:slave;master_host:a;master_port:1;master_link_status:up;slave_repl_offset:", min(100*second, stuckAt)))
+		}
+		p := pictureOf(map[string][]string{"a:1": master, "b:1": replica})
+		if have := fmt.Sprint(p.Node("b:1").BehindBytes, p.Node("b:1").BehindMs, len(p.Problems)); have != want {
+			t.Errorf("stuck at %d: bytes, milliseconds and problems are %s, want %s", stuckAt, have, want)
+		}
+	}
+}
+
+// The history forgets what is older than its ring, and servers that are gone.
+func TestHistoryIsBounded(t *testing.T) {
+	s, now := &Survey{}, time.Now()
+	add := func(ago time.Duration, address string, keys string) {
+		p := pictureOf(map[string][]string{address: {"role:master;db0:keys=" + keys + ",expires=0"}})
+		p.AtMs = now.Add(-ago).UnixMilli()
+		s.history.add(p)
+	}
+	add(5*time.Hour, "a:1", "9")
+	add(2*time.Hour, "b:1", "7")
+	add(2*time.Hour, "b:1", "3")
+	var have []float32
+	for _, point := range s.History("", 24*time.Hour).Points {
+		if point != nil {
+			have = append(have, point[2])
+		}
+	}
+	if fmt.Sprint(have) != "[7]" || len(s.history.rings) != 2 {
+		t.Errorf("the history has the keys %v, in %d rings", have, len(s.history.rings))
+	}
+}

@@ -1,0 +1,223 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/text"
+)
+
+const (
+	publishEvery = time.Second
+	newsDelay    = 50 * time.Millisecond // news of several servers that come within this time make one picture
+	hurryFor     = 10 * time.Second
+	marksMax     = 750 // ten minutes of reports
+)
+
+// Options say what a Survey watches.
+type Options struct {
+	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
+	Login         reach.Login
+	SentinelLogin reach.Login
+}
+
+// Survey watches a deployment.
+type Survey struct {
+	options      Options
+	ctx          context.Context
+	running      sync.WaitGroup
+	reports      chan *report
+	forgotten    chan string
+	memberCount  atomic.Int64
+	hurriedAtMs  atomic.Int64
+	hasSentinels atomic.Bool
+	history      history
+
+	mu      sync.Mutex
+	picture *Picture
+	next    chan struct{} // closed when picture is replaced
+
+	// The rest belongs to the owner.
+	members map[string]*member
+	sorted  []*member         // the members by address
+	aliases map[string]*alias // by the address that is not used
+	view    *clusterView      // the view of a cluster that is shown; nil without a cluster
+	viewAt  time.Time
+	journal journal
+}
+
+// member is a server that is watched.
+type member struct {
+	address  string
+	stop     context.CancelFunc
+	state    string
+	reason   string
+	since    time.Time // when the state began
+	managed  bool      // Sentinels or a cluster have listed the server, so they also say when it is gone
+	heard    bool      // a Sentinel that has announced itself
+	named    bool      // another server names this one now
+	at       time.Time // time of the newest answer, from which the following fields are
+	took     time.Duration
+	info     client.Info
+	cluster  client.Info
+	own      ownView
+	openedAt time.Time // since when the first of own.open has been open
+	watches  []watch
+	marks    []mark // the oldest first
+}
+
+// mark has the counters of a server at one moment.
+type mark struct {
+	at                                         time.Time
+	offset, fullSyncs, outOfMemory, turnedAway int64
+	requests                                   int64 // that a proxy has passed on
+	cpuSeconds                                 float64
+}
+
+// Start begins to watch. It ends with ctx.
+func Start(ctx context.Context, o Options) *Survey {
+	s := &Survey{
+		options: o, ctx: ctx, reports: make(chan *report), forgotten: make(chan string), next: make(chan struct{}),
+		members: map[string]*member{}, aliases: map[string]*alias{},
+	}
+	s.publish()
+	s.running.Go(s.own)
+	return s
+}
+
+// Wait returns when the context has ended, and with it all goroutines of the survey.
+func (s *Survey) Wait() { s.running.Wait() }
+
+// Picture returns the newest picture, and a channel that is closed when there is a newer one.
+func (s *Survey) Picture() (*Picture, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.picture, s.next
+}
+
+// Hurry says that the deployment is changing: for some seconds the lists of nodes and slots are asked for more often.
+func (s *Survey) Hurry() { s.hurriedAtMs.Store(time.Now().UnixMilli()) }
+
+// Forget ends the watching of a server. It is found again if another server names it.
+func (s *Survey) Forget(address string) {
+	select {
+	case s.forgotten <- address:
+	case <-s.ctx.Done():
+	}
+}
+
+// listEvery returns the pause between two long replies of a server when its short ones do not change.
+func (s *Survey) listEvery() time.Duration {
+	count := time.Duration(s.memberCount.Load())
+	if time.Since(time.UnixMilli(s.hurriedAtMs.Load())) < hurryFor {
+		return count * 20 * time.Millisecond
+	}
+	return max(3*time.Second, count*150*time.Millisecond)
+}
+
+func (s *Survey) deliver(ctx context.Context, r *report) {
+	select {
+	case s.reports <- r:
+	case <-ctx.Done():
+	}
+}
+
+// own is the owner's goroutine.
+func (s *Survey) own() {
+	due := time.NewTimer(publishEvery)
+	defer due.Stop()
+	for soon := false; ; {
+		news := false
+		select {
+		case <-s.ctx.Done():
+			return
+		case r := <-s.reports:
+			news = s.take(r)
+		case address := <-s.forgotten:
+			s.drop(address)
+			news = true
+		case <-due.C:
+			s.publish()
+			soon = false
+			due.Reset(publishEvery)
+		}
+		if news && !soon {
+			soon = true
+			due.Reset(newsDelay)
+		}
+	}
+}
+
+// take notes a report, and says whether it has news that should not wait for the next second.
+func (s *Survey) take(r *report) (news bool) {
+	m := r.from
+	if s.members[m.address] != m {
+		return false
+	}
+	if r.sentinel != "" {
+		if sentinel := s.want(r.sentinel, true); sentinel != nil {
+			sentinel.heard = true
+		}
+		return true
+	}
+	state, reason := Answers, ""
+	if refusal, ok := errors.AsType[*reach.Refusal](r.err); ok {
+		state, reason = Refuses, refusal.Reply
+	} else if silence, ok := errors.AsType[*reach.Silence](r.err); ok {
+		state, reason = Silent, silence.Reason
+	}
+	if news = state != m.state; news {
+		if m.state != Asked {
+			s.Hurry()
+		}
+		m.state, m.since = state, time.Now()
+	}
+	if m.reason = text.Line(text.Head(reason, 300)); r.err != nil {
+		return news
+	}
+	news = news || r.info["role"] != m.info["role"] || !sameMasters(r.watches, m.watches) ||
+		r.cluster["cluster_slots_fail"] != m.cluster["cluster_slots_fail"] || r.cluster["cluster_current_epoch"] != m.cluster["cluster_current_epoch"]
+	if r.info["run_id"] != m.info["run_id"] {
+		m.marks = nil // the counters have begun anew
+	}
+	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, r.cluster, r.watches
+	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
+	if r.view != nil {
+		if len(r.view.own.open) == 0 || len(m.own.open) == 0 || r.view.own.open[0] != m.own.open[0] {
+			m.openedAt = r.at
+		}
+		m.own = r.view.own
+		s.maybeBelieve(r.view)
+	}
+	return news
+}
+
+func sameMasters(a, b []watch) bool {
+	for i := range min(len(a), len(b)) {
+		if a[i].master != b[i].master || a[i].failingOver != b[i].failingOver {
+			return false
+		}
+	}
+	return len(a) == len(b)
+}
+
+// publish makes a new picture.
+func (s *Survey) publish() {
+	rings := s.find()
+	before, _ := s.Picture()
+	p := s.compose(rings, before)
+	if p.Ready {
+		p.Problems = problemsOf(p)
+		p.Events = s.journal.compare(before, p)
+		s.history.add(p)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.next)
+	s.picture, s.next = p, make(chan struct{})
+}

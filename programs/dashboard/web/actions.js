@@ -1,0 +1,86 @@
+// The dialog of an action: its form, then what it would do, then how far it is.
+import { h } from './dom.js';
+import { ask, live, pause } from './api.js';
+import { button, check, choice, closeDialog, failure, field, form, openDialog } from './parts.js';
+import { t, phrase, whole } from './words.js';
+
+const groups = () => live.picture.groups.map((g) => [g.name, g.name]);
+const masters = (fits = () => true) => live.picture.nodes.filter((n) => n.role === 'master' && fits(n))
+  .map((n) => [n.address, `${n.address} · ${t('count.slots', whole(n.slotCount ?? 0))}`]);
+
+// The forms by action. An action without one begins with its plan.
+const forms = {
+  add(r) {
+    const p = live.picture;
+    const roles = ['replica', p.cluster && 'master', p.groups.some((g) => g.sentinels.length) && 'sentinel'].filter(Boolean);
+    return [h('p.quiet', t('form.add')), field(t('column.address'), r, 'address', { required: true, placeholder: '10.0.0.4:6379' }),
+      choice(t('column.role'), r, 'role', roles.map((role) => [role, t(`role.${role}`)])), r.role !== 'master' && choice(t('form.group'), r, 'group', groups())];
+  },
+  move: (r) => [choice(t('form.from'), r, 'node', masters((n) => n.slotCount)), choice(t('form.to'), r, 'to', masters((n) => n.address !== r.node)),
+    field(t('form.slots'), r, 'slots', { type: 'number', min: 1, max: 16384, required: true })],
+  balance: (r) => choice(t('form.by'), r, 'by', [['slots', t('slots')], ['keys', t('figure.keys')], ['bytes', t('figure.memory')], ['requests', t('figure.requests')]]),
+  repair: (r) => [h('p.quiet', t('form.repair')), check(t('form.abandon'), r.abandon === 'yes', (on) => { r.abandon = on ? 'yes' : ''; }, 'abandon')],
+  setting: (r) => [field(t('column.setting'), r, 'name', { required: true, placeholder: 'maxmemory' }), field(t('column.value'), r, 'value')],
+  purge: (r) => field(t('form.prefix'), r, 'prefix', { required: true }),
+};
+
+const output = (text) => text && h('pre.output', { dir: 'ltr', tabindex: 0, role: 'region', 'aria-label': t('job.output') }, text);
+
+function jobView(s) {
+  const { job } = s;
+  return h('div', { key: 'job' },
+    h('ol.steps', job?.steps?.map((step) => h('li', phrase(step)))), output(job?.output),
+    h('div', { role: 'status' }, job && !job.runs && !job.failed && h('p.done', t('job.done')), job?.runs && h('progress', { 'aria-label': t('job.working') })),
+    failure(s.error ?? job?.failed),
+    h('div.buttons', job?.runs && button(t('stop'), () => ask('job', { stop: true }).catch((e) => { s.error = e; })),
+      button(t('close'), closeDialog, { class: 'main', mount: (e) => e.focus() })));
+}
+
+async function watch(s, ended) {
+  try {
+    for (s.job = await ask('job'); s.job.runs; s.job = await ask('job')) await pause(300);
+    ended?.();
+  } catch (error) {
+    s.error = error;
+  }
+}
+
+export function showJob() {
+  const s = {};
+  openDialog(t(`action.${live.picture.job.action}`), () => jobView(s));
+  watch(s);
+}
+
+function begin(given, ended) {
+  const request = { ...given };
+  const s = { plan: null, runs: false, busy: false, error: null };
+  const attempt = (work) => async () => {
+    if (s.busy || s.runs) return;
+    Object.assign(s, { busy: true, error: null });
+    try { await work(); } catch (error) { s.error = error; }
+    s.busy = false;
+  };
+  const plan = attempt(async () => { s.plan = null; s.plan = await ask('plan', request); });
+  const run = attempt(async () => { await ask('run', { id: s.plan.id }); s.runs = true; watch(s, ended); });
+  const fields = forms[request.action];
+  if (!fields) plan();
+  openDialog(t(`action.${request.action}`), () => {
+    if (s.runs) return jobView(s);
+    const cancel = button(t('cancel'), closeDialog);
+    if (!s.plan) {
+      return form(plan, fields?.(request), s.busy && h('progress', { 'aria-label': t('job.working') }), failure(s.error),
+        h('div.buttons', cancel, h('button.main', t('plan.show'))));
+    }
+    // The focus is on the plan, not on its button: a second Enter must not carry it out unread.
+    return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
+      h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))), s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun), failure(s.error),
+      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main' })));
+  });
+}
+
+// actionButton opens the dialog of an action. request has the fields that are known already; ended is called when the action has run.
+export function actionButton(request, more = {}, label = null, ended = null) {
+  const named = request.action === 'setting' && request.name ? t('action.set', request.name)
+    : request.action === 'add' && request.role ? t(`add.${request.role}`) : t(`action.${request.action}`);
+  return button(label ?? `${named}…`, () => begin(request, ended), more);
+}

@@ -1,0 +1,71 @@
+// Small parts that several views use: fields of forms, links, and the dialog.
+import { h } from './dom.js';
+import { live } from './api.js';
+import { t, phrase } from './words.js';
+
+export const button = (label, onclick, more = {}) => h('button', { type: 'button', onclick, ...more }, label);
+
+export const failure = (error) => error && h('p.failure', { role: 'alert' }, phrase(error));
+
+export const nodeLink = (address) => h('a.address', { href: `#node/${encodeURIComponent(address)}` }, address);
+
+// bound returns the attributes that tie a control to state[name].
+export const bound = (state, name) => ({ name, value: String(state[name] ?? ''), oninput: (e) => { state[name] = e.target.value; } });
+
+const verbatim = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', dir: 'ltr' };
+
+export const field = (label, state, name, more = {}) => h('label', h('span', label), h('input', { ...verbatim, ...bound(state, name), ...more }));
+
+export const area = (label, state, name, more = {}) => h('label', h('span', label), h('textarea', { ...verbatim, rows: 8, ...bound(state, name), ...more }));
+
+// choice takes its options as [value, label].
+export function choice(label, state, name, options, more = {}) {
+  if (options.length && !options.some(([value]) => value === state[name])) [[state[name]]] = options;
+  return h('label', h('span', label), h('select', { ...bound(state, name), ...more }, options.map(([value, text]) => h('option', { value }, text))));
+}
+
+export const check = (label, checked, set, name) =>
+  h('label.check', h('input', { type: 'checkbox', name, checked, onchange: (e) => set(e.target.checked) }), h('span', label));
+
+export const form = (submit, ...children) => h('form', { onsubmit: (e) => { e.preventDefault(); submit(); } }, children);
+
+// switches shows a few options side by side, as [value, label].
+export const switches = (label, current, options, choose) => h('div.switches', { role: 'group', 'aria-label': label },
+  options.map(([value, text]) => button(text, () => choose(value), { 'aria-pressed': String(value === current) })));
+
+export function databaseField(state, more) {
+  const counts = {};
+  for (const n of live.picture.nodes) for (const db in n.role === 'master' ? n.databases : {}) counts[db] = (counts[db] ?? 0) + n.databases[db];
+  return [field(t('database'), state, 'database', { type: 'number', min: 0, list: 'databases', class: 'narrow', ...more }),
+    h('datalist', { id: 'databases' }, Object.entries(counts).map(([db, count]) => h('option', { value: db, label: t('count.keys', count) })))];
+}
+
+// The page has one dialog at a time. The browser keeps the focus inside of it, and gives it back afterwards.
+let shown = null;
+
+export function openDialog(title, view) { shown = { title, view }; }
+
+export function closeDialog() {
+  document.querySelector('dialog')?.close();
+  shown = null;
+}
+
+export function dialog() {
+  const own = shown;
+  return own && h('dialog', { key: own, 'aria-labelledby': 'dialog-title', mount: (e) => e.showModal(), onclose: () => { if (shown === own) shown = null; } },
+    h('h2', { id: 'dialog-title' }, own.title), own.view());
+}
+
+// askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase.
+export function askFor(title, fields, verb, submit, grave = false) {
+  let error = null;
+  let busy = false;
+  const send = async () => {
+    if (busy) return;
+    [busy, error] = [true, null];
+    try { await submit(); closeDialog(); } catch (e) { error = e; }
+    busy = false;
+  };
+  openDialog(title, () => form(send, fields(), failure(error),
+    h('div.buttons', button(t('cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
+}

@@ -1,0 +1,153 @@
+// One key: its value page by page, and the dialogs that change it.
+import { h } from './dom.js';
+import { ask, live } from './api.js';
+import { area, askFor, button, check, choice, failure, field, form, nodeLink, switches } from './parts.js';
+import { t, whole, bytes, duration } from './words.js';
+
+export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
+const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
+
+let open = null; // {place, listChanged, starts, match, jump, raw, page, error}; starts has the beginnings of this page and of those before
+
+export const isOpen = (key) => open?.place.key === key.name && open.place.group === key.group;
+export function closeKey() { open = null; }
+
+export function openKey(place, listChanged) {
+  open = { place, listChanged, starts: [''], match: '', jump: '', raw: false };
+  load();
+}
+
+async function load() {
+  const own = open;
+  const request = {};
+  own.request = request;
+  const [page, error] = await ask('read', { ...own.place, from: own.starts.at(-1), match: own.match }).then((p) => [p, null], (e) => [null, e]);
+  if (own.request === request) Object.assign(own, { page, error });
+}
+
+async function change(what) {
+  try {
+    await ask('change', { ...open.place, type: open.page.type, ...what });
+  } finally {
+    if (what.do !== 'delete' && what.do !== 'rename') load();
+  }
+}
+
+// The server needs only these parts of what it has sent.
+const bare = (datum) => datum && { text: datum.text, escaped: datum.escaped, cut: datum.cut, size: datum.size, digest: datum.digest };
+
+function elementFields(type, s, named) {
+  return [
+    named && (type === 'hash' || type === 'stream') && field(t('column.field'), s, 'name', { required: true }),
+    type === 'zset' && field(t('column.score'), s, 'score', { required: true }),
+    area(t('column.value'), s, 'text'),
+    check(t('value.escaped'), s.escaped, (on) => { s.escaped = on; }, 'escaped'),
+  ];
+}
+
+const typed = (s) => ({ name: { text: s.name ?? '', escaped: s.escaped }, value: { text: s.text ?? '', escaped: s.escaped }, score: s.score });
+
+export function createKey(database, listChanged) {
+  const s = { type: 'string', escaped: false };
+  const p = live.picture;
+  const masters = [...p.nodes.some((n) => n.role === 'proxy') ? [['', t('role.proxy')]] : [], ...p.groups.map((g) => [g.name, g.name])];
+  askFor(t('keys.new'), () => [
+    field(t('column.name'), s, 'key', { required: true }), choice(t('keys.type'), s, 'type', types.map((type) => [type, type])),
+    !p.cluster && p.groups.length > 1 && choice(t('role.master'), s, 'group', masters), elementFields(s.type, s, true),
+  ], t('save'), async () => {
+    const place = { key: s.key, group: s.group ?? '', database };
+    await ask('change', { ...place, do: 'create', type: s.type, ...typed(s) });
+    openKey(place, listChanged);
+    listChanged();
+  });
+}
+
+function add() {
+  const s = { escaped: false };
+  const { type } = open.page;
+  askFor(t('value.add'), () => elementFields(type, s, true), t('save'), () => change({ do: 'add', ...typed(s) }));
+}
+
+function edit(element) {
+  const { type, length } = open.page;
+  const piece = type === 'string' && element.value.size < length;
+  const s = { text: element.value.cut ? '' : element.value.text, escaped: Boolean(element.value.escaped), score: element.score, whole: !piece };
+  askFor(t('edit'), () => [
+    element.value.cut && h('p.risk', t('value.replace')),
+    piece && [h('p.quiet', t('value.piece', whole(element.value.size))), check(t('value.whole'), s.whole, (on) => { s.whole = on; }, 'whole')],
+    elementFields(type, s, false),
+  ], t('save'), () => change({ do: 'set', ...typed(s), name: bare(element.name), old: { ...bare(element.value), cut: element.value.cut || piece }, whole: s.whole }));
+}
+
+function remove(element) {
+  askFor(t('value.remove'), () => h('p.data', h('bdi', (element.name ?? element.value).text.slice(0, 300))), t('delete'),
+    () => change({ do: 'remove', name: bare(element.name), old: bare(element.value), value: element.name ? undefined : bare(element.value) }), true);
+}
+
+function expire() {
+  const s = { seconds: open.page.ttl < 0 ? '' : String(Math.ceil(open.page.ttl / 1000)) };
+  askFor(t('value.expire'), () => field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 }), t('save'), () => change({ do: 'expire', seconds: s.seconds }));
+}
+
+function rename() {
+  const s = { key: open.place.key };
+  askFor(t('value.rename'), () => field(t('column.name'), s, 'key'), t('save'), async () => {
+    await change({ do: 'rename', name: { text: s.key, escaped: true } });
+    openKey({ ...open.place, key: s.key }, open.listChanged);
+    open.listChanged();
+  });
+}
+
+function deleteKey() {
+  const { key } = open.place;
+  askFor(t('value.delete'), () => h('p.data', h('bdi', key)), t('delete'), async () => {
+    await change({ do: 'delete' });
+    open.listChanged();
+    closeKey();
+  }, true);
+}
+
+const datum = (d) => h('pre', { dir: 'ltr' }, !open.raw && d.readable ? d.readable : [d.text, d.cut && h('span.quiet', ` … ${bytes(d.size)}`)]);
+
+function elements(page) {
+  const list = page.elements ?? [];
+  if (!types.includes(page.type)) return h('p.quiet', t('value.foreign'));
+  if (page.type === 'string') return list.map((e) => h('div.string', { tabindex: 0, role: 'region', 'aria-label': t('column.value') }, datum(e.value)));
+  const name = nameTitles[page.type];
+  return h('table.facts', h('thead', h('tr', name && h('th', { scope: 'col' }, t(name)), page.type === 'zset' && h('th', { scope: 'col' }, t('column.score')),
+    h('th', { scope: 'col' }, t('column.value')), h('td'))),
+  h('tbody', list.map((e) => {
+    const about = (verb) => ({ class: 'slight', 'aria-label': `${verb}: ${(e.name ?? e.value).text.slice(0, 60)}` });
+    return h('tr', name && h('td.data', h('bdi', e.name.text)), page.type === 'zset' && h('td.data', e.score), h('td.wide', datum(e.value)),
+      h('td.number', page.type !== 'stream' && button(t('edit'), () => edit(e), about(t('edit'))), button(t('delete'), () => remove(e), about(t('delete')))));
+  })));
+}
+
+function pager(page) {
+  const go = (starts) => { open.starts = starts; load(); };
+  if (!page.next && open.starts.length === 1 && !open.match && !open.starts[0]) return null;
+  return h('div.controls',
+    ['hash', 'set', 'zset'].includes(page.type)
+      ? form(() => go(['']), field(t('keys.pattern'), open, 'match', { type: 'search' }))
+      : form(() => go([open.jump]), field(t('value.jump'), open, 'jump')),
+    h('div.buttons', button(t('value.back'), () => go(open.starts.slice(0, -1)), { disabled: open.starts.length === 1 }),
+      button(t('value.next'), () => go([...open.starts, page.next]), { disabled: !page.next })));
+}
+
+export function valueView() {
+  if (!open) return h('div.card.value.empty', h('p.quiet', t('value.none')));
+  const { page, place } = open;
+  const formats = [...new Set(page?.elements?.map((e) => e.value.format).filter(Boolean))];
+  return h('section.card.value', { key: place, 'aria-label': t('column.value'), tabindex: -1, mount: (e) => e.focus() },
+    h('h2.data', h('bdi', place.key || '""')), failure(open.error),
+    page && [
+      h('p.about', h('span.type', page.type), h('span', page.type === 'string' ? bytes(page.length) : t('count.elements', whole(page.length))),
+        page.memory > 0 && h('span', t('value.memory', bytes(page.memory))),
+        h('span', page.ttl < 0 ? t('value.lasting') : t('value.due', duration(page.ttl * 1000))), nodeLink(page.node)),
+      h('div.buttons',
+        page.type === 'string' ? button(t('edit'), () => edit(page.elements[0])) : types.includes(page.type) && button(t('value.add'), add),
+        button(t('value.expire'), expire), button(t('value.rename'), rename), button(t('reload'), load), button(t('value.delete'), deleteKey, { class: 'grave' }),
+        formats.length > 0 && switches(t('value.form'), open.raw, [[false, formats.join(' / ')], [true, t('value.raw')]], (raw) => { open.raw = raw; })),
+      pager(page), elements(page),
+    ]);
+}

@@ -1,0 +1,204 @@
+package dashboard
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/internal/child"
+	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/act"
+	"kvorum/programs/dashboard/inspect"
+	"kvorum/programs/dashboard/keys"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/test/cluster"
+	"kvorum/test/peer"
+	"kvorum/test/ring"
+)
+
+// From one replica, named otherwise than the servers name it, the page finds the rest, and replaces a master that has died.
+func TestMasterWithReplicas(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	first := startServer(t, here, false, "--replicaof", master.host, master.port)
+	second := startServer(t, here, true)
+	backups := t.TempDir()
+	p := startPage(t, "--connect", "localhost:"+first.port, "--backup-dir", backups)
+	p.awaitWell(group(master.address(), first.address()))
+
+	master.want("OK", "SET", "a", "kept")
+	second.want("OK", "SET", "own", "lost")
+	if plan := p.act(act.Request{Action: "add", Role: "replica", Group: master.address(), Address: second.address()}); len(plan.Risks) != 1 {
+		t.Errorf("the plan does not say that a key is lost: %v", plan.Risks)
+	}
+	p.awaitWell(group(master.address(), first.address(), second.address()))
+
+	second.want("OK", "CONFIG", "SET", "maxmemory-samples", "7")
+	var tables []inspect.Table
+	p.must("details", fields{"node": master.address(), "part": "config"}, &tables)
+	if !slices.ContainsFunc(tables[0].Rows, func(r []string) bool {
+		return slices.Equal(r, []string{"maxmemory-samples", "5", "7 (" + second.address() + ")"})
+	}) {
+		t.Errorf("the difference is not shown: %q", tables[0].Rows)
+	}
+	p.refuses("has no setting", "plan", act.Request{Action: "setting", Name: "maxmemory*", Value: "1"})
+	p.act(act.Request{Action: "setting", Name: "maxmemory-samples", Value: "9"})
+	for _, s := range []*server{master, first, second} {
+		s.want("maxmemory-samples 9", "CONFIG", "GET", "maxmemory-samples")
+	}
+
+	p.act(act.Request{Action: "backup"})
+	files, _ := filepath.Glob(backups + "/*/*.rdb")
+	if len(files) != 1 {
+		t.Fatalf("the backup has the files %q", files)
+	}
+	startServer(t, here, true, "--dir", filepath.Dir(files[0]), "--dbfilename", filepath.Base(files[0])).want("kept", "GET", "a")
+
+	var stale shownPlan
+	p.must("plan", act.Request{Action: "remove", Node: second.address()}, &stale)
+	master.kill()
+	p.awaitProblem("The master " + master.address() + " does not answer")
+	p.refuses("out of date", "run", fields{"id": stale.ID})
+	p.act(act.Request{Action: "failover", Group: master.address(), To: second.address()})
+	wait.For(t, "the other replica follows the new master", func() bool { return first.follows(second) })
+	second.want("kept", "GET", "a")
+	p.awaitProblem("no replica can take over")
+	p.act(act.Request{Action: "remove", Node: master.address()})
+	now := p.awaitWell(group(second.address(), first.address()))
+	if want := second.address() + " is the master now"; !slices.ContainsFunc(now.Events, func(e survey.Event) bool { return strings.HasPrefix(e.Says.Error(), want) }) {
+		t.Errorf("no event says that %s: %v", want, now.Events)
+	}
+	var chart survey.Chart
+	if p.must("history", fields{"seconds": 900}, &chart); !slices.ContainsFunc(chart.Points, func(v *[7]float32) bool { return v != nil && v[1] > 0 }) {
+		t.Error("the history has no memory")
+	}
+}
+
+// The address is that of the master, which does not know its Sentinels.
+func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
+	t.Parallel()
+	r := ring.Start(t, ring.Plan{Sentinels: "krk", Masters: []string{"kr"}, Password: "all"})
+	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	nodes := r.Nodes[0]
+	for _, n := range nodes {
+		n.Ask(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+	}
+	p := startPage(t, "--connect", address(nodes[0]), "--user", "watcher", "--pass", "watches", "--sentinel-pass", "all")
+	lines := []string{group(address(nodes[0]), address(nodes[1]))}
+	for _, s := range r.Sentinels {
+		lines = append(lines, "sentinel "+address(s))
+	}
+	if g := p.awaitWell(lines...).Groups[0]; g.Name != ring.Name(0) || g.Quorum != 2 || len(g.Sentinels) != 3 {
+		t.Errorf("the group is %+v", g)
+	}
+	p.logIn("default", "all")
+	for i, want := range []string{"3 Sentinels know this master", "usable Sentinels"} {
+		var tables []inspect.Table
+		if p.must("details", fields{"node": address(r.Sentinels[i]), "part": "explain"}, &tables); !strings.Contains(fmt.Sprint(tables), want) {
+			t.Errorf("Sentinel %d says %q", i, tables)
+		}
+	}
+	for _, s := range r.Sentinels[1:] {
+		if err := s.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.awaitProblem("have no majority: 1 can vote, and 2 are needed")
+}
+
+func TestCluster(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kkr", "")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	var lines []string
+	for _, n := range c.Masters {
+		n.Must(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+		lines = append(lines, group(address(n)))
+	}
+	p := startPage(t, "--connect", address(c.Masters[2]), "--user", "watcher", "--pass", "watches")
+	p.awaitWell(lines...)
+	slotsOf := func(now *survey.Picture, n *cluster.Node) int {
+		return now.Where(func(shown *survey.Node) bool { return shown.Address == address(n) })[0].SlotCount
+	}
+
+	var answers []keys.Answer
+	if p.must("console", fields{"text": "SET a 1"}, &answers); len(answers) != 1 || answers[0].Node != address(c.Masters[2]) || answers[0].Text != "OK" {
+		t.Errorf("SET gives %v", answers)
+	}
+	if p.must("console", fields{"text": "GET a", "node": address(c.Masters[0])}, &answers); !strings.Contains(answers[0].Text, "MOVED 15495") {
+		t.Errorf("GET at another node gives %v", answers)
+	}
+	p.refuses("can lose data", "console", fields{"text": "flushall"})
+	p.refuses("needs a connection that lasts", "console", fields{"text": "MULTI"})
+	if p.must("console", fields{"text": "DBSIZE"}, &answers); len(answers) != 3 || answers[2].Text != "(integer) 1" {
+		t.Errorf("DBSIZE gives %v", answers)
+	}
+
+	before := slotsOf(p.awaitWell(lines...), c.Masters[1])
+	move := act.Request{Action: "move", Node: address(c.Masters[0]), To: address(c.Masters[1]), Slots: "10"}
+	var plan shownPlan
+	if p.must("plan", move, &plan); !strings.Contains(plan.DryRun, "and 9 more slots") {
+		t.Errorf("the dry run is\n%s", plan.DryRun)
+	}
+	p.act(move)
+	p.await("the slots have moved once", func(now *survey.Picture) bool { return slotsOf(now, c.Masters[1]) == before+10 })
+	p.refuses("can give 1 to", "plan", act.Request{Action: "move", Node: move.Node, To: move.To, Slots: "16384"})
+	p.refuses("Give them away", "plan", act.Request{Action: "remove", Node: move.Node})
+	p.refuses("not of the form HOST:PORT", "plan", act.Request{Action: "add", Role: "master", Address: "--yes:1"})
+
+	c.Masters[2].Must("CLUSTER", "DELSLOTS", "16383")
+	p.awaitProblem("Nobody serves 1 of the slots")
+}
+
+// A proxy names its servers. Their keys are searched where they are, and a new key goes where the proxy puts it.
+func TestProxy(t *testing.T) {
+	t.Parallel()
+	a, b := startServer(t, here, true), startServer(t, here, false)
+	listen, file := here+":"+strconv.Itoa(peer.ReservePort(t)), filepath.Join(t.TempDir(), "pool.yml")
+	pool := fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  servers:\n   - %s:1\n   - %s:1\n", listen, a.address(), b.address())
+	if err := os.WriteFile(file, []byte(pool), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	proxy, err := child.Start(exec.Command(peer.Binary(t), "proxy", "-c", file, "-a", here, "-s", strconv.Itoa(peer.ReservePort(t))), &child.Log{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer proxy.End(time.Minute, false)
+	p := startPage(t, "--connect", listen)
+	p.awaitWell("proxy "+listen, group(a.address()), group(b.address()))
+	p.must("change", fields{"do": "create", "key": "k", "type": "string", "value": fields{"text": "v"}}, nil)
+	found, _ := p.search(keys.Query{Mode: "list"})
+	if len(found) != 1 {
+		t.Fatalf("found %v", found)
+	}
+	map[string]*server{a.address(): a, b.address(): b}[found[0].Group].want("v", "GET", "k")
+	p.must("read", fields{"key": "k", "group": found[0].Group}, nil)
+	if err := proxy.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitProblem("The proxy " + listen + " does not answer")
+}
+
+// The dashboard may start before the deployment, and says what makes a server refuse writes.
+func TestTroubleOfOneServer(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	s.kill()
+	p := startPage(t, "--connect", s.address())
+	p.awaitProblem("No server answers")
+	if err := s.StartAgain(); err != nil {
+		t.Fatal(err)
+	}
+	s.want("4000001", "SETRANGE", "big", "4000000", "x")
+	s.want("OK", "CONFIG", "SET", "maxmemory", "2mb")
+	fix := p.awaitProblem("has no memory left").Fixes[0]
+	p.act(act.Request{Action: fix["action"], Name: fix["name"], Value: fix["value"]})
+	p.awaitWell(group(s.address()))
+	s.want("OK", "SET", "a", "1")
+}
