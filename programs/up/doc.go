@@ -5,6 +5,7 @@
 //	           ├─ folder    the data, and locks so that nobody starts a deployment twice
 //	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
 //	           ├─ health    what the nodes say about themselves
+//	           ├─ page      the dashboard, which runs in this process
 //	           └─ watch     what has changed, as lines of text
 //
 // The files of a new deployment already describe the finished one: nodes.conf names all nodes and their
@@ -13,6 +14,6 @@
 //
 // U1: nodes end when the program ends, whatever ends it: on Linux the kernel sends them SIGTERM. U2: a
 // port that is in use is reported before anything has started or changed, except for the
-// plain ports of a cluster, without which it starts. U3: data of a deployment are
+// plain ports of a cluster, without which it starts, and that of the dashboard, which takes another one. U3: data of a deployment are
 // never removed.
 package up

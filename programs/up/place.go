@@ -127,6 +127,9 @@ func (r *request) start(d *deployment, dir string) string {
 	if dir != "" {
 		words = append(words, "--dir", dir)
 	}
+	if r.page != "" {
+		words = append(words, "--dashboard", r.page)
+	}
 	if r.detach {
 		words = append(words, "--detach")
 	}

@@ -31,6 +31,7 @@ program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
   --dir DIR      folder for data (~/.local/share/kvorum/KIND; KIND-PORT for
                  another deployment of the same kind on another port)
   --detach       go on in the background
+  --dashboard N  port of the web page (240 above the first port), or off
 
 examples:
   kvorum up                                 3 masters, each with a replica
@@ -57,6 +58,7 @@ type request struct {
 	given  map[string]bool
 	dir    string
 	detach bool
+	page   string   // value of --dashboard
 	args   []string // directives for servers
 }
 
@@ -73,6 +75,7 @@ func parse(args []string) (*request, error) {
 	masters, replicas, port := set.Int("masters", 0, ""), set.Int("replicas", 0, ""), set.Int("port", 0, "")
 	set.StringVar(&r.dir, "dir", "", "")
 	set.BoolVar(&r.detach, "detach", false, "")
+	set.StringVar(&r.page, "dashboard", "", "")
 	encrypted := set.Bool("tls", false, "")
 	for rest := args; len(rest) > 0; {
 		if err := set.Parse(rest); err != nil {
@@ -115,6 +118,11 @@ func parse(args []string) (*request, error) {
 		}
 	}
 	r.want.TLS = *encrypted
+	if r.given["dashboard"] {
+		if err := checkPagePort(r.page); err != nil {
+			return nil, err
+		}
+	}
 	return r, r.want.check()
 }
 
@@ -193,7 +201,9 @@ func (r *request) up(out io.Writer) (err error) {
 	if err != nil || !healthy {
 		return err
 	}
-	run.say("\n%s\nData are in %s and stay there.", run.ways(), dir)
+	run.say("\n%s", run.ways())
+	defer run.openPage(r.page)()
+	run.say("Data are in %s and stay there.", dir)
 	if inBackground {
 		run.say("%s shows the nodes, %s ends them.", r.command("status"), r.command("down"))
 	} else {
@@ -239,6 +249,9 @@ func (r *request) status(out io.Writer) (int, error) {
 		}
 		if !showNodes(out, d, dir, trust) {
 			result = 1
+		}
+		if page := pageOf(dir); page != "" {
+			fmt.Fprintf(out, "  Dashboard: %s\n", page)
 		}
 	}
 	if !found {

@@ -1,12 +1,14 @@
 package up_test
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,6 +33,7 @@ const (
 	lookEvery = 10 * time.Millisecond
 
 	plainOffset = 250 // the plain port of a node minus its port
+	pageOffset  = 240 // the port of the dashboard minus the first port
 )
 
 // The test binary is also the program: a deployment starts its own binary as kvorum server.
@@ -51,7 +54,7 @@ func TestMain(m *testing.M) {
 }
 
 // reserve returns the first of several ports that no other program gets until the test ends, and neither
-// the plain ports, nor those for the cluster bus and for Sentinels. Sockets are bound to them and never listen.
+// the plain ports, nor those for the dashboard, for the cluster bus and for Sentinels. Sockets are bound to them and never listen.
 func reserve(t *testing.T, count int) int {
 	t.Helper()
 	bind := func(port int) (fd int, ok bool) {
@@ -69,7 +72,7 @@ func reserve(t *testing.T, count int) int {
 		first := 10000 + rand.IntN(2500)
 		var held []int
 		all := true
-		for _, offset := range []int{0, plainOffset, 10000, 20000} {
+		for _, offset := range []int{0, pageOffset, plainOffset, 10000, 20000} {
 			for i := range count {
 				fd, ok := bind(first + offset + i)
 				held, all = append(held, fd), all && ok
@@ -345,6 +348,58 @@ func TestEncryptedDeployments(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// firstPicture returns the first event of the dashboard whose address a text names.
+func firstPicture(t *testing.T, text string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(text, "Dashboard: ")
+	if !found {
+		t.Fatalf("no dashboard is named:\n%s", text)
+	}
+	answer, err := http.Get(strings.Fields(rest)[0] + "api/stream")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	line, err := bufio.NewReader(answer.Body).ReadString('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	return line
+}
+
+// The dashboard shows the deployment, also an encrypted one. It takes another port if its own is in use.
+func TestDashboard(t *testing.T) {
+	port, dir := reserve(t, 1), t.TempDir()
+	usual := client.Address("127.0.0.1", port+pageOffset)
+	up := func(options ...string) (text string, p *program) {
+		p = start(t, append([]string{"single", "--tls", "--port", strconv.Itoa(port), "--dir", dir}, options...)...)
+		p.await("Ctrl-C ends")
+		return p.output(), p
+	}
+	text, p := up()
+	if status, _ := run(t, "status", "--dir", dir); !strings.Contains(text, "Dashboard: http://"+usual+"/\n") || !strings.Contains(status, "http://"+usual) {
+		t.Errorf("the page is not at %s:\n%s%s", usual, text, status)
+	}
+	wait.For(t, "the page shows the master", func() bool { return strings.Contains(firstPicture(t, text), `"role":"master"`) })
+	p.stop()
+
+	other, err := net.Listen("tcp", usual)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if text, p = up(); !strings.Contains(text, usual+" is not free") || !strings.HasPrefix(firstPicture(t, text), "data: ") {
+		t.Errorf("there is no page on another port:\n%s", text)
+	}
+	p.stop()
+	if text, _ = up("--dashboard", "off"); strings.Contains(text, "Dashboard:") {
+		t.Errorf("the page is not off:\n%s", text)
+	}
+	if text, status := run(t, "--dashboard", "maybe", "--dir", dir); status != 1 || !strings.Contains(text, "wants a port or the word off") {
+		t.Errorf("status %d:\n%s", status, text)
 	}
 }
 
