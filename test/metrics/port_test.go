@@ -128,3 +128,21 @@ func TestProxyHandsItsPortToItsSuccessor(t *testing.T) {
 		return ""
 	})
 }
+
+// A load that takes long must not look like a server that has ended. This one never ends: its file is a pipe that nobody writes to.
+func TestPageAnswersWhileDataAreLoaded(t *testing.T) {
+	t.Parallel()
+	dir, port := t.TempDir(), freePort(t)
+	if err := syscall.Mkfifo(dir+"/dump.rdb", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	url := "http://127.0.0.1:" + port + "/metrics"
+	server := run(t, url, peer.Binary(t), "server", "--dir", dir, "--bind", "127.0.0.1", "--port", freePort(t), "--metrics-port", port)
+	defer server.Kill()
+	until(t, func() string {
+		if p := readPage(t, url); p.values["redis_up"] != 1 || p.values["redis_loading_dump_file"] != 1 {
+			return "the page does not say that the server is up and loads:\n" + p.text
+		}
+		return ""
+	})
+}
