@@ -25,6 +25,7 @@
 #   make package          a Debian package and an archive in dist/
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would; needs root
+#   make chart-test       renders the chart with Helm, and plays the life of its pods; needs root
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -69,7 +70,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos dashboard metrics move sim bench suite suite-src package package-try image image-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos dashboard metrics move sim bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -257,6 +258,10 @@ KUBETEST = KVORUM_IMAGE='$(CURDIR)/dist/image' KVORUM_IMAGE_TAG=$(RELEASE) KVORU
 image-test: image
 	@tools/deps.sh containers
 	$(KUBETEST) ./image
+
+chart-test: image
+	@tools/deps.sh containers
+	$(KUBETEST) -parallel 4 -v ./chart $(CHARTFLAGS)
 
 clean:
 	rm -rf bin dist

@@ -26,9 +26,9 @@ const (
 	serialBits   = 127
 )
 
-// Create makes an authority and one certificate for servers on this machine, and writes them into a folder.
+// Create makes an authority and one certificate for servers on this machine and on hosts, and writes them into a folder.
 // The authority's key is thrown away: nobody can sign anything else with it.
-func Create(dir string) error {
+func Create(dir string, hosts ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func Create(dir string) error {
 		return err
 	}
 	own.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	own.DNSNames, own.IPAddresses = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	own.DNSNames, own.IPAddresses = append([]string{"localhost"}, hosts...), []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
 	cert, err := x509.CreateCertificate(rand.Reader, own, about, key.Public(), ca)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
+	"kvorum/programs/pod"
 	"kvorum/programs/proxy"
 )
 
@@ -40,6 +41,7 @@ The entry point of the container image. Without a command it starts a server, as
 the official images of Redis and Valkey and those of Bitnami do, with their
 arguments, variables and folders. See docs/ops/containers.md.
 `,
+	"pod":     pod.Help,
 	"version": "usage: kvorum version\n\nPrints the version of kvorum, and that of Redis whose commands it has.\n",
 	"help":    "usage: kvorum help [PROGRAM]\n\nPrints the list of programs, or all options of one of them.\n",
 }

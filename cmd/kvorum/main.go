@@ -16,6 +16,7 @@ import (
 	"kvorum/programs/health"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
+	"kvorum/programs/pod"
 	"kvorum/programs/proxy"
 	"kvorum/programs/restore"
 	"kvorum/programs/up"
@@ -40,6 +41,7 @@ programs:
   restore   give a server the data of a backup
   health    say by the exit status whether a server lives, or is ready for clients
   container the entry point of the container image
+  pod       what the containers of the chart for Kubernetes run
   completion  let bash, zsh or fish complete command lines
   manual    print a manual page: manual kvorum, manual server, manual cli
   version   print the version
@@ -70,6 +72,9 @@ func main() {
 func run(name, program string, args []string) int {
 	if program == "container" {
 		return container.Main(name, args, server.Start)
+	}
+	if program == "pod" {
+		return pod.Main(args, server.Start, server.Version)
 	}
 	if program != "server" && program != "sentinel" { // these two handle signals themselves
 		process.QuitEnds()

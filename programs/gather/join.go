@@ -23,6 +23,28 @@ func (c *Cluster) Join(index int) {
 	_ = c.repeat(c.Hosts, time.Time{}, func(s *survey) error { return c.place(s, index) }) // no deadline, so no error
 }
 
+// tendEvery is the pause between two looks of Tend.
+const tendEvery = 5 * time.Second
+
+// Tend never returns. While the node of Hosts[index] thinks that another node is down, it finishes what Join could not: nodes
+// that were away then may still know a former node of this host, or this node at a former address.
+func (c *Cluster) Tend(index int) {
+	for ; ; time.Sleep(tendEvery) {
+		own, err := c.ask(c.Hosts[index])
+		if err != nil {
+			continue
+		}
+		own.conn.Close()
+		if slices.ContainsFunc(own.others, func(n plan.Node) bool { return failed(&n) }) {
+			s := c.survey(c.Hosts)
+			if m := s.byHost[index]; m != nil && c.meet(s, m, false) == nil {
+				_ = c.succeed(s, m) // the next look goes on
+			}
+			s.close()
+		}
+	}
+}
+
 // Form returns when all nodes have their places in the cluster.
 func (c *Cluster) Form() {
 	_ = c.repeat(c.Hosts, time.Time{}, func(s *survey) (waiting error) { // no deadline, so no error
@@ -51,7 +73,7 @@ func (c *Cluster) Reunite(host string) {
 func (c *Cluster) meet(s *survey, m *member, strangers bool) (result error) {
 	for _, other := range s.members {
 		known := m.knows(other.ID)
-		if other.ID == m.ID || known == nil && !strangers || known != nil && (known.Host == other.Host || known.Connected && !known.Is("fail?") && !known.Is("fail")) {
+		if other.ID == m.ID || known == nil && !strangers || known != nil && (known.Host == other.Host || known.Connected && !failed(known)) {
 			continue
 		}
 		_, err := m.conn.Do("CLUSTER", "MEET", other.Host, strconv.Itoa(other.Port), strconv.Itoa(other.BusPort))
@@ -64,7 +86,7 @@ func (c *Cluster) meet(s *survey, m *member, strangers bool) (result error) {
 func (c *Cluster) place(s *survey, index int) error {
 	m := s.byHost[index]
 	if m == nil {
-		return fmt.Errorf("%s does not answer yet", c.Hosts[index])
+		return s.reasons[index]
 	}
 	if !c.Create && !slices.ContainsFunc(s.members, func(other *member) bool { owned := other.owned(); return owned.Len() > 0 }) {
 		return errors.New("no node has slots, and the nodes are not to form a cluster by themselves")

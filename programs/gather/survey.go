@@ -4,6 +4,7 @@
 //	survey: what every host says ─► one small change ─► survey ─► ...
 //
 //	Join     beside each node of the chart: the node takes its slots or its master, or the place of its former self
+//	Tend     afterwards: nodes that exist no more are forgotten
 //	Form     beside Bitnami's creator: the same for all nodes
 //	Reunite  beside each node of Bitnami's image: the node meets the others at their new addresses
 //	Resize   in a job of the chart: masters, replicas and slots become as many as the values say
@@ -16,6 +17,7 @@
 package gather
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -72,23 +74,24 @@ type member struct {
 type survey struct {
 	byHost  []*member // in the order of the hosts; nil for a host that has not answered
 	members []*member // the nodes that have answered
+	reasons []error   // in the order of the hosts: why each has not answered, or nil
 	silent  error     // why a host has not answered; nil if all have
 }
 
 // survey asks all hosts at once. The caller closes the result.
 func (c *Cluster) survey(hosts []string) *survey {
-	s := &survey{byHost: make([]*member, len(hosts))}
-	errs := make([]error, len(hosts))
+	s := &survey{byHost: make([]*member, len(hosts)), reasons: make([]error, len(hosts))}
 	var wg sync.WaitGroup
 	for i, host := range hosts {
-		wg.Go(func() { s.byHost[i], errs[i] = c.ask(host) })
+		wg.Go(func() { s.byHost[i], s.reasons[i] = c.ask(host) })
 	}
 	wg.Wait()
 	for i, m := range s.byHost {
 		if m != nil {
 			s.members = append(s.members, m)
-		} else if s.silent == nil {
-			s.silent = fmt.Errorf("%s does not answer (%w)", hosts[i], errs[i])
+		} else {
+			s.reasons[i] = fmt.Errorf("%s does not answer (%w)", hosts[i], s.reasons[i])
+			s.silent = cmp.Or(s.silent, s.reasons[i])
 		}
 	}
 	return s
@@ -184,29 +187,37 @@ func (m *member) owned() slot.Set {
 	return all
 }
 
-// absent returns the nodes of which a member knows and which have not answered, each as the member sees it that has heard most.
+// absent returns the nodes of which a member knows and which have not answered, each with all that the members know of it: a
+// member that has only heard of a node from others knows neither its name nor its slots.
 func (s *survey) absent() (nodes []*plan.Node) {
 	for _, m := range s.members {
 		for i := range m.others {
-			n := &m.others[i]
-			at := slices.IndexFunc(nodes, func(other *plan.Node) bool { return other.ID == n.ID })
-			switch {
-			case s.byID(n.ID) != nil:
-			case at < 0:
-				nodes = append(nodes, n)
-			case n.Slots.Len() > nodes[at].Slots.Len():
-				nodes[at] = n
+			seen := &m.others[i]
+			if s.byID(seen.ID) != nil {
+				continue
+			}
+			at := slices.IndexFunc(nodes, func(n *plan.Node) bool { return n.ID == seen.ID })
+			if at < 0 {
+				at, nodes = len(nodes), append(nodes, &plan.Node{ID: seen.ID})
+			}
+			n := nodes[at]
+			n.Hostname, n.MasterID, n.Flags = cmp.Or(n.Hostname, seen.Hostname), cmp.Or(n.MasterID, seen.MasterID), append(n.Flags, seen.Flags...)
+			if seen.Slots.Len() > n.Slots.Len() {
+				n.Slots = seen.Slots
 			}
 		}
 	}
 	return nodes
 }
 
+// failed reports whether a node is thought to be down.
+func failed(n *plan.Node) bool { return n.Is("fail") || n.Is("fail?") || n.Is("noaddr") }
+
 // replaced reports whether the host of an absent node now has another node. So the absent one never comes back. A node of
 // Redis announces no host name: it is replaced if it has failed and all hosts have answered.
 func (s *survey) replaced(n *plan.Node) bool {
 	if n.Hostname == "" {
-		return s.silent == nil && (n.Is("fail") || n.Is("fail?") || n.Is("noaddr"))
+		return s.silent == nil && failed(n)
 	}
 	return slices.ContainsFunc(s.members, func(m *member) bool { return m.Hostname == n.Hostname })
 }

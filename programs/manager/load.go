@@ -18,36 +18,6 @@ const (
 
 var measures = []string{bySlots, byKeys, byBytes, byRequests}
 
-// drain is the command of this name: it gives all slots of a master to the others.
-func (s *session) drain(words []string) error {
-	if err := s.openFrom(words[0]); err != nil {
-		return err
-	}
-	from, err := s.master(words[1], nil)
-	if err != nil {
-		return err
-	}
-	if err := s.mustBeSane(false, "draining"); err != nil {
-		return err
-	}
-	var others []*plan.Node
-	for _, m := range s.masters() {
-		if m != from && m.Slots.Len() > 0 {
-			others = append(others, &m.Node)
-		}
-	}
-	if len(others) == 0 {
-		return fmt.Errorf("[ERR] No other master serves slots.")
-	}
-	if err := s.carryTransfers(plan.Drain(&from.Node, others)); err != nil {
-		return err
-	}
-	if !s.dryRun {
-		s.good("[OK] Node %s has no slots.\n", from.address())
-	}
-	return nil
-}
-
 // finishMoves ends the moves of slots that an earlier command has begun.
 func (s *session) finishMoves() error {
 	open := s.openSlots()

@@ -128,7 +128,7 @@ func (s *Spec) script(scratch string) string {
 	lines := []string{
 		"mount -t tmpfs tmpfs " + quoted(scratch), "cd " + quoted(scratch), "mkdir upper work root",
 		"mount -t overlay overlay -o " + quoted("lowerdir="+s.Image.Root+",upperdir=upper,workdir=work") + " root",
-		"mkdir root/proc", "mount -t proc proc root/proc", "echo " + quoted(s.Host.Name) + " >/proc/sys/kernel/hostname",
+		"mkdir -p root/proc", "mount -t proc proc root/proc", "echo " + quoted(s.Host.Name) + " >/proc/sys/kernel/hostname",
 	}
 	mounts := slices.Concat([]Mount{
 		{From: "/dev/null", To: "/dev/null"}, {From: s.Host.dir + "/shm", To: "/dev/shm"},
@@ -184,13 +184,24 @@ func (c *Container) Exec(ctx context.Context, words ...string) (string, error) {
 	if !c.Alive() {
 		return "", os.ErrProcessDone
 	}
-	cmd := exec.CommandContext(ctx, "nsenter", append([]string{
+	cmd := exec.Command("nsenter", append([]string{
 		"--target", strconv.Itoa(c.cmd.Process.Pid), "--mount", "--net", "--pid", "--uts", "--root", "--wd",
 		"--setgid", strconv.Itoa(c.spec.Group), "--setuid", strconv.Itoa(c.spec.User), "--",
 	}, words...)...)
-	cmd.Env, cmd.WaitDelay = slices.Concat(c.spec.Image.Env, c.spec.Env), 100*time.Millisecond
-	out, err := cmd.CombinedOutput()
-	return strings.TrimSuffix(string(out), "\n"), err
+	cmd.Env = slices.Concat(c.spec.Image.Env, c.spec.Env)
+	var out []byte
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		out, err = cmd.CombinedOutput()
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return strings.TrimSuffix(string(out), "\n"), err
+	case <-ctx.Done(): // nsenter is not killed: nobody would wait for its child, and the container could never end
+		return "", ctx.Err()
+	}
 }
 
 // Signal sends a signal to the container's process, unless that has ended.

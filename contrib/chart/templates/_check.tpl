@@ -1,0 +1,125 @@
+{{/*
+Compares the values with the chart's defaults, so that no value is ignored without a word. defaults.yaml is a link to
+values.yaml, which templates cannot read.
+*/}}
+
+{{/* Adds to .found.changed the paths of values that differ from their defaults, and to .found.unknown those without a default. */}}
+{{- define "kvorum.compare" -}}
+{{- range $key, $value := .values -}}
+  {{- $path := print $.prefix $key -}}
+  {{- $known := hasKey $.defaults $key -}}
+  {{- $default := get $.defaults $key -}}
+  {{- if and (not $known) (or (empty $value) (and (eq $.prefix "global.") (ne $key "redis"))) -}}
+    {{- /* An empty value asks for nothing, and global values may be meant for other charts. */ -}}
+  {{- else if and (not $known) (kindIs "map" $value) -}}
+    {{- if or (not (hasKey $value "enabled")) $value.enabled $value.create -}}
+      {{- include "kvorum.compare" (dict "values" $value "defaults" dict "prefix" (print $path ".") "found" $.found "open" $.open) -}}
+    {{- end -}}
+  {{- else if not $known -}}
+    {{- $_ := set $.found.unknown $path $value -}}
+  {{- else if and (kindIs "map" $value) (kindIs "map" $default) $default (not (regexMatch $.open $path)) -}}
+    {{- include "kvorum.compare" (dict "values" $value "defaults" $default "prefix" (print $path ".") "found" $.found "open" $.open) -}}
+  {{- else if and (or $value $default) (ne (toJson $value) (toJson $default)) -}}
+    {{- $_ := set $.found.changed $path $value -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Stops at values that ask for something that this chart does not do. Prints a line for each value without effect. */}}
+{{- define "kvorum.check" -}}
+{{- $v := .Values -}}
+{{- $kind := include "kvorum.kind" . -}}
+{{- $foreign := .Files.Get "foreign.yaml" | fromYaml -}}
+{{- $found := dict "unknown" dict "changed" dict -}}
+{{- $wrong := list -}}
+{{- /* A chart that has this one as a dependency switches it on with "enabled". */ -}}
+{{- include "kvorum.compare" (dict "values" (omit $v "enabled") "defaults" (.Files.Get "defaults.yaml" | fromYaml) "prefix" "" "found" $found "open" (printf "^(%s)$" $foreign.open)) -}}
+{{- range $path, $value := $found.unknown -}}
+  {{- $reason := "" -}}
+  {{- range $pattern, $text := $foreign.needless -}}
+    {{- if regexMatch (printf "^(%s)$" $pattern) $path }}{{ $reason = $text }}{{ end -}}
+  {{- end -}}
+  {{- range $v.ignoredValues -}}
+    {{- if hasPrefix (print . ".") (print $path ".") }}{{ $reason = "ignoredValues names it" }}{{ end -}}
+  {{- end -}}
+  {{- if and (hasKey $foreign.fixed $path) (eq (toString $value) (toString (get $foreign.fixed $path))) -}}
+  {{- else if $reason }}
+  {{ $path }}: {{ $reason }}
+  {{- else if hasKey $foreign.fixed $path -}}
+    {{- $wrong = append $wrong (printf "%s can only be %v" $path (get $foreign.fixed $path)) -}}
+  {{- else -}}
+    {{- $wrong = append $wrong (printf "%s has no meaning in this chart: remove it, or name it in ignoredValues" $path) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $path, $_ := $found.changed -}}
+  {{- $kinds := "" -}}
+  {{- range $names, $pattern := $foreign.only -}}
+    {{- if and (regexMatch (printf "^(%s)$" $pattern) $path) (not (has $kind (splitList " " $names))) }}{{ $kinds = $names }}{{ end -}}
+  {{- end -}}
+  {{- if and (eq $kinds "cluster") (not (has $path $v.ignoredValues)) -}}
+    {{- $wrong = append $wrong (printf "%s is a value of clusters: set architecture=cluster, remove the value, or name it in ignoredValues" $path) -}}
+  {{- else if and $kinds (eq $kind "cluster") (hasPrefix "auth." $path) (not (has $path $v.ignoredValues)) -}}
+    {{- $wrong = append $wrong (printf "%s is no value of clusters, which have usePassword, password and existingSecret" $path) -}}
+  {{- else if $kinds }}
+  {{ $path }}: it does not count for a deployment of the kind {{ $kind }}
+  {{- end -}}
+{{- end -}}
+{{- $wrong = concat $wrong (include "kvorum.mistakes" . | trim | splitList "\n" | compact) -}}
+{{- if $wrong -}}
+  {{- fail (printf "\n\nThese values cannot be used:\n  %s\n" (join "\n  " $wrong)) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Prints a line for each combination of values that cannot work. */}}
+{{- define "kvorum.mistakes" -}}
+{{- $v := .Values -}}
+{{- $kind := include "kvorum.kind" . -}}
+{{- if not (has $v.architecture (list "standalone" "replication" "cluster")) }}
+architecture must be standalone, replication or cluster
+{{- end -}}
+{{- if and $v.sentinel.enabled (ne $v.architecture "replication") }}
+sentinel.enabled needs architecture=replication
+{{- end -}}
+{{- if regexMatch "(^|/)(bitnami[a-z]*/|(redis|valkey)$)" $v.image.repository }}
+image.repository names an image of another server: remove the values under image, or name the place of kvorum's image
+{{- end -}}
+{{- if eq (toString $v.auth.usePasswordFileFromSecret) "false" }}
+auth.usePasswordFileFromSecret can only be true
+{{- end -}}
+{{- if eq (toString $v.useHostnames) "false" }}
+useHostnames can only be true, because the addresses of pods change
+{{- end -}}
+{{- if and $v.tls.enabled (not (or $v.tls.autoGenerated $v.tls.existingSecret $v.tls.certificatesSecret)) }}
+tls.enabled needs tls.existingSecret or tls.autoGenerated
+{{- end -}}
+{{- if or (lt (int $v.maxmemoryPercent) 0) (gt (int $v.maxmemoryPercent) 100) (not (regexMatch "^[0-9]+$" (toString $v.maxmemoryPercent))) }}
+maxmemoryPercent must be a number from 0 to 100
+{{- end -}}
+{{- if regexMatch "(?m)^\\s*loadmodule " (include "kvorum.files" . | fromYaml | values | join "\n") }}
+the configuration has a line loadmodule, and kvorum loads no modules
+{{- end -}}
+{{- if eq $kind "sentinel" -}}
+  {{- if $v.existingConfigmap }}
+existingConfigmap cannot be used with Sentinels: put its lines into commonConfiguration, replica.configuration and sentinel.configuration
+  {{- end -}}
+  {{- if and (int $v.replica.replicaCount) (gt (int $v.sentinel.quorum) (int $v.replica.replicaCount)) }}
+sentinel.quorum is larger than replica.replicaCount, so no master would ever be replaced
+  {{- end -}}
+{{- end -}}
+{{- if and $v.replica.persistence.existingClaim (has $kind (list "replication" "sentinel")) (gt (int $v.replica.replicaCount) 1) }}
+replica.persistence.existingClaim would give one volume to several servers
+{{- end -}}
+{{- if eq $kind "cluster" -}}
+  {{- if lt (div (int $v.cluster.nodes) (add1 (int $v.cluster.replicas))) 3 }}
+a cluster needs 3 masters: with cluster.replicas={{ $v.cluster.replicas }}, cluster.nodes must be {{ mul 3 (add1 (int $v.cluster.replicas)) }} at least
+  {{- end -}}
+  {{- if ne $v.redis.podManagementPolicy "Parallel" }}
+redis.podManagementPolicy must be Parallel: no node is ready before the others run
+  {{- end -}}
+{{- else if .Release.IsUpgrade -}}
+  {{- $asCluster := dict "Values" (set (deepCopy (pick $v "nameOverride" "fullnameOverride")) "architecture" "cluster") "Chart" .Chart "Release" .Release -}}
+  {{- if lookup "apps/v1" "StatefulSet" (include "kvorum.namespace" .) (include "kvorum.fullname" $asCluster) }}
+this release is a cluster: set architecture=cluster
+  {{- end -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,198 @@
+{{/* The containers of the stateful sets. Each takes (list ROOT SET). What they decide at their start is in `kvorum pod`. */}}
+
+{{- define "kvorum.server" -}}
+{{- $root := first . -}}
+{{- $set := last . -}}
+{{- $v := $root.Values -}}
+{{- $port := int $set.pod.containerPorts.redis -}}
+- name: {{ eq $set.role "cluster" | ternary (include "kvorum.fullname" $root) "redis" }}
+  {{- include "kvorum.image" $root | nindent 2 }}
+  {{- include "kvorum.security" (list $root $set.own.containerSecurityContext) | nindent 2 }}
+  command: [kvorum, pod, {{ $set.role }}]
+  args:
+    - --dir
+    - {{ $set.own.persistence.path | quote }}
+    {{- range list $set.file "redis.conf" | compact }}
+    - --include
+    - /opt/bitnami/redis/mounted-etc/{{ . }}
+    {{- end }}
+    {{- if eq $set.role "cluster" }}
+    - --cluster-port
+    - {{ int $set.pod.containerPorts.bus | quote }}
+    {{- end }}
+    {{- if $v.metrics.enabled }}
+    - --metrics-port
+    - {{ int $v.metrics.containerPorts.http | quote }}
+    {{- end }}
+    {{- range $set.pod.extraFlags }}
+    - {{ toString . | quote }}
+    {{- end }}
+  ports:
+    - {name: {{ eq $set.role "cluster" | ternary "tcp-redis" "redis" }}, containerPort: {{ $port }}}
+    {{- if eq $set.role "cluster" }}
+    - {name: tcp-redis-bus, containerPort: {{ int $set.pod.containerPorts.bus }}}
+    {{- end }}
+    {{- if $v.metrics.enabled }}
+    - {name: metrics, containerPort: {{ int $v.metrics.containerPorts.http }}}
+    {{- end }}
+  {{- include "kvorum.probes" (list $root $set.pod "ready") | indent 2 }}
+  {{- include "kvorum.resources" (list $set.pod "256Mi" "512Mi") | nindent 2 }}
+  {{- with $set.pod.lifecycleHooks }}
+  lifecycle: {{- include "kvorum.render" (list $root .) | nindent 4 }}
+  {{- end }}
+  volumeMounts:
+    {{- include "kvorum.dataMount" $set | nindent 4 }}
+    - {name: config, mountPath: /opt/bitnami/redis/mounted-etc, readOnly: true}
+    {{- include "kvorum.commonMounts" $root | nindent 4 }}
+    {{- with $set.pod.extraVolumeMounts }}{{ include "kvorum.render" (list $root .) | nindent 4 }}{{ end }}
+  env:
+    - name: KVORUM_MEMORY_LIMIT
+      valueFrom:
+        resourceFieldRef: {resource: limits.memory, divisor: "1"}
+    - name: KVORUM_PROCESSORS
+      valueFrom:
+        resourceFieldRef: {resource: requests.cpu, divisor: "1"}
+    {{- include "kvorum.commonEnv" (list $root $set "server") | indent 4 }}
+    {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
+    {{- include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}
+    {{- $env := list "REDIS_PORT_NUMBER" $port "REDIS_TLS_PORT_NUMBER" $port "KVORUM_MAXMEMORY_PERCENT" (int $v.maxmemoryPercent) -}}
+    {{- if eq $set.role "master" -}}
+      {{- $env = concat $env (list "KVORUM_REPLICA_PORT" (int $v.replica.containerPorts.redis) "KVORUM_EMPTY_WAIT_SECONDS" (int $v.emptyMasterWaitSeconds)) -}}
+    {{- else if eq $set.role "replica" -}}
+      {{- $name := include "kvorum.fullname" $root -}}
+      {{- $env = concat $env (list "KVORUM_MASTER" (printf "%s-master-0.%s-headless.%s" $name $name (include "kvorum.domain" $root))
+            "KVORUM_MASTER_PORT" (int $v.master.containerPorts.redis)) -}}
+    {{- else if eq $set.role "node" -}}
+      {{- $env = concat $env (list "KVORUM_MASTER_NAME" $v.sentinel.masterSet "KVORUM_SENTINEL_PORT" (int $v.sentinel.containerPorts.sentinel)
+            "KVORUM_EMPTY_WAIT_SECONDS" (int $v.emptyMasterWaitSeconds)) -}}
+    {{- else -}}
+      {{- include "kvorum.sizeEnv" (list $root "KVORUM_CLUSTER_REPLICAS" "replicas") | indent 4 }}
+      {{- include "kvorum.sizeEnv" (list $root "KVORUM_CLUSTER_CREATE" "create") | indent 4 }}
+      {{- $env = concat $env (list "REDIS_AOF_ENABLED" $set.pod.useAOFPersistence) -}}
+    {{- end -}}
+    {{- include "kvorum.env" $env | indent 4 }}
+  {{- include "kvorum.extraEnv" (list $root $set.pod) | indent 2 }}
+{{- end -}}
+
+{{/* (SET): the mount of the data volume. */}}
+{{- define "kvorum.dataMount" -}}
+- name: redis-data
+  mountPath: {{ .own.persistence.path | quote }}
+  {{- with .own.persistence.subPath }}
+  subPath: {{ quote . }}
+  {{- else with .own.persistence.subPathExpr }}
+  subPathExpr: {{ quote . }}
+  {{- end }}
+{{- end -}}
+
+{{- define "kvorum.sentinel" -}}
+{{- $root := first . -}}
+{{- $set := last . -}}
+{{- $v := $root.Values.sentinel -}}
+{{- $metrics := $root.Values.metrics -}}
+{{- $port := int $v.containerPorts.sentinel -}}
+- name: sentinel
+  {{- include "kvorum.image" $root | nindent 2 }}
+  {{- include "kvorum.security" (list $root $v.containerSecurityContext) | nindent 2 }}
+  command: [kvorum, pod, sentinel]
+  args:
+    - /opt/bitnami/redis-sentinel/mounted-etc/sentinel.conf
+    {{- if $metrics.enabled }}
+    - --metrics-port
+    - {{ add $metrics.containerPorts.http 1 | quote }}
+    {{- end }}
+  ports:
+    - {name: redis-sentinel, containerPort: {{ $port }}}
+    {{- if $metrics.enabled }}
+    - {name: sentinel-metric, containerPort: {{ add $metrics.containerPorts.http 1 }}}
+    {{- end }}
+  {{- include "kvorum.probes" (list $root $v "ready") | indent 2 }}
+  {{- include "kvorum.resources" (list $v "64Mi" "192Mi") | nindent 2 }}
+  lifecycle:
+    preStop:
+      exec:
+        command: [kvorum, pod, outlive, "0"]
+  volumeMounts:
+    {{- if $v.persistence.enabled }}
+    - {name: sentinel-data, mountPath: /opt/bitnami/redis-sentinel/etc}
+    {{- else }}
+    {{- include "kvorum.dataMount" $set | nindent 4 }}
+    {{- end }}
+    - {name: config, mountPath: /opt/bitnami/redis-sentinel/mounted-etc, readOnly: true}
+    {{- include "kvorum.commonMounts" $root | nindent 4 }}
+    {{- with $v.extraVolumeMounts }}{{ include "kvorum.render" (list $root .) | nindent 4 }}{{ end }}
+  env:
+    {{- include "kvorum.commonEnv" (list $root $set "sentinel") | indent 4 }}
+    {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
+    {{- include "kvorum.passwordEnv" (list $root "REDIS_MASTER_PASSWORD") | indent 4 }}
+    {{- if $root.Values.auth.sentinel }}{{ include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}{{ end }}
+    {{- include "kvorum.env" (list "REDIS_TLS_PORT_NUMBER" $port "KVORUM_SENTINEL_PORT" $port
+          "KVORUM_MASTER_NAME" $v.masterSet "KVORUM_QUORUM" (int $v.quorum)
+          "KVORUM_SENTINEL_STATE" (print ($v.persistence.enabled | ternary "/opt/bitnami/redis-sentinel/etc" $set.own.persistence.path) "/sentinel.state")) | indent 4 }}
+  {{- include "kvorum.extraEnv" (list $root $v) | indent 2 }}
+{{- end -}}
+
+{{- define "kvorum.proxy" -}}
+{{- $root := first . -}}
+{{- $set := last . -}}
+{{- $v := $root.Values.sentinel -}}
+{{- $metrics := $root.Values.metrics -}}
+- name: proxy
+  {{- include "kvorum.image" $root | nindent 2 }}
+  {{- include "kvorum.security" (list $root $v.containerSecurityContext) | nindent 2 }}
+  command: [kvorum, pod, proxy]
+  {{- if $metrics.enabled }}
+  args: [--metrics-port, {{ add $metrics.containerPorts.http 2 | quote }}]
+  {{- end }}
+  ports:
+    - {name: proxy, containerPort: {{ int $v.proxy.containerPort }}}
+    {{- if $metrics.enabled }}
+    - {name: proxy-metrics, containerPort: {{ add $metrics.containerPorts.http 2 }}}
+    {{- end }}
+  {{- include "kvorum.probes" (list $root (pick $v "startupProbe" "livenessProbe" "readinessProbe") "live") | indent 2 }}
+  {{- include "kvorum.resources" (list $v.proxy "64Mi" "256Mi") | nindent 2 }}
+  lifecycle:
+    preStop:
+      exec:
+        command: [kvorum, pod, outlive, "3"]
+  volumeMounts: {{- include "kvorum.commonMounts" $root | nindent 4 }}
+  env:
+    - name: KVORUM_POD_IP
+      valueFrom:
+        fieldRef: {fieldPath: status.podIP}
+    - name: KVORUM_PROCESSORS
+      valueFrom:
+        resourceFieldRef: {resource: requests.cpu, divisor: "1"}
+    {{- include "kvorum.commonEnv" (list $root $set "proxy") | indent 4 }}
+    {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
+    {{- include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}
+    {{- include "kvorum.env" (list "KVORUM_MASTER_NAME" $v.masterSet "KVORUM_SENTINEL_PORT" (int $v.containerPorts.sentinel)
+          "KVORUM_PROXY_PORT" (int $v.proxy.containerPort) "KVORUM_PROXY_TIMEOUT" (int $v.proxy.timeoutMilliseconds)
+          "KVORUM_SENTINELS_WANT_PASSWORD" ($root.Values.auth.sentinel | ternary "yes" "") "KVORUM_SERVER_USERS" ($root.Values.auth.acl.enabled | ternary "yes" "")) | indent 4 }}
+{{- end -}}
+
+{{/* (list ROOT NAME COMPONENT PERSISTENCE): a template of claims. An upgrade must not change anything in it. */}}
+{{- define "kvorum.claim" -}}
+{{- $root := first . -}}
+{{- $p := last . -}}
+{{- $component := index . 2 -}}
+{{- $selector := include "kvorum.selector" (list $root $component dict) -}}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata:
+    name: {{ index . 1 }}
+    labels: {{- include "kvorum.merged" (list $root (empty $component | ternary $p.labels dict) $selector) | nindent 6 }}
+    {{- include "kvorum.fields" (list $root $p "annotations") | indent 4 }}
+  spec:
+    accessModes: {{ toJson $p.accessModes }}
+    resources:
+      requests:
+        storage: {{ quote $p.size }}
+    {{- with $root.Values.global.storageClass | default $p.storageClass | default $root.Values.global.defaultStorageClass }}
+    storageClassName: {{ eq . "-" | ternary "" . | quote }}
+    {{- end }}
+    {{- include "kvorum.fields" (list $root $p "selector" "dataSource") | indent 4 }}
+    {{- if or $p.matchLabels $p.matchExpressions }}
+    selector: {{- include "kvorum.fields" (list $root $p "matchLabels" "matchExpressions") | indent 6 }}
+    {{- end }}
+{{- end -}}

@@ -1,0 +1,52 @@
+package manager
+
+import (
+	"fmt"
+	"slices"
+
+	"kvorum/programs/manager/plan"
+)
+
+// drain is the command of this name: it gives all slots of some masters to the others. No slot moves twice.
+func (s *session) drain(words []string) error {
+	if err := s.openFrom(words[0]); err != nil {
+		return err
+	}
+	var drained []*node
+	for _, id := range words[1:] {
+		n, err := s.master(id, nil)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(drained, n) {
+			drained = append(drained, n)
+		}
+	}
+	if err := s.mustBeSane(false, "draining"); err != nil {
+		return err
+	}
+	var others []*plan.Node
+	for _, m := range s.masters() {
+		if !slices.Contains(drained, m) && m.Slots.Len() > 0 {
+			others = append(others, &m.Node)
+		}
+	}
+	if len(others) == 0 {
+		return fmt.Errorf("[ERR] No other master serves slots.")
+	}
+	for _, from := range drained {
+		if err := s.carryTransfers(plan.Drain(&from.Node, others)); err != nil {
+			return err
+		}
+		if s.dryRun {
+			continue
+		}
+		s.good("[OK] Node %s has no slots.\n", from.address())
+		for _, other := range others { // the next plan begins with the slots that the others have now
+			if _, err := s.byID(other.ID).load(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package pod
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/programs/container"
+	"kvorum/programs/gather"
+	"kvorum/programs/health"
+)
+
+// gapMax is how many pods in a row may be missing before the search for further pods of a set ends.
+const gapMax = 8
+
+// cluster returns what the cluster of the set is to be.
+func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
+	return &gather.Cluster{
+		Hosts: p.hosts(), Access: a, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
+		Log: log, Announced: true,
+	}
+}
+
+// clusterNode is the role cluster. The node is not ready until it has its place in the cluster.
+func (p *set) clusterNode(s *container.Setup) error {
+	if err := p.dataServer(s); err != nil {
+		return err
+	}
+	s.Add("cluster-enabled", "yes")
+	s.Add("cluster-announce-hostname", p.own())
+	s.Default("shutdown-on-sigterm", "failover")
+	c, index := p.cluster(s.Access(), s.Log), p.index()
+	if index < 0 {
+		return fmt.Errorf("the pod %s is not one of the set %s", p.pod, p.name)
+	}
+	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
+		return err
+	}
+	note := health.NoteOf(s.Config)
+	note.Joining = true
+	s.Then(note, func() {
+		c.Join(index)
+		note.Joining = false
+		if err := note.Leave(); err != nil {
+			s.Log.Warningf("The pod cannot become ready: %v", err)
+		}
+		c.Tend(index)
+	})
+	return nil
+}
+
+// resize is the roles shrink and resize. Before an upgrade it does nothing unless pods are to go, so that an upgrade can repair
+// a cluster that is down.
+func (p *set) resize(beforeUpgrade bool) error {
+	log := logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice})
+	c := p.cluster(p.access(), log)
+	deadline := time.Now().Add(time.Duration(p.number("KVORUM_RESIZE_SECONDS")) * time.Second)
+	if err := cmp.Or(p.err, c.Check()); err != nil {
+		return err
+	}
+	var leaving []string
+	for i, missing := p.size, 0; beforeUpgrade && missing < gapMax; i++ {
+		if _, err := net.LookupHost(p.host(i)); err != nil {
+			missing++
+		} else {
+			leaving, missing = append(leaving, p.host(i)), 0
+		}
+	}
+	if beforeUpgrade && len(leaving) == 0 {
+		log.Noticef("No pod leaves the cluster.")
+		return nil
+	}
+	if err := c.Resize(leaving, deadline); err != nil {
+		return err
+	}
+	log.Noticef("The cluster has its %d nodes.", p.size)
+	return nil
+}

@@ -1,0 +1,63 @@
+package pod
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"kvorum/client"
+)
+
+func replicaWith(host string, keys, offset int) server {
+	info := client.Info{"role": "slave", "master_repl_offset": strconv.Itoa(offset)}
+	if keys > 0 {
+		info["db0"] = "keys=" + strconv.Itoa(keys) + ",expires=0"
+	}
+	return server{host, info}
+}
+
+// outcome names a choice in one word.
+func outcome(c choice) string {
+	switch {
+	case c.follow != nil:
+		return "follow " + c.follow.master
+	case c.fetch != "":
+		return "fetch " + c.fetch
+	case c.replaceBy != nil:
+		return "failover"
+	case c.needsPods:
+		return "wait, ready"
+	case c.wait != "":
+		return "wait"
+	}
+	return "master"
+}
+
+// The pod is a, of three. A wrong "master" would lose writes, and a wait that is not ready would keep the next pod from starting.
+func TestPodAmongSentinelsIsMasterOnlyWithMajorityAndData(t *testing.T) {
+	me, silent := opinion{master: "a"}, server{host: "c"}
+	empty, full := replicaWith("b", 0, 900), replicaWith("b", 5, 100)
+	for _, row := range []struct {
+		sight sight
+		want  string
+	}{
+		{sight{hasData: true}, "wait, ready"},
+		{sight{hasData: true, opinions: []opinion{me}, waited: time.Hour}, "wait, ready"},
+		{sight{hasData: true, opinions: []opinion{me, me}}, "master"},
+		{sight{hasData: true, opinions: []opinion{{master: "b", epoch: 1}, me, me}}, "follow b"},
+		{sight{hasData: true, opinions: []opinion{me, {master: "a", failingOver: true}}}, "wait"},
+		{sight{hasData: true, opinions: []opinion{me, me}, servers: []server{{"b", client.Info{"role": "master"}}}}, "wait"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, empty}}, "master"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}}, "wait, ready"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}, waited: time.Hour}, "master"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, {"c", client.Info{"loading": "1"}}}, waited: time.Hour}, "wait"},
+		{sight{opinions: []opinion{me, me}, servers: []server{full, silent}, waited: othersWait}, "fetch b"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, full, replicaWith("c", 1, 200)}}, "fetch c"},
+		{sight{opinions: []opinion{me, {master: "a", working: []string{"b"}}}, servers: []server{full}}, "failover"},
+	} {
+		row.sight.own, row.sight.pods, row.sight.emptyWait = "a", 3, time.Minute
+		if have := outcome(row.sight.choose()); have != row.want {
+			t.Errorf("%+v: have %q, want %q", row.sight, have, row.want)
+		}
+	}
+}

@@ -1,0 +1,178 @@
+package chart
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+)
+
+// everyOption has values for the pods of a set, as they stand under master, replica or redis.
+const everyOption = `{
+  podLabels: {team: "{{ .Release.Name }}"}, podAnnotations: {a: b}, annotations: {c: d}, priorityClassName: high, schedulerName: own,
+  nodeSelector: {disk: ssd}, tolerations: [{key: k, operator: Exists}], podAntiAffinityPreset: hard, podAffinityPreset: soft,
+  nodeAffinityPreset: {type: hard, key: zone, values: [a]}, hostAliases: [{ip: 10.0.0.1, hostnames: [h]}], dnsPolicy: ClusterFirst,
+  extraEnvVars: [{name: A, value: b}], resourcesPreset: large, minReadySeconds: 3,
+  extraVolumes: [{name: more, emptyDir: {}}], extraVolumeMounts: [{name: more, mountPath: /more}], extraPodSpec: {runtimeClassName: r},
+  sidecars: [{name: side, image: i}], initContainers: [{name: first, image: i}], livenessProbe: {periodSeconds: 7}, startupProbe: {enabled: false},
+  customReadinessProbe: {tcpSocket: {port: 6379}}, lifecycleHooks: {postStart: {exec: {command: [x]}}}, containerPorts: {redis: 7000}}`
+
+const (
+	storage = "{size: 1Gi, storageClass: fast, annotations: {a: b}, labels: {l: m}, accessModes: [ReadWriteOncePod], subPath: sub}"
+	forAll  = `{commonLabels: {owner: us}, commonAnnotations: {note: "1"}, global: {imagePullSecrets: [pull]}, networkPolicy: {allowExternal: false,
+	  allowExternalEgress: false, ingressNSMatchLabels: {a: b}}, tls: {enabled: true, existingSecret: own, certFilename: c, certKeyFilename: k, certCAFilename: a},
+	  metrics: {enabled: true, serviceMonitor: {enabled: true}, prometheusRule: {enabled: true, rules: [{alert: a, expr: up}]}}}`
+	outerService = "{type: LoadBalancer, nodePorts: {redis: '30001'}, loadBalancerSourceRanges: [10.0.0.0/8], annotations: {a: b}}"
+)
+
+// variants are values that Bitnami's charts take, too: redis-cluster if the name begins with "cluster".
+func variants() map[string][]string {
+	sets := []string{
+		forAll, "master: " + everyOption, "replica: " + everyOption, "master: {persistence: " + storage + ", service: " + outerService + "}",
+		"replica: {persistence: " + storage + ", podManagementPolicy: Parallel, pdb: {minAvailable: 50%}}", "auth: {password: pw}",
+		"master: {extraEnvVarsCM: cm, extraEnvVarsSecret: s}",
+	}
+	return map[string][]string{
+		"standalone":           {"architecture: standalone"},
+		"replication":          nil,
+		"sentinels":            {sentinels},
+		"cluster":              nil,
+		"replication, options": sets,
+		"replication, names":   {"{nameOverride: cache, auth: {existingSecret: s, existingSecretPasswordKey: k}, global: {storageClass: '-'}}"},
+		"replication, labels":  {"{fullnameOverride: store, commonLabels: {app.kubernetes.io/name: other}, master: {persistence: {enabled: false, medium: Memory}}}"},
+		"sentinels, options":   append(slices.Clone(sets), sentinels, "sentinel: {persistence: {enabled: true}, service: {createMaster: true}}", "rbac: {create: true}", "replica: {automountServiceAccountToken: true}"),
+		"cluster, options":     {forAll, "redis: " + everyOption, "persistence: " + storage, "persistence: {matchLabels: {a: b}}", "service: " + outerService, "password: p"},
+	}
+}
+
+func valuesOf(name string) []string {
+	values := variants()[name]
+	for i := range values {
+		values[i] = strings.ReplaceAll(values[i], "\t", "")
+	}
+	if strings.HasPrefix(name, "cluster") {
+		return append(values, cluster)
+	}
+	return values
+}
+
+func TestObjectsKeepKubernetesRulesAndAreTheSameEachTime(t *testing.T) {
+	for name := range variants() {
+		t.Run(name, func(t *testing.T) {
+			first, second := render(t, valuesOf(name)...), render(t, valuesOf(name)...)
+			for key, o := range first.objects {
+				if !reflect.DeepEqual(o, second.objects[key]) {
+					t.Errorf("%s differs between two renderings", key)
+				}
+			}
+		})
+	}
+}
+
+// What must not change is that of Bitnami's charts redis 23.1.1 and redis-cluster 13.0.5.
+func TestNamesAreThoseOfBitnami(t *testing.T) {
+	for name, want := range map[string][]string{
+		"standalone":  {"my-redis-master master /data", "my-redis-headless 6379", "my-redis-master 6379"},
+		"replication": {"my-redis-master master /data", "my-redis-replicas replica /data", "my-redis-headless 6379", "my-redis-master 6379", "my-redis-replicas 6379"},
+		"sentinels":   {"my-redis-node node /data", "my-redis 6379 26379", "my-redis-headless 6379 26379", "my-redis-master 6379"},
+		"cluster":     {"my-redis-cluster  /bitnami/redis/data", "my-redis-cluster 6379", "my-redis-cluster-headless 6379 16379"},
+	} {
+		var have []string
+		r := render(t, valuesOf(name)...)
+		for _, s := range every[apps.StatefulSet](r.objects) {
+			labels, claim := s.Spec.Selector.MatchLabels, s.Spec.VolumeClaimTemplates[0]
+			have = append(have, s.Name+" "+labels["app.kubernetes.io/component"]+" "+s.Spec.Template.Spec.Containers[0].VolumeMounts[0].MountPath)
+			if "my-"+labels["app.kubernetes.io/name"]+"-headless" != s.Spec.ServiceName || labels["app.kubernetes.io/instance"] != "my" ||
+				claim.Name != "redis-data" || !maps.Equal(claim.Labels, labels) || (s.Spec.PodManagementPolicy == apps.ParallelPodManagement) != (name == "cluster") {
+				t.Errorf("%s has the selector %v, the service %s and the claim %v", s.Name, labels, s.Spec.ServiceName, claim.ObjectMeta)
+			}
+		}
+		for _, s := range every[core.Service](r.objects) {
+			have = append(have, s.Name)
+			for _, port := range s.Spec.Ports {
+				have[len(have)-1] += fmt.Sprint(" ", port.Port)
+			}
+		}
+		if !slices.Equal(have, want) {
+			t.Errorf("%s:\nhave %q\nwant %q", name, have, want)
+		}
+	}
+}
+
+func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
+	dir := os.Getenv("BITNAMI_CHARTS")
+	if dir == "" {
+		t.Skip("BITNAMI_CHARTS does not name a folder with Bitnami's charts")
+	}
+	for name, values := range variants() {
+		t.Run(name, func(t *testing.T) {
+			theirs := dir + map[bool]string{true: "/redis-cluster", false: "/redis"}[strings.HasPrefix(name, "cluster")]
+			old, err := renderChart(theirs, valuesOf(name)[:len(values)]...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			// People often keep a copy of all values.
+			defaults, err := os.ReadFile(theirs + "/values.yaml")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, before := range []string{"", string(defaults)} {
+				now := render(t, slices.Concat([]string{before, "image: {registry: '', repository: kvorum}"}, valuesOf(name))...)
+				for key, o := range old.objects {
+					if now.objects[key] != nil {
+						for _, change := range forbidden(o, now.objects[key]) {
+							t.Error(change)
+						}
+					} else if kind, _, _ := strings.Cut(key, "/"); slices.Contains([]string{"StatefulSet", "Service", "PodDisruptionBudget"}, kind) {
+						t.Errorf("%s is gone", key)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestValuesWithoutMeaningAreReported(t *testing.T) {
+	for values, want := range map[string]string{
+		"master: {persistance: {size: 1Gi}}":                   "master.persistance.size has no meaning",
+		"master: {preExecCmds: [x]}":                           "master.preExecCmds has no meaning",
+		"volumePermissions: {enabled: true}":                   "volumePermissions.enabled has no meaning",
+		"master: {kind: Deployment}":                           "master.kind can only be StatefulSet",
+		"useHostnames: false":                                  "useHostnames can only be true",
+		"image: {repository: bitnamilegacy/redis}":             "image.repository names an image of another server",
+		"cluster: {nodes: 8}":                                  "set architecture=cluster",
+		"{architecture: cluster, auth: {password: p}}":         "auth.password is no value of clusters",
+		"{architecture: cluster, cluster: {nodes: 4}}":         "cluster.nodes must be 6 at least",
+		"{architecture: standalone, sentinel: {enabled: yes}}": "sentinel.enabled needs architecture=replication",
+		"commonConfiguration: loadmodule /m.so":                "kvorum loads no modules",
+		"architecture: ring":                                   "architecture must be",
+		"tls: {enabled: true}":                                 "tls.enabled needs",
+		"maxmemoryPercent: 75%":                                "maxmemoryPercent must be a number",
+		"master: {resourcesPreset: huge}":                      "resourcesPreset huge is none of",
+		"sentinel: {enabled: true, quorum: 4}":                 "sentinel.quorum is larger",
+	} {
+		if _, err := renderChart(ourChart, values); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: have %v, want %q", values, err, want)
+		}
+	}
+	for values, want := range map[string]string{
+		"{master: {preExecCmds: [x]}, ignoredValues: [master.preExecCmds]}": "master.preExecCmds: ignoredValues names it",
+		"metrics: {image: {tag: x}}":                                        "metrics.image.tag: one image has all programs",
+		"{architecture: standalone, replica: {replicaCount: 5}}":            "replica.replicaCount: it does not count",
+	} {
+		if notes := render(t, values).notes; !strings.Contains(notes, want) {
+			t.Errorf("%s: the notes lack %q:\n%s", values, want, notes)
+		}
+	}
+	for _, values := range []string{"", sentinels, cluster, "{volumePermissions: {enabled: false, image: {tag: x}}, global: {other: x}}"} {
+		if notes := render(t, values).notes; strings.Contains(notes, "no effect") {
+			t.Errorf("%s: %s", values, notes)
+		}
+	}
+}

@@ -1,0 +1,8 @@
+## Install
+#skip needs a Kubernetes; make chart-test plays the life of the pods
+## More or fewer pods
+#skip needs a Kubernetes; make chart-test plays the life of the pods
+## From Bitnami's charts
+#skip needs a Kubernetes; make chart-test plays the life of the pods
+## From other charts and operators
+#skip needs a Kubernetes; make chart-test plays the life of the pods
