@@ -18,7 +18,8 @@
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
-#   make move             a pool moves to a cluster while each process is killed at each step
+#   make move             a pool moves to a cluster while each process is killed at each step;
+#                         entries for Jodis in a real ZooKeeper and etcd
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            side by side with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
@@ -208,7 +209,8 @@ metrics:
 	@tools/deps.sh prometheus
 	KVORUM_PROMETHEUS=1 $(GO) test -count=1 $(HANGS) ./test/metrics
 
-move: deps
+move:
+	@tools/deps.sh coordinators
 	KVORUM_MOVES=all $(GO) test -count=1 -timeout 1800s -v ./test/move
 
 suite: suite-src build

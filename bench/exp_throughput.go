@@ -70,6 +70,7 @@ func scenarios() []*scenario {
 		proxyScenario(1, 1.4, 0.6),
 		proxyScenario(20, 3, 0.25),
 		proxyKeysScenario(),
+		proxySlotsScenario(),
 		proxyLatencyScenario(),
 		proxyIdleScenario(),
 		proxyUnreadScenario(),

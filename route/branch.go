@@ -23,7 +23,8 @@ type branch struct {
 
 	paused    map[*job]struct{} // jobs that wait for another layout
 	sweep     timer
-	databases int // every database below this number is known to exist
+	idleSweep timer // disconnects the idle clients of a proxy for Codis
+	databases int   // every database below this number is known to exist
 
 	channels channels
 	caches   caches
@@ -34,9 +35,11 @@ type branch struct {
 	hot      hotKeys
 	big      []bigKey
 
-	retired map[string]*hist.Histogram // by command: the latencies of the peers that were forgotten
-	counts  stats.Pool
-	ended   bool // the file does not have the pool any more
+	retired      map[string]*hist.Histogram // by command: the latencies of the peers that were forgotten
+	counts       stats.Pool
+	errorReplies int64 // errors that servers have replied
+	former       peer  // has the counters of the servers that the branch has forgotten
+	ended        bool  // the file does not have the pool any more
 }
 
 func newBranch(lp *loop, pool *Pool, l *layout) *branch {
@@ -48,7 +51,10 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b.nobody, b.sweep.fn = &peer{branch: b}, b.closeUnused
 	b.channels.init(b)
 	b.caches.init(b)
-	b.foreign["proxy"] = &foreignCommand{rule: lp.inspection}
+	b.idleSweep.fn = b.closeIdle
+	for name, r := range lp.ownRules {
+		b.foreign[name] = &foreignCommand{rule: r}
+	}
 	b.findPeers()
 	return b
 }
@@ -172,6 +178,7 @@ func (b *branch) closeUnused() {
 		}
 		if !p.inLayout && len(p.open) == 0 {
 			p.addLatencies(b.retired)
+			b.former.absorb(p)
 			delete(b.peers, s)
 		}
 		if len(p.open) > 0 {

@@ -187,6 +187,8 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 		if n := len(s.wrote); n == 0 || s.wrote[n-1] != k {
 			s.noteWrite(k)
 		}
+	} else if k == nil && place < 0 && o.Kind == Codis { // a job looks after the key's slot
+		again = max(again, order.IfNotDone)
 	}
 	return k, again, problem
 }
@@ -214,6 +216,9 @@ func (s *session) replicaLink(place int) *link {
 func (lp *loop) firstKey(r *rule, args [][]byte) []byte {
 	if r.first > 0 && r.first < len(args) {
 		return args[r.first]
+	}
+	if r.first > 0 && lp.proxy.forCodis {
+		return nil // Codis takes the empty key for one that is missing
 	}
 	if keys := lp.keysOf(r, args); len(keys) > 0 {
 		return keys[0]
@@ -298,7 +303,7 @@ func (s *session) toleratesApart(r *rule) bool {
 		return false
 	}
 	count, last := pool.apart.Add(1), pool.apartAt.Load()
-	if (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
+	if o.Kind != Codis && (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
 		pool.proxy.log.Warningf("Pool %s: %s names keys of several servers and went to the server of the first one, as with twemproxy (%d such commands so far). "+
 			"With a hash_tag, keys that belong together are on one server", pool.name, nameOf(r.spec), count)
 	}

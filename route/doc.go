@@ -11,7 +11,8 @@
 //	shared by all loops   Pool    its layout: which server has which keys    server   address, ejection
 //	of one loop           branch  its clients, subscriptions, waiting keys   peer     links, counters
 //
-// The keys of a pool can move to a cluster while clients go on (moving.go).
+// The keys of a pool can move to a cluster while clients go on (moving.go). A proxy can also be one of Codis: slottable.go has its
+// slots, codisclients.go its rules.
 //
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //

@@ -81,7 +81,7 @@ func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 	if o.Memcached {
 		return s.tellsVersion(ctx, o.patience())
 	}
-	conn, err := s.access.connect(ctx, s.address, o.patience())
+	conn, err := s.access.Connect(ctx, s.address, o.patience())
 	if err != nil {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"kvorum/resp"
+	"kvorum/route/codis"
 	"kvorum/route/order"
 )
 
@@ -25,6 +26,8 @@ type errand struct {
 
 	to     *peer // not nil: the node that a redirection has named
 	asking bool  // ASKING goes first
+
+	slot *codis.Slot // not nil: the errand is sent only while this is the state of its key's slot
 }
 
 // newErrand returns the errand for one request.
@@ -48,10 +51,17 @@ const hopsAtOnce = 3
 func (j *job) run(e *errand) []byte {
 	for try := 0; ; try++ {
 		tried, p := j.branch.layout, e.to
-		if p == nil {
-			p = j.branch.masterOf(e.key)
+		var reply []byte
+		var why refusal
+		if e.slot = tried.slotOf(e.key); e.slot != nil {
+			p, reply, why = j.attemptInSlot(e)
+		} else {
+			p = cmp.Or(p, j.branch.masterOf(e.key))
+			reply, why = j.attempt(e, p)
 		}
-		reply, why := j.attempt(e, p)
+		if why == outdated {
+			continue
+		}
 		if why == notRefused {
 			j.since = j.loop.now()
 			return reply
@@ -102,6 +112,9 @@ func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
 	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why
+	}
+	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
+		return nil, outdated
 	}
 	var q *order.Question
 	if e.own != nil {

@@ -104,7 +104,9 @@ func (lp *loop) addRule(r rule, spec *command.Spec) *rule {
 	if id < 0 {
 		id, lp.names = len(lp.names), append(lp.names, spec.Name)
 	}
-	r.describe(spec, id)
+	if r.describe(spec, id); lp.proxy.forCodis && !r.keyed {
+		r.first = 1 // Codis takes the first argument of a command that it does not know for the key
+	}
 	return &r
 }
 

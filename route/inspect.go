@@ -32,7 +32,7 @@ var proxyHelp = []string{
 
 // addInspection gives the loop the rule of PROXY, before the loop runs: a reload makes branches on another goroutine.
 func (lp *loop) addInspection() {
-	lp.inspection = lp.addRule(rule{way: inSteps, steps: (*job).inspect, guarded: true}, &command.Spec{Name: "proxy", Arity: -2})
+	lp.ownRules = map[string]*rule{"proxy": lp.addRule(rule{way: inSteps, steps: (*job).inspect, guarded: true}, &command.Spec{Name: "proxy", Arity: -2})}
 }
 
 // inspect serves PROXY.
@@ -46,6 +46,10 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 			w.Simple(line)
 		}
 	case name == "where" && len(args) == 3:
+		if s := j.branch.layout.slotOf(args[2]); s != nil && s.Master != "" {
+			w.BulkString(s.Master)
+			break
+		}
 		if j.awaitMasters(); j.branch.masterOf(args[2]).server == nil {
 			return j.branch.whyNobody()
 		}

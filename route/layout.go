@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/slot"
 
+	"kvorum/route/codis"
 	"kvorum/route/move"
 	"kvorum/route/place"
 	"kvorum/route/view"
@@ -15,7 +16,8 @@ import (
 type layout struct {
 	*setup
 	shards []shard
-	places *place.Map // without the ejected servers; nil for a cluster
+	places *place.Map // without the ejected servers; nil for a cluster and for Codis
+	codis  *slotTable // nil unless the pool is of the kind Codis
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	stamp  uint32     // checksum of the masters and their keys; the same in all proxies of a deployment
 	held   bool       // no key has a master until the entry of a move says where the keys are
@@ -36,17 +38,20 @@ func (a shard) equal(b shard) bool {
 var noSlots = make([]uint16, slot.Count)
 
 // placeOf returns a number that is the same for keys that one command may name together: the slot in a cluster, else the shard.
-// It is -1 if all servers are ejected.
+// It is -1 if all servers are ejected, or if the key's slot of Codis is locked, moving or offline.
 func (l *layout) placeOf(key []byte) int {
-	if l.places == nil {
-		return slot.Of(key)
+	switch {
+	case l.places != nil:
+		return l.places.Find(key)
+	case l.codis != nil:
+		return int(l.codis.places[codis.SlotOf(key)])
 	}
-	return l.places.Find(key)
+	return slot.Of(key)
 }
 
 // shardOf returns the shard of a place, -1 if it has none.
 func (l *layout) shardOf(place int) int {
-	if l.places == nil {
+	if l.slots != nil {
 		return int(l.slots[place]) - 1
 	}
 	return place
@@ -68,6 +73,10 @@ func (pool *Pool) lay() *layout {
 			}
 		}
 		return pool.servers[key]
+	}
+	if o.Kind == Codis {
+		l.stamp = crc32.ChecksumIEEE(l.laySlots(pool.slots, serverAt))
+		return l
 	}
 	var ejected []bool
 	var sum []byte

@@ -118,7 +118,7 @@ func (k *link) unreachable(why string) {
 		return
 	}
 	p := k.peer
-	b, a, reply := p.branch, &p.away, errorReply("no connection to server "+p.server.title+": "+why)
+	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError("no connection to server "+p.server.title+": "+why)
 	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
 		if a.reply == nil {
 			b.loop.proxy.log.Warningf("Pool %s: no connection to server %s: %s", b.pool.name, p.server.title, why)
@@ -225,7 +225,7 @@ func (k *link) closed() {
 	if k.kind.use <= heavy {
 		p.server.failed(k.begun)
 	}
-	k.end(errorReply("server " + p.server.title + " did not answer, the command may have been executed: " + k.problem))
+	k.end(p.branch.layout.options.serverError("server " + p.server.title + " did not answer, the command may have been executed: " + k.problem))
 }
 
 // serve passes replies on.
@@ -268,6 +268,7 @@ func (k *link) Refuses(reply []byte) bool {
 	p := k.peer
 	o, now := p.branch.layout.options, p.branch.loop.net.Now
 	why := refusalOf(reply, o)
+	p.branch.errorReplies++
 	if why == unable {
 		k.refused = true
 		p.fails(now)

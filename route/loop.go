@@ -17,7 +17,7 @@ type loop struct {
 	timed []*link  // links that are closed when a reply is late
 	names []string // names of the commands by rule.id
 
-	inspection *rule // the rule of PROXY
+	ownRules map[string]*rule // rules of the commands that only proxies have, by their names
 
 	request   resp.Request
 	limits    resp.Limits // limits of requests
@@ -67,7 +67,9 @@ func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		}
 		s := newSession(d.branches[l.ID], c)
 		c.Data = s
-		s.welcome()
+		if s.welcome(); s.layout.options.Codis != nil {
+			s.admitToCodis(s.layout.options.Codis)
+		}
 	case *link:
 		return d.opened(c)
 	case *arrival:

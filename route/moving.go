@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"kvorum/base/slot"
 
 	"kvorum/client"
+	"kvorum/route/codis"
 	"kvorum/route/move"
 	"kvorum/route/place"
 )
@@ -55,8 +57,8 @@ func (pool *Pool) watchMove() {
 	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
 	pool.refused.begin()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
-		Name: host + "/" + pool.listener.Addr(), Log: pool.proxy.log, Title: "Pool " + pool.name,
-		Store:   move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.connect(ctx, address, patience) }),
+		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
+		Store:   move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
 		Changed: func(e move.Entry) { pool.followEntry(ctx, e) },
 		Report:  pool.moveReport,
 		DialOld: func(name string) (*client.Conn, error) {
@@ -64,7 +66,7 @@ func (pool *Pool) watchMove() {
 			if address == "" {
 				return nil, errors.New("the pool has no such server")
 			}
-			return o.Access.connect(ctx, address, patience)
+			return o.Access.Connect(ctx, address, patience)
 		},
 	}))
 }
@@ -85,6 +87,9 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 		pool.change()
 	}
 	pool.mu.Unlock()
+	if e.InCluster { // a proxy for Codis needs no dashboard any more
+		pool.goOnline()
+	}
 	pool.proxy.log.Noticef("Pool %s: the entry of the move says %s", pool.name, e)
 	if e.Step == move.Closing {
 		limit, cancel := context.WithTimeout(ctx, e.Hold()/4)
@@ -109,7 +114,11 @@ func (pool *Pool) moveReport() move.Report {
 	r := pool.refused.report()
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	r.Placement = move.Placement(pool.given.options.Place, pool.given.options.DB)
+	if o := pool.given.options; o.Kind == Codis {
+		r.Placement = codis.Placement(pool.slots)
+	} else {
+		r.Placement = move.Placement(o.Place, o.DB)
+	}
 	return r
 }
 

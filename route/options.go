@@ -28,10 +28,11 @@ const (
 	Fixed     Kind = iota // the servers of PoolOptions.Place
 	Sentinels             // the masters that Sentinels know by the names of these servers
 	Cluster               // the cluster that these servers are nodes of
+	Codis                 // the slots that Codis's dashboard tells
 )
 
 // String returns the word that INFO shows.
-func (k Kind) String() string { return [...]string{"fixed", "sentinels", "cluster"}[k] }
+func (k Kind) String() string { return [...]string{"fixed", "sentinels", "cluster", "codis"}[k] }
 
 // Access is what a connection to a server or a Sentinel needs.
 type Access struct {
@@ -69,12 +70,20 @@ type PoolOptions struct {
 
 	Clients ClientOptions
 
-	Move *MoveOptions // nil unless the keys are going to move to a cluster, or have moved
+	Move  *MoveOptions  // nil unless the keys are going to move to a cluster, or have moved
+	Codis *CodisOptions // not nil: clients meet the rules of Codis, and the proxy has no other pool
 
 	Unused []string // directives of the file that have no effect, for the log
 
 	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
 	SlowlogMax int           // entries of the slow log
+}
+
+// CodisOptions are the limits for the clients of a proxy for Codis.
+type CodisOptions struct {
+	Databases  int
+	ClientsMax int
+	IdleMax    time.Duration // a client that sends nothing for so long is disconnected; 0: never
 }
 
 // MoveOptions name the cluster that the keys of a pool move to.
@@ -109,12 +118,14 @@ type Limits struct {
 // timeoutDefault is the Timeout of pools that follow their masters, and limits connecting in all pools without one.
 const timeoutDefault = 2 * time.Second
 
-// follows reports whether the masters of the pool may change.
-func (o *PoolOptions) follows() bool { return o.Kind != Fixed || o.Move != nil }
+// follows reports whether requests wait for the successor of a master that fails, and are sent again. Codis's proxies do not do this.
+func (o *PoolOptions) follows() bool {
+	return o.Kind == Sentinels || o.Kind == Cluster || o.Move != nil
+}
 
 // replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.
 func (o *PoolOptions) replyTimeout() int64 {
-	if o.Kind != Fixed && o.Timeout == 0 {
+	if (o.Kind == Sentinels || o.Kind == Cluster) && o.Timeout == 0 {
 		return int64(timeoutDefault)
 	}
 	return int64(o.Timeout)
@@ -126,4 +137,12 @@ func (o *PoolOptions) patience() time.Duration {
 		return o.Timeout
 	}
 	return max(o.Timeout, timeoutDefault)
+}
+
+// serverError returns the error reply for a request that a server has not answered.
+func (o *PoolOptions) serverError(text string) []byte {
+	if o.Codis != nil {
+		text = "handle response, backend conn failure, " + text
+	}
+	return errorReply(text)
 }

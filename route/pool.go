@@ -13,6 +13,7 @@ import (
 	"kvorum/client"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/route/codis"
 	"kvorum/route/move"
 	"kvorum/route/place"
 	"kvorum/route/view"
@@ -25,6 +26,10 @@ type Pool struct {
 	branches     []*branch // by netloop.Loop.ID
 	follower     atomic.Pointer[view.Follower]
 	certificates atomic.Pointer[tls.Config] // for the next client
+
+	clientCount atomic.Int64
+	online      chan struct{} // closed when a proxy for Codis accepts clients
+	onlineOnce  sync.Once
 
 	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
 	checksLinks atomic.Bool                  // a new link waits for a look at the entry of the move
@@ -41,6 +46,7 @@ type Pool struct {
 	listener   *netloop.Listener
 	view       *view.View            // what the follower has told last; nil before its first word
 	servers    map[serverKey]*server // the servers of the layout
+	slots      []*codis.Slot         // what Codis's dashboard has told; never changed, only replaced
 	layout     *layout
 	endFollow  context.CancelFunc // ends the follower and the questions to ejected servers
 	background context.Context    // ended by endFollow
@@ -57,7 +63,7 @@ type Pool struct {
 // setup is the options of a pool, checked, and what follows from them. It never changes.
 type setup struct {
 	options *PoolOptions
-	places  *place.Map // with all servers; nil for a cluster
+	places  *place.Map // with all servers; nil for a cluster and for Codis
 	users   *acl.Users // nil without an ACL file
 }
 
@@ -68,7 +74,7 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 	if o.Move != nil {
 		o.Move = &MoveOptions{o.Move.Nodes, o.Move.Access, o.Place.Tag == "{}"}
 	}
-	if o.Kind != Cluster {
+	if o.Kind == Fixed || o.Kind == Sentinels {
 		s.places, err = place.New(o.Place)
 	}
 	if c := &o.Clients; err == nil && c.Users != nil {
@@ -83,7 +89,10 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 
 // newPool returns a pool that neither listens nor follows its masters yet.
 func newPool(p *Proxy, s *setup) *Pool {
-	pool := &Pool{proxy: p, name: s.options.Name, given: s, setup: s, entryAwaited: s.options.Move != nil}
+	pool := &Pool{proxy: p, name: s.options.Name, given: s, setup: s, entryAwaited: s.options.Move != nil, online: make(chan struct{})}
+	if s.options.Kind == Codis {
+		pool.slots = offlineSlots()
+	}
 	pool.checksLinks.Store(pool.entryAwaited)
 	pool.layout = pool.lay()
 	for _, lp := range p.loops {
@@ -127,6 +136,7 @@ func (pool *Pool) start() {
 		Fixed:     fmt.Sprintf("has %d servers", len(o.Place.Servers)),
 		Sentinels: fmt.Sprintf("follows %d masters of Sentinels", len(o.Place.Servers)),
 		Cluster:   "follows a cluster",
+		Codis:     "serves the slots of Codis",
 	}
 	pool.proxy.log.Noticef("Pool %s listens on %s and %s", pool.name, pool.listener.Addr(), what[o.Kind])
 	pool.watchMove()
@@ -142,10 +152,10 @@ func (pool *Pool) follow() {
 	asked := view.Options{
 		Replicas: o.ReadReplicas, Log: pool.proxy.log, Title: "Pool " + pool.name,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
-			return o.Access.connect(ctx, address, o.patience())
+			return o.Access.Connect(ctx, address, o.patience())
 		},
 		DialSentinel: func(ctx context.Context, address string) (*client.Conn, error) {
-			return o.SentinelAccess.connect(ctx, address, o.patience())
+			return o.SentinelAccess.Connect(ctx, address, o.patience())
 		},
 		Changed: func(v *view.View) {
 			pool.mu.Lock()
@@ -165,7 +175,7 @@ func (pool *Pool) follow() {
 	case o.Kind == Sentinels:
 		asked.Known, asked.Seeds = asked.Seeds, o.Sentinels
 		pool.follower.Store(view.FollowSentinels(ctx, asked))
-	case o.ReadReplicas:
+	case o.ReadReplicas && o.Kind == Fixed:
 		pool.follower.Store(view.FollowServers(ctx, asked))
 	default:
 		pool.follower.Store(nil)
@@ -185,7 +195,7 @@ func (pool *Pool) hurry() {
 // change gives the event loops a new layout if it differs from theirs. pool.mu is held.
 func (pool *Pool) change() {
 	old, now := pool.layout, pool.lay()
-	if old.setup == now.setup && old.stamp == now.stamp && old.held == now.held && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
+	if old.setup == now.setup && old.stamp == now.stamp && old.held == now.held && now.codis == nil && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
 		return
 	}
 	pool.layout = now

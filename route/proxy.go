@@ -29,6 +29,9 @@ type Proxy struct {
 	context   context.Context
 	end       context.CancelFunc // ends what runs beside the event loops
 
+	forCodis bool   // the only pool has PoolOptions.Codis
+	name     string // what the proxy is called in the cluster of a move; "": its host and its address
+
 	node         *Node // nil unless the proxy is part of a node of a cluster
 	nodeSettings atomic.Pointer[NodeSettings]
 
@@ -59,6 +62,9 @@ func New(o Options) (*Proxy, error) {
 		return nil, err
 	}
 	p.useLoops(net)
+	if len(o.Pools) == 1 && o.Pools[0].Codis != nil {
+		p.useCodisRules()
+	}
 	for i := range o.Pools {
 		s, err := prepare(&o.Pools[i], commands)
 		if err != nil {

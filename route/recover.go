@@ -124,7 +124,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 
 // executeParts does what execute does for a command that may be split. whole is the errand for all of the request.
 func (j *job) executeParts(r *rule, args [][]byte, whole *errand) []byte {
-	if j.branch.layout.options.Move != nil {
+	if o := j.branch.layout.options; o.Move != nil || o.Codis != nil {
 		return j.executeByKey(r, args)
 	}
 	var p parts

@@ -19,6 +19,7 @@ const (
 	unsettled          // the slot moves, and both nodes have some of the keys
 	unable             // the server is away, is no master, loads its data, or finds its cluster down
 	noScript           // the server does not have the script
+	outdated           // the request was not sent: its slot of Codis has changed, or is locked
 )
 
 // refusals are the beginnings of such errors. They are longer than the codes, because a script can return errors of its own after

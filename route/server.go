@@ -72,8 +72,8 @@ func hostOf(address string) string {
 	return host
 }
 
-// connect returns a connection for a goroutine, logged in. patience limits connecting and each exchange.
-func (a *Access) connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
+// Connect returns a connection for a goroutine, logged in. patience limits connecting and each exchange.
+func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	raw, err := dial(ctx, "", address)

@@ -73,6 +73,7 @@ func newSession(b *branch, c *netloop.Conn) *session {
 	lp.proxy.clients.Store(s.id, s)
 	lp.connections++
 	b.counts.ClientConnections++
+	b.pool.clientCount.Add(1)
 	return s
 }
 
@@ -85,6 +86,7 @@ func (s *session) review() {
 func (s *session) closed() {
 	s.gone = true
 	s.branch.counts.ClientConnections--
+	s.branch.pool.clientCount.Add(-1)
 	s.branch.counts.ClientEOFs++
 	if s.Held > s.loop.calls.HeldMax { // package order has disconnected the client
 		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.remote(), s.Held>>20)

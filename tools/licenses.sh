@@ -14,7 +14,7 @@ field LICENSE
 	go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}}={{.Dir}}{{end}}{{end}}' ./cmd/kvorum | sort -u
 } | while IFS='=' read -r module dir; do
 	printf '\nFiles: usr/bin/kvorum\nComment: contains %s\n' "$module"
-	file=$(find "$dir/" -maxdepth 1 -iname 'licen[sc]e*' | sort | head -1)
+	file=$(find "$dir/" -maxdepth 1 \( -iname 'licen[sc]e*' -o -name COPYING \) | sort | head -1)
 	printf 'Copyright: %s\nLicense: of-%s\n' "$(sed -n 's/^ *Copyright *//p' "$file" | head -1)" "$(tr ' /' -- <<<"$module")"
 	field "$file"
 done

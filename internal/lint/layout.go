@@ -57,16 +57,17 @@ var layout = []room{
 	{folder: "remote", zone: shell},
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
 	{folder: "route/move", zone: shell, sees: []string{"base", "resp", "route/place", "programs/manager/plan", "client"}},
+	{folder: "route/codis", zone: shell, sees: []string{"base"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "route", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "route/codis", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/place", "route/pools", "route/view", "route/move"}},
+		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/place", "route/pools", "route/view", "route/move", "route/codis"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},
@@ -80,6 +81,7 @@ var layout = []room{
 // dependencies are the modules that code outside of test/ and bench/ may import, each with the
 // design note that justifies it.
 var dependencies = map[string]string{
+	"github.com/BurntSushi/toml":         "docs/design/0016-moving-pools.md",
 	"github.com/klauspost/compress":      "docs/design/rdb.md",
 	"github.com/pierrec/lz4/v4":          "docs/design/rdb.md",
 	"github.com/nyaosorg/go-readline-ny": "docs/design/0011-line-editing.md",

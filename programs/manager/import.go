@@ -71,7 +71,7 @@ func (s *session) importKeys(words []string) error {
 // checkImport returns an error if the options of import do not fit together.
 func (s *session) checkImport() error {
 	given := 0
-	for _, o := range []string{s.from, s.fromFile, s.fromMaster, s.pool.file} {
+	for _, o := range []string{s.from, s.fromFile, s.fromMaster, s.pool.file, s.pool.dashboard} {
 		if o != "" {
 			given++
 		}
@@ -80,7 +80,7 @@ func (s *session) checkImport() error {
 	case given == 0:
 		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
 	case given > 1:
-		return usageError("[ERR] Options --cluster-from, --from-master, --from-pool and --from-file exclude each other.")
+		return usageError("[ERR] Options --cluster-from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
 	case (s.fromMaster == "") != (s.fromSentinels == ""):
 		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
 	case s.pattern != "" && s.fromFile == "" && !s.copy:

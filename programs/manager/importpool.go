@@ -19,6 +19,7 @@ import (
 // poolOptions are the options of import for servers behind proxies.
 type poolOptions struct {
 	file, name  string // file of the proxies, and the pool in it
+	dashboard   string // address of Codis's dashboard
 	strays      string // one of strayChoices, or ""
 	holdMs      int
 	back, close bool
@@ -34,6 +35,7 @@ var strayChoices = []string{"leave", "take"}
 var poolRows = []option{
 	{names: "from-pool", value: "FILE", help: "move a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
 		set: func(o *options, v string) error { o.pool.file = v; return nil }},
+	textOption("from-codis", "HOST:PORT", "move all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.pool.dashboard }),
 	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.pool.name }),
 	{names: "strays", value: "CHOICE", help: "what becomes of keys that are only on a server where no proxy looks for them", kinds: strayChoices,
 		set: func(o *options, v string) error {
@@ -57,14 +59,16 @@ func (o *poolOptions) source() string {
 	if o.name != "" {
 		return o.file + " (" + o.name + ")"
 	}
-	return o.file
+	return o.file + o.dashboard
 }
 
 // checkPoolOptions returns an error if the options for pools do not fit the others.
 func (s *session) checkPoolOptions() error {
 	switch o := s.pool; {
-	case o.file == "" && o != poolOptions{}:
-		return usageError("[ERR] Options --pool, --strays, --hold, --back and --close need --from-pool.")
+	case o.file == "" && o.name != "":
+		return usageError("[ERR] Option --pool needs --from-pool.")
+	case o.source() == "" && o != poolOptions{}:
+		return usageError("[ERR] Options --strays, --hold, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --cluster-copy. The old servers keep their keys all the same.")
@@ -87,7 +91,11 @@ type oldPool struct {
 
 // importPool moves the keys of a pool to the cluster or back, or closes the way back.
 func (s *session) importPool(job *ingest.Job) error {
-	p, err := s.twemproxyPool()
+	open := s.twemproxyPool
+	if s.pool.dashboard != "" {
+		open = s.codisPool
+	}
+	p, err := open()
 	if err != nil {
 		return err
 	}

@@ -6,26 +6,51 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"kvorum/base/logx"
 
 	"kvorum/certs"
 	"kvorum/netloop"
+	"kvorum/programs/proxy/member"
 	"kvorum/route"
 	"kvorum/route/pools"
 )
 
-// readPools returns the pools of a configuration, with the certificates and users of the files that it names.
-func readPools(file string) (list []route.PoolOptions, err error) {
+// isCodis reports whether a configuration is Codis's proxy.toml.
+func isCodis(file string) bool { return strings.EqualFold(filepath.Ext(file), ".toml") }
+
+// readFile returns what a configuration says, by way of a function that reads its text.
+func readFile[T any](file string, read func(text []byte) (T, error)) (said T, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("configuration file '%s' cannot be read: %s", file, logx.Reason(err))
+		return said, fmt.Errorf("configuration file '%s' cannot be read: %s", file, logx.Reason(err))
 	}
-	all, err := pools.Read(text)
+	if said, err = read(text); err != nil {
+		err = fmt.Errorf("configuration file '%s' syntax is invalid: %w", file, err)
+	}
+	return said, err
+}
+
+// read returns the pools of the configuration. For Codis it also sets o.codisFile.
+func (o *options) read() (list []route.PoolOptions, err error) {
+	if !isCodis(o.file) {
+		return readPools(o.file)
+	}
+	if o.codisFile, err = readFile(o.file, member.Read); err != nil {
+		return nil, err
+	}
+	return []route.PoolOptions{o.codisFile.Pool()}, nil
+}
+
+// readPools returns the pools of a configuration, with the certificates and users of the files that it names.
+func readPools(file string) (list []route.PoolOptions, err error) {
+	all, err := readFile(file, pools.Read)
 	if err != nil {
-		return nil, fmt.Errorf("configuration file '%s' syntax is invalid: %w", file, err)
+		return nil, err
 	}
 	for i := range all {
 		p := &all[i]

@@ -4,11 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
+
+	"kvorum/programs/proxy/member"
 )
 
 // options are the command line.
@@ -26,6 +30,9 @@ type options struct {
 	metricsPort int64 // 0: there is no port for Prometheus
 	metricsAddr string
 	version     string // of the program
+
+	codis     member.Addresses // what the command line says to a proxy for Codis
+	codisFile *member.File     // the newest reading of a proxy.toml
 
 	takeoverWait int64 // seconds for which clients may stay with a process that has been replaced
 }
@@ -48,6 +55,7 @@ var page = usage.Page{
 	About: []string{
 		"Clients of the proxy see one server. Each request goes to the server that has its keys.",
 		"FILE is the nutcracker.yml of twemproxy, and every key is where twemproxy puts it. A link with the name nutcracker has twemproxy's options, signals and default file.",
+		"A FILE whose name ends in .toml is the proxy.toml of Codis: the program then serves as one more codis-proxy.",
 	},
 	Examples: []usage.Example{
 		{Line: "kvorum proxy nutcracker.yml", Does: "Serve all pools of the file"},
@@ -59,7 +67,7 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker, --instead-of, --takeover-wait and the two for metrics.
+// sections are all options: those of nutcracker, --instead-of, --takeover-wait, the two for metrics, and those for Codis.
 //
 // COMPAT: proxy-program: texts and two signals differ from those of nutcracker.
 var sections = []usage.Group[options]{
@@ -108,12 +116,29 @@ var sections = []usage.Group[options]{
 		{Option: usage.Option{Names: []string{"--metrics-bind"}, Value: "ADDRESS", Help: "listen for --metrics-port on this address only"},
 			Set: func(o *options, v string) error { o.metricsAddr = v; return nil }},
 	}},
+	{Title: "For Codis", Rows: []usage.Setting[options]{
+		{Option: usage.Option{Names: []string{"--dashboard"}, Value: "HOST:PORT", Help: "ask this codis-dashboard to add the proxy"},
+			Set: func(o *options, v string) error { return setAddress(&o.codis.Dashboard, v) }},
+		{Option: usage.Option{Names: []string{"--host-admin"}, Value: "HOST:PORT", Help: "address by which the dashboard reaches admin_addr"},
+			Set: func(o *options, v string) error { return setAddress(&o.codis.HostAdmin, v) }},
+		{Option: usage.Option{Names: []string{"--host-proxy"}, Value: "HOST:PORT", Help: "address by which clients reach proxy_addr"},
+			Set: func(o *options, v string) error { return setAddress(&o.codis.HostProxy, v) }},
+	}},
 	{Title: "About", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-D", "--describe-stats"}, Help: "print what the counters of the statistics port mean"},
 			Set: func(*options, string) error { return usage.Shown("--describe-stats") }},
 		{Option: usage.Option{Names: []string{"-V", "--version"}, Help: "print the version"}, Set: func(*options, string) error { return usage.Shown("--version") }},
 		{Option: usage.Option{Names: []string{"-h", "-?", "--help"}, Help: "print a short help"}, Set: func(*options, string) error { return usage.Shown("--help") }},
 	}},
+}
+
+// setAddress reads HOST:PORT.
+func setAddress(to *string, text string) error {
+	if _, _, err := net.SplitHostPort(text); err != nil {
+		return &usage.BadValue{Problem: text + " is not HOST:PORT"}
+	}
+	*to = text
+	return nil
 }
 
 // numberIn reads a whole number within bounds.
@@ -136,6 +161,10 @@ func parse(name string, args []string) (*options, error) {
 		o.statsPort = statsDefault
 	}
 	rest, err := usage.Take(o, sections, spread(args))
+	if file := rest[:min(len(rest), 1)]; err == nil && len(rest) > 1 { // options may follow the file
+		rest, err = usage.Take(o, sections, rest[1:])
+		rest = slices.Concat(file, rest)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -158,6 +187,12 @@ func parse(name string, args []string) (*options, error) {
 	}
 	if o.file == "" {
 		return nil, errors.New("which file? Name the configuration: kvorum proxy FILE")
+	}
+	if c := &o.codis; !isCodis(o.file) && c.Dashboard+c.HostAdmin+c.HostProxy != "" {
+		return nil, errors.New("--dashboard, --host-admin and --host-proxy are for Codis, whose file ends in .toml")
+	}
+	if o.instead != "" && (isCodis(o.file) || isCodis(o.instead)) {
+		return nil, errors.New("--instead-of compares files of twemproxy: with Codis the dashboard says where the keys are")
 	}
 	if isNutcracker(name) {
 		o.useDebianFiles("/")

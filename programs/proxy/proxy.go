@@ -1,4 +1,4 @@
-// Package proxy is the program kvorum proxy: it reads nutcracker.yml and serves its pools by package route.
+// Package proxy is the program kvorum proxy: it reads nutcracker.yml, or Codis's proxy.toml, and serves its pools by package route.
 //
 // SIGTERM lets the requests under way finish (drain.go); after SIGUSR2 a new process takes over (successor.go).
 //
@@ -22,6 +22,7 @@ import (
 
 	"kvorum/metrics"
 	"kvorum/process"
+	"kvorum/programs/proxy/member"
 	"kvorum/route"
 )
 
@@ -63,7 +64,7 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 
 // run checks the configuration, and serves clients until a signal ends the program.
 func (o *options) run(name string, daemon *process.Daemon, lineage *process.Lineage, out, problems io.Writer) error {
-	list, err := readPools(o.file)
+	list, err := o.read()
 	if err != nil {
 		return err
 	}
@@ -114,6 +115,8 @@ type running struct {
 	lineage  *process.Lineage
 	received chan struct{} // closed when no earlier process sends clients any more
 
+	member *member.Member // nil unless the proxy is one of Codis
+
 	stats       net.Listener   // nil without a statistics port
 	statsServed sync.WaitGroup // the goroutine of the statistics port
 
@@ -142,10 +145,18 @@ func (r *running) start() (err error) {
 			return err
 		}
 	}
+	if r.codisFile != nil {
+		o := member.Options{Addresses: r.codis, Version: r.version, Log: r.log, Shutdown: func() { r.signals <- syscall.SIGTERM }}
+		if r.member, err = member.Listen(r.codisFile, r.proxy, o); err != nil {
+			return err
+		}
+	}
 	if err := r.lineage.Claim(r.pidFile, r.log); err != nil {
 		return err
 	}
-	r.proxy.Start()
+	if r.proxy.Start(); r.member != nil {
+		r.member.Start()
+	}
 	if r.stats != nil {
 		r.statsServed.Go(func() { serveStats(r.stats, r.proxy) })
 	}
@@ -165,9 +176,11 @@ func (r *running) serve() error {
 		switch noteSignal(s, r.log); s {
 		case syscall.SIGHUP:
 		case syscall.SIGUSR1:
-			r.reload(r.proxy, r.log)
+			r.reload()
 		case syscall.SIGUSR2:
-			if successor := r.startSuccessor(); successor != nil {
+			if r.member != nil {
+				r.log.Warningf("A proxy for Codis starts no successor: restart the proxies one after the other")
+			} else if successor := r.startSuccessor(); successor != nil {
 				return r.retire(successor)
 			}
 		case syscall.SIGTTIN:
@@ -183,6 +196,9 @@ func (r *running) serve() error {
 
 // end ends the proxy: after SIGTERM when the requests under way have their replies, after SIGINT at once.
 func (r *running) end(s os.Signal) error {
+	if r.member != nil {
+		r.member.Leave()
+	}
 	r.proxy.CloseListeners()
 	r.closeStats()
 	r.closeMetrics()
@@ -222,17 +238,19 @@ func outputMax() int64 {
 }
 
 // reload reads the configuration again. If it has a mistake, the proxy goes on as it is.
-func (o *options) reload(p *route.Proxy, log *logx.Logger) {
-	list, err := readPools(o.file)
-	if err == nil {
-		err = p.Reload(list)
+func (r *running) reload() {
+	list, err := r.read()
+	if err == nil && r.member != nil {
+		err = r.member.Reload(r.codisFile)
+	} else if err == nil {
+		err = r.proxy.Reload(list)
 	}
 	if err != nil {
-		log.Warningf("The pools stay as they are: %v", err)
+		r.log.Warningf("The pools stay as they are: %v", err)
 		return
 	}
-	tellUnused(list, log)
-	log.Noticef("The file %s has been read again", o.file)
+	tellUnused(list, r.log)
+	r.log.Noticef("The file %s has been read again", r.file)
 }
 
 // tellChanges prints what would happen if a proxy that runs with another file got these pools.

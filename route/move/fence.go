@@ -78,12 +78,17 @@ func RefuseWrites(d Do) error {
 	return err
 }
 
-// Freeze makes sure that the data of a server do not change any more, and returns the offset at which its replication stream ends. The
-// server may disconnect its replicas.
+// Freeze makes sure that the data of a server do not change any more, and returns an offset of its replication stream behind which no write
+// begins. The server may disconnect its replicas.
+//
+// Redis before 6.2 puts the MULTI of this function into the stream, and never sends it. No write is so short, so its bytes do not count. A
+// transaction before it has the stream select the connection's database.
 func Freeze(d Do) (offset int64, err error) {
+	const multiBytes = int64(len("*1\r\n$5\r\nMULTI\r\n"))
 	var v resp.Value
 	for _, words := range [][]string{
 		{"CONFIG", "SET", readOnly, "yes"}, {"CONFIG", "SET", serveStale, "yes"},
+		{"MULTI"}, {"INFO", "cluster"}, {"EXEC"},
 		{"MULTI"}, {"INFO", "replication"}, {"SLAVEOF", noMasterHost, noMasterPort}, {"EXEC"},
 	} {
 		if v, err = d.must(words...); err != nil {
@@ -93,7 +98,8 @@ func Freeze(d Do) (offset int64, err error) {
 	if len(v.Elems) != 2 || v.Elems[1].IsError() {
 		return 0, fmt.Errorf("it does not become a replica: %s", v.Text())
 	}
-	return strconv.ParseInt(client.ParseInfo(string(v.Elems[0].Str))["master_repl_offset"], 10, 64)
+	offset, err = strconv.ParseInt(client.ParseInfo(string(v.Elems[0].Str))["master_repl_offset"], 10, 64)
+	return offset - multiBytes, err
 }
 
 // RefuseReads makes a server refuse reads, after Freeze.

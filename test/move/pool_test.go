@@ -43,7 +43,7 @@ func (w *world) awaitReport(pool, text string) {
 	w.t.Helper()
 	wait.For(w.t, "a proxy reports "+text, func() bool {
 		for _, n := range w.cluster.Masters {
-			if v, err := n.Do("HVALS", "__kvorum_move__:"+pool); err == nil && strings.Contains(flat(v), text) {
+			if v, err := n.Do("HGETALL", "__kvorum_move__:"+pool); err == nil && strings.Contains(flat(v), text) {
 				return true
 			}
 		}
@@ -114,6 +114,7 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	for _, n := range w.cluster.Masters {
 		n.Must("FLUSHALL")
 	}
+	w.awaitReport("shop", "placement")
 	w.imports("--yes", 0, "The cluster has all keys")
 	w.imports("--close", 0, "The way back is closed")
 	w.imports("--back --yes", 1, "is closed")
@@ -174,6 +175,7 @@ func TestProxiesGiveUpForAnImportThatIsKilled(t *testing.T) {
 	for _, n := range w.cluster.Masters {
 		n.Must("FLUSHALL")
 	}
+	w.awaitReport("shop", "placement")
 	w.imports("", 0, "The cluster has all keys")
 	cs.awaitProgress()
 	cs.mayFail.Store(true)

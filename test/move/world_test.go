@@ -38,13 +38,21 @@ type world struct {
 	movesBack bool // the import under test moves the keys back
 }
 
+// newWorld returns a world that has only its cluster.
 func newWorld(t *testing.T, replicas string, nodeArgs ...string) *world {
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "kkk", replicas, nodeArgs...)
+	return w
+}
+
+// newPlace returns a world that has no process yet.
+func newPlace(t *testing.T) *world {
 	dir, err := os.MkdirTemp("", "kv") // short enough for the path of a Unix socket
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	return &world{t: t, dir: dir, cluster: cluster.Start(t, "kkk", replicas, nodeArgs...)}
+	return &world{t: t, dir: dir}
 }
 
 // oldArgs are the arguments of all old servers.
@@ -95,7 +103,7 @@ func (w *world) write(name, text string) (path string) {
 	return path
 }
 
-// program is a process of kvorum, which ends with the test.
+// program is a process, which ends with the test.
 type program struct {
 	*child.Process
 	log *child.Log
@@ -105,6 +113,11 @@ func (w *world) start(args ...string) program {
 	w.t.Helper()
 	cmd := exec.Command(peer.Binary(w.t), args...)
 	cmd.Env = append(os.Environ(), "XDG_CACHE_HOME="+w.dir, "TERM=dumb")
+	return w.run(cmd)
+}
+
+func (w *world) run(cmd *exec.Cmd) program {
+	w.t.Helper()
 	p := program{log: &child.Log{}}
 	var err error
 	if p.Process, err = child.Start(cmd, p.log); err != nil {
@@ -112,7 +125,7 @@ func (w *world) start(args ...string) program {
 	}
 	w.t.Cleanup(func() {
 		if _ = p.Kill(); w.t.Failed() { // the process may have ended
-			w.t.Logf("%v:\n%s", args, p.text())
+			w.t.Logf("%v:\n%s", cmd.Args, p.text())
 		}
 	})
 	return p
@@ -264,6 +277,13 @@ func (c client) await(line, text string) {
 	c.t.Helper()
 	got := ""
 	wait.For(c.t, line+" says "+text, func() bool { got = c.ask(line); return strings.Contains(got, text) }, func() { c.t.Log(got) })
+}
+
+// awaitIs waits until the reply to a request is a text.
+func (c client) awaitIs(line, want string) {
+	c.t.Helper()
+	got := ""
+	wait.For(c.t, line+" is "+want, func() bool { got = c.ask(line); return got == want }, func() { c.t.Log(got) })
 }
 
 // trap holds the import up when it has sent a certain request to an old server: no reply reaches it until the trap is released.

@@ -1,0 +1,184 @@
+// Package member makes a proxy a member of a deployment of Codis, in the place of a codis-proxy.
+//
+//	codis-dashboard, codis-admin ── admin port ──► Member ── slots ──► route.Proxy
+//	Sentinels ── masters of the groups ──────────►   ├──► ZooKeeper or etcd, for Jodis
+//	                                                 └──► metrics: HTTP, InfluxDB, statsd
+//
+// Who may call what: Read; Listen after the proxy's Listen; Start after the proxy's Start; Leave before its listeners close.
+//
+// The package must not serve the clients of the proxy.
+package member
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/programs/proxy/jodis"
+	"kvorum/route"
+	"kvorum/route/codis"
+)
+
+// Addresses are what the command line gives a Member.
+type Addresses struct {
+	Dashboard            string // HOST:PORT of the dashboard that is asked to add the proxy; "": the operator adds it
+	HostAdmin, HostProxy string // addresses that others are told, instead of those on which the proxy listens
+}
+
+// Options are what the program gives a Member.
+type Options struct {
+	Addresses
+	Version  string
+	Log      *logx.Logger
+	Shutdown func() // ends the program
+}
+
+// Member is what a proxy has beside its pool.
+type Member struct {
+	Options
+	file  atomic.Pointer[File]
+	proxy *route.Proxy
+	model codis.Proxy
+	auth  string // what callers of the admin port must know
+
+	listener net.Listener
+	server   *http.Server
+	ctx      context.Context
+	leave    context.CancelFunc
+	left     sync.WaitGroup // the goroutine that keeps the entry for Jodis
+
+	filling   sync.Mutex // held while slots change
+	sentinels sentinels
+	meter     meter
+}
+
+// Listen opens the admin port of a proxy that listens.
+func Listen(f *File, p *route.Proxy, o Options) (m *Member, err error) {
+	m = &Member{Options: o, proxy: p}
+	m.file.Store(f)
+	if m.listener, err = net.Listen("tcp", f.Admin); err != nil {
+		return nil, fmt.Errorf("admin_addr: %w", err)
+	}
+	address, admin := p.Addresses()[0], m.listener.Addr().String()
+	m.model = codis.Proxy{
+		Token: codis.Token(f.Product, address, admin), StartTime: time.Now().Round(0).String(), Network: f.Network, Product: f.Product, Pid: os.Getpid(),
+		System: codis.OurSystem + o.Version + " " + runtime.GOOS + " " + runtime.GOARCH, Datacenter: f.Datacenter,
+	}
+	m.model.Folder, _ = os.Getwd()      // only people read it
+	m.model.Hostname, _ = os.Hostname() // only people read it
+	if m.model.Admin, err = announced(admin, o.HostAdmin); err == nil {
+		m.model.Address, err = announced(address, o.HostProxy)
+	}
+	if err != nil {
+		return nil, errors.Join(err, m.listener.Close())
+	}
+	if f.JodisAddress != "" {
+		if m.model.JodisPath = "/jodis/" + f.Product + "/proxy-" + m.model.Token; f.JodisCompatible {
+			m.model.JodisPath = "/zk/codis/db_" + f.Product + "/proxy/" + m.model.Token
+		}
+	}
+	m.auth = codis.Auth(f.Product, f.ProductAuth, m.model.Token)
+	m.ctx, m.leave = context.WithCancel(context.Background())
+	p.CallItself(m.model.Admin)
+	return m, nil
+}
+
+// announced returns the address that others are told of a listener: given, or the listener's own with an IP address of this machine.
+func announced(listens, given string) (string, error) {
+	host, port, err := net.SplitHostPort(listens)
+	if given != "" || err != nil || !net.ParseIP(host).IsUnspecified() { // the path of a Unix socket has no port
+		return cmp.Or(given, listens), nil
+	}
+	name, _ := os.Hostname()            // without a name the interfaces tell an address
+	ips, _ := net.LookupIP(name)        // likewise
+	networks, _ := net.InterfaceAddrs() // without any address the error below says what to do
+	for _, n := range networks {
+		if network, ok := n.(*net.IPNet); ok {
+			ips = append(ips, network.IP)
+		}
+	}
+	for _, ip := range ips {
+		if ip.IsGlobalUnicast() {
+			return net.JoinHostPort(ip.String(), port), nil
+		}
+	}
+	return "", fmt.Errorf("this machine has no IP address that others could be told for %s: name one with --host-admin and --host-proxy", listens)
+}
+
+// Start begins to serve the admin port, to ask the dashboard for slots, and to report.
+func (m *Member) Start() {
+	m.server = &http.Server{Handler: m.routes(), ReadHeaderTimeout: time.Minute}
+	go func() { _ = m.server.Serve(m.listener) }() // it ends with Leave
+	m.Log.Noticef("The admin port is %s, and the token %s", m.model.Admin, m.model.Token)
+	go m.measure()
+	m.startReports()
+	if m.Dashboard != "" {
+		go m.askDashboard()
+	} else {
+		m.Log.Noticef("Clients are turned away until a dashboard has added the proxy: codis-admin --dashboard=HOST:PORT --create-proxy --addr=%s", m.model.Admin)
+	}
+	if m.model.JodisPath != "" {
+		m.left.Go(m.register)
+	}
+}
+
+// askDashboard asks the dashboard to add the proxy, until it does.
+func (m *Member) askDashboard() {
+	for told := ""; ; {
+		err := codis.Dashboard(m.Dashboard).Online(m.ctx, m.model.Product, m.model.Admin)
+		if err == nil || m.ctx.Err() != nil {
+			return
+		}
+		if err.Error() != told {
+			told = err.Error()
+			m.Log.Warningf("The proxy has not been added, and keeps asking: %s", told)
+		}
+		select {
+		case <-m.ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// register keeps the entry for Jodis from the moment at which the proxy is online.
+func (m *Member) register() {
+	select {
+	case <-m.ctx.Done():
+		return
+	case <-m.proxy.Online():
+	}
+	p := &m.model
+	data, _ := json.MarshalIndent(map[string]string{"addr": p.Address, "admin": p.Admin, "start": p.StartTime, "token": p.Token, "state": "online"}, "", "    ") // texts have a JSON
+	jodis.Keep(m.ctx, m.file.Load().jodis(), p.JodisPath, data, m.Log)
+}
+
+// Reload has the proxy follow another file. After an error nothing has changed.
+func (m *Member) Reload(f *File) error {
+	err := m.file.Load().CanBecome(f)
+	if err == nil {
+		err = m.proxy.Reload([]route.PoolOptions{f.Pool()})
+	}
+	if err == nil {
+		m.file.Store(f)
+	}
+	return err
+}
+
+// Leave deletes the entry for Jodis, and closes the admin port when its callers have their replies.
+func (m *Member) Leave() {
+	m.leave()
+	m.left.Wait()
+	limit, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	_ = m.server.Shutdown(limit) // the process ends anyway
+}
