@@ -1,0 +1,197 @@
+package quorum
+
+import "kvorum/base/logx"
+
+// View is what the machine sees of the data. It shows what all earlier actions have changed.
+type View struct {
+	History   string // replication ID of the history whose state the data are; "": that is not known
+	End       int64  // end of the stream
+	Empty     bool   // there are no keys
+	Logged    bool   // the server has an append-only log
+	GrantedAt int64  // when this server has last told a master that it has more of the stream, which grants a lease
+}
+
+// Config holds the settings that the machine needs.
+type Config struct {
+	K        int     // min-sync-replicas
+	LeaseMs  int64   // min-sync-lease
+	RemoveMs int64   // a master removes a member that has been away for so long, if enough others are there
+	At       Address // where this server listens; Host is "" unless the server announces one
+	Cluster  bool    // the server is a node of a cluster
+}
+
+// Call numbers a request, so that its answer can name it.
+type Call uint64
+
+// Event is something that has happened. All events are below.
+type Event interface{ isEvent() }
+
+// Events of the driver and of other servers.
+type (
+	// Started is the first event. Master is the address of the configured master; zero: the server is to be a master.
+	Started struct{ Master Address }
+	// Configured says that the settings have changed. Master is the present master of the server; zero: it is a master.
+	Configured struct {
+		Config Config
+		Master Address
+	}
+	// Done says that Save, Copy, Name, Promote or Serve has been carried out. It comes before any other event.
+	Done struct{ Reason string } // why Save has failed; "": it has not
+	// Asked is a request of another server. Answer follows. Message.At has a host.
+	Asked struct {
+		Call    Call
+		Message Message
+	}
+	// Answered is the end of Ask.
+	Answered struct {
+		Call    Call
+		Message Message
+		Reason  string // why there is no answer; "": there is one
+		Refused bool   // the other server works, and has replied with an error
+	}
+)
+
+// Orders of operators, of Sentinels and of the cluster. Outcome follows for each one whose Call is not 0.
+type (
+	// Follow wants this server to follow a master. Foreign says that the master's data are to replace those of this server
+	// even if the master belongs to another group.
+	Follow struct {
+		Call    Call
+		Master  Address
+		Foreign bool
+	}
+	// Lead wants this server to be the master. With Stays it tries again whenever the group has no master, until Follow.
+	Lead struct {
+		Call  Call
+		Stays bool
+	}
+	// Salvage wants this server to be the master of those members that answer, although they are too few. Without Accepted
+	// nothing happens, and Outcome says what may be lost.
+	Salvage struct {
+		Call     Call
+		Accepted bool
+	}
+	// HandOver wants a replica of this master to hold an election.
+	HandOver struct{ To Address }
+	// Forget wants the master to remove a member, named by its ID or address.
+	Forget struct {
+		Call Call
+		Name string
+	}
+	// Leave wants this server to leave its group.
+	Leave struct{ Call Call }
+	// Note wants the master to give the group a note. Outcome follows when all later masters will know it.
+	Note struct {
+		Call  Call
+		Epoch uint64 // number of the epoch whose master wants it
+		Text  string
+	}
+)
+
+func (Started) isEvent()    {}
+func (Configured) isEvent() {}
+func (Done) isEvent()       {}
+func (Asked) isEvent()      {}
+func (Answered) isEvent()   {}
+func (Follow) isEvent()     {}
+func (Lead) isEvent()       {}
+func (Salvage) isEvent()    {}
+func (HandOver) isEvent()   {}
+func (Forget) isEvent()     {}
+func (Leave) isEvent()      {}
+func (Note) isEvent()       {}
+
+// order is an event that Outcome follows.
+type order interface{ call() Call }
+
+func (e Follow) call() Call  { return e.Call }
+func (e Lead) call() Call    { return e.Call }
+func (e Salvage) call() Call { return e.Call }
+func (e Forget) call() Call  { return e.Call }
+func (e Leave) call() Call   { return e.Call }
+func (e Note) call() Call    { return e.Call }
+
+// Action is something that the machine can have done. All actions are below.
+type Action interface{ isAction() }
+
+// Actions that end with the event Done.
+type (
+	// Save brings a state to the disk. A state without ID removes the file.
+	Save struct{ State State }
+	// Copy makes the server a replica of From, and ends a link to another server. The server takes data only of the given
+	// History, and none if History is "". If Epoch is not 0 it tells From, as the member ID, how much of the stream it has.
+	// It takes no snapshot from before the offset Least, nor from before its own end in this history: a master that has started
+	// again may have only a beginning of its history. With Any it takes every history, as servers without a group do.
+	Copy struct {
+		From    Address
+		History string
+		Least   int64
+		Any     bool
+		Epoch   uint64
+		ID      string
+	}
+	// Name gives data whose history is not known a new one, so that another server can copy them.
+	Name struct{}
+	// Promote makes the server a master. If it is one already, it keeps its history. Alone says that there is no group any more.
+	Promote struct{ Alone bool }
+	// Serve says what clients may be shown from now on.
+	Serve struct{ Rule Rule }
+)
+
+// Other actions.
+type (
+	// Ask sends a request to another server. Answered follows, within a few seconds.
+	Ask struct {
+		Call    Call
+		To      Address
+		Message Message
+	}
+	// Answer answers the event Asked.
+	Answer struct {
+		Call    Call
+		Message Message
+	}
+	// Outcome tells how an order has ended. Reason says why it was not carried out; "": it was.
+	Outcome struct {
+		Call   Call
+		Reason string
+	}
+	// Log writes a line to the server's log.
+	Log struct {
+		Level logx.Level
+		Text  string
+	}
+)
+
+func (Save) isAction()    {}
+func (Copy) isAction()    {}
+func (Name) isAction()    {}
+func (Promote) isAction() {}
+func (Serve) isAction()   {}
+func (Ask) isAction()     {}
+func (Answer) isAction()  {}
+func (Outcome) isAction() {}
+func (Log) isAction()     {}
+
+// Mode says how a server finds out what is safe.
+type Mode uint8
+
+// The modes.
+const (
+	Plain   Mode = iota // the server belongs to no group, and shows everything at once
+	Closed              // nothing is shown: the server is about to become a master, or to cease being one
+	Replica             // the server asks its master
+	Master              // the server counts what the members have
+)
+
+// Rule says what clients may be shown.
+type Rule struct {
+	Mode Mode
+	// Awaited says that clients take this Replica for the master, so that it must not answer them.
+	Awaited bool
+	// Lonely says that this Master has just started without a group. It refuses writes at once, so that it stays empty.
+	Lonely bool
+	Self   string // ID of the Master
+	Term   Term   // term of the Master
+	Lists  []List // members whose data the Master counts
+}

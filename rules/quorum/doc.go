@@ -1,0 +1,32 @@
+// Package quorum decides who may be the master of servers that have min-sync-replicas, and what this master may confirm.
+// Such servers form a group. Sentinels, a cluster or an operator say which server shall be the master; the group holds an
+// election, gives this server the newest data, and keeps every older master from confirming anything.
+//
+//	Lead ─► survey ─► fence ─► wait for leases ─► fetch the newest data ─► new term ─► members poll, and follow
+//	        would enough     those who answer leave
+//	        answer?          all older masters
+//
+// A group has n members, and k is min-sync-replicas. A write needs k+1 of them, an election n−k, so the two always have a
+// member in common. Package rules/repl moves the data; this package tells it from which history it may take them.
+//
+//	state.go    what outlives the process     follow.go   a server that is not the master
+//	message.go  what members tell each other  elect.go    elections, on both sides
+//	action.go   events and actions            lead.go     the master changes the list of members
+//	status.go   what INFO shows               tally.go    the master counts what the members have
+//
+// # Invariants
+//
+//	Q1  A write is safe when k members beside the master have the stream up to its end.
+//	Q2  Nothing is shown to a client before it is safe. Package frontend holds replies and messages for that.
+//	Q3  A member that answers in an election takes no more data of older epochs, and its disk knows that before the answer leaves.
+//	Q4  A master has the newest data among n−k complete answers. Nothing is safe in its term before k members have all
+//	    that it has inherited.
+//	Q5  A master without k members confirms nothing, and drops nothing unless another master has been chosen.
+//	Q6  While the list of members or k changes, writes and elections need enough members of the old list and of the new one.
+//	Q7  A master answers reads only during a lease of k members, and a new master waits for the end of the leases.
+//	Q8  A server that has started is incomplete until it has caught up with a master. A server without its file has a new ID.
+//	Q9  A note that is settled is known to all later masters. Slots that move rely on it.
+//
+// The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is
+// decided here. docs/design/0015-quorum.md has the reasons.
+package quorum

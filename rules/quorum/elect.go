@@ -1,0 +1,480 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// An election has two rounds. The survey changes nothing, so a candidate that cannot win disturbs nobody. In the second round
+// the members promise the candidate's epoch, and stop taking data. The candidate then copies the newest data among the
+// answers. So any server can win: the one that Sentinels, the cluster or the operator have chosen.
+
+const (
+	orderMs     = 3000 // for how long an order to lead is tried while too few members answer
+	fenceMs     = 3000 // longest wait for promises
+	leaseShare  = 10   // a lease is respected for a tenth longer than it lasts, as clocks run at different rates
+	salvageJump = 1000 // epochs that a salvage leaves out, so that members that come back have older ones
+)
+
+// stage is how far an election is.
+type stage uint8
+
+const (
+	surveying stage = iota
+	fencing
+	fetching
+)
+
+// campaign is an election in which this server is the candidate.
+type campaign struct {
+	polite   bool   // the server gives way to a master or a candidate that others hear
+	salvage  bool   // the members that answer suffice, however few they are
+	accepted bool   // the operator has accepted what the salvage may lose
+	orders   []Call // orders that wait for the outcome
+
+	stage   stage
+	beganAt int64 // when the stage began
+	epoch   Epoch
+	group   Group // newest version among the answers
+	voters  []voter
+	source  *voter // member whose data are being fetched
+	told    bool   // the log says that too few members answer
+}
+
+// voter is another member as a candidate sees it.
+type voter struct {
+	id       string
+	at       Address
+	call     Call     // request that is under way; 0: none
+	askAt    int64    // time of the next request
+	answer   *Message // answer in the present stage; nil: none
+	heardAt  int64    // time of the answer
+	leaseEnd int64    // time at which the member's lease for an older master is over
+	reason   string   // why the last request had no answer
+}
+
+// hurries reports whether the machine must look at the campaign often.
+func (c *campaign) hurries(nowMs int64) bool {
+	return c.stage != surveying || nowMs-c.beganAt < orderMs
+}
+
+// orderLead handles Lead.
+func (m *Machine) orderLead(e Lead) {
+	m.following.heir = m.following.heir || e.Stays
+	switch c := m.campaign; {
+	case m.leading != nil:
+		m.outcome(e.Call, "")
+	case !m.bound():
+		m.found(e.Call, false)
+	case e.Stays: // the cluster has made this server a master because it has led the group; another member has won since
+		m.outcome(e.Call, "another server has won an election since")
+	case c != nil:
+		if c.polite && c.stage == surveying {
+			c.beganAt = m.now
+		}
+		c.polite, c.orders = false, append(c.orders, e.Call)
+	default:
+		m.beginCampaign(campaign{orders: []Call{e.Call}})
+	}
+}
+
+// orderSalvage handles Salvage.
+func (m *Machine) orderSalvage(e Salvage) {
+	if !m.bound() {
+		m.outcome(e.Call, "this server belongs to no group")
+		return
+	}
+	m.endCampaign("an operator has begun another election")
+	m.beginCampaign(campaign{salvage: true, accepted: e.Accepted, orders: []Call{e.Call}})
+}
+
+// beginCampaign begins an election with its survey.
+func (m *Machine) beginCampaign(c campaign) {
+	c.beganAt, c.group = m.now, m.state.Group
+	m.campaign = &c
+}
+
+// endCampaign ends an election, if there is one. reason says why this server has not won; "": it has.
+func (m *Machine) endCampaign(reason string) {
+	c := m.campaign
+	if c == nil {
+		return
+	}
+	m.campaign = nil
+	for _, call := range c.orders {
+		m.outcome(call, reason)
+	}
+	m.following.electAt = m.now + retryMs + int64(m.random.Intn(holdMs))
+	if reason != "" && (c.stage != surveying || !c.polite) && (!c.salvage || c.accepted) {
+		m.warn("This server does not become the master: %s.", reason)
+	}
+}
+
+// lose ends an election after the members were asked for promises. They may have left their master, so this server tries again
+// unless another one wins.
+func (m *Machine) lose(reason string) {
+	m.endCampaign(reason)
+	m.following.heir = true
+	m.following.hurry()
+	m.stop(nothing)
+}
+
+// take notes an answer, or that there is none.
+func (c *campaign) take(m *Machine, e *Answered) {
+	i := slices.IndexFunc(c.voters, func(v voter) bool { return v.call == e.Call })
+	if i < 0 {
+		return
+	}
+	v, a := &c.voters[i], e.Message
+	v.call, v.askAt, v.reason = 0, m.now+holdMs, e.Reason
+	switch {
+	case e.Reason != "":
+	case a.ID != v.id || a.Group.Name != c.group.Name:
+		v.reason = "another server has its address"
+	case c.stage != surveying && a.Promise.compare(c.epoch) > 0:
+		m.lose(fmt.Sprintf("%s has promised the newer epoch %d", v.at, a.Promise.Number))
+		return
+	case c.stage != surveying && a.Promise != c.epoch:
+		v.reason = "it cannot save its promise"
+	case c.stage == fetching && v == c.source && a.Data.History != v.answer.Data.History:
+		m.lose(fmt.Sprintf("%s has started again while its data were copied", v.at))
+		return
+	case c.stage == fetching:
+		v.heardAt = m.now
+		return
+	}
+	if v.reason != "" {
+		if v.askAt = m.now + retryMs; c.stage == surveying {
+			v.answer = nil
+		}
+		return
+	}
+	if v.answer == nil || c.stage == surveying {
+		v.leaseEnd = m.now + a.LeaseLeftMs
+	}
+	v.answer, v.heardAt = &a, m.now
+	if a.Group.compare(&c.group) > 0 {
+		c.group = a.Group
+	}
+}
+
+// askVoters sends the requests that are due.
+func (c *campaign) askVoters(m *Machine) {
+	for i := range c.group.Members {
+		mb := &c.group.Members[i]
+		if mb.ID != m.state.ID && c.stage != fetching && c.voter(mb.ID) == nil {
+			c.voters = append(c.voters, voter{id: mb.ID})
+		}
+	}
+	for i := range c.voters {
+		v := &c.voters[i]
+		mb := c.group.member(v.id)
+		if mb == nil || v.call != 0 || m.now < v.askAt {
+			continue
+		}
+		kind := Fence
+		if c.stage == surveying {
+			kind = Survey
+		}
+		v.at = m.addressOf(mb)
+		v.call = m.ask(v.at, m.message(kind))
+	}
+}
+
+// voter returns the voter with an ID, nil if there is none.
+func (c *campaign) voter(id string) *voter {
+	if i := slices.IndexFunc(c.voters, func(v voter) bool { return v.id == id }); i >= 0 {
+		return &c.voters[i]
+	}
+	return nil
+}
+
+// answerOf returns the answer of a member, nil if there is none. own is that of this server.
+func (c *campaign) answerOf(id string, own *Message) *Message {
+	if id == own.ID {
+		return own
+	}
+	if v := c.voter(id); v != nil {
+		return v.answer
+	}
+	return nil
+}
+
+// verdict says what the answers so far allow.
+type verdict uint8
+
+const (
+	tooFew   verdict = iota
+	doubtful         // confirmed writes may be missing: all members have answered and too few are complete, or it is a salvage
+	certain          // a complete member among the answers has each confirmed write
+)
+
+// judge returns what the answers so far allow.
+func (c *campaign) judge(m *Machine, own *Message) verdict {
+	v, lists := certain, c.group.Lists
+	if !m.keeps(keepBothLists) {
+		lists = lists[len(lists)-1:]
+	}
+	for i := range lists {
+		l := &lists[i]
+		switch {
+		case l.count(func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }) >= l.voters():
+		case l.count(func(id string) bool { return c.answerOf(id, own) != nil }) == len(l.IDs):
+			v = min(v, doubtful)
+		default:
+			v = tooFew
+		}
+	}
+	return v
+}
+
+// allTried reports whether each member has answered, or has failed to.
+func (c *campaign) allTried() bool {
+	return !slices.ContainsFunc(c.voters, func(v voter) bool { return v.answer == nil && v.reason == "" && c.group.member(v.id) != nil })
+}
+
+// lacking says in words which answers an election lacks.
+func (c *campaign) lacking(m *Machine) string {
+	own := m.message("")
+	var faults []string
+	for i := range c.group.Members {
+		mb := &c.group.Members[i]
+		switch a, v := c.answerOf(mb.ID, &own), c.voter(mb.ID); {
+		case a == &own && !a.Complete:
+			faults = append(faults, "this server has not caught up since its start")
+		case a != nil && !a.Complete:
+			faults = append(faults, fmt.Sprintf("%s has not caught up since its start", v.at))
+		case a == nil && v != nil && v.reason != "":
+			faults = append(faults, fmt.Sprintf("%s does not answer (%s)", v.at, v.reason))
+		case a == nil:
+			faults = append(faults, fmt.Sprintf("%s does not answer", m.addressOf(mb)))
+		}
+	}
+	l := c.group.newest()
+	return fmt.Sprintf("an election needs %d of the %d members with all their data, or an answer of each one, and %s", l.voters(), len(l.IDs), strings.Join(faults, ", "))
+}
+
+// elect goes on with an election.
+func (m *Machine) elect() {
+	c := m.campaign
+	c.askVoters(m)
+	own := m.message("")
+	v := c.judge(m, &own)
+	if c.salvage && v == tooFew && c.allTried() {
+		v = doubtful
+	}
+	switch {
+	case c.stage == surveying:
+		m.surveyed(v, &own)
+	case c.stage == fetching:
+		m.fetch()
+	case v != tooFew && m.now >= c.leasesEnd(m, &own):
+		m.choose(v, &own)
+	case v == tooFew && m.now-c.beganAt > fenceMs:
+		m.lose(c.lacking(m))
+	}
+}
+
+// surveyed asks for promises if enough members have answered the survey.
+func (m *Machine) surveyed(v verdict, own *Message) {
+	c := m.campaign
+	number, newer := own.Promise.Number, m.leading != nil && m.leading.overtaken
+	for i := range c.voters {
+		a := c.voters[i].answer
+		if a == nil {
+			continue
+		}
+		number, newer = max(number, a.Promise.Number), newer || a.Promise.compare(own.Promise) > 0
+		master, ok := m.masterOf(a, c.voters[i].at)
+		if a.Standing == Elects {
+			master, ok = c.voters[i].at, true
+		}
+		if ok && c.polite && a.Promise.compare(own.Promise) >= 0 {
+			m.redirect(master)
+			return
+		}
+	}
+	switch {
+	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members will come back to it
+	case c.salvage && !c.accepted:
+		if c.allTried() {
+			m.endCampaign(c.salvageRisk(m, own))
+		}
+	case v != tooFew:
+		if c.salvage {
+			number += salvageJump
+		}
+		m.beginFence(Epoch{number + 1, m.state.ID})
+	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
+	case !c.polite || !m.following.heir:
+		m.endCampaign(c.lacking(m))
+	case !c.told:
+		c.told = true
+		m.warn("The group has no master: %s. If members are gone for good, SYNCGROUP SALVAGE says how to go on.", c.lacking(m))
+	}
+}
+
+// salvageRisk says what a salvage may lose.
+func (c *campaign) salvageRisk(m *Machine, own *Message) string {
+	var absent []string
+	newest := own.Data
+	for i := range c.voters {
+		if v := &c.voters[i]; v.answer == nil {
+			absent = append(absent, v.at.String())
+		} else if compareData(&v.answer.Data, &newest) > 0 {
+			newest = v.answer.Data
+		}
+	}
+	const goOn = "SYNCGROUP SALVAGE ACCEPT-LOSS makes this server the master of the members that answer"
+	switch {
+	case len(absent) == 0:
+		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
+	case c.judge(m, own) == certain:
+		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
+	}
+	return fmt.Sprintf("%s will be removed from the group. The newest data that are left end at offset %d of epoch %d. Writes that were confirmed after that are lost, "+
+		"and if the missing members still work somewhere, they may go on with another master. %s", strings.Join(absent, " and "), newest.Start, newest.Epoch.Number, goOn)
+}
+
+// beginFence promises the epoch of this server's election, and then asks the others to.
+func (m *Machine) beginFence(epoch Epoch) {
+	c := m.campaign
+	m.notice("This server holds an election for epoch %d of its group.", epoch.Number)
+	c.stage, c.epoch = fencing, epoch
+	for i := range c.voters {
+		c.voters[i] = voter{id: c.voters[i].id}
+	}
+	m.following.hurry()
+	m.promise(epoch, func() { c.beganAt = m.now }, func() { m.lose("it cannot save its promise") })
+}
+
+// promise stops taking data, and brings a promise to the disk (Q3).
+func (m *Machine) promise(epoch Epoch, saved, failed func()) {
+	save := func() {
+		s := m.state
+		s.Promise = epoch
+		m.save(s, saved, failed)
+	}
+	m.stop(func() { m.name(save) })
+}
+
+// name gives the data a history if theirs is not known, so that a candidate can copy them, and calls next.
+func (m *Machine) name(next func()) {
+	if m.view.History != "" {
+		next()
+		return
+	}
+	m.then(Name{}, func() {
+		m.data.reached.History, m.data.reached.Start = m.view.History, 0
+		next()
+	})
+}
+
+// fenced handles the request of a candidate for a promise.
+func (m *Machine) fenced(e Asked) {
+	a, answer := &e.Message, func() { m.answer(e.Call) }
+	switch order := a.Promise.compare(m.state.Promise); {
+	case order < 0 || a.Promise.By != a.ID || a.ID == m.state.ID:
+		answer()
+	case order == 0:
+		m.name(answer) // this server may have started again since it promised
+	default:
+		m.notice("%s holds an election for epoch %d of the group. This server takes no more data of older epochs.", a.At, a.Promise.Number)
+		m.endCampaign(a.At.String() + " holds a newer election")
+		f := &m.following
+		f.heir = f.heir || m.leading != nil
+		f.turnTo(a.At, m.now)
+		f.heard = true
+		m.promise(a.Promise, answer, answer)
+	}
+}
+
+// leaseLeft returns for how many milliseconds the master of this server's term may still rely on its lease. What a server has
+// granted before its start is not known, so the start counts as a grant.
+func (m *Machine) leaseLeft() int64 {
+	lease := m.state.Term.LeaseMs
+	if lease == 0 {
+		return 0
+	}
+	return max(max(m.view.GrantedAt, m.startedAt)+lease+lease/leaseShare+1-m.now, 0)
+}
+
+// leasesEnd returns the time from which on no older master answers reads (Q7). A master that has promised has stopped.
+func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
+	if !m.keeps(awaitLeases) {
+		return 0
+	}
+	if c.answerOf(own.Term.Epoch.By, own) == nil {
+		end = m.now + own.LeaseLeftMs
+	}
+	for i := range c.voters {
+		if v := &c.voters[i]; v.answer != nil && c.answerOf(v.answer.Term.Epoch.By, own) == nil {
+			end = max(end, v.leaseEnd)
+		}
+	}
+	return end
+}
+
+// choose finds the newest data among the answers, and has them copied (Q4).
+func (m *Machine) choose(v verdict, own *Message) {
+	c := m.campaign
+	var best *Message
+	if own.Complete || v == doubtful {
+		best = own
+	}
+	for i := range c.voters {
+		a := c.voters[i].answer
+		if a != nil && (a.Complete || v == doubtful) && (best == nil || m.isNewer(&a.Data, &best.Data)) {
+			best, c.source = a, &c.voters[i]
+		}
+	}
+	if v == doubtful && len(c.group.Members) > 1 {
+		m.warn("Too few members have kept their data for certain. The newest data are taken: offset %d of epoch %d. "+
+			"Confirmed writes may be missing, unless all members answered and have appendfsync always.", best.Data.Start, best.Data.Epoch.Number)
+	}
+	if best == own {
+		m.win()
+		return
+	}
+	m.notice("%s has the newest data, up to offset %d. This server copies them before it becomes the master.", c.source.at, best.Data.Start)
+	c.stage, m.data.accepted = fetching, best.Data
+	m.then(Copy{From: c.source.at, History: best.Data.History, Least: best.Data.Start}, nothing)
+}
+
+// isNewer reports whether the data a are newer than b.
+func (m *Machine) isNewer(a, b *Term) bool {
+	if !m.keeps(compareEpochs) {
+		return a.Start > b.Start
+	}
+	return compareData(a, b) > 0
+}
+
+// fetch waits for the newest data.
+func (m *Machine) fetch() {
+	c, want := m.campaign, &m.data.accepted
+	switch {
+	case m.view.History == want.History && m.view.End >= want.Start:
+		m.win()
+	case m.now-c.source.heardAt > fenceMs:
+		m.lose(fmt.Sprintf("%s has the newest data, and has ceased to answer", c.source.at))
+	}
+}
+
+// win begins the term of this server.
+func (m *Machine) win() {
+	c := m.campaign
+	g := c.group
+	if c.salvage {
+		own := m.message("")
+		l := List{K: m.cfg.K, IDs: []string{own.ID}}
+		g.Members = []Member{{own.ID, m.ownAddress()}}
+		for i := range c.voters {
+			if v := &c.voters[i]; v.answer != nil {
+				l.IDs, g.Members = append(l.IDs, v.id), append(g.Members, Member{v.id, v.at})
+			}
+		}
+		g.Lists = []List{l}
+	}
+	m.beginTerm(c.epoch, g, false, func() { m.endCampaign("") }, func() { m.lose("it cannot save its term") })
+}

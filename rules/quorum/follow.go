@@ -1,0 +1,295 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A server that is not the master polls its master. The answer names the term and the group. When its disk has both, the
+// server takes the term's history, and tells the master how much of it has come. A member that hears no master asks the
+// other members for one.
+
+const (
+	refusedMs = 5000 // between two polls of a server that has replied with an error, as Redis does
+	searchMs  = 1000 // between two searches for a master
+)
+
+// following is the side of a server towards its master.
+type following struct {
+	master     Address // whom the server follows; zero: nobody
+	redirected bool    // the group has named this master, and no order
+	foreign    bool    // the server leaves its group if the master does not belong to it
+	heir       bool    // the server holds an election when it hears no master
+	joined     bool    // the master has answered with its term, and the server may take its history
+	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
+	heard      bool    // it has done so since it was named
+	trouble    string  // why the server cannot join the master's term
+
+	poll     Call     // poll that is under way; 0: none
+	pollAt   int64    // time of the next poll
+	waits    bool     // the next poll may wait for news
+	searches []search // requests of the last search that are under way
+	searchAt int64    // time of the next search
+	electAt  int64    // time before which an heir holds no election
+}
+
+// search is a request to a member for the master.
+type search struct {
+	call Call
+	at   Address
+}
+
+// hurry has the next poll sent at once, because this server has news. The answer to an earlier one is ignored.
+func (f *following) hurry() { f.poll, f.pollAt, f.waits = 0, 0, false }
+
+// turnTo names another master.
+func (f *following) turnTo(master Address, nowMs int64) {
+	*f = following{master: master, heir: f.heir, redirected: true, heardAt: nowMs, electAt: f.electAt}
+}
+
+// hearsMaster reports whether a master, or a candidate that this server has promised, has answered lately.
+func (m *Machine) hearsMaster() bool {
+	return m.following.heard && m.now-m.following.heardAt <= silenceMs
+}
+
+// stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
+func (m *Machine) stop(next func()) {
+	from, rule := m.following.master, Rule{Mode: Replica}
+	if !m.bound() {
+		m.then(Copy{From: from, Any: true}, func() { m.serve(Rule{}, next) })
+		return
+	}
+	if rule.Awaited = from == (Address{}); rule.Awaited {
+		from = m.ownAddress()
+	}
+	m.following.joined, m.data.catchUp = false, -1
+	demote := func() {
+		m.then(Copy{From: from}, func() {
+			m.data.accepted = Term{}
+			m.serve(rule, next)
+		})
+	}
+	if m.endLead("this server is no longer the master"); m.rule.Mode == Master {
+		m.serve(Rule{Mode: Closed}, demote)
+	} else {
+		demote()
+	}
+}
+
+// ownAddress returns the address of this server, as far as it is known.
+func (m *Machine) ownAddress() Address {
+	if mb := m.state.Group.member(m.state.ID); mb != nil && mb.At.Host != "" {
+		return mb.At
+	}
+	return Address{cmp.Or(m.cfg.At.Host, "127.0.0.1"), m.cfg.At.Port}
+}
+
+// orderFollow handles Follow.
+func (m *Machine) orderFollow(e Follow) {
+	f := &m.following
+	done := func() { m.outcome(e.Call, "") }
+	switch {
+	case f.master == e.Master && m.leading == nil && m.campaign == nil:
+		f.heir, f.redirected, f.foreign = false, false, e.Foreign
+		done()
+	default:
+		m.endCampaign("this server was told to follow " + e.Master.String())
+		*f = following{master: e.Master, foreign: e.Foreign, heardAt: m.now}
+		m.stop(done)
+	}
+}
+
+// follow polls the master, and looks for another one if it is silent.
+func (m *Machine) follow() {
+	f := &m.following
+	if m.campaign != nil && m.campaign.stage != surveying {
+		return
+	}
+	if f.master != (Address{}) && f.poll == 0 && m.now >= f.pollAt {
+		msg := m.message(Poll)
+		msg.Waits, msg.Again = f.waits, f.master == m.state.Followed
+		f.poll = m.ask(f.master, msg)
+	}
+	switch {
+	case !m.bound() || m.campaign != nil || m.now-f.heardAt <= silenceMs:
+	case f.heir && m.now >= f.electAt:
+		m.beginCampaign(campaign{polite: true})
+		m.elect()
+	case m.now >= f.searchAt:
+		f.searches, f.searchAt = f.searches[:0], m.now+searchMs
+		for i := range m.state.Group.Members {
+			if mb := &m.state.Group.Members[i]; mb.ID != m.state.ID {
+				at := m.addressOf(mb)
+				f.searches = append(f.searches, search{m.ask(at, m.message(Survey)), at})
+			}
+		}
+	}
+}
+
+// searchAnswered turns to the master that another member knows.
+func (m *Machine) searchAnswered(e *Answered) {
+	f := &m.following
+	i := slices.IndexFunc(f.searches, func(s search) bool { return s.call == e.Call })
+	if i < 0 || e.Reason != "" || m.leading != nil || m.now-f.heardAt <= silenceMs {
+		return
+	}
+	if master, ok := m.masterOf(&e.Message, f.searches[i].at); ok && master != f.master {
+		m.redirect(master)
+	}
+}
+
+// masterOf returns the master that the sender of an answer is or hears, if that is another server of this group. at is the
+// address of the sender.
+func (m *Machine) masterOf(a *Message, at Address) (master Address, ok bool) {
+	switch {
+	case a.Group.Name != m.state.Group.Name || a.Term.Epoch.By == m.state.ID:
+	case a.Standing == Leads:
+		return at, true
+	case a.Standing == Follows:
+		return a.Master, true
+	}
+	return master, false
+}
+
+// redirect follows a master that the group has named.
+func (m *Machine) redirect(master Address) {
+	m.notice("The master of the group is %s. This server follows it.", master)
+	m.endCampaign("the group has a master: " + master.String())
+	m.following.heir = m.following.heir || m.leading != nil
+	m.following.turnTo(master, m.now)
+	m.stop(nothing)
+}
+
+// pollAnswered handles the answer of the master.
+func (m *Machine) pollAnswered(e *Answered) {
+	f, a := &m.following, &e.Message
+	f.pollAt, f.waits = m.now, true
+	switch {
+	case f.foreign && m.bound() && (e.Refused || e.Reason == "" && a.Group.Name != m.state.Group.Name && a.Standing != Idle):
+		m.renew()
+	case e.Refused:
+		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)", f.master, e.Reason)
+	case e.Reason != "":
+		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)", f.master, e.Reason)
+	case a.Run == m.run:
+		f.heir = true
+		m.cannotJoin(searchMs, "%s is the address of this server", f.master)
+	case a.Twin || a.ID == m.state.ID:
+		m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
+		m.renew()
+	case a.Standing == Off:
+		m.cannotJoin(0, "%s has no min-sync-replicas", f.master)
+	case a.Standing == Leads || a.Standing == Follows && a.Group.member(m.state.ID) == nil:
+		m.join(a)
+	case a.Standing == Elects && a.Promise == m.state.Promise:
+		f.heard, f.heardAt, f.trouble = true, m.now, f.master.String()+" holds an election"
+	default:
+		if master, ok := m.masterOf(a, f.master); ok && master != f.master {
+			m.redirect(master)
+		} else {
+			f.trouble = f.master.String() + " is not the master of the group"
+		}
+	}
+}
+
+// cannotJoin notes why the server cannot join the term of its master, and polls again after some milliseconds.
+func (m *Machine) cannotJoin(pauseMs int64, format string, args ...any) {
+	f, text := &m.following, fmt.Sprintf(format, args...)
+	if f.pollAt = m.now + pauseMs; text != f.trouble && m.bound() {
+		m.warn("This server takes no new history from its master: %s.", text)
+	}
+	f.trouble = text
+}
+
+// join takes the term and the group from a master, or from a replica that this server follows without being a member.
+func (m *Machine) join(a *Message) {
+	f, s := &m.following, m.state
+	foreign := m.bound() && a.Group.Name != s.Group.Name
+	switch {
+	case a.Group.Name == "" || a.Term.History == "":
+		m.cannotJoin(searchMs, "%s names no group", f.master)
+		return
+	case foreign && (len(s.Group.Members) == 1 || a.Term.History == m.view.History):
+		// Nobody relies on a group of one server. A master that goes on with this server's history has founded its group anew.
+		m.renew()
+		return
+	case foreign:
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes. If that is wanted, say SYNCGROUP LEAVE here", f.master)
+		return
+	case a.Term.Epoch.compare(s.Promise) < 0 && m.keeps(keepPromise):
+		f.pollAt, f.trouble = m.now+retryMs, fmt.Sprintf("%s is the master of epoch %d, which is over", f.master, a.Term.Epoch.Number)
+		return
+	}
+	if c := m.campaign; c != nil && c.polite {
+		m.endCampaign("the group has a master")
+	}
+	f.heard, f.heardAt, f.trouble, f.foreign = true, m.now, "", false
+	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0
+	s.Promise, s.Term, s.Followed = a.Term.Epoch, a.Term, f.master
+	if a.Group.compare(&s.Group) > 0 {
+		s.Group = a.Group
+	}
+	end, direct := a.Data.Start, a.Standing == Leads
+	if changed {
+		f.waits = false // the master waits to hear that the disk has the group
+		m.save(s, func() { m.accept(end, direct) }, func() { f.pollAt = m.now + searchMs })
+	} else {
+		m.accept(end, direct)
+	}
+}
+
+// accept lets the server take the history of the term that it has joined. end is the end of the master's stream; direct says
+// that the master itself has told it.
+func (m *Machine) accept(end int64, direct bool) {
+	f, d, term := &m.following, &m.data, m.state.Term
+	if f.heir = f.heir && m.cfg.Cluster; direct && (d.catchUp < 0 || d.accepted != term) {
+		d.catchUp = end // all that this server has ever confirmed is in the stream up to there (Q8)
+	}
+	if f.joined && d.accepted == term {
+		return
+	}
+	if !direct {
+		d.catchUp = -1
+	}
+	m.notice("This server follows %s, the master of epoch %d of its group.", f.master, term.Epoch.Number)
+	f.joined, d.accepted = true, term
+	m.then(Copy{From: f.master, History: term.History, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
+}
+
+// heldPoll is a poll of another server that waits for news.
+type heldPoll struct {
+	call     Call
+	since    int64
+	standing Standing // what this server did when the poll came
+	group    Group    // version of the group that the other server knows
+}
+
+// polled handles a poll.
+func (m *Machine) polled(e Asked) {
+	if m.leading != nil && m.polledAsMaster(&e) {
+		return
+	}
+	if !e.Message.Waits {
+		m.answer(e.Call)
+		return
+	}
+	m.held = append(m.held, heldPoll{e.Call, m.now, m.standing(), e.Message.Group})
+}
+
+// answerPolls answers the polls for which there are news, or which have waited for long enough. While the group changes, the
+// master wants to hear soon how much its members have.
+func (m *Machine) answerPolls() {
+	standing, wait := m.standing(), int64(holdMs)
+	if m.leading != nil && !m.leading.isSettled(m) {
+		wait = 2 * hurryMs
+	}
+	m.held = slices.DeleteFunc(m.held, func(p heldPoll) bool {
+		news := p.standing != standing || standing == Leads && p.group.compare(&m.state.Group) != 0
+		if !news && m.now-p.since < wait {
+			return false
+		}
+		m.answer(p.call)
+		return true
+	})
+}

@@ -1,0 +1,349 @@
+package quorum
+
+import (
+	"slices"
+)
+
+// The master keeps the list of members. A replica becomes a member when it has caught up. The list changes in two steps (Q6):
+//
+//	old ─► old and new ─► new
+//
+// Each step begins when the one before is settled: enough members of each list have it on disk, and have the stream up to
+// the place where it began.
+
+// lonelyMs is how long a master that has started without files admits no members. If it had a group before, the replicas of that
+// group come meanwhile.
+const lonelyMs = 500
+
+// leading is what a master knows beside the group.
+type leading struct {
+	beganAt     int64
+	changedAt   int64 // end of the stream when the present version of the group came into force
+	settled     bool  // the present version of the group is settled
+	established bool  // a version has been settled in this term
+	overtaken   bool  // a server has promised a newer epoch, and cannot follow this term any more
+	pupils      []pupil
+	self        Address  // address at which others have reached this server
+	forgets     []Forget // orders to remove members; Name is an ID
+	notes       []Note   // orders to change the note, the oldest first
+	retryAt     int64    // time before which the group is not changed
+}
+
+// pupil is a server that polls this master.
+type pupil struct {
+	last     Message // its last poll
+	heardAt  int64
+	olderRun string // Run that the server had before its present one
+	twin     string // Run of a server that has taken the ID of another one
+}
+
+// found makes this server the master of a new group, of which it is the only member. call is an order that waits for it.
+func (m *Machine) found(call Call, lonely bool) {
+	id := m.state.ID
+	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At}}}
+	m.beginTerm(Epoch{1, id}, g, lonely, func() { m.outcome(call, "") }, func() {
+		m.outcome(call, "it cannot save the state of its group")
+		m.state.Group = g
+		m.following = following{heir: true}
+		m.stop(nothing)
+	})
+}
+
+// beginTerm makes this server the master of an epoch, and calls began or failed.
+func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed func()) {
+	save := func() {
+		s := m.state
+		s.Promise, s.Followed, s.Group = epoch, Address{}, g
+		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
+		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
+		m.data.accepted = Term{}
+		m.save(s, func() {
+			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
+			m.leading = &leading{beganAt: m.now, changedAt: s.Term.Start}
+			if lonely {
+				m.leading.retryAt = m.now + lonelyMs
+			}
+			m.following = following{heir: m.following.heir && m.cfg.Cluster}
+			m.notice("This server is the master of epoch %d of its group, from offset %d on.", epoch.Number, s.Term.Start)
+			m.count(g.Lists, lonely, began)
+		}, failed)
+	}
+	m.serve(Rule{Mode: Closed}, func() { m.then(Promote{}, save) })
+}
+
+// count has the master count what the members of lists have, and calls next.
+func (m *Machine) count(lists []List, lonely bool, next func()) {
+	r := Rule{Mode: Master, Lonely: lonely, Self: m.state.ID, Term: m.state.Term, Lists: lists}
+	if !m.keeps(awaitStart) {
+		r.Term.Start = 0
+	}
+	if !m.keeps(countReplicas) {
+		r.Lists = []List{{0, []string{r.Self}}}
+	}
+	m.serve(r, next)
+}
+
+// endLead forgets what only a master knows. reason is for the orders that wait.
+func (m *Machine) endLead(reason string) {
+	if m.leading == nil {
+		return
+	}
+	for _, e := range m.leading.forgets {
+		m.outcome(e.Call, reason)
+	}
+	for _, e := range m.leading.notes {
+		m.outcome(e.Call, reason)
+	}
+	m.leading = nil
+}
+
+// pupil returns the server with an ID, nil if it has not polled this master.
+func (l *leading) pupil(id string) *pupil {
+	if i := slices.IndexFunc(l.pupils, func(p pupil) bool { return p.last.ID == id }); i >= 0 {
+		return &l.pupils[i]
+	}
+	return nil
+}
+
+// polledAsMaster notes what a poll tells. It reports whether the poll is answered already.
+func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
+	l, a, g := m.leading, &e.Message, &m.state.Group
+	switch {
+	case a.Group.Name != g.Name && a.Group.Name != "" && a.Again && len(g.Members) == 1 && len(a.Group.Members) > 1 && m.view.Empty:
+		m.answer(e.Call)
+		m.rejoin(a)
+		return true
+	case a.Group.Name != g.Name || a.ID == m.state.ID:
+		m.answer(e.Call)
+		return true
+	case a.Promise.compare(m.state.Promise) > 0:
+		l.overtaken = true
+	}
+	p := l.pupil(a.ID)
+	if p == nil {
+		l.pupils = append(l.pupils, pupil{last: *a})
+		p = &l.pupils[len(l.pupils)-1]
+	}
+	switch a.Run {
+	case p.twin:
+		answer := m.message("")
+		answer.Twin = true
+		m.do(Answer{e.Call, answer})
+		return true
+	case p.last.Run:
+	case p.olderRun: // the older process still runs
+		p.twin, p.olderRun = p.last.Run, ""
+	default:
+		p.olderRun = p.last.Run
+	}
+	p.last, p.heardAt, l.self = *a, m.now, a.You
+	return false
+}
+
+// rejoin gives up the group that this empty server has founded. A replica knows that the master of another group was at this
+// address: so this server has lost its files, and asks that group for its data.
+func (m *Machine) rejoin(a *Message) {
+	m.warn("This server has started without files, and %s still belongs to the group whose master it was. It asks this group for the data.", a.At)
+	m.following, m.hints = following{heir: true}, []Member{{a.ID, a.At}}
+	m.stop(func() {
+		m.data = data{catchUp: -1}
+		m.save(State{ID: m.newID(), Group: a.Group}, nothing, nothing)
+	})
+}
+
+// isSettled reports whether the present version of the group is settled.
+func (l *leading) isSettled(m *Machine) bool {
+	g := &m.state.Group
+	has := func(id string) bool {
+		p := l.pupil(id)
+		return id == m.state.ID || p != nil && p.last.Group.compare(g) == 0 && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedAt
+	}
+	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(has) <= list.others() })
+	l.established = l.established || l.settled
+	return l.settled
+}
+
+// isThere reports whether a server has polled this master lately.
+func (l *leading) isThere(id string, nowMs int64) bool {
+	p := l.pupil(id)
+	return p != nil && nowMs-p.heardAt <= silenceMs
+}
+
+// isDeserted reports whether too few members have polled this master for a while, although the group has enough.
+func (m *Machine) isDeserted() bool {
+	l := m.leading
+	return m.now-l.beganAt > silenceMs && slices.ContainsFunc(m.state.Group.Lists, func(list List) bool {
+		return len(list.IDs) > list.K && list.count(func(id string) bool { return id == m.state.ID || l.isThere(id, m.now) }) <= list.K
+	})
+}
+
+// lead changes the group if that is needed and possible.
+func (m *Machine) lead() {
+	l, g := m.leading, m.state.Group
+	if m.view.History != m.state.Term.History { // DEBUG CHANGE-REPL-ID
+		m.following = following{heir: true}
+		m.stop(nothing)
+		return
+	}
+	l.pupils = slices.DeleteFunc(l.pupils, func(p pupil) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
+	switch doubts := l.overtaken || m.isDeserted(); { // the survey finds out whether another master has been chosen
+	case doubts && m.campaign == nil:
+		m.beginCampaign(campaign{polite: true})
+	case !doubts && m.campaign != nil && m.campaign.polite:
+		m.campaign = nil
+	}
+	if settled := l.isSettled(m); settled || !m.keeps(settleNotes) {
+		m.tellSettled()
+	}
+	if !l.settled && m.keeps(keepBothLists) || m.now < l.retryAt || m.campaign != nil {
+		return
+	}
+	wanted := m.wantedList()
+	switch {
+	case len(g.Lists) > 1:
+		g.Lists = g.Lists[1:]
+		m.notice("The group has %d members now, and a write needs %d of them beside the master.", len(g.Lists[0].IDs), g.Lists[0].K)
+	case (wanted.K != g.Lists[0].K || !slices.Equal(wanted.IDs, g.Lists[0].IDs)) && m.canSettle(&wanted):
+		g.Lists = []List{g.Lists[0], wanted}
+	case len(l.notes) > 0 && l.notes[0].Text != g.Note:
+		g.Note = l.notes[0].Text
+	case slices.Equal(m.members(g.Lists), g.Members):
+		return
+	}
+	g.Members, g.Version = m.members(g.Lists), g.Version+1
+	m.change(g)
+}
+
+// tellSettled ends the orders that the present version of the group has carried out.
+func (m *Machine) tellSettled() {
+	l, g := m.leading, &m.state.Group
+	for len(l.notes) > 0 && l.notes[0].Text == g.Note {
+		m.outcome(l.notes[0].Call, "")
+		l.notes = l.notes[1:]
+	}
+	l.forgets = slices.DeleteFunc(l.forgets, func(e Forget) bool {
+		gone := g.member(e.Name) == nil
+		if gone {
+			m.outcome(e.Call, "")
+		}
+		return gone
+	})
+}
+
+// change puts the next version of the group in force. Writes need both lists before anybody hears of the new one, and until the
+// disk has the version without the old one.
+func (m *Machine) change(g Group) {
+	l, s := m.leading, m.state
+	s.Group = g
+	inForce := func() { l.changedAt, l.settled = m.view.End, false }
+	failed := func() { l.retryAt = m.now + searchMs }
+	lists := g.Lists
+	if !m.keeps(keepBothLists) {
+		lists = lists[len(lists)-1:]
+	}
+	m.save(s, func() {
+		if len(lists) == 1 && len(m.rule.Lists) == 1 && m.keeps(keepBothLists) { // only addresses or the note change
+			inForce()
+		} else {
+			m.count(lists, false, inForce)
+		}
+	}, failed)
+}
+
+// wantedList returns the list that the group should have now.
+func (m *Machine) wantedList() List {
+	l, g := m.leading, &m.state.Group
+	ids := []string{m.state.ID}
+	for i := range l.pupils {
+		p := &l.pupils[i]
+		if l.isThere(p.last.ID, m.now) && (g.member(p.last.ID) != nil || p.last.Complete && p.last.Data.Epoch == g.Epoch) {
+			ids = append(ids, p.last.ID)
+		}
+	}
+	there := len(ids)
+	for _, mb := range g.Members {
+		away := m.now - l.beganAt
+		if p := l.pupil(mb.ID); p != nil {
+			away = m.now - p.heardAt
+		}
+		replaced := slices.ContainsFunc(ids[:there], func(id string) bool { return m.placeOf(id) == mb.At })
+		switch {
+		case slices.Contains(ids, mb.ID), replaced:
+		case slices.ContainsFunc(l.forgets, func(e Forget) bool { return e.Name == mb.ID }):
+		case away > m.cfg.RemoveMs && there > m.cfg.K+1: // the others go on even after one more failure
+		default:
+			ids = append(ids, mb.ID)
+		}
+	}
+	slices.Sort(ids)
+	return List{m.cfg.K, ids}
+}
+
+// canSettle reports whether enough members of a list are there for a change to it to end.
+func (m *Machine) canSettle(list *List) bool {
+	return list.count(func(id string) bool { return id == m.state.ID || m.leading.isThere(id, m.now) }) > list.others()
+}
+
+// placeOf returns the address of a server as this master knows it.
+func (m *Machine) placeOf(id string) Address {
+	l := m.leading
+	switch p, mb := l.pupil(id), m.state.Group.member(id); {
+	case id == m.state.ID && m.cfg.At.Host != "":
+		return m.cfg.At
+	case id == m.state.ID && l.self != Address{} && (mb == nil || !l.isKnownAs(mb.At, m.now)):
+		return l.self
+	case p != nil:
+		return p.last.At
+	case mb != nil:
+		return mb.At
+	}
+	return Address{}
+}
+
+// isKnownAs reports whether a server that is there reaches this master at an address. Different servers may use different ones.
+func (l *leading) isKnownAs(at Address, nowMs int64) bool {
+	return slices.ContainsFunc(l.pupils, func(p pupil) bool { return p.last.You == at && nowMs-p.heardAt <= silenceMs })
+}
+
+// members returns the servers of lists with their present addresses.
+func (m *Machine) members(lists []List) (all []Member) {
+	for _, l := range lists {
+		for _, id := range l.IDs {
+			if !slices.ContainsFunc(all, func(mb Member) bool { return mb.ID == id }) {
+				all = append(all, Member{id, m.placeOf(id)})
+			}
+		}
+	}
+	return all
+}
+
+const reasonNotMaster = "this server is not the master of a group"
+
+// orderForget handles Forget.
+func (m *Machine) orderForget(e Forget) {
+	members := m.state.Group.Members
+	i := slices.IndexFunc(members, func(mb Member) bool { return mb.ID == e.Name || mb.At.String() == e.Name })
+	switch {
+	case m.leading == nil:
+		m.outcome(e.Call, reasonNotMaster)
+	case i < 0:
+		m.outcome(e.Call, "no member has this ID or address")
+	case members[i].ID == m.state.ID:
+		m.outcome(e.Call, "the master cannot remove itself: let another server take over first")
+	case m.leading.isThere(members[i].ID, m.now):
+		m.outcome(e.Call, "this member still follows the master, and would be added again: stop it first")
+	case !m.canSettle(m.state.Group.newest()):
+		m.outcome(e.Call, "too few members are there to agree on a change. SYNCGROUP SALVAGE says how to go on")
+	default:
+		m.leading.forgets = append(m.leading.forgets, Forget{e.Call, members[i].ID})
+	}
+}
+
+// orderNote handles Note.
+func (m *Machine) orderNote(e Note) {
+	if m.leading == nil || e.Epoch != m.state.Term.Epoch.Number {
+		m.outcome(e.Call, reasonNotMaster)
+		return
+	}
+	m.leading.notes = append(m.leading.notes, e)
+}

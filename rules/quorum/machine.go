@@ -1,0 +1,421 @@
+package quorum
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"kvorum/base/logx"
+	"kvorum/base/rng"
+	"kvorum/internal/invariants"
+	"kvorum/rules/machine"
+)
+
+// The contract that Core of package nodes/driver needs.
+var _ machine.Machine[View, Event, Action] = (*Machine)(nil)
+
+// Times in milliseconds.
+const (
+	hurryMs   = 10   // between two looks at the data while something is under way
+	restMs    = 250  // between two looks otherwise
+	retryMs   = 100  // between two requests to a server that has not answered
+	holdMs    = 500  // for which a poll waits for news
+	silenceMs = 1500 // after which a server that has not been heard counts as away
+)
+
+// Machine holds what one server knows of its group. Its driver gives it the next event when all earlier actions are done.
+type Machine struct {
+	cfg    Config
+	random *rng.Rand
+	run    string // random for each start
+	now    int64
+	ticked int64
+	view   View
+	out    []machine.Output[Action]
+	next   func(Done) // what follows the action that is being carried out; nil: there is none
+	calls  Call       // number of the last Ask
+
+	state     State // as the disk has it
+	startedAt int64
+	data      data
+	rule      Rule
+	hints     []Member // addresses from which members have last been heard
+	held      []heldPoll
+	failed    string // why the last Save has failed; "": it has not
+
+	following following
+	campaign  *campaign // nil: the server holds no election
+	leading   *leading  // nil: the server is not the master
+
+	omitted rules
+}
+
+// rules are rules that a test takes out, to show that the simulation notices it.
+type rules uint16
+
+const (
+	countReplicas rules = 1 << iota // Q1
+	keepPromise                     // Q3
+	compareEpochs                   // Q4
+	awaitStart                      // Q4
+	keepBothLists                   // Q6
+	awaitLeases                     // Q7
+	doubtRestart                    // Q8
+	settleNotes                     // Q9
+)
+
+// keeps reports whether a rule is in force.
+func (m *Machine) keeps(r rules) bool { return m.omitted&r == 0 }
+
+// data is what the machine knows of this server's data beyond the View.
+type data struct {
+	reached  Term  // newest term whose Start the data have reached
+	accepted Term  // term whose history the server may take now; zero: none
+	complete bool  // the data have all that this server has ever confirmed
+	catchUp  int64 // offset of the accepted history at which the data are complete; -1: not known yet
+}
+
+// New returns the machine of a server. state is what the last Save has written, zero if there is no file. seed makes IDs and
+// delays, so it must be random.
+func New(cfg Config, state State, seed uint64) *Machine {
+	m := &Machine{cfg: cfg, state: state, random: rng.New(seed)}
+	m.run, m.data.catchUp = m.newID(), -1
+	return m
+}
+
+func (m *Machine) newID() string { return fmt.Sprintf("%016x", m.random.Uint64()) }
+
+// on reports whether the server has the setting.
+func (m *Machine) on() bool { return m.cfg.K > 0 }
+
+// bound reports whether the server belongs to a group, as a member or not.
+func (m *Machine) bound() bool { return m.state.Group.Name != "" }
+
+// Step implements machine.Machine.
+func (m *Machine) Step(nowMs int64, view View, e Event) {
+	m.look(nowMs, view)
+	if _, done := e.(Done); done != (m.next != nil) {
+		invariants.Fail("quorum: event %T out of turn", e)
+	}
+	switch e := e.(type) {
+	case Done:
+		next := m.next
+		m.next = nil
+		next(e)
+	case Started:
+		m.start(e.Master)
+	case Configured:
+		m.configured(e)
+	case Asked:
+		m.asked(e)
+	case Answered:
+		m.answered(&e)
+	case HandOver:
+		m.ask(e.To, m.message(TakeOver))
+	case order:
+		m.ordered(e)
+	}
+	m.advance()
+}
+
+// ordered handles an order.
+func (m *Machine) ordered(e order) {
+	if !m.on() {
+		m.outcome(e.call(), "min-sync-replicas is 0")
+		return
+	}
+	switch e := e.(type) {
+	case Follow:
+		m.orderFollow(e)
+	case Lead:
+		m.orderLead(e)
+	case Salvage:
+		m.orderSalvage(e)
+	case Forget:
+		m.orderForget(e)
+	case Leave:
+		m.orderLeave(e)
+	case Note:
+		m.orderNote(e)
+	}
+}
+
+// Tick implements machine.Machine.
+func (m *Machine) Tick(nowMs int64, view View) {
+	m.look(nowMs, view)
+	m.ticked = nowMs
+	m.advance()
+}
+
+// Due implements machine.Machine.
+func (m *Machine) Due() int64 {
+	switch {
+	case !m.on() && len(m.held) == 0:
+		return math.MaxInt64
+	case m.campaign != nil && m.campaign.hurries(m.now), m.leading != nil && len(m.held) > 0 && !m.leading.isSettled(m):
+		return m.ticked + hurryMs
+	case m.on() && m.leading == nil && m.following.master != Address{} && m.following.poll == 0:
+		return min(m.ticked+restMs, max(m.following.pollAt, m.ticked+hurryMs))
+	case m.data.catchUp >= 0 && !m.data.complete:
+		return m.ticked + 2*hurryMs
+	}
+	return m.ticked + restMs
+}
+
+// Take implements machine.Machine.
+func (m *Machine) Take() []machine.Output[Action] {
+	outs := m.out
+	m.out = outs[:0]
+	return outs
+}
+
+// Version returns 0: the machine has its state saved by the action Save, because it must know whether that has worked.
+func (m *Machine) Version() uint64 { return 0 }
+
+// advance does what is due, unless an action is under way.
+func (m *Machine) advance() {
+	if m.next == nil && m.leading != nil {
+		m.lead()
+	}
+	if m.next == nil && m.campaign != nil {
+		m.elect()
+	}
+	if m.next == nil && m.on() && m.leading == nil {
+		m.follow()
+	}
+	if m.next == nil {
+		m.answerPolls()
+	}
+}
+
+// look takes over the time, and what has become of the data.
+func (m *Machine) look(nowMs int64, view View) {
+	m.now, m.view = nowMs, view
+	d := &m.data
+	switch {
+	case view.History == "" && m.startedAt != 0 && (d.complete || d.catchUp >= 0): // the data were dropped, or are being replaced
+		d.complete, d.catchUp, d.reached = false, -1, Term{}
+		m.following.hurry()
+	case view.History != "" && view.History == d.accepted.History && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
+		d.reached = d.accepted
+		if !d.complete && d.catchUp >= 0 && view.End >= d.catchUp {
+			d.complete = true
+			m.following.hurry()
+		}
+	}
+}
+
+func (m *Machine) do(a Action) { m.out = append(m.out, machine.Output[Action]{Do: a}) }
+
+// then has an action carried out, and calls next afterwards.
+func (m *Machine) then(a Action, next func()) {
+	m.do(a)
+	m.next = func(Done) { next() }
+}
+
+// save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
+func (m *Machine) save(s State, saved, failed func()) {
+	s.Format, s.Reached = format, m.data.reached
+	m.do(Save{s})
+	m.next = func(e Done) {
+		before := m.failed
+		if m.failed = e.Reason; e.Reason == "" {
+			m.state = s
+			saved()
+			return
+		}
+		if before != e.Reason {
+			m.warn("The state of the group cannot be saved (%s). Until it can, this server takes part in no election and in no change of the group.", e.Reason)
+		}
+		failed()
+	}
+}
+
+// nothing is for steps that nothing follows.
+func nothing() {}
+
+// serve changes what clients are shown, and calls next.
+func (m *Machine) serve(r Rule, next func()) {
+	if r.Mode != Master && r.Mode == m.rule.Mode && r.Awaited == m.rule.Awaited {
+		next()
+		return
+	}
+	m.rule = r
+	m.then(Serve{r}, next)
+}
+
+func (m *Machine) notice(format string, args ...any) {
+	m.do(Log{logx.LevelNotice, fmt.Sprintf(format, args...)})
+}
+
+func (m *Machine) warn(format string, args ...any) {
+	m.do(Log{logx.LevelWarning, fmt.Sprintf(format, args...)})
+}
+
+// outcome tells how an order has ended, if somebody waits for that.
+func (m *Machine) outcome(call Call, reason string) {
+	if call != 0 {
+		m.do(Outcome{call, reason})
+	}
+}
+
+// ask sends a request, and returns its number.
+func (m *Machine) ask(to Address, msg Message) Call {
+	m.calls++
+	msg.You = to
+	m.do(Ask{m.calls, to, msg})
+	return m.calls
+}
+
+// start begins the work of a server that has loaded its data.
+func (m *Machine) start(master Address) {
+	m.startedAt, m.ticked = m.now, m.now
+	switch {
+	case !m.on() && m.state.ID != "":
+		m.warn("This server was in a group with min-sync-replicas, and has started without the setting. It leaves the group.")
+		m.save(State{}, nothing, nothing)
+	case !m.on():
+	case !m.bound():
+		m.begin(master, true)
+	default:
+		m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
+		m.following = following{master: master, heir: master == Address{}, heardAt: m.now}
+		m.stop(func() {
+			if m.following.heir {
+				m.beginCampaign(campaign{polite: true})
+			}
+		})
+	}
+}
+
+// loaded returns the term that the loaded data have reached.
+func (m *Machine) loaded() Term {
+	s, v := &m.state, &m.view
+	switch {
+	case v.History == "" && v.Logged && !v.Empty: // the log has lost its place in the stream, and is as new as the state
+		t := s.Term
+		t.Whole = t.Epoch.By == s.ID
+		return t
+	case v.History == "":
+	case v.History == s.Term.History && v.End >= s.Term.Start:
+		return s.Term
+	case (v.History == s.Term.History || v.History == s.Reached.History) && v.End >= s.Reached.Start:
+		return s.Reached
+	}
+	return Term{}
+}
+
+// begin lets a server without a group found one, or look for that of its master. atStart says that the server has just started.
+func (m *Machine) begin(master Address, atStart bool) {
+	m.state = State{ID: m.newID()}
+	m.data, m.hints = data{catchUp: -1}, nil
+	m.following = following{master: master, heardAt: m.now}
+	if master == (Address{}) {
+		m.found(0, atStart)
+		return
+	}
+	m.stop(nothing)
+}
+
+// configured takes over other settings.
+func (m *Machine) configured(e Configured) {
+	was := m.on()
+	m.cfg = e.Config
+	switch {
+	case m.on() && !was:
+		m.begin(e.Master, false)
+	case was && !m.on():
+		m.warn("min-sync-replicas is 0 now: this server leaves its group, and promises nothing any more.")
+		m.quit(func(master Address) {
+			var plain Action = Promote{Alone: true}
+			if master != (Address{}) {
+				plain = Copy{From: master, Any: true}
+			}
+			m.then(plain, func() { m.serve(Rule{}, nothing) })
+		})
+	}
+}
+
+// quit leaves the group, and calls next with the server's master; zero: the server is a master, or wants to be one.
+func (m *Machine) quit(next func(master Address)) {
+	master := m.following.master
+	if m.leading != nil {
+		master = Address{}
+	}
+	const reason = "this server has left its group"
+	m.endCampaign(reason)
+	m.endLead(reason)
+	m.data, m.following = data{catchUp: -1}, following{}
+	gone := func() {
+		m.state = State{}
+		next(master)
+	}
+	m.save(State{}, gone, gone)
+}
+
+// renew leaves the group, and goes on as a new server.
+func (m *Machine) renew() { m.quit(func(master Address) { m.begin(master, false) }) }
+
+// orderLeave handles Leave.
+func (m *Machine) orderLeave(e Leave) {
+	m.notice("This server leaves its group.")
+	m.quit(func(master Address) {
+		m.outcome(e.Call, "")
+		m.begin(master, false)
+	})
+}
+
+// asked handles the request of another server.
+func (m *Machine) asked(e Asked) {
+	msg := &e.Message
+	ours := m.bound() && msg.Group.Name == m.state.Group.Name
+	if ours && msg.ID != m.state.ID {
+		m.hint(msg.ID, msg.At)
+	}
+	switch {
+	case msg.Kind == Poll:
+		m.polled(e)
+	case msg.Kind == Fence && ours:
+		m.fenced(e)
+	case msg.Kind == TakeOver && ours:
+		m.orderLead(Lead{})
+		fallthrough
+	default:
+		m.answer(e.Call)
+	}
+}
+
+// answer tells another server how this one stands.
+func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
+
+// answered hands an answer to the part that has asked.
+func (m *Machine) answered(e *Answered) {
+	switch f := &m.following; {
+	case e.Call == f.poll:
+		f.poll = 0
+		m.pollAnswered(e)
+	case m.campaign != nil:
+		m.campaign.take(m, e)
+	default:
+		m.searchAnswered(e)
+	}
+}
+
+// hintsMax is how many addresses of other servers are remembered beside those in the Group.
+const hintsMax = 64
+
+// hint notes where a server of the group is now.
+func (m *Machine) hint(id string, at Address) {
+	m.hints = slices.DeleteFunc(m.hints, func(h Member) bool { return h.ID == id })
+	m.hints = append(m.hints[max(len(m.hints)+1-hintsMax, 0):], Member{id, at})
+}
+
+// addressOf returns where a member was last heard from.
+func (m *Machine) addressOf(mb *Member) Address {
+	for _, h := range m.hints {
+		if h.ID == mb.ID {
+			return h.At
+		}
+	}
+	return mb.At
+}

@@ -1,0 +1,105 @@
+package quorum
+
+import (
+	"cmp"
+	"encoding/json"
+)
+
+// Kind says what a request is for.
+type Kind string
+
+// The kinds of requests.
+const (
+	Poll     Kind = "poll"     // a server asks its master for the term and the group
+	Survey   Kind = "survey"   // a server asks how another one stands, which changes nothing there
+	Fence    Kind = "fence"    // a candidate asks for a promise
+	TakeOver Kind = "takeover" // a master asks a replica to hold an election
+)
+
+// Standing says what a server does.
+type Standing string
+
+// The standings.
+const (
+	Off     Standing = "off"     // the server has no min-sync-replicas
+	Idle    Standing = "idle"    // the server hears no master
+	Follows Standing = "follows" // the server hears the master of its Term
+	Elects  Standing = "elects"  // the server is a candidate, and has asked for promises
+	Leads   Standing = "leads"   // the server is the master of its Term
+)
+
+// Message is a request or an answer. Each one tells all about its sender.
+type Message struct {
+	Kind     Kind     `json:"kind,omitempty"` // "" in answers
+	ID       string   `json:"id,omitempty"`
+	Run      string   `json:"run,omitempty"` // random for each start of the sender
+	At       Address  `json:"at"`            // address of the sender
+	You      Address  `json:"you"`           // in requests: address at which the sender has reached the receiver
+	Standing Standing `json:"standing"`
+	Master   Address  `json:"master"` // whom the sender follows
+	Promise  Epoch    `json:"promise"`
+	Term     Term     `json:"term"`
+	Group    Group    `json:"group"`
+	// Data describes the data of the sender: the newest epoch that they have reached, their history, and in Start their end.
+	Data        Term  `json:"data"`
+	Complete    bool  `json:"complete,omitempty"` // the sender has all that it has ever confirmed
+	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
+
+	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for news
+	Again bool `json:"again,omitempty"` // in a Poll: the sender has found the master of its Term at this address
+	Twin  bool `json:"twin,omitempty"`  // in an answer: another server has the ID of the one that has asked
+}
+
+// Text returns the message as it is sent.
+func (msg *Message) Text() string {
+	text, _ := json.Marshal(msg) // strings and numbers always have a text
+	return string(text)
+}
+
+// ParseMessage reads what Text has returned.
+func ParseMessage(text []byte) (msg Message, err error) {
+	if err := json.Unmarshal(text, &msg); err != nil {
+		return msg, err
+	}
+	return msg, msg.Group.check()
+}
+
+// compareData orders two values of Message.Data as cmp.Compare does: the newer data are greater.
+func compareData(a, b *Term) int {
+	whole := 0
+	if a.Whole != b.Whole {
+		if whole = 1; b.Whole {
+			whole = -1
+		}
+	}
+	return cmp.Or(a.Epoch.compare(b.Epoch), whole, cmp.Compare(a.Start, b.Start))
+}
+
+// message returns what this server says about itself.
+func (m *Machine) message(kind Kind) Message {
+	msg := Message{Kind: kind, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}}
+	if !m.on() {
+		return msg
+	}
+	s := &m.state
+	msg.ID, msg.Run, msg.At, msg.Master = s.ID, m.run, m.cfg.At, m.following.master
+	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
+	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
+	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
+	return msg
+}
+
+// standing returns what this server does.
+func (m *Machine) standing() Standing {
+	switch {
+	case !m.on():
+		return Off
+	case m.leading != nil:
+		return Leads
+	case m.campaign != nil && m.campaign.stage != surveying:
+		return Elects
+	case m.following.joined && m.hearsMaster():
+		return Follows
+	}
+	return Idle
+}

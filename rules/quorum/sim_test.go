@@ -1,0 +1,267 @@
+package quorum
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvorum/base/rng"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 150, "number of simulated groups")
+	seed  = flag.Uint64("seed", 0, "the only simulated group, whose servers write their logs")
+)
+
+// simulate runs a group under faults, heals everything, and returns the first violated invariant; "": there is none.
+func simulate(t *testing.T, number uint64, omitted rules, wrong mistake) string {
+	w := &world{random: rng.New(number), cut: make(map[[2]int]bool), omitted: omitted, mistake: wrong}
+	if *seed != 0 {
+		w.trace = func(format string, args ...any) { t.Logf("%6d %s", w.now, fmt.Sprintf(format, args...)) }
+	}
+	shape := [][2]int{{3, 1}, {3, 1}, {3, 1}, {4, 1}, {4, 2}, {5, 2}}[w.random.Intn(6)]
+	w.k, w.always = shape[1], w.oneIn(4)
+	for range shape[0] {
+		w.addServer(0)
+	}
+	w.clients()
+	if !w.runUntil(20_000, w.isWhole) {
+		return w.fault + " the group does not form"
+	}
+	w.group = w.leader().m.state.Group.Name
+	for i := 0; i < 40 && w.fault == ""; i++ {
+		w.disturb()
+		w.runUntil(w.upTo([]int{30, 300, 2000}[w.random.Intn(3)]), nil)
+	}
+	w.heal()
+	return w.fault
+}
+
+// addServer starts a new server, which follows another one unless it is the first.
+func (w *world) addServer(master int) {
+	s := &server{w: w, number: len(w.servers), rate: 960 + w.upTo(80)}
+	if s.number > 0 {
+		s.master = w.servers[master].address()
+	}
+	w.servers = append(w.servers, s)
+	s.start()
+}
+
+func (w *world) anyServer() *server { return w.servers[w.random.Intn(len(w.servers))] }
+
+// clients sends requests to all servers that take themselves for the master.
+func (w *world) clients() {
+	w.after(1+w.upTo(60), w.clients)
+	for _, s := range w.servers {
+		if s.up {
+			s.rule.Lonely = s.rule.Lonely && (s.tally == nil || s.tally.SafeEnd < 0)
+			s.request(w.oneIn(2))
+		}
+	}
+}
+
+// leader returns the server that is the master of the newest epoch, nil if none is a master.
+func (w *world) leader() (best *server) {
+	for _, s := range w.servers {
+		if s.up && s.m.leading != nil && (best == nil || s.m.state.Promise.compare(best.m.state.Promise) > 0) {
+			best = s
+		}
+	}
+	return best
+}
+
+// leaders returns how many servers take themselves for the master of the group.
+func (w *world) leaders() (n int) {
+	for _, s := range w.servers {
+		if s.up && s.m.leading != nil && s.m.state.Group.Name == w.group {
+			n++
+		}
+	}
+	return n
+}
+
+// isWhole reports whether all servers run and are complete members of a settled group.
+func (w *world) isWhole() bool {
+	l := w.leader()
+	if l == nil || !l.m.leading.settled {
+		return false
+	}
+	g := &l.m.state.Group
+	return len(g.Lists) == 1 && g.Lists[0].K == w.k && len(g.Members) == len(w.servers) && !slices.ContainsFunc(w.servers, func(s *server) bool {
+		return !s.up || !s.m.data.complete || g.member(s.m.state.ID) == nil || s.m.state.Group.compare(g) != 0
+	})
+}
+
+// mayLoseData reports whether one more server may lose its data.
+func (w *world) mayLoseData() bool {
+	lost, k := 0, w.k
+	for _, s := range w.servers {
+		for _, l := range s.disk.Group.Lists {
+			k = min(k, l.K)
+		}
+		if !s.up || !s.m.data.complete || len(s.disk.Group.Lists) != 1 || len(s.disk.Group.Members) != len(w.servers) || s.disk.Group.member(s.disk.ID) == nil {
+			lost++
+		}
+	}
+	return lost < k
+}
+
+// order gives a server an order, which may come late.
+func (w *world) order(s *server, e Event) {
+	s.later(w.delay(), func() {
+		switch e := e.(type) {
+		case Lead:
+			if !s.m.bound() {
+				return // Sentinels do not promote a server without data
+			}
+			s.master = Address{}
+		case Follow:
+			s.master = e.Master
+		}
+		s.post(e)
+	})
+}
+
+// disturb causes a fault, repairs one, or gives an order.
+func (w *world) disturb() {
+	s, other, what := w.anyServer(), w.anyServer(), w.random.Intn(17)
+	if l := w.leader(); l != nil && what != 6 && what != 7 && w.oneIn(3) {
+		s = l
+	}
+	if w.trace != nil {
+		w.trace("disturbance %d of servers %d and %d", what, s.number, other.number)
+	}
+	switch what {
+	case 0:
+		w.cut[[2]int{s.number, other.number}] = true
+		w.cut[[2]int{other.number, s.number}] = w.oneIn(2)
+	case 1:
+		for _, o := range w.servers {
+			w.cut[[2]int{s.number, o.number}], w.cut[[2]int{o.number, s.number}] = true, true
+		}
+	case 2, 3:
+		clear(w.cut)
+	case 4, 5:
+		w.restart(s)
+	case 6, 7, 8:
+		w.order(s, Lead{})
+	case 9:
+		w.order(s, Follow{Master: other.address()})
+	case 10:
+		s.paused = w.now + w.upTo(3000)
+	case 11:
+		w.slow = !w.slow
+	case 12:
+		if w.always && w.oneIn(3) { // a power failure
+			for _, o := range w.servers {
+				w.restart(o)
+			}
+		}
+	case 13, 14:
+		w.changeGroup(s)
+	default:
+		if s.up {
+			w.count++
+			s.notes[Call(w.count)] = fmt.Sprintf("%012d", w.count)
+			s.post(Note{Call(w.count), s.m.state.Term.Epoch.Number, s.notes[Call(w.count)]})
+		}
+	}
+}
+
+// restart ends a server and starts it again later, if the group is meant to survive that.
+func (w *world) restart(s *server) {
+	if !s.up || !w.always && !w.mayLoseData() {
+		return
+	}
+	s.crash(!w.always && w.isWhole() && w.oneIn(3))
+	w.after(w.upTo([]int{20, 3000}[w.random.Intn(2)]), s.start)
+}
+
+// changeGroup adds a server, changes k, or removes a member.
+func (w *world) changeGroup(s *server) {
+	l := w.leader()
+	switch {
+	case l == nil || l.m.state.Group.Name != w.group: // two servers without files cannot know of a group that they do not reach
+	case w.oneIn(2) && len(w.servers) < 6:
+		w.addServer(l.number)
+	case w.oneIn(2) && len(w.servers) > 3 && w.isWhole():
+		w.k = 3 - w.k
+		for _, o := range w.servers {
+			o.post(Configured{Config: o.config()})
+		}
+	case s.up:
+		w.order(l, Forget{Name: s.m.state.ID})
+	}
+}
+
+// heal repairs everything, and does what Sentinels would do until the group is whole and confirms writes.
+func (w *world) heal() {
+	clear(w.cut)
+	w.slow = false
+	w.runUntil(4000, nil)
+	if w.runUntil(4000, func() bool { return w.leaders() <= 1 }); w.leaders() > 1 {
+		w.fail("a master that was replaced does not find that out by itself")
+	}
+	for range 10 {
+		before, master := w.writes, w.leader()
+		if master == nil || len(master.m.state.Group.Members) == 1 {
+			master = w.anyServer()
+			w.order(master, Lead{})
+		}
+		for _, s := range w.servers {
+			if s != master {
+				w.order(s, Follow{Master: master.address()})
+			}
+		}
+		w.runUntil(100, nil)
+		if w.runUntil(10_000, func() bool { return w.writes > before+2 && w.isWhole() }) || w.fault != "" {
+			return
+		}
+	}
+	for _, s := range w.servers {
+		w.fail("the group does not work again: server %d says %+v", s.number, s.m.Status())
+	}
+}
+
+func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) {
+	first, last := uint64(1), *seeds
+	if *seed != 0 {
+		first, last = *seed, *seed
+	}
+	for number := first; number <= last; number++ {
+		if fault := simulate(t, number, 0, 0); fault != "" {
+			t.Errorf("-seed %d: %s", number, fault)
+		}
+	}
+}
+
+// The simulation must notice each rule that is missing. A change of the machine or of the world may change which seeds do.
+func TestEachRuleIsNeeded(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		omitted rules
+		wrong   mistake
+		from    uint64 // seed at which the search begins
+	}{
+		{"Q1", countReplicas, 0, 63}, {"Q2", 0, showsAtOnce, 1}, {"Q3", keepPromise, 0, 344}, {"Q4 epochs", compareEpochs, 0, 20},
+		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 2}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 7},
+		{"Q8", doubtRestart, 0, 17}, {"Q9", settleNotes, 0, 22},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for number := c.from; number < c.from+5000; number++ {
+				if fault := simulate(t, number, c.omitted, c.wrong); isViolation(fault) {
+					t.Logf("seed %d: %s", number, fault)
+					return
+				}
+			}
+			t.Error("no seed fails without the rule")
+		})
+	}
+}
+
+// isViolation tells a wrong answer from a group that does not work.
+func isViolation(fault string) bool {
+	return strings.Contains(fault, "contradicts") || strings.Contains(fault, "answers a read") || strings.Contains(fault, "settled note")
+}

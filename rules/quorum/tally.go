@@ -1,0 +1,139 @@
+package quorum
+
+import (
+	"math"
+	"slices"
+)
+
+// A master numbers its changes; replies wait for such a number, their position. Members confirm bytes of the stream. A Tally
+// connects the two with marks, which are made before bytes are sent:
+//
+//	stream     ──────────────┬──────────────┬─────────────►
+//	marks          position 7, time 100     position 9, time 103
+//	members            B has ▲                    C has ▲          k = 1: position 9 is safe, and the lease counts from 103
+//
+// A member that confirms a byte grants a lease from then on. That is after the byte was first sent, so after the time of its mark.
+
+// marksMax bounds the marks that wait for members. Further ones are merged into the last.
+const marksMax = 4096
+
+// mark says that all changes up to a position are in the stream before end, and that the bytes behind the end of the mark before
+// were not sent before a time.
+type mark struct {
+	position uint64
+	end      int64
+	at       int64
+}
+
+// Tally counts what the members have of the stream of one term. It belongs to one goroutine at a time.
+type Tally struct {
+	rule  Rule
+	have  map[string]*int64
+	marks []mark // marks that are not safe yet, the oldest first
+	last  mark   // newest mark
+	sorts []int64
+
+	Safe      uint64 // changes up to this position are safe
+	SafeEnd   int64  // the stream is safe up to this offset; -1: not even what the master has inherited
+	LeaseFrom int64  // time from which the lease counts; NoLease: there is none
+}
+
+// NoLease is the beginning of a lease that was never granted.
+const NoLease = math.MinInt64 / 2
+
+// NewTally returns the Tally of a term. Up to position the master has inherited its changes. Times may have any unit.
+func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
+	t := &Tally{rule: r, have: make(map[string]*int64), SafeEnd: -1, LeaseFrom: NoLease}
+	t.last = mark{position, end, now}
+	t.marks = append(t.marks, t.last)
+	return t
+}
+
+// SetLists changes whose data count. A lease of the old lists ends.
+func (t *Tally) SetLists(lists []List) {
+	t.rule.Lists, t.LeaseFrom = lists, NoLease
+	t.count()
+}
+
+// Epoch returns the number of the term's epoch.
+func (t *Tally) Epoch() uint64 { return t.rule.Term.Epoch.Number }
+
+// Marked returns the offset up to which Mark has been called.
+func (t *Tally) Marked() int64 { return t.last.end }
+
+// Mark says that all changes up to a position are in the stream before an offset. It must be called before bytes behind Marked
+// are sent to anybody.
+func (t *Tally) Mark(now int64, position uint64, end int64) {
+	n := len(t.marks)
+	switch {
+	case end > t.last.end && n < marksMax:
+		t.last = mark{max(position, t.last.position), end, now}
+		t.marks = append(t.marks, t.last)
+	case n > 0:
+		t.last.position, t.last.end = max(position, t.last.position), max(end, t.last.end)
+		t.marks[n-1] = t.last
+	default: // changes that have added nothing to the stream
+		t.last.position = max(position, t.last.position)
+		t.Safe = t.last.position
+	}
+}
+
+// Have notes that a server has the stream up to an offset.
+func (t *Tally) Have(id []byte, offset int64) {
+	have := t.have[string(id)]
+	switch {
+	case have == nil && len(t.have) < marksMax:
+		have = new(int64)
+		t.have[string(id)] = have
+	case have == nil || offset <= *have:
+		return
+	}
+	*have = min(offset, t.last.end)
+	t.count()
+}
+
+// Had returns how much of the stream a server has confirmed, -1 if it has not.
+func (t *Tally) Had(id string) int64 {
+	if have := t.have[id]; have != nil {
+		return *have
+	}
+	return -1
+}
+
+// Oldest returns the time of the oldest mark that is not safe. ok is false if all are.
+func (t *Tally) Oldest() (at int64, ok bool) {
+	if len(t.marks) == 0 {
+		return 0, false
+	}
+	return t.marks[0].at, true
+}
+
+// count takes the marks away that enough members of each list have passed (Q1).
+func (t *Tally) count() {
+	end := t.last.end
+	for i := range t.rule.Lists {
+		l := &t.rule.Lists[i]
+		if l.K >= len(l.IDs) {
+			return
+		}
+		t.sorts = t.sorts[:0]
+		for _, id := range l.IDs {
+			if id == t.rule.Self {
+				t.sorts = append(t.sorts, math.MaxInt64)
+			} else {
+				t.sorts = append(t.sorts, t.Had(id))
+			}
+		}
+		slices.Sort(t.sorts)
+		end = min(end, t.sorts[len(t.sorts)-1-l.K])
+	}
+	if end < t.rule.Term.Start {
+		return // an inherited write that enough members have can still lose against another one (Q4)
+	}
+	t.SafeEnd = max(t.SafeEnd, end)
+	n := 0
+	for ; n < len(t.marks) && t.marks[n].end <= end; n++ {
+		t.Safe, t.LeaseFrom = t.marks[n].position, t.marks[n].at
+	}
+	t.marks = slices.Delete(t.marks, 0, n)
+}

@@ -1,0 +1,537 @@
+package quorum
+
+import (
+	"container/heap"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvorum/base/rng"
+)
+
+// The world of the simulation: servers with their machines, disks and clocks, and a network. A stream is a list of entries,
+// each of which is one byte. Replication is what package rules/repl promises: a replica continues its stream if that is the
+// beginning of its master's, and otherwise gets all data.
+
+const leaseMs = 500
+
+// mistake is a rule outside of the machine that a test takes out.
+type mistake uint8
+
+const (
+	showsAtOnce mistake = iota + 1 // Q2: reads do not wait
+	dropsTail                      // Q5: a master that is cut off drops what is not safe, and goes on
+)
+
+type happening struct {
+	at    int64
+	order uint64
+	do    func()
+}
+
+type agenda []happening
+
+func (a agenda) Len() int { return len(a) }
+func (a agenda) Less(i, j int) bool {
+	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].order < a[j].order
+}
+func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
+func (a *agenda) Push(x any)   { *a = append(*a, x.(happening)) }
+func (a *agenda) Pop() any {
+	last := (*a)[len(*a)-1]
+	*a = (*a)[:len(*a)-1]
+	return last
+}
+
+type world struct {
+	random  *rng.Rand
+	now     int64
+	agenda  agenda
+	count   uint64
+	servers []*server
+	cut     map[[2]int]bool // directions in which nothing arrives
+	slow    bool            // some messages and disks take seconds
+	always  bool            // all servers sync their logs always
+	k       int
+	omitted rules
+	mistake mistake
+	trace   func(format string, args ...any)
+
+	group     string   // name of the group; a master that has lost its disk founds another one at first
+	shown     []uint64 // longest stream that a client has seen
+	confirmed int      // length of the stream up to the newest confirmed write
+	writes    int      // confirmed writes
+	note      string   // newest note that was settled
+	noteEpoch Epoch
+	fault     string // first violated invariant
+}
+
+func (w *world) after(ms int64, do func()) {
+	w.count++
+	heap.Push(&w.agenda, happening{w.now + ms, w.count, do})
+}
+
+func (w *world) upTo(ms int) int64 { return int64(w.random.Intn(ms + 1)) }
+
+func (w *world) oneIn(n int) bool { return w.random.Intn(n) == 0 }
+
+// delay returns the time that a message or a write to a disk takes.
+func (w *world) delay() int64 {
+	if w.slow && w.oneIn(25) {
+		return w.upTo(1500)
+	}
+	return 1 + w.upTo(4)
+}
+
+// runUntil lets time pass until done returns true, an invariant is violated, or ms are over.
+func (w *world) runUntil(ms int64, done func() bool) bool {
+	for end := w.now + ms; w.fault == "" && w.agenda[0].at <= end; {
+		h := heap.Pop(&w.agenda).(happening)
+		w.now = h.at
+		if h.do(); done != nil && done() {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *world) fail(format string, args ...any) {
+	if w.fault == "" {
+		w.fault = fmt.Sprintf("at %d ms: ", w.now) + fmt.Sprintf(format, args...)
+	}
+}
+
+// send lets something arrive at a server, unless the way is cut or the server has ended meanwhile.
+func (w *world) send(from, to *server, ms int64, arrive func()) {
+	if life := to.life; !w.cut[[2]int{from.number, to.number}] {
+		w.after(ms, func() { to.when(life, arrive) })
+	}
+}
+
+// show checks a stream that a client is shown against all that were shown before.
+func (w *world) show(s *server, stream []uint64) {
+	n := min(len(stream), len(w.shown))
+	if !slices.Equal(stream[:n], w.shown[:n]) {
+		w.fail("server %d shows a stream that contradicts what was confirmed or shown", s.number)
+	}
+	w.shown = append(w.shown, stream[n:]...)
+}
+
+// reply is a reply that waits until it is safe.
+type reply struct {
+	stream []uint64 // the stream when the command ran
+	at     int64
+	write  bool
+	least  int // length of the stream that was confirmed when the request came
+}
+
+// link is the connection of a replica to the server whose stream it takes.
+type link struct {
+	from, to *server
+	life     int
+	history  string
+	sent     int
+	arrives  int64
+	closed   bool
+}
+
+type server struct {
+	w      *world
+	number int
+	rate   int64 // thousandths of a millisecond that pass on its clock in one of the world
+	life   int
+	up     bool
+	paused int64 // time until which the process stands still
+
+	disk   State
+	master Address // configured master
+	m      *Machine
+	queue  []Event
+	busy   bool
+	tickAt int64
+	asked  map[Call]func(Message)
+	notes  map[Call]string
+
+	stream    []uint64
+	base      int64 // offset of the beginning of stream
+	history   string
+	isReplica bool
+	copy      Copy
+	link      *link
+	outlinks  []*link
+	grantedAt int64
+	rule      Rule
+	tally     *Tally
+	replies   []reply
+}
+
+func (s *server) address() Address { return Address{"host", s.number} }
+func (s *server) clock() int64     { return 1 + s.w.now*s.rate/1000 }
+func (s *server) end() int64       { return s.base + int64(len(s.stream)) }
+
+// when calls do as soon as the process runs, unless it has ended.
+func (s *server) when(life int, do func()) {
+	switch {
+	case !s.up || s.life != life:
+	case s.w.now < s.paused:
+		s.w.after(s.paused-s.w.now, func() { s.when(life, do) })
+	default:
+		do()
+	}
+}
+
+func (s *server) later(ms int64, do func()) {
+	life := s.life
+	s.w.after(ms, func() { s.when(life, do) })
+}
+
+func (s *server) config() Config {
+	return Config{K: s.w.k, LeaseMs: leaseMs, RemoveMs: 6000, At: s.address()}
+}
+
+func (s *server) start() {
+	s.life++
+	s.up, s.paused, s.busy, s.queue, s.tickAt = true, 0, false, nil, 0
+	s.asked, s.notes = make(map[Call]func(Message)), make(map[Call]string)
+	s.isReplica, s.copy, s.rule, s.tally, s.replies, s.grantedAt = s.master != Address{}, Copy{}, Rule{}, nil, nil, 0
+	s.m = New(s.config(), s.disk, s.w.random.Uint64())
+	s.m.omitted = s.w.omitted
+	s.post(Started{s.master})
+	s.connect()
+}
+
+// crash ends the process. What it keeps of its data depends on the world.
+func (s *server) crash(losesDisk bool) {
+	w := s.w
+	s.up = false
+	s.hangUp()
+	s.dropReplicas()
+	switch {
+	case losesDisk:
+		s.disk, s.stream, s.base, s.history = State{}, nil, 0, ""
+	case w.always && w.oneIn(2):
+		s.base, s.history = -int64(len(s.stream)), ""
+	case w.always:
+	case w.oneIn(2) || s.history == "":
+		s.stream, s.base, s.history = nil, 0, ""
+	default:
+		s.stream = slices.Clone(s.stream[:max(len(s.stream)-w.random.Intn(30), 0)])
+	}
+}
+
+func (s *server) view() View {
+	return View{History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt}
+}
+
+// isWrite tells writes from the entries by which a master asks for a lease.
+func isWrite(entry uint64) bool { return entry%2 == 1 }
+
+func (s *server) post(e Event) {
+	s.queue = append(s.queue, e)
+	s.work()
+}
+
+// work gives the machine its events, one after the other.
+func (s *server) work() {
+	for !s.busy && len(s.queue) > 0 {
+		e := s.queue[0]
+		if s.queue = s.queue[1:]; e == nil {
+			s.m.Tick(s.clock(), s.view())
+		} else {
+			s.m.Step(s.clock(), s.view(), e)
+		}
+		for _, o := range s.m.Take() {
+			s.carryOut(o.Do)
+		}
+	}
+	if s.busy {
+		return
+	}
+	if st := s.m.Status(); st.Settled && st.Group.Name == s.w.group && st.Group.Epoch.compare(s.w.noteEpoch) > 0 && st.Group.Note < s.w.note {
+		s.w.fail("server %d is master of a later epoch, and does not know the settled note %s", s.number, s.w.note)
+	}
+	if due := s.m.Due(); s.tickAt == 0 || due < s.tickAt {
+		s.tickAt = due
+		s.later(min(max(due-s.clock(), 1), 1000), func() {
+			if s.tickAt == due {
+				s.tickAt = 0
+				s.post(nil)
+			}
+		})
+	}
+}
+
+// slowly carries out an action that takes time and ends with Done.
+func (s *server) slowly(ms int64, do func() Done) {
+	s.busy = true
+	s.later(ms, func() {
+		s.busy, s.queue = false, slices.Insert(s.queue, 0, Event(do()))
+		s.work()
+	})
+}
+
+func (s *server) carryOut(a Action) {
+	w := s.w
+	switch a := a.(type) {
+	case Log:
+		if w.trace != nil {
+			w.trace("%d (%d entries, end %d): %s", s.number, len(s.stream), s.end(), a.Text)
+		}
+		if strings.HasPrefix(a.Text, "Too few members") && !w.always && w.omitted == 0 {
+			w.fail("server %d doubts its data, although no more servers have failed than the setting allows", s.number)
+		}
+	case Save:
+		early, fails := w.oneIn(2), w.slow && w.oneIn(40)
+		if early { // a crash or an error may come after the disk has the state
+			s.disk = a.State
+		}
+		s.slowly(w.delay(), func() Done {
+			if fails {
+				return Done{"the disk fails"}
+			}
+			s.disk = a.State
+			return Done{}
+		})
+	case Ask:
+		s.ask(a)
+	case Answer:
+		s.asked[a.Call](a.Message)
+		delete(s.asked, a.Call)
+	case Outcome:
+		if text, ok := s.notes[a.Call]; ok && a.Reason == "" && s.m.state.Group.Name == w.group && text > w.note {
+			w.note, w.noteEpoch = text, s.m.state.Term.Epoch
+		}
+	default:
+		s.slowly(w.upTo(2), func() Done { s.change(a); return Done{} })
+	}
+}
+
+// change carries out an action that concerns the data.
+func (s *server) change(a Action) {
+	switch a := a.(type) {
+	case Copy:
+		if l := s.link; l != nil && (l.from.address() != a.From || !a.Any && l.history != a.History) {
+			s.hangUp()
+		}
+		s.isReplica, s.copy = true, a
+		s.confirm()
+	case Name:
+		s.rename()
+	case Promote:
+		if s.hangUp(); s.isReplica || s.history == "" {
+			s.rename()
+		}
+		s.isReplica = false
+	case Serve:
+		switch r := a.Rule; {
+		case r.Mode != Master:
+			s.tally, s.replies = nil, nil
+		case s.tally != nil:
+			s.tally.SetLists(r.Lists)
+		default:
+			s.tally = NewTally(r, s.clock(), uint64(len(s.stream))+1, s.end())
+		}
+		s.rule = a.Rule
+	}
+}
+
+func (s *server) rename() {
+	s.history = fmt.Sprint("history", s.w.random.Uint64())
+	s.dropReplicas()
+}
+
+func (s *server) ask(a Ask) {
+	w, over := s.w, false
+	end := func(e Answered) {
+		if e.Call = a.Call; !over {
+			over = true
+			s.post(e)
+		}
+	}
+	to := w.servers[a.To.Port]
+	if !to.up && !w.cut[[2]int{s.number, to.number}] {
+		s.later(w.delay(), func() { end(Answered{Reason: "connection refused"}) })
+		return
+	}
+	s.later(1500, func() { end(Answered{Reason: "timeout"}) })
+	life := s.life
+	w.send(s, to, w.delay(), func() {
+		w.count++
+		call := Call(w.count)
+		to.asked[call] = func(answer Message) {
+			if s.life == life {
+				w.send(to, s, w.delay(), func() { end(Answered{Message: answer}) })
+			}
+		}
+		to.post(Asked{call, a.Message})
+	})
+}
+
+func (s *server) hangUp() {
+	if s.link != nil {
+		s.link.closed, s.link = true, nil
+	}
+}
+
+// dropReplicas ends the links to this server. What is on its way still arrives.
+func (s *server) dropReplicas() {
+	for _, l := range s.outlinks {
+		s.w.after(max(l.arrives-s.w.now, 0)+1, func() {
+			if l.to.link == l {
+				l.to.hangUp()
+			}
+		})
+	}
+	s.outlinks = nil
+}
+
+// connect looks again and again whether a replica needs a link.
+func (s *server) connect() {
+	w := s.w
+	s.later(5+w.upTo(40), s.connect)
+	if !s.isReplica || s.link != nil || s.copy.History == "" && !s.copy.Any {
+		return
+	}
+	from := w.servers[s.copy.From.Port]
+	if from == s || !from.up || w.now < from.paused || w.cut[[2]int{s.number, from.number}] || w.cut[[2]int{from.number, s.number}] ||
+		from.history == "" || !s.copy.Any && from.history != s.copy.History {
+		return
+	}
+	if !s.copy.Any && (from.end() < s.copy.Least || s.history == from.history && from.end() < s.end()) {
+		return
+	}
+	l := &link{from: from, to: s, life: from.life, history: from.history, sent: len(s.stream)}
+	s.link, from.outlinks = l, append(from.outlinks, l)
+	if s.history != "" && s.base == from.base && len(s.stream) <= len(from.stream) && slices.Equal(s.stream, from.stream[:len(s.stream)]) {
+		s.take(l)
+		from.pump()
+		return
+	}
+	from.mark()
+	all, base := slices.Clone(from.stream), from.base
+	l.sent = len(all)
+	l.deliver(w.delay()+w.upTo(100), func() {
+		s.stream, s.base = all, base
+		s.dropReplicas()
+		s.take(l)
+	})
+}
+
+// take lets the data be those of the history of a link.
+func (s *server) take(l *link) {
+	if s.history != l.history {
+		s.history = l.history
+		s.dropReplicas()
+	}
+	s.confirm()
+}
+
+// deliver lets something arrive through a link, behind all that was sent before. A link on which something is lost ends.
+func (l *link) deliver(ms int64, arrive func()) {
+	w := l.from.w
+	if w.cut[[2]int{l.from.number, l.to.number}] {
+		l.from.outlinks = slices.DeleteFunc(l.from.outlinks, func(other *link) bool { return other == l })
+		arrive = l.to.hangUp
+	}
+	l.arrives = max(l.arrives, w.now+ms, l.to.paused+1)
+	life := l.to.life
+	w.after(l.arrives-w.now, func() {
+		l.to.when(life, func() {
+			if !l.closed {
+				arrive()
+			}
+		})
+	})
+}
+
+func (s *server) mark() {
+	if s.tally != nil {
+		s.tally.Mark(s.clock(), uint64(len(s.stream))+1, s.end())
+	}
+}
+
+// pump sends replicas what they lack.
+func (s *server) pump() {
+	s.mark()
+	s.outlinks = slices.DeleteFunc(s.outlinks, func(l *link) bool { return l.closed })
+	for _, l := range slices.Clone(s.outlinks) {
+		for ms := s.w.delay(); l.sent < len(s.stream); ms += s.w.upTo(150) { // a replica that is behind needs time to catch up
+			at := l.sent
+			l.sent = min(at+1+s.w.random.Intn(8), len(s.stream))
+			piece := s.stream[at:l.sent]
+			l.deliver(ms, func() {
+				if len(l.to.stream) != at || l.to.history != l.history { // a pause of the process has changed the order
+					l.to.hangUp()
+					return
+				}
+				l.to.stream = append(l.to.stream, piece...)
+				l.to.confirm()
+				l.to.pump()
+			})
+		}
+	}
+}
+
+// confirm tells the master how much of the stream this server has.
+func (s *server) confirm() {
+	l, c, end := s.link, s.copy, s.end()
+	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life {
+		return
+	}
+	s.grantedAt = s.clock()
+	if s.w.cut[[2]int{s.number, l.from.number}] {
+		s.hangUp()
+	}
+	s.w.send(s, l.from, s.w.delay(), func() {
+		if t := l.from.tally; t != nil && t.Epoch() == c.Epoch {
+			t.Have([]byte(c.ID), end)
+			l.from.release()
+		}
+	})
+}
+
+// request executes a client's read or write.
+func (s *server) request(write bool) {
+	w := s.w
+	if s.tally == nil || w.now < s.paused || s.rule.Lonely {
+		return
+	}
+	if at, waits := s.tally.Oldest(); waits && s.clock()-at > 1000 {
+		if w.mistake != dropsTail || s.tally.SafeEnd < 0 {
+			s.replies = nil // they end with errors
+			return
+		}
+		s.stream, s.replies = slices.Clone(s.stream[:s.tally.SafeEnd-s.base]), nil
+		s.tally.marks, s.tally.last = nil, mark{uint64(len(s.stream)) + 1, s.end(), s.clock()}
+		s.dropReplicas()
+	}
+	w.count++
+	r := reply{stream: s.stream, at: s.clock(), write: write, least: w.confirmed}
+	if _, waits := s.tally.Oldest(); write {
+		s.stream = append(s.stream, 2*w.count+1)
+		r.stream = s.stream
+	} else if !waits && r.at > s.tally.LeaseFrom+leaseMs/2 {
+		s.stream = append(s.stream, 2*w.count)
+	}
+	s.replies = append(s.replies, r)
+	s.pump()
+	s.release()
+}
+
+// release sends the replies that are safe.
+func (s *server) release() {
+	w, t := s.w, s.tally
+	s.replies = slices.DeleteFunc(s.replies, func(r reply) bool {
+		safe := t.Safe > uint64(len(r.stream)) || !r.write && w.mistake == showsAtOnce
+		if !safe || r.at > t.LeaseFrom+leaseMs {
+			return false
+		}
+		if w.show(s, r.stream); len(r.stream) < r.least {
+			w.fail("server %d answers a read without a write that was confirmed before", s.number)
+		}
+		if r.write {
+			w.confirmed, w.writes = max(w.confirmed, len(r.stream)), w.writes+1
+		}
+		return true
+	})
+}
