@@ -14,7 +14,9 @@
 #   make crash            a crash after every operation on a file, and 200 kills
 #   make sim              1000 simulated rings of Sentinels and 1000 clusters under
 #                         faults, 1000 clusters whose slots move and whose nodes hand
-#                         over, 400 masters that fail at once, and a cluster of 1000 nodes
+#                         over, 400 masters that fail at once, a cluster of 1000 nodes, and
+#                         10000 groups with min-sync-replicas
+#   make histories        what clients see of min-sync-replicas through 1000 faults; needs root
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
@@ -71,7 +73,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos dashboard metrics move sim bench suite suite-src package package-try image image-test chart-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -197,6 +199,10 @@ crash:
 
 sim:
 	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
+	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
+
+histories: deps
+	$(GO) test -count=1 -timeout 0 -v -run Histories ./test/quorum -faults 500
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop

@@ -29,6 +29,7 @@ type Host struct {
 	Report    ReportHost
 	Slowlog   SlowlogHost
 	Repl      ReplicationHost
+	Group     GroupHost
 	Saves     SaveHost
 	Targets   TargetHost
 	Libraries LibraryHost
@@ -94,6 +95,9 @@ type ClusterHost interface {
 	// Self returns where clients find this node. It is never older than the last CONFIG SET, as a View may be.
 	// Anywhere.
 	Self() *cluster.Place
+	// Promise calls line with the rows that say whether the promise of min-sync-replicas holds, if the node has the setting.
+	// Anywhere.
+	Promise(line func(name string, value any))
 	// Read calls fn, which must neither change the machine nor wait, with what the machine's methods
 	// need. Anywhere.
 	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.Sight))
@@ -324,6 +328,25 @@ type ReplicationHost interface {
 	// Acked returns how many copies of the stream up to an offset there are: on this server's disk
 	// (0 or 1), and on replicas; with onDisk only replicas that have it on disk count. Anywhere.
 	Acked(offset int64, onDisk bool) (local, replicas int64)
+}
+
+// GroupHost is the server as a member of a group with min-sync-replicas. Methods that return a reason say why an order was not
+// carried out; "": it was.
+type GroupHost interface {
+	// On reports whether the server has the setting. Anywhere.
+	On() bool
+	// Have notes that a member has the stream of an epoch up to an offset. Anywhere.
+	Have(member []byte, epoch uint64, offset int64)
+	// IsSafe reports whether a history is safe up to an offset, or becomes so soon. In a Task only.
+	IsSafe(history string, offset int64) bool
+	// Exchange answers the request of a member that has connected from a host, or returns an error reply. In a Task only.
+	Exchange(request []byte, from string) (answer, refusal string)
+	// Forget removes a member, named by its ID or address. In a Task only.
+	Forget(member string) (reason string)
+	// Leave makes the server forget its group. In a Task only.
+	Leave() (reason string)
+	// Salvage makes the server the master of the members that answer. Without accepted it only says what may be lost. In a Task only.
+	Salvage(accepted bool) (reason string)
 }
 
 // ErrWaitsForNoLog is the error of WAITAOF that is to wait for the log while the log is off.

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"strings"
+
 	"kvorum/acl"
 	"kvorum/data/keyspace"
 	"kvorum/pubsub"
@@ -53,6 +55,11 @@ const GetsPushes = Subscribed | Tracking | Pushed
 // Encrypted reports whether the client uses TLS.
 func (s *Session) Encrypted() bool { return s.Flags&OverTLS != 0 }
 
+// IsSentinel reports whether the client is a Sentinel: each names its connections sentinel-ID-cmd.
+func (s *Session) IsSentinel() bool {
+	return strings.HasPrefix(s.Name, "sentinel-") && strings.HasSuffix(s.Name, "-cmd")
+}
+
 // Muted reports whether the session gets no reply to the running request.
 func (s *Session) Muted() bool { return s.Flags&(ReplyOff|ReplySkip) != 0 }
 
@@ -79,6 +86,7 @@ type Session struct {
 	Parser   resp.Parser
 	Proto    uint8 // 2 or 3
 	Flags    SessionFlags
+	Ran      Flags // flags of the commands that have run since the frontend has last cleared them
 	Name     string
 	LibName  string
 	LibVer   string

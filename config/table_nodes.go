@@ -65,8 +65,17 @@ var replicationRows = []Directive{
 	{Name: "repl-backlog-ttl", Kind: KindInt, Max: longMax, Default: "3600", Unit: "s"},
 	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Kind: KindInt, Max: intMax, Default: "0"},
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Kind: KindInt, Max: intMax, Default: "10", Unit: "s"},
+	{Name: "min-sync-replicas", Kind: KindInt, Max: syncReplicasMax, Default: "0"},
+	{Name: "min-sync-timeout", Kind: KindInt, Min: 100, Max: intMax, Default: "2000", Unit: "ms"},
+	{Name: "min-sync-lease", Kind: KindInt, Flags: Immutable, Max: syncLeaseMax, Default: "500", Unit: "ms"},
+	{Name: "min-sync-file", Kind: KindString, Flags: Immutable, Default: ""},
 	{Name: "propagation-error-behavior", Kind: KindEnum, Enum: propagationErrors, Default: "ignore"},
 }
+
+const (
+	syncReplicasMax = 64   // largest min-sync-replicas
+	syncLeaseMax    = 2000 // largest min-sync-lease, ms: an election waits for it
+)
 
 // clusterRows: Redis Cluster.
 var clusterRows = []Directive{

@@ -146,6 +146,7 @@ type Engine struct {
 	hot      atomic.Pointer[load.HotKeys] // see CountHotKeys
 	pauseEnd atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
 	noWrite  atomic.Pointer[string]
+	refusal  atomic.Pointer[string]       // Standby.Refusal
 	view     atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
 	lease    atomic.Pointer[lease]        // see ServeUntil
 	observer keyspace.Observer            // told of changes that no worker makes
@@ -191,6 +192,9 @@ func (e *Engine) NewSession(peer command.Peer) *command.Session {
 	}
 	return s
 }
+
+// NextSessionID returns a number that is larger than the IDs of all sessions so far, and not larger than those of later ones.
+func (e *Engine) NextSessionID() uint64 { return e.nextID.Load() + 1 }
 
 // EndSession releases what a session holds. By the worker's goroutine between
 // batches; it passes the gate, as who is exclusive walks all watches.

@@ -55,17 +55,20 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		return
 	}
 	failed, ran := false, true
+	s.Ran |= flags
 	switch spec.Mode {
 	case command.Exclusive:
 		if w.admission.guarded(s, spec) {
 			return
 		}
+		s.Ran |= dataFlags(s, spec, flags)
 		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
 			failed, ran = w.scripting.runConfined(s, spec, args, keys)
 		} else {
 			failed, ran = w.runAlone(s, spec, args, keys)
 		}
 	case command.Transaction:
+		s.Ran |= dataFlags(s, spec, flags)
 		failed, ran = w.transaction.exec(s, spec, args)
 	default:
 		failed, ran = w.runLocked(s, spec, args, keys)

@@ -24,10 +24,14 @@ const (
 	tracked                         // changes are told to clients that cache
 	slowScript                      // a script runs for long: commands without the flag AllowBusy are refused
 	older                           // commands that write are refused if they are newer than compatible-with
+	undecided                       // commands with data are postponed: see Standby
+	unconfirmed                     // they are refused
+	deserted                        // and so is the PING of a Sentinel
 
-	paused = pausedWrites | pausedAll
-	halted = paused | frozen
-	roles  = replica | readOnly | ownWrites | stale | keepsAll | fewReplicas
+	standby = undecided | unconfirmed | deserted
+	paused  = pausedWrites | pausedAll
+	halted  = paused | frozen
+	roles   = replica | readOnly | ownWrites | stale | keepsAll | fewReplicas
 )
 
 const errMonitorKeys = "-ERR Replica can't interact with the keyspace"
@@ -72,7 +76,8 @@ func (e *Engine) Thaw() {
 // Frozen reports whether all data stay as they are, or those of some slots.
 func (e *Engine) Frozen() bool {
 	v := e.view.Load()
-	return e.unusual.Load()&frozen != 0 || v != nil && v.Held != nil
+	bits := e.unusual.Load()
+	return bits&frozen != 0 || bits&undecided != 0 && (v == nil || !v.Replica) || v != nil && v.Held != nil
 }
 
 // PauseLeftMs returns how long the pause still lasts at nowMs, 0 when there is
@@ -128,6 +133,8 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		}
 		s.LastCmd = spec
 		ad.refuse(s, spec, errMonitorKeys)
+		return true
+	case ad.unusual&standby != 0 && ad.standsBy(s, spec, flags):
 		return true
 	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
 		return true

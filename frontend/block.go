@@ -78,6 +78,9 @@ func (cl *Client) finishWait(reply []byte) {
 	cl.LastSeen = cl.state.f.Clock.NowMs()
 	pieces := [][]byte{reply}
 	cl.state.worker.Finish(cl.Session, 0, pieces)
+	if cl.showsMessages = true; len(reply) > 0 && reply[0] == '-' { // the command that has served the client may still run
+		cl.showsMessages, cl.Ran = false, 0
+	}
 	if !cl.Muted() {
 		cl.replyLate(pieces, true)
 	}

@@ -56,7 +56,7 @@ const clientLimitMin = 128 << 10
 
 // Memory returns the bytes of memory that a client takes. On its loop.
 func (cl *Client) Memory() int64 {
-	return int64(conncmd.ClientBytes + cl.Conn.BufferBytes() + cl.Session.Bytes() + cl.held.size)
+	return int64(conncmd.ClientBytes + cl.Conn.BufferBytes() + cl.Session.Bytes() + cl.held.bytes())
 }
 
 // noteMemory updates the memory of a client in the sum of its loop. On its loop. Replicas are not

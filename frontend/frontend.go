@@ -122,6 +122,7 @@ type Frontend struct {
 	lastAcceptMs atomic.Int64   // when the last failed accept was logged
 	tasks        sync.WaitGroup // goroutines of long commands
 	durable      holdState      // replies that wait for the log (hold.go)
+	safety       Safety         // replies that wait for replicas (safety.go)
 
 	lastHandshakeMs atomic.Int64 // when the last failed TLS handshake was logged
 }
@@ -142,6 +143,8 @@ type loopState struct {
 	counts      loopCounts
 	clientBytes atomic.Int64 // sum of Client.counted; written on the loop, read anywhere
 	holders     holders      // clients with held replies
+	delivering  bool         // deliverPushes runs
+	batchTicket shown        // what all messages of this call of deliverPushes wait for
 }
 
 // Client is a connection with its session. Only its loop may touch it, except for the atomic
@@ -167,14 +170,17 @@ type Client struct {
 	unasked      int          // upper bound for the pending output that is not replies but messages (see noteUnasked)
 	unaskedSince int64        // Unix seconds since when unasked has been over the soft limit; 0 if it is not
 
-	held     held  // replies that wait for the log
-	waitUsec int64 // how long the running long command had waited to begin, in microseconds; -1 without one
+	held          held   // replies that wait for the log, or for replicas
+	era           uint32 // Safety.era when the last requests began
+	showsMessages bool   // the next replies come with a message, or end a wait for a key
+	waitUsec      int64  // how long the running long command had waited to begin, in microseconds; -1 without one
 }
 
 // New makes a Frontend without an engine. It does nothing before Attach.
 func New(o Options) *Frontend {
 	f := &Frontend{Options: o}
 	f.monitors.f = f
+	f.safety.f, f.safety.wanted = f, make(chan struct{}, 1)
 	f.Memory.f, f.Memory.evictNow = f, make(chan struct{}, 1)
 	f.Rest.over = make(chan struct{}, 1)
 	f.replyRooms.peakMs.Store(command.ReplyPeakMs)

@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"math"
 	"slices"
 	"sync/atomic"
 
@@ -16,6 +15,8 @@ import (
 //	Serve ─► reply, number of the newest effect ─► logged up to it? ─► socket
 //	                                                no │
 //	                        client.held, loopState.holders ◄─ release, after a write or sync
+//
+// With min-sync-replicas replies and messages are held in the same way until replicas have what they show (safety.go).
 //
 // COMPAT: aof-always: reads do not wait for the log, and a disk that fails does not end the
 // server.
@@ -57,11 +58,64 @@ func (state *loopState) initHolders() {
 
 // held are the replies of one client that wait for the log, and messages behind them.
 type held struct {
-	replies []byte   // the oldest replies, copied to one buffer
-	long    [][]byte // the replies behind them, from the first long piece on; long pieces are not copied
-	size    int      // bytes of replies and long
-	number  uint64   // effect that must be in the log before the replies are sent
-	listed  bool     // the client is in holders.list
+	replies []byte    // the oldest replies, copied to one buffer
+	size    int       // bytes of replies and of rare.long
+	number  uint64    // effect that must be in the log before the replies are sent
+	listed  bool      // the client is in holders.list
+	rare    *heldRare // nil until it is needed
+}
+
+// heldRare is the part of held that most clients never need.
+type heldRare struct {
+	long  [][]byte // the replies behind held.replies, from the first long piece on; long pieces are not copied
+	shown shown    // what must be safe before the replies are sent
+	// next is output behind this one that has a later ticket; nil: none. If it were added to this one, a subscriber that gets
+	// messages all the time would wait for ever.
+	next *held
+}
+
+// nothingRare stands for the rare part of a held that has none. Nobody changes it.
+var nothingRare heldRare
+
+// more returns the rare part for reading.
+func (h *held) more() *heldRare {
+	if h.rare == nil {
+		return &nothingRare
+	}
+	return h.rare
+}
+
+// makeMore returns the rare part for a change.
+func (h *held) makeMore() *heldRare {
+	if h.rare == nil {
+		h.rare = new(heldRare)
+	}
+	return h.rare
+}
+
+// bytes returns the size of all held output.
+func (h *held) bytes() int {
+	if next := h.more().next; next != nil {
+		return h.size + next.size
+	}
+	return h.size
+}
+
+// tail returns where output is added that waits for w.
+func (h *held) tail(w *shown) *held {
+	if more := h.more(); more.next == nil && h.size > 0 && w.ticket > more.shown.ticket {
+		h.makeMore().next = new(held)
+	}
+	if next := h.more().next; next != nil {
+		return next
+	}
+	return h
+}
+
+// judge says whether output that waits for an effect and for w can be sent, or never will be.
+func (f *Frontend) judge(number uint64, w *shown) (send, never bool) {
+	send, never = f.safety.judge(w)
+	return send && (number <= f.durable.logged.Load() || !f.durable.on.Load()), never
 }
 
 // add adds a reply. A long reply that nobody else uses (owned) is kept without a copy.
@@ -70,9 +124,9 @@ func (h *held) add(reply []byte, owned bool) {
 	owned = owned && len(reply) > heldLong
 	switch {
 	case owned:
-		h.long = append(h.long, reply)
-	case len(h.long) > 0:
-		h.long = append(h.long, append([]byte(nil), reply...))
+		h.makeMore().long = append(h.more().long, reply)
+	case len(h.more().long) > 0:
+		h.rare.long = append(h.rare.long, append([]byte(nil), reply...))
 	default:
 		h.replies = append(h.replies, reply...)
 	}
@@ -82,45 +136,51 @@ func (h *held) add(reply []byte, owned bool) {
 const heldLong = 16 << 10
 
 // hold holds the replies that a batch of requests has appended to the loop's output, beginning at
-// byte from, if the batch changed something that is not in the log yet. before is the number of
+// byte from, if the batch changed something that is not in the log yet, or shows something that is not safe yet. before is the number of
 // the worker's newest logged effect before the batch. It reports whether the replies are held. On the
 // client's loop.
 func (cl *Client) hold(from int, before uint64) bool {
 	f := cl.state.f
 	l, state := cl.state.loop, cl.state
 	number := state.worker.LastLogged()
-	if number == before {
+	if number == before || !f.durable.on.Load() {
 		number = 0
 	}
-	if number <= f.durable.logged.Load() && cl.held.size == 0 || len(l.Out) == from {
+	w := cl.shows()
+	if send, _ := f.judge(number, &w); send && cl.held.size == 0 || len(l.Out) == from {
 		return false
 	}
-	state.addHeld(cl, l.Out[from:], false, number)
+	state.addHeld(cl, l.Out[from:], false, number, &w)
 	l.Out = l.Out[:from]
 	return true
 }
 
-// addHeld holds replies of a client until the effect with the given number is in the log. owned
+// addHeld holds replies of a client until the effect with the given number is in the log, and until w is safe. owned
 // means that nobody else uses the memory of replies. On the loop.
-func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64) {
-	f := state.f
-	cl.held.add(replies, owned)
-	cl.held.number = max(cl.held.number, number)
+func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64, w *shown) {
+	f, h := state.f, cl.held.tail(w)
+	h.add(replies, owned)
+	h.number = max(h.number, number)
+	if w.since != 0 {
+		h.makeMore().shown.join(w)
+	}
 	isNew := !cl.held.listed
 	if isNew {
 		cl.held.listed = true
 		state.holders.list = append(state.holders.list, cl)
 		state.holders.waiting.Store(true)
 	}
-	if netloop.Blocks {
+	switch {
+	case h.number == 0:
+	case netloop.Blocks:
 		state.loop.Blocking = state.holders.log
-	} else {
+	default:
 		f.durable.tell(false, state.allWait())
 	}
 	if !isNew {
 		return
 	}
-	if cl.held.number <= f.durable.logged.Load() || !f.durable.on.Load() {
+	if send, never := f.judge(h.number, &h.more().shown); send || never {
 		// The write ended before it could see that the list is not empty, so nobody else would
 		// send the replies.
 		cl.Conn.Loop().Post(state.holders.wake)
@@ -128,32 +188,29 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 }
 
 // sendReply sends a reply that was not made by Serve, or holds it. wrote means that its command
-// may have changed something. On the client's loop.
-func (cl *Client) sendReply(reply []byte, wrote bool) {
+// may have changed something; w is what it shows. On the client's loop.
+func (cl *Client) sendReply(reply []byte, wrote bool, w *shown) {
 	f := cl.state.f
-	if !f.durable.on.Load() && cl.held.size == 0 {
-		cl.give(reply)
-		return
-	}
 	number := uint64(0)
 	if wrote && f.durable.on.Load() {
 		number = f.eng.Feed.Taken()
 	}
-	if number <= f.durable.logged.Load() && cl.held.size == 0 {
+	if send, _ := f.judge(number, w); send && cl.held.size == 0 {
 		cl.give(reply)
 		return
 	}
-	cl.state.addHeld(cl, reply, true, number)
+	cl.state.addHeld(cl, reply, true, number, w)
 }
 
 // holdMessage holds b, which is no reply, if the client has held replies: it may be the invalidation of a key whose old
-// value is in one of them. It reports whether b is held. On the client's loop.
+// value is in one of them. It also holds b until what it shows is safe. It reports whether b is held. On the client's loop.
 func (cl *Client) holdMessage(b []byte) bool {
-	if cl.held.size == 0 {
+	w := cl.state.showsMessage(b)
+	if cl.held.size == 0 && w.since == 0 || len(b) == 0 {
 		return false
 	}
-	cl.held.add(b, false)
-	cl.checkOutput(cl.Conn.PendingOut() + cl.held.size)
+	cl.state.addHeld(cl, b, false, 0, &w)
+	cl.checkOutput(cl.Conn.PendingOut() + cl.held.bytes())
 	return true
 }
 
@@ -178,35 +235,48 @@ const heldKept = 256
 
 // releaseHeld sends the replies of the loop's clients that need not be held any more. On the
 // loop.
-func (state *loopState) releaseHeld() {
-	f := state.f
+func (state *loopState) releaseHeld() { state.releaseHeldOr(noLimit) }
+
+// releaseHeldOr is releaseHeld. It also gives up the output that has waited for replicas since before a monotonic time.
+func (state *loopState) releaseHeldOr(before int64) {
 	if state.worker.Broadcasts() {
 		state.worker.Broadcast() // clients that track keys are told before the replies are sent
 	}
-	logged := f.durable.logged.Load()
-	if !f.durable.on.Load() {
-		logged = math.MaxUint64
-	}
-	state.holders.list = slices.DeleteFunc(state.holders.list, func(cl *Client) bool {
-		if !cl.closed && cl.held.number > logged {
+	h := &state.holders
+	h.list = slices.DeleteFunc(h.list, func(cl *Client) bool { return cl.release(before) })
+	h.ended = 0
+	h.waiting.Store(len(h.list) > 0)
+}
+
+// release sends a client what need not be held any more, and reports whether nothing is held afterwards. On its loop.
+func (cl *Client) release(before int64) bool {
+	for cl.held.size > 0 && !cl.closed {
+		w := &cl.held.more().shown
+		send, never := cl.state.f.judge(cl.held.number, w)
+		if never || !send && w.since != 0 && w.since < before {
+			cl.refuseHeld()
+			return true
+		}
+		if !send {
 			return false
 		}
 		waited := cl.held
-		replies := waited.replies
-		cl.held = held{}
-		if !cl.closed {
-			cl.sendHeld(&waited)
+		if cl.held = (held{}); waited.more().next != nil {
+			cl.held = *waited.rare.next
+			cl.held.listed = true
 		}
-		if cap(replies) <= heldKept && cl.held.replies == nil {
-			cl.held.replies = replies[:0]
+		cl.sendHeld(&waited)
+		if cap(waited.replies) <= heldKept && cl.held.replies == nil {
+			cl.held.replies = waited.replies[:0]
 		}
-		return true
-	})
-	state.holders.ended = 0
-	state.holders.waiting.Store(len(state.holders.list) > 0)
-	if len(state.holders.list) > 0 && f.durable.logged.Load() > logged {
-		state.holders.wake() // a write that ended meanwhile may not have seen waiting
+		if waited.rare != nil && cl.held.rare == nil && cl.state.f.safety.on() {
+			cl.held.rare, *waited.rare = waited.rare, heldRare{}
+		}
 	}
+	if cl.held.listed = false; cl.closed {
+		cl.held = held{}
+	}
+	return true
 }
 
 // sendHeld sends the replies that a client has waited for. On its loop.
@@ -217,11 +287,11 @@ func (cl *Client) sendHeld(waited *held) {
 	} else {
 		cl.give(waited.replies)
 	}
-	for _, piece := range waited.long {
+	for _, piece := range waited.more().long {
 		cl.give(piece)
 	}
 	switch {
-	case cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:
+	case cl.held.size > 0 && cl.Flags&command.CloseAfterReply != 0, cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:
 		// The client still waits for something else.
 	case cl.Flags&command.CloseAfterReply != 0:
 		cl.Conn.CloseAfterWrite()

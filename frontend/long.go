@@ -68,7 +68,7 @@ func (h handler) start(l *netloop.Loop, cl *Client) {
 		}
 		begin := h.f.Clock.MonoNs()
 		task(&w)
-		took := h.f.Clock.MonoNs() - begin - w.WaitedNs
+		took := max(h.f.Clock.MonoNs()-begin-w.WaitedNs, 0)
 		unwanted, pieces := w.Unwanted(), w.Take()
 		l.Post(func() {
 			cl.replyDone()

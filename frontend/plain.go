@@ -168,7 +168,8 @@ func (cl *Client) ran(run route.Run, count int, requests []byte, from int) (held
 	if count == run.Requests || !cl.guest.Recover(requests, l.Out[from:]) {
 		return false
 	}
-	state.addHeld(cl, l.Out[from:], false, state.worker.LastLogged())
+	w := cl.shows()
+	state.addHeld(cl, l.Out[from:], false, state.worker.LastLogged(), &w)
 	l.Out = l.Out[:from]
 	return true
 }

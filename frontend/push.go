@@ -22,7 +22,7 @@ import (
 //     in Session.Pushes and sent behind the reply to the running request, never inside of it
 //     (engine: output.push, for sessions with a flag of command.GetsPushes). As long as some are
 //     kept, later messages are kept too.
-//   - Messages wait behind replies that wait for the log (hold.go).
+//   - Messages wait behind replies that wait for the log (hold.go), and until what they show is safe (safety.go).
 //
 // client-output-buffer-limit counts the bytes that wait for a socket.
 
@@ -41,6 +41,7 @@ func (cl *Client) push(b []byte) {
 // deliverPushes sends the messages in the inbox to the clients of the loop. On the loop.
 func (state *loopState) deliverPushes() {
 	list := state.inbox.Take()
+	state.delivering = true
 	for i := range list {
 		p := &list[i]
 		if p.Owner == nil {
@@ -56,6 +57,7 @@ func (state *loopState) deliverPushes() {
 		}
 		state.deliverPush(cl, p.Bytes[0], 1)
 	}
+	state.delivering, state.batchTicket = false, shown{}
 	state.inbox.Done(list)
 }
 
@@ -67,6 +69,7 @@ func (state *loopState) deliverPush(cl *Client, b []byte, owners int) {
 	if state.serving == cl || len(cl.Pushes) > 0 || cl.Task != nil {
 		cl.Pushes = append(cl.Pushes, b...)
 		cl.Flags |= command.Pushed
+		cl.showsMessages = true
 		if len(cl.Pushes) > replyFree && cl.Task != nil {
 			cl.unasked = len(cl.Pushes)
 			cl.checkOutput(cl.Conn.PendingOut() + len(cl.Pushes)) // check now, because a long command may take minutes

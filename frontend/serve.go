@@ -47,6 +47,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LastLogged()
+	cl.era = h.f.safety.era.Load()
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {
@@ -68,7 +69,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
 		state.throttlePublish()
 	}
-	held = held || (h.f.durable.on.Load() || cl.held.size > 0) && cl.hold(from, logged)
+	held = held || (h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()) && cl.hold(from, logged)
 	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
 			return whole, 0
@@ -161,7 +162,8 @@ func (cl *Client) replyLate(pieces [][]byte, wrote bool) {
 	}
 	cl.state.countServed(cl, 0, 0, size)
 	cl.checkOutput(cl.Conn.PendingOut() + size)
+	w := cl.shows()
 	for _, piece := range pieces {
-		cl.sendReply(piece, wrote)
+		cl.sendReply(piece, wrote, &w)
 	}
 }

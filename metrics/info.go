@@ -124,11 +124,11 @@ func parts(value string) map[string]string {
 	return all
 }
 
-// number returns the value of a field: a number, 1 for ok, and 0 for any other word, such as err or fail.
+// number returns the value of a field: a number, 1 for ok and holds, and 0 for any other word, such as err or fail.
 func number(text string) float64 {
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		return OneIf(text == "ok")
+		return OneIf(text == "ok" || text == "holds")
 	}
 	return n
 }

@@ -40,6 +40,7 @@ type clustering struct {
 	self   atomic.Pointer[cluster.Place] // where clients find this node
 	latest atomic.Pointer[cluster.View]  // newest View of the machine, without what is held
 	told   toldMoves
+	relay  safeRelay
 	held   atomic.Pointer[holding] // slots whose requests wait
 	holdMu sync.Mutex              // guards changes of held
 }
@@ -236,6 +237,7 @@ func (c *clustering) Endpoint(p *cluster.Place) string {
 func (c *clustering) sight() (s cluster.Sight) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
 	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
+	s.Group = c.groupSight()
 	return s
 }
 
@@ -248,7 +250,7 @@ func (c *clustering) showAlone(v *cluster.View) bool {
 	c.tellMoves(false)
 	c.s.eng.SetViewAlone(c.newest())
 	c.moves.Look()
-	return !c.s.ks.Waits() && c.s.eng.Bus.Count(pubsub.Shard) == 0
+	return !c.s.group.On() && !c.s.ks.Waits() && c.s.eng.Bus.Count(pubsub.Shard) == 0
 }
 
 // show has commands use a View.
@@ -259,6 +261,9 @@ func (c *clustering) show(v *cluster.View) {
 	c.moves.Reveal(v)
 	c.useNewest()
 	c.moves.Look()
+	if c.s.group.On() {
+		c.s.front.ResumeAll() // requests that have waited for the outcome of an election
+	}
 	if c.s.ks.Waits() {
 		c.s.front.UnblockSome(c.s.eng.Elsewhere)
 	}
@@ -287,8 +292,13 @@ func (c *clustering) act(a cluster.DataAction) {
 		c.s.repl.ChangeMaster(a.IP, a.Port, a.Same)
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now
+		if a.Alone && c.s.group.On() {
+			c.s.group.Leave()
+		}
 		c.s.repl.ChangeMaster("", 0, false)
-		c.moves.SetReplica(false)
+		c.moves.SetReplica(c.s.eng.IsReplica())
+	case cluster.LeadGroup:
+		c.s.group.Elect()
 	case cluster.PauseWrites:
 		c.pause(time.Duration(a.Ms) * time.Millisecond)
 	case cluster.ResumeWrites:

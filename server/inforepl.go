@@ -92,6 +92,7 @@ func (r *report) replication() {
 		r.line("repl_backlog_first_byte_offset", first)
 		r.line("repl_backlog_histlen", length)
 	})
+	r.groupLines()
 }
 
 // syncs returns one of three counts, by i: how many replicas were given all data (0), were given

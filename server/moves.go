@@ -16,7 +16,7 @@ import (
 func (c *clustering) newMover() *slotmover.Mover {
 	s := c.s
 	return slotmover.New(slotmover.Options{
-		Engine: s.eng, Table: s.table, Clock: &s.clock, Log: s.log, Node: settling{c.Driver}, Stop: s.stop,
+		Engine: s.eng, Table: s.table, Clock: &s.clock, Log: s.log, Node: settling{c.Driver}, Stop: s.stop, Group: ledgerGroup{s.group, s},
 		Guard: func(run func()) { s.guard(nil, run) },
 		View:  c.View, Hold: c.hold, Dial: s.repl.Dial, Secure: c.secure,
 		Record:    func(on bool) { s.files.Record(persist.ForMoves, on) },

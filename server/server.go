@@ -36,6 +36,7 @@ import (
 
 	"kvorum/frontend"
 	"kvorum/nodes/handover"
+	groupnode "kvorum/nodes/quorum"
 	replnode "kvorum/nodes/repl"
 	sentinelnode "kvorum/nodes/sentinel"
 	"kvorum/persist"
@@ -98,6 +99,7 @@ type Server struct {
 	latency    latencyMonitor
 	metrics    *metricsPort
 	repl       *replnode.Node
+	group      *groupnode.Group
 	targets    *remote.Pool // connections of MIGRATE
 	cronPaused atomic.Bool  // DEBUG PAUSE-CRON
 	untracked  int          // rounds of cron since a client last tracked keys
@@ -174,6 +176,9 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	s.hookConfig()
 	s.metrics = s.newMetricsPort()
 	s.repl.Attach(s.files)
+	s.group = s.newGroup()
+	s.repl.SetGroup(s.group)
+	parts.Group = s.group
 	if machine != nil {
 		if err := s.watch(machine, parts); err != nil {
 			return nil, err
@@ -181,6 +186,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	} else {
 		s.repl.HookConfig()
 		s.files.HookConfig()
+		s.group.HookConfig()
 	}
 	if cfg.Bool("cluster-enabled") && machine == nil {
 		if err := s.joinCluster(parts); err != nil {
@@ -232,19 +238,19 @@ func (s *Server) Run() error {
 		return s.end()
 	}
 	s.warnOfFolder()
-	s.repl.RefreshRole()
-	if err := s.files.Load(s.beginServing); err != nil {
+	if err = s.group.Prepare(); err == nil {
+		s.repl.RefreshRole()
+		err = s.files.Load(s.beginServing)
+	}
+	if err != nil {
 		s.Stop()
 		return errors.Join(err, s.end())
 	}
-	s.done.Add(1)
-	go s.guard(nil, func() {
-		defer s.done.Done()
-		s.repl.Run(s.stop)
-	})
+	s.done.Go(func() { s.guard(nil, func() { s.repl.Run(s.stop) }) })
 	if s.cluster != nil {
 		s.cluster.begin()
 	}
+	s.done.Go(func() { s.guard(nil, s.group.Run) })
 	loaded := s.files.Loaded() // if not loaded, the server was told to end during the load
 	if loaded {
 		s.front.Sockets.LogReady()

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"fmt"
 	"kvorum/command"
 	"kvorum/rules/cluster"
 )
@@ -17,7 +18,11 @@ func nodes(c *command.Ctx) {
 }
 
 func info(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.W.Verbatim("txt", string(m.Info())) })
+	var promise []byte
+	c.Host.Cluster.Promise(func(name string, value any) { promise = fmt.Appendf(promise, "%s:%v\r\n", name, value) })
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+		c.W.Verbatim("txt", string(append(m.Info(), promise...)))
+	})
 }
 
 func myid(c *command.Ctx) {

@@ -12,7 +12,7 @@ import (
 
 // Specs returns the rows of the family.
 func Specs() []*command.Spec {
-	return []*command.Spec{failoverSpec, psyncSpec, replconfSpec, replicaofSpec, slaveofSpec, syncSpec, waitSpec, waitaofSpec}
+	return []*command.Spec{failoverSpec, psyncSpec, replconfSpec, replicaofSpec, slaveofSpec, syncSpec, syncgroupSpec, waitSpec, waitaofSpec}
 }
 
 const (
@@ -72,7 +72,7 @@ func ask(c *command.Ctx, r command.StreamRequest) {
 	case s.Replica.Filtered && !s.Replica.EOF:
 		c.Err("-ERR Filtered replica requires EOF capability")
 		return
-	case c.Host.Cluster != nil && !c.Host.Cluster.View().Shares:
+	case c.Host.Cluster != nil && !c.Host.Cluster.View().Shares && !c.Host.Group.On():
 		// COMPAT: cluster-lost-data: a master that has lost its data must not empty its replicas.
 		c.Err("-NOMASTERLINK Can't SYNC without data that anybody could want")
 		return

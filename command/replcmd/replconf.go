@@ -29,6 +29,9 @@ func replconf(c *command.Ctx) {
 		c.Err(command.ErrSyntax)
 		return
 	}
+	if memberRequest(c) {
+		return
+	}
 	r := &c.Sess.Replica
 	for i := 1; i < len(c.Args); i += 2 {
 		value := c.Args[i+1]

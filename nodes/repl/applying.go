@@ -129,6 +129,7 @@ func (f *follower) Adopt(offset int64, id string) {
 	f.lost.keep()
 	f.node.files.RestartLog(func() {
 		f.node.eng.Undisturbed(func() {
+			f.node.group.Replacing()
 			f.node.ks.Adopt(f.dbs, f.node.clock.NowMs())
 			hidden := f.hidden
 			f.node.ks.SetHidden(&hidden)
@@ -167,15 +168,22 @@ func (f *follower) BeginApply(conn net.Conn) {
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link
 	f.link.Store(link)
+	f.node.confirm()
 	f.node.opts.Synchronized(f.adopted.Swap(false))
 }
 
 // Apply implements driver.Node.
 func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) {
 	s := f.apply.session
+	streamed, commands := f.node.eng.Streamed(), s.Commands
+	f.node.group.Applying()
 	used, need, err = f.apply.worker.Replicate(s, stream)
+	f.node.confirm()
+	f.node.group.Applied(f.node.eng.Streamed() != streamed)
 	f.received.all.Add(uint64(used))
 	link := f.link.Load()
+	link.netIn.Add(uint64(used))
+	link.commands.Add(s.Commands - commands)
 	link.note(s, f.node.clock.NowMs())
 	var missing engine.MissingDBError
 	switch {

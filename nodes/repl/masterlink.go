@@ -20,9 +20,11 @@ type masterConn struct {
 	id      uint64
 	created int64
 
-	db      atomic.Int32
-	seenMs  atomic.Int64
-	lastCmd atomic.Pointer[command.Spec]
+	db       atomic.Int32
+	seenMs   atomic.Int64
+	netIn    atomic.Uint64 // bytes of the stream that were executed
+	commands atomic.Uint64 // requests among them
+	lastCmd  atomic.Pointer[command.Spec]
 }
 
 func (f *follower) newMasterConn(conn net.Conn) *masterConn {
@@ -64,6 +66,7 @@ func (m *masterConn) session() *command.Session {
 	return &command.Session{
 		ID: m.id, DB: m.r.ks.DB(int(m.db.Load())), Proto: 2, Peer: m,
 		Created: m.created, LastSeen: m.seenMs.Load(), LastCmd: m.lastCmd.Load(),
+		NetIn: m.netIn.Load(), Commands: m.commands.Load(),
 		Flags: command.MasterLink | command.Authenticated,
 	}
 }

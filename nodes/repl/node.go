@@ -18,6 +18,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"net"
@@ -87,6 +88,9 @@ type Node struct {
 	guard  func(run func())
 	opts   Options
 	driver *driver.Driver
+	group  Group
+
+	confirmer confirmer
 
 	mu        sync.Mutex // guards the fields from here to role
 	peers     map[rules.PeerID]*replicaConn
@@ -369,9 +373,13 @@ func (r *Node) RoleChanged(isReplica bool) {
 		role = logx.RoleReplica
 	}
 	r.log.SetRole(role)
-	r.noteMaster()
+	if !r.group.On() { // else the group says which master the configuration names
+		r.noteMaster()
+	}
 	if isReplica {
 		r.front.UnblockAll()
+	} else {
+		r.group.Promoted()
 	}
 }
 
@@ -450,7 +458,7 @@ const sameMaster = "OK Already connected to specified master"
 
 // ReplicaOf implements command.ReplicationHost.
 func (r *Node) ReplicaOf(host string, port int, by *command.Session) string {
-	return r.changeMaster(host, port, by, isSentinel(by))
+	return r.changeMaster(host, port, by, by.IsSentinel())
 }
 
 // ChangeMaster makes the server a replica of a master that the server itself has chosen, or a master if host
@@ -472,6 +480,12 @@ func (r *Node) changeMaster(host string, port int, by *command.Session, keepOver
 			text = sameMaster
 		}
 	})
+	if r.group.On() && (text == "" || text == sameMaster) {
+		if reason := r.group.ChangeMaster(host, port, by, by == nil && !keepOverEmpty); reason != "" {
+			return "-ERR The role of this server has not changed: " + reason
+		}
+		return cmp.Or(text, "OK")
+	}
 	if text == sameMaster && !keepOverEmpty && r.mayAcceptEmpty() {
 		text = ""
 	}
@@ -500,11 +514,6 @@ func (r *Node) mayAcceptEmpty() (may bool) {
 	return may
 }
 
-// isSentinel reports whether a client is a Sentinel: each names its connections sentinel-ID-cmd.
-func isSentinel(by *command.Session) bool {
-	return by != nil && strings.HasPrefix(by.Name, "sentinel-") && strings.HasSuffix(by.Name, "-cmd")
-}
-
 // noteMaster writes the present master into the configuration.
 func (r *Node) noteMaster() {
 	var link rules.MasterLink
@@ -513,8 +522,13 @@ func (r *Node) noteMaster() {
 			link = m.Link()
 		}
 	})
+	r.NoteMaster(link.Host, link.Port)
+}
+
+// NoteMaster writes a master into the configuration; host is "" for none.
+func (r *Node) NoteMaster(host string, port int) {
 	r.cfgMu.Lock()
-	r.cfg.SetReplicaOf(link.Host, link.Port)
+	r.cfg.SetReplicaOf(host, port)
 	r.opts.RoleKnown()
 	r.cfgMu.Unlock()
 }

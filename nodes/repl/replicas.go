@@ -366,6 +366,7 @@ func (rc *replicaConn) pump() {
 			rc.caughtUp()
 			return
 		}
+		rc.r.group.Sending(rc.cursor.Offset() + int64(len(b)))
 		rc.send(b)
 		rc.cursor.Advance(len(b))
 	}
@@ -462,6 +463,7 @@ func (rc *replicaConn) fromDisk() bool {
 			rc.lost()
 			return false
 		}
+		rc.r.group.Sending(rc.diskOffset + int64(n))
 		rc.send(rc.diskBuf[:n])
 		rc.diskOffset += int64(n)
 		rc.advanceHold(rc.diskOffset)

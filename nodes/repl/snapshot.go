@@ -45,6 +45,7 @@ func (s *snapshots) write(p *syncSnapshot, filter string, begun func(offset int6
 		all.Cancel(err)
 		return err
 	}
+	s.node.group.Sending(offset)
 	begun(offset)
 	if snap := all.Snapshot(); snap != nil {
 		p.begun(snap)

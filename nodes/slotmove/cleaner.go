@@ -116,6 +116,7 @@ func (cl *cleaner) owes(slots *slot.Set) bool {
 // Look deals with lost and hidden slots after a change of who serves which slot. A replica that has become a master may have
 // keys of slots that its old master has lost, and has not deleted any more.
 func (m *Mover) Look() {
+	m.ledger.kick()
 	isReplica := m.View().Replica
 	if m.cleaner.follows.Swap(isReplica) && !isReplica {
 		m.cleaner.lose(&allSlots, false)

@@ -20,7 +20,7 @@
 // One mutex guards the machine; nobody holds it while waiting for the data, the disk or a socket.
 //
 // Goroutines: one for each connection while something is done for it, and one that reads the answers of a target; one
-// while a group of slots is copied; one that deletes keys of hidden slots.
+// while a group of slots is copied; one that deletes keys of hidden slots; one that keeps the ledger of min-sync-replicas.
 package slotmove
 
 import (
@@ -57,6 +57,7 @@ type Options struct {
 	Clock  *clock.Clock
 	Log    *logx.Logger
 	Node   Node
+	Group  Group
 	Guard  func(run func()) // runs a goroutine of the server
 	Stop   <-chan struct{}  // closed when the server ends
 	// View returns who serves which slot.
@@ -103,6 +104,7 @@ type Mover struct {
 	held   *slot.Set // slots whose requests wait; guarded by holdMu
 
 	cleaner cleaner
+	ledger  ledger
 }
 
 // New returns a Mover. Start must be called when the data are loaded, before any other method but Freeze and SetReplica.
@@ -113,6 +115,7 @@ func New(o Options) *Mover {
 	}
 	m.core = driver.New[rules.Sight, rules.Event, rules.Action](m.machine, world{m}, false)
 	m.cleaner.init(m)
+	m.ledger.m, m.ledger.wake = m, make(chan struct{}, 1)
 	return m
 }
 
@@ -122,6 +125,7 @@ func (m *Mover) Start() {
 	m.timer = time.AfterFunc(0, func() { m.Guard(m.tick) })
 	m.mu.Unlock()
 	go m.Guard(m.cleaner.run)
+	go m.Guard(m.ledger.run)
 	m.cleaner.kick()
 }
 

@@ -104,6 +104,12 @@ func (x *outbound) carryOut(a rules.Action) {
 		})
 	case rules.Ask:
 		x.lane.add(x.m.Guard, func() {
+			if j := a.Grants; j != nil {
+				if reason := x.m.ledger.give(j.Name, rules.Set(j.Slots), j.Target); reason != "" {
+					x.m.step(rules.Broken{Link: x.id, Reason: reason, Refused: true})
+					return
+				}
+			}
 			x.m.step(rules.Sent{Link: x.id})
 			if _, err := x.to.send(resp.AppendCommandStrings(nil, a.Words...)); err != nil {
 				x.m.step(x.broken(err))

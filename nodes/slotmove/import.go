@@ -134,6 +134,36 @@ func (in *inbound) claim(change func(a *cluster.Machine) (epoch uint64, err erro
 	m.step(e)
 }
 
+// take carries out Claim. With min-sync-replicas the ledger decides, and nothing can keep the node from the claim afterwards.
+func (in *inbound) take(a rules.Claim) {
+	m := in.m
+	may := func(c *cluster.Machine) error {
+		if m.nowMs() > a.Until {
+			return errors.New(rules.ReasonTooLate)
+		}
+		return c.MayTakeSlots(a.Slots, a.Source[:])
+	}
+	if on, _, _ := m.Group.Term(); !on {
+		in.claim(func(c *cluster.Machine) (uint64, error) {
+			if err := may(c); err != nil {
+				return 0, err
+			}
+			return c.TakeSlots(a.Slots, a.Source[:], a.Epoch)
+		})
+		return
+	}
+	var err error
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { err = may(c) })
+	if err == nil {
+		err = m.ledger.take(a.Name, a.Slots, func() {
+			in.claim(func(c *cluster.Machine) (uint64, error) { return c.ClaimSlots(a.Slots, a.Epoch), nil })
+		})
+	}
+	if err != nil {
+		m.step(rules.Claimed{Link: in.id, Reason: err.Error(), Doubt: errors.Is(err, errDoubt)})
+	}
+}
+
 // carryOut begins what the machine wants for this connection. The mutex is held.
 func (in *inbound) carryOut(a rules.Action) {
 	m := in.m
@@ -169,14 +199,7 @@ func (in *inbound) carryOut(a rules.Action) {
 			m.step(rules.Secured{Link: in.id})
 		})
 	case rules.Claim:
-		do(func() {
-			in.claim(func(c *cluster.Machine) (uint64, error) {
-				if m.nowMs() > a.Until {
-					return 0, errors.New(rules.ReasonTooLate)
-				}
-				return c.TakeSlots(a.Slots, a.Source[:], a.Epoch)
-			})
-		})
+		do(func() { in.take(a) })
 	case rules.SaveClaim:
 		do(func() {
 			in.claim(func(c *cluster.Machine) (uint64, error) { c.SaveAgain(); return 0, nil })

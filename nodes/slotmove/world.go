@@ -1,10 +1,10 @@
 package slotmove
 
 import (
-	"context"
 	"time"
 
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	rules "kvorum/rules/slotmove"
 )
 
@@ -13,8 +13,9 @@ type world struct{ *Mover }
 
 // Sight implements driver.World.
 func (w world) Sight() rules.Sight {
+	grouped, _, _ := w.Group.Term()
 	return rules.Sight{
-		UnixMs: w.Clock.NowMs(), Flushes: w.Engine.KS.Flushes(), JobsMax: w.JobsMax(), TimeoutMs: w.TimeoutMs(), Ends: w.ended(), Frozen: w.cleaner.still.Load(), Stops: w.stops,
+		Grouped: grouped, UnixMs: w.Clock.NowMs(), Flushes: w.Engine.KS.Flushes(), JobsMax: w.JobsMax(), TimeoutMs: w.TimeoutMs(), Ends: w.ended(), Frozen: w.cleaner.still.Load(), Stops: w.stops,
 	}
 }
 
@@ -25,6 +26,7 @@ func (w world) Do(a rules.Action) {
 		w.notices = append(w.notices, a)
 	case rules.Clean:
 		w.cleaner.kick()
+		w.ledger.kick()
 	case rules.HoldSlots:
 		w.wanted = a.Slots
 		w.soon(a.Link, w.useHolds)
@@ -69,22 +71,28 @@ func (m *Mover) look(a rules.Look) {
 		e.Owned, e.Epoch = !self.IsReplica() && self.Owned(a.Slots), self.ConfigEpoch
 		e.Lost, e.TargetDown = !rules.Overlap(self.OwnSlots(), a.Slots), target == nil || target.IsDown()
 	})
+	if on, _, _ := m.Group.Term(); on && a.Name != (bus.ID{}) {
+		m.ledger.outcome(a.Name, &e)
+	}
 	m.step(e)
 }
 
-// inquireWithin is how long a target may take to accept a connection on which it is asked for the outcome of a move.
-const inquireWithin = time.Second
+// How long a target may take to accept a connection on which it is asked for the outcome of a move, and with min-sync-replicas to answer.
+const (
+	inquireWithin = time.Second
+	answerWithin  = 3 * time.Second
+)
 
-// inquire asks a target for the outcome of a move.
+// inquire asks a target for the outcome of a move. With min-sync-replicas the present master of its shard knows the outcome.
 func (m *Mover) inquire(a rules.Inquire) {
-	ctx, cancel := context.WithTimeout(context.Background(), inquireWithin)
-	defer cancel()
-	answer := ""
-	if to, err := m.dial(ctx, a.Target, nil); err == nil {
-		answer, _ = to.status(a.Words...) // after an error there is no answer
-		to.close()
-	}
-	m.step(rules.Inquired{Link: a.Link, Text: answer})
+	on, _, _ := m.Group.Term()
+	m.step(rules.Inquired{Link: a.Link, Text: m.askOutcome(func(c *cluster.Machine) *cluster.Node {
+		n := c.Find(a.Target[:])
+		if n != nil && on {
+			return c.ShardMaster(n.Shard)
+		}
+		return n
+	}, a.Words)})
 }
 
 // Write implements driver.World. Nobody calls it, because the machine has no state to be saved.

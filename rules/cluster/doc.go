@@ -22,6 +22,7 @@
 //	lacks.go      slots whose keys a replica lacks
 //	orphans.go    a replica moves to a master without one
 //	loss.go       a master that has lost its data
+//	group.go      shards with min-sync-replicas
 //	move.go       slots that servers move with their keys
 //	lines.go      nodes.conf and CLUSTER NODES  manage.go   CLUSTER commands that change something
 //	view.go       what commands and CLUSTER SLOTS need to know

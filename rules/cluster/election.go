@@ -49,20 +49,21 @@ func (e *election) isWon(majority int, now, timeout int64) bool {
 func (m *Machine) elect() {
 	master := m.self.master
 	m.checkOffset()
-	isManual := m.manual.isReady()
+	m.followGroup()
+	isManual, grouped := m.manual.isReady(), m.sight.Group.On // the group gives its master the newest data
 	if master == nil || master.slotCount == 0 || !isManual && (!master.is(bus.Down) || m.settings.NoFailover) {
 		m.election.reason = ""
 		return
 	}
-	if !isManual && m.data.foreign {
+	if !isManual && !grouped && m.data.foreign {
 		m.explain("The data of the master have not come yet.")
 		return
 	}
-	if reason := m.tooOld(); !isManual && reason != "" {
+	if reason := m.tooOld(); !isManual && !grouped && reason != "" {
 		m.explain(reason)
 		return
 	}
-	if !m.inheritsAny() {
+	if !grouped && !m.inheritsAny() {
 		m.explain("This node lacks the keys of all slots that the master has.")
 		return
 	}
@@ -79,6 +80,11 @@ func (m *Machine) elect() {
 	switch {
 	case m.now < e.at, !isManual && m.now < m.oldMasterStops():
 		m.explain("Waiting the delay before I can start a new failover.")
+	case grouped && !m.leadsGroup():
+		m.askGroup()
+	case m.manual.unvoted:
+		m.raiseEpoch()
+		m.takeOver()
 	case !e.asked:
 		m.askForVotes(master)
 	case e.isWon(m.majority(), m.now, m.settings.Timeout):
@@ -236,6 +242,7 @@ func (m *Machine) takeOver() {
 			m.assign(s, m.self)
 		}
 	}
+	m.claimTaken()
 	m.tellLeft(old)
 	m.slots.keepMoves(m.self)
 	m.changed(doState)

@@ -45,6 +45,9 @@ func (m *Machine) awaitSuccessor() {
 	}
 	waited := m.now - m.health.firstAt
 	switch {
+	case m.sight.Group.On: // the group gives the data back
+		l.suspected = false
+		m.changed(doState)
 	case len(m.self.replicas) == 0 || !saved && waited > m.settings.Timeout:
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")

@@ -76,7 +76,9 @@ func (m *Machine) look(now int64, s Sight) {
 	if filled := s.Offset != 0; filled != m.data.filled {
 		m.data.filled, m.dirty = filled, true // the View has replicas with data only
 	}
-	m.now, m.sight = now, s
+	if m.now, m.sight = now, s; s.Group.Epoch != 0 && m.self.master == nil {
+		m.group.servedIn = s.Group.Epoch
+	}
 	m.noteAge()
 	m.noteCaughtUp()
 }
@@ -107,6 +109,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.watchNodes()
 	m.renewLease()
 	m.awaitSuccessor()
+	m.resign()
 	m.followMaster()
 	m.judgeLate()
 	m.forgetLongest()
@@ -129,7 +132,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 func (m *Machine) Due() int64 {
 	master := m.self.master
 	if !m.health.ok || m.gaps || m.detection.suspects > 0 || m.manual.until != 0 || m.voting.later != nil || len(m.newcomers) > 0 || m.sight.MasterEmpty ||
-		master != nil && (!m.following || master.is(bus.Down)) {
+		master != nil && (!m.following || m.leadsGroup() || master.is(bus.Down)) {
 		return min(m.wakeAt, m.now+tickMs)
 	}
 	return m.wakeAt

@@ -264,6 +264,10 @@ func (m *Machine) Failover(force, takeover bool) error {
 	m.election = election{}
 	m.manual.until = m.now + m.settings.ManualTimeout
 	switch {
+	case takeover && m.sight.Group.On && master.slotCount > 0:
+		m.log(logx.LevelNotice, "Taking over the master (user request), after an election in the group.")
+		m.manual.ready, m.manual.unvoted = true, true
+		m.todo |= doElection
 	case takeover:
 		m.log(logx.LevelNotice, "Taking over the master (user request).")
 		m.manual.ready = true
@@ -287,7 +291,7 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	}
 	if m.self.is(bus.Replica) {
 		m.setMaster(m.self)
-		m.act(DataAction{Kind: BecomeMaster})
+		m.act(DataAction{Kind: BecomeMaster, Alone: true})
 		m.act(DataAction{Kind: Flush})
 	}
 	m.slots.endMoves()

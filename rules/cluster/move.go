@@ -23,20 +23,32 @@ func (m *Machine) Knows(now int64) bool {
 	return m.health.ok || now < m.lease.until && m.health.firstAt != 0 && now-m.health.firstAt >= bootDelay
 }
 
+// MayTakeSlots returns why this node cannot take slots of another one, nil if it can.
+func (m *Machine) MayTakeSlots(slots *slot.Set, from []byte) error {
+	if m.self.is(bus.Replica) {
+		return errors.New("Slot migration can only be used on primary nodes.")
+	}
+	n, err := m.find(from)
+	if err == nil && !n.Owned(slots) {
+		return ErrNotOwned
+	}
+	return err
+}
+
 // TakeSlots gives this master slots of another one, which has agreed. epoch is the epoch of the other node, as
 // it knows it. The new owner's epoch is returned. Nobody hears from this node until the disk has the claim.
 func (m *Machine) TakeSlots(slots *slot.Set, from []byte, epoch uint64) (uint64, error) {
-	if m.self.is(bus.Replica) {
-		return 0, errors.New("Slot migration can only be used on primary nodes.")
-	}
-	n, err := m.find(from)
-	if err != nil {
+	if err := m.MayTakeSlots(slots, from); err != nil {
 		return 0, err
 	}
-	for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
-		if m.slots.owner[s] != n {
-			return 0, ErrNotOwned
-		}
+	m.log(logx.LevelNotice, "Took %d slots over from %s.", slots.Len(), m.Find(from).describe())
+	return m.ClaimSlots(slots, epoch), nil
+}
+
+// ClaimSlots does what TakeSlots does, whoever serves the slots. A replica claims nothing: its group has another master, which does.
+func (m *Machine) ClaimSlots(slots *slot.Set, epoch uint64) uint64 {
+	if m.self.is(bus.Replica) {
+		return 0
 	}
 	m.epoch = max(m.maxEpoch(), epoch) + 1
 	m.self.ConfigEpoch = m.epoch
@@ -44,11 +56,11 @@ func (m *Machine) TakeSlots(slots *slot.Set, from []byte, epoch uint64) (uint64,
 		delete(m.slots.importing, s)
 		m.assign(s, m.self)
 	}
-	m.log(logx.LevelNotice, "Took %d slots over from %s. New configEpoch set to %d", slots.Len(), n.describe(), m.epoch)
+	m.log(logx.LevelNotice, "New configEpoch set to %d", m.epoch)
 	m.changed(doState)
 	m.out.seal = true
 	m.pong(false, machine.Synced)
-	return m.epoch, nil
+	return m.epoch
 }
 
 // Cede gives slots of this master to another one, which has taken them under the given epoch. It changes

@@ -15,7 +15,7 @@ const orphanDelay = 5000
 // master has enough others. Of all replicas that could do so, the one with the smallest ID does.
 func (m *Machine) adoptOrphan() {
 	own := m.self.master
-	if !m.settings.MovesReplicas || !m.health.ok || own == nil {
+	if !m.settings.MovesReplicas || !m.health.ok || own == nil || m.sight.Group.On { // a group needs all its members
 		return
 	}
 	orphan, most := m.findOrphan()

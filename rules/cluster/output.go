@@ -37,11 +37,12 @@ type Lease struct{ Until int64 }
 
 // DataAction changes the data of this server, or who may change them.
 type DataAction struct {
-	Kind ActionKind
-	IP   string // FollowMaster: address of the master
-	Port int
-	Same bool  // FollowMaster: this node already has the data of the master's shard
-	Ms   int64 // PauseWrites: for how long at most
+	Kind  ActionKind
+	IP    string // FollowMaster: address of the master
+	Port  int
+	Same  bool  // FollowMaster: this node already has the data of the master's shard
+	Alone bool  // BecomeMaster: the node leaves its shard
+	Ms    int64 // PauseWrites: for how long at most
 	// Slots are those of DeleteLost: other nodes have claimed them. Nobody changes the set.
 	Slots *slot.Set
 }
@@ -114,6 +115,7 @@ const (
 	ResumeWrites
 	DeleteLost // delete the keys of lost slots that their new owners have
 	Flush      // delete all data
+	LeadGroup  // hold an election in the group of min-sync-replicas
 )
 
 // Message is a message for the subscribers of a channel.

@@ -29,6 +29,7 @@ type Machine struct {
 	election  election
 	manual    manual
 	loss      loss
+	group     grouping
 	data      ownData
 	following bool  // the data follow self.master
 	mutualAt  int64 // time since which the master of this replica says that it follows this replica; 0: it does not
@@ -97,6 +98,7 @@ type Sight struct {
 	// Source is the address of the master that has sent this replica its data, or the stream behind them. Port is
 	// 0 if the present master has sent nothing yet.
 	Source Address
+	Group  GroupSight
 }
 
 // Address is where a server takes requests of other servers: for its data, or with slots that move to it.

@@ -117,6 +117,11 @@ type (
 	PauseWrites struct{}
 	// ResumeWrites ends PauseWrites.
 	ResumeWrites struct{}
+	// AskToLead asks a replica to hold an election in the group of this master.
+	AskToLead struct {
+		Host string
+		Port int
+	}
 	// RoleChanged says which role the server has from now on. When it becomes a replica, blocked
 	// clients must stop waiting.
 	RoleChanged struct{ Replica bool }
@@ -148,6 +153,7 @@ func (Apply) isAction()        {}
 func (Log) isAction()          {}
 func (PauseWrites) isAction()  {}
 func (ResumeWrites) isAction() {}
+func (AskToLead) isAction()    {}
 func (RoleChanged) isAction()  {}
 
 // do adds an action to the output.

@@ -72,7 +72,7 @@ func (side *masterSide) due() int64 {
 	if len(side.peers) > 0 && !isReplica {
 		due = min(due, side.pinged+side.m.cfg.PingPeriod)
 	}
-	if ttl := side.m.cfg.BacklogTTL; !isReplica && side.m.kept && side.idleSince >= 0 && ttl > 0 {
+	if ttl := side.m.cfg.BacklogTTL; !isReplica && !side.m.bound.on && side.m.kept && side.idleSince >= 0 && ttl > 0 {
 		due = min(due, side.idleSince+ttl)
 	}
 	return due

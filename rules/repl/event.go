@@ -161,6 +161,26 @@ type (
 	Configured struct{ Config Config }
 )
 
+// Events from the group of a server with min-sync-replicas.
+type (
+	// Bind makes the server a replica that takes only one history, and none if History is "". It takes no snapshot from before
+	// the offset Least. With Any it takes every history, as a server without a group does.
+	Bind struct {
+		Host    string
+		Port    int
+		History string
+		Least   int64
+		Any     bool
+	}
+	// Rise makes the server a master that records its stream. Alone says that it belongs to no group any more.
+	Rise struct{ Alone bool }
+	// NameData gives the data of a replica without a link a new history.
+	NameData struct{}
+)
+
+func (Bind) isEvent()          {}
+func (Rise) isEvent()          {}
+func (NameData) isEvent()      {}
 func (Psync) isEvent()         {}
 func (Ack) isEvent()           {}
 func (Alive) isEvent()         {}

@@ -90,6 +90,9 @@ func (m *Machine) beginFailover(f Failover) {
 // tickFailover checks whether a replica has the whole stream, and whether the deadline has passed.
 func (m *Machine) tickFailover() {
 	o := &m.failover
+	if o.state == FailoverInProgress && m.bound.on && m.now >= o.deadline {
+		m.abortFailover("Failover target has not won an election")
+	}
 	if o.state != FailoverWaiting {
 		return
 	}
@@ -114,6 +117,10 @@ func (m *Machine) tickFailover() {
 
 // handOver makes this server a replica of the server that shall take over.
 func (m *Machine) handOver(host string, port int) {
+	if m.bound.on {
+		m.askToLead(host, port)
+		return
+	}
 	m.failover.state = FailoverInProgress
 	m.failover.host, m.failover.port = host, port
 	m.becomeReplica(host, port)
@@ -164,7 +171,7 @@ func (m *Machine) abortFailover(why string) {
 func (m *Machine) revert() {
 	was := m.failover.state
 	m.failover = failover{}
-	if was == FailoverInProgress {
+	if was == FailoverInProgress && m.IsReplica() {
 		// COMPAT: failover-refused: replicas stay connected, because the stream has the same history.
 		m.hangup()
 		m.link = masterLink{}

@@ -287,8 +287,11 @@ func (m *Machine) askStream() {
 }
 
 func (m *Machine) psyncReply(line string) {
-	switch {
+	switch reason := m.forbidden(line); {
 	case line == "": // the master is still preparing its answer
+	case reason != "":
+		m.notice("The stream is not taken: %s", reason)
+		m.fail(reason)
 	case m.Recovering() && !m.takesAnswer(line):
 		m.notice("The replica does not give the missing part of the stream: %s", line)
 	case m.failover.state == FailoverInProgress && line == errFailoverToMaster:
@@ -477,7 +480,7 @@ func (m *Machine) refusesEmpty(e Loaded) bool {
 // MistrustsMaster reports whether the payload is of another history than this server's data, and no person has chosen
 // the master. So the master may have lost its data.
 func (m *Machine) MistrustsMaster() bool {
-	return m.cfg.KeepOverEmpty && m.link.keepOverEmpty && m.link.id != m.id
+	return m.cfg.KeepOverEmpty && !m.bound.on && m.link.keepOverEmpty && m.link.id != m.id
 }
 
 // connected records that from now on this server follows the master's stream.
@@ -583,7 +586,7 @@ func (m *Machine) tickLink() {
 	l := &m.link
 	silent := m.now-l.heard > m.cfg.Timeout
 	switch {
-	case l.state == LinkNone, l.state == LinkConnect && m.atRest:
+	case l.state == LinkNone, l.state == LinkConnect && (m.atRest || m.bound.waits()):
 	case l.state == LinkConnect:
 		if m.now-l.tried >= max(l.delayMs, retryMs) {
 			m.connect()

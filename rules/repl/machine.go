@@ -69,6 +69,7 @@ type Machine struct {
 	next     func()     // what the server does when EndLink has closed the link; nil unless EndLink is under way
 	failover failover
 	recovery recovery
+	bound    binding
 }
 
 // New returns the machine of a master with a new history. newID returns a random ID of IDLen
@@ -152,6 +153,20 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 		m.loaded(e)
 	case Adopted:
 		m.adopted()
+	default:
+		m.ordered(e)
+	}
+}
+
+// ordered handles an event from an operator, from the server itself or from its group.
+func (m *Machine) ordered(e Event) {
+	switch e := e.(type) {
+	case Bind:
+		m.bind(e)
+	case Rise:
+		m.rise(e)
+	case NameData:
+		m.nameData()
 	case ReplicaOf:
 		m.replicaOf(e)
 	case NoOne:

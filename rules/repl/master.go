@@ -97,6 +97,7 @@ func (side *masterSide) find(id PeerID) *Peer {
 const (
 	errFailoverToMaster = "-ERR PSYNC FAILOVER can't be sent to a master."
 	errFailoverID       = "-ERR PSYNC FAILOVER replid must match my replid."
+	errFailoverBound    = "-ERR PSYNC FAILOVER can't be sent to a member of a group with min-sync-replicas."
 	errFailingOver      = "-NOMASTERLINK Can't SYNC while failing over"
 	errNoMasterLink     = "-NOMASTERLINK Can't SYNC while not connected with my master"
 	errSnapshot         = "-ERR BGSAVE failed, replication can't continue"
@@ -121,6 +122,8 @@ func (side *masterSide) psync(e Psync) {
 		side.refuse(e, errFailoverToMaster)
 	case e.ID != side.m.id:
 		side.refuse(e, errFailoverID)
+	case side.m.bound.on:
+		side.refuse(e, errFailoverBound)
 	default:
 		side.m.leave(func() { side.takeOver(e) })
 	}
@@ -144,7 +147,7 @@ func (side *masterSide) admit(e Psync) {
 	case side.m.failover.state == FailoverInProgress:
 		side.refuse(e, errFailingOver)
 		return
-	case side.m.IsReplica() && side.m.link.state != LinkConnected:
+	case side.m.IsReplica() && side.m.link.state != LinkConnected && (!side.m.bound.waits() || !side.m.link.cached):
 		side.refuse(e, errNoMasterLink)
 		return
 	}
@@ -266,7 +269,7 @@ func (side *masterSide) keep() {
 
 // mayWait reports whether the next snapshot should wait for more replicas.
 func (side *masterSide) mayWait() bool {
-	if !side.m.cfg.DisklessSync || side.m.cfg.DisklessDelay == 0 {
+	if !side.m.cfg.DisklessSync || side.m.cfg.DisklessDelay == 0 || side.m.bound.on { // writes may wait for this replica
 		return false
 	}
 	waiting, oldest := 0, side.m.now
@@ -557,7 +560,7 @@ func (side *masterSide) tickSnapshot() {
 // tickBacklog stops recording the stream when there has been no replica for a long time. Later
 // writes are in no stream, so the history ends too.
 func (side *masterSide) tickBacklog() {
-	if side.m.IsReplica() || !side.m.kept || side.idleSince < 0 || side.m.cfg.BacklogTTL == 0 || side.m.now-side.idleSince < side.m.cfg.BacklogTTL {
+	if side.m.IsReplica() || side.m.bound.on || !side.m.kept || side.idleSince < 0 || side.m.cfg.BacklogTTL == 0 || side.m.now-side.idleSince < side.m.cfg.BacklogTTL {
 		return
 	}
 	side.m.freshID()

@@ -109,7 +109,9 @@ func (n *Node) exclusion() string {
 		return "it is still loading its data"
 	case n.priority == 0:
 		return "its priority is 0"
-	case n.masterDownFor > linkDownMax:
+	case w.master.promises && !n.promises:
+		return "the master has min-sync-replicas, and this replica has not"
+	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
 		return excludedLost
 	}
 	return ""

@@ -18,6 +18,7 @@ func (m *Machine) Explain(nowMs int64, name string) (lines []string, ok bool) {
 	}
 	e := &explanation{m: m, w: w, now: max(nowMs, m.now)}
 	e.master()
+	e.promise()
 	e.failover()
 	e.sentinels()
 	e.replicas()
@@ -88,6 +89,27 @@ func (e *explanation) master() {
 	if e.m.tiltedAt != 0 {
 		e.say("This Sentinel stood still for a while and does not trust what it knows (TILT). It only watches for another %s.",
 			span(e.m.timing.TiltPeriod-(e.now-e.m.tiltedAt)))
+	}
+}
+
+// promise says whether confirmed writes are safe, as far as the last INFO of each server has told.
+func (e *explanation) promise() {
+	master := e.w.master
+	if !master.promises {
+		return
+	}
+	switch {
+	case master.health.downSince != 0:
+		e.say("The servers have min-sync-replicas. Nothing is confirmed until one of them has won an election among them.")
+	case master.promiseTrouble != "":
+		e.say("The promise of min-sync-replicas does not hold (as of %s ago): %s.", e.ago(master.infoAt), master.promiseTrouble)
+	default:
+		e.say("The promise of min-sync-replicas holds (as of %s ago): a failover loses no confirmed write.", e.ago(master.infoAt))
+	}
+	for _, n := range e.w.replicas {
+		if n.promiseTrouble != "" && n.health.downSince == 0 {
+			e.say("The replica %s does not count for min-sync-replicas: %s.", e.at(n.Addr), n.promiseTrouble)
+		}
 	}
 }
 

@@ -80,6 +80,10 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 			if strings.Trim(value, "0") != "" {
 				r.olderID = value
 			}
+		case "sync_promise":
+			r.promises = true
+		case "sync_promise_reason":
+			r.promiseTrouble = value
 		case "second_repl_offset":
 			r.olderTo, _ = strconv.ParseInt(value, 10, 64)
 		default:

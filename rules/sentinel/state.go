@@ -147,6 +147,9 @@ type Node struct {
 
 // report holds the fields of an INFO reply that a Sentinel uses.
 type report struct {
+	promises       bool   // the server has min-sync-replicas
+	promiseTrouble string // why it confirms nothing, or does not count; "": it does
+
 	saysReplica   bool   // role:slave
 	masterHost    string // master_host
 	masterPort    int

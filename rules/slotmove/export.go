@@ -143,8 +143,9 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 	case Followed:
 		m.followed(x, e.Stalled)
 	case Sent:
-		x.askedAt = m.now
-		x.wakeAt = m.now + x.patience()
+		if x.stage <= granted { // else the connection was lost before the question left
+			x.askedAt, x.wakeAt = m.now, m.now+x.patience()
+		}
 	case Answered:
 		m.answered(x, e.Text)
 	case Broken:
@@ -217,7 +218,11 @@ func (x *exportJob) patience() int64 {
 // ask sends a question to the target. Sent and Answered follow.
 func (m *Machine) ask(x *exportJob, s exportStage, words ...string) {
 	x.stage = s
-	m.do(x.link, Ask{x.link, append([]string{"CLUSTER", "SYNCSLOTS"}, words...)})
+	a := Ask{Link: x.link, Words: append([]string{"CLUSTER", "SYNCSLOTS"}, words...)}
+	if s == granted {
+		a.Grants = x.Job
+	}
+	m.do(x.link, a)
 }
 
 // followed asks the target whether it has executed the changes that were sent. stalled says that the target has not
@@ -283,7 +288,7 @@ func (m *Machine) rest(x *exportJob) {
 // look looks who serves the slots.
 func (m *Machine) look(x *exportJob, s exportStage) {
 	x.stage = s
-	m.do(0, Look{x.link, x.set, x.Target})
+	m.do(0, Look{Link: x.link, Slots: x.set, Target: x.Target})
 }
 
 // lookedExport goes on when it is known who serves the slots.
@@ -337,12 +342,17 @@ func (m *Machine) watch(x *exportJob, e *Looked) {
 		x.wakeAt = m.now + askAgainMs
 	case x.stage == granted:
 		m.exportFailed(x, &Broken{Reason: reasonNoAnswer})
-	case e.TargetDown:
+	case e.TargetDown && !m.sight.Grouped:
 		x.stage = reclaiming
 		m.do(0, Reclaim{x.link})
 	default:
-		m.do(0, Inquire{x.link, x.Target, append([]string{"CLUSTER", "SYNCSLOTS", "OUTCOME", x.Name.String()}, Words(x.Slots)...)})
+		m.do(0, Inquire{x.link, x.Target, OutcomeRequest(x.Name.String(), x.Slots)})
 	}
+}
+
+// OutcomeRequest returns the request that asks a target whether it has taken the slots of a move.
+func OutcomeRequest(name string, slots []slot.Range) []string {
+	return append([]string{"CLUSTER", "SYNCSLOTS", "OUTCOME", name}, Words(slots)...)
 }
 
 // inquire finds out whether the target has taken the slots.

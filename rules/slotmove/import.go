@@ -258,9 +258,9 @@ func (m *Machine) wakeImport(i *importJob) {
 			i.wakeAt = m.now + lateTakeMs
 			return
 		}
-		m.do(i.link, Claim{Link: i.link, Slots: i.set, Source: i.Source, Epoch: i.epoch, Until: i.answeredAt + takeWithinMs})
+		m.do(i.link, Claim{Link: i.link, Name: i.Name, Slots: i.set, Source: i.Source, Epoch: i.epoch, Until: i.answeredAt + takeWithinMs})
 	case i.stage == claiming:
-		m.do(i.link, Claim{Link: i.link, Slots: i.set, Source: i.Source, Epoch: i.epoch, Until: i.answeredAt + takeWithinMs})
+		m.do(i.link, Claim{Link: i.link, Name: i.Name, Slots: i.set, Source: i.Source, Epoch: i.epoch, Until: i.answeredAt + takeWithinMs})
 	case i.stage == saving:
 		m.do(i.link, SaveClaim{i.link})
 	}
@@ -285,7 +285,9 @@ func (m *Machine) claimed(i *importJob, e *Claimed) {
 		m.do(i.link, Show{i.link, e.Own})
 	case !e.Counts && i.stage == claiming:
 		i.stage = receiving
-		m.hold(i.link, nil)
+		if m.hold(i.link, nil); e.Doubt {
+			m.answer(i, "+WAIT") // the source asks the next master
+		}
 		m.giveUp(i, e.Reason)
 	case m.sight.Ends:
 		m.hold(i.link, nil)
@@ -328,7 +330,7 @@ func (m *Machine) askedOutcome(e Asked) {
 			return
 		}
 	}
-	m.do(e.Link, Look{e.Link, Set(e.Slots), bus.ID{}})
+	m.do(e.Link, Look{Link: e.Link, Slots: Set(e.Slots), Name: e.Name})
 }
 
 // answerTaken says that this node has taken slots under an epoch.
@@ -338,6 +340,10 @@ func (m *Machine) answerTaken(link LinkID, epoch uint64) {
 
 // tellOutcome answers the source of a move whether this node has the slots.
 func (m *Machine) tellOutcome(e Looked) {
+	if e.Doubt {
+		m.do(e.Link, Answer{e.Link, "+WAIT"})
+		return
+	}
 	if e.Owned {
 		m.answerTaken(e.Link, e.Epoch)
 		return

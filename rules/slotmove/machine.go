@@ -36,6 +36,9 @@ type Sight struct {
 	// Frozen says that the data must stay as they are, because a replica takes over or the server ends. Whoever gets the role
 	// of this node does not know of slots that are handed over meanwhile.
 	Frozen bool
+	// Grouped says that the node has min-sync-replicas. It never takes granted slots back from a target that is down, as
+	// the target's replicas may know of them.
+	Grouped bool
 	// TimeoutMs is how long another server may be silent (repl-timeout).
 	TimeoutMs int64
 	Stops     Stops

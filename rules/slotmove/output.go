@@ -74,6 +74,7 @@ type HoldSlots struct {
 // Claim claims slots of the node Source, whose epoch is Epoch, for this node. After the time Until, which may have come while the
 // process stood still, it does nothing. Claimed follows.
 type Claim struct {
+	Name   bus.ID // name of the move, for the Ledger
 	Until  int64
 	Link   LinkID
 	Slots  *Slots
@@ -89,6 +90,7 @@ type Look struct {
 	Link   LinkID
 	Slots  *Slots
 	Target bus.ID // node that may be down; zero: none
+	Name   bus.ID // move whose source asks for the outcome; zero: none does
 }
 
 // Dial connects to a node and logs in. LinkUp or Broken follows, perhaps after LoggingIn.
@@ -126,6 +128,9 @@ type Follow struct {
 type Ask struct {
 	Link  LinkID
 	Words []string
+	// Grants is the move whose slots the question grants, else nil. The Ledger must have the grant first. If that fails, the
+	// question is not sent, and Broken follows as if the target had refused.
+	Grants *Job
 }
 
 // Inquire asks the target something on a connection of its own. Inquired follows.
@@ -270,6 +275,7 @@ type Claimed struct {
 	Link   LinkID
 	Epoch  uint64 // epoch of the claim
 	Counts bool   // the slots belong to this node, although the disk may not have the claim
+	Doubt  bool   // the node has ceased to be the master of its group, which may have taken the slots
 	Own    *Slots // slots of the claim that belong to this node
 	Reason string // why the slots are not claimed, or the claim is not on disk; "": it is
 }
@@ -282,6 +288,7 @@ type Looked struct {
 	Lost       bool   // this node serves none of the slots
 	TargetDown bool   // the masters agree that the target is down, or this node does not know the target
 	Epoch      uint64 // epoch of this node
+	Doubt      bool   // this node cannot tell whether its group has taken the slots
 }
 
 // Cleaned says that the keys of failed moves are deleted, as Pending has named them.

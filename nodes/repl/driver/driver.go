@@ -105,6 +105,7 @@ type Node interface {
 	PauseWrites()
 	ResumeWrites()
 	RoleChanged(replica bool)
+	AskToLead(host string, port int)
 }
 
 // Driver runs a machine and carries out its actions.
@@ -348,6 +349,8 @@ func (d *Driver) do(a repl.Action) (result repl.Event) {
 		n.PauseWrites()
 	case repl.ResumeWrites:
 		n.ResumeWrites()
+	case repl.AskToLead:
+		n.AskToLead(a.Host, a.Port)
 	case repl.RoleChanged:
 		n.RoleChanged(a.Replica)
 	default:

@@ -1,0 +1,55 @@
+package engine
+
+import "kvorum/command"
+
+// Standby says why a server that clients take for a master cannot serve them, because of min-sync-replicas. It does not concern a node
+// that its cluster knows as a replica.
+type Standby struct {
+	Waits    bool   // commands with data are postponed, because an election is under way
+	Refusal  string // error of commands with data; "": they are not refused
+	Deserted bool   // Sentinels get the error for PING, so that they replace this master
+}
+
+// SetStandby puts a Standby in force. Postponed requests have to be served again afterwards. Anywhere, one goroutine at a time.
+func (e *Engine) SetStandby(s Standby) {
+	bits := uint32(0)
+	switch {
+	case s.Refusal != "":
+		e.refusal.Store(&s.Refusal)
+		if bits = unconfirmed; s.Deserted {
+			bits |= deserted
+		}
+	case s.Waits:
+		bits = undecided
+	}
+	e.unusual.Or(bits)
+	e.unusual.And(^(standby &^ bits))
+}
+
+// dataFlags returns whether a request may change data (Write) or show some (ReadOnly). flags are those of the request.
+func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) command.Flags {
+	scripts := spec.RunsScripts
+	if spec.Mode == command.Transaction && s.Txn != nil {
+		flags, scripts = flags|s.Txn.Flags, s.Txn.Scripts
+	}
+	if scripts && flags&command.ReadOnly == 0 {
+		flags |= command.Write
+	}
+	return flags & (command.Write | command.ReadOnly)
+}
+
+// standsBy refuses or postpones a request because of the Standby, and reports whether it did.
+func (ad *admission) standsBy(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	if v := ad.route.View; v != nil && v.Replica || ad.unusual&loading != 0 {
+		return false
+	}
+	if dataFlags(s, spec, flags) == 0 && (ad.unusual&deserted == 0 || spec.Name != "ping" || !s.IsSentinel()) {
+		return false
+	}
+	if s.LastCmd = spec; ad.unusual&unconfirmed != 0 {
+		ad.refuse(s, spec, *ad.e.refusal.Load())
+	} else {
+		s.Flags |= command.Postponed
+	}
+	return true
+}

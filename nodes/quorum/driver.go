@@ -1,0 +1,325 @@
+// Package quorum carries out what package rules/quorum decides for a server with min-sync-replicas.
+//
+//	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
+//	                                           │ Rule
+//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Safety: what clients are shown    gate.go, keeper.go
+//
+// Writes never pass the machine: a slow disk under its file delays no client.
+//
+// Goroutines: Run, which lets the machine decide and carries out its actions one after the other; the keeper, which asks for
+// leases and gives up what waits for too long; on a replica one that asks the master what is safe; one for each request to a
+// member. Without the setting all of them sleep.
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/base/clock"
+	"kvorum/base/logx"
+	"kvorum/config"
+	"kvorum/engine"
+	"kvorum/frontend"
+	"kvorum/nodes/driver"
+	"kvorum/nodes/repl"
+	"kvorum/persist"
+	rules "kvorum/rules/quorum"
+)
+
+// Options are the parts of the server that a Group needs.
+type Options struct {
+	Engine   *engine.Engine
+	Frontend *frontend.Frontend
+	Repl     *repl.Node
+	Files    *persist.Store
+	Clock    *clock.Clock
+	Log      *logx.Logger
+	Config   *config.Config
+	Guard    func(run func()) // runs a goroutine of the server
+	Stop     <-chan struct{}  // closed when the server ends
+	// Demoting is called before the server becomes a replica, and Changed when the Status has changed in a way that concerns a
+	// cluster. Both may wait.
+	Demoting, Changed func()
+}
+
+// Group is a server as a member of its group. It implements command.GroupHost and repl.Group.
+type Group struct {
+	Options
+	gate
+	file     stateFile
+	peers    peers
+	settings atomic.Pointer[settings]
+	status   atomic.Pointer[rules.Status]
+	prepared atomic.Bool // Prepare has been called: later changes of the settings are events
+
+	mu      sync.Mutex // guards the following three
+	queue   []rules.Event
+	calls   rules.Call
+	waiting map[rules.Call]chan rules.Action // who waits for an Answer or an Outcome
+	wake    chan struct{}
+
+	// Only Run uses the following fields.
+	machine *rules.Machine
+	core    *driver.Core[rules.View, rules.Event, rules.Action]
+	todo    []rules.Action
+	started bool
+}
+
+// settings are the directives that a Group needs without the lock of the configuration.
+type settings struct {
+	rules.Config
+	timeout time.Duration // min-sync-timeout
+}
+
+// New returns the Group of a server. HookConfig, Prepare and Run must be called, in this order.
+func New(o Options) *Group {
+	g := &Group{Options: o, waiting: make(map[rules.Call]chan rules.Action), wake: make(chan struct{}, 1)}
+	g.status.Store(&rules.Status{Standing: rules.Off})
+	g.settings.Store(&settings{})
+	g.gate.init(g)
+	g.peers.g = g
+	return g
+}
+
+// HookConfig connects the directives.
+func (g *Group) HookConfig() { g.Config.OnChange(g.configure) }
+
+// configure is a hook of the configuration.
+func (g *Group) configure() error {
+	cfg := g.Config
+	host, port := g.Repl.Announced()
+	set := &settings{
+		Config: rules.Config{
+			K: int(cfg.Int("min-sync-replicas")), LeaseMs: cfg.Int("min-sync-lease"), RemoveMs: cfg.Int("repl-timeout") * clock.MsPerSec,
+			At: rules.Address{Host: cmp.Or(host, cfg.String("cluster-announce-ip")), Port: port}, Cluster: cfg.Bool("cluster-enabled"),
+		},
+		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
+	}
+	g.Repl.ConfirmFromDisk(cfg.Bool("appendonly") && cfg.Enum("appendfsync") == "always")
+	if set.K > 0 && port == 0 {
+		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one")
+	}
+	old := g.settings.Swap(set)
+	if !g.prepared.Load() || old.Config == set.Config {
+		return nil
+	}
+	master := g.configuredMaster()
+	if old.K == 0 && set.K > 0 && master == (rules.Address{}) {
+		g.closeIfPlain() // at once, so that the next write waits for replicas
+	}
+	g.post(rules.Configured{Config: set.Config, Master: master})
+	return nil
+}
+
+// configuredMaster returns the master that the configuration names. The configuration is locked, or the server does not run yet.
+func (g *Group) configuredMaster() (master rules.Address) {
+	if host, port, ok := g.Config.ReplicaOf(); ok {
+		master = rules.Address{Host: host, Port: port}
+	}
+	return master
+}
+
+// Prepare reads the state of the group. It is called before the data are loaded: a member starts as a replica, so that its data
+// stay as they were until an election has compared them.
+func (g *Group) Prepare() error {
+	set, master := g.settings.Load(), g.configuredMaster()
+	port := cmp.Or(g.Config.Int("port"), g.Config.Int("tls-port")) // several servers may share a folder
+	g.file = stateFile{g.Files.FS(), g.Files.Dir(), cmp.Or(g.Config.String("min-sync-file"), fmt.Sprintf("syncgroup-%d.json", port))}
+	state, err := g.file.read()
+	switch {
+	case err != nil && set.K > 0:
+		return err
+	case err != nil:
+		state = rules.State{}
+	}
+	if set.K > 0 && state.Group.Name != "" {
+		from := cmp.Or(master, rules.Address{Host: "127.0.0.1", Port: set.At.Port})
+		g.Repl.StartBound(from.Host, from.Port)
+	}
+	if set.K > 0 && (state.Group.Name != "" || master == rules.Address{}) {
+		g.closeIfPlain()
+	}
+	g.machine = rules.New(set.Config, state, rand.Uint64())
+	g.core = driver.New[rules.View, rules.Event, rules.Action](g.machine, world{g}, false)
+	g.post(rules.Started{Master: master})
+	g.prepared.Store(true)
+	return nil
+}
+
+// On implements repl.Group.
+func (g *Group) On() bool { return g.settings.Load().K > 0 || g.status.Load().Standing != rules.Off }
+
+// Status returns what the server tells about its group. Any goroutine.
+func (g *Group) Status() *rules.Status { return g.status.Load() }
+
+// nowMs returns the time of the machine, which is never 0.
+func (g *Group) nowMs() int64 { return g.Repl.NowMs() + 1 }
+
+// world is what the Core of a Group acts on.
+type world struct{ *Group }
+
+// Sight implements driver.World.
+func (w world) Sight() rules.View {
+	if w.started && !w.On() {
+		return rules.View{}
+	}
+	v := rules.View{History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1}
+	if len(w.Status().Group.Members) <= 1 { // counting keys takes a while, and matters only at the start and to a lonely master
+		v.Empty = w.Engine.KS.Len() == 0
+	}
+	return v
+}
+
+// Do implements driver.World: it leaves the action to Run.
+func (w world) Do(a rules.Action) { w.todo = append(w.todo, a) }
+
+// Write implements driver.World. Nobody calls it, because the machine has its state saved by an action.
+func (w world) Write() {}
+
+// Sync implements driver.World. Nobody calls it either.
+func (w world) Sync() {}
+
+// Hasten implements driver.World. Run looks at the time of the next Tick after each event anyway.
+func (w world) Hasten() {}
+
+func (g *Group) post(e rules.Event) {
+	g.mu.Lock()
+	g.queue = append(g.queue, e)
+	g.mu.Unlock()
+	select {
+	case g.wake <- struct{}{}:
+	default:
+	}
+}
+
+// call posts the event that event returns, and waits for its Answer or Outcome. It returns nil if there is none in time.
+func (g *Group) call(most time.Duration, event func(rules.Call) rules.Event) rules.Action {
+	result := make(chan rules.Action, 1)
+	g.mu.Lock()
+	g.calls++
+	call := g.calls
+	g.waiting[call] = result
+	g.mu.Unlock()
+	defer g.end(call, nil)
+	g.post(event(call))
+	timer := time.NewTimer(most)
+	defer timer.Stop()
+	select {
+	case a := <-result:
+		return a
+	case <-timer.C:
+	case <-g.Stop:
+	}
+	return nil
+}
+
+// end gives a result to whoever waits for it.
+func (g *Group) end(call rules.Call, result rules.Action) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if waiter := g.waiting[call]; waiter != nil {
+		waiter <- result
+		delete(g.waiting, call)
+	}
+}
+
+// Run carries out the decisions of the machine until the server ends.
+func (g *Group) Run() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer g.peers.close()
+	defer cancel()
+	g.peers.ctx = ctx
+	g.peers.spawn(g.keep)
+	g.peers.spawn(g.askMaster)
+	timer := time.NewTimer(math.MaxInt64)
+	defer timer.Stop()
+	for {
+		select {
+		case <-g.Stop:
+			return
+		case <-timer.C:
+			g.handle(g.core.Tick)
+		case <-g.wake:
+			g.mu.Lock()
+			events := g.queue
+			g.queue = nil
+			g.mu.Unlock()
+			for _, e := range events {
+				g.handle(func(nowMs int64) { g.core.Step(nowMs, e) })
+			}
+		}
+		if timer.Stop(); g.machine.Due() != math.MaxInt64 {
+			timer.Reset(time.Duration(g.machine.Due()-g.nowMs()) * time.Millisecond)
+		}
+	}
+}
+
+// handle lets the machine decide something, and carries out what follows. Whoever gets an Outcome sees the Status behind it.
+func (g *Group) handle(decide func(nowMs int64)) {
+	decide(g.nowMs())
+	g.started = true
+	var outcomes []rules.Outcome
+	for i := 0; i < len(g.todo); i++ {
+		if o, ok := g.todo[i].(rules.Outcome); ok {
+			outcomes = append(outcomes, o)
+		} else if done := g.do(g.todo[i]); done != nil {
+			g.core.Step(g.nowMs(), *done)
+		}
+	}
+	clear(g.todo)
+	g.todo = g.todo[:0]
+	g.showStatus()
+	for _, o := range outcomes {
+		g.end(o.Call, o)
+	}
+}
+
+// showStatus lets others see the present Status.
+func (g *Group) showStatus() {
+	now := g.machine.Status()
+	before := g.status.Swap(&now)
+	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
+		g.Repl.NoteMaster(now.Master.Host, now.Master.Port)
+	}
+	if now.Standing != before.Standing || now.Established != before.Established || now.Epoch != before.Epoch || now.Yields != before.Yields || now.Deserted != before.Deserted {
+		g.safety.Want()
+		g.Changed()
+	}
+}
+
+// do carries out an action. It returns the event Done for those that end with one.
+func (g *Group) do(a rules.Action) *rules.Done {
+	switch a := a.(type) {
+	case rules.Log:
+		g.Log.Log(a.Level, a.Text)
+		return nil
+	case rules.Ask:
+		g.peers.spawn(func() { g.post(g.peers.exchange(a)) })
+		return nil
+	case rules.Answer:
+		g.end(a.Call, a)
+		return nil
+	case rules.Save:
+		if err := g.file.write(&a.State); err != nil {
+			return &rules.Done{Reason: logx.Reason(err)}
+		}
+	case rules.Copy:
+		g.Demoting()
+		g.source.Store(&a.From)
+		g.Repl.Bind(repl.Binding{Host: a.From.Host, Port: a.From.Port, History: a.History, Least: a.Least, Any: a.Any, Epoch: a.Epoch, ID: a.ID})
+	case rules.Name:
+		g.Repl.NameData()
+	case rules.Promote:
+		g.Repl.Rise(a.Alone)
+	case rules.Serve:
+		g.serve(a.Rule)
+	}
+	return &rules.Done{}
+}

@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"time"
+
+	"kvorum/command"
+	rules "kvorum/rules/quorum"
+)
+
+// What operators, Sentinels and the cluster want of a group. All methods wait, so they are called off the event loops.
+
+const (
+	// orderWait is how long an order waits for its outcome. An election that has to copy all data goes on afterwards.
+	orderWait = 30 * time.Second
+	// sentinelWait is the same for a Sentinel, which takes a server for down that does not answer. It sees the outcome in INFO.
+	sentinelWait = 200 * time.Millisecond
+
+	reasonLate = "it takes longer than expected, and goes on. INFO replication says how far it is"
+)
+
+// order gives the machine an order, and returns why it was not carried out; "": it was.
+func (g *Group) order(most time.Duration, event func(rules.Call) rules.Event) (reason string) {
+	if o, ok := g.call(most, event).(rules.Outcome); ok {
+		return o.Reason
+	}
+	return reasonLate
+}
+
+// ChangeMaster implements repl.Group.
+func (g *Group) ChangeMaster(host string, port int, by *command.Session, foreign bool) (reason string) {
+	most := orderWait
+	if by != nil && by.IsSentinel() {
+		most = sentinelWait
+	}
+	reason = g.order(most, func(call rules.Call) rules.Event {
+		if host == "" {
+			return rules.Lead{Call: call, Stays: by == nil}
+		}
+		return rules.Follow{Call: call, Master: rules.Address{Host: host, Port: port}, Foreign: foreign}
+	})
+	if reason == reasonLate && most == sentinelWait {
+		return ""
+	}
+	return reason
+}
+
+// Elect begins an election in which this server is the candidate, and does not wait. Any goroutine.
+func (g *Group) Elect() { g.post(rules.Lead{}) }
+
+// Promoted implements repl.Group.
+func (g *Group) Promoted() {
+	if g.On() && !g.gated.Load() {
+		g.closeIfPlain()
+		g.Elect()
+	}
+}
+
+// HandOver implements repl.Group.
+func (g *Group) HandOver(host string, port int) {
+	g.post(rules.HandOver{To: rules.Address{Host: host, Port: port}})
+}
+
+// Forget implements command.GroupHost.
+func (g *Group) Forget(member string) (reason string) {
+	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Forget{Call: call, Name: member} })
+}
+
+// Leave implements command.GroupHost.
+func (g *Group) Leave() (reason string) {
+	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call} })
+}
+
+// Salvage implements command.GroupHost.
+func (g *Group) Salvage(accepted bool) (reason string) {
+	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Salvage{Call: call, Accepted: accepted} })
+}
+
+// Term implements slotmove.Group.
+func (g *Group) Term() (on bool, epoch uint64, note string) {
+	status := g.Status()
+	if status.Established {
+		epoch = status.Epoch
+	}
+	return status.Group.Name != "", epoch, status.Group.Note
+}
+
+// Note implements slotmove.Group.
+func (g *Group) Note(epoch uint64, text string) (reason string) {
+	return g.order(g.settings.Load().timeout, func(call rules.Call) rules.Event { return rules.Note{Call: call, Epoch: epoch, Text: text} })
+}
+
+// Protects implements slotmove.Group.
+func (g *Group) Protects() bool {
+	status := g.Status()
+	return status.Established && status.Trouble == ""
+}

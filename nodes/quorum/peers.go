@@ -1,0 +1,132 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/client"
+	"kvorum/resp"
+	rules "kvorum/rules/quorum"
+)
+
+// Members talk to each other on their ports for clients, logged in as replicas are. All requests are forms of REPLCONF, so the user
+// of replication needs no further right.
+
+const (
+	dialTimeout = 500 * time.Millisecond
+	askTimeout  = 1500 * time.Millisecond // a poll waits for half a second at the other server
+	idleMax     = 16                      // connections that are kept for later requests
+)
+
+// peers are the connections to other servers.
+type peers struct {
+	g     *Group
+	ctx   context.Context // ends with the server
+	tasks sync.WaitGroup
+
+	mu   sync.Mutex // guards idle
+	idle []idleConn // the oldest first
+}
+
+type idleConn struct {
+	to   rules.Address
+	conn *client.Conn
+}
+
+// spawn runs a goroutine for which close waits.
+func (p *peers) spawn(run func()) { p.tasks.Go(func() { p.g.Guard(run) }) }
+
+// close waits for all goroutines, and closes all connections. The context has ended.
+func (p *peers) close() {
+	p.tasks.Wait()
+	for _, c := range p.idle {
+		c.conn.Close()
+	}
+}
+
+// take returns a connection that an earlier request has left, nil if there is none.
+func (p *peers) take(to rules.Address) *client.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, c := range p.idle {
+		if c.to == to {
+			p.idle = append(p.idle[:i], p.idle[i+1:]...)
+			return c.conn
+		}
+	}
+	return nil
+}
+
+// keep keeps a connection for later requests.
+func (p *peers) keep(to rules.Address, conn *client.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.idle = append(p.idle, idleConn{to, conn}); len(p.idle) > idleMax {
+		p.idle[0].conn.Close()
+		p.idle = p.idle[1:]
+	}
+}
+
+// request sends a request and returns its reply. If a connection that was kept turns out to be closed, as Sentinels do with all
+// clients, it tries a new one.
+func (p *peers) request(to rules.Address, words ...string) (reply resp.Value, err error) {
+	for {
+		conn := p.take(to)
+		kept := conn != nil
+		if !kept {
+			if conn, err = p.g.Repl.Connect(p.ctx, to.Host, to.Port, dialTimeout); err != nil {
+				return reply, err
+			}
+			conn.SetTimeout(askTimeout)
+		}
+		stop := context.AfterFunc(p.ctx, func() { conn.Close() })
+		reply, err = conn.Do(words...)
+		if stop(); err == nil && !reply.IsError() {
+			p.keep(to, conn)
+			return reply, nil
+		}
+		conn.Close() // after an error reply, too: the password may have changed
+		var slow interface{ Timeout() bool }
+		if err == nil || !kept || errors.As(err, &slow) && slow.Timeout() {
+			return reply, err
+		}
+	}
+}
+
+// exchange carries out Ask.
+func (p *peers) exchange(a rules.Ask) rules.Answered {
+	e := rules.Answered{Call: a.Call}
+	reply, err := p.request(a.To, "REPLCONF", "GROUP", a.Message.Text())
+	switch {
+	case err != nil:
+		e.Reason = logx.Reason(err)
+	case reply.IsError():
+		e.Reason = string(reply.Str)
+		e.Refused = !strings.HasPrefix(e.Reason, "TRYAGAIN")
+	default:
+		if e.Message, err = rules.ParseMessage(reply.Str); err != nil {
+			e.Reason, e.Refused = "its answer cannot be read: "+err.Error(), true
+		}
+	}
+	return e
+}
+
+// Exchange implements command.GroupHost.
+func (g *Group) Exchange(request []byte, from string) (answer, refusal string) {
+	msg, err := rules.ParseMessage(request)
+	if err != nil {
+		return "", "-ERR The request of a member cannot be read: " + err.Error()
+	}
+	if msg.At.Host == "" {
+		msg.At.Host = from
+	}
+	a, ok := g.call(askTimeout, func(call rules.Call) rules.Event { return rules.Asked{Call: call, Message: msg} }).(rules.Answer)
+	if !ok {
+		return "", "-TRYAGAIN The server is loading its data, or its disk is slow"
+	}
+	return a.Message.Text(), ""
+}

@@ -1,0 +1,169 @@
+package repl
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/client"
+	"kvorum/command"
+	"kvorum/resp"
+	rules "kvorum/rules/repl"
+)
+
+// With min-sync-replicas the server's group says whose data it takes, and when it becomes a master (package nodes/quorum). A
+// member tells its master after each piece of the stream how much it has: REPLCONF HAVE offset member epoch.
+
+// Group is what replication needs from the group of a server.
+type Group interface {
+	// On reports whether the group decides about the role of the server. Any goroutine.
+	On() bool
+	// ChangeMaster is given the orders to follow a master, and with host "" to become one. by is nil if the server itself gives the
+	// order; foreign says that the master's data are wanted even if it belongs to another group. ChangeMaster returns why the
+	// order was not carried out; "": it was.
+	ChangeMaster(host string, port int, by *command.Session, foreign bool) (reason string)
+	// Promoted is called when the server has become a master. HandOver asks a replica to hold an election. Neither waits.
+	Promoted()
+	HandOver(host string, port int)
+	// Sending is called before the stream up to an offset is sent to a replica. Any goroutine.
+	Sending(end int64)
+	// Applying and Applied are called around each piece of a master's stream. changes is false if the piece concerned no data.
+	Applying()
+	Applied(changes bool)
+	// Replacing is called while no command runs, before the data of a master replace those of this server.
+	Replacing()
+}
+
+// SetGroup gives the node the group of its server. It is called before HookConfig.
+func (r *Node) SetGroup(g Group) { r.group = g }
+
+// Binding says whose data a member of a group takes, as the action Copy of package rules/quorum does.
+type Binding struct {
+	Host    string
+	Port    int
+	History string
+	Least   int64
+	Any     bool
+	Epoch   uint64 // 0: the server tells the master nothing
+	ID      string
+}
+
+// confirmer tells a master how much of its stream this member has.
+type confirmer struct {
+	fromDisk  atomic.Bool  // only what the log has on disk is confirmed
+	on        atomic.Bool  // to.Epoch is not 0
+	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
+
+	mu      sync.Mutex // guards the following fields
+	to      Binding
+	link    *masterConn // link of the last confirmation
+	conn    *client.Conn
+	told    int64 // offset of the last confirmation
+	request []byte
+}
+
+// confirmTimeout is how long the socket may take to accept a confirmation.
+const confirmTimeout = time.Second
+
+// confirm tells the master how much of the stream this server has, if that is news. Any goroutine.
+func (r *Node) confirm() {
+	c := &r.confirmer
+	if !c.on.Load() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	link := r.link.Load()
+	if link == nil || c.to.Epoch == 0 || r.History() != c.to.History {
+		return
+	}
+	if link != c.link {
+		c.link, c.conn, c.told = link, client.New(link.conn, confirmTimeout), -1
+	}
+	end := r.eng.Feed.Offset()
+	if c.fromDisk.Load() {
+		end = min(end, r.syncedTo())
+	}
+	if end <= c.told {
+		return
+	}
+	c.told = end
+	c.grantedAt.Store(r.NowMs())
+	c.request = resp.AppendCommandStrings(c.request[:0], "REPLCONF", "HAVE", strconv.FormatInt(end, 10), c.to.ID, strconv.FormatUint(c.to.Epoch, 10))
+	if c.conn.Send(c.request) != nil {
+		link.conn.Close() // the next link confirms again
+	}
+}
+
+// confirmTo says to whom the server confirms from now on. When it returns, no confirmation to anybody else is under way.
+func (r *Node) confirmTo(b Binding) {
+	c := &r.confirmer
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.to, c.link = b, nil
+	c.on.Store(b.Epoch != 0)
+}
+
+// ConfirmFromDisk says whether a member confirms only what its log has on disk. Any goroutine.
+func (r *Node) ConfirmFromDisk(on bool) { r.confirmer.fromDisk.Store(on) }
+
+// GrantedAt returns the monotonic time in milliseconds at which this member has last confirmed something. Any goroutine.
+func (r *Node) GrantedAt() int64 { return r.confirmer.grantedAt.Load() }
+
+// History returns the ID of the history whose state the data are, "" if that is not known. Any goroutine.
+func (r *Node) History() string { return *r.history.Load() }
+
+// StartBound makes the server a replica from its start on that takes no data. It is called before data are loaded.
+func (r *Node) StartBound(host string, port int) {
+	r.driver.Change(func(m *rules.Machine) { m.FollowBound(host, port) })
+}
+
+// Bind makes the server a replica that takes only what a Binding allows. It returns when no other data come any more.
+func (r *Node) Bind(b Binding) {
+	r.confirmTo(Binding{})
+	r.driver.Call(rules.Bind{Host: b.Host, Port: b.Port, History: b.History, Least: b.Least, Any: b.Any})
+	r.confirmTo(b)
+	r.confirm()
+}
+
+// Rise makes the server a master, and returns when it is one. alone says that it belongs to no group any more.
+func (r *Node) Rise(alone bool) {
+	r.confirmTo(Binding{})
+	r.driver.Call(rules.Rise{Alone: alone})
+	r.eng.Feed.DropMessages(false)
+}
+
+// NameData gives the data of a replica without a link a new history.
+func (r *Node) NameData() { r.driver.Call(rules.NameData{}) }
+
+// AskToLead implements driver.Node.
+func (r *Node) AskToLead(host string, port int) { r.group.HandOver(host, port) }
+
+// Announced returns the address that this server tells others; host is "" if they are to use that of its connections. The
+// configuration is locked, or the server does not run yet.
+func (r *Node) Announced() (host string, port int) {
+	cfg := r.replConfig()
+	return cfg.AnnounceIP, cfg.Port
+}
+
+// Connect connects to another server and logs in there as a replica does. A refused login shows in the reply to the next request:
+// a server that wants no password refuses it, too.
+func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.Duration) (*client.Conn, error) {
+	conn, err := r.Dial(ctx, host, port, timeout)
+	if err != nil {
+		return nil, err
+	}
+	r.cfgMu.RLock()
+	cfg := r.replConfig()
+	r.cfgMu.RUnlock()
+	other := client.New(conn, timeout)
+	if auth := cfg.Auth(); auth != nil {
+		if _, err := other.Do(auth...); err != nil {
+			other.Close()
+			return nil, err
+		}
+	}
+	return other, nil
+}

@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"kvorum/base/logx"
+	"kvorum/base/slot"
+	"kvorum/rules/cluster/bus"
+)
+
+// With min-sync-replicas the nodes of a shard are a group, which decides who may be their master (package rules/quorum). The
+// cluster decides when a replica tries, and tells the clients:
+//
+//	the master is down, or CLUSTER FAILOVER ─► LeadGroup ─► the group's election ─► votes of the masters ─► the slots
+//
+// A replica that leads its group has all confirmed writes, and the old master has stopped. So it asks for votes as in a forced
+// failover, until it gets them.
+
+const (
+	leadAgainMs      = 1000 // between two attempts of a replica to lead its group
+	desertedTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
+)
+
+// GroupSight is what a node must know of its group.
+type GroupSight struct {
+	On     bool      // the node belongs to a group
+	Epoch  uint64    // epoch in which it leads its group and may serve its slots; 0: it does not
+	Taken  *slot.Set // with Epoch: slots that the group has taken from others, of which this node may not have heard
+	Yields bool      // another member holds an election, or has won one
+	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
+	Voters int
+}
+
+// grouping is what a node remembers of its group.
+type grouping struct {
+	servedIn   uint64 // epoch of the group in which this node has last been a master of the cluster
+	askedAt    int64  // time of the last LeadGroup
+	desertedAt int64  // time since which too few members follow this master; 0: enough do
+	toldAt     int64  // time at which this master last called itself down
+}
+
+// GroupChanged says that Sight.Group has changed. Change has to call it.
+func (m *Machine) GroupChanged() { m.todo |= doElection }
+
+// leadsGroup reports whether this replica has won an election of its group. The first epoch is that of a founder.
+func (m *Machine) leadsGroup() bool {
+	epoch := m.sight.Group.Epoch
+	return epoch > 1 && epoch != m.group.servedIn
+}
+
+// followGroup begins a forced failover on a replica that leads its group.
+func (m *Machine) followGroup() {
+	if master := m.self.master; master != nil && master.slotCount > 0 && m.leadsGroup() && !m.manual.isReady() {
+		m.log(logx.LevelNotice, "This replica is the master of its group now, and asks for the slots.")
+		m.election = election{}
+		m.manual.until, m.manual.ready = m.now+m.settings.ManualTimeout, true
+	}
+}
+
+// askGroup has this replica hold an election in its group, unless another one is ahead.
+func (m *Machine) askGroup() {
+	m.explain("Waiting for the election in the group of min-sync-replicas.")
+	if (m.manual.isReady() || !m.sight.Group.Yields) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
+		m.group.askedAt = m.now
+		m.act(DataAction{Kind: LeadGroup})
+	}
+}
+
+// claimTaken gives this node, which takes over, the slots that its group has taken.
+func (m *Machine) claimTaken() {
+	taken := m.sight.Group.Taken
+	if taken == nil {
+		return
+	}
+	for s := taken.Next(0); s < slot.Count; s = taken.Next(s + 1) {
+		if m.slots.owner[s] != m.self {
+			m.assign(s, m.self)
+		}
+	}
+}
+
+// ShardSlots returns the slots of this node, or of its master, for use while the Machine stays as it is.
+func (m *Machine) ShardSlots() *slot.Set { return m.self.leader().slots }
+
+// ShardMaster returns the master of a shard with the newest epoch, nil if it has none.
+func (m *Machine) ShardMaster(shard bus.ID) (master *Node) {
+	for _, n := range m.list {
+		if n.Shard == shard && n.is(bus.Master) && (master == nil || n.ConfigEpoch > master.ConfigEpoch) {
+			master = n
+		}
+	}
+	return master
+}
+
+// resign calls this master down if its members work, and do not reach it. They can go on without it.
+func (m *Machine) resign() {
+	g, voters := &m.group, m.sight.Group.Voters
+	if voters == 0 || !m.self.votes() {
+		g.desertedAt = 0
+		return
+	}
+	if g.desertedAt == 0 {
+		g.desertedAt = m.now
+	}
+	working := 0
+	for _, r := range m.self.replicas {
+		if !r.IsDown() {
+			working++
+		}
+	}
+	if working >= voters && m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout && m.now-g.toldAt >= lossRepeat {
+		if g.toldAt < g.desertedAt {
+			m.log(logx.LevelWarning, "The replicas of this master work, and do not reach it. It calls itself down, so that one of them takes over.")
+		}
+		g.toldAt = m.now
+		m.callDown(m.self)
+	}
+}

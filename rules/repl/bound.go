@@ -1,0 +1,101 @@
+package repl
+
+import (
+	"strconv"
+	"strings"
+)
+
+// A server with min-sync-replicas belongs to a group, and package rules/quorum says whose data it may take, and when it becomes
+// a master. It knows better than this package whether a master has the data that it should have.
+
+// electMs is how long a master waits for the election of the replica to which it hands over.
+const electMs = 5000
+
+// binding is what the group allows.
+type binding struct {
+	on      bool   // the server belongs to a group
+	history string // the only history that the server may take; "": none
+	least   int64  // it takes no snapshot from before this offset
+}
+
+// waits reports whether the server must not connect to its master. Meanwhile a candidate of the group may copy its data.
+func (b *binding) waits() bool { return b.on && b.history == "" }
+
+// FollowBound does what Follow does for a member of a group, which takes no data until Bind.
+func (m *Machine) FollowBound(host string, port int) {
+	m.Follow(host, port)
+	m.bound.on = true
+}
+
+// Bound reports whether the server belongs to a group.
+func (m *Machine) Bound() bool { return m.bound.on }
+
+// bind handles Bind.
+func (m *Machine) bind(e Bind) {
+	m.bound = binding{!e.Any, e.History, e.Least}
+	m.endFailover()
+	l := &m.link
+	fits := e.Any || l.state <= LinkConnect ||
+		l.state <= LinkPsync && e.History != "" || l.state == LinkConnected && m.id == e.History || l.state < LinkConnected && l.state > LinkPsync && l.id == e.History
+	connect := func() {
+		if l.state == LinkConnect && !m.bound.waits() && !m.atRest {
+			m.connect()
+		}
+	}
+	if m.IsReplica() && l.host == e.Host && l.port == e.Port && fits && !m.Recovering() {
+		connect()
+		return
+	}
+	m.leave(func() {
+		m.cancelRecovery()
+		m.becomeReplica(e.Host, e.Port)
+		connect()
+	})
+}
+
+// rise handles Rise.
+func (m *Machine) rise(e Rise) {
+	m.bound = binding{on: !e.Alone}
+	m.leave(func() {
+		m.cancelRecovery()
+		if m.IsReplica() {
+			m.becomeMaster()
+		}
+		if !m.kept && !e.Alone {
+			m.freshID()
+			m.master.keep()
+		}
+	})
+}
+
+// nameData handles NameData.
+func (m *Machine) nameData() {
+	m.freshID()
+	m.master.dropPeers()
+	m.master.keep()
+	m.link.cached, m.dropped = true, false
+}
+
+// forbidden returns why the group does not allow what a master answers to PSYNC, "" if it does.
+func (m *Machine) forbidden(line string) string {
+	if !m.bound.on || line == "" {
+		return ""
+	}
+	f := append(strings.Fields(line), "", "", "")
+	offset, _ := strconv.ParseInt(f[2], 10, 64)
+	switch {
+	case f[0] != "+CONTINUE" && f[0] != "+FULLRESYNC":
+		return line
+	case f[1] != m.bound.history:
+		return "the master has another history than the group has agreed on"
+	case f[0] == "+FULLRESYNC" && (offset < m.bound.least || f[1] == m.id && offset < m.view.End):
+		return "the master has lost a part of its history"
+	}
+	return ""
+}
+
+// askToLead has the replica to which this master hands over hold an election. Bind ends the failover.
+func (m *Machine) askToLead(host string, port int) {
+	m.failover = failover{state: FailoverInProgress, host: host, port: port, deadline: m.now + electMs}
+	m.do(AskToLead{host, port})
+}

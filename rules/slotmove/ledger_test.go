@@ -1,0 +1,25 @@
+package slotmove
+
+import (
+	"slices"
+	"testing"
+
+	"kvorum/base/slot"
+)
+
+func TestLedgerFollowsMovesAndOperators(t *testing.T) {
+	span := func(first, last int) []slot.Range { return []slot.Range{{First: first, Last: last}} }
+	var l Ledger
+	l.Take("in", Set(span(10, 19)))
+	l.Grants = []Grant{{Name: "done", Slots: span(10, 11)}, {Name: "failed", Slots: span(12, 12)}, {Name: "open", Slots: span(13, 13)}}
+	l.Follow(Set(span(12, 18)), func(name string) bool { return name == "open" }) // an operator has taken slot 19 away
+	if l = ParseLedger(l.Text()); len(l.Grants) != 1 || !slices.Equal(l.Gone, span(10, 11)) || !slices.Equal(l.Taken, span(12, 18)) {
+		t.Fatalf("the ledger is %s", l.Text())
+	}
+	if l.Take("back", Set(span(11, 11))); !slices.Equal(l.Gone, span(10, 10)) || !slices.Equal(l.Lacking(Set(span(12, 18))).Ranges(), span(11, 11)) {
+		t.Fatalf("the ledger is %s", l.Text())
+	}
+	if damaged := ParseLedger(`{"gone":[{"First":0,"Last":99999}]}`); damaged.Text() != "" {
+		t.Errorf("slots that do not exist are accepted: %s", damaged.Text())
+	}
+}

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	groupnode "kvorum/nodes/quorum"
+	"kvorum/rules/cluster"
+	"kvorum/rules/quorum"
+)
+
+// The server as a member of a group with min-sync-replicas.
+
+// newGroup returns the server's part of its group.
+func (s *Server) newGroup() *groupnode.Group {
+	return groupnode.New(groupnode.Options{
+		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
+		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged,
+	})
+}
+
+// groupDemotes keeps a node from moving slots while its group has made it a replica.
+func (s *Server) groupDemotes() {
+	if c := s.cluster; c != nil {
+		c.moves.Interrupt("A failover occurred during slot migration")
+		c.moves.SetReplica(true)
+	}
+}
+
+// groupChanged lets a node act on what its group has decided.
+func (s *Server) groupChanged() {
+	c := s.cluster
+	if c == nil {
+		return
+	}
+	c.moves.GroupChanged()
+	c.wakeMoves()
+	_ = c.Change(func(m *cluster.Machine) error { m.GroupChanged(); return nil }, false) // the function returns no error
+	c.SettleSoon()
+}
+
+// wakeMoves lets a master move slots and delete their keys again, unless its group is against that.
+func (c *clustering) wakeMoves() {
+	if epoch, _ := c.moves.Opening(); (epoch != 0 || !c.s.group.On()) && !c.latest.Load().Replica && !c.s.eng.IsReplica() {
+		c.moves.SetReplica(false)
+	}
+}
+
+// ledgerGroup is the group as the mover of slots sees it.
+type ledgerGroup struct {
+	*groupnode.Group
+	s *Server
+}
+
+// Open implements slotmove.Group.
+func (g ledgerGroup) Open(epoch uint64, reason string) {
+	if epoch != 0 {
+		g.s.groupChanged()
+	}
+	g.Group.Open(epoch, reason)
+}
+
+// groupSight returns what a node must know of its group.
+func (c *clustering) groupSight() (g cluster.GroupSight) {
+	status := c.s.group.Status()
+	g.On, g.Yields = status.Group.Name != "", status.Yields
+	g.Epoch, g.Taken = c.moves.Opening()
+	if status.Deserted {
+		l := status.Group.Lists[0]
+		g.Voters = len(l.IDs) - l.K
+	}
+	return g
+}
+
+// promiseLines calls line with the rows of INFO and CLUSTER INFO that say whether the promise of min-sync-replicas holds.
+func promiseLines(p *groupnode.Promise, line func(name string, value any)) {
+	if p.Trouble == "" {
+		line("sync_promise", "holds")
+		return
+	}
+	line("sync_promise", "broken")
+	line("sync_promise_reason", p.Trouble)
+}
+
+// Promise implements command.ClusterHost.
+func (c *clustering) Promise(line func(name string, value any)) {
+	if c.s.group.On() {
+		p, _ := c.s.group.Promise()
+		promiseLines(&p, line)
+	}
+}
+
+// groupLines writes the rows of INFO replication about the group, if there is one.
+func (r *report) groupLines() {
+	if !r.s.group.On() {
+		return
+	}
+	p, status := r.s.group.Promise()
+	promiseLines(&p, r.line)
+	r.line("sync_id", status.ID)
+	r.line("sync_epoch", status.Epoch)
+	if lists := status.Group.Lists; len(lists) > 0 {
+		r.line("sync_replicas_needed", lists[len(lists)-1].K)
+		r.line("sync_members_changing", oneIf(len(lists) > 1))
+	}
+	r.line("sync_members", len(status.Group.Members))
+	if p.Confirmed != nil {
+		r.line("sync_safe_offset", p.SafeEnd)
+		r.line("sync_waiting_ms", p.WaitingMs)
+	}
+	for n, mb := range status.Group.Members {
+		r.line("sync_member"+strconv.Itoa(n), fmt.Sprintf("id=%s,ip=%s,port=%d%s", mb.ID, mb.At.Host, mb.At.Port, memberState(&p, status, mb.ID)))
+	}
+}
+
+// memberState returns what a master tells about a member beside its address.
+func memberState(p *groupnode.Promise, status *quorum.Status, id string) string {
+	switch {
+	case p.Confirmed == nil:
+		return ""
+	case id == status.ID:
+		return ",state=master"
+	case slices.Contains(status.There, id):
+		return ",state=online,offset=" + strconv.FormatInt(p.Confirmed[id], 10)
+	}
+	return ",state=away,offset=" + strconv.FormatInt(p.Confirmed[id], 10)
+}

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"bytes"
+	"sync"
+
+	"kvorum/rules/cluster"
+)
+
+// relayBytesMax bounds the messages that wait for replicas before other nodes get them. Further ones are lost, as on a full link.
+const relayBytesMax = 64 << 20
+
+// safeRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are safe: a
+// subscriber there must not hear of a transaction that may still vanish.
+type safeRelay struct {
+	mu      sync.Mutex
+	waiting []cluster.Message
+	bytes   int
+	running bool // a goroutine sends the messages
+}
+
+// Publish implements command.ClusterHost.
+func (c *clustering) Publish(m cluster.Message) {
+	if !c.s.group.On() {
+		c.Driver.Publish(m)
+		return
+	}
+	r := &c.relay
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.bytes += len(m.Channel) + len(m.Text); r.bytes <= relayBytesMax {
+		r.waiting = append(r.waiting, cluster.Message{Sharded: m.Sharded, Channel: bytes.Clone(m.Channel), Text: bytes.Clone(m.Text)})
+	}
+	if !r.running {
+		r.running = true
+		go c.s.guard(nil, c.relayMessages)
+	}
+}
+
+// relayMessages sends the waiting messages when they are safe, and drops those that are not in time.
+func (c *clustering) relayMessages() {
+	for r := &c.relay; ; {
+		r.mu.Lock()
+		messages := r.waiting
+		r.waiting, r.bytes, r.running = nil, 0, len(messages) > 0
+		r.mu.Unlock()
+		if len(messages) == 0 {
+			return
+		}
+		if c.s.group.AwaitSafe() {
+			for _, m := range messages {
+				c.Driver.Publish(m)
+			}
+		}
+	}
+}

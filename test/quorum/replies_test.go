@@ -1,0 +1,201 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"kvorum/client"
+	"kvorum/internal/wait"
+)
+
+// awaitCalls waits until a server has executed a command so many times.
+func (m *member) awaitCalls(name, count string) {
+	m.t.Helper()
+	wait.For(m.t, name+" has been executed", func() bool {
+		return strings.HasPrefix(client.ParseInfo(m.ask("INFO commandstats"))["cmdstat_"+name], "calls="+count+",")
+	}, m.explain)
+}
+
+func (m *member) awaitBlocked(count string) {
+	m.t.Helper()
+	wait.For(m.t, "clients wait", func() bool { return client.ParseInfo(m.ask("INFO clients"))["blocked_clients"] == count })
+}
+
+// While the replicas stand still, nobody learns of a write: not by a reply, a message or an invalidation.
+func TestNothingIsShownBeforeItIsSafe(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--notify-keyspace-events", "K$", "--io-threads", "2")
+	m := g[0]
+	m.want("SET cached 0", "OK")
+	listener := m.send("SUBSCRIBE news __keyspace@0__:x").want("subscribe", "subscribe")
+	sentinel := m.send("SUBSCRIBE __sentinel__:hello").want("subscribe")
+	cache := m.send("HELLO 3", "CLIENT TRACKING ON", "GET cached").want("server", "OK", "0")
+	popper := m.send("BLPOP list 0")
+	m.awaitBlocked("1")
+	m.must(g[1].Pause())
+	m.must(g[2].Pause())
+
+	writer := m.send("MULTI", "PUBLISH news hello", "SET x 1", "SET cached 1", "RPUSH list a", "EXEC")
+	m.awaitCalls("exec", "1")
+	reader, loser, script := m.send("GET x"), m.send("SETNX x 2"), m.send("EVAL return(redis.call('get','x')) 0")
+	m.awaitCalls("setnx", "1")
+	m.awaitCalls("get", "3")
+	m.want("PUBLISH __sentinel__:hello there", "1")
+	sentinel.want("message __sentinel__:hello there")
+	m.want("PING", "PONG")
+	for i, c := range []conn{listener, cache, popper, writer, reader, loser, script} {
+		if c.Arrived() {
+			t.Fatalf("client %d has been shown something", i)
+		}
+	}
+
+	m.must(g[1].Resume())
+	writer.want("OK", "QUEUED", "QUEUED", "QUEUED", "QUEUED", "1 OK OK 1")
+	reader.want("1")
+	loser.want("0")
+	script.want("1")
+	popper.want("list a")
+	listener.want("message news hello", "message __keyspace@0__:x set")
+	cache.want("invalidate cached")
+	m.must(g[2].Resume())
+}
+
+func TestReplicaShowsOnlyWhatIsSafe(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--min-sync-replicas", "2")
+	g[0].want("SET x old", "OK")
+	g[1].want("GET x", "old")
+	g[0].must(g[2].Pause())
+	writer := g[0].send("SET x new")
+	g[1].awaitCalls("set", "2")
+	reader := g[1].send("GET x")
+	g[1].awaitCalls("get", "2")
+	if g[1].want("PING", "PONG"); reader.Arrived() || writer.Arrived() {
+		t.Fatal("a value has been shown that only one replica has")
+	}
+	g[0].must(g[2].Resume())
+	reader.want("new")
+	writer.want("OK")
+}
+
+func TestMasterWithoutReplicasRefusesInWords(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	m := g[0]
+	popper := m.send("BLPOP list 0")
+	m.awaitBlocked("1")
+	m.must(g[1].Pause())
+	m.must(g[2].Pause())
+	writer := m.send("SET x 1", "GET x")
+	m.awaitCalls("get", "1")
+	reader := m.send("GET x")
+	m.awaitCalls("get", "2")
+	m.want("CONFIG SET min-sync-timeout 100", "OK")
+	writer.want("-UNCONFIRMED ", "-UNCONFIRMED ", "EOF")
+	reader.want("-NOREPLICAS ", "EOF")
+	popper.want("-NOREPLICAS ")
+	m.send("SET x 2", "GET x", "PING").want("-NOREPLICAS ", "-NOREPLICAS ", "PONG")
+	wait.For(t, "INFO, the log and a Sentinel's PING say why", func() bool {
+		info := m.info()
+		return info["sync_promise"] == "broken" && strings.Contains(info["sync_promise_reason"], g[2].address()) && strings.Contains(m.Log(), "does not hold")
+	}, m.explain)
+
+	m.want("CONFIG SET min-sync-timeout 600000", "OK")
+	m.must(g[1].Resume())
+	m.await("GET x", "1") // no other master was chosen, so nothing is dropped
+	m.must(g[2].Resume())
+}
+
+// With a lease of 0 each read asks the replicas.
+func TestReadsWithoutLease(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--min-sync-lease", "0")
+	g[0].send("SET x 1").want("OK").send("GET x").want("1")
+	g[0].must(g[1].Pause())
+	reader := g[0].send("GET x")
+	if g[0].awaitCalls("get", "2"); reader.Arrived() {
+		t.Fatal("a read was answered that no replica has heard of")
+	}
+	g[0].must(g[1].Resume())
+	reader.want("1")
+}
+
+// The setting is turned on and off while the servers run. A replica of Redis follows all the time, and never counts.
+func TestTurningItOnAndOff(t *testing.T) {
+	t.Parallel()
+	m := startMember(t, nil, "127.0.0.1", true, "--min-sync-timeout", "600000")
+	redis := startMember(t, nil, "127.0.0.1", false, m.asMaster()...)
+	ours := startMember(t, nil, "127.0.0.1", true, m.asMaster()...)
+	m.want("SET x 1", "OK")
+	m.want("SYNCGROUP LEAVE", "-ERR This server belongs to no group")
+	redis.await("GET x", "1")
+	ours.await("GET x", "1")
+
+	m.want("CONFIG SET min-sync-replicas 1", "OK")
+	writer := m.send("SET x 2")
+	redis.await("GET x", "2")
+	if ours.await("GET x", "2"); writer.Arrived() {
+		t.Fatal("a write was confirmed although no replica has the setting")
+	}
+	ours.want("CONFIG SET min-sync-replicas 1 min-sync-timeout 600000", "OK")
+	writer.want("OK")
+	group{m, ours}.awaitWhole()
+
+	m.must(ours.Pause())
+	writer.send("SET x 3")
+	redis.await("GET x", "3")
+	m.want("CONFIG SET min-sync-replicas 0", "OK")
+	writer.want("OK")
+	m.must(ours.Resume())
+	ours.await("GET x", "3")
+	if strings.Contains(redis.Log(), "CRITICAL") {
+		t.Errorf("Redis does not understand the stream:\n%s", redis.Log())
+	}
+}
+
+// Programs that write while the replicas go away are told what has happened.
+func TestProgramsGetErrors(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	benchmark := exec.CommandContext(t.Context(), "redis-benchmark", "-p", strconv.Itoa(g[0].port), "-t", "set", "-c", "2", "-l", "-q")
+	output := make(chan string)
+	go func() {
+		text, _ := benchmark.CombinedOutput() // the text tells more than the status
+		output <- string(text)
+	}()
+	wait.For(t, "redis-benchmark writes", func() bool { return g[0].ask("DBSIZE") == "1" })
+	g[0].must(g[1].Kill())
+	g[0].want("CONFIG SET min-sync-timeout 100", "OK")
+	library := redis.NewClient(&redis.Options{Addr: g[0].address(), ReadTimeout: time.Minute})
+	defer library.Close()
+	for _, said := range []string{fmt.Sprint(library.Set(t.Context(), "x", "1", 0).Err()), <-output} {
+		if !strings.Contains(said, "min-sync-replicas") && !strings.Contains(said, "NOREPLICAS") {
+			t.Errorf("a program was told %q", said)
+		}
+	}
+}
+
+// A replica of a replica does not count, and shows what is safe. A server that starts with a copy of a member's file takes a new ID.
+func TestChainsAndCopiedFiles(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	last := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[1].asMaster())...)
+	g[0].want("SET x 1", "OK")
+	last.await("GET x", "1")
+
+	file := fmt.Sprintf("syncgroup-%d.json", g[0].port)
+	state, err := os.ReadFile(filepath.Join(g[0].dir, file))
+	last.must(errors.Join(err, last.Kill(), os.WriteFile(filepath.Join(last.dir, file), state, 0o644)))
+	last.must(last.StartAgainWith(append(g[0].asMaster(), "--min-sync-file", file)...))
+	append(g, last).awaitWhole()
+}
