@@ -79,3 +79,22 @@ func (c *Client) Info(section string) (client.Info, error) {
 func (c *Client) Close() {
 	_ = c.Conn.Close() // an error does not matter: all replies have been read
 }
+
+// Pipeline sends commands in one write, and reads their replies. Empty commands are left out. An error reply is returned as an error.
+func (c *Client) Pipeline(commands ...[]string) error {
+	var requests []byte
+	count := 0
+	for _, words := range commands {
+		if len(words) > 0 {
+			requests, count = resp.AppendCommandStrings(requests, words...), count+1
+		}
+	}
+	err := c.Conn.Send(requests)
+	for ; err == nil && count > 0; count-- {
+		var v resp.Value
+		if v, err = c.Conn.Read(); err == nil && v.IsError() {
+			err = errors.New(string(v.Str))
+		}
+	}
+	return err
+}
