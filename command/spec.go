@@ -240,7 +240,7 @@ type Spec struct {
 	Channels        ChannelUse // channels that the command publishes or subscribes to
 	RunsScripts     bool       // the command runs a script, which may take for ever
 	Script          ScriptBy
-	Heartbeat       bool // replicas and Sentinels send the command all the time, also while nothing happens: it gives the server no background work
+	Heartbeat       bool // replicas, Sentinels or dashboards send the command all the time, also while nothing happens: it gives the server no background work
 	// BriefTask says that the client's loop may run the command's Task: it takes microseconds and waits for nothing, or asks
 	// for Unfinished.Repeat. In a transaction the Task may run twice, because another one has asked for it.
 	BriefTask bool

@@ -133,7 +133,7 @@ var subcommands = []*command.Spec{
 		Name: "getslotmigrations", Since: "7.2.0", Group: "cluster", Complexity: "O(N), where N is the number of active slot import and export jobs.",
 		Summary: "Lists the moves of slots that servers carry out, and those that have ended lately.",
 		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
-		Handler: inCluster(getslotmigrations),
+		Handler: inCluster(getslotmigrations), Heartbeat: true,
 	},
 	{
 		Name: "help", Since: "5.0.0", Group: "cluster", Complexity: "O(1)",
@@ -146,7 +146,7 @@ var subcommands = []*command.Spec{
 		Summary: "Tells the state of the cluster as this node sees it.",
 		Arity:   2, Flags: command.Stale,
 		Tips:    []string{"nondeterministic_output"},
-		Handler: inCluster(info),
+		Handler: inCluster(info), Heartbeat: true,
 	},
 	{
 		Name: "keyslot", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of bytes in the key",
@@ -213,7 +213,7 @@ var subcommands = []*command.Spec{
 		Summary: "Lists the nodes as the configuration file has them.",
 		Arity:   2, Flags: command.Stale,
 		Tips:    []string{"nondeterministic_output"},
-		Handler: inCluster(nodes),
+		Handler: inCluster(nodes), Heartbeat: true,
 	},
 	{
 		Name: "replicas", Since: "5.0.0", Group: "cluster", Complexity: "O(N) where N is the number of replicas.",
