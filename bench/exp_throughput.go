@@ -77,6 +77,7 @@ func scenarios() []*scenario {
 		plainOwnScenario(),
 		plainAnyScenario(),
 		watchedScenario(),
+		dashboardScenario(),
 	}
 }
 
