@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"kvorum/client"
 	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/survey"
 )
 
 // Each action of a cluster is done on the page, and its effect is checked on the servers.
@@ -248,6 +250,22 @@ func TestBrowserConsole(t *testing.T) {
 	b.review("console")
 }
 
+// A page whose dashboard hangs does not go on saying that all is well.
+func TestBrowserMissesTheDashboard(t *testing.T) {
+	needBrowser(t)
+	p := startPage(t, "--connect", startServer(t, here, true).address())
+	b := openBrowser(t, p)
+	for _, step := range []struct {
+		signal syscall.Signal
+		line   string
+	}{{syscall.SIGCONT, "All is well"}, {syscall.SIGSTOP, "No connection to the dashboard"}, {syscall.SIGCONT, "All is well"}} {
+		if err := p.process.Signal(step.signal); err != nil {
+			t.Fatal(err)
+		}
+		b.firstLine(step.line)
+	}
+}
+
 // Names, values and settings with markup, control characters and right-to-left text are shown as text.
 func TestBrowserShowsAnythingAsText(t *testing.T) {
 	needBrowser(t)
@@ -358,4 +376,27 @@ func TestBrowserViews(t *testing.T) {
 	b.click("树")
 	b.sees("{b}:")
 	b.review("keys-zh-narrow-dark")
+}
+
+// All that a browser without a cache loads for the first view of 200 nodes is less than 100 KB. The time is only logged.
+func TestBrowserFirstViewOf200Nodes(t *testing.T) {
+	needBrowser(t)
+	var seeds []string
+	for range 100 {
+		master := startServer(t, here, false)
+		startServer(t, here, false, "--replicaof", master.host, master.port)
+		seeds = append(seeds, master.address())
+	}
+	p := startPage(t, "--connect", strings.Join(seeds, ","))
+	p.await("all nodes are well", func(now *survey.Picture) bool { return len(now.Nodes) == 200 && len(now.Problems) == 0 })
+	b := openBrowser(t, p)
+	b.until("all nodes are shown", "all('.servers .address').length === 200")
+	took := b.eval("new Promise((drawn) => requestAnimationFrame(() => setTimeout(() => drawn(Math.round(performance.now())))))")
+	b.mu.Lock()
+	loaded := b.wireBytes
+	b.mu.Unlock()
+	if t.Logf("the first view took %s ms and %d bytes", took, loaded); loaded > 100_000 || loaded == 0 {
+		t.Errorf("the first view took %d bytes", loaded)
+	}
+	b.review("first-200-nodes")
 }

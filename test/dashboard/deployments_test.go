@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/certs/certstest"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
@@ -83,13 +84,17 @@ func TestMasterWithReplicas(t *testing.T) {
 // The address is that of the master, which does not know its Sentinels.
 func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "krk", Masters: []string{"kr"}, Password: "all"})
+	// With the priority 0 the master stays the master, also if a busy machine holds it up.
+	r := ring.Start(t, ring.Plan{Sentinels: "krk", Masters: []string{"kr"}, Password: "all", NodeLines: []string{"replica-priority 0"}})
 	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
 	nodes := r.Nodes[0]
 	for _, n := range nodes {
 		n.Ask(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
 	}
-	p := startPage(t, "--connect", address(nodes[0]), "--user", "watcher", "--pass", "watches", "--sentinel-pass", "all")
+	for _, s := range r.Sentinels {
+		s.Ask("ACL", "SETUSER", "looker", "on", ">looks", "+info", "+sentinel|masters", "+sentinel|replicas", "+sentinel|sentinels")
+	}
+	p := startPage(t, "--connect", address(nodes[0]), "--user", "watcher", "--pass", "watches", "--sentinel-user", "looker", "--sentinel-pass", "looks")
 	lines := []string{group(address(nodes[0]), address(nodes[1]))}
 	for _, s := range r.Sentinels {
 		lines = append(lines, "sentinel "+address(s))
@@ -156,6 +161,20 @@ func TestCluster(t *testing.T) {
 	p.awaitProblem("Nobody serves 1 of the slots")
 }
 
+// The page's own account, a person and the manager all reach servers that speak only TLS.
+func TestEncryptedServers(t *testing.T) {
+	t.Parallel()
+	authority := certstest.New(t)
+	n, pair := cluster.StartSecure(t, authority, "k", "").Masters[0], authority.Client("dashboard")
+	address := n.Host + ":" + strconv.Itoa(n.Port)
+	p := startPage(t, "--connect", address, "--tls", "--cacert", authority.File, "--cert", pair.Cert, "--key", pair.Key)
+	p.awaitWell(group(address))
+	p.must("search", fields{"mode": "list"}, nil)
+	if plan := p.act(act.Request{Action: "repair"}); !strings.Contains(plan.DryRun, "All 16384 slots covered") {
+		t.Errorf("the dry run is\n%s", plan.DryRun)
+	}
+}
+
 // A proxy names its servers. Their keys are searched where they are, and a new key goes where the proxy puts it.
 func TestProxy(t *testing.T) {
 	t.Parallel()
@@ -201,4 +220,12 @@ func TestTroubleOfOneServer(t *testing.T) {
 	p.act(act.Request{Action: fix["action"], Name: fix["name"], Value: fix["value"]})
 	p.awaitWell(group(s.address()))
 	s.want("OK", "SET", "a", "1")
+
+	s.want("OK", "CONFIG", "SET", "busy-reply-threshold", "10")
+	ended := make(chan string)
+	go func() { ended <- s.ask("EVAL", "while true do end", "0") }()
+	p.awaitProblem("runs a script that does not end")
+	p.must("console", fields{"text": "SCRIPT KILL"}, nil)
+	<-ended
+	p.awaitWell(group(s.address()))
 }

@@ -69,7 +69,7 @@ func deadMachine(s *site, b *browser) {
 	}
 	b.names("The machine " + old.host + " seems to be dead")
 	b.sees(s.writer().address() + " is the master now, in place of " + old.address())
-	b.until("no master is down", "!document.querySelector('.status').textContent.includes('The master')")
+	b.until("no master is down", "!/The master \\S+ (does not answer|has failed)/.test(document.querySelector('.status').textContent)")
 	for _, n := range dead {
 		b.remove(n)
 	}
@@ -146,7 +146,7 @@ func nobodyDecides(s *site, b *browser) {
 		replica.kill()
 		master.kill()
 		b.names("Nobody serves 5461 slots")
-		b.click("Repair slots…", "Nobody serves")
+		b.click("Give its keys up…")
 		b.click("Show what will happen")
 		b.sees("are lost for good")
 		b.review("plan-of-a-repair")

@@ -89,12 +89,13 @@ func (s *server) kill() {
 
 // page is a running dashboard, and a client of it that behaves as its own script does.
 type page struct {
-	t      testing.TB
-	log    *child.Log
-	url    string // ends with a slash
-	origin string
-	token  string
-	client *http.Client
+	t       testing.TB
+	process *child.Process
+	log     *child.Log
+	url     string // ends with a slash
+	origin  string
+	token   string
+	client  *http.Client
 }
 
 var listening = regexp.MustCompile(`listens on (\S+)\. `)
@@ -118,7 +119,7 @@ func startPage(t testing.TB, args ...string) *page {
 	if match == nil {
 		t.Fatal(p.log.Text())
 	}
-	p.origin = "http://" + match[1]
+	p.process, p.origin = process, "http://"+match[1]
 	p.url = p.origin + "/"
 	return p
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"kvorum/certs/certstest"
+	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
@@ -114,7 +115,7 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	p.awaitWell(group(s.address()))
 	for name, body := range map[string]fields{
 		"console": {"text": "GET shop:1"}, "read": {"key": "shop:1"}, "search": {"mode": "list"}, "hot": {}, "change": {"key": "shop:1", "do": "delete"},
-		"details": {"node": s.address(), "part": "config"}, "plan": {"action": "setting", "name": "maxmemory", "value": "1"},
+		"details": {"node": s.address(), "part": "config"}, "plan": {"action": "failover"},
 	} {
 		p.refuses("Please log in", name, body)
 	}
@@ -242,4 +243,25 @@ func TestWrongAccountIsNamed(t *testing.T) {
 	}
 	s.want("OK", "ACL", "SETUSER", "watcher", ">old")
 	p.awaitWell(group(s.address()))
+}
+
+// The new replica has no masterauth, so the action waits for it until it is stopped. No second one begins meanwhile.
+func TestOneActionAtATime(t *testing.T) {
+	t.Parallel()
+	s, added, file := guarded(t, true), guarded(t, false), t.TempDir()+"/log"
+	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "watches", "--log", file)
+	p.awaitWell(group(s.address()))
+	p.logIn("admin", "rules")
+	var add, other shownPlan
+	wait.For(t, "a plan that is not out of date", func() bool {
+		p.must("plan", act.Request{Action: "save", Node: s.address()}, &other)
+		p.must("plan", act.Request{Action: "add", Role: "replica", Group: s.address(), Address: added.address()}, &add)
+		return p.try("run", fields{"id": add.ID}, nil).Key == ""
+	})
+	p.refuses("that admin has begun is still under way", "run", fields{"id": other.ID})
+	p.must("job", fields{"stop": true}, nil)
+	wait.For(t, "the log says that the action was stopped", func() bool {
+		log, _ := os.ReadFile(file)
+		return regexp.MustCompile(`"msg":"action failed","user":"admin".*was stopped`).Match(log)
+	})
 }

@@ -95,7 +95,18 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	if prepare == nil {
 		return nil, text.Say("error.unknown", r.Action)
 	}
+	// A person who has to log in hears so now, not when the first step fails.
+	if servers := p.servers(); len(servers) > 0 && !scene.Login.On {
+		if _, err := reach.Once(ctx, servers[0].Address, scene.Login, "PING"); reach.Refused(err, "NOAUTH") {
+			return nil, err
+		}
+	}
 	return p.Plan, prepare()
+}
+
+// servers returns the masters and replicas that answer.
+func (p *planner) servers() []*survey.Node {
+	return p.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })
 }
 
 func layoutOf(p *survey.Picture) string {

@@ -142,6 +142,9 @@ func (p *planner) repair() error {
 		return p.manage(text.Say("step.repair"), "fix", entry)
 	}
 	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
+		if heir := p.picture.Successor(p.picture.GroupOf(n.Address)); heir != nil {
+			return text.Say("error.abandon", heir.Address, n.Address)
+		}
 		p.Risks = append(p.Risks, text.Say("risk.abandon", n.Address, n.SlotCount))
 	}
 	return p.manage(text.Say("step.repair"), "fix", entry, "--fix-with-unreachable-masters")

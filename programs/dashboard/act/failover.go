@@ -40,7 +40,7 @@ func (p *planner) failover() error {
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
 	default:
 		p.Risks = append(p.Risks, text.Say("risk.two", old.Address))
-		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
+		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	}
 	p.await(text.Say("step.await.master", heir.Address), func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, heir.Address)
@@ -84,11 +84,11 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 	switch {
 	case len(working) <= len(voters)/2:
 		p.Risks = append(p.Risks, text.Say("risk.takeover"))
-		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
+		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
 	case alive:
 		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER"})
 	default:
-		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "FORCE"})
+		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "FORCE"})
 	}
 }
 

@@ -50,7 +50,7 @@ func (p *planner) add() error {
 // mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
 // page would connect to any address for anybody who may log in.
 func (p *planner) mustBeAdministrator() error {
-	servers := p.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })
+	servers := p.servers()
 	if len(servers) == 0 {
 		return text.Say("error.nobody")
 	}
@@ -72,6 +72,10 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if info.Keys() > 0 {
 		p.Risks = append(p.Risks, text.Say("risk.replace", address, info.Keys()))
 	}
+	before, err := p.info(p.ctx, g.Master)
+	if err != nil {
+		return err
+	}
 	p.follow(address, g.Master)
 	p.maybeRewrite(address, info["config_file"] != "")
 	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
@@ -79,7 +83,12 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
 			return true, text.Say("error.masterauth", address)
 		}
-		return info["master_link_status"] == "up" || info["master_sync_in_progress"] == "1", err
+		if info["master_sync_in_progress"] != "1" {
+			return info["master_link_status"] == "up", err
+		}
+		// Redis also says so for a moment after each attempt that its master has refused.
+		master, err := p.info(ctx, g.Master)
+		return master.Number("connected_slaves") > before.Number("connected_slaves"), err
 	})
 	return nil
 }

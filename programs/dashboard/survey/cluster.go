@@ -108,6 +108,9 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 	if old != nil && old.own.covered != (slot.Set{}) && view.own.covered == (slot.Set{}) && len(view.lines) == 1 && len(old.lines) > 1 {
 		return // the node has been taken out of the cluster
 	}
+	if old != nil && old.own.covered == (slot.Set{}) && view.own.covered != (slot.Set{}) {
+		old = nil // the view before was that of a node which has not joined the cluster yet
+	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
 		known := slices.ContainsFunc(old.lines, func(n plan.Node) bool { return n.ID == view.own.id })
 		cutOff := view.author.cluster["cluster_state"] != "ok" && old.author.cluster["cluster_state"] == "ok"

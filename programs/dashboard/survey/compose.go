@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"strconv"
@@ -32,6 +33,13 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 			n.BehindBytes, n.BehindMs = behind(n.member, master.member)
 		}
 		p.Total.add(n)
+	}
+	for _, g := range p.Groups { // keys and memory count once, and are not gone when only their master is
+		n := p.Node(g.Master)
+		if n.State != Answers {
+			n = cmp.Or(p.Successor(g), n)
+		}
+		p.Total.Keys, p.Total.Memory = p.Total.Keys+n.Keys, p.Total.Memory+n.Memory
 	}
 	return p
 }
@@ -100,6 +108,7 @@ func (m *member) node() *Node {
 	default:
 		n.Link = "down"
 	}
+	n.offset, n.unwanted = info.Number("slave_repl_offset"), info["slave_priority"] == "0"
 	n.LatencyUsec = m.took.Microseconds()
 	if n.Role != Proxy {
 		n.Requests, n.Clients, n.Keys = info.Number("instantaneous_ops_per_sec"), info.Number("connected_clients"), info.Keys()
@@ -128,6 +137,7 @@ func markOf(r *report) mark {
 	}
 	k.offset, k.fullSyncs, k.turnedAway = r.info.Number("master_repl_offset"), r.info.Number("sync_full"), r.info.Number("rejected_connections")
 	k.outOfMemory = client.Info(reach.Pairs(r.info["errorstat_OOM"])).Number("count")
+	k.noReplicas = client.Info(reach.Pairs(r.info["errorstat_NOREPLICAS"])).Number("count")
 	for _, name := range []string{"used_cpu_sys", "used_cpu_user"} {
 		seconds, _ := strconv.ParseFloat(r.info[name], 64) // a server that does not tell counts as idle
 		k.cpuSeconds += seconds
@@ -156,14 +166,11 @@ func behind(replica, master *member) (bytes, ms int64) {
 	return bytes, ms
 }
 
-// add counts a node into a total. Keys and memory count once, at the masters.
+// add counts the load of a node into a total.
 func (f *Figures) add(n *Node) {
 	if !n.HasData() {
 		return
 	}
 	f.Requests, f.Clients, f.CPUPercent = f.Requests+n.Requests, f.Clients+n.Clients, f.CPUPercent+n.CPUPercent
 	f.LatencyUsec, f.BehindMs = max(f.LatencyUsec, n.LatencyUsec), max(f.BehindMs, n.BehindMs)
-	if n.Role == Master {
-		f.Keys, f.Memory = f.Keys+n.Keys, f.Memory+n.Memory
-	}
 }

@@ -67,7 +67,9 @@ type Node struct {
 	ID          string        `json:"-"`                   // in a cluster
 	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
 
-	member *member // only the owner may use it
+	offset   int64   // how far a replica has followed its master
+	unwanted bool    // replica-priority is 0
+	member   *member // only the owner may use it
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.
@@ -146,11 +148,11 @@ func (p *Picture) Owner(slot int) *Node {
 	return nil
 }
 
-// Successor returns the replica that is best suited to replace the master of a group, or nil if none works.
+// Successor returns the replica with the newest data that can replace the master of a group, or nil.
 func (p *Picture) Successor(g *Group) (best *Node) {
 	for _, address := range g.Replicas {
 		n := p.Node(address)
-		if n.Works() && n.Link != "sync" && (best == nil || n.BehindBytes < best.BehindBytes) {
+		if n.Works() && n.Link != "sync" && (p.Cluster || !n.unwanted) && (best == nil || n.offset > best.offset) {
 			best = n
 		}
 	}

@@ -46,7 +46,8 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
-	"problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.full", "problem.syncs", "problem.cluster",
+	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
+	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.unprotected", "problem.syncing",
@@ -185,10 +186,7 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	if m.info["role"] == "slave" && !d.Cluster && !g.FailingOver {
 		d.add(Bad, n, text.Say("problem.master.follows", n.Address), "")
 	}
-	if m.info["sync_promise"] == "broken" {
-		d.add(Bad, n, text.Say("problem.promise", n.Address), m.info["sync_promise_reason"])
-	}
-	if m.info["min_slaves_good_slaves"] == "0" {
+	if good, asked := m.info["min_slaves_good_slaves"]; good == "0" || asked && m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0 {
 		d.add(Bad, n, text.Say("problem.few", n.Address), "")
 	}
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
@@ -217,6 +215,10 @@ func (d *diagnosis) sentinels(g *Group) {
 func (d *diagnosis) absent(n *Node) {
 	remove := Fix{"action": "remove", "node": n.Address}
 	switch {
+	case strings.HasPrefix(n.Reason, "BUSY"):
+		d.add(levelOf(n), n, text.Say("problem.busy", n.Address), n.Reason)
+	case strings.HasPrefix(n.Reason, "ERR max number of clients"):
+		d.add(Bad, n, text.Say("problem.clients.shut", n.Address), n.Reason)
 	case n.State == Refuses:
 		d.add(Warning, n, text.Say("problem.refuses", n.Address), n.Reason)
 	case n.State == Asked || n.Role == Master:
@@ -239,6 +241,7 @@ func levelOf(n *Node) string {
 	return Warning
 }
 
+// storage finds what keeps a server from saving writes safely, or from having its data.
 func (d *diagnosis) storage(n *Node) {
 	if !n.HasData() {
 		return
@@ -252,6 +255,9 @@ func (d *diagnosis) storage(n *Node) {
 	}
 	if len(failed) > 0 {
 		d.add(levelOf(n), n, text.Say("problem.disk", n.Address), strings.Join(failed, ", "), d.failover(n), Fix{"action": "save", "node": n.Address})
+	}
+	if info["sync_promise"] == "broken" {
+		d.add(levelOf(n), n, text.Say("problem.promise", n.Address), info["sync_promise_reason"])
 	}
 	if info["loading"] == "1" {
 		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(info["loading_loaded_perc"], "0")), "")

@@ -33,6 +33,7 @@ func TestProblemsOfAMaster(t *testing.T) {
 	for replies, want := range map[string]string{
 		"sync_promise:holds": "",
 		"sync_promise:broken;sync_promise_reason:one replica is away":                            "problem.promise one replica is away",
+		"|min_slaves_good_slaves:1;errorstat_NOREPLICAS:count=1":                                 "problem.few",
 		"min_slaves_good_slaves:0":                                                               "problem.few",
 		"aof_last_write_status:err;used_memory:95;maxmemory:100;maxmemory_policy:noeviction":     "problem.disk aof_last_write_status:err problem.memory.nearly",
 		"used_memory:100;maxmemory:100;maxmemory_policy:allkeys-lru":                             "", // a full cache
@@ -71,6 +72,17 @@ func TestReplicaBehind(t *testing.T) {
 		if have := fmt.Sprint(p.Node("b:1").BehindBytes, p.Node("b:1").BehindMs, len(p.Problems)); have != want {
 			t.Errorf("stuck at %d: bytes, milliseconds and problems are %s, want %s", stuckAt, have, want)
 		}
+	}
+}
+
+// Of the replicas of a master that has never answered, the one with the newest data is chosen, unless it must never be a master.
+func TestSuccessor(t *testing.T) {
+	replica := func(fields string) []string { return []string{"role:slave;master_host:a;master_port:1;" + fields} }
+	p := pictureOf(map[string][]string{
+		"a:1": nil, "b:1": replica("slave_repl_offset:1"), "c:1": replica("slave_repl_offset:80;db0:keys=7,expires=0"), "d:1": replica("slave_repl_offset:90;slave_priority:0"),
+	})
+	if heir := p.Successor(p.Groups[0]); heir.Address != "c:1" || p.Total.Keys != 7 {
+		t.Errorf("the successor is %s, and the deployment has %d keys", heir.Address, p.Total.Keys)
 	}
 }
 

@@ -148,7 +148,9 @@ func (s *Survey) groupsOfRings(p *Picture, rings []*ring) {
 		g := &Group{Name: text.Escape(r.name), Master: master.Address, Quorum: r.quorum, FailingOver: r.failingOver, usable: r.usable}
 		g.Replicas, g.Sentinels = nodesOf(r.replicas, g.Master), nodesOf(r.sentinels, "")
 		master.Role, master.Master, master.Link = Master, "", ""
-		master.Failed = slices.Contains(r.votes, instance{r.master.address, true})
+		// One Sentinel that cannot reach a master which answers here may be the one that is cut off.
+		down := len(slices.DeleteFunc(slices.Clone(r.votes), func(vote instance) bool { return vote != instance{r.master.address, true} }))
+		master.Failed = down > 0 && (master.State == Silent || down >= r.quorum)
 		for _, address := range g.Replicas {
 			n := p.Node(address)
 			n.Role, n.Master = Replica, g.Master

@@ -73,10 +73,14 @@ type member struct {
 
 // mark has the counters of a server at one moment.
 type mark struct {
-	at                                         time.Time
-	offset, fullSyncs, outOfMemory, turnedAway int64
-	requests                                   int64 // that a proxy has passed on
-	cpuSeconds                                 float64
+	at          time.Time
+	offset      int64 // of the stream to the replicas
+	fullSyncs   int64
+	outOfMemory int64 // replies with the error OOM
+	noReplicas  int64 // replies with the error NOREPLICAS
+	turnedAway  int64 // connections
+	requests    int64 // that a proxy has passed on
+	cpuSeconds  float64
 }
 
 // Start begins to watch. It ends with ctx.

@@ -24,7 +24,8 @@ const forms = {
   purge: (r) => field(t('form.prefix'), r, 'prefix', { required: true }),
 };
 
-const output = (text) => text && h('pre.output', { dir: 'ltr', tabindex: 0, role: 'region', 'aria-label': t('job.output') }, text);
+// The manager says last what it will do, or has done.
+const output = (text) => text && h('div.output', { tabindex: 0, role: 'region', 'aria-label': t('job.output') }, h('pre', { dir: 'ltr' }, text));
 
 function jobView(s) {
   const { job } = s;
@@ -81,6 +82,7 @@ function begin(given, ended) {
 // actionButton opens the dialog of an action. request has the fields that are known already; ended is called when the action has run.
 export function actionButton(request, more = {}, label = null, ended = null) {
   const named = request.action === 'setting' && request.name ? t('action.set', request.name)
-    : request.action === 'add' && request.role ? t(`add.${request.role}`) : t(`action.${request.action}`);
+    : request.abandon ? t('action.abandon')
+      : request.action === 'add' && request.role ? t(`add.${request.role}`) : t(`action.${request.action}`);
   return button(label ?? `${named}…`, () => begin(request, ended), more);
 }

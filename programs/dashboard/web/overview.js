@@ -21,7 +21,7 @@ export function verdict() {
 const advice = (problem) => [
   h('p', phrase(problem.says, '.do')),
   problem.reason && h('p.reason', h('bdi', problem.reason)),
-  h('div.buttons', (problem.fixes ?? []).map((fix, i) => actionButton(fix, { class: i ? null : 'main' })),
+  h('div.buttons', (problem.fixes ?? []).map((fix, i) => actionButton(fix, { class: i === 0 && !fix.abandon && fix.action !== 'remove' && 'main' })),
     problem.node && h('a', { href: `#node/${encodeURIComponent(problem.node)}` }, t('details'))),
 ];
 
@@ -105,7 +105,7 @@ function groupRows(p, g, i) {
       h('bdi', p.cluster ? t('count.slots', whole(master.slotCount ?? 0)) : g.sentinels.length ? g.name : t('replication')),
       h('span.quiet', p.cluster ? ranges.slice(0, 4).join(', ') + (ranges.length > 4 ? ', …' : '') : g.sentinels.length > 0 && t('watched', answering, g.sentinels.length, g.quorum)),
       g.failingOver && h('span.state.warn', t('state.failover')),
-      g.replicas.length > 0 && actionButton({ action: 'failover', group: g.name }, { class: 'slight', 'aria-label': `${t('action.failover')}: ${g.master}` })))),
+      g.replicas.some((address) => !down(live.byAddress.get(address))) && actionButton({ action: 'failover', group: g.name }, { class: 'slight', 'aria-label': `${t('action.failover')}: ${g.master}` })))),
     [g.master, ...g.replicas].map((address) => row(live.byAddress.get(address))));
 }
 
