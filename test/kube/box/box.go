@@ -207,6 +207,20 @@ func (c *Container) Exec(ctx context.Context, words ...string) (string, error) {
 // Signal sends a signal to the container's process, unless that has ended.
 func (c *Container) Signal(s os.Signal) { _ = c.cmd.Process.Signal(s) }
 
+// Terminate sends SIGTERM as soon as the container's process handles it. The kernel drops a signal without a handler if it
+// is for the first process of a namespace, as it is for some milliseconds after the start.
+func (c *Container) Terminate(ctx context.Context) {
+	for ; c.Alive() && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid)) // the process may end at any time
+		_, mask, _ := strings.Cut(string(status), "SigCgt:")
+		var handled uint64
+		if _, err := fmt.Sscanf(mask, "%x", &handled); err == nil && handled&(1<<(syscall.SIGTERM-1)) != 0 {
+			break
+		}
+	}
+	c.Signal(syscall.SIGTERM)
+}
+
 // Kill ends the container without warning, and waits for the end.
 func (c *Container) Kill() {
 	c.Signal(os.Kill)

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	apps "k8s.io/api/apps/v1"
@@ -197,7 +196,7 @@ func (p *pod) terminate(c *container, b *box.Container) {
 			p.w.Errorf("the hook of %s/%s has failed: %v: %s", p.name, c.Name, err, out)
 		}
 	}
-	b.Signal(syscall.SIGTERM)
+	b.Terminate(ctx)
 	select {
 	case <-b.Done():
 	case <-ctx.Done():

@@ -165,11 +165,17 @@ func (d *deployment) upgrade(values ...string) {
 }
 
 // shake ends random pods and containers, in random ways and while earlier ones are still starting. One random volume is lost in
-// some rounds. Nobody writes meanwhile, so every key must survive.
+// some rounds. The first round meets pods that are still forming the deployment. Nobody writes meanwhile, so every key must survive.
 func (d *deployment) shake() {
 	d.Helper()
-	names := d.podNames()
+	var names []string
+	for _, s := range every[apps.StatefulSet](d.last.objects) {
+		for i := range *s.Spec.Replicas {
+			names = append(names, fmt.Sprint(s.Name, "-", i))
+		}
+	}
 	for range *rounds {
+		time.Sleep(time.Duration(d.random.IntN(2000)) * time.Millisecond) // the moment of the first fault
 		if d.random.IntN(2) == 0 {
 			name := names[d.random.IntN(len(names))]
 			d.Log("lose", name)
@@ -235,6 +241,19 @@ func TestOneServerKeepsItsPasswordAndItsData(t *testing.T) {
 	if len(password) < 20 || d.password() != password {
 		t.Errorf("the password was %q and is %q", password, d.password())
 	}
+}
+
+// Loading takes longer than the probes have patience with a server that does not answer.
+func TestNoProbeKillsAServerThatLoads(t *testing.T) {
+	const impatient = "{periodSeconds: 1, failureThreshold: 10}"
+	values := []string{"{architecture: standalone, commonConfiguration: 'save 3600 1', master: {startupProbe: " + impatient + ", livenessProbe: " + impatient + "}}"}
+	d := deploy(t, values...)
+	d.helm(append(values, "master: {extraFlags: [--key-load-delay 400000]}")...)
+	d.await("a server that loads and is not ready", func() string {
+		p := d.pod("my-redis-master-0")
+		return map[bool]string{false: p.lastProbes()}[strings.Contains(p.lastProbes(), "loads its data")]
+	})
+	d.verify()
 }
 
 func TestMasterWithoutItsVolumeGetsTheDataOfItsReplicas(t *testing.T) {
@@ -401,6 +420,28 @@ func TestSlotsComeBackWithPodsThatWereScaledAway(t *testing.T) {
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	for name, values := range map[string]string{"replication": "", "sentinels": sentinels, "cluster": cluster} {
-		t.Run(name, func(t *testing.T) { deploy(t, values).shake() })
+		t.Run(name, func(t *testing.T) {
+			d := newDeployment(t)
+			d.helm(values)
+			d.shake()
+		})
+	}
+}
+
+// Masters hand over to replicas that are ending, too.
+func TestDeletingAllPodsLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	for name, values := range map[string]string{"sentinels": sentinels, "cluster": cluster} {
+		t.Run(name, func(t *testing.T) {
+			d := deploy(t, values)
+			for range *rounds {
+				d.during(func() {
+					time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond) // the moment of the fault
+					d.delete(d.podNames()...)
+					d.settle()
+				})
+				d.verify()
+			}
+		})
 	}
 }
