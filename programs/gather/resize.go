@@ -76,7 +76,8 @@ func (r *resizing) fits(m *member) bool {
 
 // agree waits until all nodes know each other and all slots, and has them forget the nodes that exist no more.
 func (r *resizing) agree(s *survey, _ []*member) error {
-	for _, n := range s.absent() {
+	if absent := s.absent(); len(absent) > 0 {
+		n := absent[0]
 		if n.Slots.Len() > 0 || len(s.replicasOf(n.ID)) > 0 {
 			return fmt.Errorf("the master %s %s does not answer. If its pod was scaled away, scale back before you lower cluster.nodes", n.ID, n.Hostname)
 		}
