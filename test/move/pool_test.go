@@ -3,12 +3,14 @@ package move
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
+	"kvorum/test/ring"
 )
 
 // samples write a key of each type, and read it.
@@ -219,4 +221,34 @@ func TestImportOfAPoolSaysWhatIsWrong(t *testing.T) {
 		w.from[1] = w.write("wrong.yml", file)
 		w.imports("", 1, problem)
 	}
+}
+
+// The masters of Sentinels move, with passwords on both sides. FLUSHALL through the proxy does not send it back to the old servers.
+func TestMastersOfSentinelsMove(t *testing.T) {
+	needsAll(t)
+	r := ring.Start(t, ring.Plan{Sentinels: "r", Masters: []string{"rr", "kk"}, Password: "old"})
+	w := newWorld(t, "")
+	for _, n := range w.cluster.Masters {
+		n.Must("ACL", "SETUSER", "mover", "on", ">new", "+@all", "~*", "&*")
+	}
+	sock := filepath.Join(w.dir, "proxy")
+	text := fmt.Sprintf("shop:\n  listen: %s\n  timeout: 120000\n  redis_auth: old\n  sentinels: %s:%d\n  sentinel_auth: old\n"+
+		"  moves_to: %s\n  moves_to_user: mover\n  moves_to_auth: new\n  servers:\n", sock, r.Sentinels[0].Host, r.Sentinels[0].Port, w.nodes())
+	for i, nodes := range r.Nodes {
+		text += fmt.Sprintf("   - %s:%d:1 %s\n", nodes[1].Host, nodes[1].Port, ring.Name(i)) // the Sentinels know better
+	}
+	w.from = []string{"--from-pool", w.write("shop.yml", text)}
+	w.startProxy(sock, w.from[1])
+	c := w.connect(sock)
+	c.want("AUTH old", "OK")
+	c.writeSamples()
+	w.imports("", 0, "The cluster has all keys")
+	c.wantSamples()
+	c.await("INFO proxy", "pool_kind:cluster")
+	c.want("FLUSHALL", "OK")
+	w.awaitReport("shop", `"in_cluster":true`)
+	c.writeSamples()
+	w.imports("--back --yes", 0, "The old servers have all keys")
+	c.wantSamples()
+	c.await("INFO proxy", "pool_kind:sentinels")
 }
