@@ -18,15 +18,15 @@ import (
 	"kvorum/route/codis"
 )
 
-// Pools that place keys by slots beside a pool of fixed servers, all in front of the same server.
+// Pools that place keys by slots beside a pool of fixed servers. Each has several servers: with one, a fixed pool would hash no key.
 
 func proxySlotsScenario() *scenario {
-	const bursts, depth = 15, 20
+	const bursts, depth, masters = 15, 20, 2
 	kinds, tests := []string{"codis", "cluster"}, []string{"set", "get"}
 	s := &scenario{
 		name: "proxy-slots",
-		doc: fmt.Sprintf("kvorum proxy with the slots of Codis, with those of a cluster and with a fixed pool, in front of one node that serves all slots; "+
-			"%d short bursts in turn, %d clients, pipeline %d; medians of the ratios", bursts, stdClients, depth),
+		doc: fmt.Sprintf("kvorum proxy with the slots of Codis, with those of a cluster and with a fixed pool, each in front of %d servers; "+
+			"%d short bursts in turn, %d clients, pipeline %d; medians of the ratios", masters, bursts, stdClients, depth),
 		secs: 30,
 	}
 	for _, kind := range kinds {
@@ -38,19 +38,32 @@ func proxySlotsScenario() *scenario {
 		if r.side.Name == sidePeer {
 			return nil
 		}
-		if _, err := r.startPlainRing(1); err != nil {
+		if _, err := r.startPlainRing(masters); err != nil {
 			return err
 		}
-		node, proxies := []*launch.Server{r.srv}, map[string]*launch.Server{}
+		var servers []*launch.Server
+		proxies := map[string]*launch.Server{}
 		defer func() {
 			for _, p := range proxies {
 				err = firstError(err, p.Stop())
 			}
+			for _, s := range servers {
+				err = firstError(err, s.Stop())
+			}
 		}()
+		for range masters {
+			s, err := launch.StartServer(r.ctx, r.side, nil)
+			if err != nil {
+				return err
+			}
+			servers = append(servers, s)
+		}
 		for kind, start := range map[string]func() (*launch.Server, error){
-			"fixed":   func() (*launch.Server, error) { return r.launchProxy(r.side, []string{"proxy"}, node, "") },
-			"cluster": func() (*launch.Server, error) { return r.launchProxy(r.side, []string{"proxy"}, node, "cluster: true") },
-			"codis":   func() (*launch.Server, error) { return r.launchCodisProxy(node[0]) },
+			"fixed": func() (*launch.Server, error) { return r.launchProxy(r.side, []string{"proxy"}, servers, "") },
+			"cluster": func() (*launch.Server, error) {
+				return r.launchProxy(r.side, []string{"proxy"}, r.ring.Nodes, "cluster: true")
+			},
+			"codis": func() (*launch.Server, error) { return r.launchCodisProxy(servers) },
 		} {
 			p, err := start()
 			if err != nil {
@@ -74,8 +87,8 @@ func proxySlotsScenario() *scenario {
 	return s
 }
 
-// launchCodisProxy starts a proxy for Codis, and gives all its slots to one server, as a dashboard would.
-func (r *run) launchCodisProxy(server *launch.Server) (*launch.Server, error) {
+// launchCodisProxy starts a proxy for Codis, and divides its slots among servers, as a dashboard would.
+func (r *run) launchCodisProxy(servers []*launch.Server) (*launch.Server, error) {
 	port, err := launch.FreePort()
 	if err != nil {
 		return nil, err
@@ -84,17 +97,17 @@ func (r *run) launchCodisProxy(server *launch.Server) (*launch.Server, error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
 	return launch.StartProcess(r.ctx, r.side, func(port, dir string) ([]string, error) {
-		go fillAndStart(ctx, admin, codis.Auth("bench", "", codis.Token("bench", "127.0.0.1:"+port, admin)), server.Addr)
+		go fillAndStart(ctx, admin, codis.Auth("bench", "", codis.Token("bench", "127.0.0.1:"+port, admin)), servers)
 		file, text := filepath.Join(dir, "proxy.toml"), fmt.Sprintf("product_name = 'bench'\nadmin_addr = '%s'\nproxy_addr = '127.0.0.1:%s'\n", admin, port)
 		return []string{"proxy", "-o", filepath.Join(dir, "proxy.log"), file}, os.WriteFile(file, []byte(text), 0o600)
 	})
 }
 
 // fillAndStart tells the admin port of a proxy its slots and lets it start. It tries until this succeeds or ctx ends.
-func fillAndStart(ctx context.Context, admin, auth, master string) {
+func fillAndStart(ctx context.Context, admin, auth string, servers []*launch.Server) {
 	var slots []codis.Slot
 	for id := range codis.SlotCount {
-		slots = append(slots, codis.Slot{ID: id, Master: master})
+		slots = append(slots, codis.Slot{ID: id, Master: servers[id%len(servers)].Addr})
 	}
 	body, _ := json.Marshal(slots) // slots have a JSON
 	put := func(route string) bool {
