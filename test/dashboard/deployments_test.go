@@ -81,6 +81,47 @@ func TestMasterWithReplicas(t *testing.T) {
 	}
 }
 
+// The page turns min-sync-replicas on, replaces a dead master, removes it, and gives the reason when the promise is broken.
+func TestWritesThatSurvive(t *testing.T) {
+	t.Parallel()
+	old := startServer(t, here, true, "--min-sync-timeout", "600000")
+	heir, third := startServer(t, here, true, "--replicaof", old.host, old.port), startServer(t, here, true, "--replicaof", old.host, old.port)
+	p := startPage(t, "--connect", old.address())
+	p.awaitWell(group(old.address(), heir.address(), third.address()))
+	p.act(act.Request{Action: "setting", Name: "min-sync-replicas", Value: "1"})
+	wait.For(t, "the group has three members, and confirms a write", func() bool {
+		info := old.ask("INFO", "replication")
+		settled := strings.Contains(info, "sync_member2:") && strings.Contains(info, "sync_members_changing:0")
+		return settled && strings.Contains(info, "sync_promise:holds") && old.ask("SET", "a", "kept") == "OK"
+	})
+	wait.For(t, "the page refuses to detach a member", func() bool {
+		return p.try("plan", act.Request{Action: "remove", Node: third.address()}, nil).Key == "error.promises"
+	})
+
+	old.kill()
+	p.awaitProblem("The master " + old.address() + " does not answer")
+	wait.For(t, "an election ends", func() bool {
+		_, failure := p.attempt(act.Request{Action: "failover", Group: old.address(), To: heir.address()})
+		return failure == ""
+	})
+	wait.For(t, "the new master has the write", func() bool { return third.follows(heir) && heir.ask("GET", "a") == "kept" })
+	p.await("the page knows the new master", func(now *survey.Picture) bool {
+		return strings.Contains(layout(now), group(heir.address(), third.address()))
+	})
+	wait.For(t, "the old master is removed", func() bool {
+		_, failure := p.attempt(act.Request{Action: "remove", Node: old.address()})
+		return failure == ""
+	})
+	if info := heir.ask("INFO", "replication"); strings.Contains(info, "port="+old.port+",") {
+		t.Errorf("the old master is still a member:\n%s", info)
+	}
+
+	third.kill()
+	if problem := p.awaitProblem("cannot keep the promise of min-sync-replicas"); problem.Reason == "" {
+		t.Error("the page gives no reason")
+	}
+}
+
 // The address is that of the master, which does not know its Sentinels.
 func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	t.Parallel()

@@ -27,7 +27,7 @@ func (p *planner) failover() error {
 		return text.Say("error.heir", g.Master)
 	}
 	alive := old.State != survey.Silent && !old.Failed
-	if !alive {
+	if !alive && !heir.Promises { // with min-sync-replicas the heir first gets every confirmed write
 		p.Risks = append(p.Risks, text.Say("risk.writes", old.Address))
 	}
 	switch {
@@ -38,6 +38,8 @@ func (p *planner) failover() error {
 	case alive:
 		host, port := reach.Split(heir.Address)
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
+	case heir.Promises:
+		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	default:
 		p.Risks = append(p.Risks, text.Say("risk.two", old.Address))
 		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
@@ -51,8 +53,10 @@ func (p *planner) failover() error {
 	}
 	changed := []string{heir.Address}
 	for _, address := range p.answering(g.Replicas) {
-		if address != heir.Address && p.picture.Node(address).Master == old.Address {
-			p.follow(address, heir.Address)
+		if n := p.picture.Node(address); n != heir && n.Master == old.Address {
+			if !n.Promises { // members of a group follow the winner by themselves
+				p.follow(address, heir.Address)
+			}
 			changed = append(changed, address)
 		}
 	}

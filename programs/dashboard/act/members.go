@@ -152,6 +152,8 @@ func (p *planner) remove() error {
 				return err
 			}
 		}
+	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make it the master of its group
+		return text.Say("error.promises", n.Address)
 	case n.Role == survey.Replica && n.State != survey.Silent:
 		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
 		p.maybeRewrite(n.Address, n.HasFile)
@@ -159,6 +161,9 @@ func (p *planner) remove() error {
 		if err := p.mustBeAdministrator(); err != nil { // no command is sent that a server could refuse
 			return err
 		}
+	}
+	if n.State == survey.Silent && n.HasData() {
+		p.forgetMember(n)
 	}
 	if n.Role == survey.Replica && g != nil && len(g.Sentinels) > 0 {
 		if err := p.reset(g, n); err != nil {
@@ -170,6 +175,18 @@ func (p *planner) remove() error {
 		return nil
 	})
 	return nil
+}
+
+// forgetMember adds a step for each master with min-sync-replicas that still counts a dead server as a member of its group.
+func (p *planner) forgetMember(gone *survey.Node) {
+	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
+		info, _ := p.info(p.ctx, master.Address) // the master removes a member that stays away by itself, too
+		for name, value := range info {
+			if pairs := reach.Pairs(value); strings.HasPrefix(name, "sync_member") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
+				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", pairs["id"]})
+			}
+		}
+	}
 }
 
 // reset makes the Sentinels of a master forget a node. They can only forget all nodes, and then find those again that answer.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,11 @@ func (p *planner) setting() error {
 	}
 	if len(servers) == 0 {
 		return text.Say("error.nobody")
+	}
+	// Replicas come first, so that they are ready for what their master will ask of them. A promise ends at the master.
+	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return strings.Compare(b.Role, a.Role) })
+	if name == "min-sync-replicas" && p.Value == "0" {
+		slices.Reverse(servers)
 	}
 	values, errs := make([]string, len(servers)), make([]error, len(servers))
 	reach.Each(len(servers), func(i int) {

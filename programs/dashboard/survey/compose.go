@@ -81,6 +81,7 @@ func (p *Picture) groupTheRest() {
 func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
+	n.Promises = info["sync_promise"] != ""
 	switch {
 	case isProxy(info):
 		n.Role = Proxy

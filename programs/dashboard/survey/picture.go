@@ -65,6 +65,7 @@ type Node struct {
 	SlotCount   int           `json:"slotCount,omitempty"`
 	Databases   map[int]int64 `json:"databases,omitempty"` // number of keys in each database that has some
 	ID          string        `json:"-"`                   // in a cluster
+	Promises    bool          `json:"-"`                   // the server has min-sync-replicas
 	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
 
 	offset   int64   // how far a replica has followed its master
