@@ -3,8 +3,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
+	"sync"
 
 	"kvorum/bench/launch"
 	"kvorum/bench/turns"
@@ -76,12 +80,14 @@ func plainAnyScenario() *scenario {
 	tests := []string{"set", "get"}
 	s := &scenario{
 		name: "plain-any",
-		doc: fmt.Sprintf("redis-benchmark at the plain port of one of %d masters, and with --cluster, %d times in turn, %d clients, %d keys, pipeline %d; medians of the ratios",
+		doc: fmt.Sprintf("redis-benchmark at the plain port of one of %d masters, or divided among all, and with --cluster, %d times in turn, %d clients, %d keys, pipeline %d; medians of the ratios",
 			masters, rounds, stdClients, smallKeys, depth),
-		secs: 30,
+		secs: 60,
 	}
 	for _, test := range tests {
-		s.rows = append(s.rows, row{test, test + " of any keys, P=16: plain port / a client that knows the slots", "×", []must{{kind: oursAtLeast, bound: 0.6}}})
+		musts := []must{{kind: oursAtLeast, bound: 0.6}}
+		s.rows = append(s.rows, row{test, test + " of any keys, P=16: one plain port / a client that knows the slots", "×", musts},
+			row{test + "-spread", test + " of any keys, P=16: all plain ports / a client that knows the slots", "×", musts})
 	}
 	s.run = func(r *run) error {
 		if r.side.Name == sidePeer {
@@ -91,18 +97,38 @@ func plainAnyScenario() *scenario {
 		if err != nil {
 			return err
 		}
-		for _, test := range tests {
+		for _, line := range s.rows {
+			test, spread := strings.CutSuffix(line.figure, "-spread")
+			if !r.wants(line.figure) {
+				continue
+			}
 			_, ratios, err := turns.InTurn(r.opt.pick(rounds, 1), func(way int) (float64, error) {
-				b := &stdBench{test: test, depth: depth, keys: smallKeys, requests: stdRequests(r.opt, depth), threads: masters, cluster: way == 1}
+				b := stdBench{test: test, depth: depth, keys: smallKeys, requests: stdRequests(r.opt, depth), threads: masters, cluster: way == 1}
+				if spread && !b.cluster {
+					return r.spreadOver(plain, b)
+				}
 				res, err := b.run(r.ctx, r.opt.redisBench, [][]*launch.Server{plain, r.ring.Nodes}[way]...)
 				return res.rps, err
 			})
 			if err != nil {
 				return err
 			}
-			r.set(test, drive.Median(ratios))
+			r.set(line.figure, drive.Median(ratios))
 		}
 		return nil
 	}
 	return s
+}
+
+// spreadOver divides the clients and the requests of a benchmark among servers, as a load balancer would. It returns the requests per
+// second until the last part has ended.
+func (r *run) spreadOver(servers []*launch.Server, b stdBench) (float64, error) {
+	b.clients, b.requests, b.threads = stdClients/len(servers), b.requests/len(servers), 0
+	rates, errs := make([]float64, len(servers)), make([]error, len(servers))
+	var all sync.WaitGroup
+	for i, s := range servers {
+		all.Go(func() { rates[i], errs[i] = benchmarkFigure(r.ctx, r.opt.redisBench, b.args(s.Port), "rps") })
+	}
+	all.Wait()
+	return slices.Min(rates) * float64(len(servers)), errors.Join(errs...)
 }

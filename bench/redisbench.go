@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type stdBench struct {
 	test     string   // a name for -t; empty when command is given
 	command  []string // a command of its own, with __rand_int__ for keys
 	depth    int      // -P
+	clients  int      // -c; 0: stdClients
 	size     int      // -d; 0: stdValueSize
 	keys     int      // -r
 	requests int      // -n
@@ -48,7 +50,7 @@ func (b *stdBench) args(port string) []string {
 	if b.tlsPort != "" {
 		port, encrypted = b.tlsPort, []string{"--tls", "--insecure", "--tls-ciphersuites", tlsSuite}
 	}
-	a := []string{"-h", "127.0.0.1", "-p", port, "-c", strconv.Itoa(stdClients), "-d", strconv.Itoa(size),
+	a := []string{"-h", "127.0.0.1", "-p", port, "-c", strconv.Itoa(cmp.Or(b.clients, stdClients)), "-d", strconv.Itoa(size),
 		"-n", strconv.Itoa(b.requests), "-r", strconv.Itoa(b.keys), "-P", strconv.Itoa(b.depth)}
 	if b.byKvorum {
 		a = append([]string{"benchmark"}, a...)
