@@ -86,7 +86,7 @@ type Session struct {
 	Parser   resp.Parser
 	Proto    uint8 // 2 or 3
 	Flags    SessionFlags
-	Ran      Flags // flags of the commands that have run since the frontend has last cleared them
+	Ran      Flags // flags of the commands that have run since the frontend has begun to serve the last requests
 	Name     string
 	LibName  string
 	LibVer   string

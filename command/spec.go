@@ -55,6 +55,9 @@ const (
 	// Relays marks a command that changes no data and that replicas get nevertheless: they have subscribers, too. It is
 	// for the engine, as Grows is.
 	Relays Flags = 1 << 30
+
+	// Shows marks a command that shows data although Redis does not call it ReadOnly. It is for the engine, too.
+	Shows Flags = 1 << 29
 )
 
 var flagNames = [flagCount]string{

@@ -26,16 +26,16 @@ func (e *Engine) SetStandby(s Standby) {
 	e.unusual.And(^(standby &^ bits))
 }
 
-// dataFlags returns whether a request may change data (Write) or show some (ReadOnly). flags are those of the request.
+// dataFlags returns whether a request may change data (Write) or show some (ReadOnly, Shows). flags are those of the request.
 func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) command.Flags {
-	scripts := spec.RunsScripts
+	mayWrite := spec.RunsScripts && flags&command.ReadOnly == 0
 	if spec.Mode == command.Transaction && s.Txn != nil {
-		flags, scripts = flags|s.Txn.Flags, s.Txn.Scripts
+		flags, mayWrite = flags|s.Txn.Flags, s.Txn.Scripts
 	}
-	if scripts && flags&command.ReadOnly == 0 {
+	if mayWrite {
 		flags |= command.Write
 	}
-	return flags & (command.Write | command.ReadOnly)
+	return flags & (command.Write | command.ReadOnly | command.Shows)
 }
 
 // standsBy refuses or postpones a request because of the Standby, and reports whether it did.

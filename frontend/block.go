@@ -67,6 +67,7 @@ func (f *Frontend) Deliver(w *command.Waiter, reply []byte) {
 	cl := c.Data.(*Client)
 	c.Loop().Post(func() {
 		if !cl.closed && cl.Session.Wait == w {
+			cl.showsMessages = true // the command that has served the client may still run
 			cl.finishWait(reply)
 		}
 	})
@@ -78,9 +79,6 @@ func (cl *Client) finishWait(reply []byte) {
 	cl.LastSeen = cl.state.f.Clock.NowMs()
 	pieces := [][]byte{reply}
 	cl.state.worker.Finish(cl.Session, 0, pieces)
-	if cl.showsMessages = true; len(reply) > 0 && reply[0] == '-' { // the command that has served the client may still run
-		cl.showsMessages, cl.Ran = false, 0
-	}
 	if !cl.Muted() {
 		cl.replyLate(pieces, true)
 	}
@@ -148,6 +146,7 @@ func (cl *Client) unblockWith(text string) bool {
 	out := resp.Writer{Proto: cl.Proto}
 	switch {
 	case text != "":
+		cl.Ran = 0 // the error shows no data
 		out.Err(text)
 	case w.Overdue != nil:
 		w.Overdue(&out)

@@ -190,6 +190,9 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 // sendReply sends a reply that was not made by Serve, or holds it. wrote means that its command
 // may have changed something; w is what it shows. On the client's loop.
 func (cl *Client) sendReply(reply []byte, wrote bool, w *shown) {
+	if len(reply) == 0 {
+		return
+	}
 	f := cl.state.f
 	number := uint64(0)
 	if wrote && f.durable.on.Load() {
@@ -369,17 +372,19 @@ func (f *Frontend) DropReplies() {
 		}
 		state.loop.Post(func() {
 			state.releaseHeld() // sends the replies whose changes the log has got meanwhile
-			list := state.holders.list
-			if len(list) == 0 {
-				return
-			}
-			f.Log.Warningf("The append-only log does not take the changes of %d clients. Their connections end without a reply.", len(list))
-			for _, cl := range list {
+			h, logged := &state.holders, f.durable.logged.Load()
+			before := len(h.list)
+			h.list = slices.DeleteFunc(h.list, func(cl *Client) bool {
+				if next := cl.held.more().next; cl.held.number <= logged && (next == nil || next.number <= logged) && f.safety.on() {
+					return false // the client waits for replicas only
+				}
 				cl.held, cl.closedByServer = held{}, true
 				cl.Conn.CloseAfterWrite()
+				return true
+			})
+			if h.waiting.Store(len(h.list) > 0); len(h.list) < before {
+				f.Log.Warningf("The append-only log does not take the changes of %d clients. Their connections end without a reply.", before-len(h.list))
 			}
-			state.holders.list = nil
-			state.holders.waiting.Store(false)
 		})
 	}
 }

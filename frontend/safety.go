@@ -149,16 +149,13 @@ func (s *Safety) judge(w *shown) (send, never bool) {
 func (cl *Client) shows() (w shown) {
 	f := cl.state.f
 	s, ran, messages := &f.safety, cl.Ran, cl.showsMessages
-	if !s.on() {
+	if cl.showsMessages = false; !s.on() {
 		return w
-	}
-	if cl.showsMessages = false; !cl.Halted() { // else the reply to the last command is still to come
-		cl.Ran = 0
 	}
 	if messages {
 		w = s.drawTicket(cl.era)
 	}
-	if ran&(command.Write|command.ReadOnly) == 0 {
+	if ran&(command.Write|command.ReadOnly|command.Shows) == 0 {
 		return w
 	}
 	w.since, w.position, w.era = f.Clock.MonoNs(), s.Position(), cl.era

@@ -47,7 +47,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LastLogged()
-	cl.era = h.f.safety.era.Load()
+	cl.era, cl.Ran = h.f.safety.era.Load(), 0
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {

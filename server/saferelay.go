@@ -14,9 +14,15 @@ const relayBytesMax = 64 << 20
 // subscriber there must not hear of a transaction that may still vanish.
 type safeRelay struct {
 	mu      sync.Mutex
-	waiting []cluster.Message
+	waiting []relayed
 	bytes   int
 	running bool // a goroutine sends the messages
+}
+
+// relayed is a message with the era of frontend.Safety in which it was published.
+type relayed struct {
+	cluster.Message
+	era uint32
 }
 
 // Publish implements command.ClusterHost.
@@ -29,7 +35,8 @@ func (c *clustering) Publish(m cluster.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.bytes += len(m.Channel) + len(m.Text); r.bytes <= relayBytesMax {
-		r.waiting = append(r.waiting, cluster.Message{Sharded: m.Sharded, Channel: bytes.Clone(m.Channel), Text: bytes.Clone(m.Text)})
+		m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
+		r.waiting = append(r.waiting, relayed{m, c.s.front.Safety().Era()})
 	}
 	if !r.running {
 		r.running = true
@@ -47,9 +54,10 @@ func (c *clustering) relayMessages() {
 		if len(messages) == 0 {
 			return
 		}
-		if c.s.group.AwaitSafe() {
-			for _, m := range messages {
-				c.Driver.Publish(m)
+		safe := c.s.group.AwaitSafe()
+		for _, m := range messages {
+			if safe && m.era == c.s.front.Safety().Era() {
+				c.Driver.Publish(m.Message)
 			}
 		}
 	}

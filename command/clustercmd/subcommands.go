@@ -56,7 +56,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "countkeysinslot", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Tells how many keys a hash slot has.",
-		Arity:   3, Flags: command.Stale,
+		Arity:   3, Flags: command.Stale | command.Shows,
 		Args: []command.Arg{
 			{Name: "slot", Type: "integer"},
 		},
@@ -120,7 +120,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "getkeysinslot", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of requested keys",
 		Summary: "Lists keys of a hash slot.",
-		Arity:   4, Flags: command.Stale,
+		Arity:   4, Flags: command.Stale | command.Shows,
 		Tips: []string{"nondeterministic_output"},
 		Args: []command.Arg{
 			{Name: "slot", Type: "integer"},

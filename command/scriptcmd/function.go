@@ -61,8 +61,8 @@ var functionSpec = &command.Spec{
 			command.Arg{Name: "serialized-value", Type: "string"}, command.Arg{Name: "policy", Type: "oneof", Optional: true, Args: []command.Arg{
 				{Name: "flush", Type: "pure-token", Token: "FLUSH"}, {Name: "append", Type: "pure-token", Token: "APPEND"}, {Name: "replace", Type: "pure-token", Token: "REPLACE"},
 			}}),
-		functionSub("dump", 2, 0, "Returns all libraries as one payload.", "O(N) where N is the number of functions", dump),
-		functionSub("list", -2, 0, "Tells about the libraries.", "O(N) where N is the number of functions", listAll,
+		functionSub("dump", 2, command.Shows, "Returns all libraries as one payload.", "O(N) where N is the number of functions", dump),
+		functionSub("list", -2, command.Shows, "Tells about the libraries.", "O(N) where N is the number of functions", listAll,
 			command.Arg{Name: "library-name-pattern", Type: "string", Token: "LIBRARYNAME", Optional: true}, command.Arg{Name: "withcode", Type: "pure-token", Token: "WITHCODE", Optional: true}),
 		functionSub("stats", 2, command.AllowBusy, "Tells about the function that runs.", "O(1)", stats),
 		{

@@ -115,6 +115,7 @@ func (t *gate) apply(r rules.Rule) {
 	case rules.Master:
 		position := s.Position()
 		t.tally, t.markedAt, t.wasMaster = rules.NewTally(r, now, position, t.g.Engine.Feed.Settle()), now, false
+		t.tally.SetOwn(t.g.Repl.OnDisk())
 		s.SetFormer(0)
 		s.SetMode(frontend.ShowLeased)
 	}
@@ -197,6 +198,19 @@ func (t *gate) Have(member []byte, epoch uint64, offset int64) {
 		if t.broken {
 			t.safety.Want()
 		}
+	}
+}
+
+// Synced implements repl.Group.
+func (t *gate) Synced() {
+	if !t.counts.Load() {
+		return
+	}
+	t.gateMu.Lock()
+	defer t.gateMu.Unlock()
+	if t.tally != nil {
+		t.tally.SetOwn(t.g.Repl.OnDisk())
+		t.publish()
 	}
 }
 

@@ -84,6 +84,7 @@ func (t *gate) look(wanted bool) {
 	}
 	t.g.Engine.Feed.Merge()
 	t.mark()
+	t.tally.SetOwn(t.g.Repl.OnDisk()) // the settings may have changed
 	oldest, waits := t.tally.Oldest()
 	age := now - t.markedAt
 	broken := waits && now-oldest > int64(set.timeout) || t.rule.Lonely && t.tally.SafeEnd < 0
@@ -127,7 +128,7 @@ func (t *gate) standBy() (refusal string) {
 // trouble says why a server that clients take for the master does not serve them.
 func (t *gate) trouble(status *rules.Status) string {
 	if t.rule.Mode == rules.Master {
-		return cmp.Or(status.Trouble, t.closedFor, "the members confirm nothing of the stream")
+		return cmp.Or(status.Trouble, t.closedFor, "the members, or the disk with appendfsync always, confirm nothing of the stream")
 	}
 	return cmp.Or(status.Trouble, "this server is not the master of its group")
 }

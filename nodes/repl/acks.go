@@ -44,6 +44,7 @@ func (aw *ackWaits) AwaitAcks(cl *frontend.Client) {
 // AcksChanged implements driver.Node. Any goroutine.
 func (aw *ackWaits) AcksChanged() {
 	aw.node.confirm()
+	aw.node.group.Synced()
 	aw.mu.Lock()
 	list := slices.Clone(aw.list)
 	aw.mu.Unlock()

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,8 @@ type Group interface {
 	HandOver(host string, port int)
 	// Sending is called before the stream up to an offset is sent to a replica. Any goroutine.
 	Sending(end int64)
+	// Synced is called when OnDisk has grown. Any goroutine.
+	Synced()
 	// Applying and Applied are called around each piece of a master's stream. changes is false if the piece concerned no data.
 	Applying()
 	Applied(changes bool)
@@ -108,6 +111,15 @@ func (r *Node) confirmTo(b Binding) {
 
 // ConfirmFromDisk says whether a member confirms only what its log has on disk. Any goroutine.
 func (r *Node) ConfirmFromDisk(on bool) { r.confirmer.fromDisk.Store(on) }
+
+// OnDisk returns the offset up to which the log has the stream on disk if that counts for the group, else the largest number. Any
+// goroutine.
+func (r *Node) OnDisk() int64 {
+	if synced := r.syncedTo(); synced >= 0 && r.confirmer.fromDisk.Load() {
+		return synced
+	}
+	return math.MaxInt64
+}
 
 // GrantedAt returns the monotonic time in milliseconds at which this member has last confirmed something. Any goroutine.
 func (r *Node) GrantedAt() int64 { return r.confirmer.grantedAt.Load() }

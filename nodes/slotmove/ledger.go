@@ -1,7 +1,6 @@
 package slotmove
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -136,10 +135,10 @@ func (l *ledger) inherit(epoch uint64, book rules.Ledger) (reason string) {
 	m := l.m
 	own, _ := m.shardSlots()
 	for _, g := range book.Grants {
-		taken := !rules.Overlap(&own, rules.Set(g.Slots))
+		taken := !rules.Overlap(&own, rules.Set(g.Slots)) && !rules.Overlap(rules.Set(book.Taken), rules.Set(g.Slots))
 		if !taken {
 			shard, _ := bus.ParseID(g.Shard) // nobody has the zero ID
-			answer := m.askOutcome(func(c *cluster.Machine) *cluster.Node { return c.ShardMaster(shard) }, rules.OutcomeRequest(g.Name, g.Slots))
+			answer := m.askShard(shard, rules.OutcomeRequest(g.Name, g.Slots))
 			if taken = strings.HasPrefix(answer, "TAKEN"); !taken && answer != "FREE" {
 				return "the master of shard " + g.Shard + " has not said yet whether it has taken the slots " + rules.Text(g.Slots)
 			}
@@ -170,12 +169,7 @@ func (l *ledger) give(name bus.ID, slots *slot.Set, target bus.ID) (reason strin
 		return ""
 	}
 	epoch, _ := m.Opening()
-	grant := rules.Grant{Name: name.String(), Slots: slots.Ranges()}
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
-		if n := c.Find(target[:]); n != nil {
-			grant.Shard = n.Shard.String()
-		}
-	})
+	grant := rules.Grant{Name: name.String(), Shard: m.shardOf(target).String(), Slots: slots.Ranges()}
 	if reason = l.change(epoch, func(b *rules.Ledger) { b.Grants = append(b.Grants, grant) }); reason != "" {
 		return "The replicas of the source do not know of the move (min-sync-replicas): " + reason
 	}
@@ -208,8 +202,8 @@ func (l *ledger) take(name bus.ID, slots *slot.Set, claim func()) error {
 // slots were not taken.
 func (l *ledger) outcome(name bus.ID, e *rules.Looked) {
 	m := l.m
-	epoch, _ := m.Opening()
-	if _, isMaster := m.shardSlots(); epoch == 0 || !isMaster || !m.Group.Protects() {
+	_, epoch, _ := m.Group.Term() // not Opening: two groups that have granted each other slots would wait for each other
+	if epoch == 0 || !m.Group.Protects() {
 		e.Doubt = true
 		return
 	}
@@ -219,22 +213,15 @@ func (l *ledger) outcome(name bus.ID, e *rules.Looked) {
 	}) != ""
 }
 
-// askOutcome asks the node that find returns for the outcome of a move. It returns "" if there is no answer.
-func (m *Mover) askOutcome(find func(*cluster.Machine) *cluster.Node, words []string) (answer string) {
-	var target bus.ID
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
-		if n := find(c); n != nil {
-			target = n.ID
+// askShard asks the nodes of a shard for the outcome of a move, until one knows it. The master of the shard's group may still be a
+// replica for the cluster. It returns "" if none does.
+func (m *Mover) askShard(shard bus.ID, words []string) (answer string) {
+	var nodes []bus.ID
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { nodes = c.ShardNodes(shard) })
+	for _, id := range nodes {
+		if answer = m.askOutcome(id, words, answerWithin); answer != "" && answer != "WAIT" {
+			return answer
 		}
-	})
-	ctx, cancel := context.WithTimeout(context.Background(), inquireWithin)
-	defer cancel()
-	if to, err := m.dial(ctx, target, nil); err == nil {
-		if on, _, _ := m.Group.Term(); on {
-			to.client.SetTimeout(answerWithin) // another node of the shard may be its master by now
-		}
-		answer, _ = to.status(words...) // after an error there is no answer
-		to.close()
 	}
-	return answer
+	return ""
 }

@@ -1,6 +1,7 @@
 package slotmove
 
 import (
+	"context"
 	"time"
 
 	"kvorum/rules/cluster"
@@ -83,16 +84,37 @@ const (
 	answerWithin  = 3 * time.Second
 )
 
-// inquire asks a target for the outcome of a move. With min-sync-replicas the present master of its shard knows the outcome.
+// inquire asks a target for the outcome of a move. With min-sync-replicas the present master of its group knows the outcome.
 func (m *Mover) inquire(a rules.Inquire) {
-	on, _, _ := m.Group.Term()
-	m.step(rules.Inquired{Link: a.Link, Text: m.askOutcome(func(c *cluster.Machine) *cluster.Node {
-		n := c.Find(a.Target[:])
-		if n != nil && on {
-			return c.ShardMaster(n.Shard)
+	e := rules.Inquired{Link: a.Link}
+	if on, _, _ := m.Group.Term(); on {
+		e.Text = m.askShard(m.shardOf(a.Target), a.Words)
+	} else {
+		e.Text = m.askOutcome(a.Target, a.Words, time.Duration(m.TimeoutMs())*time.Millisecond)
+	}
+	m.step(e)
+}
+
+// shardOf returns the shard of a node, zero if the node is not known.
+func (m *Mover) shardOf(node bus.ID) (shard bus.ID) {
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+		if n := c.Find(node[:]); n != nil {
+			shard = n.Shard
 		}
-		return n
-	}, a.Words)})
+	})
+	return shard
+}
+
+// askOutcome asks a node for the outcome of a move. It returns "" if there is no answer in time.
+func (m *Mover) askOutcome(node bus.ID, words []string, within time.Duration) (answer string) {
+	ctx, cancel := context.WithTimeout(context.Background(), inquireWithin)
+	defer cancel()
+	if to, err := m.dial(ctx, node, nil); err == nil {
+		to.client.SetTimeout(within)
+		answer, _ = to.status(words...) // after an error there is no answer
+		to.close()
+	}
+	return answer
 }
 
 // Write implements driver.World. Nobody calls it, because the machine has no state to be saved.

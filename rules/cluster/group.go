@@ -80,14 +80,14 @@ func (m *Machine) claimTaken() {
 // ShardSlots returns the slots of this node, or of its master, for use while the Machine stays as it is.
 func (m *Machine) ShardSlots() *slot.Set { return m.self.leader().slots }
 
-// ShardMaster returns the master of a shard with the newest epoch, nil if it has none.
-func (m *Machine) ShardMaster(shard bus.ID) (master *Node) {
+// ShardNodes returns the IDs of the nodes of a shard that are not down.
+func (m *Machine) ShardNodes(shard bus.ID) (ids []bus.ID) {
 	for _, n := range m.list {
-		if n.Shard == shard && n.is(bus.Master) && (master == nil || n.ConfigEpoch > master.ConfigEpoch) {
-			master = n
+		if n.Shard == shard && !n.IsDown() {
+			ids = append(ids, n.ID)
 		}
 	}
-	return master
+	return ids
 }
 
 // resign calls this master down if its members work, and do not reach it. They can go on without it.

@@ -31,6 +31,7 @@ type Tally struct {
 	have  map[string]*int64
 	marks []mark // marks that are not safe yet, the oldest first
 	last  mark   // newest mark
+	own   int64  // nothing behind this offset is safe, because the master's own disk lacks it
 	sorts []int64
 
 	Safe      uint64 // changes up to this position are safe
@@ -43,7 +44,7 @@ const NoLease = math.MinInt64 / 2
 
 // NewTally returns the Tally of a term. Up to position the master has inherited its changes. Times may have any unit.
 func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
-	t := &Tally{rule: r, have: make(map[string]*int64), SafeEnd: -1, LeaseFrom: NoLease}
+	t := &Tally{rule: r, have: make(map[string]*int64), own: math.MaxInt64, SafeEnd: -1, LeaseFrom: NoLease}
 	t.last = mark{position, end, now}
 	t.marks = append(t.marks, t.last)
 	return t
@@ -52,6 +53,13 @@ func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
 // SetLists changes whose data count. A lease of the old lists ends.
 func (t *Tally) SetLists(lists []List) {
 	t.rule.Lists, t.LeaseFrom = lists, NoLease
+	t.count()
+}
+
+// SetOwn says up to which offset the master's own disk has the stream, if that counts. After a power failure the log of the master
+// is taken for the newest one, so it must have all that was shown.
+func (t *Tally) SetOwn(offset int64) {
+	t.own = offset
 	t.count()
 }
 
@@ -110,7 +118,7 @@ func (t *Tally) Oldest() (at int64, ok bool) {
 
 // count takes the marks away that enough members of each list have passed (Q1).
 func (t *Tally) count() {
-	end := t.last.end
+	end := min(t.last.end, t.own)
 	for i := range t.rule.Lists {
 		l := &t.rule.Lists[i]
 		if l.K >= len(l.IDs) {

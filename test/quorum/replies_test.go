@@ -98,11 +98,13 @@ func TestMasterWithoutReplicasRefusesInWords(t *testing.T) {
 	m.must(g[2].Pause())
 	writer := m.send("SET x 1", "GET x")
 	m.awaitCalls("get", "1")
-	reader := m.send("GET x")
-	m.awaitCalls("get", "2")
+	reader, script := m.send("GET x"), m.send("MULTI", "GET x", "EVAL redis.call('incr','y') 0", "EXEC")
+	m.awaitCalls("get", "3")
+	m.awaitCalls("exec", "1")
 	m.want("CONFIG SET min-sync-timeout 100", "OK")
 	writer.want("-UNCONFIRMED ", "-UNCONFIRMED ", "EOF")
 	reader.want("-NOREPLICAS ", "EOF")
+	script.want("-UNCONFIRMED ")
 	popper.want("-NOREPLICAS ")
 	m.send("SET x 2", "GET x", "PING").want("-NOREPLICAS ", "-NOREPLICAS ", "PONG")
 	wait.For(t, "INFO, the log and a Sentinel's PING say why", func() bool {
@@ -141,7 +143,7 @@ func TestTurningItOnAndOff(t *testing.T) {
 	redis.await("GET x", "1")
 	ours.await("GET x", "1")
 
-	m.want("CONFIG SET min-sync-replicas 1", "OK")
+	m.send("SET x 1").want("OK").send("CONFIG SET min-sync-replicas 1").want("OK").send("PING").want("PONG")
 	writer := m.send("SET x 2")
 	redis.await("GET x", "2")
 	if ours.await("GET x", "2"); writer.Arrived() {
