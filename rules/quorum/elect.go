@@ -220,7 +220,7 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 		l := &lists[i]
 		switch {
 		case l.count(func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }) >= l.voters():
-		case l.count(func(id string) bool { return c.answerOf(id, own) != nil }) == len(l.IDs):
+		case !slices.ContainsFunc(c.group.Members, func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }):
 			v = min(v, doubtful)
 		default:
 			v = tooFew
@@ -258,6 +258,9 @@ func (c *campaign) lacking(m *Machine) string {
 // elect goes on with an election.
 func (m *Machine) elect() {
 	c := m.campaign
+	if m.state.Group.compare(&c.group) > 0 { // during the survey this server still follows its master
+		c.group = m.state.Group
+	}
 	c.askVoters(m)
 	own := m.message("")
 	v := c.judge(m, &own)
@@ -475,6 +478,9 @@ func (m *Machine) win() {
 			}
 		}
 		g.Lists = []List{l}
+	}
+	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
+		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress()})
 	}
 	m.beginTerm(c.epoch, g, false, func() { m.endCampaign("") }, func() { m.lose("it cannot save its term") })
 }

@@ -15,6 +15,9 @@ import (
 // group come meanwhile.
 const lonelyMs = 500
 
+// twinMs is for how long two processes must poll with one ID until the newer one counts as a copy of the other.
+const twinMs = 5000
+
 // leading is what a master knows beside the group.
 type leading struct {
 	beganAt     int64
@@ -31,10 +34,11 @@ type leading struct {
 
 // pupil is a server that polls this master.
 type pupil struct {
-	last     Message // its last poll
-	heardAt  int64
-	olderRun string // Run that the server had before its present one
-	twin     string // Run of a server that has taken the ID of another one
+	last      Message // its last poll
+	heardAt   int64
+	olderRun  string // Run that the server had before its present one
+	changedAt int64  // when its present Run was first heard
+	twin      string // Run of a server that has taken the ID of another one
 }
 
 // found makes this server the master of a new group, of which it is the only member. call is an order that waits for it.
@@ -131,10 +135,13 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 		m.do(Answer{e.Call, answer})
 		return true
 	case p.last.Run:
-	case p.olderRun: // the older process still runs
+	case p.olderRun:
+		if m.now-p.changedAt < twinMs { // the poll may be late, and its process gone
+			return false
+		}
 		p.twin, p.olderRun = p.last.Run, ""
 	default:
-		p.olderRun = p.last.Run
+		p.olderRun, p.changedAt = p.last.Run, m.now
 	}
 	p.last, p.heardAt, l.self = *a, m.now, a.You
 	return false
@@ -305,9 +312,9 @@ func (l *leading) isKnownAs(at Address, nowMs int64) bool {
 	return slices.ContainsFunc(l.pupils, func(p pupil) bool { return p.last.You == at && nowMs-p.heardAt <= silenceMs })
 }
 
-// members returns the servers of lists with their present addresses.
+// members returns the servers of lists and this master, with their present addresses.
 func (m *Machine) members(lists []List) (all []Member) {
-	for _, l := range lists {
+	for _, l := range append(slices.Clone(lists), List{IDs: []string{m.state.ID}}) {
 		for _, id := range l.IDs {
 			if !slices.ContainsFunc(all, func(mb Member) bool { return mb.ID == id }) {
 				all = append(all, Member{id, m.placeOf(id)})

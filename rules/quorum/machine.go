@@ -293,8 +293,11 @@ func (m *Machine) loaded() Term {
 	s, v := &m.state, &m.view
 	switch {
 	case v.History == "" && v.Logged && !v.Empty: // the log has lost its place in the stream, and is as new as the state
-		t := s.Term
-		t.Whole = t.Epoch.By == s.ID
+		t := s.Reached
+		if s.Term.Epoch.By == s.ID && s.Term.Epoch.compare(t.Epoch) > 0 {
+			t = s.Term
+		}
+		t.Whole = t.Whole || t.Epoch.By == s.ID
 		return t
 	case v.History == "":
 	case v.History == s.Term.History && v.End >= s.Term.Start:

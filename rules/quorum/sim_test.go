@@ -191,7 +191,7 @@ func (w *world) changeGroup(s *server) {
 		for _, o := range w.servers {
 			o.post(Configured{Config: o.config()})
 		}
-	case s.up:
+	case s.up && len(l.m.state.Group.Members) > 2*w.k+1 && len(l.m.leading.forgets) == 0: // a smaller group stops when a disk is lost
 		w.order(l, Forget{Name: s.m.state.ID})
 	}
 }
@@ -221,8 +221,11 @@ func (w *world) heal() {
 		}
 	}
 	for _, s := range w.servers {
-		w.fail("the group does not work again: server %d says %+v", s.number, s.m.Status())
+		if status := s.m.Status(); w.trace != nil {
+			w.trace("%d: %s %s, epoch %d, lists %v: %s", s.number, status.ID, status.Standing, status.Epoch, status.Group.Lists, status.Trouble)
+		}
 	}
+	w.fail("the group does not work again")
 }
 
 func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) {
@@ -245,8 +248,8 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		wrong   mistake
 		from    uint64 // seed at which the search begins
 	}{
-		{"Q1", countReplicas, 0, 63}, {"Q2", 0, showsAtOnce, 1}, {"Q3", keepPromise, 0, 344}, {"Q4 epochs", compareEpochs, 0, 20},
-		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 2}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 7},
+		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 4}, {"Q3", keepPromise, 0, 378}, {"Q4 epochs", compareEpochs, 0, 48},
+		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 24}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 1371},
 		{"Q8", doubtRestart, 0, 17}, {"Q9", settleNotes, 0, 22},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -70,7 +70,7 @@ type Group struct {
 	Epoch   Epoch    `json:"epoch"`          // epoch of the master that has made this version
 	Version uint64   `json:"version"`
 	Lists   []List   `json:"lists,omitempty"`   // one list; during a change the old one and the new one
-	Members []Member `json:"members,omitempty"` // addresses of all servers in Lists
+	Members []Member `json:"members,omitempty"` // all servers in Lists, and the master, with their addresses
 	Note    string   `json:"note,omitempty"`    // what the master wants all later masters to know
 }
 
