@@ -167,12 +167,12 @@ type world struct{ *Group }
 
 // Sight implements driver.World.
 func (w world) Sight() rules.View {
-	if w.started && !w.On() {
+	if !w.On() {
 		return rules.View{}
 	}
 	v := rules.View{History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1}
-	if len(w.Status().Group.Members) <= 1 { // counting keys takes a while, and matters only at the start and to a lonely master
-		v.Empty = w.Engine.KS.Len() == 0
+	if !w.started || len(w.Status().Group.Members) == 1 { // it matters only at the start, and to a master that is alone
+		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })
 	}
 	return v
 }
