@@ -117,7 +117,7 @@ func compare(t *testing.T, theirs, ours *peer.Server, want, got []line) {
 		if i < len(got) {
 			g = got[i]
 		}
-		if w == g {
+		if w.equals(g) {
 			continue
 		}
 		t.Errorf("%s, line %d\n  %-12s %s\n  %-12s %s", w.scenario, i, theirs.Name, w.text, ours.Name, g.text)

@@ -72,7 +72,15 @@ func (s *site) restartServers() (err error) {
 }
 
 // line is one line of a transcript.
-type line struct{ scenario, text string }
+type line struct {
+	scenario, text string
+	withPort       string // text before the number of the server's port was replaced
+}
+
+// equals reports whether two servers have shown the same. A number that both have shown may be the port of one of them by chance.
+func (l line) equals(other line) bool {
+	return l.scenario == other.scenario && (l.text == other.text || l.withPort == other.withPort && strings.Contains(l.text+other.text, "PORT"))
+}
 
 // recorder keeps the transcript of one program on one server. A scenario may record only from one
 // goroutine.
@@ -156,9 +164,8 @@ func (r *recorder) must(words ...string) (v resp.Value) {
 }
 
 func (r *recorder) add(text string) {
-	text = regexp.MustCompile(fmt.Sprintf(`\b%d\b`, r.port)).ReplaceAllString(text, "PORT")
 	text = strings.ReplaceAll(text, r.sock(), "SOCKET")
-	r.lines = append(r.lines, line{r.scenario, text})
+	r.lines = append(r.lines, line{r.scenario, regexp.MustCompile(fmt.Sprintf(`\b%d\b`, r.port)).ReplaceAllString(text, "PORT"), text})
 }
 
 // outcome returns the text for a result or an error.
