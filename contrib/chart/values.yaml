@@ -235,7 +235,7 @@ master:
     selector: {}
     dataSource: {}
     existingClaim: ""
-    medium: "" # this and sizeLimit: of the folder that pods without persistence have
+    medium: "" # medium and sizeLimit are for the emptyDir of pods without persistence
     sizeLimit: ""
   persistentVolumeClaimRetentionPolicy: &retention
     enabled: false
@@ -320,7 +320,7 @@ sentinel:
   extraVolumes: []
   extraVolumeMounts: []
   terminationGracePeriodSeconds: 30
-  # A volume of its own for what the Sentinel has learned. Without one the data volume has it.
+  # A volume of its own for what the Sentinel has learned. Without it the Sentinel writes to the data volume.
   persistence:
     enabled: false
     storageClass: ""
@@ -359,9 +359,9 @@ sentinel:
 cluster:
   init: true # empty nodes form a cluster by themselves
   nodes: 6 # masters and replicas
-  replicas: 1 # of each master
+  replicas: 1 # replicas of each master
 
-# The jobs that move slots when helm upgrade changes these numbers.
+# The jobs that move slots when helm upgrade changes cluster.nodes or cluster.replicas.
 updateJob:
   enabled: true
   activeDeadlineSeconds: 600
@@ -379,7 +379,7 @@ usePasswordFiles: true
 
 redis:
   configmap: "" # lines of the configuration
-  defaultConfigOverride: "" # more of them, which come first
+  defaultConfigOverride: "" # lines of the configuration that come before those of configmap
   useAOFPersistence: "yes"
   containerPorts:
     redis: 6379

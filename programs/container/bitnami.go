@@ -51,7 +51,7 @@ func (s *Setup) bitnami() error {
 	return nil
 }
 
-// follow makes the server a replica of the master that the variables name, or that the Sentinel knows which they name.
+// follow makes the server a replica. The variables name its master, or a Sentinel that knows the master.
 func (s *Setup) follow() {
 	host, port := s.Variable("MASTER_HOST"), strconv.Itoa(s.number("MASTER_PORT_NUMBER", defaultPort))
 	if sentinel := s.Variable("SENTINEL_HOST"); sentinel != "" {

@@ -56,7 +56,7 @@ func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 	const log, dump = "appendonlydir/appendonly.aof.1.incr.aof", "dump.rdb"
 	for _, row := range []struct {
 		text  string
-		files []string // the oldest first
+		files []string // files in the data folder, the oldest first
 		want  bool
 	}{
 		{"", nil, false}, {"", []string{log}, true}, {"", []string{"appendonly.aof"}, true}, {"", []string{dump, log}, true},

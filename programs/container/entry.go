@@ -76,7 +76,7 @@ func become(command []string) error {
 	return fmt.Errorf("%s: %w", path, syscall.Exec(path, command, os.Environ()))
 }
 
-// withExtraFlags returns args with the words of a variable behind them.
+// withExtraFlags returns args followed by the words of a variable.
 func withExtraFlags(args []string, variable string) ([]string, error) {
 	words, ok := quote.Words(os.Getenv(variable))
 	if !ok {
@@ -105,13 +105,13 @@ type Setup struct {
 	Config *config.Config
 	Log    *logx.Logger
 
-	note *health.Note // left for health checks at the end; nil: the one that follows from Config
-	then func()       // runs beside the server; may be nil
+	note *health.Note // note for the health checks; nil: health.NoteOf(Config)
+	then func()       // work that runs beside the server; may be nil
 	load func(lines string) error
 	err  error // first mistake in a line or a variable; later lines are not loaded
 }
 
-// Completing returns the function for a Starter that has fill complete the configuration.
+// Completing returns the argument "complete" of a Starter: a function that lets fill complete the configuration.
 func Completing(fill func(*Setup) error) func(*config.Config, func(string) error) error {
 	return func(cfg *config.Config, load func(string) error) error {
 		s := &Setup{Config: cfg, Log: logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice}), load: load}

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -25,7 +26,7 @@ var directives = []struct{ variable, directive string }{
 	{"CLUSTER_PREFERRED_ENDPOINT_TYPE", "cluster-preferred-endpoint-type"},
 }
 
-// tlsDirectives are the same for the variables that count only with TLS_ENABLED.
+// tlsDirectives are the variables for one directive each that count only with TLS_ENABLED.
 var tlsDirectives = []struct{ variable, directive string }{
 	{"TLS_CERT_FILE", "tls-cert-file"}, {"TLS_KEY_FILE", "tls-key-file"}, {"TLS_KEY_FILE_PASS", "tls-key-file-pass"},
 	{"TLS_CA_FILE", "tls-ca-cert-file"}, {"TLS_CA_DIR", "tls-ca-cert-dir"}, {"TLS_DH_PARAMS_FILE", "tls-dh-params-file"},
@@ -105,10 +106,7 @@ func bitnamiArgs(flags []string) (args []string, err error) {
 	if file := mounted("redis.conf", "valkey.conf"); file != "" {
 		args = append(args, file)
 	}
-	overrides := os.Getenv("REDIS_OVERRIDES_FILE") + os.Getenv("VALKEY_OVERRIDES_FILE")
-	if overrides == "" {
-		overrides = mounted("overrides.conf")
-	}
+	overrides := cmp.Or(os.Getenv("REDIS_OVERRIDES_FILE"), os.Getenv("VALKEY_OVERRIDES_FILE"), mounted("overrides.conf"))
 	if overrides != "" {
 		args = append(args, "--include", overrides)
 	}
@@ -120,7 +118,7 @@ func bitnamiArgs(flags []string) (args []string, err error) {
 	return slices.Concat(args, words, flags), err
 }
 
-// Variable does what the function of this name does. An error stops the start.
+// Variable returns the value of one of Bitnami's variables. A file that cannot be read stops the start.
 func (s *Setup) Variable(name string) string {
 	value, err := Variable(name)
 	s.Fail(err)
@@ -179,7 +177,7 @@ func (s *Setup) from(variable, directive string, words ...string) {
 	}
 }
 
-// Variables adds the directives that Bitnami's variables stand for, except whom the server follows.
+// Variables adds the directives that Bitnami's variables stand for, except replicaof.
 func (s *Setup) Variables() {
 	rows := directives
 	port := strconv.Itoa(s.number("PORT_NUMBER", defaultPort))

@@ -127,8 +127,8 @@ func (s *survey) unowned(share plan.Share) bool {
 	return !slices.ContainsFunc(s.members, func(m *member) bool { owned := m.owned(); return owned.Next(share.First) <= share.Last })
 }
 
-// lacking returns a master that has fewer replicas than it should, nil if there is none. Of those with the fewest it returns
-// the owner of the preferred slot.
+// lacking returns a master that has fewer replicas than it should, nil if there is none. Among the masters with the fewest
+// replicas, the owner of the preferred slot wins.
 func (c *Cluster) lacking(s *survey, preferred int) (best *member) {
 	fewest := c.Replicas
 	for _, master := range s.serving() {
@@ -204,7 +204,7 @@ func (c *Cluster) inherit(s *survey, m *member, former *plan.Node, slots *slot.S
 	return changed(err)
 }
 
-// forget has all nodes forget one.
+// forget has all nodes forget the node with an ID.
 func (c *Cluster) forget(s *survey, id string) {
 	c.Log.Noticef("The cluster forgets the node %s, which exists no more.", id)
 	for _, m := range s.members {

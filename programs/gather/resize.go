@@ -105,7 +105,7 @@ func stayingReplicas(staying []*member, master *member) []*member {
 	return slices.DeleteFunc(slices.Clone(staying), func(m *member) bool { return m.MasterID != master.ID })
 }
 
-// fewerMasters drains the masters that are too many: first those of which no node stays.
+// fewerMasters drains the masters that are too many: first the masters whose pod and whose replicas all leave.
 func (r *resizing) fewerMasters(s *survey, staying []*member) error {
 	masters := s.serving()
 	if len(masters) <= r.masters() {

@@ -5,19 +5,21 @@
 //
 //	Join     beside each node of the chart: the node takes its slots or its master, or the place of its former self
 //	Tend     afterwards: nodes that exist no more are forgotten
-//	Form     beside Bitnami's creator: the same for all nodes
+//	Form     beside Bitnami's creator: all nodes take their slots or their masters
 //	Reunite  beside each node of Bitnami's image: the node meets the others at their new addresses
 //	Resize   in a job of the chart: masters, replicas and slots become as many as the values say
 //
-// G1: nothing is remembered between two surveys, so the process may be killed at any moment. G2: a node takes the slots of a new
-// cluster only if every host answers and none knows an owner of these slots. G3: an empty node gets the slots of its former self
-// only if no replica with their keys exists any more.
+// G1: each step follows from the newest survey, so the process may be killed at any moment. Only Resize remembers something,
+// a rebalance that has failed: if it is killed then, the masters may keep unequal parts of the slots. G2: a node takes the slots
+// of a new cluster only if every host answers and none knows an owner of these slots. G3: an empty node gets the slots of its
+// former self only if no replica with their keys exists any more.
 //
 // The package must not read variables or files.
 package gather
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -72,9 +74,9 @@ type member struct {
 
 // survey is what the hosts say at one moment.
 type survey struct {
-	byHost  []*member // in the order of the hosts; nil for a host that has not answered
+	byHost  []*member // node of each host; nil for a host that has not answered
 	members []*member // the nodes that have answered
-	reasons []error   // in the order of the hosts: why each has not answered, or nil
+	reasons []error   // for each host, why it has not answered; nil if it has
 	silent  error     // why a host has not answered; nil if all have
 }
 
@@ -132,7 +134,7 @@ func (m *member) read() error {
 		return err
 	}
 	if m.info = client.ParseInfo(text); m.info["loading"] == "1" {
-		return fmt.Errorf("the node loads its data")
+		return errors.New("the node loads its data")
 	}
 	if text, err = m.conn.Text("CLUSTER", "NODES"); err != nil {
 		return err

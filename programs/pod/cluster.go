@@ -24,7 +24,7 @@ func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
 	}
 }
 
-// clusterNode is the role cluster. The node is not ready until it has its place in the cluster.
+// clusterNode is the role "cluster". The node is not ready until it has its place in the cluster.
 func (p *set) clusterNode(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (p *set) clusterNode(s *container.Setup) error {
 	return nil
 }
 
-// resize is the roles shrink and resize. Before an upgrade it does nothing unless pods are to go, so that an upgrade can repair
+// resize is the roles "shrink" and "resize". Before an upgrade it does nothing unless pods are to go, so that an upgrade can repair
 // a cluster that is down.
 func (p *set) resize(beforeUpgrade bool) error {
 	log := logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice})

@@ -21,7 +21,7 @@ const (
 	othersWait = 15 * time.Second
 )
 
-// replica is the role of this name.
+// replica is the role "replica": a data server that follows the master's pod.
 func (p *set) replica(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil {
 		return err
@@ -30,7 +30,7 @@ func (p *set) replica(s *container.Setup) error {
 	return p.err
 }
 
-// master is the role of this name. A master without data takes those of a replica before it serves.
+// master is the role "master". A master without data fetches the data of a replica before it serves.
 func (p *set) master(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil || hasData(s) || p.size == 0 {
 		return err
@@ -120,7 +120,7 @@ type waiter struct {
 	own       string // host name of this pod
 	began     time.Time
 	emptyWait time.Duration // how long a pod without data waits for pods that do not answer
-	reason    string        // the last one that was told
+	reason    string        // newest reason for waiting that the log has
 }
 
 func (p *set) newWaiter(s *container.Setup) *waiter {

@@ -74,7 +74,7 @@ func Main(args []string, start container.Starter, version string) int {
 	return status
 }
 
-// set is the stateful set with whose pods this pod deals: its own, or for a master that of the replicas.
+// set is the stateful set whose pods this pod asks: the pod's own set, or for a master the set of the replicas.
 type set struct {
 	name   string // name of the stateful set
 	size   int    // number of pods that the values ask for; kubectl scale may have made more or fewer
@@ -102,7 +102,7 @@ func (p *set) text(variable string) string {
 	return value
 }
 
-// number does the same for a number.
+// number returns the number in a variable that the chart must have set.
 func (p *set) number(variable string) int {
 	n, err := strconv.Atoi(p.text(variable))
 	if (err != nil || n < 0) && p.err == nil {
@@ -135,11 +135,9 @@ func (p *set) hosts() []string {
 	return names
 }
 
-// Of a container's memory, serverBytes are what an empty server and its health checks take, and maxmemoryMin is the least
-// that the data get.
 const (
-	serverBytes  = 48 << 20
-	maxmemoryMin = 8 << 20
+	serverBytes  = 48 << 20 // memory that an empty server and its health checks take
+	maxmemoryMin = 8 << 20  // smallest maxmemory, however low the container's limit is
 )
 
 // dataServer adds what every data server of the chart has. It returns the first error.

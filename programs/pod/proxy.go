@@ -84,7 +84,7 @@ func anyAddress() string {
 	return "0.0.0.0"
 }
 
-// proxy is the role of this name. It returns the exit status of the proxy.
+// proxy is the role "proxy". It returns the exit status of the proxy.
 func (p *set) proxy(options []string, version string) (status int, err error) {
 	a, processors := p.access(), p.number("KVORUM_PROCESSORS")
 	text, note := p.pool(a), health.Note{Host: "localhost", Access: a}
@@ -104,7 +104,7 @@ func (p *set) proxy(options []string, version string) (status int, err error) {
 	return proxy.Main("kvorum proxy", append(options, file), version, os.Stdout, os.Stderr), nil
 }
 
-// reloadOnChange has the proxy read its files again whenever one of these has changed.
+// reloadOnChange has the proxy read its files again whenever the file at one of the paths has changed.
 func reloadOnChange(paths ...string) {
 	read := func() (all string) {
 		for _, path := range paths {
@@ -122,7 +122,7 @@ func reloadOnChange(paths ...string) {
 	}
 }
 
-// outlive is the role of this name. Kubernetes runs it before it ends the Sentinel or the proxy of a pod: the data server needs
+// outlive is the role "outlive". Kubernetes runs it before it ends the Sentinel or the proxy of a pod: the data server needs
 // its Sentinel to hand over, and services take a moment until they send no more clients.
 func outlive(args []string) error {
 	p := &set{}

@@ -39,7 +39,7 @@ type secret struct {
 	Data map[string][]byte `json:"data,omitempty"`
 }
 
-// makeSecret is the role secret. It makes a secret unless it exists. In both cases the secret is marked, so that neither Helm
+// makeSecret is the role "secret". It makes a secret unless it exists. In both cases the secret is marked, so that neither Helm
 // nor Argo CD deletes it for not being among the rendered objects, as the secret of Bitnami's chart is after an upgrade.
 func makeSecret(args []string) error {
 	if len(args) < 3 || args[0] != "tls" && (args[0] != "password" || len(args) != 3) {

@@ -21,7 +21,7 @@ const failoverWait = 20 * time.Second
 
 // opinion is what the Sentinel of a pod says about the master.
 type opinion struct {
-	host        string // of the Sentinel
+	host        string // host of the Sentinel
 	master      string // host of the master; "" if the Sentinel does not answer
 	port        string
 	epoch       int64
@@ -76,7 +76,7 @@ func fields(v resp.Value) client.Info {
 	return f
 }
 
-// sentinel is the role of this name. A Sentinel without a state file begins with what the other Sentinels know, else with the
+// sentinel is the role "sentinel". A Sentinel without a state file begins with what the other Sentinels know, else with the
 // first pod as the master in epoch 0, which every failover outranks.
 func (p *set) sentinel(s *container.Setup) error {
 	s.Variables()
@@ -114,8 +114,8 @@ func (p *set) sentinel(s *container.Setup) error {
 type sight struct {
 	own       string
 	pods      int
-	opinions  []opinion // the newest first
-	servers   []server  // those of the other pods
+	opinions  []opinion // answers of the Sentinels, the newest failover first
+	servers   []server  // data servers of the other pods
 	hasData   bool
 	waited    time.Duration
 	emptyWait time.Duration
@@ -157,7 +157,7 @@ func (s *sight) choose() choice {
 	return choice{fetch: holder.host}
 }
 
-// node is the role of this name: a data server that Sentinels watch.
+// node is the role "node": a data server that Sentinels watch.
 func (p *set) node(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil {
 		return err

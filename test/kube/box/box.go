@@ -25,6 +25,10 @@ import (
 	"time"
 )
 
+// lookEvery is the pause between two looks at a process in /proc. wait.For cannot do this: it ends the test, and containers are
+// also started and ended by other goroutines than the test's.
+const lookEvery = 5 * time.Millisecond
+
 // Main is the TestMain of packages with containers.
 func Main(m *testing.M) {
 	const inside = "KVORUM_TEST_BOX"
@@ -44,7 +48,7 @@ func Main(m *testing.M) {
 		err = os.Chmod(scratch, 0o755)
 	}
 	if err == nil {
-		runtime.LockOSThread() // the death of this thread is what the child is told of
+		runtime.LockOSThread() // Pdeathsig kills the child when the thread that has started it ends
 		cmd := exec.Command(os.Args[0], os.Args[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), inside+"=1", "TMPDIR="+scratch), os.Stdout, os.Stderr
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
@@ -99,7 +103,7 @@ type Mount struct {
 type Spec struct {
 	Image       *Image
 	Host        *Host
-	Command     []string // replaces the entry point
+	Command     []string // command that replaces the image's entry point
 	Args        []string
 	Env         []string // NAME=VALUE, beside those of the image
 	User, Group int
@@ -146,7 +150,7 @@ func (s *Spec) script(scratch string) string {
 	if command == nil {
 		command = s.Image.Args
 	}
-	unshare, _ := exec.LookPath("unshare") // without it the script fails
+	unshare, _ := exec.LookPath("unshare") // if unshare is missing, the script fails
 	return strings.Join(append(lines, "mount -o remount,bind,ro root", "exec env -i "+quoted(slices.Concat(s.Image.Env, s.Env, []string{
 		unshare, "--root", root, "--wd", s.Image.Cwd, "--setgid", strconv.Itoa(s.Group), "--setuid", strconv.Itoa(s.User), "--",
 	}, command, s.Args)...)), "\n")
@@ -174,7 +178,7 @@ func Start(s Spec) (*Container, error) {
 		if inside, err := os.Stat(fmt.Sprintf("/proc/%d/root", c.cmd.Process.Pid)); err == nil && !os.SameFile(inside, outside) {
 			break
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(lookEvery) // the kernel has no event for a change of the root folder
 	}
 	return c, err
 }
@@ -204,13 +208,13 @@ func (c *Container) Exec(ctx context.Context, words ...string) (string, error) {
 	}
 }
 
-// Signal sends a signal to the container's process, unless that has ended.
+// Signal sends a signal to the container's process, unless the process has ended.
 func (c *Container) Signal(s os.Signal) { _ = c.cmd.Process.Signal(s) }
 
 // Terminate sends SIGTERM as soon as the container's process handles it. The kernel drops a signal without a handler if it
 // is for the first process of a namespace, as it is for some milliseconds after the start.
 func (c *Container) Terminate(ctx context.Context) {
-	for ; c.Alive() && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+	for ; c.Alive() && ctx.Err() == nil; time.Sleep(lookEvery) { // the kernel has no event for a new signal handler
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid)) // the process may end at any time
 		_, mask, _ := strings.Cut(string(status), "SigCgt:")
 		var handled uint64

@@ -101,7 +101,7 @@ func (w *world) await(what string, wrong func() string) {
 	last := ""
 	wait.For(w, what, func() bool {
 		if last = wrong(); last != "" {
-			time.Sleep(100 * time.Millisecond) // each check asks every pod
+			time.Sleep(100 * time.Millisecond) // a check asks every pod: at the pace of wait.For it would starve them
 		}
 		return last == "" || w.Failed()
 	}, func() { w.Log(last) })
@@ -153,7 +153,7 @@ func (l *ledger) during(work func()) {
 	writer.Go(func() {
 		for !stop.Load() {
 			_ = l.writeOne(c) // a write that fails may be lost
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(5 * time.Millisecond) // the pace of the load; nothing is awaited
 		}
 	})
 	func() {

@@ -309,7 +309,7 @@ func (p *pod) spec(c *container) (s box.Spec, err error) {
 		s.Mounts = append(s.Mounts, box.Mount{From: dir, To: m.MountPath, ReadOnly: m.ReadOnly})
 	}
 	if mount := p.template.Spec.AutomountServiceAccountToken; mount == nil || *mount {
-		authority, _ := os.ReadFile(p.w.dir + "/api/" + certs.CreatedCA) // without it the container fails
+		authority, _ := os.ReadFile(p.w.dir + "/api/" + certs.CreatedCA) // without the authority the container fails
 		err = project(p.dir+"/account", map[string][]byte{"ca.crt": authority, "token": []byte(p.template.Spec.ServiceAccountName)})
 		s.Mounts = append(s.Mounts, box.Mount{From: p.dir + "/account", To: "/var/run/secrets/kubernetes.io/serviceaccount", ReadOnly: true})
 	}

@@ -106,7 +106,7 @@ func (d *deployment) nodes(pod string) []plan.Node {
 
 func (d *deployment) clusterDisagreement() string {
 	names, signature := d.podNames(), ""
-	keys := map[string]int64{} // by the ID of a master
+	keys := map[string]int64{} // number of keys, by the ID of a master
 	for _, name := range names {
 		lines, info := d.nodes(name), d.info(name)
 		if len(lines) != len(names) || slices.ContainsFunc(lines, func(n plan.Node) bool { return strings.Contains(n.FlagText(), "fail") || !n.Connected }) ||
@@ -175,7 +175,7 @@ func (d *deployment) shake() {
 		}
 	}
 	for range *rounds {
-		time.Sleep(time.Duration(d.random.IntN(2000)) * time.Millisecond) // the moment of the first fault
+		time.Sleep(time.Duration(d.random.IntN(2000)) * time.Millisecond) // the first fault comes at a random moment
 		if d.random.IntN(2) == 0 {
 			name := names[d.random.IntN(len(names))]
 			d.Log("lose", name)
@@ -197,7 +197,7 @@ func (d *deployment) shake() {
 					}
 				}
 			}
-			time.Sleep(time.Duration(d.random.IntN(3000)) * time.Millisecond) // the moment of the next fault
+			time.Sleep(time.Duration(d.random.IntN(3000)) * time.Millisecond) // the next fault comes at a random moment
 		}
 		d.verify()
 	}
@@ -436,7 +436,7 @@ func TestDeletingAllPodsLosesNoWrite(t *testing.T) {
 			d := deploy(t, values)
 			for range *rounds {
 				d.during(func() {
-					time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond) // the moment of the fault
+					time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond) // the pods end at a random moment of the writes
 					d.delete(d.podNames()...)
 					d.settle()
 				})

@@ -75,7 +75,7 @@ func TestObjectsKeepKubernetesRulesAndAreTheSameEachTime(t *testing.T) {
 	}
 }
 
-// What must not change is that of Bitnami's charts redis 23.1.1 and redis-cluster 13.0.5.
+// The expected names, ports and paths come from Bitnami's charts redis 23.1.1 and redis-cluster 13.0.5.
 func TestNamesAreThoseOfBitnami(t *testing.T) {
 	for name, want := range map[string][]string{
 		"standalone":  {"my-redis-master master /data", "my-redis-headless 6379", "my-redis-master 6379"},
@@ -108,7 +108,7 @@ func TestNamesAreThoseOfBitnami(t *testing.T) {
 func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 	dir := os.Getenv("BITNAMI_CHARTS")
 	if dir == "" {
-		t.Skip("BITNAMI_CHARTS does not name a folder with Bitnami's charts")
+		t.Skip("BITNAMI_CHARTS names no folder with Bitnami's charts, which this repository does not have; TestNamesAreThoseOfBitnami checks a copy of their names")
 	}
 	for name, values := range variants() {
 		t.Run(name, func(t *testing.T) {

@@ -38,7 +38,7 @@ const (
 
 // release is what a chart renders.
 type release struct {
-	objects map[string]meta.Object // by KIND/NAME
+	objects map[string]meta.Object // rendered objects, by KIND/NAME
 	notes   string
 }
 

@@ -39,14 +39,14 @@ type world struct {
 	net    *box.Network
 	dir    string
 	random *rand.Rand
-	last   *release // what was installed last
+	last   *release // release that was installed last
 
 	mu       sync.Mutex
 	objects  map[string]meta.Object // objects are replaced, never changed
 	pods     map[string]*pod
 	held     map[string]bool       // pods that no machine takes
 	services map[string]netip.Addr // addresses of the services that have one
-	logs     map[string]*child.Log // by POD/CONTAINER
+	logs     map[string]*child.Log // log of each container, by POD/CONTAINER
 	replaced []time.Time           // when a rolling update has deleted a pod
 }
 
@@ -62,7 +62,7 @@ func newWorld(t *testing.T) *world {
 	w.serveAPI()
 	var controller sync.WaitGroup
 	controller.Go(func() {
-		for ; t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+		for ; t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) { // the period of the controller; nothing is awaited
 			w.locked(func() {
 				for _, s := range every[apps.StatefulSet](w.objects) {
 					w.reconcile(s)
