@@ -19,7 +19,7 @@ func manual(args []string) int {
 			return 0
 		}
 	}
-	fmt.Fprintln(os.Stderr, "usage: kvorum manual kvorum|server|sentinel|up|dashboard|proxy|cli|benchmark|cluster >kvorum-cli.1")
+	fmt.Fprintln(os.Stderr, "usage: kvorum manual kvorum|server|sentinel|up|dashboard|proxy|cli|benchmark|cluster|health >kvorum-cli.1")
 	return 1
 }
 
