@@ -146,7 +146,7 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 		}
 	}
 	if missing > 0 {
-		spare := stayingReplicas(staying, mostFollowed(masters, staying))
+		spare := stayingReplicas(staying, mostFollowed(s.members, staying)) // a master without slots may have the only replicas
 		return changed(r.tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT"))
 	}
 	err := r.manage(words...)
