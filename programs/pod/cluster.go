@@ -2,6 +2,7 @@ package pod
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -62,20 +63,36 @@ func (p *set) resize(beforeUpgrade bool) error {
 		return err
 	}
 	var leaving []string
-	for i, missing := p.size, 0; beforeUpgrade && missing < gapMax; i++ {
-		if _, err := net.LookupHost(p.host(i)); err != nil {
-			missing++
-		} else {
-			leaving, missing = append(leaving, p.host(i)), 0
+	if beforeUpgrade {
+		var err error
+		if leaving, err = p.leaving(net.LookupHost); err != nil {
+			return err
 		}
-	}
-	if beforeUpgrade && len(leaving) == 0 {
-		log.Noticef("No pod leaves the cluster.")
-		return nil
+		if len(leaving) == 0 {
+			log.Noticef("No pod leaves the cluster.")
+			return nil
+		}
 	}
 	if err := c.Resize(leaving, deadline); err != nil {
 		return err
 	}
 	log.Noticef("The cluster has its %d nodes.", p.size)
 	return nil
+}
+
+// leaving returns the hosts of the pods that exist beyond the size of the set. A name service that fails is an error: a pod
+// that is overlooked would go with its slots.
+func (p *set) leaving(lookUp func(host string) ([]string, error)) (hosts []string, err error) {
+	for i, missing := p.size, 0; missing < gapMax; i++ {
+		var failure *net.DNSError
+		switch _, err := lookUp(p.host(i)); {
+		case err == nil:
+			hosts, missing = append(hosts, p.host(i)), 0
+		case errors.As(err, &failure) && failure.IsNotFound:
+			missing++
+		default:
+			return nil, fmt.Errorf("the name service does not say which pods leave the cluster: %w", err)
+		}
+	}
+	return hosts, nil
 }

@@ -1,6 +1,8 @@
 package pod
 
 import (
+	"net"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -59,5 +61,23 @@ func TestPodAmongSentinelsIsMasterOnlyWithMajorityAndData(t *testing.T) {
 		if have := outcome(row.sight.choose()); have != row.want {
 			t.Errorf("%+v: have %q, want %q", row.sight, have, row.want)
 		}
+	}
+}
+
+func TestPodIsMissingOnlyIfTheNameServiceSaysSo(t *testing.T) {
+	p := &set{name: "n", size: 3, domain: "d"}
+	leaving := func(failure *net.DNSError) ([]string, error) {
+		return p.leaving(func(host string) ([]string, error) {
+			if host == "n-3.d" || host == "n-5.d" {
+				return nil, nil
+			}
+			return nil, failure
+		})
+	}
+	if hosts, err := leaving(&net.DNSError{IsNotFound: true}); err != nil || !slices.Equal(hosts, []string{"n-3.d", "n-5.d"}) {
+		t.Errorf("the pods that leave are %v: %v", hosts, err)
+	}
+	if hosts, err := leaving(&net.DNSError{IsTimeout: true}); err == nil {
+		t.Errorf("a name service that does not answer gives %v and no error", hosts)
 	}
 }

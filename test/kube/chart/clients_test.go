@@ -152,7 +152,7 @@ func (l *ledger) during(work func()) {
 	l.w.locked(func() { l.w.replaced = nil })
 	writer.Go(func() {
 		for !stop.Load() {
-			_ = l.writeOne(c) // a write that fails may be lost
+			_ = l.writeOne(c)                // a write that fails may be lost
 			time.Sleep(5 * time.Millisecond) // the pace of the load; nothing is awaited
 		}
 	})
