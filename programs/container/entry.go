@@ -49,10 +49,14 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 		const notFound = 127 // the status of a shell
 		return notFound, become(args)
 	}
+	began, err := os.Getwd()
+	if err != nil {
+		return 1, err
+	}
 	if err := enterFolder(); err != nil {
 		return 1, err
 	}
-	if err := dropRoot(); err != nil {
+	if err := dropRoot(began); err != nil {
 		return 1, err
 	}
 	if !bitnami {

@@ -64,8 +64,9 @@ func dataFiles() (names []string) {
 }
 
 // dropRoot starts this program anew as the user whose data are in the working directory, if it runs as root. Data and folder
-// of root are given to the user of the official images. SKIP_DROP_PRIVS keeps root, as in these images.
-func dropRoot() error {
+// of root are given to the user of the official images. SKIP_DROP_PRIVS keeps root, as in these images. The new
+// program begins in the folder began, as this one did, because DATA_DIR may be a relative path.
+func dropRoot(began string) error {
 	if os.Getuid() != 0 || os.Getenv("SKIP_DROP_PRIVS") != "" {
 		return nil
 	}
@@ -95,6 +96,7 @@ func dropRoot() error {
 		fmt.Fprintf(os.Stderr, "kvorum: the server runs as root, because the container may not become user %d\n", user)
 		return nil
 	}
+	_ = os.Chdir(began) // if the user may not enter that folder, the data folder is the best place to begin
 	// A process that has changed its user may not open its own files under /proc until it is started anew.
 	return fmt.Errorf("%s: %w", self, syscall.Exec(self, os.Args, os.Environ()))
 }

@@ -321,3 +321,12 @@ func TestImageWithBashRunsScriptsOfCharts(t *testing.T) {
 	c.want("PONG", "-p 7001 PING")
 	c.await("PONG a", "/bin/sh", "-ec", `echo "$(timeout 5 redis-cli -p 7001 ping | head -n1 | awk '{print $1}' | sed 's/x//' | grep PONG) $(hostname)"`)
 }
+
+// A container that begins as root enters its data folder, and starts anew as another user.
+func TestRelativeDataFolderIsEnteredOnce(t *testing.T) {
+	e := newEngine(t)
+	dir := e.volume(0, 0o777)
+	e.start("a", box.Spec{Env: []string{"ALLOW_EMPTY_PASSWORD=yes", "REDIS_DATA_DIR=sub"}, Mounts: []box.Mount{{From: dir, To: "/data"}}}).ready()
+	_, err := os.Stat(dir + "/sub/appendonlydir")
+	e.must(err)
+}
