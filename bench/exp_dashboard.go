@@ -21,7 +21,7 @@ import (
 	"kvorum/programs/loadgen/drive"
 )
 
-// kvorum dashboard before servers of either kind.
+// This file measures kvorum dashboard while it watches servers of kvorum or of Redis.
 
 const (
 	searchedKeys      = 10_000_000

@@ -16,10 +16,10 @@ import (
 const (
 	bodyBytesMax  = 32 << 20
 	loginBytesMax = 8 << 10
-	transferMost  = time.Minute // for a request or an answer to pass
+	transferMost  = time.Minute // longest time for reading a request or writing an answer
 )
 
-// routes returns what the page can ask for. Every request but that for the stream is a POST with JSON.
+// routes returns what the page can ask for. Files and the stream are asked for by GET, all else by a POST with JSON.
 func (d *Dashboard) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /", d.serveFile)
@@ -71,7 +71,7 @@ func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 		answer(w, nil, text.Say("error.request", err))
 		return false
 	}
-	_ = control.SetReadDeadline(time.Time{}) // as above
+	_ = control.SetReadDeadline(time.Time{}) // every connection of the server has deadlines
 	return true
 }
 

@@ -23,10 +23,10 @@ import (
 type Options struct {
 	Survey            survey.Options
 	Listen            string    // HOST:PORT; the port 0 is any free one
-	URL               string    // address in browsers, if it is not that of loopback; everybody has to log in then
-	CertFile, KeyFile string    // with them the page speaks TLS itself
+	URL               string    // the page's address in browsers of other machines; with a URL everybody has to log in
+	CertFile, KeyFile string    // certificate and key with which the page speaks TLS itself
 	BackupDir         string    // "": no backups
-	Log               io.Writer // gets a line of JSON for each login and each change
+	Log               io.Writer // the log gets a line of JSON for each login and each change
 }
 
 // Dashboard is a page that is being served.
@@ -35,13 +35,13 @@ type Dashboard struct {
 	public   *url.URL // Options.URL; nil if only loopback is served
 	listener net.Listener
 	server   *http.Server
-	ctx      context.Context // ends when Close is called
+	ctx      context.Context // the context ends when Close is called
 	stop     context.CancelFunc
 	survey   *survey.Survey
 	log      slog.Handler
 	sessions sessions
 	jobs     jobs
-	streams  chan struct{} // has an element for each open stream
+	streams  chan struct{} // one element for each open stream
 	files    func() map[string]*file
 }
 

@@ -53,7 +53,7 @@ func (d *Dashboard) serveFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h := w.Header()
-	h.Set("Cache-Control", "no-cache") // a browser asks whether its copy is that of this version
+	h.Set("Cache-Control", "no-cache") // a browser asks whether its copy of the file is still current
 	h.Set("ETag", f.tag)
 	h.Set("Vary", "Accept-Encoding")
 	if r.Header.Get("If-None-Match") == f.tag {

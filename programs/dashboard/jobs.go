@@ -15,14 +15,14 @@ import (
 const (
 	planAge        = 10 * time.Minute
 	plansMax       = 200
-	outputBytesMax = 2 << 20 // of the manager's output only the end is kept
+	outputBytesMax = 2 << 20 // a job keeps only so many of the last bytes of the manager's output
 )
 
 // offer is a plan that waits for a person to agree.
 type offer struct {
 	plan    *act.Plan
 	request act.Request
-	token   string // of the session that has asked; "" without a login
+	token   string // token of the session that has asked for the plan; "" without a login
 	madeAt  time.Time
 }
 
@@ -145,7 +145,7 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 		if j.err = err; err != nil {
 			_ = d.record(who, "action failed", "action", j.Action, "error", text.Of(err).Error()) // the page shows the result
 		} else {
-			_ = d.record(who, "action done", "action", j.Action) // as above
+			_ = d.record(who, "action done", "action", j.Action) // the page shows the result
 		}
 	}()
 	return struct{}{}, nil

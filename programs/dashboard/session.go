@@ -26,7 +26,7 @@ const (
 	triedMax      = 3 // servers that are tried for a login
 )
 
-// person is who has sent a request.
+// person is the sender of a request.
 type person struct {
 	login reach.Login // without a login the servers decide what their default user may do
 	from  string      // address of the browser or the proxy

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	streamsMax  = 100 // each has a compressor of a megabyte
+	streamsMax  = 100 // each stream has a compressor of a megabyte
 	verifyEvery = time.Minute
 )
 

@@ -14,6 +14,6 @@
 //
 // U1: nodes end when the program ends, whatever ends it: on Linux the kernel sends them SIGTERM. U2: a
 // port that is in use is reported before anything has started or changed, except for the
-// plain ports of a cluster, without which it starts, and that of the dashboard, which takes another one. U3: data of a deployment are
-// never removed.
+// plain ports of a cluster, without which it starts, and the port of the dashboard, which
+// takes another one. U3: data of a deployment are never removed.
 package up

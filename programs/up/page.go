@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	pageOffset = 240 // port of the dashboard minus the first port: above those of the nodes, below the plain ports
+	pageOffset = 240 // port of the dashboard minus the first port: above the ports of the nodes, below the plain ports
 	noPage     = "off"
 
 	// Files of the dashboard in the folder of a deployment.
-	pageFile     = "dashboard.url" // has the address while the dashboard runs
+	pageFile     = "dashboard.url" // the file has the address of the page while the dashboard runs
 	pageLog      = "dashboard.log"
 	backupFolder = "backups"
 )
@@ -34,7 +34,7 @@ func checkPagePort(value string) error {
 // deployment works without the page, so nothing that goes wrong here keeps it from running.
 func (r *run) openPage(port string) (end func()) {
 	address := filepath.Join(r.dir, pageFile)
-	if err := os.Remove(address); err != nil && !errors.Is(err, fs.ErrNotExist) { // that of a program that was killed
+	if err := os.Remove(address); err != nil && !errors.Is(err, fs.ErrNotExist) { // a program that was killed has left its file
 		r.say("There is no dashboard: %v.", err)
 		return func() {}
 	}

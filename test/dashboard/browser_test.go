@@ -108,7 +108,7 @@ func TestBrowserRepairsAMove(t *testing.T) {
 	to.want("1", "GET", nightKey)
 }
 
-// Under Sentinels, and without them.
+// Failovers and changes of replicas are done on the page, under Sentinels and without them.
 func TestBrowserChangesReplicas(t *testing.T) {
 	needBrowser(t)
 	s := startSite(t, false, true)

@@ -28,7 +28,7 @@ type browser struct {
 
 	mu        sync.Mutex
 	faults    []string // errors of scripts, and whatever the page must never cause
-	wireBytes int      // of all answers that the tab has got
+	wireBytes int      // size of all answers that the tab has got
 }
 
 type message struct {

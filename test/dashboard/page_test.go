@@ -92,7 +92,7 @@ type page struct {
 	t       testing.TB
 	process *child.Process
 	log     *child.Log
-	url     string // ends with a slash
+	url     string // address of the page, with a slash at the end
 	origin  string
 	token   string
 	client  *http.Client

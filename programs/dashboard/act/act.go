@@ -30,14 +30,14 @@ type Request struct {
 	Group    string `json:"group,omitempty"`
 	Node     string `json:"node,omitempty"`    // address of a node of the deployment
 	To       string `json:"to,omitempty"`      // address of the node that becomes master, or gets slots
-	Address  string `json:"address,omitempty"` // of a node that is to be added
-	Role     string `json:"role,omitempty"`    // of a node that is to be added
+	Address  string `json:"address,omitempty"` // address of the node that is to be added
+	Role     string `json:"role,omitempty"`    // role of the node that is to be added
 	Slots    string `json:"slots,omitempty"`
 	By       string `json:"by,omitempty"`      // what balancing makes equal
 	Abandon  string `json:"abandon,omitempty"` // "yes": the slots of masters that do not answer go to others, without their keys
-	Name     string `json:"name,omitempty"`    // of a setting
+	Name     string `json:"name,omitempty"`    // name of the setting that is to be changed
 	Value    string `json:"value,omitempty"`
-	Prefix   string `json:"prefix,omitempty"` // escaped
+	Prefix   string `json:"prefix,omitempty"` // prefix of the keys that are to be deleted, escaped
 	Database int    `json:"database,omitempty"`
 }
 
@@ -60,7 +60,7 @@ type Scene struct {
 
 // Progress is told what an action does. Several goroutines may use it.
 type Progress interface {
-	io.Writer // gets the manager's output
+	io.Writer // the manager's output is written here
 	Step(text.Phrase)
 }
 
@@ -80,7 +80,7 @@ type planner struct {
 	Scene
 	*Plan
 	Request
-	ctx     context.Context // ends when the plan is made: steps must not use it
+	ctx     context.Context // the context ends when the plan is made, so steps must not use it
 	picture *survey.Picture
 }
 
@@ -199,7 +199,7 @@ func (p *planner) group() (*survey.Group, error) {
 	return nil, text.Say("error.node", p.Group)
 }
 
-// answering returns those of some addresses whose servers answer.
+// answering returns the addresses whose servers answer.
 func (p *planner) answering(addresses []string) (list []string) {
 	for _, address := range addresses {
 		if state := p.picture.Node(address).State; state == survey.Answers || state == survey.Refuses {
@@ -211,6 +211,6 @@ func (p *planner) answering(addresses []string) (list []string) {
 
 // watchedName returns the name of a master as the Sentinels have it.
 func watchedName(g *survey.Group) string {
-	name, _ := text.Unescape(g.Name) // the survey has escaped it
+	name, _ := text.Unescape(g.Name) // the survey has escaped the name
 	return name
 }

@@ -14,7 +14,7 @@ import (
 	"kvorum/programs/manager"
 )
 
-// entry returns the address of a node of the cluster through which the manager finds the others. It is not the node except.
+// entry returns the address of a node of the cluster through which the manager finds the others. The node except is never chosen.
 func (p *planner) entry(except *survey.Node) (string, error) {
 	if !p.picture.Cluster {
 		return "", text.Say("error.cluster")

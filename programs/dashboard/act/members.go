@@ -86,7 +86,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		if info["master_sync_in_progress"] != "1" {
 			return info["master_link_status"] == "up", err
 		}
-		// Redis also says so for a moment after each attempt that its master has refused.
+		// Redis also reports a synchronization for a moment after each attempt that its master has refused.
 		master, err := p.info(ctx, g.Master)
 		return master.Number("connected_slaves") > before.Number("connected_slaves"), err
 	})
@@ -152,7 +152,7 @@ func (p *planner) remove() error {
 				return err
 			}
 		}
-	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make it the master of its group
+	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make the replica the master of its group
 		return text.Say("error.promises", n.Address)
 	case n.Role == survey.Replica && n.State != survey.Silent:
 		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})

@@ -31,7 +31,7 @@ func (p *planner) setting() error {
 	if len(servers) == 0 {
 		return text.Say("error.nobody")
 	}
-	// Replicas come first, so that they are ready for what their master will ask of them. A promise ends at the master.
+	// Replicas come first, so that they are ready for what their master will ask of them. Only min-sync-replicas is turned off at the masters first.
 	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return strings.Compare(b.Role, a.Role) })
 	if name == "min-sync-replicas" && p.Value == "0" {
 		slices.Reverse(servers)

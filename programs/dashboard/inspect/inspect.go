@@ -26,7 +26,7 @@ const (
 
 // Table is a list of facts.
 type Table struct {
-	Title   string     `json:"title,omitempty"` // in the words of the server
+	Title   string     `json:"title,omitempty"` // heading in the words of the server
 	Columns []string   `json:"columns"`         // keys of the dictionaries
 	Rows    [][]string `json:"rows"`
 }
@@ -197,7 +197,7 @@ func explain(c *reach.Conn, p *survey.Picture) (tables []*Table, err error) {
 		if !slices.Contains(g.Sentinels, c.Address) {
 			continue
 		}
-		name, _ := text.Unescape(g.Name) // the survey has escaped it
+		name, _ := text.Unescape(g.Name) // the survey has escaped the name
 		v, err := c.Do("SENTINEL", "EXPLAIN", name)
 		if reach.Refused(err, "ERR") {
 			v, err = c.Do("SENTINEL", "CKQUORUM", name)

@@ -13,12 +13,12 @@ import (
 type Change struct {
 	Place
 	Do    string `json:"do"`   // delete, expire, rename, create; or for an element add, set, remove
-	Type  string `json:"type"` // of the value
-	Name  Datum  `json:"name"` // of the element, as in Element; for rename the new name of the key
+	Type  string `json:"type"` // type of the value
+	Name  Datum  `json:"name"` // name of the element, as in Element; for rename the new name of the key
 	Value Datum  `json:"value"`
 	Score string `json:"score"`
 	Old   Datum  `json:"old"`     // the element's value as the person has seen it
-	TTL   string `json:"seconds"` // for expire: "" takes the due time away
+	TTL   string `json:"seconds"` // seconds for expire; "" takes the due time away
 	Whole bool   `json:"whole"`   // set replaces a whole string, not a piece of it
 }
 

@@ -44,17 +44,17 @@ func keysOf(words []string) (name string, keys []string) {
 }
 
 var (
-	// ofConnection are commands whose effect would end with the line, since each line has a connection of its own.
+	// ofConnection lists commands whose effect would end with the line, since each line has a connection of its own.
 	ofConnection = []string{
 		"multi", "exec", "discard", "watch", "unwatch", "select", "auth", "hello", "reset", "quit", "asking", "readonly", "readwrite", "monitor",
 		"subscribe", "psubscribe", "ssubscribe", "sync", "psync", "replconf", "client|reply", "client|tracking", "client|setname", "script|debug",
 	}
-	// grave are commands that need a confirmation.
+	// grave lists commands that need a confirmation.
 	grave = []string{
 		"flushall", "flushdb", "swapdb", "shutdown", "debug", "keys", "replicaof", "slaveof", "failover", "cluster|reset", "cluster|flushslots",
 		"cluster|failover", "cluster|forget", "cluster|delslots", "cluster|delslotsrange", "function|flush", "client|pause", "client|kill",
 	}
-	// once are commands without keys that go to one master, not to each.
+	// once lists commands without keys that go to one master, not to each.
 	once = []string{"publish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 )
 
@@ -167,7 +167,7 @@ func replyText(v *resp.Value, name string, most int) string {
 
 const (
 	sampleTime     = 2 * time.Second
-	sampleLinesMax = 20_000 // from each master: MONITOR slows a server down, so a busy one is watched for a moment only
+	sampleLinesMax = 20_000 // lines that are read from each master: MONITOR slows a server down, so a busy one is watched for a moment only
 )
 
 // Hot returns the keys with the most requests in a short sample of all masters. Their Size is the number of requests in a second.

@@ -67,7 +67,7 @@ func (s Store) place(key, group string) (string, error) {
 const redirectionsMax = 3
 
 // at calls work with a connection to an address, and again with the node that a cluster redirects to. A key whose slot is on its way
-// needs ASKING before each command, so work is told of it.
+// needs ASKING before each command, and work's argument asking is true then.
 func (s Store) at(ctx context.Context, address string, work func(c *reach.Conn, asking bool) error) error {
 	asking := false
 	for tries := 0; ; tries++ {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	nestingMax     = 64      // of JSON and MessagePack: each level is indented
+	nestingMax     = 64      // levels of JSON and MessagePack that are made readable: each level is indented
 	windowBytesMax = 8 << 20 // memory that a zstd frame may ask for
 )
 

@@ -3,7 +3,6 @@ package keys
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,19 +15,19 @@ import (
 )
 
 const (
-	scanCount    = 100 // keys that one SCAN looks at: other clients wait for it no longer than for a few requests
+	scanCount    = 100 // keys that one SCAN looks at: other clients wait for a SCAN no longer than for a few requests
 	sliceTime    = 250 * time.Millisecond
-	namesMax     = 200  // a slice ends when it has found so many
-	foldersMax   = 2000 // the same for prefixes
+	namesMax     = 200  // a slice ends when it has found so many keys
+	foldersMax   = 2000 // a slice ends when it has found so many prefixes
 	largestMax   = 50
-	nameBytesMax = 64 << 10 // of a longer name only the beginning is shown
+	nameBytesMax = 64 << 10 // the page shows only so many of the first bytes of a key's name
 	separator    = ":"
 )
 
 // Query asks for the next slice of a search.
 type Query struct {
 	Mode    string `json:"mode"`    // list, tree or largest
-	Pattern string `json:"pattern"` // as for SCAN, with \xHH for any byte; without * ? [ it is the beginning of the names
+	Pattern string `json:"pattern"` // pattern of SCAN, with \xHH for any byte; a pattern without * ? [ is a prefix
 	Type    string `json:"type"`    // "" for all types
 	Folder  string `json:"folder"`  // tree: the escaped prefix whose parts are wanted
 	// Cursors has the places from the slice before, by group; nil begins a search.
@@ -37,13 +36,13 @@ type Query struct {
 
 // Cursor is how far the search has come on one master.
 type Cursor struct {
-	Next   string `json:"next"` // "" at the end
+	Next   string `json:"next"` // cursor for the next SCAN; "" at the end
 	Looked int64  `json:"looked"`
 }
 
 // Found is a key.
 type Found struct {
-	Name  string `json:"name"` // escaped
+	Name  string `json:"name"` // name of the key, escaped
 	Group string `json:"group"`
 	Type  string `json:"type,omitempty"`
 	Size  int64  `json:"size,omitempty"` // bytes of memory for the largest keys, requests for hot keys
@@ -209,8 +208,8 @@ func (w *search) fold(names []string) (direct []string) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for folder := range maps.Keys(counts) {
-		w.slice.Folders[text.Escape(folder)] += counts[folder]
+	for folder, count := range counts {
+		w.slice.Folders[text.Escape(folder)] += count
 	}
 	return direct
 }

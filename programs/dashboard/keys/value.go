@@ -14,14 +14,14 @@ import (
 
 const (
 	pageElements    = 100
-	pieceBytes      = 64 << 10 // of a longer string the page shows one piece at a time
-	elementBytesMax = 16 << 10 // of a longer element the page shows the beginning
+	pieceBytes      = 64 << 10 // the page shows a long string in pieces of this size
+	elementBytesMax = 16 << 10 // the page shows only so many of the first bytes of an element
 	wholeBytesMax   = 4 << 20  // a string up to this size is read whole, to be made readable
 )
 
 // Place names a key.
 type Place struct {
-	Key   string `json:"key"` // escaped
+	Key   string `json:"key"` // name of the key, escaped
 	Group string `json:"group"`
 }
 
@@ -40,7 +40,7 @@ type Datum struct {
 type Element struct {
 	// Name is the index in a list, the field of a hash, the ID in a stream, or the offset in a string. Sets have none.
 	Name  *Datum `json:"name,omitempty"`
-	Value Datum  `json:"value"` // in sets and sorted sets the member
+	Value Datum  `json:"value"` // value of the element; the member in sets and sorted sets
 	Score string `json:"score,omitempty"`
 }
 
@@ -48,9 +48,9 @@ type Element struct {
 type Page struct {
 	Node     string    `json:"node"`
 	Type     string    `json:"type"`
-	TTLMs    int64     `json:"ttl"`    // -1 without a due time
+	TTLMs    int64     `json:"ttl"`    // time to live; -1 without a due time
 	Length   int64     `json:"length"` // bytes of a string, else elements
-	Memory   int64     `json:"memory"` // 0 if the person may not ask
+	Memory   int64     `json:"memory"` // bytes of memory; 0 if the person may not ask
 	Elements []Element `json:"elements"`
 	Next     string    `json:"next"` // where the next page begins; "" if there is none
 }

@@ -28,11 +28,11 @@ import (
 const (
 	dialMost      = 10 * time.Second
 	answerMost    = 30 * time.Second
-	replyBytesMax = 64 << 20 // of all replies to one Batch
+	replyBytesMax = 64 << 20 // size of all replies to one Batch together
 	togetherMax   = 16       // servers that Each works on at the same time
 )
 
-// Login is who connects, and whether connections are encrypted.
+// Login has the user and the password of connections, and says whether connections are encrypted.
 type Login = wire.Login
 
 // Conn is a connection to a server.
@@ -112,7 +112,7 @@ func DialWithin(ctx context.Context, address string, login Login, most time.Dura
 	}
 	limited, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	number, _ := strconv.Atoi(port) // Join has checked it
+	number, _ := strconv.Atoi(port) // Join has checked the port
 	socket, err := client.Dial(limited, net.Dialer{}, "", client.Address(host, number), nil)
 	if err == nil && login.TLS != nil {
 		socket, err = client.Encrypt(limited, socket, login.TLS, host)

@@ -84,7 +84,7 @@ const movesMax = 8
 func (p *probe) askMoves(own *ownView) error {
 	v, err := p.conn.Do("CLUSTER", "GETSLOTMIGRATIONS")
 	if reach.Refused(err) {
-		return nil // without this right, moves are seen when they have ended
+		return nil // if the account may not ask, moves are seen when they have ended
 	}
 	for _, e := range v.Elems {
 		if job := reach.Fields(e); job["operation"] == "EXPORT" && !slices.Contains([]string{"success", "failed", "cancelled"}, job["state"]) {
@@ -109,7 +109,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 		return // the node has been taken out of the cluster
 	}
 	if old != nil && old.own.covered == (slot.Set{}) && view.own.covered != (slot.Set{}) {
-		old = nil // the view before was that of a node which has not joined the cluster yet
+		old = nil // the view before came from a node which has not joined the cluster yet
 	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
 		known := slices.ContainsFunc(old.lines, func(n plan.Node) bool { return n.ID == view.own.id })

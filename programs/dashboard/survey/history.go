@@ -9,7 +9,7 @@ import (
 const (
 	sampleEveryMs = 5000
 	samplesMax    = 4 * 60 * 60 * 1000 / sampleEveryMs // four hours, in 92 KB for a server
-	pointsMax     = 180                                // of a chart
+	pointsMax     = 180                                // points of one chart
 )
 
 // history has the figures of the last hours: for each server, and under "" for all together.

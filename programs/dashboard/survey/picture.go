@@ -39,13 +39,13 @@ type Picture struct {
 
 // Figures are the numbers of a server, or of all servers together.
 type Figures struct {
-	Requests    int64 `json:"requests"` // in a second
-	Memory      int64 `json:"memory"`   // bytes
+	Requests    int64 `json:"requests"` // requests in a second
+	Memory      int64 `json:"memory"`   // bytes of memory
 	MemoryMost  int64 `json:"memoryMost,omitempty"`
 	Keys        int64 `json:"keys"`
 	Clients     int64 `json:"clients"`
 	LatencyUsec int64 `json:"latency"` // how long the answer to INFO took; in a total the longest
-	CPUPercent  int64 `json:"cpu"`     // of one core
+	CPUPercent  int64 `json:"cpu"`     // processor time, in percent of one core
 	BehindMs    int64 `json:"behindMs,omitempty"`
 }
 
@@ -58,19 +58,19 @@ type Node struct {
 	Failed  bool   `json:"failed,omitempty"` // Sentinels or the cluster count the node as failed
 	Version string `json:"version,omitempty"`
 	Master  string `json:"master,omitempty"` // address that a replica follows
-	Link    string `json:"link,omitempty"`   // of a replica: up, sync or down
+	Link    string `json:"link,omitempty"`   // state of a replica's link to its master: up, sync or down
 	Figures
 	BehindBytes int64         `json:"behindBytes,omitempty"`
 	Slots       [][2]int      `json:"slots,omitempty"` // first and last slot of each range
 	SlotCount   int           `json:"slotCount,omitempty"`
 	Databases   map[int]int64 `json:"databases,omitempty"` // number of keys in each database that has some
-	ID          string        `json:"-"`                   // in a cluster
+	ID          string        `json:"-"`                   // ID of the node in a cluster
 	Promises    bool          `json:"-"`                   // the server has min-sync-replicas
 	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
 
 	offset   int64   // how far a replica has followed its master
 	unwanted bool    // replica-priority is 0
-	member   *member // only the owner may use it
+	member   *member // only the owner's goroutine may use the member
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.
@@ -90,7 +90,7 @@ type Group struct {
 	Quorum      int      `json:"quorum,omitempty"`
 	FailingOver bool     `json:"failingOver,omitempty"`
 
-	usable int // the most Sentinels that one of them can reach, itself included
+	usable int // the most Sentinels that one Sentinel can reach, itself included
 }
 
 // Move is a number of slots on their way.

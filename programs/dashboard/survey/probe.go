@@ -16,7 +16,7 @@ import (
 const (
 	askEvery    = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
 	answerMost  = 2 * time.Second        // a server that needs longer counts as silent
-	listenEvery = 15 * time.Second       // between two searches for the Sentinels of a master
+	listenEvery = 15 * time.Second       // pause between two searches for the Sentinels of a master
 	listenMost  = 3 * time.Second        // Sentinels announce themselves every two seconds
 )
 
@@ -28,7 +28,7 @@ type report struct {
 	err      error
 	info     client.Info
 	cluster  client.Info  // CLUSTER INFO; nil for a server that is no node of a cluster
-	view     *clusterView // nil if the node was not asked for it
+	view     *clusterView // CLUSTER NODES; nil if the node was not asked for its view
 	watches  []watch      // the masters of a Sentinel
 	sentinel string       // address of a Sentinel that has announced itself; the report says nothing else then
 }
@@ -39,10 +39,10 @@ func isSentinel(info client.Info) bool {
 
 func isProxy(info client.Info) bool { return info["pool_kind"] != "" }
 
-// probe asks one server. All of it belongs to its goroutine.
+// probe asks one server. All fields belong to the probe's goroutine.
 type probe struct {
 	s          *Survey
-	member     *member // only to be named in reports
+	member     *member // the probe names its member in reports, and never reads it
 	address    string
 	conn       *reach.Conn
 	sentinel   bool // the server is known to be a Sentinel

@@ -23,7 +23,7 @@ const (
 
 const (
 	behindWarnMs   = 10_000
-	nearlyPercent  = 90               // of maxmemory and of maxclients
+	nearlyPercent  = 90               // from this part of maxmemory or maxclients on, the page warns
 	recently       = 10 * time.Second // a counter of errors that has grown within this time is a problem
 	syncsWithin    = 10 * time.Minute // repeated synchronizations are counted for so long
 	syncsCalmAfter = 30 * time.Second // a replica that has followed for so long has stopped repeating them
@@ -35,7 +35,7 @@ type Problem struct {
 	Level  string      `json:"level"`
 	Says   text.Phrase `json:"says"`
 	Node   string      `json:"node,omitempty"`
-	Reason string      `json:"reason,omitempty"` // in the words of a server
+	Reason string      `json:"reason,omitempty"` // reason in the words of a server
 	Fixes  []Fix       `json:"fixes,omitempty"`
 }
 
@@ -97,7 +97,7 @@ func (d *diagnosis) add(level string, n *Node, says text.Phrase, reason string, 
 	d.found = append(d.found, p)
 }
 
-// failover returns the fix that replaces a master, or nil if n is none or has no replica that works.
+// failover returns the fix that replaces a master, or nil if n is no master or has no replica that works.
 func (d *diagnosis) failover(n *Node) Fix {
 	if g := d.GroupOf(n.Address); g != nil && g.Master == n.Address && d.Successor(g) != nil {
 		return Fix{"action": "failover", "group": g.Name}

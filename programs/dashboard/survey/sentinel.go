@@ -81,8 +81,8 @@ func (p *probe) askSentinel(r *report) error {
 
 // ring is what all Sentinels together know about one master.
 type ring struct {
-	watch             // of the Sentinel with the highest epoch, but with the replicas and Sentinels that any of them knows
-	usable int        // the most Sentinels that one of them can reach, itself included
+	watch             // the view of the Sentinel with the highest epoch, with the replicas and Sentinels that any Sentinel knows
+	usable int        // the most Sentinels that one Sentinel can reach, itself included
 	votes  []instance // each Sentinel's opinion of the master
 }
 

@@ -45,7 +45,7 @@ type Survey struct {
 	// The rest belongs to the owner.
 	members map[string]*member
 	sorted  []*member         // the members by address
-	aliases map[string]*alias // by the address that is not used
+	aliases map[string]*alias // aliases by the address that is not watched
 	view    *clusterView      // the view of a cluster that is shown; nil without a cluster
 	viewAt  time.Time
 	journal journal
@@ -61,29 +61,29 @@ type member struct {
 	managed  bool      // Sentinels or a cluster have listed the server, so they also say when it is gone
 	heard    bool      // a Sentinel that has announced itself
 	named    bool      // another server names this one now
-	at       time.Time // time of the newest answer, from which the following fields are
+	at       time.Time // time of the newest answer; the following fields come from this answer
 	took     time.Duration
 	info     client.Info
 	cluster  client.Info
 	own      ownView
 	openedAt time.Time // since when the first of own.open has been open
 	watches  []watch
-	marks    []mark // the oldest first
+	marks    []mark // counters of earlier answers, the oldest first
 }
 
 // mark has the counters of a server at one moment.
 type mark struct {
 	at          time.Time
-	offset      int64 // of the stream to the replicas
+	offset      int64 // offset of the stream to the replicas
 	fullSyncs   int64
 	outOfMemory int64 // replies with the error OOM
 	noReplicas  int64 // replies with the error NOREPLICAS
-	turnedAway  int64 // connections
-	requests    int64 // that a proxy has passed on
+	turnedAway  int64 // connections that were rejected
+	requests    int64 // requests that a proxy has passed on
 	cpuSeconds  float64
 }
 
-// Start begins to watch. It ends with ctx.
+// Start begins to watch a deployment, until ctx ends.
 func Start(ctx context.Context, o Options) *Survey {
 	s := &Survey{
 		options: o, ctx: ctx, reports: make(chan *report), forgotten: make(chan string), next: make(chan struct{}),

@@ -36,7 +36,7 @@ export async function ask(name, body = {}, signal) {
   return JSON.parse(text);
 }
 
-// Both load the page anew, so that nothing stays of what another user was allowed to see.
+// logIn and logOut load the page anew, so that nothing stays of what another user was allowed to see.
 export async function logIn(user, password) {
   setSession(await ask('login', { user, password }));
   location.reload();

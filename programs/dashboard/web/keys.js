@@ -6,9 +6,9 @@ import { button, choice, databaseField, failure, field, form, switches } from '.
 import { createKey, isOpen, openKey, closeKey, types, valueView } from './value.js';
 import { t, whole, bytes } from './words.js';
 
-const pageKeys = 200; // a list waits for the person when it has found so many more
-const shownMost = 1000; // of a tree's keys, and of its folders
-const foldersMost = 50000; // that are counted
+const pageKeys = 200; // a list waits for the person when it has found so many more keys
+const shownMost = 1000; // a tree shows so many keys, and so many folders
+const foldersMost = 50000; // folders whose keys are counted
 const largestShown = 50;
 
 const byName = new Intl.Collator('en', { numeric: true }).compare;

@@ -33,7 +33,7 @@ async function change(what) {
   }
 }
 
-// The server needs only these parts of what it has sent.
+// bare returns the parts of a datum that the dashboard needs for a change.
 const bare = (datum) => datum && { text: datum.text, escaped: datum.escaped, cut: datum.cut, size: datum.size, digest: datum.digest };
 
 function elementFields(type, s, named) {
