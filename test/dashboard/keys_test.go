@@ -176,6 +176,19 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 	})
 }
 
+// An edit adds the new member and removes the old one, and a transaction goes on after a command that has failed.
+func TestWrongScoreLosesNoMember(t *testing.T) {
+	withBoth(t, func(t *testing.T, p *page, s *server) {
+		for _, score := range []string{"", "one", "nan", "NaN", "1e999", "1e-999", "0x1_0p0"} {
+			s.ask("ZADD", "z", "1", "old")
+			p.refuses("is not a number", "change", keys.Change{
+				Place: keys.Place{Key: "z"}, Do: "set", Type: "zset", Old: keys.Datum{Text: "old"}, Value: keys.Datum{Text: "new"}, Score: score,
+			})
+			s.want("old", "ZRANGE", "z", "0", "-1")
+		}
+	})
+}
+
 // The pages of a large value have each element once, and a piece of a long string can be overwritten.
 func TestLargeValues(t *testing.T) {
 	withBoth(t, func(t *testing.T, p *page, s *server) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"strconv"
 
+	"kvorum/base/num"
 	"kvorum/programs/dashboard/text"
 )
 
@@ -132,7 +133,7 @@ func (e *edit) set() error {
 	case e.Type == "set":
 		return e.replaceMember("SISMEMBER", old, []string{"SADD", e.key, e.value}, []string{"SREM", e.key, old})
 	case e.Type == "zset":
-		if _, err := strconv.ParseFloat(e.Score, 64); err != nil || e.Score == "nan" { // the old member would be removed all the same
+		if _, ok := num.ParseFloat([]byte(e.Score)); !ok { // ZADD would fail, and ZREM would still remove the old member
 			return text.Say("error.number", e.Score)
 		}
 		return e.replaceMember("ZSCORE", old, []string{"ZADD", e.key, e.Score, e.value}, []string{"ZREM", e.key, old})
