@@ -35,8 +35,9 @@ type jobTitle struct {
 // job is an action that runs or has ended.
 type job struct {
 	jobTitle
-	stop  context.CancelFunc
-	ended chan struct{}
+	loggedIn bool // the person who has begun the action had a login; people without one are named default, too
+	stop     context.CancelFunc
+	ended    chan struct{}
 
 	mu     sync.Mutex
 	steps  []text.Phrase
@@ -133,7 +134,7 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 	}
 	delete(js.offers, r.ID)
 	ctx, stop := context.WithCancel(d.ctx)
-	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name())}, stop: stop, ended: make(chan struct{})}
+	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name())}, loggedIn: who.login.On, stop: stop, ended: make(chan struct{})}
 	js.newest = j
 	go func() {
 		defer close(j.ended)
@@ -154,7 +155,7 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 // job tells how far the newest action is, to the user who has begun it, and stops it if that is wanted.
 func (d *Dashboard) job(_ context.Context, who *person, r struct{ Stop bool }) (any, error) {
 	j := d.jobs.last()
-	if j == nil || j.User != text.Line(who.name()) {
+	if j == nil || j.User != text.Line(who.name()) || j.loggedIn && !who.login.On {
 		return nil, text.Say("error.job")
 	}
 	if r.Stop {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -20,6 +21,7 @@ const (
 	// sessionHeader carries the token of a login. A cookie would also be sent to other ports of the same host.
 	sessionHeader = "Kvorum-Session"
 	sessionAge    = 12 * time.Hour
+	verifyEvery   = time.Minute // so often a server is asked whether a login that is in use still holds
 	sessionsMax   = 1000
 	attemptsMax   = 4 // logins that are checked at the same time
 	failurePause  = 500 * time.Millisecond
@@ -37,8 +39,9 @@ func (p *person) name() string { return cmp.Or(p.login.User, "default") }
 
 // session is a login. The password is kept, in memory only, because each request needs it at the servers.
 type session struct {
-	login reach.Login
-	began time.Time
+	login      reach.Login
+	began      time.Time
+	verifiedAt time.Time // when a server was last asked about the login
 }
 
 // sessions has the logins by the hash of their token.
@@ -46,29 +49,36 @@ type sessions struct {
 	attempts chan struct{}
 
 	mu  sync.Mutex
-	all map[[sha256.Size]byte]session
+	all map[[sha256.Size]byte]*session
 }
 
 func (s *sessions) begin(login reach.Login) (token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all == nil {
-		s.all = map[[sha256.Size]byte]session{}
+		s.all = map[[sha256.Size]byte]*session{}
 	}
-	maps.DeleteFunc(s.all, func(_ [sha256.Size]byte, old session) bool { return time.Since(old.began) > sessionAge })
+	maps.DeleteFunc(s.all, func(_ [sha256.Size]byte, old *session) bool { return time.Since(old.began) > sessionAge })
 	if len(s.all) >= sessionsMax {
 		delete(s.all, slices.MinFunc(slices.Collect(maps.Keys(s.all)), func(a, b [sha256.Size]byte) int { return s.all[a].began.Compare(s.all[b].began) }))
 	}
 	token = rand.Text()
-	s.all[sha256.Sum256([]byte(token))] = session{login, time.Now()}
+	s.all[sha256.Sum256([]byte(token))] = &session{login, time.Now(), time.Now()}
 	return token
 }
 
-func (s *sessions) find(token string) (reach.Login, bool) {
+// find returns the login of a token. Once in verifyEvery, due tells one caller to ask a server about the login.
+func (s *sessions) find(token string) (login reach.Login, due, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found, ok := s.all[sha256.Sum256([]byte(token))]
-	return found.login, ok && time.Since(found.began) <= sessionAge
+	found := s.all[sha256.Sum256([]byte(token))]
+	if found == nil || time.Since(found.began) > sessionAge {
+		return reach.Login{}, false, false
+	}
+	if due = time.Since(found.verifiedAt) > verifyEvery; due {
+		found.verifiedAt = time.Now()
+	}
+	return found.login, due, true
 }
 
 func (s *sessions) end(token string) {
@@ -94,8 +104,9 @@ func (d *Dashboard) identify(r *http.Request) (*person, error) {
 	if p.token = r.Header.Get(sessionHeader); p.token == "" && d.public == nil {
 		return p, nil
 	}
-	login, ok := d.sessions.find(p.token)
-	if !ok {
+	login, due, ok := d.sessions.find(p.token)
+	if !ok || due && reach.Refused(d.verify(d.ctx, login), "WRONGPASS") { // the user may have been deleted
+		d.sessions.end(p.token)
 		return nil, errLogin
 	}
 	p.login = login
@@ -124,7 +135,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 		guess.Password = rand.Text()
 		if err = d.verify(r.Context(), guess); err == nil {
 			err = text.Say("error.nopass", who.name())
-		} else if reach.Refused(err) {
+		} else if reach.Refused(err, "WRONGPASS") {
 			err = nil
 		}
 	}
@@ -133,6 +144,9 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 		time.Sleep(failurePause)
 		if reach.Refused(err, "WRONGPASS") {
 			return nil, text.Say("error.password")
+		}
+		if refusal, ok := errors.AsType[*reach.Refusal](err); ok {
+			return nil, errors.New(refusal.Reply) // somebody without a login is told no addresses
 		}
 		return nil, err
 	}

@@ -8,15 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
 )
 
-const (
-	streamsMax  = 100 // each stream has a compressor of a megabyte
-	verifyEvery = time.Minute
-)
+const streamsMax = 100 // each stream has a compressor of a megabyte
 
 // frame is an event of the stream: all that the first view shows.
 type frame struct {
@@ -26,8 +22,7 @@ type frame struct {
 
 // stream sends each new picture as a server-sent event. A browser that is slow misses some, and never holds up the survey.
 func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
-	who, err := d.identify(r)
-	if err != nil {
+	if _, err := d.identify(r); err != nil {
 		answer(w, nil, err)
 		return
 	}
@@ -48,7 +43,7 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 		defer packer.Close()
 		out, flush = packer, packer.Flush
 	}
-	for verifiedAt := time.Now(); ; {
+	for {
 		p, next := d.survey.Picture()
 		data, _ := json.Marshal(frame{p, d.jobs.title()})          // these types have nothing that JSON lacks
 		_ = control.SetWriteDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
@@ -59,11 +54,6 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 		case <-next:
 		case <-r.Context().Done():
 			return
-		}
-		if who.login.On && time.Since(verifiedAt) > verifyEvery { // the user may have been deleted
-			if verifiedAt = time.Now(); reach.Refused(d.verify(r.Context(), who.login), "WRONGPASS") {
-				d.sessions.end(who.token)
-			}
 		}
 		if _, err := d.identify(r); err != nil {
 			return

@@ -145,6 +145,7 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	reader := p.token
 	p.logIn("admin", "rules")
 	p.act(act.Request{Action: "setting", Name: "masterauth", Value: "secret-1"})
+	p.act(act.Request{Action: "setting", Name: "masterauth ", Value: "secret-1"}) // a phone's keyboard adds such a space
 	p.must("console", fields{"text": "ACL SETUSER new >secret-2"}, nil)
 	var tables []inspect.Table
 	p.must("details", fields{"node": s.address(), "part": "config"}, &tables)
@@ -168,6 +169,18 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	if secret := regexp.MustCompile(`secret-|guessed|rules|reads`).FindString(p.log.Text()); secret != "" {
 		t.Errorf("the log has %q:\n%s", secret, p.log.Text())
 	}
+}
+
+// Somebody without a login has the name default, too, but neither sees nor stops the action of a person who has logged in.
+func TestActionOfTheDefaultUserNeedsItsLogin(t *testing.T) {
+	t.Parallel()
+	s := guarded(t, true)
+	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "watches")
+	p.awaitWell(group(s.address()))
+	p.logIn("default", "unused")
+	p.act(act.Request{Action: "purge", Prefix: "private:"})
+	p.token = ""
+	p.refuses("Only the user", "job", fields{"stop": true})
 }
 
 // checkLogins checks a page that is served under a public address.

@@ -257,6 +257,6 @@ func Each(count int, work func(i int)) {
 
 // Secret reports whether the value of a setting must be neither shown nor logged.
 func Secret(setting string) bool {
-	name := strings.ToLower(setting)
+	name := strings.ToLower(strings.TrimSpace(setting))
 	return strings.HasSuffix(name, "pass") || strings.HasSuffix(name, "auth") || strings.Contains(name, "password") || strings.Contains(name, "secret")
 }
