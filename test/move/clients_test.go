@@ -12,6 +12,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
+	"kvorum/test/talk"
 )
 
 const keysPerClient = 8
@@ -20,7 +21,7 @@ const keysPerClient = 8
 // read may return less than was confirmed before it was sent.
 type clients struct {
 	t         *testing.T
-	confirmed []atomic.Int64 // by key
+	confirmed []atomic.Int64 // newest confirmed value of each counter
 	rounds    []atomic.Int64 // rounds without an error, by client
 	mayFail   atomic.Bool    // a process is killed, so requests may get errors
 	longest   atomic.Int64   // nanoseconds of the longest round without an error
@@ -121,7 +122,7 @@ func (cs *clients) round(c *peer.Conn, client int, unsure []int64) (failure erro
 			cs.confirmed[key].Store(v.Int)
 			least[key], unsure[k] = v.Int, 0
 		default:
-			for key, text := range strings.Fields(strings.Trim(flat(v), "[]")) {
+			for key, text := range strings.Fields(strings.Trim(talk.Flat(v), "[]")) {
 				if n, _ := strconv.ParseInt(text, 10, 64); n < least[key] {
 					cs.t.Errorf("client %d reads %s as %s after %d", client, counter(key), text, least[key])
 				}

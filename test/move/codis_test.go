@@ -126,25 +126,25 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 	t.Parallel()
 	c := newPlace(t).startCodis("sync", 3)
 	p := c.startMember("session_auth = 'open'\nbackend_number_databases = 4\nproxy_heap_placeholder = '256mb'")
-	if got := c.connect(p.sock).next(); got != "-ERR router is not online" {
+	if got := c.connect(p.sock).Next(); got != "-ERR router is not online" {
 		t.Fatalf("before the dashboard has added the proxy: %s", got)
 	}
 	c.admin("proxy/create", c.admins[p])
 	a := c.connect(p.sock)
-	a.want("GET a", "-NOAUTH Authentication required")
-	a.want("AUTH default open", "-ERR wrong number of arguments for 'AUTH' command")
-	a.want("AUTH shut", "-ERR invalid password")
-	a.want("AUTH open", "OK")
-	a.want("GET a", "-ERR handle request, slot is not ready, may be offline")
+	a.Want("GET a", "-NOAUTH Authentication required")
+	a.Want("AUTH default open", "-ERR wrong number of arguments for 'AUTH' command")
+	a.Want("AUTH shut", "-ERR invalid password")
+	a.Want("AUTH open", "OK")
+	a.Want("GET a", "-ERR handle request, slot is not ready, may be offline")
 	c.assign()
-	a.want("MSET a 1 b 2 c 3 {}x 4 x{a} 5 d 6 e 7", "OK")
+	a.Want("MSET a 1 b 2 c 3 {}x 4 x{a} 5 d 6 e 7", "OK")
 	for key, slot := range map[string]int{"a": 579, "b": 1017, "c": 879, "{}x": 0, "x{a}": 579, "d": slotOf("d"), "e": slotOf("e")} {
 		c.has(c.servers[slot%3], key)
 	}
-	a.want("EVAL return(redis.call('SET','unnamed',1)) 0", "OK")
+	a.Want("EVAL return(redis.call('SET','unnamed',1)) 0", "OK")
 	c.has(c.servers[0], "unnamed")
-	a.want("ZADD scores 1 one", "1")
-	a.want("ZUNIONSTORE sum 1 scores", "1")
+	a.Want("ZADD scores 1 one", "1")
+	a.Want("ZUNIONSTORE sum 1 scores", "1")
 	c.has(c.servers[slotOf("scores")%3], "sum")
 	for _, step := range [][2]string{
 		{"MGET a none b c d e", "[1 nil 2 3 6 7]"}, {"EXISTS a b none d e", "4"}, {"DEL a b none", "2"}, {"PING", "PONG"}, {"PING " + c.servers[1], "PONG"},
@@ -155,7 +155,7 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 		{"SLOTSMGRT-EXEC-WRAPPER c GET c", "-ERR handle request, command 'SLOTSMGRT-EXEC-WRAPPER' is not allowed"},
 		{"SELECT x", "-ERR invalid DB index"}, {"SELECT 4", "-ERR invalid DB index, only accept DB [0,4)"}, {"SELECT 3", "OK"}, {"GET c", "nil"},
 	} {
-		a.want(step[0], step[1])
+		a.Want(step[0], step[1])
 	}
 
 	var stats struct {
@@ -167,7 +167,7 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 		}
 	}
 	c.must(c.put(p, "stats/reset", nil))
-	a.want("STRLEN c", "0")
+	a.Want("STRLEN c", "0")
 	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); fmt.Sprint(stats.Ops.Cmd) != "[{STRLEN 1}]" {
 		t.Errorf("the statistics have %v", stats.Ops.Cmd)
 	}
@@ -211,7 +211,7 @@ func TestLockedSlotHasNoRequestUnderWay(t *testing.T) {
 	fill := func(s object) error { s["id"] = slotOf("a"); return c.put(p, "fillslots", []object{s}) }
 	c.must(fill(object{"backend_addr": slow.Addr().String()}))
 	first, second := c.connect(p.sock), c.connect(p.sock)
-	first.send("INCR a")
+	first.Say("INCR a")
 	server, err := slow.Accept()
 	c.must(err)
 	defer server.Close()
@@ -226,21 +226,21 @@ func TestLockedSlotHasNoRequestUnderWay(t *testing.T) {
 		var slots []struct{ Locked bool }
 		return rest("GET", c.admins[p]+"/proxy/slots", nil, &slots) == nil && slots[slotOf("a")].Locked
 	})
-	c.connect(p.sock).want("GET d", "nil")
-	second.send("INCR a")
-	c.connect(p.sock).want("GET d", "nil")
+	c.connect(p.sock).Want("GET d", "nil")
+	second.Say("INCR a")
+	c.connect(p.sock).Want("GET d", "nil")
 	if len(locked) > 0 || second.Arrived() {
 		t.Fatal("the lock is confirmed too early, or does not hold")
 	}
 	_, _ = server.Write([]byte(":7\r\n"))
 	c.must(<-locked)
 	c.must(fill(object{"backend_addr": c.servers[0], "replica_groups": [][]string{{c.servers[1]}}}))
-	if got := first.next() + " " + second.next(); got != "7 1" {
+	if got := first.Next() + " " + second.Next(); got != "7 1" {
 		t.Errorf("the replies are %s", got)
 	}
 	_, err = ask(c.servers[1], "SET", "a", "replica")
 	c.must(err)
-	second.want("GET a", "replica")
+	second.Want("GET a", "replica")
 }
 
 // The dashboard moves slots in both of its ways, and promotes a replica, while clients count.
@@ -262,7 +262,7 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 				}
 			}
 			for k := range len(cs.confirmed) {
-				a.awaitIs(fmt.Sprint("SLOTSMAPPING ", slotOf(counter(k))), fmt.Sprintf("[%d %s  []]", slotOf(counter(k)), c.servers[1]))
+				a.AwaitIs(fmt.Sprint("SLOTSMAPPING ", slotOf(counter(k))), fmt.Sprintf("[%d %s  []]", slotOf(counter(k)), c.servers[1]))
 				c.has(c.servers[1], counter(k))
 			}
 			cs.awaitProgress()
@@ -270,14 +270,14 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 			// All keys of a moving slot are found, on whichever side they are.
 			slot := slotOf("{a}")
 			from, to := c.servers[slot%2], c.servers[1-slot%2]
-			a.want("MSET {a}1 1 {a}2 2 {a}3 3", "OK")
+			a.Want("MSET {a}1 1 {a}2 2 {a}3 3", "OK")
 			c.must(c.put(p, "fillslots", []object{{"id": slot, "backend_addr": to, "migrate_from": from, "forward_method": number}}))
-			a.want("SET {a}4 4", "OK")
+			a.Want("SET {a}4 4", "OK")
 			c.has(to, "{a}4")
-			a.want("INCR {a}1", "2")
-			a.want("LPUSH {a}2 x", "-WRONGTYPE")
-			a.want("MGET {a}1 {a}4 text {a}2 {a}3", "[2 4 hello 2 3]")
-			a.want("DEL {a}1 {a}2 {a}3 {a}4", "4")
+			a.Want("INCR {a}1", "2")
+			a.Want("LPUSH {a}2 x", "-WRONGTYPE")
+			a.Want("MGET {a}1 {a}4 text {a}2 {a}3", "[2 4 hello 2 3]")
+			a.Want("DEL {a}1 {a}2 {a}3 {a}4", "4")
 
 			replica := c.startServer()
 			host, port, _ := net.SplitHostPort(c.servers[0])
@@ -288,10 +288,10 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 				v, _ := ask(replica, "INFO", "replication")
 				return strings.Contains(string(v.Str), "master_link_status:up")
 			})
-			wait.For(t, "the dashboard promotes", func() bool { // it refuses while it moves slots
+			wait.For(t, "the dashboard promotes", func() bool { // the dashboard refuses while it moves slots
 				return rest("PUT", c.dashboard+"/api/topom/group/promote/"+xauth("["+product+"]")+"/1/"+replica, nil, nil) == nil
 			})
-			a.want("SET {}promoted 1", "OK")
+			a.Want("SET {}promoted 1", "OK")
 			c.has(replica, "{}promoted")
 			a.wantSamples()
 			cs.awaitProgress()
@@ -310,7 +310,7 @@ func TestProxyOfCodisFollowsSentinels(t *testing.T) {
 	sentinel.Ask("SENTINEL", "MONITOR", product+"-1", host, port, "1")
 	sentinel.Ask("SENTINEL", "SET", product+"-1", "auth-pass", productAuth)
 	c.must(c.put(p, "sentinels", object{"servers": []string{fmt.Sprintf("%s:%d", sentinel.Host, sentinel.Port)}}))
-	c.connect(p.sock).awaitIs("SLOTSMAPPING 0", "[0 "+c.servers[1]+"  []]")
+	c.connect(p.sock).AwaitIs("SLOTSMAPPING 0", "[0 "+c.servers[1]+"  []]")
 	var stats struct{ Sentinels object }
 	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); stats.Sentinels["switched"] != true {
 		t.Errorf("the statistics have %v", stats.Sentinels)
@@ -397,8 +397,8 @@ func TestCodisMovesToTheClusterAndBack(t *testing.T) {
 	}
 	cs.awaitProgress()
 	a.wantSamples()
-	a.want("KEYS *", "-ERR handle request, command 'KEYS' is not allowed")
-	a.want("SET fresh 1", "OK")
+	a.Want("KEYS *", "-ERR handle request, command 'KEYS' is not allowed")
+	a.Want("SET fresh 1", "OK")
 	c.imports("--back --yes", 0, "The old servers have all keys")
 	cs.awaitProgress()
 	a.wantSamples()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/child"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
@@ -14,7 +15,7 @@ import (
 // needsAll skips a test that takes long or needs heavy programs.
 func needsAll(t *testing.T) {
 	if os.Getenv("KVORUM_MOVES") != "all" {
-		t.Skip("make move runs this test")
+		t.Skip("the test takes long or needs heavy programs: make move runs it, with KVORUM_MOVES=all")
 	}
 }
 
@@ -73,7 +74,7 @@ var faults = map[string]func(w *world, cs *clients, p program){
 	},
 	"proxy hangs": func(w *world, cs *clients, p program) {
 		cs.mayFail.Store(w.movesBack) // the nodes end the connections of a proxy that hangs
-		w.signal(w.proxies[1].program, syscall.SIGSTOP)
+		w.must(child.Pause(w.proxies[1].Pid()))
 		w.trap.release()
 		p.end(w.t)
 		cs.awaitProgress(0)
@@ -89,7 +90,7 @@ var faults = map[string]func(w *world, cs *clients, p program){
 	},
 	"proxy hangs and old masters forget": func(w *world, cs *clients, p program) {
 		cs.mayFail.Store(true)
-		w.signal(w.proxies[1].program, syscall.SIGSTOP)
+		w.must(child.Pause(w.proxies[1].Pid()))
 		w.trap.release()
 		p.end(w.t)
 		for _, s := range w.old {
@@ -109,9 +110,6 @@ var faults = map[string]func(w *world, cs *clients, p program){
 
 // loseStore has the master of the entry replaced by its replica.
 func (w *world) loseStore(cs *clients, p program, lose, bringBack func(*peer.Server) error) {
-	if w.movesBack {
-		w.t.Skip("a master of a cluster that fails loses its newest writes, with or without a move")
-	}
 	cs.mayFail.Store(true)
 	n := w.storeOf()
 	w.cluster.MissSoon()
@@ -141,6 +139,9 @@ func TestEachFaultAtEachStep(t *testing.T) {
 				t.Parallel()
 				replicas := ""
 				if strings.HasPrefix(name, "store") {
+					if step.back { // the node that fails has keys of the clients then
+						t.Skip("a master that is replaced loses the writes that its replica has not got, with or without a move: docs/ops/proxy.md says so")
+					}
 					replicas = "kkk"
 				}
 				w := newWorld(t, replicas)

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -74,7 +75,7 @@ func TestEntryForJodis(t *testing.T) {
 			c.must(server.Kill())
 			c.run(store.command())
 			await(entry)
-			c.signal(p.program, syscall.SIGSTOP)
+			c.must(child.Pause(p.Pid()))
 			await("no entry")
 			c.signal(p.program, syscall.SIGCONT)
 			await(entry)

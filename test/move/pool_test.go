@@ -11,6 +11,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
+	"kvorum/test/talk"
 )
 
 // samples write a key of each type, and read it.
@@ -24,20 +25,20 @@ var samples = []struct{ write, read, want string }{
 }
 
 func (c client) writeSamples() {
-	c.t.Helper()
+	c.T.Helper()
 	for _, s := range samples {
-		if reply := c.ask(s.write); reply[0] == '-' {
-			c.t.Fatalf("%s: %s", s.write, reply)
+		if reply := c.Ask(s.write); reply[0] == '-' {
+			c.T.Fatalf("%s: %s", s.write, reply)
 		}
 	}
 }
 
 func (c client) wantSamples() {
-	c.t.Helper()
+	c.T.Helper()
 	for _, s := range samples {
-		c.want(s.read, s.want)
+		c.Want(s.read, s.want)
 	}
-	c.want("EVAL return(redis.call('TTL',KEYS[1])>1000) 1 text", "1")
+	c.Want("EVAL return(redis.call('TTL',KEYS[1])>1000) 1 text", "1")
 }
 
 // awaitReport waits until a proxy has told the cluster a text.
@@ -45,7 +46,7 @@ func (w *world) awaitReport(pool, text string) {
 	w.t.Helper()
 	wait.For(w.t, "a proxy reports "+text, func() bool {
 		for _, n := range w.cluster.Masters {
-			if v, err := n.Do("HGETALL", "__kvorum_move__:"+pool); err == nil && strings.Contains(flat(v), text) {
+			if v, err := n.Do("HGETALL", "__kvorum_move__:"+pool); err == nil && strings.Contains(talk.Flat(v), text) {
 				return true
 			}
 		}
@@ -55,7 +56,7 @@ func (w *world) awaitReport(pool, text string) {
 
 // elsewhere returns a connection to an old server on which the proxies do not look for a key.
 func (w *world) elsewhere(c client, key string) client {
-	if c.ask("PROXY WHERE "+key) == w.old[0].Sock() {
+	if c.Ask("PROXY WHERE "+key) == w.old[0].Sock() {
 		return w.connect(w.old[1].Sock())
 	}
 	return w.connect(w.old[0].Sock())
@@ -69,15 +70,15 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	w.addPool(2)
 	c, second, waiter, listener := w.connect(w.proxies[0].sock), w.connect(w.proxies[1].sock), w.connect(w.proxies[1].sock), w.connect(w.proxies[1].sock)
 	c.writeSamples()
-	c.want("XADD stream 1-1 f v", "1-1")
-	second.want("SELECT 1", "OK")
-	second.want("SET text second", "OK")
-	w.elsewhere(c, "text").want("SET text outdated", "OK")
-	w.elsewhere(c, "lost").want("SET lost found", "OK")
-	c.ask("SUNION set other")
+	c.Want("XADD stream 1-1 f v", "1-1")
+	second.Want("SELECT 1", "OK")
+	second.Want("SET text second", "OK")
+	w.elsewhere(c, "text").Want("SET text outdated", "OK")
+	w.elsewhere(c, "lost").Want("SET lost found", "OK")
+	c.Ask("SUNION set other")
 	w.awaitReport("shop", "SUNION")
-	listener.want("SUBSCRIBE news", "[subscribe news 1]")
-	waiter.send("BLPOP jobs 0")
+	listener.Want("SUBSCRIBE news", "[subscribe news 1]")
+	waiter.Say("BLPOP jobs 0")
 	cs := w.startClients()
 
 	w.imports("--dry-run", 0, "SUNION: 1 times", `"lost": on server`, "1 keys are on several servers")
@@ -87,30 +88,30 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	w.imports("--yes --strays take", 0, "The cluster has all keys")
 	cs.awaitProgress()
 	c.wantSamples()
-	c.want("GET lost", "found")
-	second.want("GET text", "second")
-	c.await("INFO proxy", "move:keys=cluster,step=moved")
+	c.Want("GET lost", "found")
+	second.Want("GET text", "second")
+	c.Await("INFO proxy", "move:keys=cluster,step=moved")
 	for _, s := range w.old {
-		w.connect(s.Sock()).want("GET text", "-MASTERDOWN")
-		w.connect(s.Sock()).want("SET text 1", "-READONLY")
+		w.connect(s.Sock()).Want("GET text", "-MASTERDOWN")
+		w.connect(s.Sock()).Want("SET text 1", "-READONLY")
 	}
-	c.want("RPUSH jobs one", "1")
-	if got := waiter.next(); got != "[jobs one]" {
+	c.Want("RPUSH jobs one", "1")
+	if got := waiter.Next(); got != "[jobs one]" {
 		t.Errorf("the client that has waited during the move gets %s", got)
 	}
-	wait.For(t, "the subscription goes on", func() bool { return c.ask("PUBLISH news hello") != "" && listener.Arrived() })
+	wait.For(t, "the subscription goes on", func() bool { return c.Ask("PUBLISH news hello") != "" && listener.Arrived() })
 	w.imports("", 0, "moved to the cluster already")
 
-	c.want("DEL lost", "1")
-	c.want("SET fresh 1", "OK")
+	c.Want("DEL lost", "1")
+	c.Want("SET fresh 1", "OK")
 	w.imports("--back", 1, "Empty the 2 old servers")
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	cs.awaitProgress()
 	c.wantSamples()
-	c.want("MGET lost fresh", "[nil 1]")
-	c.want("XLEN stream", "1")
-	second.want("GET text", "second")
-	w.connect(c.ask("PROXY WHERE fresh")).want("GET fresh", "1")
+	c.Want("MGET lost fresh", "[nil 1]")
+	c.Want("XLEN stream", "1")
+	second.Want("GET text", "second")
+	w.connect(c.Ask("PROXY WHERE fresh")).Want("GET fresh", "1")
 
 	w.imports("--yes", 1, "Empty it first")
 	for _, n := range w.cluster.Masters {
@@ -159,21 +160,21 @@ func TestProxiesGiveUpForAnImportThatIsKilled(t *testing.T) {
 	w.trap.set("slave-serve-stale-data", "no")
 	p := w.startImport()
 	w.trap.await(t, p)
-	old.await("GET key", "MASTERDOWN")
+	old.Await("GET key", "MASTERDOWN")
 	w.signal(p, syscall.SIGKILL)
 	w.trap.release()
 	w.shortenHold("shop")
 	cs.awaitProgress()
 	old = w.connect(w.old[0].Sock())
-	old.await("CONFIG GET min-replicas-to-write", " 0]")
-	old.want("CONFIG GET min-replicas-max-lag", "[min-replicas-max-lag 7]")
+	old.Await("CONFIG GET min-replicas-to-write", " 0]")
+	old.Want("CONFIG GET min-replicas-max-lag", "[min-replicas-max-lag 7]")
 
 	w.imports("", 1, "--resume")
 	w.imports("--resume", 0, "The cluster has all keys")
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	old = w.connect(w.old[0].Sock())
-	old.want("SELECT 3", "OK")
-	old.want("EXISTS "+counter(0), "1")
+	old.Want("SELECT 3", "OK")
+	old.Want("EXISTS "+counter(0), "1")
 	for _, n := range w.cluster.Masters {
 		n.Must("FLUSHALL")
 	}
@@ -240,15 +241,15 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	w.from = []string{"--from-pool", w.write("shop.yml", text)}
 	w.startProxy(sock, w.from[1])
 	c := w.connect(sock)
-	c.want("AUTH old", "OK")
+	c.Want("AUTH old", "OK")
 	c.writeSamples()
 	w.imports("", 0, "The cluster has all keys")
 	c.wantSamples()
-	c.await("INFO proxy", "pool_kind:cluster")
-	c.want("FLUSHALL", "OK")
+	c.Await("INFO proxy", "pool_kind:cluster")
+	c.Want("FLUSHALL", "OK")
 	w.awaitReport("shop", `"in_cluster":true`)
 	c.writeSamples()
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	c.wantSamples()
-	c.await("INFO proxy", "pool_kind:sentinels")
+	c.Await("INFO proxy", "pool_kind:sentinels")
 }

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"kvorum/internal/child"
-	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
+	"kvorum/test/talk"
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -207,10 +207,7 @@ func (w *world) imports(options string, status int, texts ...string) {
 }
 
 // client is a connection whose replies are read as text.
-type client struct {
-	*peer.Conn
-	t *testing.T
-}
+type client struct{ talk.Client }
 
 func (w *world) connect(sock string) client {
 	w.t.Helper()
@@ -219,71 +216,7 @@ func (w *world) connect(sock string) client {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(c.Close)
-	return client{c, w.t}
-}
-
-// flat returns a reply in one line: the texts of all its elements, with nil for null.
-func flat(v resp.Value) string {
-	switch {
-	case v.Null:
-		return "nil"
-	case v.Type == ':':
-		return fmt.Sprint(v.Int)
-	case v.Type == '-':
-		return "-" + string(v.Str)
-	case !strings.ContainsRune("*~%>", rune(v.Type)):
-		return string(v.Str)
-	}
-	var all []string
-	for _, e := range v.Elems {
-		all = append(all, flat(e))
-	}
-	return "[" + strings.Join(all, " ") + "]"
-}
-
-func (c client) send(line string) {
-	c.t.Helper()
-	if err := c.Send(resp.AppendCommandStrings(nil, strings.Fields(line)...)); err != nil {
-		c.t.Fatalf("%s: %v", line, err)
-	}
-}
-
-func (c client) next() string {
-	c.t.Helper()
-	raw, err := c.Reply()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	v, _ := peer.Parse(raw) // Reply has checked it
-	return flat(v)
-}
-
-func (c client) ask(line string) string {
-	c.t.Helper()
-	c.send(line)
-	return c.next()
-}
-
-// want fails the test unless the reply to a request is a text; an error has only to begin with it.
-func (c client) want(line, want string) {
-	c.t.Helper()
-	if got := c.ask(line); got != want && (want == "" || want[0] != '-' || !strings.HasPrefix(got, want)) {
-		c.t.Fatalf("%s: have %.300q, want %q", line, got, want)
-	}
-}
-
-// await waits until the reply to a request contains a text.
-func (c client) await(line, text string) {
-	c.t.Helper()
-	got := ""
-	wait.For(c.t, line+" says "+text, func() bool { got = c.ask(line); return strings.Contains(got, text) }, func() { c.t.Log(got) })
-}
-
-// awaitIs waits until the reply to a request is a text.
-func (c client) awaitIs(line, want string) {
-	c.t.Helper()
-	got := ""
-	wait.For(c.t, line+" is "+want, func() bool { got = c.ask(line); return got == want }, func() { c.t.Log(got) })
+	return client{talk.Client{Conn: c, T: w.t}}
 }
 
 // trap holds the import up when it has sent a certain request to an old server: no reply reaches it until the trap is released.

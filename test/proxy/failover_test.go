@@ -15,6 +15,7 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
+	"kvorum/test/talk"
 )
 
 // counters are clients that count up keys of their own in pipelines, transactions and scripts, and read them in between.
@@ -82,7 +83,7 @@ func (cs *counters) round(c *peer.Conn, client int, values []int64) bool {
 			raw, err = c.Reply()
 		}
 		if v, _ := peer.Parse(raw); string(raw) != "+OK\r\n" && string(raw) != "+QUEUED\r\n" {
-			replies = append(replies, strings.Trim(flat(v), "[]"))
+			replies = append(replies, strings.Trim(talk.Flat(v), "[]"))
 		}
 	}
 	if err != nil {
@@ -117,34 +118,34 @@ type bystanders struct {
 func startBystanders(t *testing.T, d *deployment, failing, staying int) *bystanders {
 	b := &bystanders{c: d.client(t), subscriber: d.client(t), waiter: d.client(t), watcher: d.client(t), cache: d.client(t)}
 	b.lost, b.kept = b.c.keyAt("key", failing), b.c.keyAt("key", staying)
-	b.subscriber.want("SUBSCRIBE "+b.lost, "[subscribe "+b.lost+" 1]")
-	b.waiter.send("BLPOP {" + b.lost + "}l {" + b.kept + "}l 0")
+	b.subscriber.Want("SUBSCRIBE "+b.lost, "[subscribe "+b.lost+" 1]")
+	b.waiter.Say("BLPOP {" + b.lost + "}l {" + b.kept + "}l 0")
 	b.c.awaitWaiting(1)
-	b.watcher.want("WATCH "+b.lost, "OK")
-	b.cache.ask("HELLO 3")
-	b.cache.want("CLIENT TRACKING on", "OK")
-	b.c.want("SET "+b.lost+" before", "OK")
-	b.c.want("WAIT 1 0", "1")
-	b.c.want("SET {"+b.lost+"}unsafe 1", "OK")
+	b.watcher.Want("WATCH "+b.lost, "OK")
+	b.cache.Ask("HELLO 3")
+	b.cache.Want("CLIENT TRACKING on", "OK")
+	b.c.Want("SET "+b.lost+" before", "OK")
+	b.c.Want("WAIT 1 0", "1")
+	b.c.Want("SET {"+b.lost+"}unsafe 1", "OK")
 	return b
 }
 
 // check is called after the failover.
 func (b *bystanders) check() {
-	b.c.t.Helper()
-	b.c.want("WAIT 0 0", "0") // the new master may lack the write
-	b.c.want("GET "+b.lost, "before")
-	b.c.awaitIs("PUBLISH "+b.lost+" hello", "1")
-	b.subscriber.wantNext("[message " + b.lost + " hello]")
-	b.c.want("RPUSH {"+b.lost+"}l a", "1")
+	b.c.T.Helper()
+	b.c.Want("WAIT 0 0", "0") // the new master may lack the write
+	b.c.Want("GET "+b.lost, "before")
+	b.c.AwaitIs("PUBLISH "+b.lost+" hello", "1")
+	b.subscriber.WantNext("[message " + b.lost + " hello]")
+	b.c.Want("RPUSH {"+b.lost+"}l a", "1")
 	// The waiting client looks at its lists now and then, and may have done so when the master failed.
-	if got := b.waiter.next(); got != "[{"+b.lost+"}l a]" && !strings.Contains(got, "may have been executed") {
-		b.c.t.Errorf("BLPOP: %s", got)
+	if got := b.waiter.Next(); got != "[{"+b.lost+"}l a]" && !strings.Contains(got, "may have been executed") {
+		b.c.T.Errorf("BLPOP: %s", got)
 	}
-	b.watcher.want("MULTI", "OK")
-	b.watcher.want("SET "+b.lost+" wrong", "QUEUED")
-	b.watcher.want("EXEC", "nil")
-	b.cache.wantNext("[invalidate nil]")
+	b.watcher.Want("MULTI", "OK")
+	b.watcher.Want("SET "+b.lost+" wrong", "QUEUED")
+	b.watcher.Want("EXEC", "nil")
+	b.cache.WantNext("[invalidate nil]")
 }
 
 // A master under Sentinels is killed. Clients of the proxy get no error but for writes that were on their way.
@@ -177,10 +178,10 @@ func TestClusterChanges(t *testing.T) {
 	for i := range 300 {
 		keys = append(keys, fmt.Sprint("stays", i))
 	}
-	reader.want("MSET "+strings.Join(keys, " v ")+" v", "OK")
+	reader.Want("MSET "+strings.Join(keys, " v ")+" v", "OK")
 	shardChannel := reader.keyAt("channel", c.Masters[0].Port)
 	subscriber := d.client(t)
-	subscriber.ask("SSUBSCRIBE " + shardChannel)
+	subscriber.Ask("SSUBSCRIBE " + shardChannel)
 	cs := startCounters(t, d, false)
 
 	move := func(from, to *cluster.Node, slots int) {
@@ -206,8 +207,8 @@ func TestClusterChanges(t *testing.T) {
 		t.Errorf("SCAN has missed %v", missed)
 	}
 	moveSlotOf(t, c, shardChannel, func() {})
-	reader.awaitIs("SPUBLISH "+shardChannel+" hello", "1")
-	subscriber.wantNext("[smessage " + shardChannel + " hello]")
+	reader.AwaitIs("SPUBLISH "+shardChannel+" hello", "1")
+	subscriber.WantNext("[smessage " + shardChannel + " hello]")
 	if n := cs.unsure.Load(); n > 0 {
 		t.Errorf("%d writes got an error while slots moved", n)
 	}
@@ -221,9 +222,9 @@ func TestClusterChanges(t *testing.T) {
 	if err := c.Masters[0].Kill(); err != nil {
 		t.Fatal(err)
 	}
-	reader.send("GET " + b.lost)
+	reader.Say("GET " + b.lost)
 	c.Replicas[0].Must("CLUSTER", "FAILOVER", "TAKEOVER")
-	reader.wantNext("before")
+	reader.WantNext("before")
 	b.check()
 }
 
@@ -253,23 +254,23 @@ func TestMasterThatStaysAway(t *testing.T) {
 	c := cluster.Start(t, "kkk", "", "--cluster-node-timeout", "600000")
 	d := behindCluster(t, c, "timeout: 1000")
 	first := d.client(t)
-	first.awaitIs("EXISTS a b c d e f", "0")
+	first.AwaitIs("EXISTS a b c d e f", "0")
 	lost, kept := first.keyAt("key", c.Masters[1].Port), first.keyAt("key", c.Masters[0].Port)
-	first.awaitIs("SET "+lost+" 0", "OK")
+	first.AwaitIs("SET "+lost+" 0", "OK")
 	if err := c.Masters[1].Pause(); err != nil {
 		t.Fatal(err)
 	}
-	first.want("GET "+lost, "-ERR ")
+	first.Want("GET "+lost, "-ERR ")
 	// If each of these requests waited for the timeout, the test would not end in time.
 	const requests = 2000
 	for range requests {
-		first.want("INCR "+lost, "-ERR no connection to server")
+		first.Want("INCR "+lost, "-ERR no connection to server")
 	}
-	first.awaitIs("SET "+kept+" 1", "OK")
+	first.AwaitIs("SET "+kept+" 1", "OK")
 	if err := c.Masters[1].Resume(); err != nil {
 		t.Fatal(err)
 	}
-	first.awaitIs("GET "+lost, "0")
+	first.AwaitIs("GET "+lost, "0")
 }
 
 // Replicas answer reads if the operator wants that, and the master does again when they are gone.
@@ -280,13 +281,13 @@ func TestReadsFromReplicas(t *testing.T) {
 	for i, replica := range c.Replicas {
 		reader, other := d.client(t), d.client(t)
 		key := reader.keyAt("key", c.Masters[i].Port)
-		reader.send("SET " + key + " new")
-		reader.send("STRLEN " + key)
-		reader.wantNext("OK")
-		reader.next()
-		reader.want("WAIT 1 0", "1")
+		reader.Say("SET " + key + " new")
+		reader.Say("STRLEN " + key)
+		reader.WantNext("OK")
+		reader.Next()
+		reader.Want("WAIT 1 0", "1")
 		wait.For(t, "the replica answers", func() bool {
-			reader.want("GET "+key, "new")
+			reader.Want("GET "+key, "new")
 			return strings.Contains(replica.Ask("INFO", "commandstats"), "cmdstat_get:")
 		})
 		if err := replica.Pause(); err != nil {
@@ -295,7 +296,7 @@ func TestReadsFromReplicas(t *testing.T) {
 		if err := reader.Send(slices.Concat(request("GET", key), request("SET", key, "later"), request("SET", key, "new"))); err != nil {
 			t.Fatal(err)
 		}
-		other.want("PING", "PONG")
+		other.Want("PING", "PONG")
 		if sets := c.Masters[i].Ask("INFO", "commandstats"); !strings.Contains(sets, "cmdstat_set:calls=2,") { // one is that of WAIT
 			t.Errorf("a write has overtaken a read that waits at a replica:\n%s", sets)
 		}
@@ -303,8 +304,8 @@ func TestReadsFromReplicas(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, want := range []string{"new", "OK", "OK"} {
-			reader.wantNext(want)
+			reader.WantNext(want)
 		}
-		reader.want("GET "+key, "new")
+		reader.Want("GET "+key, "new")
 	}
 }

@@ -80,24 +80,24 @@ func TestHangingServer(t *testing.T) {
 	sock, _ := start(t, pool{all, []string{"timeout: 100"}})
 	c := connect(t, sock)
 	// On a busy machine any request may take longer than the timeout, so only reads are sent to servers that work.
-	through := client{c, t}
+	through := clientOn(t, c)
 	slow, fast := through.apart("key")
-	if through.ask("PROXY WHERE "+slow) != all[0].Sock() {
+	if through.Ask("PROXY WHERE "+slow) != all[0].Sock() {
 		slow, fast = fast, slow
 	}
 	expect(t, connect(t, all[0].Sock()), "SET "+slow+" x", "+OK")
 	expect(t, connect(t, all[1].Sock()), "SET "+fast+" x", "+OK")
-	through.awaitIs("GET "+slow, "x")
+	through.AwaitIs("GET "+slow, "x")
 	if err := all[0].Pause(); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, c, "APPEND "+slow+" y", "did not answer, the command may have been executed: no reply within 100ms")
-	through.awaitIs("GET "+fast, "x")
+	through.AwaitIs("GET "+fast, "x")
 	if err := all[0].Resume(); err != nil {
 		t.Fatal(err)
 	}
-	through.awaitIs("GET "+slow, "xy")
-	through.awaitIs("STRLEN "+slow, "2")
+	through.AwaitIs("GET "+slow, "xy")
+	through.AwaitIs("STRLEN "+slow, "2")
 }
 
 // Servers cut their connections all the time. Every reply is that of its own request, or an error.

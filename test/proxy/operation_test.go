@@ -85,7 +85,7 @@ func TestReload(t *testing.T) {
 	all := servers(t, 3)
 	r := startChangeable(t, all[:2])
 	c, subscriber, waiter := r.client(t), r.client(t), r.client(t)
-	subscriber.want("SUBSCRIBE news", "[subscribe news 1]")
+	subscriber.Want("SUBSCRIBE news", "[subscribe news 1]")
 	second := filepath.Join(shortDir(t), "second")
 	three, two := poolText("main", r.sock, all), poolText("second", second, all[:1], "redis_db: 5")
 
@@ -95,27 +95,27 @@ func TestReload(t *testing.T) {
 		t.Errorf("--instead-of says %q, error %v", out, err)
 	}
 	r.reload(three+"  timeout: soon\n", "The pools stay as they are: configuration file")
-	c.await("INFO proxy", "shards:2\r\n")
+	c.Await("INFO proxy", "shards:2\r\n")
 	r.reload(three+two, reloaded)
-	c.await("INFO proxy", "shards:3\r\n")
-	direct := client{connect(t, all[2].Sock()), t}
-	direct.awaitIs("PUBLISH news hello", "1")
-	subscriber.wantNext("[message news hello]")
+	c.Await("INFO proxy", "shards:3\r\n")
+	direct := clientOn(t, connect(t, all[2].Sock()))
+	direct.AwaitIs("PUBLISH news hello", "1")
+	subscriber.WantNext("[message news hello]")
 
-	guest := client{connect(t, second), t}
-	guest.want("SET k 5", "OK")
-	c.want("SET k 0", "OK")
-	guest.want("SELECT 1", "-ERR DB index is out of range")
-	guest.want("FLUSHALL", "OK")
-	c.want("GET k", "0")
-	waiter.send("BLPOP l 0")
+	guest := clientOn(t, connect(t, second))
+	guest.Want("SET k 5", "OK")
+	c.Want("SET k 0", "OK")
+	guest.Want("SELECT 1", "-ERR DB index is out of range")
+	guest.Want("FLUSHALL", "OK")
+	c.Want("GET k", "0")
+	waiter.Say("BLPOP l 0")
 	c.awaitWaiting(1)
 	r.reload(three, reloaded)
 	if _, err := guest.Reply(); err == nil {
 		t.Error("the client of a pool that has ended is still connected")
 	}
-	c.want("RPUSH l a", "1")
-	waiter.wantNext("[l a]")
+	c.Want("RPUSH l a", "1")
+	waiter.WantNext("[l a]")
 }
 
 // The users of an ACL file have their rights and limits, and lose them when the file is read again.
@@ -126,43 +126,43 @@ func TestUsersOfAFile(t *testing.T) {
 	write(t, file, users+"user shop on >secret ~shop:* &news +@read +@write +@transaction +subscribe +acl|whoami\n")
 	lines := []string{"aclfile: " + file, "user_limits:", " - shop clients=2 request_bytes=200", " - slow requests_per_second=100"}
 	r := startChangeable(t, all, lines...)
-	login := func(line string) client { c := r.client(t); c.want(line, "OK"); return c }
+	login := func(line string) client { c := r.client(t); c.Want(line, "OK"); return c }
 	stranger := r.client(t)
-	stranger.want("GET shop:1", "-NOAUTH")
-	stranger.want("AUTH shop wrong", "-WRONGPASS")
+	stranger.Want("GET shop:1", "-NOAUTH")
+	stranger.Want("AUTH shop wrong", "-WRONGPASS")
 	shop := login("AUTH shop secret")
-	shop.want("ACL WHOAMI", "shop")
-	shop.want("MSET shop:1 a shop:2 b", "OK")
-	shop.want("MGET shop:1 bank:1", "-NOPERM No permissions to access a key")
-	shop.want("CLIENT LIST", "-NOPERM User shop has no permissions to run the 'client|list' command")
-	shop.want("PROXY HOTKEYS", "-NOPERM")
-	shop.want("SUBSCRIBE other", "-NOPERM No permissions to access a channel")
-	shop.want("SET shop:1 "+strings.Repeat("x", 200), "-ERR the request has 233 bytes, and user shop may send 200 at most")
-	shop.want("MULTI", "OK")
-	shop.want("DEL bank:1", "-NOPERM")
-	shop.want("EXEC", "-EXECABORT")
-	login("AUTH shop secret").want("GET shop:1", "a")
-	login("AUTH shop secret").want("GET shop:1", "-ERR max number of clients reached for user shop")
+	shop.Want("ACL WHOAMI", "shop")
+	shop.Want("MSET shop:1 a shop:2 b", "OK")
+	shop.Want("MGET shop:1 bank:1", "-NOPERM No permissions to access a key")
+	shop.Want("CLIENT LIST", "-NOPERM User shop has no permissions to run the 'client|list' command")
+	shop.Want("PROXY HOTKEYS", "-NOPERM")
+	shop.Want("SUBSCRIBE other", "-NOPERM No permissions to access a channel")
+	shop.Want("SET shop:1 "+strings.Repeat("x", 200), "-ERR the request has 233 bytes, and user shop may send 200 at most")
+	shop.Want("MULTI", "OK")
+	shop.Want("DEL bank:1", "-NOPERM")
+	shop.Want("EXEC", "-EXECABORT")
+	login("AUTH shop secret").Want("GET shop:1", "a")
+	login("AUTH shop secret").Want("GET shop:1", "-ERR max number of clients reached for user shop")
 
 	slow, begun := login("AUTH slow s"), time.Now()
 	for range 40 {
-		slow.send("PING")
+		slow.Say("PING")
 	}
 	for range 40 {
-		slow.wantNext("PONG")
+		slow.WantNext("PONG")
 	}
 	if took := time.Since(begun); took < 250*time.Millisecond {
 		t.Errorf("40 requests of a user with 100 per second took %v", took)
 	}
 
 	admin := login("AUTH admin a")
-	admin.want("ACL USERS", "[admin default shop slow]")
+	admin.Want("ACL USERS", "[admin default shop slow]")
 	write(t, file, users)
 	r.reload(poolText("main", r.sock, all, lines...), reloaded)
 	if _, err := shop.Reply(); err == nil {
 		t.Error("the client of a user that is gone is still connected")
 	}
-	admin.want("GET shop:2", "b")
+	admin.Want("GET shop:2", "b")
 }
 
 // With client_auth: servers, the servers decide what a client may do, also in scripts and in what the proxy answers.
@@ -170,31 +170,31 @@ func TestUsersOfTheServers(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
 	for _, s := range all {
-		direct := client{connect(t, s.Sock()), t}
-		direct.want("ACL SETUSER proxy on >p ~* &* +@all", "OK")
-		direct.want("ACL SETUSER shop on >secret ~shop:* &news +@all -@admin", "OK")
-		direct.want("ACL SETUSER default resetpass >d", "OK")
+		direct := clientOn(t, connect(t, s.Sock()))
+		direct.Want("ACL SETUSER proxy on >p ~* &* +@all", "OK")
+		direct.Want("ACL SETUSER shop on >secret ~shop:* &news +@all -@admin", "OK")
+		direct.Want("ACL SETUSER default resetpass >d", "OK")
 		t.Cleanup(func() { direct.Do("ACL", "SETUSER", "default", "nopass") })
 	}
 	sock, _ := start(t, pool{all, []string{"client_auth: servers", "redis_user: proxy", "redis_auth: p", patient}})
-	c, other := client{connect(t, sock), t}, client{connect(t, sock), t}
-	c.want("PING", "-NOAUTH")
-	c.want("AUTH p", "-WRONGPASS")
-	c.want("AUTH shop wrong", "-WRONGPASS")
-	c.want("SUBSCRIBE news", "-NOAUTH")
-	c.want("AUTH shop secret", "OK")
-	other.want("AUTH d", "OK")
-	other.want("MSET shop:1 a bank:1 b", "OK")
-	c.want("GET shop:1", "a")
-	c.want("GET bank:1", "-NOPERM")
-	c.want("EVAL return(redis.call('GET','bank:1')) 0", "-ERR The user executing the script can't access")
-	c.want("CLIENT KILL TYPE normal", "-NOPERM")
-	c.want("SLOWLOG GET", "-NOPERM")
-	c.want("SUBSCRIBE secrets", "-NOPERM")
-	c.want("SUBSCRIBE news", "[subscribe news 1]")
-	c.want("RESET", "RESET")
-	c.want("GET shop:1", "-NOAUTH")
-	other.want("GET bank:1", "b")
+	c, other := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
+	c.Want("PING", "-NOAUTH")
+	c.Want("AUTH p", "-WRONGPASS")
+	c.Want("AUTH shop wrong", "-WRONGPASS")
+	c.Want("SUBSCRIBE news", "-NOAUTH")
+	c.Want("AUTH shop secret", "OK")
+	other.Want("AUTH d", "OK")
+	other.Want("MSET shop:1 a bank:1 b", "OK")
+	c.Want("GET shop:1", "a")
+	c.Want("GET bank:1", "-NOPERM")
+	c.Want("EVAL return(redis.call('GET','bank:1')) 0", "-ERR The user executing the script can't access")
+	c.Want("CLIENT KILL TYPE normal", "-NOPERM")
+	c.Want("SLOWLOG GET", "-NOPERM")
+	c.Want("SUBSCRIBE secrets", "-NOPERM")
+	c.Want("SUBSCRIBE news", "[subscribe news 1]")
+	c.Want("RESET", "RESET")
+	c.Want("GET shop:1", "-NOAUTH")
+	other.Want("GET bank:1", "b")
 }
 
 // Connections are encrypted on both sides, and each side checks the other's certificate.
@@ -267,10 +267,10 @@ func TestProxyProtocol(t *testing.T) {
 		"":                               "does not begin with a header of the PROXY protocol",
 	} {
 		for _, cut := range []int{0, min(3, len(header)), len(header) / 2} {
-			c := client{connect(t, sock), t}
+			c := clientOn(t, connect(t, sock))
 			c.Send([]byte(header[:cut]))
 			c.Send(append([]byte(header[cut:]), request("CLIENT", "INFO")...))
-			if got := c.next(); !strings.Contains(got, want) {
+			if got := c.Next(); !strings.Contains(got, want) {
 				t.Errorf("%q: have %q, want %q", header, got, want)
 			}
 		}
@@ -281,12 +281,12 @@ func TestProxyProtocol(t *testing.T) {
 func TestWhatOperatorsSee(t *testing.T) {
 	t.Parallel()
 	sock, _ := start(t, pool{servers(t, 2), []string{"slowlog_log_slower_than: 200000", "slowlog_max_len: 2", patient}})
-	c := client{connect(t, sock), t}
+	c := clientOn(t, connect(t, sock))
 	const script = "local t=redis.call('TIME') repeat local n=redis.call('TIME') until (n[1]-t[1])*1e6+n[2]-t[2]>250000"
 	if _, err := c.Must("EVAL", script, "1", "k"); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.ask("SLOWLOG GET 1"); !strings.Contains(got, "[EVAL local t=") {
+	if got := c.Ask("SLOWLOG GET 1"); !strings.Contains(got, "[EVAL local t=") {
 		t.Errorf("SLOWLOG GET: %s", got)
 	}
 	entry, err := c.Must("PROXY", "SLOWLOG", "-1")
@@ -309,21 +309,21 @@ func TestWhatOperatorsSee(t *testing.T) {
 	}
 	go c.Send(out.Bytes())
 	for range requests {
-		c.wantNext("nil")
+		c.WantNext("nil")
 	}
-	if got := c.ask("PROXY HOTKEYS 1"); !strings.HasPrefix(got, "[[key hot requests ") {
+	if got := c.Ask("PROXY HOTKEYS 1"); !strings.HasPrefix(got, "[[key hot requests ") {
 		t.Errorf("PROXY HOTKEYS: %s", got)
 	}
-	if got := c.ask("LATENCY HISTOGRAM get"); !strings.HasPrefix(got, fmt.Sprint("[get [calls ", requests, " histogram_usec [")) {
+	if got := c.Ask("LATENCY HISTOGRAM get"); !strings.HasPrefix(got, fmt.Sprint("[get [calls ", requests, " histogram_usec [")) {
 		t.Errorf("LATENCY HISTOGRAM: %s", got)
 	}
-	if got := c.ask("PROXY LATENCY"); strings.Count(got, "command get calls") != 2 {
+	if got := c.Ask("PROXY LATENCY"); strings.Count(got, "command get calls") != 2 {
 		t.Errorf("PROXY LATENCY: %s", got)
 	}
-	c.want("SET written "+strings.Repeat("x", 100_000), "OK")
-	c.want("SETRANGE read 199999 x", "200000")
-	c.ask("GET read")
-	c.want("PROXY BIGKEYS", "[[key read bytes 200011 command get] [key written bytes 100037 command set]]")
+	c.Want("SET written "+strings.Repeat("x", 100_000), "OK")
+	c.Want("SETRANGE read 199999 x", "200000")
+	c.Ask("GET read")
+	c.Want("PROXY BIGKEYS", "[[key read bytes 200011 command get] [key written bytes 100037 command set]]")
 }
 
 // Commands that only the servers know go to the server of their keys, as COMMAND says.
@@ -335,22 +335,22 @@ func TestCommandsThatKvorumLacks(t *testing.T) {
 			"--rename-command", "brpop", "x.wait", "--rename-command", "bgsave", "x.save"))
 	}
 	sock, _ := start(t, pool{all, []string{"keys_apart: refuse", "hash: murmur", patient}})
-	c, waiter := client{connect(t, sock), t}, client{connect(t, sock), t}
+	c, waiter := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
 	one, other := c.apart("k")
 	for _, key := range []string{one, other} {
-		c.want("X.Add "+key+" abc", "3")
-		c.want("GETDEL "+key, "abc")
-		c.want("ZADD "+key+" 1 m", "1")
-		c.want("X.UNION 1 "+key, "[m]")
+		c.Want("X.Add "+key+" abc", "3")
+		c.Want("GETDEL "+key, "abc")
+		c.Want("ZADD "+key+" 1 m", "1")
+		c.Want("X.UNION 1 "+key, "[m]")
 	}
-	c.want("X.UNION 2 "+one+" "+other, "-CROSSSLOT")
-	waiter.send("X.WAIT l 0")
+	c.Want("X.UNION 2 "+one+" "+other, "-CROSSSLOT")
+	waiter.Say("X.WAIT l 0")
 	c.awaitWaiting(1)
-	c.want("RPUSH l a", "1")
-	waiter.wantNext("[l a]")
-	c.want("X.SAVE", "-ERR the proxy does not pass X.SAVE on")
-	c.want("X.NONE k", "-ERR unknown command 'X.NONE'")
-	c.want("PING", "PONG")
+	c.Want("RPUSH l a", "1")
+	waiter.WantNext("[l a]")
+	c.Want("X.SAVE", "-ERR the proxy does not pass X.SAVE on")
+	c.Want("X.NONE k", "-ERR unknown command 'X.NONE'")
+	c.Want("PING", "PONG")
 }
 
 // Replies that a client does not read wait in a file, and arrive whole and in order, also if the client has ended its stream.
@@ -359,7 +359,7 @@ func TestRepliesWaitInAFile(t *testing.T) {
 	r := startChangeable(t, servers(t, 2))
 	c := r.client(t)
 	const size = 40 << 20
-	c.want(fmt.Sprint("SETRANGE long ", size-3, " end"), fmt.Sprint(size))
+	c.Want(fmt.Sprint("SETRANGE long ", size-3, " end"), fmt.Sprint(size))
 	slow, err := net.Dial("unix", r.sock)
 	if err != nil {
 		t.Fatal(err)
@@ -378,7 +378,7 @@ func TestRepliesWaitInAFile(t *testing.T) {
 		return sizes
 	}
 	wait.For(t, "most of the reply is in a file", func() bool { return files() > size-8<<20 })
-	c.want("PING", "PONG")
+	c.Want("PING", "PONG")
 	var got bytes.Buffer
 	slow.SetDeadline(time.Now().Add(patience))
 	if _, err := got.ReadFrom(slow); err != nil {
