@@ -35,11 +35,11 @@ type branch struct {
 	hot      hotKeys
 	big      []bigKey
 
-	retired      map[string]*hist.Histogram // by command: the latencies of the peers that were forgotten
-	counts       stats.Pool
-	errorReplies int64 // errors that servers have replied
-	former       peer  // has the counters of the servers that the branch has forgotten
-	ended        bool  // the file does not have the pool any more
+	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
+	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
+	counts        stats.Pool
+	errorReplies  int64 // errors that servers have replied
+	ended         bool  // the file does not have the pool any more
 }
 
 func newBranch(lp *loop, pool *Pool, l *layout) *branch {
@@ -177,8 +177,8 @@ func (b *branch) closeUnused() {
 			}
 		}
 		if !p.inLayout && len(p.open) == 0 {
-			p.addLatencies(b.retired)
-			b.former.absorb(p)
+			p.eachLatency(func(command string, h *hist.Histogram) { merge(b.retired, command, h) })
+			b.retiredFaults += p.counts.Errors + p.counts.Timeouts
 			delete(b.peers, s)
 		}
 		if len(p.open) > 0 {

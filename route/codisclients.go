@@ -226,7 +226,7 @@ type Usage struct {
 	Clients, ClientsEver int64
 	Failures             int64 // requests that no server has got, and connections to servers that have failed
 	ErrorReplies         int64
-	Commands             map[string]CommandUsage // by the names of commands, in capitals; only those that servers have executed
+	Commands             map[string]CommandUsage // commands that servers have executed, by their names in capitals
 }
 
 // CommandUsage is how often a command was executed, and for how many microseconds in all.
@@ -246,36 +246,13 @@ func (p *Proxy) Usage() Usage {
 func (b *branch) addUsage(u *Usage) {
 	u.Clients += b.counts.ClientConnections
 	u.ClientsEver += b.counts.ClientConnections + b.counts.ClientEOFs
-	u.Failures += b.counts.ForwardErrors
+	u.Failures += b.counts.ForwardErrors + b.retiredFaults
 	u.ErrorReplies += b.errorReplies
-	add := func(p *peer) {
-		u.Failures += p.counts.Errors + p.counts.Timeouts
-		for id, h := range p.latency {
-			if h != nil {
-				name := strings.ToUpper(b.loop.names[id])
-				u.Commands[name] = CommandUsage{u.Commands[name].Calls + int64(h.Count()), u.Commands[name].Micros + int64(h.Sum())}
-			}
-		}
-	}
-	add(&b.former)
 	for _, p := range b.peers {
-		add(p)
+		u.Failures += p.counts.Errors + p.counts.Timeouts
 	}
-}
-
-// absorb adds the counters that Usage needs of a server that the branch forgets.
-func (p *peer) absorb(gone *peer) {
-	p.counts.Errors += gone.counts.Errors
-	p.counts.Timeouts += gone.counts.Timeouts
-	for id, h := range gone.latency {
-		if id == len(p.latency) {
-			p.latency = append(p.latency, nil)
-		}
-		if h != nil && p.latency[id] == nil {
-			p.latency[id] = hist.New()
-		}
-		if h != nil {
-			p.latency[id].Merge(h)
-		}
-	}
+	b.eachLatency(func(command string, h *hist.Histogram) {
+		name := strings.ToUpper(command)
+		u.Commands[name] = CommandUsage{u.Commands[name].Calls + int64(h.Count()), u.Commands[name].Micros + int64(h.Sum())}
+	})
 }

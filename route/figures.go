@@ -13,7 +13,7 @@ import (
 // PoolFigures are the figures of a pool, summed over all event loops.
 type PoolFigures struct {
 	Name                          string
-	Clients, Waiting, Subscribers int   // clients now: all; those that wait for keys or replicas; those with subscriptions
+	Clients, Waiting, Subscribers int   // all clients now; clients that wait for keys or replicas; clients with subscriptions
 	ClosedClients                 int64 // connections of clients that have ended
 	ForwardErrors                 int64 // requests that could not be sent to a server
 	Ejects                        int64
@@ -77,7 +77,7 @@ func (b *branch) addFigures(f *PoolFigures) {
 	})
 	f.ClosedClients += b.counts.ClientEOFs
 	f.ForwardErrors += b.counts.ForwardErrors
-	b.addLatencies(f.Latency)
+	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })
 	for s, p := range b.peers {
 		at, ok := slices.BinarySearchFunc(f.Servers, s.address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
 		if ok {
@@ -87,22 +87,21 @@ func (b *branch) addFigures(f *PoolFigures) {
 	}
 }
 
-// addLatencies adds the histograms of the event loop to those of the commands. Servers that the pool has lost are included, so that
-// no count ever falls.
-func (b *branch) addLatencies(byCommand map[string]*hist.Histogram) {
+// eachLatency calls f with each histogram of the event loop. Servers that the pool has lost are included, so that no count ever falls.
+func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
 	for command, h := range b.retired {
-		merge(byCommand, command, h)
+		f(command, h)
 	}
 	for _, p := range b.peers {
-		p.addLatencies(byCommand)
+		p.eachLatency(f)
 	}
 }
 
-// addLatencies adds the histograms of a server to those of the commands.
-func (p *peer) addLatencies(byCommand map[string]*hist.Histogram) {
+// eachLatency calls f with the histogram of each command that a server has executed.
+func (p *peer) eachLatency(f func(command string, h *hist.Histogram)) {
 	for id, h := range p.latency {
 		if h != nil {
-			merge(byCommand, p.branch.loop.names[id], h)
+			f(p.branch.loop.names[id], h)
 		}
 	}
 }
