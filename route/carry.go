@@ -26,7 +26,7 @@ type Carried struct {
 	AgeNs      int64  `json:"age_ns"`
 	IdleNs     int64  `json:"idle_ns"`
 	HeaderDue  bool   `json:"header_due,omitempty"` // the header of the PROXY protocol is still to come
-	Address    string `json:"address,omitempty"`    // as the PROXY protocol has told it
+	Address    string `json:"address,omitempty"`    // the client's address according to the PROXY protocol
 	Name       []byte `json:"name,omitempty"`
 	Lib        []byte `json:"lib,omitempty"`
 	LibVersion []byte `json:"lib_version,omitempty"`

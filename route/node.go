@@ -43,7 +43,7 @@ type NodeSettings struct {
 	Address    string        // address of the node itself, as views name it
 	Source     string        // local address of connections to other nodes; "" for any
 	BulkMax    int64         // bytes of one argument
-	Timeout    time.Duration // as in PoolOptions, and so are the fields below
+	Timeout    time.Duration // Timeout and the fields below mean what they mean in PoolOptions
 	SlowerThan time.Duration
 	SlowlogMax int
 }
@@ -82,7 +82,7 @@ func (n *Node) Configure(set NodeSettings) {
 		})
 	}
 	if pool.setup.options.Access != set.Access {
-		pool.servers = nil // their links are of no use any more
+		pool.servers = nil // the links to the known servers are of no use any more
 	}
 	pool.setup = nodeSetup(&set)
 	pool.change()

@@ -41,7 +41,7 @@ type Pool struct {
 	quotas   quotas
 
 	mu         sync.Mutex // guards the fields below, and the failures of the servers
-	given      *setup     // as the file says
+	given      *setup     // the setup that the file describes
 	setup      *setup     // given, or what follows from it when the keys have moved to a cluster
 	listener   *netloop.Listener
 	view       *view.View            // what the follower has told last; nil before its first word

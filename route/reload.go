@@ -105,7 +105,7 @@ func (pool *Pool) adopt(s *setup) {
 	old, o := pool.setup.options, s.options
 	pool.endFollow()
 	if old.Access != o.Access || old.DB != o.DB || (old.Kind == Cluster) != (o.Kind == Cluster) {
-		pool.servers = nil // their links are of no use any more
+		pool.servers = nil // the links to the known servers are of no use any more
 	}
 	if old.Kind != o.Kind || o.Kind != Cluster && !reflect.DeepEqual(old.Place.Servers, o.Place.Servers) {
 		pool.view = nil

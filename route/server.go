@@ -16,7 +16,7 @@ import (
 
 // serverKey tells the servers of a pool apart.
 type serverKey struct {
-	name    string // as in the file; "" in a cluster
+	name    string // the server's name in the file; "" in a cluster
 	address string // HOST:PORT, or the path of a Unix socket
 }
 

@@ -43,7 +43,7 @@ func (p *parts) divide(l *layout, args [][]byte, step int) {
 // add begins the part of a place and returns the number of parts.
 func (p *parts) add(place int, key []byte) uint16 {
 	if len(p.list) < cap(p.list) {
-		p.list = p.list[:len(p.list)+1] // has the memory of an earlier request
+		p.list = p.list[:len(p.list)+1] // the new part reuses the memory of an earlier request
 	} else {
 		p.list = append(p.list, part{})
 	}

@@ -88,7 +88,7 @@ type frameKind uint8
 const (
 	rawFrame frameKind = iota
 	stringFrame
-	groupFrame // has no content of its own
+	groupFrame // a frame without content of its own
 )
 
 // frames reads staged bytes frame by frame.

@@ -215,7 +215,7 @@ func TestLongStringsTakeManySteps(t *testing.T) {
 	if steps < stepsMin {
 		t.Errorf("%d steps to write it", steps)
 	}
-	packed := w.fin.Finish([]byte{typeString}, appendString(nil, text), how) // as Redis compresses it
+	packed := w.fin.Finish([]byte{typeString}, appendString(nil, text), how) // the text, compressed in the way of Redis
 	if packed = form.appendVersion(packed, rec); len(packed) > size/2 {
 		t.Fatalf("%d bytes, compressed", len(packed))
 	}

@@ -115,7 +115,7 @@ func (s *session) importPool(job *ingest.Job) error {
 		return s.moveBack(job, p, e)
 	case e.InCluster:
 		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
-		_ = os.Remove(job.Journal) // there is one if the import was killed after its decision
+		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
 		return nil
 	}
 	return s.movePool(job, p, e)

@@ -20,10 +20,10 @@ type session struct {
 	telling     sync.Mutex      // held to use the connections of nodes while slots move
 	repair      bool            // check repairs what it finds
 	lost        []*node         // nodes that cannot be reached, as the first node describes them
-	unreachable int             // masters among them
+	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
 	covers      bool            // fix covers slots without a question: the user has accepted its dry run
-	stop        <-chan struct{} // closing it has the effect of Ctrl-C on moving slots; may be nil
+	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil
 	interrupted func() error    // returns an error when somebody has interrupted create or Run; nil outside of them
 }
 

@@ -19,7 +19,7 @@ import (
 type options struct {
 	file       string // configuration
 	log        string // file of the log; "" for standard error
-	level      int64  // as in nutcracker: 0 nothing, 5 what an operator wants to know, 11 everything
+	level      int64  // nutcracker's log level: 0 nothing, 5 what an operator wants to know, 11 everything
 	pidFile    string
 	background bool
 	test       bool   // only check the configuration
@@ -29,7 +29,7 @@ type options struct {
 
 	metricsPort int64 // 0: there is no port for Prometheus
 	metricsAddr string
-	version     string // of the program
+	version     string // version of the program
 
 	codis     member.Addresses // what the command line says to a proxy for Codis
 	codisFile *member.File     // the newest reading of a proxy.toml

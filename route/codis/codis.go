@@ -85,7 +85,7 @@ type Proxy struct {
 	Product    string `json:"product_name"`
 	Pid        int    `json:"pid"`
 	Folder     string `json:"pwd"`
-	System     string `json:"sys"` // begins with OurSystem if the proxy is kvorum's
+	System     string `json:"sys"` // operating system; the text begins with OurSystem if the proxy is kvorum's
 	Hostname   string `json:"hostname"`
 	Datacenter string `json:"datacenter"`
 }

@@ -42,7 +42,7 @@ type Request struct {
 
 // Refusal says what a client gets for a request that no server is to see.
 type Refusal struct {
-	Reply string // as it is sent; empty if the client has said noreply, and would take a reply for that of its next request
+	Reply string // bytes of the error reply; empty after noreply, because the client would mistake them for the reply to its next request
 	Ends  bool   // the connection must end
 }
 

@@ -34,7 +34,7 @@ const (
 type Entry struct {
 	InCluster bool   `json:"in_cluster"` // false: the old servers have the keys
 	Step      Step   `json:"step"`
-	Attempt   string `json:"attempt"` // differs for each attempt of each import
+	Attempt   string `json:"attempt"` // name that differs for each attempt of each import
 	HoldMs    int64  `json:"hold_ms"` // a proxy gives the move up when it has seen Closing for so long
 
 	Databases []int               `json:"databases,omitempty"` // databases of the old servers that move; nil for all
@@ -79,7 +79,7 @@ func parseEntry(text string) (e Entry, err error) {
 
 // Report is what a proxy tells the import.
 type Report struct {
-	Placement string           `json:"placement"`         // the same for all who look for each key on the same old server
+	Placement string           `json:"placement"`         // checksum of where keys lie; equal in all programs that look for each key on the same old server
 	Seen      string           `json:"seen,omitempty"`    // Entry.Attempt of the entry that the proxy follows
 	Seconds   int64            `json:"seconds"`           // for how long the proxy has counted
 	Refused   map[string]int64 `json:"refused,omitempty"` // requests that a cluster would have refused, by command

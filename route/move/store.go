@@ -40,8 +40,8 @@ type Store struct {
 	dial  func(address string) (*client.Conn, error)
 	seeds []string
 	nodes []string     // the nodes that the cluster has named last
-	conn  *client.Conn // to the node that has answered last; nil after an error
-	at    string       // address of that node
+	conn  *client.Conn // connection to the node that has answered last; nil after an error
+	at    string       // address of the node behind conn
 	safe  string       // the newest entry that the replicas are known to have
 }
 

@@ -13,9 +13,9 @@ import (
 
 // Pauses between two looks at the entry.
 const (
-	idleEvery    = time.Second // also the time between two reports
+	idleEvery    = time.Second // pause while no move is under way; also the time between two reports
 	copyingEvery = 20 * time.Millisecond
-	hurriedEvery = 2 * time.Millisecond  // at the step Closing, and the least pause
+	hurriedEvery = 2 * time.Millisecond  // pause at the step Closing; no pause is shorter
 	failedEvery  = 50 * time.Millisecond // the least pause after a look that has failed
 )
 
@@ -25,10 +25,10 @@ const restoreWithin = 3 * time.Second
 
 // Proxy is what a Watcher needs of the pool of a proxy.
 type Proxy struct {
-	Name  string // tells the proxies of a pool apart
+	Name  string // name that tells the proxies of a pool apart
 	Store *Store
 	Log   *logx.Logger
-	Title string // begins each line of the log
+	Title string // prefix of each line of the log
 
 	// Changed gets the first entry and each different one. At the step Closing it returns when the requests under way have their
 	// replies, or have had enough time.
@@ -54,7 +54,7 @@ type Watcher struct {
 	entry    Entry
 	known    bool      // a look has succeeded
 	seenAt   time.Time // when entry was seen first
-	lookedAt time.Time // when the newest look began that has succeeded
+	lookedAt time.Time // start of the newest look that has succeeded
 	toldAt   time.Time // when the newest report was written
 }
 

@@ -69,8 +69,8 @@ type Pool struct {
 
 	MovesTo     []place.Server // some nodes of the cluster that the keys move to; or empty
 	MovesToUser string         // name for MovesToAuth; empty: the user default
-	MovesToAuth string         // password of these nodes; or empty
-	MovesToTLS  bool           // connections to these nodes are encrypted, with the certificates of ServerTLS
+	MovesToAuth string         // password of the nodes in MovesTo; or empty
+	MovesToTLS  bool           // connections to the nodes in MovesTo are encrypted, with the certificates of ServerTLS
 
 	// RefuseApart: a command that needs keys of several servers at one moment gets an error. Otherwise it goes to the
 	// server of its first key. Always true in a cluster.
@@ -109,7 +109,7 @@ type Pool struct {
 
 // Listen is the address of a pool: a TCP port of a host, or a Unix socket.
 type Listen struct {
-	Text string // as it is in the file
+	Text string // the text in the file, unchanged
 	Host string
 	Port int
 	Path string // path of the Unix socket; empty for TCP

@@ -48,7 +48,7 @@ type finder interface {
 type findings struct {
 	ready   bool // groups and slots may be told
 	groups  []group
-	slots   []uint16 // as in View; never changed afterwards
+	slots   []uint16 // table for View.Slots; never changed once it is set
 	problem string   // "" if all is well, or if the first answers are still awaited
 }
 

@@ -30,7 +30,7 @@ type Job struct {
 	Journal   string // path of the journal
 	Resume    bool   // an import with this journal was interrupted, and goes on
 
-	home    func(key []byte) int // not nil: Masters are the old servers of a pool, and this is the index of a key's server
+	home    func(key []byte) int // index in Masters of the old server that gets a key; nil unless a pool moves back
 	inPool  bool                 // the keys of a pool move, to the cluster or back
 	journal *Journal
 	shown   *progress
@@ -230,7 +230,7 @@ func (j *Job) connect() error {
 		if err := src.mayRead(); err != nil {
 			return err
 		}
-		if j.inPool { // its writers are refused instead of paused, and its databases are never merged
+		if j.inPool { // a pool's writers are refused instead of paused, and a pool's databases are never merged
 			continue
 		}
 		if err := p.mayPause(); err != nil {
@@ -322,7 +322,7 @@ func (p *part) forget() error {
 	}
 	for _, k := range p.sinks {
 		if err := k.to.scanAll(func(db int, keys []string) error {
-			if !p.src.every && len(p.src.feeding(db)) == 0 { // this import is about other databases
+			if !p.src.every && len(p.src.feeding(db)) == 0 { // the import leaves this database out
 				return nil
 			}
 			brought := slices.DeleteFunc(keys, func(key string) bool { return !p.covers(key) || !p.journal.hasBrought(name{db, key}) })

@@ -37,7 +37,8 @@ func (p *part) load(data io.Reader, file io.ReaderAt) error {
 	}
 }
 
-// showKeys has the result for each key shown from now on, or not any more. No request may be under way.
+// showKeys makes the sinks show the result of each key on a display; nil turns this off. The sinks read the display without a lock,
+// so call showKeys only before the first request or right after flush.
 func (p *part) showKeys(at *progress) {
 	for _, k := range p.sinks {
 		k.shown = at

@@ -21,14 +21,14 @@ type Pool struct {
 	Name      string
 	Servers   []*Server            // the old masters
 	Home      func(key []byte) int // index of the server on which the proxies look for a key
-	Placement string               // as in move.Report
+	Placement string               // checksum that each proxy must report as move.Report.Placement
 	DB        int                  // the only database that the pool's clients use; 0: they see all
 	Unchanged func() error         // returns an error if the pool has other masters now, or a proxy that cannot follow
 	Nodes     []*Server            // all nodes of the cluster
 	Store     *move.Store
 	Hold      time.Duration // longest time for which requests wait at the end
 
-	entry move.Entry // as it was read or written last
+	entry move.Entry // the entry of the move that was read or written last
 }
 
 // storeMost is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.

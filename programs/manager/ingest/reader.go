@@ -31,7 +31,7 @@ type Server struct {
 
 	Name string                // name of an old server in its pool
 	DB   int                   // the server's database that stands for database 0
-	has  func(key []byte) bool // not nil: only these keys of the server count
+	has  func(key []byte) bool // reports whether a key of the server is copied; nil for all keys
 }
 
 // reader is a connection to a server whose keys are read. It stays open however long nobody uses it.
@@ -42,7 +42,7 @@ type reader struct {
 
 	due  string // command that tells when a key expires; "" if this is not known yet
 	db   int    // selected database
-	base int    // Server.DB
+	base int    // number that the server has for database 0: Server.DB
 	fit  int    // keys whose values can be dumped at once; follows from the newest values
 
 	requests []byte // memory of the newest requests

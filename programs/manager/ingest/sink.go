@@ -34,7 +34,7 @@ type sink struct {
 	byCommands bool // the server may be too old for the payloads, so keys are written by ordinary commands
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent
-	shown      *progress // where the result for each key is shown; nil for nowhere. It changes only while no batch is under way
+	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
 	next       *batch
 	queue      chan *batch
 	free       chan *batch    // batches whose memory can be used again

@@ -36,7 +36,7 @@ type source struct {
 	offset  int64         // how far the stream has been read
 	err     error         // why the stream has ended, or is of no use
 	frozen  bool          // the server is told to change no more, and may end the stream
-	ended   bool          // the stream has ended since
+	ended   bool          // the stream has ended after frozen was set
 }
 
 // openSource connects to a server whose databases dbs are copied. Without any, all are.

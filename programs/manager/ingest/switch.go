@@ -37,7 +37,7 @@ type mover struct {
 	*Pool
 	job  *Job
 	back bool      // the keys move from the cluster to the old servers
-	name string    // begins Entry.Attempt of all attempts
+	name string    // random prefix of Entry.Attempt in all attempts of this import
 	all  []*reader // for the way back: connections to all nodes
 }
 
@@ -70,9 +70,11 @@ func (m *mover) switchOver() error {
 		began := time.Now()
 		again, err := m.end(m.name + "-" + strconv.Itoa(attempt))
 		if err == nil {
-			m.job.Out.Good("[OK] %s all keys, and the proxies use %s. Requests waited for %d ms.\n",
-				map[bool]string{false: "The cluster has", true: "The old servers have"}[m.back],
-				map[bool]string{false: "it", true: "them"}[m.back], time.Since(began).Milliseconds())
+			result := "The cluster has all keys, and the proxies use it"
+			if m.back {
+				result = "The old servers have all keys, and the proxies use them"
+			}
+			m.job.Out.Good("[OK] %s. Requests waited for %d ms.\n", result, time.Since(began).Milliseconds())
 			return nil
 		}
 		if !again || attempt == attemptsMost {

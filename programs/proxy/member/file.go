@@ -20,7 +20,7 @@ import (
 	"kvorum/route/pools"
 )
 
-// File is what has an effect of Codis's proxy.toml. Its JSON is what the admin port shows, so that has no passwords.
+// File has the keys of Codis's proxy.toml that have an effect. The admin port shows a File as JSON, which leaves the passwords out.
 type File struct {
 	Product     string `toml:"product_name" json:"product_name"`
 	ProductAuth string `toml:"product_auth" json:"-"`
@@ -59,7 +59,7 @@ type File struct {
 	MovesToUser string `toml:"moves_to_user" json:"-"`
 	MovesToAuth string `toml:"moves_to_auth" json:"-"`
 
-	unused []string // the other keys of the file
+	unused []string // keys of the file that have no effect
 }
 
 // span is a time as Codis writes it: 30s, 1.5h, 2d, 1m30s, or a number of seconds.
@@ -171,7 +171,7 @@ func (f *File) Pool() route.PoolOptions {
 		o.Listen.Addr = "[::]" + f.Address
 	}
 	if f.MovesTo != "" {
-		nodes, _ := pools.Nodes(f.MovesTo) // check has read them
+		nodes, _ := pools.Nodes(f.MovesTo) // File.check has found the addresses valid
 		o.Move = &route.MoveOptions{Nodes: nodes, Access: route.Access{User: f.MovesToUser, Password: f.MovesToAuth}}
 	}
 	return o

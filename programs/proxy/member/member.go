@@ -32,7 +32,7 @@ import (
 // Addresses are what the command line gives a Member.
 type Addresses struct {
 	Dashboard            string // HOST:PORT of the dashboard that is asked to add the proxy; "": the operator adds it
-	HostAdmin, HostProxy string // addresses that others are told, instead of those on which the proxy listens
+	HostAdmin, HostProxy string // addresses that others are told, instead of the addresses on which the proxy listens
 }
 
 // Options are what the program gives a Member.
@@ -74,8 +74,8 @@ func Listen(f *File, p *route.Proxy, o Options) (m *Member, err error) {
 		Token: codis.Token(f.Product, address, admin), StartTime: time.Now().Round(0).String(), Network: f.Network, Product: f.Product, Pid: os.Getpid(),
 		System: codis.OurSystem + o.Version + " " + runtime.GOOS + " " + runtime.GOARCH, Datacenter: f.Datacenter,
 	}
-	m.model.Folder, _ = os.Getwd()      // only people read it
-	m.model.Hostname, _ = os.Hostname() // only people read it
+	m.model.Folder, _ = os.Getwd()      // the folder is only shown, and may be empty
+	m.model.Hostname, _ = os.Hostname() // the name is only shown, and may be empty
 	if m.model.Admin, err = announced(admin, o.HostAdmin); err == nil {
 		m.model.Address, err = announced(address, o.HostProxy)
 	}
@@ -100,7 +100,7 @@ func announced(listens, given string) (string, error) {
 		return cmp.Or(given, listens), nil
 	}
 	name, _ := os.Hostname()            // without a name the interfaces tell an address
-	ips, _ := net.LookupIP(name)        // likewise
+	ips, _ := net.LookupIP(name)        // if the name has no address, the interfaces tell one
 	networks, _ := net.InterfaceAddrs() // without any address the error below says what to do
 	for _, n := range networks {
 		if network, ok := n.(*net.IPNet); ok {
@@ -118,7 +118,7 @@ func announced(listens, given string) (string, error) {
 // Start begins to serve the admin port, to ask the dashboard for slots, and to report.
 func (m *Member) Start() {
 	m.server = &http.Server{Handler: m.routes(), ReadHeaderTimeout: time.Minute}
-	go func() { _ = m.server.Serve(m.listener) }() // it ends with Leave
+	go func() { _ = m.server.Serve(m.listener) }() // Serve returns when Leave is called
 	m.Log.Noticef("The admin port is %s, and the token %s", m.model.Admin, m.model.Token)
 	go m.measure()
 	m.startReports()

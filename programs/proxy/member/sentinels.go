@@ -22,7 +22,7 @@ type sentinels struct {
 	mu       sync.Mutex
 	servers  []string
 	masters  map[int]string // what the Sentinels have said last, by group
-	switched map[int]bool   // by slot
+	switched map[int]bool   // slots whose master the Sentinels have replaced since the dashboard filled them
 
 	groups []int              // the groups that are followed
 	stop   context.CancelFunc // ends the follower; nil if there has been none

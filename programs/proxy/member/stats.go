@@ -2,15 +2,13 @@ package member
 
 import (
 	"maps"
-	"os"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"kvorum/process"
 	"kvorum/route"
 )
 
@@ -55,16 +53,8 @@ func (m *Member) measure() {
 
 func cpuTime() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it cannot fail for the own process
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // the call cannot fail for RUSAGE_SELF
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// residentBytes returns how much memory the process has; 0 on other systems than Linux.
-func residentBytes() int64 {
-	text, _ := os.ReadFile("/proc/self/statm") // other systems do not have the file
-	fields := append(strings.Fields(string(text)), "", "")
-	pages, _ := strconv.ParseInt(fields[1], 10, 64)
-	return pages * int64(os.Getpagesize())
 }
 
 func (m *Member) resetStats() {
@@ -99,7 +89,7 @@ func (m *Member) stats(flags uint64) object {
 	all := object{
 		"online": online, "closed": m.ctx.Err() != nil, "sentinels": m.sentinels.stats(), "ops": ops,
 		"sessions": object{"total": u.ClientsEver - zero.ClientsEver + zero.Clients, "alive": u.Clients},
-		"rusage":   object{"now": time.Now().Round(0).String(), "cpu": cpu, "mem": residentBytes()},
+		"rusage":   object{"now": time.Now().Round(0).String(), "cpu": cpu, "mem": process.ResidentBytes()},
 		"backend":  object{"primary_only": m.file.Load().PrimaryOnly},
 	}
 	if flags&withRuntime != 0 {
