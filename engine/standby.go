@@ -6,7 +6,7 @@ import "kvorum/command"
 // that its cluster knows as a replica.
 type Standby struct {
 	Waits    bool   // commands with data are postponed, because an election is under way
-	Refusal  string // error of commands with data; "": they are not refused
+	Refusal  string // error for commands with data; "" if none is refused
 	Deserted bool   // Sentinels get the error for PING, so that they replace this master
 }
 

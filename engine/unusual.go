@@ -25,8 +25,8 @@ const (
 	slowScript                      // a script runs for long: commands without the flag AllowBusy are refused
 	older                           // commands that write are refused if they are newer than compatible-with
 	undecided                       // commands with data are postponed: see Standby
-	unconfirmed                     // they are refused
-	deserted                        // and so is the PING of a Sentinel
+	unconfirmed                     // commands with data are refused
+	deserted                        // the PING of a Sentinel is refused
 
 	standby = undecided | unconfirmed | deserted
 	paused  = pausedWrites | pausedAll

@@ -38,9 +38,9 @@ type SafetyMode uint32
 
 // The modes.
 const (
-	ShowAll    SafetyMode = iota // nothing
-	ShowSafe                     // their position
-	ShowLeased                   // their position and the lease
+	ShowAll    SafetyMode = iota // replies wait for nothing
+	ShowSafe                     // replies wait until their position is safe
+	ShowLeased                   // replies wait until their position is safe and a lease covers them
 )
 
 // Errors in place of replies that cannot be shown. The connection ends behind them, because the client cannot know what commands such
@@ -51,7 +51,7 @@ const (
 	errFormer      = "-READONLY This server has ceased to be the master since the client has connected.\r\n"
 )
 
-// Safety returns what says what the clients may be shown.
+// Safety returns the Safety of the clients of f.
 func (f *Frontend) Safety() *Safety { return &f.safety }
 
 func (s *Safety) on() bool { return s.mode.Load() != uint32(ShowAll) }
@@ -103,7 +103,7 @@ func (s *Safety) SetFormer(below uint64) { s.formerBelow.Store(below) }
 // Wanted returns a channel that tells that somebody waits for a lease, for a ticket, or on a replica for a position.
 func (s *Safety) Wanted() <-chan struct{} { return s.wanted }
 
-// Want makes Wanted tell.
+// Want sends on the channel of Wanted, unless a value is waiting there.
 func (s *Safety) Want() {
 	select {
 	case s.wanted <- struct{}{}:

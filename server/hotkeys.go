@@ -18,7 +18,7 @@ type loadWatch struct {
 	counting *load.HotKeys // nil unless keys are being counted
 	began    loadMark
 	timer    *time.Timer      // ends the counting; nil if only HOTKEYS STOP does
-	result   *command.HotKeys // of the counting that has ended; nil if there is none
+	result   *command.HotKeys // result of the counting that has ended; nil if there is none
 }
 
 // loadMark is what the whole server has done up to a moment.
@@ -49,7 +49,7 @@ func (l *loadWatch) StartHotKeys(o load.Options, seconds int64) bool {
 		l.timer = time.AfterFunc(time.Duration(seconds)*time.Second, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if l.counting == h { // and not a later one
+			if l.counting == h { // a later counting goes on
 				l.stopLocked()
 			}
 		})

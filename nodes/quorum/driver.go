@@ -3,6 +3,7 @@
 //	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
 //	                                           │ Rule
 //	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Safety: what clients are shown    gate.go, keeper.go
+//	                                           └───► INFO and the log: whether the promise holds    promise.go
 //
 // Writes never pass the machine: a slow disk under its file delays no client.
 //
@@ -62,7 +63,7 @@ type Group struct {
 	mu      sync.Mutex // guards the following three
 	queue   []rules.Event
 	calls   rules.Call
-	waiting map[rules.Call]chan rules.Action // who waits for an Answer or an Outcome
+	waiting map[rules.Call]chan rules.Action // channels of the callers that wait for an Answer or an Outcome
 	wake    chan struct{}
 
 	// Only Run uses the following fields.
@@ -112,7 +113,7 @@ func (g *Group) configure() error {
 	}
 	master := g.configuredMaster()
 	if old.K == 0 && set.K > 0 && master == (rules.Address{}) {
-		g.closeIfPlain() // at once, so that the next write waits for replicas
+		g.closeIfPlain() // the gate closes at once, so that the next write waits for replicas
 	}
 	g.post(rules.Configured{Config: set.Config, Master: master})
 	return nil
@@ -137,6 +138,7 @@ func (g *Group) Prepare() error {
 	case err != nil && set.K > 0:
 		return err
 	case err != nil:
+		g.Log.Warningf("%v. Without min-sync-replicas the server does not need it.", err)
 		state = rules.State{}
 	}
 	if set.K > 0 && state.Group.Name != "" {
@@ -171,7 +173,7 @@ func (w world) Sight() rules.View {
 		return rules.View{}
 	}
 	v := rules.View{History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1}
-	if !w.started || len(w.Status().Group.Members) == 1 { // it matters only at the start, and to a master that is alone
+	if !w.started || len(w.Status().Group.Members) == 1 { // Empty matters only at the start, and to a master that is alone
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })
 	}
 	return v

@@ -37,7 +37,7 @@ type gate struct {
 	wasMaster  bool           // clients may take the server for the master
 	broken     bool           // the master refuses commands with data
 	opened     uint64         // in a cluster: epoch in which the master may serve its slots
-	closedFor  string         // why it may not yet
+	closedFor  string         // why the master may not serve its slots yet
 	standby    engine.Standby // what the engine was told last
 	safe       uint64         // position up to which changes are safe
 	ticketSafe uint64
@@ -90,7 +90,7 @@ func (t *gate) apply(r rules.Rule) {
 		t.rule.Lists = r.Lists
 		t.tally.SetLists(r.Lists)
 		t.publish()
-		s.Want() // for a new lease
+		s.Want() // the keeper asks for a new lease
 		return
 	}
 	if t.tally != nil {

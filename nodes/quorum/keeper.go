@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -159,72 +158,4 @@ func (t *gate) askMaster() {
 		case <-time.After(askAgain):
 		}
 	}
-}
-
-// Promise says whether confirmed writes are safe at this moment.
-type Promise struct {
-	Trouble   string           // why the server confirms nothing, or does not count; "": the promise holds
-	SafeEnd   int64            // on a master: offset up to which the stream is safe, -1 if none is
-	WaitingMs int64            // on a master: for how long the oldest bytes that are not safe have waited
-	Confirmed map[string]int64 // on a master: how much of the stream each member has confirmed, by its ID
-}
-
-// Promise returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
-func (g *Group) Promise() (Promise, *rules.Status) {
-	status := g.Status()
-	p := Promise{Trouble: status.Trouble, SafeEnd: -1}
-	g.gateMu.Lock()
-	defer g.gateMu.Unlock()
-	if g.tally == nil {
-		if status.Standing == rules.Off || status.Standing == rules.Leads {
-			p.Trouble = "this server is about to change its role"
-		}
-		return p, status
-	}
-	if p.SafeEnd, p.Confirmed = g.tally.SafeEnd, make(map[string]int64); g.broken || p.SafeEnd < 0 || g.isClosed() {
-		p.Trouble = g.trouble(status)
-	}
-	if oldest, waits := g.tally.Oldest(); waits {
-		p.WaitingMs = (g.Clock.MonoNs() - oldest) / clock.NsPerMs
-	}
-	for _, mb := range status.Group.Members {
-		p.Confirmed[mb.ID] = g.tally.Had(mb.ID)
-	}
-	return p, status
-}
-
-// promiseLog writes to the log when the promise begins and ceases to hold.
-type promiseLog struct {
-	holds, warned bool
-	since         int64 // when the trouble began; 0: there is none
-}
-
-// look logs a change. A trouble that is over within min-sync-timeout has refused nobody, and is not logged.
-func (l *promiseLog) look(g *Group) {
-	p, status := g.Promise()
-	now := g.Clock.MonoNs()
-	switch {
-	case !g.On():
-		*l = promiseLog{}
-	case p.Trouble == "":
-		if !l.holds {
-			g.Log.Noticef("The promise of min-sync-replicas holds: %s.", describe(status))
-		}
-		*l = promiseLog{holds: true}
-	case l.since == 0:
-		l.since = now
-	case !l.warned && now-l.since > int64(g.settings.Load().timeout):
-		l.holds, l.warned = false, true
-		g.Log.Warningf("The promise of min-sync-replicas does not hold here: %s.", p.Trouble)
-	}
-}
-
-// describe says what a working group survives.
-func describe(s *rules.Status) string {
-	l := s.Group.Lists[len(s.Group.Lists)-1]
-	text := fmt.Sprintf("the group has %d members, and each confirmed write is on %d of them", len(l.IDs), l.K+1)
-	if len(l.IDs) == l.K+1 {
-		text += ". If one of them fails, nothing is confirmed until it is back: add a replica"
-	}
-	return text
 }

@@ -7,12 +7,13 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// What operators, Sentinels and the cluster want of a group. All methods wait, so they are called off the event loops.
+// What operators, Sentinels and the cluster want of a group. The methods that return a reason wait, so they are called off the event
+// loops.
 
 const (
 	// orderWait is how long an order waits for its outcome. An election that has to copy all data goes on afterwards.
 	orderWait = 30 * time.Second
-	// sentinelWait is the same for a Sentinel, which takes a server for down that does not answer. It sees the outcome in INFO.
+	// sentinelWait is how long the order of a Sentinel waits. A Sentinel takes a silent server for down, and sees the outcome in INFO.
 	sentinelWait = 200 * time.Millisecond
 
 	reasonLate = "it takes longer than expected, and goes on. INFO replication says how far it is"

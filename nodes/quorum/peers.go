@@ -25,11 +25,11 @@ const (
 // peers are the connections to other servers.
 type peers struct {
 	g     *Group
-	ctx   context.Context // ends with the server
+	ctx   context.Context // context that ends with the server
 	tasks sync.WaitGroup
 
 	mu   sync.Mutex // guards idle
-	idle []idleConn // the oldest first
+	idle []idleConn // connections without a request, the oldest first
 }
 
 type idleConn struct {
@@ -89,7 +89,7 @@ func (p *peers) request(to rules.Address, words ...string) (reply resp.Value, er
 			p.keep(to, conn)
 			return reply, nil
 		}
-		conn.Close() // after an error reply, too: the password may have changed
+		conn.Close() // an error reply ends the connection, too: the password may have changed
 		var slow interface{ Timeout() bool }
 		if err == nil || !kept || errors.As(err, &slow) && slow.Timeout() {
 			return reply, err

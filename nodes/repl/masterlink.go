@@ -23,7 +23,7 @@ type masterConn struct {
 	db       atomic.Int32
 	seenMs   atomic.Int64
 	netIn    atomic.Uint64 // bytes of the stream that were executed
-	commands atomic.Uint64 // requests among them
+	commands atomic.Uint64 // requests of the stream that were executed
 	lastCmd  atomic.Pointer[command.Spec]
 }
 

@@ -110,7 +110,8 @@ func (l *ledger) look() bool {
 	}) == ""
 }
 
-// change changes the ledger of an epoch, and returns why it is not known to be changed.
+// change changes the ledger of an epoch, and returns why it is not known to be changed. The next change may undo one that has failed,
+// so nobody builds on a failed change.
 func (l *ledger) change(epoch uint64, edit func(*rules.Ledger)) (reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,14 +15,14 @@ import (
 // failover, until it gets them.
 
 const (
-	leadAgainMs      = 1000 // between two attempts of a replica to lead its group
+	leadAgainMs      = 1000 // time between two attempts of a replica to lead its group
 	desertedTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
 )
 
 // GroupSight is what a node must know of its group.
 type GroupSight struct {
 	On     bool      // the node belongs to a group
-	Epoch  uint64    // epoch in which it leads its group and may serve its slots; 0: it does not
+	Epoch  uint64    // epoch in which the node leads its group and may serve its slots; 0 if there is none
 	Taken  *slot.Set // with Epoch: slots that the group has taken from others, of which this node may not have heard
 	Yields bool      // another member holds an election, or has won one
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.

@@ -11,7 +11,7 @@ import (
 // answers. So any server can win: the one that Sentinels, the cluster or the operator have chosen.
 
 const (
-	orderMs     = 3000 // for how long an order to lead is tried while too few members answer
+	orderMs     = 3000 // time for which an order to lead is tried while too few members answer
 	fenceMs     = 3000 // longest wait for promises
 	leaseShare  = 10   // a lease is respected for a tenth longer than it lasts, as clocks run at different rates
 	salvageJump = 1000 // epochs that a salvage leaves out, so that members that come back have older ones
@@ -106,7 +106,11 @@ func (m *Machine) endCampaign(reason string) {
 		m.outcome(call, reason)
 	}
 	m.following.electAt = m.now + retryMs + int64(m.random.Intn(holdMs))
-	if reason != "" && (c.stage != surveying || !c.polite) && (!c.salvage || c.accepted) {
+	quiet := c.polite
+	if c.stage != surveying {
+		quiet = m.failed != "" // a disk that fails each attempt is in the log once
+	}
+	if reason != "" && !quiet && (!c.salvage || c.accepted) {
 		m.warn("This server does not become the master: %s.", reason)
 	}
 }
@@ -343,13 +347,15 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 // beginFence promises the epoch of this server's election, and then asks the others to.
 func (m *Machine) beginFence(epoch Epoch) {
 	c := m.campaign
-	m.notice("This server holds an election for epoch %d of its group.", epoch.Number)
 	c.stage, c.epoch = fencing, epoch
 	for i := range c.voters {
 		c.voters[i] = voter{id: c.voters[i].id}
 	}
 	m.following.hurry()
-	m.promise(epoch, func() { c.beganAt = m.now }, func() { m.lose("it cannot save its promise") })
+	m.promise(epoch, func() {
+		c.beganAt = m.now
+		m.notice("This server holds an election for epoch %d of its group.", epoch.Number)
+	}, func() { m.lose("it cannot save its promise") })
 }
 
 // promise stops taking data, and brings a promise to the disk (Q3).

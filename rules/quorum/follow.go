@@ -11,8 +11,8 @@ import (
 // other members for one.
 
 const (
-	refusedMs = 5000 // between two polls of a server that has replied with an error, as Redis does
-	searchMs  = 1000 // between two searches for a master
+	refusedMs = 5000 // time between two polls of a server that has replied with an error, as Redis does
+	searchMs  = 1000 // time between two searches for a master
 )
 
 // following is the side of a server towards its master.
@@ -23,7 +23,7 @@ type following struct {
 	heir       bool    // the server holds an election when it hears no master
 	joined     bool    // the master has answered with its term, and the server may take its history
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
-	heard      bool    // it has done so since it was named
+	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
 
 	poll     Call     // poll that is under way; 0: none

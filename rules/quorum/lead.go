@@ -21,7 +21,7 @@ const twinMs = 5000
 // leading is what a master knows beside the group.
 type leading struct {
 	beganAt     int64
-	changedAt   int64 // end of the stream when the present version of the group came into force
+	changedEnd  int64 // end of the stream when the present version of the group came into force
 	settled     bool  // the present version of the group is settled
 	established bool  // a version has been settled in this term
 	overtaken   bool  // a server has promised a newer epoch, and cannot follow this term any more
@@ -34,10 +34,10 @@ type leading struct {
 
 // pupil is a server that polls this master.
 type pupil struct {
-	last      Message // its last poll
+	last      Message // last poll of the server
 	heardAt   int64
 	olderRun  string // Run that the server had before its present one
-	changedAt int64  // when its present Run was first heard
+	changedAt int64  // when the present Run of the server was first heard
 	twin      string // Run of a server that has taken the ID of another one
 }
 
@@ -63,7 +63,7 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 		m.data.accepted = Term{}
 		m.save(s, func() {
 			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
-			m.leading = &leading{beganAt: m.now, changedAt: s.Term.Start}
+			m.leading = &leading{beganAt: m.now, changedEnd: s.Term.Start}
 			if lonely {
 				m.leading.retryAt = m.now + lonelyMs
 			}
@@ -163,7 +163,7 @@ func (l *leading) isSettled(m *Machine) bool {
 	g := &m.state.Group
 	has := func(id string) bool {
 		p := l.pupil(id)
-		return id == m.state.ID || p != nil && p.last.Group.compare(g) == 0 && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedAt
+		return id == m.state.ID || p != nil && p.last.Group.compare(g) == 0 && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedEnd
 	}
 	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(has) <= list.others() })
 	l.established = l.established || l.settled
@@ -187,7 +187,7 @@ func (m *Machine) isDeserted() bool {
 // lead changes the group if that is needed and possible.
 func (m *Machine) lead() {
 	l, g := m.leading, m.state.Group
-	if m.view.History != m.state.Term.History { // DEBUG CHANGE-REPL-ID
+	if m.view.History != m.state.Term.History { // an operator has said DEBUG CHANGE-REPL-ID
 		m.following = following{heir: true}
 		m.stop(nothing)
 		return
@@ -242,7 +242,7 @@ func (m *Machine) tellSettled() {
 func (m *Machine) change(g Group) {
 	l, s := m.leading, m.state
 	s.Group = g
-	inForce := func() { l.changedAt, l.settled = m.view.End, false }
+	inForce := func() { l.changedEnd, l.settled = m.view.End, false }
 	failed := func() { l.retryAt = m.now + searchMs }
 	lists := g.Lists
 	if !m.keeps(keepBothLists) {

@@ -16,18 +16,18 @@ var _ machine.Machine[View, Event, Action] = (*Machine)(nil)
 
 // Times in milliseconds.
 const (
-	hurryMs   = 10   // between two looks at the data while something is under way
-	restMs    = 250  // between two looks otherwise
-	retryMs   = 100  // between two requests to a server that has not answered
-	holdMs    = 500  // for which a poll waits for news
-	silenceMs = 1500 // after which a server that has not been heard counts as away
+	hurryMs   = 10   // time between two looks at the data while something is under way
+	restMs    = 250  // time between two looks at the data while nothing is under way
+	retryMs   = 100  // time between two requests to a server that has not answered
+	holdMs    = 500  // time for which a poll waits for news
+	silenceMs = 1500 // time after which a server that has not been heard counts as away
 )
 
 // Machine holds what one server knows of its group. Its driver gives it the next event when all earlier actions are done.
 type Machine struct {
 	cfg    Config
 	random *rng.Rand
-	run    string // random for each start
+	run    string // random name of this start of the server
 	now    int64
 	ticked int64
 	view   View
@@ -35,7 +35,7 @@ type Machine struct {
 	next   func(Done) // what follows the action that is being carried out; nil: there is none
 	calls  Call       // number of the last Ask
 
-	state     State // as the disk has it
+	state     State // state that the disk has
 	startedAt int64
 	data      data
 	rule      Rule
@@ -54,14 +54,14 @@ type Machine struct {
 type rules uint16
 
 const (
-	countReplicas rules = 1 << iota // Q1
-	keepPromise                     // Q3
-	compareEpochs                   // Q4
-	awaitStart                      // Q4
-	keepBothLists                   // Q6
-	awaitLeases                     // Q7
-	doubtRestart                    // Q8
-	settleNotes                     // Q9
+	countReplicas rules = 1 << iota // rule Q1
+	keepPromise                     // rule Q3
+	compareEpochs                   // rule Q4
+	awaitStart                      // rule Q4
+	keepBothLists                   // rule Q6
+	awaitLeases                     // rule Q7
+	doubtRestart                    // rule Q8
+	settleNotes                     // rule Q9
 )
 
 // keeps reports whether a rule is in force.

@@ -32,7 +32,7 @@ const (
 type Message struct {
 	Kind     Kind     `json:"kind,omitempty"` // "" in answers
 	ID       string   `json:"id,omitempty"`
-	Run      string   `json:"run,omitempty"` // random for each start of the sender
+	Run      string   `json:"run,omitempty"` // random name of this start of the sender
 	At       Address  `json:"at"`            // address of the sender
 	You      Address  `json:"you"`           // in requests: address at which the sender has reached the receiver
 	Standing Standing `json:"standing"`

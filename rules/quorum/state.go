@@ -66,7 +66,7 @@ func (l *List) count(has func(id string) bool) (n int) {
 
 // Group describes a group. Only a master makes a new version of it, and nobody changes the slices of an existing one.
 type Group struct {
-	Name    string   `json:"name,omitempty"` // random; "": there is no group
+	Name    string   `json:"name,omitempty"` // random name of the group; "" if there is no group
 	Epoch   Epoch    `json:"epoch"`          // epoch of the master that has made this version
 	Version uint64   `json:"version"`
 	Lists   []List   `json:"lists,omitempty"`   // one list; during a change the old one and the new one

@@ -54,8 +54,8 @@ func FuzzMessage(f *testing.F) {
 		if follows {
 			events[0] = Started{saved.Followed}
 		}
-		for now := int64(1); len(events) > 0 && now < 5000; now += 100 {
-			m.Step(now, View{History: "h"}, events[0])
+		for ms := int64(1); len(events) > 0 && ms < 5000; ms += 100 {
+			m.Step(ms, View{History: "h"}, events[0])
 			events = events[1:]
 			for _, o := range m.Take() {
 				switch a := o.Do.(type) {

@@ -18,7 +18,7 @@ type Status struct {
 	Yields      bool     // the server hears a master or a candidate that the group has named, and no order
 	There       []string // on a master: IDs of the members that have polled it lately, and its own
 	Deserted    bool     // on a master: too few members have polled it for a while, although the group has enough
-	Trouble     string   // why the server can confirm nothing, or does not count; "": it can, or does
+	Trouble     string   // why the server can confirm nothing, or does not count; "" if all is well
 }
 
 // Status returns what this server tells about its group.
@@ -38,6 +38,9 @@ func (m *Machine) Status() Status {
 		st.Trouble = "the group has no master: " + c.lacking(m)
 	default:
 		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
+	}
+	if st.Trouble != "" && m.failed != "" {
+		st.Trouble = "this server cannot save the state of its group (" + m.failed + "), and " + st.Trouble
 	}
 	return st
 }

@@ -15,7 +15,7 @@ const electMs = 5000
 type binding struct {
 	on      bool   // the server belongs to a group
 	history string // the only history that the server may take; "": none
-	least   int64  // it takes no snapshot from before this offset
+	least   int64  // the server takes no snapshot from before this offset
 }
 
 // waits reports whether the server must not connect to its master. Meanwhile a candidate of the group may copy its data.
@@ -26,9 +26,6 @@ func (m *Machine) FollowBound(host string, port int) {
 	m.Follow(host, port)
 	m.bound.on = true
 }
-
-// Bound reports whether the server belongs to a group.
-func (m *Machine) Bound() bool { return m.bound.on }
 
 // bind handles Bind.
 func (m *Machine) bind(e Bind) {

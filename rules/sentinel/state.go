@@ -148,7 +148,7 @@ type Node struct {
 // report holds the fields of an INFO reply that a Sentinel uses.
 type report struct {
 	promises       bool   // the server has min-sync-replicas
-	promiseTrouble string // why it confirms nothing, or does not count; "": it does
+	promiseTrouble string // why the server confirms nothing, or does not count; "" if all is well
 
 	saysReplica   bool   // role:slave
 	masterHost    string // master_host

@@ -32,7 +32,7 @@ var (
 const (
 	hosts   = 3
 	clients = 4
-	pace    = 4 * time.Millisecond // between two operations of a client, so that the checker can cope
+	pace    = 4 * time.Millisecond // pause between two operations of a client
 	// objectOperations is how many operations an object gets beside those during a fault. The work of the checker grows fast
 	// with each one whose outcome is unknown.
 	objectOperations = 30
@@ -217,7 +217,7 @@ func (d *deployment) startClients() (end func()) {
 				}
 				r.do(o)
 				d.tries.Add(1)
-				time.Sleep(pace)
+				time.Sleep(pace) // the pause keeps a history short enough for the checker; nothing is awaited
 			}
 		})
 	}
