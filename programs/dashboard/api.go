@@ -16,6 +16,7 @@ import (
 const (
 	bodyBytesMax  = 32 << 20
 	loginBytesMax = 8 << 10
+	planBytesMax  = 64 << 10    // the dashboard keeps the requests of up to plansMax plans
 	transferMost  = time.Minute // longest time for reading a request or writing an answer
 )
 
@@ -39,7 +40,7 @@ func (d *Dashboard) routes() http.Handler {
 	handle(d, mux, "read", d.read)
 	handle(d, mux, "change", d.change)
 	handle(d, mux, "console", d.console)
-	handle(d, mux, "plan", d.plan)
+	handleUpTo(d, mux, "plan", planBytesMax, d.plan)
 	handle(d, mux, "run", d.run)
 	handle(d, mux, "job", d.job)
 	return mux
@@ -47,6 +48,11 @@ func (d *Dashboard) routes() http.Handler {
 
 // handle adds a request that needs a person.
 func handle[T any](d *Dashboard, mux *http.ServeMux, name string, serve func(context.Context, *person, T) (any, error)) {
+	handleUpTo(d, mux, name, bodyBytesMax, serve)
+}
+
+// handleUpTo adds a request that needs a person, and whose body has at most so many bytes.
+func handleUpTo[T any](d *Dashboard, mux *http.ServeMux, name string, most int64, serve func(context.Context, *person, T) (any, error)) {
 	mux.HandleFunc("POST /api/"+name, func(w http.ResponseWriter, r *http.Request) {
 		who, err := d.identify(r)
 		if err != nil {
@@ -54,7 +60,7 @@ func handle[T any](d *Dashboard, mux *http.ServeMux, name string, serve func(con
 			return
 		}
 		var request T
-		if decode(w, r, bodyBytesMax, &request) {
+		if decode(w, r, most, &request) {
 			result, err := serve(r.Context(), who, request)
 			answer(w, result, err)
 		}

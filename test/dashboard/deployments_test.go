@@ -49,6 +49,7 @@ func TestMasterWithReplicas(t *testing.T) {
 		t.Errorf("the difference is not shown: %q", tables[0].Rows)
 	}
 	p.refuses("has no setting", "plan", act.Request{Action: "setting", Name: "maxmemory*", Value: "1"})
+	p.refuses("too large", "plan", act.Request{Action: "setting", Name: "masterauth", Value: strings.Repeat("x", 100_000)})
 	p.act(act.Request{Action: "setting", Name: "maxmemory-samples", Value: "9"})
 	for _, s := range []*server{master, first, second} {
 		s.want("maxmemory-samples 9", "CONFIG", "GET", "maxmemory-samples")
