@@ -111,6 +111,7 @@ tagged = $$(grep -rl --include='*.go' '^//go:build.*\b$(1)\b' . | xargs -n 1 dir
 
 vet:
 	$(GO) vet ./...
+	$(GO) -C test/kube vet ./...
 	$(GO) vet -tags memdebug $(call tagged,memdebug)
 	$(GO) vet -tags portable $(call tagged,portable)
 
@@ -118,6 +119,7 @@ vet:
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 staticcheck:
 	$(STATICCHECK) ./...
+	cd test/kube && $(STATICCHECK) ./...
 	$(STATICCHECK) -tags memdebug $(call tagged,memdebug)
 	$(STATICCHECK) -tags portable $(call tagged,portable)
 
