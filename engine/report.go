@@ -28,14 +28,14 @@ type reporter struct {
 	ctx *command.Ctx
 	out *output
 
-	from        int64 // ticks from which on a command is looked at
-	replyFrom   int   // bytes of a large reply; a command is looked at when the worker's replies have as many
+	from        int64 // the reporter looks at a command that took at least this many ticks
+	replyFrom   int   // smallest size of a large reply; the reporter looks at each command once the worker's output is this long
 	usualFrom   int64 // value of from for batches without a large request
-	requestFrom int   // bytes of a large request
+	requestFrom int   // smallest size of a large request, in bytes
 	input       int   // bytes of the running batch or transaction
 
-	slowFrom int64 // ticks from which on a command may be slow
-	queuedAt int   // where the reply to the running command of a transaction begins
+	slowFrom int64 // a command that took fewer ticks is not slow
+	queuedAt int   // offset in the output of the reply to a transaction's running command
 	meter    meter
 }
 
@@ -56,7 +56,7 @@ func (r *reporter) countIn(hot *load.HotKeys) {
 	r.expect(r.input)
 }
 
-// expect is called before requests are executed that have some bytes together.
+// expect is called before a batch or a transaction is executed. input is the size of all its requests in bytes.
 func (r *reporter) expect(input int) {
 	if r.input, r.from = input, r.usualFrom; input >= r.requestFrom {
 		r.from = math.MinInt64
@@ -81,7 +81,7 @@ func (r *reporter) threshold() int64 {
 
 const reportSlackTicks = 1 << 10
 
-// report looks at a command that took spent ticks, and whose reply is the last one of the worker.
+// report looks at a command that took spent ticks, and whose reply is at the end of the worker's output.
 func (r *reporter) report(s *command.Session, spec *command.Spec, args [][]byte, spent int64) {
 	reply := r.out.replySize()
 	if s.Flags&command.InExec != 0 {
@@ -90,7 +90,7 @@ func (r *reporter) report(s *command.Session, spec *command.Spec, args [][]byte,
 	r.reportSized(s, spec, args, spent, reply)
 }
 
-// reportSized tells of a command what is above a threshold, and counts its load. reply is the size of its reply in bytes.
+// reportSized tells the server of a command that is slow or large, and counts the command's load. reply is the size of the reply in bytes.
 func (r *reporter) reportSized(s *command.Session, spec *command.Spec, args [][]byte, spent int64, reply int) {
 	if spent >= r.slowFrom {
 		r.reportSlow(s, spec, args, spent)
@@ -99,7 +99,9 @@ func (r *reporter) reportSized(s *command.Session, spec *command.Spec, args [][]
 	switch {
 	case r.loads, s.Flags&command.InScript != 0:
 		return
-	case s.Flags&command.Internal != 0, spec.Mode == command.Transaction: // the commands of a transaction have been looked at one by one
+	case spec.Mode == command.Transaction: // the time and the replies of its commands and of their Tasks have been counted one by one
+		request, reply, spent = requestBytes(args), 0, 0
+	case s.Flags&command.Internal != 0:
 		request, reply = requestBytes(args), 0
 	default:
 		request = requestBytes(args)

@@ -78,6 +78,29 @@ func TestHotKeysCountEveryWayOfACommand(t *testing.T) {
 	}
 }
 
+// A reply that is written beside the loop must not count for its command and again for EXEC, and the commands of a script count for the script's key.
+// A busy machine may delay any other command, so one counting that shows the right share is enough.
+func TestHotKeyHasNearlyAllTimeOfItsTransactionOrScript(t *testing.T) {
+	t.Parallel()
+	c := servertest.Start(t).Dial()
+	fillLongList(c, "list")
+	for name, requests := range map[string][][]string{
+		"transaction": {{"MULTI"}, {"LRANGE", "list", "0", "-1"}, {"EXEC"}},
+		"script":      {{"EVAL", "for i = 1, 20 do redis.call('LPOS', KEYS[1], 'none') end", "1", "list"}},
+	} {
+		var key, all int64
+		wait.For(t, "the key of the "+name+" has three quarters of all time", func() bool {
+			c.Do("HOTKEYS", "START", "METRICS", "1", "CPU")
+			for _, words := range requests {
+				c.Do(words...)
+			}
+			c.Do("HOTKEYS", "STOP")
+			key, all = hotField(t, c, "by-cpu-time-us").Elems[1].Int, hotField(t, c, "all-commands-all-slots-us").Int
+			return 4*key > 3*all
+		}, func() { t.Logf("the key has %d of %d µs", key, all) })
+	}
+}
+
 func TestHotKeysStopAfterTheirDuration(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t).Dial()
