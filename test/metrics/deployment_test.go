@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/internal/child"
+	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
@@ -23,8 +24,8 @@ const patience = 2 * time.Minute
 
 // program is a running program of kvorum with a port for metrics.
 type program struct {
-	*peer.Server        // nil for a proxy
-	sock         string // where clients connect
+	*peer.Server        // the server process; nil for a proxy
+	sock         string // Unix socket for clients
 	metrics      string // address of metrics-port
 }
 
@@ -136,16 +137,8 @@ func (p *program) await(t *testing.T, line, want string) {
 // until calls problem until it returns "". The test ends with the last problem if that takes too long.
 func until(t *testing.T, problem func() string) {
 	t.Helper()
-	const pause = 20 * time.Millisecond
-	for end := time.Now().Add(patience); ; time.Sleep(pause) {
-		text := problem()
-		if text == "" {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(text)
-		}
-	}
+	var last string
+	wait.For(t, "the problem above ends", func() bool { last = problem(); return last == "" }, func() { t.Log(last) })
 }
 
 func fetch(url string) (string, error) {
@@ -165,8 +158,8 @@ func fetch(url string) (string, error) {
 // page is what a port for metrics has sent.
 type page struct {
 	text   string
-	kinds  map[string]string  // by the names of the metrics
-	values map[string]float64 // by name and labels, as they are written
+	kinds  map[string]string  // type of each metric, by its name
+	values map[string]float64 // value of each series, by its name and labels as the page writes them
 }
 
 func (p *program) page(t *testing.T) page { return readPage(t, "http://"+p.metrics+"/metrics") }

@@ -8,14 +8,18 @@ import (
 	"testing"
 )
 
-// exporterVersion is the version whose metrics package metrics has: that of Debian 12.
+// exporterVersion is the version of the exporter in Debian 12. Package metrics gives the metrics of this version.
 const exporterVersion = "1.45."
 
 // startExporter returns the address of an exporter that looks at the server that a request names.
 func startExporter(t *testing.T) string {
 	const name = "prometheus-redis-exporter"
-	if version, _ := exec.Command(name, "-version").CombinedOutput(); !strings.Contains(string(version), exporterVersion) {
-		t.Skipf("%s %sx is not installed", name, exporterVersion)
+	version, err := exec.Command(name, "-version").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s, with which this test compares, does not run (make deps installs it): %v: %s", name, err, version)
+	}
+	if !strings.Contains(string(version), "Exporter "+exporterVersion) {
+		t.Skipf("each version of the exporter has other metrics: the page has those of %sx, and this is %s", exporterVersion, version)
 	}
 	address := "127.0.0.1:" + freePort(t)
 	run(t, "http://"+address+"/health", name, "-web.listen-address", address, "-redis.addr", "")
