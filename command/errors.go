@@ -10,6 +10,7 @@ const (
 	ErrNoSuchKey   = "-ERR no such key"
 	ErrSameObject  = "-ERR source and destination objects are the same"
 	ErrBadDB       = "-ERR DB index is out of range"
+	ErrBadSlot     = "-ERR Invalid or out of range slot"
 	ErrNoAuth      = "-NOAUTH Authentication required."
 	ErrTooLong     = "-ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 	ErrOverflow    = "-ERR increment or decrement would overflow"

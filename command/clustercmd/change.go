@@ -64,7 +64,7 @@ func meet(c *command.Ctx) {
 func slotOf(c *command.Ctx, i int) (s int, ok bool) {
 	n, ok := num.ParseInt64(c.Args[i])
 	if !ok || n < 0 || n >= slot.Count {
-		c.Err("-ERR Invalid or out of range slot")
+		c.Err(command.ErrBadSlot)
 		return 0, false
 	}
 	return int(n), true

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"fmt"
+
 	"kvorum/command"
 	"kvorum/rules/cluster"
 )

@@ -38,13 +38,12 @@ var slotStatsSpec = &command.Spec{
 
 // Errors of CLUSTER SLOT-STATS.
 const (
-	errStatsSlot   = "-ERR Invalid or out of range slot"
 	errStatsMetric = "-ERR Unrecognized sort metric for ORDERBY."
 	errStatsLimit  = "-ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."
 	errStatsTwice  = "-ERR Multiple filters of the same type are disallowed."
 )
 
-// slotMetrics are the figures of a slot. All but the first one need cluster-slot-stats-enabled.
+// slotMetrics are the figures of a slot. All but key-count need cluster-slot-stats-enabled.
 var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"}
 
 // slotRow is a slot with its figures, in the order of slotMetrics.
@@ -56,7 +55,7 @@ type slotRow struct {
 // slotQuery is a request of CLUSTER SLOT-STATS.
 type slotQuery struct {
 	first, last int
-	orderBy     int // index in slotMetrics; -1: by the numbers of the slots
+	orderBy     int // index in slotMetrics of the figure to sort by; -1: the rows stay in the order of their slots
 	ascending   bool
 	limit       int
 }
@@ -99,7 +98,7 @@ func (q *slotQuery) readRange(c *command.Ctx) bool {
 	for i, end := range []*int{&q.first, &q.last} {
 		n, ok := num.ParseInt64(c.Args[3+i])
 		if !ok || n < 0 || n >= slot.Count {
-			c.Err(errStatsSlot)
+			c.Err(command.ErrBadSlot)
 			return false
 		}
 		*end = int(n)

@@ -61,7 +61,7 @@ func (r *slotRange) choose(c *command.Ctx, i int) (ok bool) {
 	}
 	n, ok := num.ParseInt64(c.Args[i])
 	if !ok || n < 0 || n >= slot.Count {
-		c.Err("-ERR Invalid or out of range slot")
+		c.Err(command.ErrBadSlot)
 		return false
 	}
 	r.chosen = int(n)

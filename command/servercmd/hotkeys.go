@@ -70,7 +70,7 @@ var hotkeysSpec = &command.Spec{
 
 // Errors of HOTKEYS.
 const (
-	errHotCounts       = "-ERR hotkey tracking session already in progress"
+	errHotRunning      = "-ERR hotkey tracking session already in progress"
 	errHotStopFirst    = "-ERR hotkey tracking session in progress, stop tracking first"
 	errHotNoMetrics    = "-ERR METRICS parameter is required"
 	errHotMetricsCount = "-ERR METRICS count must be > 0 and <= 2"
@@ -83,7 +83,6 @@ const (
 	errHotSlotsTwice   = "-ERR SLOTS parameter already specified"
 	errHotSlotsCount   = "-ERR SLOTS count must be between 1 and 16384"
 	errHotSlotsFewer   = "-ERR not enough slot numbers provided"
-	errHotSlot         = "-ERR Invalid or out of range slot"
 	errHotSlotTwice    = "-ERR duplicate slot number"
 )
 
@@ -97,16 +96,16 @@ const (
 type hotRequest struct {
 	c       *command.Ctx
 	at      int    // index of the next argument
-	problem string // the first error; the methods do nothing once there is one
+	problem string // the first error reply; later errors do not replace it
 	load.Options
 	seconds int64
 }
 
 func hotkeysStart(c *command.Ctx) {
 	r := hotRequest{c: c, at: 3, Options: load.Options{Count: hotCountDefault, Sample: 1}}
-	switch so := c.Host.Load.HotKeys(); {
-	case so != nil && so.Counting:
-		r.fail(errHotCounts)
+	switch earlier := c.Host.Load.HotKeys(); {
+	case earlier != nil && earlier.Counting:
+		r.fail(errHotRunning)
 	case len(c.Args) < 4 || !c.Is(2, "metrics"):
 		r.fail(errHotNoMetrics)
 	default:
@@ -116,7 +115,7 @@ func hotkeysStart(c *command.Ctx) {
 		r.readOption()
 	}
 	if r.problem == "" && !c.Host.Load.StartHotKeys(r.Options, r.seconds) {
-		r.fail(errHotCounts)
+		r.fail(errHotRunning)
 	}
 	if r.problem != "" {
 		c.Err(r.problem)
@@ -196,7 +195,7 @@ func (r *hotRequest) readSlots() {
 	}
 	view := r.c.Host.Cluster.View()
 	for r.Slots = new(slot.Set); count > 0 && r.problem == ""; count-- {
-		s := int(r.number(0, slot.Count-1, errHotSlot))
+		s := int(r.number(0, slot.Count-1, command.ErrBadSlot))
 		if !command.ShardHas(view, s) {
 			r.fail("-ERR slot " + strconv.Itoa(s) + " not handled by this node")
 		} else if r.Slots.Has(s) {

@@ -121,7 +121,7 @@ func writeSlow(c *command.Ctx, e *command.SlowEntry) {
 	w := c.W
 	w.Int(e.ID)
 	w.Int(e.UnixSec)
-	w.Int(e.Usec + e.Bytes) // an entry has one of the two
+	w.Int(e.Usec + e.Bytes) // one of Usec and Bytes is 0
 	w.Array(len(e.Args))
 	for _, arg := range e.Args {
 		w.BulkString(arg)
