@@ -16,9 +16,9 @@ import (
 	"kvorum/programs/loadgen/drive"
 )
 
-// What it costs to watch a server. The peer has none of these ways.
+// The scenario watched measures what metrics-port, COMMANDLOG and HOTKEYS cost. The peer has none of the three.
 
-// scrapeEvery is 150 times as often as Prometheus usually looks, so that each burst meets several looks.
+// scrapeEvery is the pause between two reads of the page: 1/150 of Prometheus's usual interval, so that each burst meets several reads.
 const scrapeEvery = 100 * time.Millisecond
 
 func watchedScenario() *scenario {

@@ -40,7 +40,7 @@ type Host struct {
 	Users     UserHost
 	Load      LoadHost
 
-	LargeRequests, LargeReplies SlowlogHost // the other two logs of COMMANDLOG
+	LargeRequests, LargeReplies SlowlogHost // the logs large-request and large-reply of COMMANDLOG
 }
 
 // UserHost is the part of Host that keeps users in the ACL file.
@@ -330,10 +330,10 @@ type ReplicationHost interface {
 	Acked(offset int64, onDisk bool) (local, replicas int64)
 }
 
-// GroupHost is the server as a member of a group with min-sync-replicas. Methods that return a reason say why an order was not
-// carried out; "": it was.
+// GroupHost is the server as a member of a group with min-sync-replicas. A reason that a method returns says why the order was not
+// carried out, and is "" after success.
 type GroupHost interface {
-	// On reports whether the server has the setting. Anywhere.
+	// On reports whether min-sync-replicas is set. Anywhere.
 	On() bool
 	// Have notes that a member has the stream of an epoch up to an offset. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
@@ -345,7 +345,7 @@ type GroupHost interface {
 	Forget(member string) (reason string)
 	// Leave makes the server forget its group. In a Task only.
 	Leave() (reason string)
-	// Salvage makes the server the master of the members that answer. Without accepted it only says what may be lost. In a Task only.
+	// Salvage makes the server the master of the members that answer. Unless accepted is true, Salvage only says what may be lost. In a Task only.
 	Salvage(accepted bool) (reason string)
 }
 
@@ -427,8 +427,8 @@ type Memory struct {
 type SlowEntry struct {
 	ID       int64
 	UnixSec  int64
-	Usec     int64 // duration; in the slow log only
-	Bytes    int64 // size of the request or the reply; in the logs of large ones only
+	Usec     int64 // duration of the command; 0 in the logs of large requests and replies
+	Bytes    int64 // size of the request or the reply; 0 in the slow log
 	Args     []string
 	Addr     string // address of the client
 	ConnName string

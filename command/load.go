@@ -20,15 +20,15 @@ type LoadHost interface {
 	Slots() *load.Slots
 }
 
-// HotKeys is what HOTKEYS GET tells. Nobody changes it.
+// HotKeys is what HOTKEYS GET tells. A HotKeys is never changed.
 type HotKeys struct {
 	load.Options
 	load.Result
 	Counting         bool
-	StartMs          int64  // Unix time
-	DurationMs       int64  // for how long keys have been counted
-	UserMs, SystemMs int64  // processor time of the whole process meanwhile
-	NetBytes         uint64 // all that the server has received and sent meanwhile
+	StartMs          int64  // Unix time at which the counting began
+	DurationMs       int64  // length of the counting so far
+	UserMs, SystemMs int64  // processor time of the whole process during the counting
+	NetBytes         uint64 // bytes that the server has received and sent during the counting
 }
 
 // ShardHas reports whether a slot is served by the node that made a View, or by its master.

@@ -55,7 +55,7 @@ const GetsPushes = Subscribed | Tracking | Pushed
 // Encrypted reports whether the client uses TLS.
 func (s *Session) Encrypted() bool { return s.Flags&OverTLS != 0 }
 
-// IsSentinel reports whether the client is a Sentinel: each names its connections sentinel-ID-cmd.
+// IsSentinel reports whether the client is a Sentinel. A Sentinel names its connections sentinel-ID-cmd.
 func (s *Session) IsSentinel() bool {
 	return strings.HasPrefix(s.Name, "sentinel-") && strings.HasSuffix(s.Name, "-cmd")
 }
@@ -86,7 +86,7 @@ type Session struct {
 	Parser   resp.Parser
 	Proto    uint8 // 2 or 3
 	Flags    SessionFlags
-	Ran      Flags // flags of the commands that have run since the frontend has begun to serve the last requests
+	Ran      Flags // flags of all commands that have run since the frontend began to serve the client's newest input
 	Name     string
 	LibName  string
 	LibVer   string

@@ -56,7 +56,7 @@ const (
 	// for the engine, as Grows is.
 	Relays Flags = 1 << 30
 
-	// Shows marks a command that shows data although Redis does not call it ReadOnly. It is for the engine, too.
+	// Shows marks a command that shows data although Redis does not call it ReadOnly. Shows is for the engine, as Grows is.
 	Shows Flags = 1 << 29
 )
 

@@ -74,7 +74,7 @@ var replicationRows = []Directive{
 
 const (
 	syncReplicasMax = 64   // largest min-sync-replicas
-	syncLeaseMax    = 2000 // largest min-sync-lease, ms: an election waits for it
+	syncLeaseMax    = 2000 // largest min-sync-lease in ms: an election waits for the lease to end
 )
 
 // clusterRows: Redis Cluster.

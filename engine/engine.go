@@ -49,8 +49,8 @@ type Slow struct {
 	Spec     *command.Spec
 	Args     [][]byte // borrowed
 	UnixMs   int64
-	Duration int64 // microseconds; for OnSlow
-	Bytes    int   // for OnLargeRequest and OnLargeReply
+	Duration int64 // microseconds that the command took; set for OnSlow only
+	Bytes    int   // size of the request or the reply; set for OnLargeRequest and OnLargeReply only
 }
 
 // Hooks are the engine's calls to its surroundings. Any may be nil.
@@ -143,10 +143,10 @@ type Engine struct {
 	workers  []*Worker
 	nextID   atomic.Uint64
 	unusual  atomic.Uint32                // bits of unusual.go
-	hot      atomic.Pointer[load.HotKeys] // see CountHotKeys
+	hot      atomic.Pointer[load.HotKeys] // counters of HOTKEYS; nil unless keys are being counted
 	pauseEnd atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
 	noWrite  atomic.Pointer[string]
-	refusal  atomic.Pointer[string]       // Standby.Refusal
+	refusal  atomic.Pointer[string]       // error reply for refused commands: Standby.Refusal
 	view     atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
 	lease    atomic.Pointer[lease]        // see ServeUntil
 	observer keyspace.Observer            // told of changes that no worker makes
@@ -193,7 +193,7 @@ func (e *Engine) NewSession(peer command.Peer) *command.Session {
 	return s
 }
 
-// NextSessionID returns a number that is larger than the IDs of all sessions so far, and not larger than those of later ones.
+// NextSessionID returns a number that is larger than the IDs of all sessions so far, and not larger than the ID of any later session.
 func (e *Engine) NextSessionID() uint64 { return e.nextID.Load() + 1 }
 
 // EndSession releases what a session holds. By the worker's goroutine between

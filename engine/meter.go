@@ -9,18 +9,18 @@ import (
 	"kvorum/rules/cluster"
 )
 
-// The load of keys and slots. It is counted only while somebody asks for it: then the reporter looks at every command,
-// where it otherwise looks at slow ones only.
+// The load of keys and slots is counted only while HOTKEYS runs or cluster-slot-stats-enabled is on. Then the reporter looks at
+// every command; otherwise it looks only at slow and large commands.
 //
 // Each command counts for the keys that it names, in equal shares. The commands of a transaction count one by one. A
 // script counts as one command, for the keys that it declares.
 //
 // COMPAT: load-counts: the bytes are those of requests and their replies.
 
-// CountHotKeys has all commands counted in h, from each goroutine's next batch on; nil ends that. Any goroutine.
+// CountHotKeys has all commands counted in h, from each goroutine's next batch on; nil ends the counting. Any goroutine.
 func (e *Engine) CountHotKeys(h *load.HotKeys) { e.hot.Store(h) }
 
-// forgetSlots sets the load of the slots to 0 for which gone returns true.
+// forgetSlots resets the load of each slot for which gone returns true.
 func (e *Engine) forgetSlots(gone func(s int) bool) {
 	counted := e.Settings().SlotLoad
 	for s := 0; counted != nil && s < slot.Count; s++ {
@@ -30,7 +30,7 @@ func (e *Engine) forgetSlots(gone func(s int) bool) {
 	}
 }
 
-// forgetMovedSlots sets the load of the slots to 0 that have come to the node's shard between two Views, or have left it. old may be nil.
+// forgetMovedSlots resets the load of each slot that has joined or left the node's shard between two Views. old may be nil.
 func (e *Engine) forgetMovedSlots(old, v *cluster.View) {
 	e.forgetSlots(func(s int) bool { return old != nil && command.ShardHas(old, s) != command.ShardHas(v, s) })
 }
@@ -39,10 +39,10 @@ func (e *Engine) forgetMovedSlots(old, v *cluster.View) {
 type meter struct {
 	hot    *load.HotKeys // nil unless HOTKEYS counts
 	slots  *load.Slots   // nil unless cluster-slot-stats-enabled is on
-	id     uint64        // differs between the meters of an engine
+	id     uint64        // number of the worker; chooses the set of totals in hot
 	random rng.Rand
 	finder keyFinder
-	keys   []keyspace.Key // scratch of note
+	keys   []keyspace.Key // buffer that note uses again for each command
 }
 
 // on reports whether anybody asks for the load.
@@ -104,7 +104,7 @@ func (m *meter) noteTransaction(keys []keyspace.Key, commands int) {
 
 // requestBytes returns the size of a request as client libraries send it.
 //
-// COMPAT: load-counts: so an inline request counts as more than it has.
+// COMPAT: load-counts: an inline request counts as more bytes than it has.
 func requestBytes(args [][]byte) int {
 	size := headerBytes(len(args))
 	for _, arg := range args {

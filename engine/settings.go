@@ -20,9 +20,9 @@ type Settings struct {
 	Limits       resp.Limits // limits for requests of authenticated clients
 	Memory       upkeep.Limit
 	SlowlogUsec  int64          // slower commands are reported to OnSlow; negative: none
-	LargeRequest int            // requests of so many bytes are reported to OnLargeRequest
-	LargeReply   int            // replies of so many bytes are reported to OnLargeReply
-	SlotLoad     *load.Slots    // counts the load of each slot; nil: nothing does
+	LargeRequest int            // requests of at least this many bytes are reported to OnLargeRequest
+	LargeReply   int            // replies of at least this many bytes are reported to OnLargeReply
+	SlotLoad     *load.Slots    // counters for the load of each slot; nil unless cluster-slot-stats-enabled is on
 	LatencyTrack bool           // record the latency histogram of each command
 	LatencyMs    int64          // what takes as long is reported to OnLatency; 0: nothing
 	TrackingMax  int64          // keys remembered for clients that cache; 0: no limit
@@ -48,7 +48,7 @@ func (s *Settings) Read(v *config.View) {
 	s.Route = route.Settings{ReadsWhenDown: v.Bool("cluster-allow-reads-when-down"), PubsubWhenDown: v.Bool("cluster-allow-pubsubshard-when-down")}
 }
 
-// largeFrom returns the size in bytes from which on something is large, for a directive in which -1 means never.
+// largeFrom returns the smallest size in bytes that counts as large. A directive of -1 means that nothing is large.
 func largeFrom(directive int64) int {
 	if directive < 0 {
 		return math.MaxInt

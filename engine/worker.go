@@ -48,7 +48,7 @@ type Worker struct {
 	// What some commands use. Parts that run commands themselves have the worker; others have only what they need of it.
 	admission   admission      // whether a command may run
 	route       routing        // requests that other nodes of a cluster serve
-	reporter    reporter       // what took long or was large; the load of keys
+	reporter    reporter       // slow and large commands, and the load of keys
 	events      eventPublisher // keyspace events
 	tracker     cacheTracker   // clients that cache
 	waiters     waiterQueue    // clients that wait for keys

@@ -100,7 +100,7 @@ type Frontend struct {
 	Rest    Rest
 	// Slowlog is the log of slow commands.
 	Slowlog Slowlog
-	// LargeRequests and LargeReplies are the other two logs of COMMANDLOG.
+	// LargeRequests and LargeReplies are the logs large-request and large-reply of COMMANDLOG.
 	LargeRequests, LargeReplies Slowlog
 
 	monitors  monitors
@@ -143,8 +143,8 @@ type loopState struct {
 	counts      loopCounts
 	clientBytes atomic.Int64 // sum of Client.counted; written on the loop, read anywhere
 	holders     holders      // clients with held replies
-	delivering  bool         // deliverPushes runs
-	batchTicket shown        // what all messages of this call of deliverPushes wait for
+	delivering  bool         // true while deliverPushes runs
+	batchTicket shown        // condition that all messages of the running deliverPushes wait for
 }
 
 // Client is a connection with its session. Only its loop may touch it, except for the atomic
@@ -171,7 +171,7 @@ type Client struct {
 	unaskedSince int64        // Unix seconds since when unasked has been over the soft limit; 0 if it is not
 
 	held          held   // replies that wait for the log, or for replicas
-	era           uint32 // Safety.era when the last requests began
+	era           uint32 // value of Safety.era when the client's newest requests began
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
 	waitUsec      int64  // how long the running long command had waited to begin, in microseconds; -1 without one
 }

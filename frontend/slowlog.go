@@ -21,8 +21,8 @@ const (
 
 const redacted = "(redacted)"
 
-// Slowlog is a log of commands, slow ones or those with large requests or replies: a queue of at most max entries. It implements
-// command.SlowlogHost. Any goroutine may use it.
+// Slowlog is a log of commands, slow ones or those with large requests or replies: a queue of at most max entries.
+// It implements command.SlowlogHost. Any goroutine may use it.
 type Slowlog struct {
 	mu     sync.Mutex
 	list   []command.SlowEntry // oldest first

@@ -4,11 +4,11 @@ package metrics
 type plain struct {
 	kind    Kind
 	name    string
-	divisor float64 // the field is divided by it; 0: the field has the unit of the metric
+	divisor float64 // the metric is the field divided by divisor; 0: both have the same unit
 	help    string  // "": the help names the field
 }
 
-// Divisors from the units of INFO to seconds, and to a part of 1.
+// Divisors that turn the units of INFO into seconds, and percent into a ratio.
 const (
 	perMs   = 1e3
 	perUs   = 1e6

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// AddInfo adds the metrics that follow from the text of INFO ALL, which that of CLUSTER INFO may follow. The first databases
-// get their metrics also if they are empty, and so have no line.
+// AddInfo adds the metrics for the text of INFO ALL. The text of CLUSTER INFO may be appended to it. Each database with a number
+// below databases gets its metrics, also an empty one, which has no line in INFO.
 func (p *Page) AddInfo(text string, databases int) {
 	info := map[string]string{}
 	var names []string

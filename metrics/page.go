@@ -33,7 +33,7 @@ const (
 
 // Page collects metrics in any order and writes them in Prometheus's text format 0.0.4. The zero value is an empty page.
 type Page struct {
-	families []*family // in the order of their first series
+	families []*family // all families, in the order in which they were added
 	byName   map[string]*family
 	series   map[string]bool // name and labels of each line
 }
@@ -54,7 +54,7 @@ var bounds = [...]time.Duration{
 	time.Second, 3 * time.Second, 10 * time.Second,
 }
 
-// AddHistogram adds a histogram of durations in seconds. unit is that of the values in h. A value that is up to 3 % below a
+// AddHistogram adds a histogram of durations in seconds. unit is the unit of the values in h. A value that is up to 3 % below a
 // bound may count for the next bucket.
 func (p *Page) AddHistogram(name, help string, h *hist.Histogram, unit time.Duration, labels ...string) {
 	var counts [len(bounds) + 1]uint64
@@ -78,7 +78,7 @@ func (p *Page) AddHistogram(name, help string, h *hist.Histogram, unit time.Dura
 	p.line(f, name+"_count", float64(sum), labels)
 }
 
-// with returns labels and one more.
+// with returns a copy of labels with one more label.
 func with(labels []string, name, value string) []string {
 	return append(labels[:len(labels):len(labels)], name, value)
 }

@@ -16,8 +16,8 @@ const Path = "/metrics"
 
 const (
 	connectionsMax = 16               // further connections wait in the kernel's queue: the clients of the program need the descriptors
-	requestWait    = 5 * time.Second  // for the request to arrive
-	replyWait      = 30 * time.Second // for the page to be made and read
+	requestWait    = 5 * time.Second  // time that a request may take to arrive
+	replyWait      = 30 * time.Second // time that a page may take to be made and read
 	headerBytesMax = 16 << 10
 )
 
@@ -38,17 +38,15 @@ func NewService(collect func(*Page)) *Service {
 		Handler: http.HandlerFunc(s.answer), ReadTimeout: requestWait, WriteTimeout: replyWait, MaxHeaderBytes: headerBytesMax,
 		ErrorLog: log.New(io.Discard, "", 0), // the lines would not be in the format of the program's log
 	}
-	s.http.SetKeepAlivesEnabled(false) // so a socket that is closed, or given to another process, leaves no connections behind
+	s.http.SetKeepAlivesEnabled(false) // a socket that is closed, or given to another process, must leave no connections behind
 	return s
 }
 
 // Serve begins to answer the connections of a socket, until the socket or the Service is closed.
 func (s *Service) Serve(ln net.Listener) {
-	s.accepting.Add(1)
-	go func() {
-		defer s.accepting.Done()
+	s.accepting.Go(func() {
 		_ = s.http.Serve(&boundedListener{Listener: ln, open: s.connections, closed: s.closed}) // the error says that the socket is closed
-	}()
+	})
 }
 
 // Drain returns when the requests that have come are answered, or have run out of time. The caller has closed all sockets.
@@ -105,7 +103,7 @@ type boundedListener struct {
 	closed <-chan struct{}
 }
 
-// Accept implements net.Listener. It waits for room with the connection in hand, so that closing the socket ends an Accept that has none.
+// Accept implements net.Listener. It first accepts and then waits for room: otherwise closing the socket would not end a waiting Accept.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {

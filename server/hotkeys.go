@@ -14,9 +14,9 @@ import (
 type loadWatch struct {
 	s *Server
 
-	mu       sync.Mutex    // guards the fields below; its holder waits for nothing that a batch has
-	counting *load.HotKeys // nil unless keys are being counted
-	began    loadMark
+	mu       sync.Mutex       // guards the fields below; handlers take mu, so its holder must not wait for the engine
+	counting *load.HotKeys    // nil unless keys are being counted
+	began    loadMark         // the server's totals when the counting began
 	timer    *time.Timer      // ends the counting; nil if only HOTKEYS STOP does
 	result   *command.HotKeys // result of the counting that has ended; nil if there is none
 }
@@ -97,7 +97,7 @@ func (l *loadWatch) HotKeys() *command.HotKeys {
 
 func (l *loadWatch) soFarLocked() *command.HotKeys {
 	now := l.mark()
-	if now.netBytes < l.began.netBytes { // CONFIG RESETSTAT
+	if now.netBytes < l.began.netBytes { // CONFIG RESETSTAT has reset the totals
 		l.began.netBytes = 0
 	}
 	return &command.HotKeys{

@@ -142,7 +142,7 @@ type report struct {
 	dbs        []dbFigures
 	loops      frontend.LoopSums
 	loopsRead  bool
-	measured   []*hist.Histogram
+	measured   []*hist.Histogram // result of latencies; nil before its first call
 
 	filesRead bool
 	filesNow  persist.Figures

@@ -24,7 +24,7 @@ type metricsPort struct {
 
 	mu        sync.Mutex // guards the fields below; taken after the lock of the configuration
 	listening bool       // the start has opened the sockets, and the server has not ended: changes of the directives apply at once
-	serving   bool       // requests are answered; before that they wait
+	serving   bool       // requests are answered; until then they wait in the kernel's queue
 	port      int
 	addresses []string
 	sockets   []net.Listener
@@ -114,7 +114,7 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 	measured := r.latencies()
 	busy, databases := r.refusal != "", s.ks.DBCount()
 	if busy {
-		databases = 0 // the keys could not be counted: no number is better than 0
+		databases = 0 // the keys could not be counted, and a count of 0 would be wrong
 	}
 	if s.cluster != nil {
 		s.cluster.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { text += string(m.Info()) })

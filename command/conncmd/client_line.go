@@ -44,7 +44,7 @@ type clientFacts struct {
 	proto          uint8
 	lib, version   string
 	received, sent uint64 // bytes since the client has connected
-	commands       uint64 // that are done
+	commands       uint64 // commands of the client that are done
 }
 
 // ClientBytes is the memory of a client in bytes, besides its buffers: session, parser, connection,
@@ -67,7 +67,7 @@ func (f *clientFacts) take(s *command.Session, buffers int) {
 		received: s.NetIn, sent: s.NetOut, commands: s.Commands,
 	}
 	if s.Unfinished != nil && f.commands > 0 {
-		f.commands-- // the last one still waits or runs
+		f.commands-- // the newest command still waits or runs
 	}
 	if p := s.Peer; p != nil {
 		f.local, f.fd, f.in, f.free = p.LocalAddr(), p.FD(), p.InputBuffered(), p.InputRoom()

@@ -25,10 +25,10 @@ import (
 
 const (
 	partBits = 7
-	counters = 16 // of a part, for each of time and bytes
-	lanes    = 16 // sets of totals: goroutines with different lanes share no memory for them
+	counters = 16 // counters that each part has for time, and again for bytes
+	lanes    = 16 // sets of totals; goroutines that add to different sets share no cache line
 
-	// KeyBytesMax is how many bytes of a key are kept. Keys that differ only behind them are counted apart.
+	// KeyBytesMax is how many bytes of a key are kept. Longer keys with the same beginning are still counted apart.
 	KeyBytesMax = 1024
 )
 
@@ -40,9 +40,9 @@ type Cost struct {
 
 // Options say what HotKeys counts.
 type Options struct {
-	ByTime, ByBytes bool      // what keys are ranked by
+	ByTime, ByBytes bool      // whether keys are ranked by time, and whether by bytes
 	Count           int       // keys in each ranking
-	Sample          uint64    // the keys of one command in so many are counted; at least 1
+	Sample          uint64    // keys are counted for one command out of Sample; at least 1
 	Slots           *slot.Set // only keys of these slots are counted; nil: all
 }
 
@@ -56,11 +56,11 @@ type HotKeys struct {
 // Share says how far a command has come on its way to being counted for its keys.
 type Share uint8
 
-// The shares; each includes the one before it.
+// The shares. A command that is Sampled is also Selected, and every command is in Any.
 const (
 	Any      Share = iota // every command
-	Selected              // its slot is one of Options.Slots
-	Sampled               // its keys are counted
+	Selected              // a command whose slot is in Options.Slots
+	Sampled               // a command whose keys are counted
 	shares
 )
 
@@ -105,6 +105,7 @@ func (h *HotKeys) NoteKey(key []byte, hash uint64, c Cost) {
 	p.mu.Unlock()
 }
 
+// add adds an amount to the counter of a key. A key without a counter takes the one with the lowest count.
 func (r *ranking) add(key []byte, hash, amount uint64) {
 	for i := range r.hashes {
 		if r.hashes[i] == hash && r.counts[i] > 0 {
@@ -130,8 +131,8 @@ type HotKey struct {
 
 // Result is what HotKeys has counted up to some moment.
 type Result struct {
-	Totals           [shares]Cost // of all commands that have at least this Share
-	Longest, Largest []HotKey     // by time and by bytes: up to Options.Count keys, the hottest first
+	Totals           [shares]Cost // by Share: the cost of all commands that have this Share or a higher one
+	Longest, Largest []HotKey     // the rankings by time and by bytes: up to Options.Count keys each, the hottest first
 }
 
 // Result returns what has been counted so far. Cost: some tens of microseconds.
@@ -155,7 +156,7 @@ func (h *HotKeys) Result() (r Result) {
 	return r
 }
 
-// rank puts the keys of r that belong there into top, which is in order and has most keys at most.
+// rank merges the keys of r into top, which is sorted with the hottest key first, and keeps the first most keys.
 func (r *ranking) rank(top []HotKey, most int) []HotKey {
 	for i := range r.counts {
 		amount := r.counts[i] - r.inherited[i]

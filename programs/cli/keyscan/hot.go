@@ -18,12 +18,12 @@ type hot struct {
 }
 
 // HotKeys prints the keys that are used most. With a maxmemory-policy of LFU it reads the counter of each key. Otherwise it
-// watches the commands for a while; from a server that has no HOTKEYS for this, the error about its policy is returned.
+// watches the commands for a while with HOTKEYS. A server that has neither LFU nor HOTKEYS gives an error about its policy.
 //
 // COMPAT: cli-hotkeys: redis-cli always needs the policy.
 func HotKeys(t *tool.Tool, o Options) error {
 	t.CatchInterrupts()
-	if nodes, err := t.Nodes(); err == nil { // the walk below tells an error
+	if nodes, err := t.Nodes(); err == nil { // if connecting fails, the walk below fails too and reports the error
 		defer func() {
 			for _, n := range nodes {
 				_ = n.Conn.Close() // all replies have been read

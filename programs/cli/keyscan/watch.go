@@ -34,15 +34,15 @@ type ranking struct {
 	total       int64
 }
 
-// watch has the servers count the load of their keys for a while, and prints the hottest keys. A server that counts already, for
-// somebody else, goes on with that, and tells what it has so far.
+// watch has the servers count the load of their keys for a while, and prints the hottest keys. A server that is already counting for
+// somebody else goes on counting, and tells its results so far.
 func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
 	length := cmp.Or(t.Interval, watchDefault)
 	const slack = 10 // seconds after which a server stops by itself, should this program be killed
 	var started []*tool.Node
 	defer func() {
 		for _, n := range started {
-			_, _ = n.Do("HOTKEYS", "STOP") // a server that does not hear it stops by itself
+			_, _ = n.Do("HOTKEYS", "STOP") // a server that misses the STOP ends the counting after its DURATION
 		}
 	}()
 	for _, n := range nodes {
