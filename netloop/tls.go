@@ -2,6 +2,7 @@ package netloop
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"time"
 )
@@ -19,6 +20,11 @@ type TLS struct {
 	// Admit is asked before a handshake begins, and told how many are in progress with this one. If
 	// it returns false the connection is closed without a word. nil admits every connection.
 	Admit func(handshakes int) bool
+
+	// Preface, if not nil, reads what comes in plain text before the handshake, and not a byte more.
+	// Its result takes the place of ListenOptions.Data. Its time and its error count as those of
+	// the handshake.
+	Preface func(socket io.Reader) (data any, err error)
 
 	// Failed, if not nil, is told why a handshake failed and between which addresses ("ip:port").
 	// The connection is closed, and the handler never hears of it.
@@ -47,6 +53,14 @@ func (t turnstile) shake(conn *tls.Conn) error {
 	err := conn.Handshake()
 	<-t
 	return err
+}
+
+// readPreface calls TLS.Preface. The socket of a handshake can be read only by the holder of a turn.
+func (t turnstile) readPreface(o *TLS, waiting net.Conn) (data any, err error) {
+	t <- struct{}{}
+	data, err = o.Preface(waiting)
+	<-t
+	return data, err
 }
 
 // Handshakes returns how many accepted connections are in their handshake now.
@@ -80,8 +94,14 @@ func (s *Server) encrypt(in incoming, o *TLS) {
 // handshake does the handshake of an accepted connection, whose socket is waiting.
 func (s *Server) handshake(in incoming, waiting net.Conn, o *TLS) {
 	_ = waiting.SetDeadline(time.Now().Add(o.Timeout)) // fails if Shutdown has closed the socket, and then the handshake fails too
+	var err error
+	if o.Preface != nil {
+		in.data, err = s.turns.readPreface(o, waiting)
+	}
 	conn := tls.Server(waiting, o.Config())
-	err := s.turns.shake(conn)
+	if err == nil {
+		err = s.turns.shake(conn)
+	}
 	remote, local := "", ""
 	if err == nil {
 		err = in.encrypted(conn, waiting)

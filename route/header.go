@@ -4,14 +4,23 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"io"
 	"net/netip"
 	"strings"
+
+	"kvorum/netloop"
 )
 
 // A load balancer that speaks the PROXY protocol begins each connection with the address of the client, in one of two forms:
 //
 //	PROXY TCP4 192.0.2.1 192.0.2.2 56324 6379\r\n
 //	12 bytes of signature | version and command | family | length of the rest, 2 bytes | source, target, their ports | more
+//
+// With TLS the header comes in plain text before the handshake, so the goroutine of the handshake reads it.
+
+// binaryFixed is the size in bytes of a binary header up to the end of its length.
+const binaryFixed = 16
 
 var (
 	textSignature   = []byte("PROXY ")
@@ -60,24 +69,23 @@ func parseTextHeader(in []byte) (size int, address string, err error) {
 
 func parseBinaryHeader(in []byte) (size int, address string, err error) {
 	const (
-		fixed          = 16
 		local, proxied = 0x20, 0x21
 		inet, inet6    = 1, 2
 	)
-	if len(in) < fixed {
+	if len(in) < binaryFixed {
 		return 0, "", nil
 	}
 	command, family := in[12], in[13]>>4
 	if command != local && command != proxied {
 		return 0, "", errNoHeader
 	}
-	if size = fixed + int(binary.BigEndian.Uint16(in[14:])); len(in) < size {
+	if size = binaryFixed + int(binary.BigEndian.Uint16(in[14:])); len(in) < size {
 		return 0, "", nil
 	}
 	if command == local || family != inet && family != inet6 {
 		return size, "", nil
 	}
-	width, rest := 4, in[fixed:size]
+	width, rest := 4, in[binaryFixed:size]
 	if family == inet6 {
 		width = 16
 	}
@@ -99,4 +107,42 @@ func (s *session) readHeader(in []byte) (consumed int) {
 	}
 	s.header, s.address = size == 0, address
 	return size
+}
+
+// introduced is a client with TLS whose header has been read, on its way to an event loop.
+type introduced struct {
+	pool    *Pool
+	address string // as parseHeader returns it
+}
+
+// readPreface is netloop.TLS.Preface: it reads the header of the PROXY protocol if the pool wants one.
+func (pool *Pool) readPreface(socket io.Reader) (data any, err error) {
+	if !pool.wantsHeader.Load() {
+		return &introduced{pool: pool}, nil
+	}
+	var header []byte
+	for {
+		missing := 1 // the next byte may be the last one of the header, and the handshake needs all that follows
+		if len(header) == binaryFixed && bytes.HasPrefix(header, binarySignature) {
+			missing = int(binary.BigEndian.Uint16(header[binaryFixed-2:]))
+		}
+		header = append(header, make([]byte, missing)...)
+		if _, err := io.ReadFull(socket, header[len(header)-missing:]); err != nil {
+			return nil, fmt.Errorf("the header of the PROXY protocol is not whole: %w", err)
+		}
+		if size, address, err := parseHeader(header); size > 0 || err != nil {
+			return &introduced{pool, address}, err
+		}
+	}
+}
+
+// opened makes the session of the client, and returns false if the pool has ended.
+func (i *introduced) opened(l *netloop.Loop, c *netloop.Conn) bool {
+	c.Data = i.pool
+	if !(handler{i.pool.proxy}).Open(l, c) {
+		return false
+	}
+	s := c.Data.(*session)
+	s.header, s.address = false, i.address
+	return true
 }

@@ -72,6 +72,8 @@ func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		}
 	case *link:
 		return d.opened(c)
+	case *introduced:
+		return d.opened(l, c)
 	case *arrival:
 		return d.opened(l, c)
 	}

@@ -26,6 +26,7 @@ type Pool struct {
 	branches     []*branch // by netloop.Loop.ID
 	follower     atomic.Pointer[view.Follower]
 	certificates atomic.Pointer[tls.Config] // for the next client
+	wantsHeader  atomic.Bool                // ClientOptions.ProxyProtocol for the next client with TLS
 
 	clientCount atomic.Int64
 	online      chan struct{} // closed when a proxy for Codis accepts clients
@@ -108,8 +109,10 @@ const handshakeMax = 10 * time.Second
 func (pool *Pool) listen(o *PoolOptions) (*netloop.Listener, error) {
 	listen := o.Listen
 	if listen.Data = pool; o.Clients.TLS != nil {
-		pool.certificates.CompareAndSwap(nil, o.Clients.TLS)
-		listen.TLS = &netloop.TLS{Config: pool.certificates.Load, Timeout: handshakeMax, Failed: func(err error, remote, _ string) {
+		if pool.certificates.CompareAndSwap(nil, o.Clients.TLS) {
+			pool.wantsHeader.Store(o.Clients.ProxyProtocol)
+		}
+		listen.TLS = &netloop.TLS{Config: pool.certificates.Load, Timeout: handshakeMax, Preface: pool.readPreface, Failed: func(err error, remote, _ string) {
 			pool.proxy.log.Verbosef("Pool %s: TLS with client %s has failed: %v", pool.name, remote, err)
 		}}
 	}

@@ -90,6 +90,7 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener) {
 	}
 	if o.Clients.TLS != nil {
 		pool.certificates.Store(o.Clients.TLS)
+		pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 	}
 	pool.given = s
 	pool.watchMove()

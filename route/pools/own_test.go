@@ -55,6 +55,12 @@ slowlog_max_len: 7`+oneServer)
 	}
 }
 
+func TestProxyProtocolGoesWithTLS(t *testing.T) {
+	if p := mustRead(t, "proxy_protocol: true\ntls_cert_file: c\ntls_key_file: k"+oneServer); !p.ProxyProtocol || p.ClientTLS.CertFile != "c" {
+		t.Errorf("have %+v", p)
+	}
+}
+
 func TestAllFormsOfSentinelsMeanTheSame(t *testing.T) {
 	for _, form := range []string{
 		" s:1 10.0.0.2:2 [::1]:3",

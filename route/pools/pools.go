@@ -278,7 +278,6 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"tls_cert_file", p.Listen.Path != "", "needs a TCP port in listen: Unix sockets are not encrypted"},
 		{"tls_key_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"tls_ca_cert_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
-		{"proxy_protocol", p.ProxyProtocol && p.ClientTLS.CertFile != "", "cannot be used with tls_cert_file: let the load balancer decrypt the connections"},
 		{"server_tls_ca_cert_file", !encrypts, needsTLS},
 		{"server_tls_cert_file", !encrypts, needsTLS},
 		{"server_tls_cert_file", p.ServerTLS.KeyFile == "", "needs server_tls_key_file in the same pool"},
