@@ -3,7 +3,7 @@
 
 # standalone: one server. replication: a master with replicas, or with sentinel.enabled servers of which Sentinels choose the
 # master. cluster: a cluster, with the values of Bitnami's chart redis-cluster.
-architecture: replication
+architecture: "" # replication in the chart kvorum, cluster in the chart kvorum-cluster
 
 # Values that this chart does not know and is to pass over, by their paths, such as master.preExecCmds.
 ignoredValues: []

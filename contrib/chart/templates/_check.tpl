@@ -57,7 +57,7 @@ values.yaml, which templates cannot read.
     {{- if and (regexMatch (printf "^(%s)$" $pattern) $path) (not (has $kind (splitList " " $names))) }}{{ $kinds = $names }}{{ end -}}
   {{- end -}}
   {{- if and (eq $kinds "cluster") (not (has $path $v.ignoredValues)) -}}
-    {{- $wrong = append $wrong (printf "%s is a value of clusters: set architecture=cluster, remove the value, or name it in ignoredValues" $path) -}}
+    {{- $wrong = append $wrong (printf "%s is a value of clusters: use the chart kvorum-cluster, remove the value, or name it in ignoredValues" $path) -}}
   {{- else if and $kinds (eq $kind "cluster") (hasPrefix "auth." $path) (not (has $path $v.ignoredValues)) -}}
     {{- $wrong = append $wrong (printf "%s is no value of clusters, which have usePassword, password and existingSecret" $path) -}}
   {{- else if $kinds }}
@@ -74,10 +74,10 @@ values.yaml, which templates cannot read.
 {{- define "kvorum.mistakes" -}}
 {{- $v := .Values -}}
 {{- $kind := include "kvorum.kind" . -}}
-{{- if not (has $v.architecture (list "standalone" "replication" "cluster")) }}
+{{- if not (has (include "kvorum.architecture" .) (list "standalone" "replication" "cluster")) }}
 architecture must be standalone, replication or cluster
 {{- end -}}
-{{- if and $v.sentinel.enabled (ne $v.architecture "replication") }}
+{{- if and $v.sentinel.enabled (ne $kind "sentinel") }}
 sentinel.enabled needs architecture=replication
 {{- end -}}
 {{- if regexMatch "(^|/)(bitnami[a-z]*/|(redis|valkey)$)" $v.image.repository }}
@@ -119,7 +119,7 @@ redis.podManagementPolicy must be Parallel: no node is ready before the others r
 {{- else if .Release.IsUpgrade -}}
   {{- $asCluster := dict "Values" (set (deepCopy (pick $v "nameOverride" "fullnameOverride")) "architecture" "cluster") "Chart" .Chart "Release" .Release -}}
   {{- if lookup "apps/v1" "StatefulSet" (include "kvorum.namespace" .) (include "kvorum.fullname" $asCluster) }}
-this release is a cluster: set architecture=cluster
+this release is a cluster: use the chart kvorum-cluster
   {{- end -}}
 {{- end -}}
 {{- end -}}

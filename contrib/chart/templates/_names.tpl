@@ -1,13 +1,20 @@
 {{/* Names and labels. Those that Kubernetes does not let change are the same as in Bitnami's charts. */}}
 
+{{/* The value architecture, or the default of the chart. Under the alias redis-cluster the chart kvorum makes a cluster, too. */}}
+{{- define "kvorum.architecture" -}}
+{{- $default := eq .Chart.Name "redis-cluster" | ternary "cluster" "replication" -}}
+{{- .Values.architecture | default (index .Chart.Annotations "kvorum/architecture") | default $default -}}
+{{- end -}}
+
 {{/* The kind of the deployment: standalone, replication, sentinel or cluster. */}}
 {{- define "kvorum.kind" -}}
-{{- and .Values.sentinel.enabled (eq .Values.architecture "replication") | ternary "sentinel" .Values.architecture -}}
+{{- $architecture := include "kvorum.architecture" . -}}
+{{- and .Values.sentinel.enabled (eq $architecture "replication") | ternary "sentinel" $architecture -}}
 {{- end -}}
 
 {{/* A chart that has this one as a dependency under an alias gives it that name. */}}
 {{- define "kvorum.name" -}}
-{{- $name := ne .Chart.Name "kvorum" | ternary .Chart.Name (eq .Values.architecture "cluster" | ternary "redis-cluster" "redis") -}}
+{{- $name := has .Chart.Name (list "kvorum" "kvorum-cluster") | ternary (eq (include "kvorum.architecture" .) "cluster" | ternary "redis-cluster" "redis") .Chart.Name -}}
 {{- .Values.nameOverride | default $name | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
@@ -72,7 +79,7 @@ metadata:
 
 {{/* As YAML: whether there is a password, and where it is. */}}
 {{- define "kvorum.auth" -}}
-{{- $cluster := eq .Values.architecture "cluster" -}}
+{{- $cluster := eq (include "kvorum.kind" .) "cluster" -}}
 {{- $v := $cluster | ternary .Values .Values.auth -}}
 {{- $enabled := $cluster | ternary .Values.usePassword .Values.auth.enabled -}}
 {{- $password := .Values.global.redis.password | default $v.password -}}

@@ -90,7 +90,7 @@ spec:
 {{- end }}
 
 {{- /* Before an upgrade the pods that go give their slots away; after it new pods get theirs. */ -}}
-{{- if and (eq $v.architecture "cluster") $v.updateJob.enabled }}
+{{- if and (eq (include "kvorum.kind" .) "cluster") $v.updateJob.enabled }}
 {{- range $role, $when := dict "shrink" "pre-upgrade" "resize" "post-upgrade" }}
 ---
 apiVersion: batch/v1

@@ -56,16 +56,26 @@ func valuesOf(name string) []string {
 	for i := range values {
 		values[i] = strings.ReplaceAll(values[i], "\t", "")
 	}
-	if strings.HasPrefix(name, "cluster") {
-		return append(values, cluster)
-	}
 	return values
+}
+
+// renderVariant renders one of variants with the chart that takes the place of Bitnami's. The variant's values win over earlier ones.
+func renderVariant(t *testing.T, name string, earlier ...string) *release {
+	t.Helper()
+	dir := map[bool]string{true: clusterChart, false: ourChart}[strings.HasPrefix(name, "cluster")]
+	return renderChecked(t, dir, append(earlier, valuesOf(name)...)...)
+}
+
+func TestBothChartsMakeTheSameCluster(t *testing.T) {
+	if !reflect.DeepEqual(renderChecked(t, clusterChart), render(t, cluster)) {
+		t.Error("the chart kvorum-cluster differs from the chart kvorum with architecture=cluster")
+	}
 }
 
 func TestObjectsKeepKubernetesRulesAndAreTheSameEachTime(t *testing.T) {
 	for name := range variants() {
 		t.Run(name, func(t *testing.T) {
-			first, second := render(t, valuesOf(name)...), render(t, valuesOf(name)...)
+			first, second := renderVariant(t, name), renderVariant(t, name)
 			for key, o := range first.objects {
 				if !reflect.DeepEqual(o, second.objects[key]) {
 					t.Errorf("%s differs between two renderings", key)
@@ -84,7 +94,7 @@ func TestNamesAreThoseOfBitnami(t *testing.T) {
 		"cluster":     {"my-redis-cluster  /bitnami/redis/data", "my-redis-cluster 6379", "my-redis-cluster-headless 6379 16379"},
 	} {
 		var have []string
-		r := render(t, valuesOf(name)...)
+		r := renderVariant(t, name)
 		for _, s := range every[apps.StatefulSet](r.objects) {
 			labels, claim := s.Spec.Selector.MatchLabels, s.Spec.VolumeClaimTemplates[0]
 			have = append(have, s.Name+" "+labels["app.kubernetes.io/component"]+" "+s.Spec.Template.Spec.Containers[0].VolumeMounts[0].MountPath)
@@ -110,10 +120,10 @@ func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 	if dir == "" {
 		t.Skip("BITNAMI_CHARTS names no folder with Bitnami's charts, which this repository does not have; TestNamesAreThoseOfBitnami checks a copy of their names")
 	}
-	for name, values := range variants() {
+	for name := range variants() {
 		t.Run(name, func(t *testing.T) {
 			theirs := dir + map[bool]string{true: "/redis-cluster", false: "/redis"}[strings.HasPrefix(name, "cluster")]
-			old, err := renderChart(theirs, valuesOf(name)[:len(values)]...)
+			old, err := renderChart(theirs, valuesOf(name)...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +133,7 @@ func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, before := range []string{"", string(defaults)} {
-				now := render(t, slices.Concat([]string{before, "image: {registry: '', repository: kvorum}"}, valuesOf(name))...)
+				now := renderVariant(t, name, before, "image: {registry: '', repository: kvorum}")
 				for key, o := range old.objects {
 					if now.objects[key] != nil {
 						for _, change := range forbidden(o, now.objects[key]) {
@@ -146,7 +156,7 @@ func TestValuesWithoutMeaningAreReported(t *testing.T) {
 		"master: {kind: Deployment}":                           "master.kind can only be StatefulSet",
 		"useHostnames: false":                                  "useHostnames can only be true",
 		"image: {repository: bitnamilegacy/redis}":             "image.repository names an image of another server",
-		"cluster: {nodes: 8}":                                  "set architecture=cluster",
+		"cluster: {nodes: 8}":                                  "use the chart kvorum-cluster",
 		"{architecture: cluster, auth: {password: p}}":         "auth.password is no value of clusters",
 		"{architecture: cluster, cluster: {nodes: 4}}":         "cluster.nodes must be 6 at least",
 		"{architecture: standalone, sentinel: {enabled: yes}}": "sentinel.enabled needs architecture=replication",

@@ -31,9 +31,10 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	ourChart  = "../../../contrib/chart"
-	namespace = "shop"
-	domain    = namespace + ".svc.cluster.local"
+	ourChart     = "../../../contrib/chart"
+	clusterChart = ourChart + "-cluster"
+	namespace    = "shop"
+	domain       = namespace + ".svc.cluster.local"
 )
 
 // release is what a chart renders.
@@ -126,10 +127,16 @@ func (r *release) add(document []byte) error {
 	return nil
 }
 
-// render renders our chart, and checks the result by Kubernetes's rules.
+// render renders the chart kvorum, and checks the result by Kubernetes's rules.
 func render(t *testing.T, values ...string) *release {
 	t.Helper()
-	r, err := renderChart(ourChart, values...)
+	return renderChecked(t, ourChart, values...)
+}
+
+// renderChecked renders a chart, and checks the result by Kubernetes's rules.
+func renderChecked(t *testing.T, dir string, values ...string) *release {
+	t.Helper()
+	r, err := renderChart(dir, values...)
 	if err != nil {
 		t.Fatal(err)
 	}
