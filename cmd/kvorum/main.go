@@ -33,7 +33,7 @@ programs:
   dashboard a web page that shows a deployment and changes it
   server    the data server (arguments of redis-server)
   sentinel  watch masters and replace those that fail (arguments of redis-sentinel)
-  proxy     many servers behind one address (arguments of nutcracker)
+  proxy     many servers behind one address (arguments of nutcracker or codis-proxy)
   cli       talk to a server, by hand or in scripts (arguments of redis-cli)
   benchmark measure how fast a server is (arguments of redis-benchmark)
   check-aof check and repair an append-only log (arguments of redis-check-aof)
@@ -46,12 +46,12 @@ programs:
   manual    print a manual page: manual kvorum, manual server, manual cli
   version   print the version
 
-A link whose name ends in -server, -sentinel, -cli, -benchmark, -check-aof, -check-rdb or -trib is that program; nutcracker is the proxy.
+A link whose name ends in -server, -sentinel, -cli, -benchmark, -check-aof, -check-rdb or -trib is that program; nutcracker and codis-proxy are the proxy.
 `
 
 // byName maps the ending of the name the binary is started under to a program.
 var byName = map[string]string{"-server": "server", "-sentinel": "sentinel", "-cli": "cli", "-benchmark": "benchmark", "-check-aof": "check-aof", "-check-rdb": "check-rdb",
-	"-trib": "cluster", "-trib.rb": "cluster", "nutcracker": "proxy", "entrypoint.sh": "container", "run.sh": "container"}
+	"-trib": "cluster", "-trib.rb": "cluster", "nutcracker": "proxy", "codis-proxy": "proxy", "entrypoint.sh": "container", "run.sh": "container"}
 
 func main() {
 	nameBuild()

@@ -15,13 +15,12 @@ import (
 
 	"kvorum/certs"
 	"kvorum/netloop"
-	"kvorum/programs/proxy/member"
 	"kvorum/route"
 	"kvorum/route/pools"
 )
 
-// isCodis reports whether a configuration is Codis's proxy.toml.
-func isCodis(file string) bool { return strings.EqualFold(filepath.Ext(file), ".toml") }
+// isTOML reports whether the name of a configuration says that it is Codis's proxy.toml.
+func isTOML(file string) bool { return strings.EqualFold(filepath.Ext(file), ".toml") }
 
 // readFile returns what a configuration says, by way of a function that reads its text.
 func readFile[T any](file string, read func(text []byte) (T, error)) (said T, err error) {
@@ -37,10 +36,15 @@ func readFile[T any](file string, read func(text []byte) (T, error)) (said T, er
 
 // read returns the pools of the configuration. For Codis it also sets o.codisFile.
 func (o *options) read() (list []route.PoolOptions, err error) {
-	if !isCodis(o.file) {
+	switch {
+	case !o.codis.on:
 		return readPools(o.file)
+	case o.file == "":
+		o.codisFile, err = o.codis.Read(nil)
+	default:
+		o.codisFile, err = readFile(o.file, o.codis.Read)
 	}
-	if o.codisFile, err = readFile(o.file, member.Read); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return []route.PoolOptions{o.codisFile.Pool()}, nil

@@ -5,11 +5,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
 
+	"kvorum/programs/proxy/member"
 	"kvorum/route"
 )
 
@@ -23,7 +25,12 @@ func show(option usage.Shown, name, version string, out, problems io.Writer) {
 	if isNutcracker(name) {
 		out = problems
 	}
-	if option != "--help" || isNutcracker(name) {
+	switch {
+	case option == "--default-config":
+		fmt.Fprint(out, member.DefaultText())
+	case option == "--version" && isCodisProxy(name):
+		fmt.Fprintf(out, "version: kvorum %s, in the place of Codis 3.2\ncompile: %s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	case option != "--help" || isNutcracker(name):
 		fmt.Fprintf(out, "This is nutcracker-0.5.0\nkvorum %s serves in its place\n\n", version)
 	}
 	switch option {

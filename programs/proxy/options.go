@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -17,7 +16,7 @@ import (
 
 // options are the command line.
 type options struct {
-	file       string // configuration
+	file       string // configuration; "" only for Codis, whose defaults hold then
 	log        string // file of the log; "" for standard error
 	level      int64  // nutcracker's log level: 0 nothing, 5 what an operator wants to know, 11 everything
 	pidFile    string
@@ -31,8 +30,8 @@ type options struct {
 	metricsAddr string
 	version     string // version of the program
 
-	codis     member.Addresses // what the command line says to a proxy for Codis
-	codisFile *member.File     // the newest reading of a proxy.toml
+	codis     codisOptions
+	codisFile *member.File // the newest reading of a proxy.toml
 
 	takeoverWait int64 // seconds for which clients may stay with a process that has been replaced
 }
@@ -55,7 +54,7 @@ var page = usage.Page{
 	About: []string{
 		"Clients of the proxy see one server. Each request goes to the server that has its keys.",
 		"FILE is the nutcracker.yml of twemproxy, and every key is where twemproxy puts it. A link with the name nutcracker has twemproxy's options, signals and default file.",
-		"A FILE whose name ends in .toml is the proxy.toml of Codis: the program then serves as one more codis-proxy.",
+		"A FILE whose name ends in .toml is the proxy.toml of Codis: the program then serves as one more codis-proxy. A link with the name codis-proxy has the options of that program.",
 	},
 	Examples: []usage.Example{
 		{Line: "kvorum proxy nutcracker.yml", Does: "Serve all pools of the file"},
@@ -116,29 +115,13 @@ var sections = []usage.Group[options]{
 		{Option: usage.Option{Names: []string{"--metrics-bind"}, Value: "ADDRESS", Help: "listen for --metrics-port on this address only"},
 			Set: func(o *options, v string) error { o.metricsAddr = v; return nil }},
 	}},
-	{Title: "For Codis", Rows: []usage.Setting[options]{
-		{Option: usage.Option{Names: []string{"--dashboard"}, Value: "HOST:PORT", Help: "ask this codis-dashboard to add the proxy"},
-			Set: func(o *options, v string) error { return setAddress(&o.codis.Dashboard, v) }},
-		{Option: usage.Option{Names: []string{"--host-admin"}, Value: "HOST:PORT", Help: "address by which the dashboard reaches admin_addr"},
-			Set: func(o *options, v string) error { return setAddress(&o.codis.HostAdmin, v) }},
-		{Option: usage.Option{Names: []string{"--host-proxy"}, Value: "HOST:PORT", Help: "address by which clients reach proxy_addr"},
-			Set: func(o *options, v string) error { return setAddress(&o.codis.HostProxy, v) }},
-	}},
+	codisSection,
 	{Title: "About", Rows: []usage.Setting[options]{
 		{Option: usage.Option{Names: []string{"-D", "--describe-stats"}, Help: "print what the counters of the statistics port mean"},
 			Set: func(*options, string) error { return usage.Shown("--describe-stats") }},
 		{Option: usage.Option{Names: []string{"-V", "--version"}, Help: "print the version"}, Set: func(*options, string) error { return usage.Shown("--version") }},
 		{Option: usage.Option{Names: []string{"-h", "-?", "--help"}, Help: "print a short help"}, Set: func(*options, string) error { return usage.Shown("--help") }},
 	}},
-}
-
-// setAddress reads HOST:PORT.
-func setAddress(to *string, text string) error {
-	if _, _, err := net.SplitHostPort(text); err != nil {
-		return &usage.BadValue{Problem: text + " is not HOST:PORT"}
-	}
-	*to = text
-	return nil
 }
 
 // numberIn reads a whole number within bounds.
@@ -177,22 +160,20 @@ func parse(name string, args []string) (*options, error) {
 	if len(rest) == 1 {
 		o.file = rest[0]
 	}
+	o.codis.on = o.codis.on || isCodisProxy(name) || isTOML(o.file)
 	for _, file := range defaultFiles {
-		if o.file != "" {
+		if o.file != "" || o.codis.on {
 			break
 		}
 		if _, err := os.Stat(file); err == nil {
 			o.file = file
 		}
 	}
-	if o.file == "" {
+	if o.file == "" && !o.codis.on {
 		return nil, errors.New("which file? Name the configuration: kvorum proxy FILE")
 	}
-	if c := &o.codis; !isCodis(o.file) && c.Dashboard+c.HostAdmin+c.HostProxy != "" {
-		return nil, errors.New("--dashboard, --host-admin and --host-proxy are for Codis, whose file ends in .toml")
-	}
-	if o.instead != "" && (isCodis(o.file) || isCodis(o.instead)) {
-		return nil, errors.New("--instead-of compares files of twemproxy: with Codis the dashboard says where the keys are")
+	if err := o.checkCodis(); err != nil {
+		return nil, err
 	}
 	if isNutcracker(name) {
 		o.useDebianFiles("/")
@@ -227,17 +208,25 @@ func spread(args []string) (words []string) {
 	return words
 }
 
-// completed returns the only option that begins with a text, or the text if no option or several do.
+// completed returns the only option that begins with a text, or the text if no option or several do. The options for Codis count only if no
+// other one begins so: --conf and --pid mean what they mean to nutcracker.
 func completed(begin string) string {
-	var found []string
+	var found, forCodis []string
 	for _, group := range sections {
 		for _, row := range group.Rows {
 			for _, name := range row.Names {
-				if strings.HasPrefix(name, begin) {
+				switch {
+				case !strings.HasPrefix(name, begin):
+				case group.Title == codisTitle:
+					forCodis = append(forCodis, name)
+				default:
 					found = append(found, name)
 				}
 			}
 		}
+	}
+	if found == nil {
+		found = forCodis
 	}
 	if len(found) != 1 {
 		return begin
@@ -272,4 +261,12 @@ func levelOf(n int64) logx.Level {
 		return logx.LevelVerbose
 	}
 	return logx.LevelDebug
+}
+
+// numberOf returns the smallest of nutcracker's numbers for a level of the log.
+func numberOf(level logx.Level) (n int64) {
+	for levelOf(n) > level {
+		n++
+	}
+	return n
 }

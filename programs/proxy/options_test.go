@@ -18,6 +18,7 @@ func TestOptionsOfNutcracker(t *testing.T) {
 		"-cf.yml -v11":                        {file: "f.yml", level: 11},
 		"--test --conf f.yml --verb=99":       {file: "f.yml", level: 11, test: true},
 		"-dtc f.yml":                          {file: "f.yml", level: 5, background: true, test: true},
+		"--conf f.yml --pid a.pid --da":       {file: "f.yml", level: 5, pidFile: "a.pid", background: true},
 		"--conf-file=f.yml --verbose 6":       {file: "f.yml", level: 6},
 		"-d -o a.log -p a.pid -m 512 f.yml":   {file: "f.yml", level: 5, background: true, log: "a.log", pidFile: "a.pid"},
 		"-c f.yml -s 22222 -a 0.0.0.0 -i 100": {file: "f.yml", level: 5, statsPort: 22222, statsAddr: "0.0.0.0"},

@@ -24,6 +24,7 @@ import (
 	"kvorum/process"
 	"kvorum/programs/proxy/member"
 	"kvorum/route"
+	"kvorum/route/codis"
 )
 
 // Main runs the program and returns the exit status. name is how the operator called it.
@@ -71,6 +72,15 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	if o.instead != "" {
 		return o.tellChanges(list, out)
 	}
+	var slots []*codis.Slot
+	if o.codis.slotsFile != "" {
+		if slots, err = readFile(o.codis.slotsFile, member.ReadSlots); err != nil {
+			return err
+		}
+	}
+	if err := o.codis.useMachine(); err != nil {
+		return err
+	}
 	if o.test {
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is ok\n", name, o.file)
 		return nil
@@ -84,8 +94,11 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return err
 	}
 	log := logx.New(logx.Options{Path: o.log, Level: levelOf(o.level), Stdout: problems})
+	if o.codis.dailyLog != "" {
+		o.codis.beginDailyLog(log)
+	}
 	if err := log.Probe(); err != nil {
-		return fmt.Errorf("%s: %w", o.log, err)
+		return fmt.Errorf("%s: %w", log.Path(), err)
 	}
 	tellUnused(list, log)
 	signals := make(chan os.Signal, 4)
@@ -96,7 +109,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	if err != nil {
 		return err
 	}
-	r := &running{options: o, proxy: p, log: log, signals: signals, lineage: lineage, received: make(chan struct{})}
+	r := &running{options: o, proxy: p, log: log, signals: signals, lineage: lineage, slots: slots, received: make(chan struct{})}
 	if err := r.start(); err != nil {
 		return err
 	}
@@ -116,6 +129,7 @@ type running struct {
 	received chan struct{} // closed when no earlier process sends clients any more
 
 	member *member.Member // nil unless the proxy is one of Codis
+	slots  []*codis.Slot  // the slots of --fillslots; nil without this option
 
 	stats       net.Listener   // nil without a statistics port
 	statsServed sync.WaitGroup // the goroutine of the statistics port
@@ -146,7 +160,7 @@ func (r *running) start() (err error) {
 		}
 	}
 	if r.codisFile != nil {
-		o := member.Options{Addresses: r.codis, Version: r.version, Log: r.log, Shutdown: func() { r.signals <- syscall.SIGTERM }}
+		o := member.Options{Addresses: r.codis.Addresses, Slots: r.slots, Version: r.version, Log: r.log, Shutdown: func() { r.signals <- syscall.SIGTERM }}
 		if r.member, err = member.Listen(r.codisFile, r.proxy, o); err != nil {
 			return err
 		}
@@ -185,12 +199,13 @@ func (r *running) serve() error {
 			}
 		case syscall.SIGTTIN:
 			r.level = min(r.level+1, levelMax)
+			r.log.SetLevel(levelOf(r.level))
 		case syscall.SIGTTOU:
 			r.level = max(r.level-1, 0)
+			r.log.SetLevel(levelOf(r.level))
 		default:
 			return r.end(s)
 		}
-		r.log.SetLevel(levelOf(r.level))
 	}
 }
 

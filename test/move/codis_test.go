@@ -79,8 +79,17 @@ func (c *codis) assign() {
 	c.must(rest("PUT", c.dashboard+"/api/topom/slots/assign/"+xauth("["+product+"]"), all, nil))
 }
 
-// startMember starts kvorum proxy with further lines in its proxy.toml.
+// startMember starts kvorum proxy with further lines in its proxy.toml. With options it returns when the proxy is online.
 func (c *codis) startMember(lines string, args ...string) *proxy {
+	p := c.launchMember(lines, args...)
+	if len(args) > 0 {
+		c.awaitOnline(p)
+	}
+	return p
+}
+
+// launchMember does what startMember does, and returns when the admin port answers.
+func (c *codis) launchMember(lines string, args ...string) *proxy {
 	sock, admin := filepath.Join(c.dir, fmt.Sprint("proxy", len(c.proxies))), fmt.Sprint("127.0.0.1:", peer.ReservePort(c.t))
 	file := c.write(filepath.Base(sock)+".toml", fmt.Sprintf(
 		"product_name = '%s'\nproduct_auth = '%s'\nadmin_addr = '%s'\nproto_type = 'unix'\nproxy_addr = '%s'\nbackend_recv_timeout = '2m'\n%s\n",
@@ -88,9 +97,6 @@ func (c *codis) startMember(lines string, args ...string) *proxy {
 	p := c.startProxy(sock, append([]string{file}, args...)...)
 	c.admins[p] = admin
 	wait.For(c.t, "the admin port answers", func() bool { return rest("GET", admin+"/proxy/model", nil, nil) == nil })
-	if len(args) > 0 {
-		c.awaitOnline(p)
-	}
 	return p
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/internal/child"
+	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
@@ -178,6 +179,12 @@ func (w *world) startAgain(p *proxy) {
 	}); err != nil {
 		w.t.Fatal(err)
 	}
+}
+
+// awaitLog waits until a proxy has logged a text.
+func (w *world) awaitLog(p *proxy, text string) {
+	w.t.Helper()
+	wait.For(w.t, "the proxy logs "+text, func() bool { return strings.Contains(p.log.Text(), text) })
 }
 
 // startImport starts the import. Unless the options say otherwise, no proxy gives the move up because the machine is busy.

@@ -91,9 +91,15 @@ func (m *Member) showStats(r *http.Request) (any, error) {
 	return m.stats(flags), nil
 }
 
-func (m *Member) setLevel(r *http.Request) (any, error) {
+// LevelCalled returns the level of the log that Codis calls by a word.
+func LevelCalled(word string) (level logx.Level, known bool) {
 	levels := map[string]logx.Level{"ERROR": logx.LevelWarning, "WARN": logx.LevelWarning, "INFO": logx.LevelNotice, "DEBUG": logx.LevelDebug}
-	level, known := levels[strings.ToUpper(r.PathValue("level"))]
+	level, known = levels[strings.ToUpper(word)]
+	return level, known
+}
+
+func (m *Member) setLevel(r *http.Request) (any, error) {
+	level, known := LevelCalled(r.PathValue("level"))
 	if !known {
 		return nil, errors.New("invalid loglevel")
 	}
@@ -108,11 +114,16 @@ func (m *Member) changeSlots(f func()) {
 	f()
 }
 
-func (m *Member) fillSlots(r *http.Request) (result any, err error) {
+func (m *Member) fillSlots(r *http.Request) (any, error) {
 	var list []*codis.Slot
 	if err := readBody(r, &list); err != nil {
 		return nil, err
 	}
+	return "OK", m.fill(list)
+}
+
+// fill replaces some slots.
+func (m *Member) fill(list []*codis.Slot) (err error) {
 	m.changeSlots(func() {
 		if err = m.proxy.FillSlots(m.ctx, list); err != nil {
 			return
@@ -123,7 +134,7 @@ func (m *Member) fillSlots(r *http.Request) (result any, err error) {
 		m.sentinels.filled(list)
 		m.watchSentinels(false)
 	})
-	return "OK", err
+	return err
 }
 
 func (m *Member) setSentinels(r *http.Request) (any, error) {

@@ -1,6 +1,8 @@
 package member
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -15,8 +17,9 @@ import (
 
 	"kvorum/config"
 	"kvorum/netloop"
-	"kvorum/programs/proxy/jodis"
+	"kvorum/programs/proxy/coordinator"
 	"kvorum/route"
+	"kvorum/route/codis"
 	"kvorum/route/pools"
 )
 
@@ -88,17 +91,32 @@ func (s span) MarshalText() ([]byte, error) {
 
 var productName = regexp.MustCompile(`^\w[\w.\-]*$`)
 
-// Read returns what a proxy.toml says, with Codis's defaults for the rest.
-func Read(text []byte) (*File, error) {
+// defaults returns what holds in Codis for the keys that a file does not have.
+func defaults() *File {
 	const second = span(time.Second)
-	f := &File{
+	return &File{
 		Product: "codis-demo", Admin: "0.0.0.0:11080", Network: "tcp4", Address: "0.0.0.0:19000", ClientsMax: 1000, JodisTimeout: 20 * second,
 		ReplyTimeout: 30 * second, Databases: 16, IdleMax: 1800 * second, KeepAlive: 75 * second, ReportPeriod: second, InfluxPeriod: second, StatsdPeriod: second,
 	}
+}
+
+// DefaultText returns a proxy.toml with the defaults.
+func DefaultText() string {
+	text, _ := toml.Marshal(defaults()) // each field of a File has a form in TOML
+	return "# The keys of proxy.toml that have an effect, with their defaults.\n" + string(text)
+}
+
+// Overrides are values of the command line that take the place of keys of the file; "" leaves a key as it is.
+type Overrides struct{ Product, ProductAuth, SessionAuth string }
+
+// Read returns what the overrides and a proxy.toml say, with Codis's defaults for the rest.
+func (o *Overrides) Read(text []byte) (*File, error) {
+	f := defaults()
 	found, err := toml.Decode(string(config.Decode(text)), f)
 	if err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "toml: "))
 	}
+	f.Product, f.ProductAuth, f.SessionAuth = cmp.Or(o.Product, f.Product), cmp.Or(o.ProductAuth, f.ProductAuth), cmp.Or(o.SessionAuth, f.SessionAuth)
 	for _, key := range found.Undecoded() {
 		f.unused = append(f.unused, key.String())
 	}
@@ -134,6 +152,9 @@ func (f *File) check() error {
 		{!isURL(f.ReportURL), "metrics_report_server must begin with http:// or https://"},
 		{!isURL(f.InfluxURL), "metrics_report_influxdb_server must begin with http:// or https://"},
 		{f.StatsdAddress != "" && !isAddress(f.StatsdAddress), "metrics_report_statsd_server must be HOST:PORT"},
+		{f.JodisAddress != "" && f.JodisName != "zk" && f.JodisName != coordinator.ZooKeeper && f.JodisName != coordinator.Etcd,
+			fmt.Sprintf("jodis_name is %q: with jodis_addr it must be zookeeper or etcd", f.JodisName)},
+		{f.JodisAddress != "" && f.JodisAuth != "" && !coordinator.IsAuth(f.JodisAuth), "jodis_auth must be USER:PASSWORD"},
 		{f.MovesToAuth != "" && f.MovesTo == "", "moves_to_auth needs moves_to"},
 		{f.MovesToUser != "" && f.MovesToAuth == "", "moves_to_user needs moves_to_auth"},
 	} {
@@ -144,15 +165,24 @@ func (f *File) check() error {
 	if _, problem := pools.Nodes(f.MovesTo); f.MovesTo != "" && problem != "" {
 		return errors.New("moves_to: " + problem)
 	}
-	if f.JodisAddress == "" {
-		return nil
-	}
-	o := f.jodis()
-	return o.Check()
+	return nil
 }
 
-func (f *File) jodis() jodis.Options {
-	return jodis.Options{Kind: f.JodisName, Addresses: f.JodisAddress, Auth: f.JodisAuth, Timeout: time.Duration(f.JodisTimeout)}
+// ReadSlots returns the slots of a text in JSON, as the admin port shows them. The result is not nil.
+func ReadSlots(text []byte) (list []*codis.Slot, err error) {
+	if err := json.Unmarshal(text, &list); err != nil || list == nil {
+		return nil, errors.Join(errors.New("it must be a list of slots in JSON"), err)
+	}
+	for _, s := range list {
+		if err := s.Check(); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (f *File) jodis() coordinator.Options {
+	return coordinator.Options{Kind: f.JodisName, Addresses: f.JodisAddress, Auth: f.JodisAuth, Timeout: time.Duration(f.JodisTimeout)}
 }
 
 // Pool returns the one pool that the file describes.

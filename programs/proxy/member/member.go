@@ -1,7 +1,7 @@
 // Package member makes a proxy a member of a deployment of Codis, in the place of a codis-proxy.
 //
 //	codis-dashboard, codis-admin ── admin port ──► Member ── slots ──► route.Proxy
-//	Sentinels ── masters of the groups ──────────►   ├──► ZooKeeper or etcd, for Jodis
+//	Sentinels ── masters of the groups ──────────►   ├──► ZooKeeper or etcd: where the dashboard is; the entry for Jodis
 //	                                                 └──► metrics: HTTP, InfluxDB, statsd
 //
 // Who may call what: Read; Listen after the proxy's Listen; Start after the proxy's Start; Leave before its listeners close.
@@ -24,20 +24,22 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-	"kvorum/programs/proxy/jodis"
+	"kvorum/programs/proxy/coordinator"
 	"kvorum/route"
 	"kvorum/route/codis"
 )
 
 // Addresses are what the command line gives a Member.
 type Addresses struct {
-	Dashboard            string // HOST:PORT of the dashboard that is asked to add the proxy; "": the operator adds it
-	HostAdmin, HostProxy string // addresses that others are told, instead of the addresses on which the proxy listens
+	Dashboard            string              // HOST:PORT of the dashboard that is asked to add the proxy, or ""
+	Coordinator          coordinator.Options // without Dashboard: the store that names the dashboard; its Kind is "" if there is none
+	HostAdmin, HostProxy string              // addresses that others are told, instead of the addresses on which the proxy listens
 }
 
 // Options are what the program gives a Member.
 type Options struct {
 	Addresses
+	Slots    []*codis.Slot // not nil: the proxy goes online with these slots, which ReadSlots has returned
 	Version  string
 	Log      *logx.Logger
 	Shutdown func() // ends the program
@@ -122,9 +124,14 @@ func (m *Member) Start() {
 	m.Log.Noticef("The admin port is %s, and the token %s", m.model.Admin, m.model.Token)
 	go m.measure()
 	m.startReports()
-	if m.Dashboard != "" {
+	switch {
+	case m.Dashboard != "" || m.Coordinator.Kind != "":
 		go m.askDashboard()
-	} else {
+	case m.Slots != nil:
+		if m.fill(m.Slots) == nil { // the slots are checked, so an error means that the proxy ends
+			m.proxy.GoOnline()
+		}
+	default:
 		m.Log.Noticef("Clients are turned away until a dashboard has added the proxy: codis-admin --dashboard=HOST:PORT --create-proxy --addr=%s", m.model.Admin)
 	}
 	if m.model.JodisPath != "" {
@@ -135,7 +142,10 @@ func (m *Member) Start() {
 // askDashboard asks the dashboard to add the proxy, until it does.
 func (m *Member) askDashboard() {
 	for told := ""; ; {
-		err := codis.Dashboard(m.Dashboard).Online(m.ctx, m.model.Product, m.model.Admin)
+		dashboard, err := m.findDashboard()
+		if err == nil {
+			err = dashboard.Online(m.ctx, m.model.Product, m.model.Admin)
+		}
 		if err == nil || m.ctx.Err() != nil {
 			return
 		}
@@ -150,6 +160,25 @@ func (m *Member) askDashboard() {
 	}
 }
 
+// findDashboard returns the dashboard of the command line, or the one that has its entry in the coordinator now.
+func (m *Member) findDashboard() (codis.Dashboard, error) {
+	if m.Dashboard != "" {
+		return codis.Dashboard(m.Dashboard), nil
+	}
+	path := "/codis3/" + m.model.Product + "/topom"
+	text, err := coordinator.Read(m.Coordinator, path)
+	if err != nil {
+		return "", fmt.Errorf("the dashboard's entry %s cannot be read: %w", path, err)
+	}
+	var entry struct {
+		Admin codis.Dashboard `json:"admin_addr"`
+	}
+	if json.Unmarshal(text, &entry) != nil || entry.Admin == "" {
+		return "", fmt.Errorf("the dashboard's entry %s has no admin_addr: %.100q", path, text)
+	}
+	return entry.Admin, nil
+}
+
 // register keeps the entry for Jodis from the moment at which the proxy is online.
 func (m *Member) register() {
 	select {
@@ -159,7 +188,7 @@ func (m *Member) register() {
 	}
 	p := &m.model
 	data, _ := json.MarshalIndent(map[string]string{"addr": p.Address, "admin": p.Admin, "start": p.StartTime, "token": p.Token, "state": "online"}, "", "    ") // texts have a JSON
-	jodis.Keep(m.ctx, m.file.Load().jodis(), p.JodisPath, data, m.Log)
+	coordinator.Keep(m.ctx, m.file.Load().jodis(), p.JodisPath, data, m.Log)
 }
 
 // Reload has the proxy follow another file. After an error nothing has changed.

@@ -1,4 +1,4 @@
-package jodis
+package coordinator
 
 import (
 	"encoding/binary"
@@ -20,6 +20,7 @@ import (
 const (
 	opCreate = 1
 	opDelete = 2
+	opRead   = 4
 	opPing   = 11
 	opAuth   = 100
 	opClose  = -11
@@ -34,8 +35,6 @@ const (
 	ephemeral     = 1
 	rightsAll     = 31
 	rightsOfEntry = 19 // read, write, administer
-
-	messageMost = 1 << 20
 )
 
 // zooError is an error that ZooKeeper has replied.
@@ -43,7 +42,7 @@ type zooError int32
 
 func (e zooError) Error() string {
 	if e == errNoAuth {
-		return "jodis_auth does not give the right to it"
+		return "a user and password with the right to the entry are needed"
 	}
 	return fmt.Sprintf("ZooKeeper's error %d", int32(e))
 }
@@ -62,6 +61,27 @@ type zooKeeper struct {
 }
 
 func (z *zooKeeper) every() time.Duration { return z.granted / 3 }
+
+func (z *zooKeeper) read(address string) ([]byte, error) {
+	defer func() {
+		_ = z.remove(address) // a session that is not closed expires
+		z.conn, z.session = nil, 0
+	}()
+	if err := z.connect(address); err != nil {
+		return nil, err
+	}
+	const noWatch = byte(0)
+	results, err := z.ask(1, opRead, z.path, noWatch)
+	switch {
+	case err == errNoNode:
+		return nil, errNoEntry
+	case err != nil:
+		return nil, err
+	case len(results) < 4 || int(int32(binary.BigEndian.Uint32(results))) > len(results)-4:
+		return nil, errors.New("its reply does not fit the request")
+	}
+	return results[4:][:max(int32(binary.BigEndian.Uint32(results)), 0)], nil // the length -1 stands for no data
+}
 
 func (z *zooKeeper) renew(address string) (err error) {
 	if z.conn == nil {
@@ -144,18 +164,24 @@ func (z *zooKeeper) create() error {
 
 // call sends a request and returns the error in its reply.
 func (z *zooKeeper) call(number, operation int32, arguments ...any) error {
+	_, err := z.ask(number, operation, arguments...)
+	return err
+}
+
+// ask sends a request and returns the results, or the error, in its reply.
+func (z *zooKeeper) ask(number, operation int32, arguments ...any) (results []byte, err error) {
 	const errorAt = 12
 	reply, err := z.exchange(append([]any{number, operation}, arguments...)...)
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case len(reply) < errorAt+4 || int32(binary.BigEndian.Uint32(reply)) != number:
-		return errors.New("its reply does not fit the request")
+		return nil, errors.New("its reply does not fit the request")
 	}
 	if code := zooError(binary.BigEndian.Uint32(reply[errorAt:])); code != 0 {
-		return code
+		return nil, code
 	}
-	return nil
+	return reply[errorAt+4:], nil
 }
 
 // exchange sends a message of numbers and texts, and returns the next message of the server.
@@ -163,6 +189,8 @@ func (z *zooKeeper) exchange(fields ...any) ([]byte, error) {
 	b := make([]byte, 4)
 	for _, field := range fields {
 		switch f := field.(type) {
+		case byte:
+			b = append(b, f)
 		case int32:
 			b = binary.BigEndian.AppendUint32(b, uint32(f))
 		case int64:

@@ -2,6 +2,7 @@ package move
 
 import (
 	"fmt"
+	"net/url"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -17,6 +18,9 @@ type coordinator struct {
 	command func() *exec.Cmd
 	read    func(path string) string // what its own client, or its own protocol, shows of an entry
 	lines   string                   // for proxy.toml
+	// guard writes an entry that only the user jodis with the password word may read.
+	guard     func(path, text string)
+	addresses string // of the store and of a server that is away
 }
 
 func zooKeeper(w *world) coordinator {
@@ -25,15 +29,23 @@ func zooKeeper(w *world) coordinator {
 	java := func(args ...string) *exec.Cmd {
 		return exec.Command("java", append([]string{"-XX:TieredStopAtLevel=1", "-Xmx128m", "-cp", "/usr/share/java/zookeeper.jar"}, args...)...)
 	}
+	shell := func(lines string) string {
+		client := java("org.apache.zookeeper.ZooKeeperMain", "-server", address)
+		client.Stdin = strings.NewReader("addauth digest jodis:word\n" + lines + "\nquit\n")
+		out, _ := client.CombinedOutput() // the text says what is wrong
+		return string(out)
+	}
+	addresses := fmt.Sprintf("127.0.0.1:%d,%s", peer.ReservePort(w.t), address)
 	return coordinator{
 		command: func() *exec.Cmd { return java("org.apache.zookeeper.server.ZooKeeperServerMain", file) },
 		read: func(path string) string {
-			client := java("org.apache.zookeeper.ZooKeeperMain", "-server", address)
-			client.Stdin = strings.NewReader("addauth digest jodis:word\nget " + path + "\nquit\n")
-			out, _ := client.CombinedOutput() // the text says what is wrong
-			return strings.ReplaceAll(string(out), "Node does not exist", "no entry")
+			return strings.ReplaceAll(shell("get "+path), "Node does not exist", "no entry")
 		},
-		lines: fmt.Sprintf("jodis_name = 'zookeeper'\njodis_addr = '127.0.0.1:%d,%s'\njodis_auth = 'jodis:word'\n", peer.ReservePort(w.t), address),
+		lines: "jodis_name = 'zookeeper'\njodis_addr = '" + addresses + "'\njodis_auth = 'jodis:word'\n",
+		guard: func(path, text string) {
+			shell(fmt.Sprintf("create /codis3\ncreate /codis3/%s\ncreate %s '%s' auth::cdrwa", product, path, text))
+		},
+		addresses: addresses,
 	}
 }
 
@@ -52,6 +64,49 @@ func etcd(w *world) coordinator {
 			return reply.Node.Value
 		},
 		lines: "jodis_name = 'etcd'\njodis_compatible = true\njodis_addr = '" + address + "'\n",
+		guard: func(path, text string) {
+			put := func(route string, body object) { // etcd answers 201 for what is new
+				if err := rest("PUT", address+"/v2/"+route, body, nil); err != nil && !strings.Contains(err.Error(), "status 201") {
+					w.t.Fatal(err)
+				}
+			}
+			all := object{"kv": object{"read": []string{"/*"}}}
+			put("auth/users/root", object{"user": "root", "password": "root"})
+			put("auth/roles/guest", object{"role": "guest", "permissions": object{"kv": object{"write": []string{"/*"}}}})
+			put("auth/roles/reader", object{"role": "reader", "permissions": all})
+			put("auth/users/jodis", object{"user": "jodis", "password": "word", "roles": []string{"reader"}})
+			put("auth/enable", nil)
+			put("keys"+path+"?value="+url.QueryEscape(text), nil)
+		},
+		addresses: fmt.Sprintf("127.0.0.1:%d,http://%s", peer.ReservePort(w.t), address),
+	}
+}
+
+// topomPath is the entry by which the dashboard is found.
+const topomPath = "/codis3/" + product + "/topom"
+
+func (c *codis) topomEntry() string {
+	return fmt.Sprintf(`{"token":"t","admin_addr":%q,"product_name":%q}`, c.dashboard, product)
+}
+
+// A proxy that starts before the store and the dashboard's entry finds the dashboard when both are there, unless it has no right to the entry.
+func TestProxyFindsTheDashboardInTheCoordinator(t *testing.T) {
+	needsAll(t)
+	for option, kind := range map[string]func(*world) coordinator{"--zookeeper": zooKeeper, "--etcd": etcd} {
+		t.Run(option[2:], func(t *testing.T) {
+			t.Parallel()
+			c := newPlace(t).startCodis("sync", 1)
+			c.assign()
+			store := kind(c.world)
+			stranger := c.launchMember("", option, store.addresses)
+			c.awaitLog(stranger, "Connection refused")
+			c.run(store.command())
+			c.awaitLog(stranger, "There is no such entry")
+			store.guard(topomPath, c.topomEntry())
+			c.awaitLog(stranger, map[string]string{"--zookeeper": "user and password with the right", "--etcd": "401 Unauthorized"}[option])
+			p := c.startMember("", option+"="+store.addresses, option+"-auth=jodis:word")
+			c.connect(p.sock).Want("SET a 1", "OK")
+		})
 	}
 }
 
@@ -83,7 +138,7 @@ func TestEntryForJodis(t *testing.T) {
 			p.end(t)
 			c.startAgain(p)
 			c.awaitOnline(p)
-			wait.For(t, "the new process has made the entry", func() bool { return strings.Contains(p.log.Text(), "has the entry") })
+			c.awaitLog(p, "has the entry")
 			await(entry)
 			c.signal(p.program, syscall.SIGTERM)
 			if p.end(t); !strings.Contains(store.read(path), "no entry") {

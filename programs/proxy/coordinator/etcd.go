@@ -1,7 +1,8 @@
-package jodis
+package coordinator
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -35,10 +36,21 @@ func (e *etcd) renew(address string) error {
 
 func (e *etcd) remove(address string) error { return e.call(http.MethodDelete, address, nil) }
 
+func (e *etcd) read(address string) ([]byte, error) {
+	var reply struct{ Node struct{ Value string } }
+	err := e.exchange(http.MethodGet, address, "?quorum=true", nil, &reply)
+	return []byte(reply.Node.Value), err
+}
+
 func (e *etcd) call(method, address string, form url.Values) error {
+	return e.exchange(method, address, "", form, new(any))
+}
+
+// exchange sends a request about the entry, and reads the JSON of the reply into result.
+func (e *etcd) exchange(method, address, query string, form url.Values, result any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), exchangeMost)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+strings.TrimPrefix(address, "http://")+"/v2/keys"+e.path, strings.NewReader(form.Encode()))
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+strings.TrimPrefix(address, "http://")+"/v2/keys"+e.path+query, strings.NewReader(form.Encode()))
 	if err != nil {
 		return err
 	}
@@ -52,11 +64,14 @@ func (e *etcd) call(method, address string, form url.Values) error {
 	}
 	defer reply.Body.Close()
 	if reply.StatusCode == http.StatusOK || reply.StatusCode == http.StatusCreated {
-		return nil
+		return json.NewDecoder(io.LimitReader(reply.Body, messageMost)).Decode(result)
 	}
 	text, _ := io.ReadAll(io.LimitReader(reply.Body, 200)) // the status says enough
-	if reply.StatusCode == http.StatusNotFound && !strings.Contains(string(text), "errorCode") {
-		return fmt.Errorf("%s: etcd needs the option --enable-v2", reply.Status)
+	switch {
+	case reply.StatusCode != http.StatusNotFound:
+		return fmt.Errorf("%s: %s", reply.Status, strings.TrimSpace(string(text)))
+	case strings.Contains(string(text), "errorCode"):
+		return errNoEntry
 	}
-	return fmt.Errorf("%s: %s", reply.Status, strings.TrimSpace(string(text)))
+	return fmt.Errorf("%s: etcd needs the option --enable-v2", reply.Status)
 }
