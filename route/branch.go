@@ -35,6 +35,8 @@ type branch struct {
 	hot      hotKeys
 	big      []bigKey
 
+	replyCache replyCache
+
 	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
 	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
 	counts        stats.Pool
@@ -140,6 +142,7 @@ func (b *branch) use(l *layout) {
 			p.depose()
 		}
 	}
+	b.replyCache.use(b)
 	if l.options != options {
 		b.reloaded(options)
 	}

@@ -28,6 +28,11 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 		if verdict := s.admit(r, args); verdict != admitted {
 			return verdict == dealtWith
 		}
+		if s.branch.replyCache.options != nil {
+			if verdict := s.useCache(r, in, from, to); verdict != admitted {
+				return verdict == dealtWith
+			}
+		}
 	}
 	switch {
 	case !r.spec.ArityOK(len(args)) && r.way > inParts:
@@ -196,7 +201,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 // replicaLink returns a link to the replica that answers the client's reads of a place; nil if the master has to answer.
 func (s *session) replicaLink(place int) *link {
 	shard := s.layout.shardOf(place)
-	if shard < 0 || s.writes || s.watch != nil || s.cache != nil {
+	if shard < 0 || s.writes || s.watch != nil || s.cache != nil || s.readsFromMaster() {
 		return nil
 	}
 	readers := s.branch.readers[shard]

@@ -14,6 +14,8 @@
 // The keys of a pool can move to a cluster while clients go on (moving.go). A proxy can also be one of Codis: slottable.go has its
 // slots, codisclients.go its rules.
 //
+// A pool can have a cache of replies for hot keys (cache.go).
+//
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs

@@ -238,6 +238,9 @@ func underFaults(t *testing.T, seed uint64) {
 	if seed%2 == 1 { // a pool that sends requests again; no Sentinel answers, so it keeps the masters of its file
 		o.Kind, o.Sentinels = route.Sentinels, []string{t.TempDir() + "/none"}
 	}
+	if seed%4 == 1 || seed%4 == 2 {
+		o.Cache = &route.CacheOptions{Prefixes: []string{"c"}, TTL: time.Hour, Bytes: 1 << 20}
+	}
 	address, _ := route.StartProxy(t, 1<<30, o)
 	var all sync.WaitGroup
 	var working atomic.Int64

@@ -20,6 +20,7 @@ type PoolFigures struct {
 	ShardsWithoutMaster           int
 	Servers                       []*ServerFigures           // the servers that the pool has now, by address in ascending order
 	Latency                       map[string]*hist.Histogram // microseconds until the reply, by command
+	Cache                         *CacheFigures              // nil if the pool has no cache of replies
 }
 
 // ServerFigures are the figures of a server of a pool.
@@ -50,6 +51,9 @@ func (pool *Pool) figures() *PoolFigures {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Latency: map[string]*hist.Histogram{}}
+	if pool.setup.options.Cache != nil {
+		f.Cache = &CacheFigures{}
+	}
 	servers := map[string]*ServerFigures{}
 	for _, sh := range pool.layout.shards {
 		for _, r := range sh.readers {
@@ -75,6 +79,9 @@ func (b *branch) addFigures(f *PoolFigures) {
 			f.Subscribers++
 		}
 	})
+	if f.Cache != nil {
+		b.replyCache.addTo(f.Cache)
+	}
 	f.ClosedClients += b.counts.ClientEOFs
 	f.ForwardErrors += b.counts.ForwardErrors
 	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })

@@ -165,6 +165,7 @@ func infoText(all []*section) string {
 type census struct {
 	clients, waiting, subscribers, caching int
 	servers                                map[string]*serverCensus // by address
+	cache                                  CacheFigures
 }
 
 // serverCensus is what all event loops have of a server.
@@ -185,6 +186,7 @@ func (b *branch) addTo(c *census) {
 		}
 	})
 	c.caching += len(b.caches.clients)
+	b.replyCache.addTo(&c.cache)
 	for s, p := range b.peers {
 		if c.servers[s.address] == nil {
 			c.servers[s.address] = &serverCensus{}
@@ -235,6 +237,9 @@ func (b *branch) proxySection(c *census) *section {
 		if problem := w.Problem(); problem != "" {
 			s.set("problem", problem)
 		}
+	}
+	if l.options.Cache != nil {
+		c.cache.addFields(s)
 	}
 	roles := map[string]string{}
 	for i, sh := range l.shards {

@@ -70,6 +70,7 @@ type PoolOptions struct {
 
 	Clients ClientOptions
 
+	Cache *CacheOptions // nil unless the proxy answers some reads by itself
 	Move  *MoveOptions  // nil unless the keys are going to move to a cluster, or have moved
 	Codis *CodisOptions // not nil: clients meet the rules of Codis, and the proxy has no other pool
 
@@ -77,6 +78,13 @@ type PoolOptions struct {
 
 	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
 	SlowlogMax int           // entries of the slow log
+}
+
+// CacheOptions say which replies the proxy keeps.
+type CacheOptions struct {
+	Prefixes []string      // beginnings of the keys; "" stands for all keys
+	TTL      time.Duration // longest time for which a reply is kept
+	Bytes    int64         // memory for all event loops together
 }
 
 // CodisOptions are the limits for the clients of a proxy for Codis.
@@ -122,6 +130,9 @@ const timeoutDefault = 2 * time.Second
 func (o *PoolOptions) follows() bool {
 	return o.Kind == Sentinels || o.Kind == Cluster || o.Move != nil
 }
+
+// checksRequests reports whether the requests of all clients have to pass admit.
+func (o *PoolOptions) checksRequests() bool { return o.Cache != nil }
 
 // replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.
 func (o *PoolOptions) replyTimeout() int64 {

@@ -41,6 +41,9 @@ type Pool struct {
 	slowlog  slowlog
 	quotas   quotas
 
+	versions     *keyVersions // see keyVersions
+	versionsOnce sync.Once
+
 	mu         sync.Mutex // guards the fields below, and the failures of the servers
 	given      *setup     // the setup that the file describes
 	setup      *setup     // given, or what follows from it when the keys have moved to a cluster

@@ -142,6 +142,7 @@ func (b *branch) end() {
 	b.eachClient(func(s *session) { s.conn.Close() })
 	b.channels.want(false)
 	b.caches.want(false)
+	b.replyCache.end()
 	for _, bell := range b.bells {
 		bell.want(false)
 	}

@@ -49,6 +49,8 @@ type session struct {
 	quota  *quota       // nil if the client's user has no limits
 	spool  *spool       // not nil while replies wait in a file
 
+	cacheClient *cacheClient // nil until the client has to do with the pool's cache of replies
+
 	memcached *memcachedClient // nil in a pool of Redis servers
 
 	counted int // bytes of waiting output that loop.waitingSum includes
@@ -79,7 +81,8 @@ func newSession(b *branch, c *netloop.Conn) *session {
 
 // review sets special after the state of the client has changed.
 func (s *session) review() {
-	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn
+	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
+		s.branch.layout.options.checksRequests()
 }
 
 // closed is called when the connection has ended.

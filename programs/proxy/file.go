@@ -96,6 +96,9 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	case len(p.Sentinels) > 0:
 		o.Kind = route.Sentinels
 	}
+	if p.CachePrefixes != nil {
+		o.Cache = &route.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
+	}
 	if p.MovesTo != nil {
 		o.Move = &route.MoveOptions{Nodes: p.MovesTo, Access: route.Access{User: p.MovesToUser, Password: p.MovesToAuth}}
 	}

@@ -83,6 +83,17 @@ func addPool(p *metrics.Page, f *route.PoolFigures) {
 	add(metrics.Counter, "forward_errors_total", "Requests that could not be sent to a server.", f.ForwardErrors)
 	add(metrics.Counter, "ejects_total", "How often a server was taken out of the pool.", f.Ejects)
 	add(metrics.Gauge, "shards_without_master", "Parts of the keys for which the proxy knows no master.", int64(f.ShardsWithoutMaster))
+	if c := f.Cache; c != nil {
+		const reads, help = "cache_requests_total", "Reads of keys with a cached prefix: answered from the cache, by the reply to an equal read, or by a server."
+		add(metrics.Counter, reads, help, c.Hits, "result", "hit")
+		add(metrics.Counter, reads, help, c.Coalesced, "result", "coalesced")
+		add(metrics.Counter, reads, help, c.Misses, "result", "miss")
+		add(metrics.Counter, "cache_invalidations_total", "Cached replies that were dropped because their key may have changed.", c.Invalidations)
+		add(metrics.Counter, "cache_evictions_total", "Cached replies that were dropped for lack of memory.", c.Evictions)
+		add(metrics.Gauge, "cache_replies", "Replies in the cache.", c.Replies)
+		add(metrics.Gauge, "cache_bytes", "Memory of the cached replies.", c.Bytes)
+		add(metrics.Gauge, "cache_masters_unheard", "Masters whose replies are not cached, because they do not tell the proxy of changes now.", c.Unheard)
+	}
 	for _, s := range f.Servers {
 		server := []string{"server", s.Address}
 		add(metrics.Gauge, "server_up", "0 while a server is ejected, or the newest attempt to connect to it has failed.", int64(metrics.OneIf(s.Up)), server...)

@@ -10,6 +10,9 @@ func (cl *Client) SetAside(r *Request, reason []byte) {
 
 // putAside makes an entry wait for Finish.
 func (c *call) putAside(reason []byte) {
+	if c.copy != nil {
+		c.dropCopy()
+	}
 	c.state = setAside
 	c.client.Aside++
 	c.hold(reason)

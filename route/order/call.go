@@ -56,6 +56,7 @@ type fields struct {
 	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no link
 	whole    *Split // the request that the entry is a part of; such an entry is in no client's queue
 	question *Question
+	copy     *Copy // not nil until the Copy of ExpectCopied is final
 }
 
 // Calls keeps unused entries of the clients and links of one event loop.

@@ -41,8 +41,10 @@ type Client struct {
 	// TellSettled asks for one call of Owner.Settled.
 	TellSettled bool
 
-	ends        bool  // the connection ends after the last reply
-	owed        int32 // entries that are in the queues of links
+	ends        bool   // the connection ends after the last reply
+	owed        int32  // entries that are in the queues of links
+	appended    uint32 // entries that have been put into the queue; the number wraps
+	removed     uint32 // entries that have left the queue; the number wraps
 	calls       *Calls
 	first, last *call
 }
@@ -61,6 +63,7 @@ func (cl *Client) Owed() bool { return cl.owed > 0 }
 // append puts an entry at the end of the queue.
 func (cl *Client) append(c *call) {
 	c.client = cl
+	cl.appended++
 	if cl.last == nil {
 		cl.first = c
 		cl.Out.KeepOpen(true)
@@ -122,6 +125,9 @@ func (cl *Client) holds(n int) {
 
 // deliver brings replies, or a part of one, to the client of an entry, which has left its link if done is true.
 func (q *Calls) deliver(c *call, b []byte, done bool) {
+	if c.copy != nil {
+		c.addToCopy(b, done)
+	}
 	cl := c.client
 	switch {
 	case c.question != nil:
@@ -198,6 +204,7 @@ func (cl *Client) left() {
 // remove takes the oldest entry out of the queue.
 func (cl *Client) remove() {
 	c := cl.first
+	cl.removed++
 	if cl.first = c.next; cl.first == nil {
 		cl.last = nil
 	}

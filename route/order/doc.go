@@ -11,7 +11,7 @@
 //
 // A request that may be sent again has an entry of its own. If its server refuses it, or its connection ends, the
 // request is set aside: it keeps its place in the client's queue until [Client.Finish] gives it a reply.
-// A [Question] is a request whose reply the proxy itself wants.
+// A [Question] is a request whose reply the proxy itself wants, and a [Copy] a client's reply that the proxy wants, too.
 //
 // Everything belongs to one event loop: no method may be called by two goroutines at a time.
 //

@@ -65,15 +65,19 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"server_tls_key_file":     func(p *Pool, v string) string { p.ServerTLS.KeyFile = v; return "" },
 	"server_tls_ca_cert_file": func(p *Pool, v string) string { p.ServerTLS.CAFile = v; return "" },
 
+	"cache_prefixes": (*Pool).addCachePrefix,
+	"cache_ttl":      (*Pool).setCacheTTL,
+	"cache_memory":   (*Pool).setCacheMemory,
+
 	"slowlog_log_slower_than": (*Pool).setSlowerThan,
 	"slowlog_max_len":         func(p *Pool, v string) string { return number(&p.SlowlogMax, v) },
 }
 
 // lists are the directives whose value may be a list. The function in directives is called for each element.
-var lists = []string{"moves_to", "sentinels", "servers", "user_limits"}
+var lists = []string{"cache_prefixes", "moves_to", "sentinels", "servers", "user_limits"}
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
-var onlyForRedis = []string{"moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
+var onlyForRedis = []string{"cache_prefixes", "moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
 
 // directiveNames returns all directives for a message.
 func directiveNames() string {

@@ -45,7 +45,11 @@ read_from: replicas
 replica_lag_max: 250
 zone: eu-1a
 slowlog_log_slower_than: -1
+cache_prefixes: ["product:", "*"]
+cache_ttl: 50
+cache_memory: 2mb
 slowlog_max_len: 7`+oneServer)
+	want.CachePrefixes, want.CacheTTLMs, want.CacheBytes = []string{"product:", ""}, 50, 2<<20
 	want.Sentinels, want.SentinelUser, want.SentinelAuth = []string{"s:26379"}, "watcher", "one"
 	want.RedisUser, want.RedisAuth, want.RefuseApart = "app", "two", true
 	want.ReadReplicas, want.ReplicaLagMaxMs, want.Zone = true, 250, "eu-1a"
@@ -144,6 +148,20 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\ntls_ca_cert_file: c" + oneServer, "line 4: tls_ca_cert_file needs tls_cert_file"},
 	{"redis: true\nserver_tls_ca_cert_file: c" + oneServer, "line 4: server_tls_ca_cert_file needs server_tls: true"},
 	{"redis: true\nserver_tls: true\nserver_tls_cert_file: c" + oneServer, "line 5: server_tls_cert_file needs server_tls_key_file"},
+
+	{"cache_prefixes: a" + oneServer, "line 3: cache_prefixes needs redis: true"},
+	{"redis: true\ncache_prefixes:\n- product:" + oneServer, "line 5: cache_prefixes: a prefix that ends with a colon must be in quotes"},
+	{"redis: true\ncache_prefixes: a:*" + oneServer, `line 4: cache_prefixes: "a:*" must be the beginning of keys, not a pattern`},
+	{"redis: true\ncache_prefixes: a b" + oneServer, `line 4: cache_prefixes: "a b" must be one prefix`},
+	{"redis: true\ncache_prefixes: [a, a]" + oneServer, `line 4: cache_prefixes: "a" is there twice`},
+	{"redis: true\ncache_prefixes: a\ncache_ttl: 0" + oneServer, `line 5: cache_ttl: "0" must be a number of milliseconds from 1`},
+	{"redis: true\ncache_prefixes: a\ncache_ttl: 1s" + oneServer, `line 5: cache_ttl: "1s" must be a number of milliseconds`},
+	{"redis: true\ncache_prefixes: a\ncache_memory: 64" + oneServer, `line 5: cache_memory: "64" must be an amount of memory from 1mb`},
+	{"redis: true\ncache_prefixes: a\ncache_memory: 2tb" + oneServer, `line 5: cache_memory: "2tb" must be an amount of memory`},
+	{"redis: true\ncache_prefixes: a\ndistribution: random" + oneServer, "line 4: cache_prefixes cannot be used with distribution: random"},
+	{"redis: true\ncache_prefixes: a\nmoves_to: b:1" + oneServer, "line 4: cache_prefixes cannot be used with moves_to"},
+	{"redis: true\ncache_ttl: 5" + oneServer, "line 4: cache_ttl needs cache_prefixes"},
+	{"redis: true\ncache_memory: 5mb" + oneServer, "line 4: cache_memory needs cache_prefixes"},
 
 	{"keys_apart: first" + oneServer, `line 3: keys_apart: "first" is unknown: choose one of first_server, refuse`},
 	{"read_from: slaves" + oneServer, `line 3: read_from: "slaves" is unknown: choose one of master, replicas`},

@@ -18,6 +18,7 @@
 //	aclfile, client_auth, user_limits           who the clients are, and what they may do
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
 //	proxy_protocol                              a load balancer tells the address of each client
+//	cache_prefixes, cache_ttl, cache_memory     replies that the proxy keeps
 //	slowlog_log_slower_than, slowlog_max_len    the log of slow requests
 //
 // Whoever has a file without these directives can use it here, and go back to nutcracker with it:
@@ -29,7 +30,7 @@
 //     version 0.5.0, a pool on a host that has no address yet, and tabs in some places.
 //  3. Each error says what to do, and names the line if there is one.
 //
-// A pool with sentinels, moves_to, user_limits or cluster: true may write its lists in any form: a line for each element,
+// A pool with cluster: true, or with a list that nutcracker lacks, may write its lists in any form: a line for each element,
 // [a, b], or a single value. A directive of the table above that would have no effect is an error.
 //
 // YAML is read with go.yaml.in/yaml/v4. It is developed by the YAML project, and a port of libyaml, the
@@ -42,6 +43,7 @@ package pools
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"kvorum/config"
 	"kvorum/route/place"
@@ -88,6 +90,10 @@ type Pool struct {
 	ClientTLS      TLS // the connections of clients are encrypted if it has a CertFile
 	EncryptServers bool
 	ServerTLS      TLS // for servers and Sentinels
+
+	CachePrefixes []string // beginnings of the keys whose replies the proxy keeps, "" for all keys; or nil
+	CacheTTLMs    int      // longest time for which a reply is kept
+	CacheBytes    int64    // memory for the replies
 
 	SlowerThanUs int // requests that take longer enter the slow log; -1: none does
 	SlowlogMax   int // most entries of the slow log
@@ -173,7 +179,7 @@ func newPool(e *entry) (Pool, error) {
 		Name: e.name, Line: e.line,
 		Hash: "fnv1a_64", Distribution: "ketama",
 		Backlog: 512, ServerConnections: 1, ServerRetryTimeoutMs: 30000, ServerFailureLimit: 2,
-		ReplicaLagMaxMs: 1000, SlowerThanUs: 10000, SlowlogMax: 128,
+		ReplicaLagMaxMs: 1000, SlowerThanUs: 10000, SlowlogMax: 128, CacheTTLMs: cacheTTLDefaultMs, CacheBytes: cacheBytesDefault,
 	}
 	lines := map[string]int{}   // first line of each directive
 	servers := map[string]int{} // line of each server
@@ -198,8 +204,9 @@ func newPool(e *entry) (Pool, error) {
 		}
 	}
 	follows := p.Cluster || len(p.Sentinels) > 0
+	ownList := slices.ContainsFunc(lists, func(name string) bool { return name != "servers" && lines[name] > 0 })
 	switch {
-	case !follows && p.UserLimits == nil && p.MovesTo == nil && e.listProblem != nil:
+	case !p.Cluster && !ownList && e.listProblem != nil:
 		return p, e.listProblem
 	case lines["listen"] == 0:
 		return p, &Error{e.line, fmt.Sprintf("the pool %s does not say where it listens: add a line like listen: 127.0.0.1:22121", p.Name)}
@@ -243,6 +250,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		needsReplicas = "needs read_from: replicas in the same pool: add that line, or remove this one"
 		needsTLS      = "needs server_tls: true in the same pool"
 		needsMove     = "needs moves_to in the same pool: add it, or remove the line"
+		needsPrefixes = "needs cache_prefixes in the same pool: add them, or remove the line"
 		needsSentinel = "needs sentinels in the same pool: add them, or remove the line"
 	)
 	moves, encrypts := p.MovesTo != nil, p.EncryptServers || p.MovesToTLS
@@ -272,6 +280,10 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
 		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
 		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
+		{"cache_prefixes", moves, "cannot be used with moves_to, since the proxy would not hear of changes in the cluster: remove the line until the move is closed"},
+		{"cache_prefixes", p.Distribution == "random", "cannot be used with distribution: random, since no server is the home of a key then"},
+		{"cache_ttl", p.CachePrefixes == nil, needsPrefixes},
+		{"cache_memory", p.CachePrefixes == nil, needsPrefixes},
 		{"replica_lag_max", !p.ReadReplicas, needsReplicas},
 		{"zone", !p.ReadReplicas, needsReplicas},
 		{"tls_cert_file", p.ClientTLS.KeyFile == "", "needs tls_key_file in the same pool"},

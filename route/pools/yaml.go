@@ -143,6 +143,8 @@ func (e *entry) readSettings(body *yaml.Node) error {
 // checkText returns an error unless a node is text. What says what the text is for.
 func checkText(n *yaml.Node, what string) error {
 	switch {
+	case n.Kind == yaml.MappingNode && what == "cache_prefixes":
+		return &Error{n.Line, what + `: a prefix that ends with a colon must be in quotes, as in "product:"`}
 	case n.Kind != yaml.ScalarNode:
 		return &Error{n.Line, what + " must be a single text: look at the indentation"}
 	case n.Value == "":

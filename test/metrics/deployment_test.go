@@ -80,7 +80,7 @@ func startProxy(t *testing.T, server *program) (*program, *child.Process) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	port, file := freePort(t), filepath.Join(dir, "nutcracker.yml")
 	p := &program{sock: filepath.Join(dir, "proxy"), metrics: "127.0.0.1:" + port}
-	write(t, file, fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  servers:\n   - %s:1\n", p.sock, server.sock))
+	write(t, file, fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  cache_prefixes: hot\n  servers:\n   - %s:1\n", p.sock, server.sock))
 	return p, run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), "proxy", "--metrics-port", port, "--metrics-bind", "127.0.0.1", file)
 }
 

@@ -102,6 +102,12 @@ func TestProxyCountsRequestsAndSeesItsServerEnd(t *testing.T) {
 	p.want(t, `kvorum_proxy_request_duration_seconds_count{pool="shop",cmd="incr"}`, 3)
 	p.want(t, `kvorum_proxy_connections_received_total{pool="shop"}`, 3)
 	p.want(t, "kvorum_proxy_server_up"+server, 1)
+	until(t, func() string {
+		if proxy.ask(t, "GET hot"); proxy.page(t).values[`kvorum_proxy_cache_requests_total{pool="shop",result="hit"}`] == 0 {
+			return "no read counts as answered from the cache"
+		}
+		return ""
+	})
 	if err := s.Kill(); err != nil {
 		t.Fatal(err)
 	}
