@@ -14,6 +14,9 @@ import (
 // Path is where a Service has its page.
 const Path = "/metrics"
 
+// ReadyPath is where a Service with a function Ready answers the health checks of load balancers.
+const ReadyPath = "/ready"
+
 const (
 	connectionsMax = 16               // further connections wait in the kernel's queue: the clients of the program need the descriptors
 	requestWait    = 5 * time.Second  // time that a request may take to arrive
@@ -23,6 +26,9 @@ const (
 
 // Service sends a Page to everybody who asks for Path by HTTP. Any goroutine may use it.
 type Service struct {
+	// Ready, if it is set before Serve, reports whether the program wants new clients. Several goroutines may call it at a time.
+	Ready func() bool
+
 	collect     func(*Page)
 	http        http.Server
 	turn        chan struct{}  // has a value while a Page is made, and after Close
@@ -66,6 +72,10 @@ func (s *Service) Close() {
 
 func (s *Service) answer(w http.ResponseWriter, r *http.Request) {
 	switch {
+	case r.URL.Path == ReadyPath && s.Ready != nil && s.Ready():
+		_, _ = io.WriteString(w, "Ready\n") // a reader that has left needs nothing
+	case r.URL.Path == ReadyPath && s.Ready != nil:
+		http.Error(w, "The program is about to end", http.StatusServiceUnavailable)
 	case r.URL.Path != Path:
 		http.Error(w, "The metrics are at "+Path, http.StatusNotFound)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:

@@ -34,6 +34,7 @@ func (r *running) serveMetrics() {
 			addPool(p, pool)
 		}
 	})
+	r.metrics.Ready = func() bool { return !r.leaving.Load() }
 	r.metrics.Serve(r.metricsSocket)
 }
 

@@ -33,7 +33,8 @@ type options struct {
 	codis     codisOptions
 	codisFile *member.File // the newest reading of a proxy.toml
 
-	takeoverWait int64 // seconds for which clients may stay with a process that has been replaced
+	takeoverWait  int64 // seconds for which clients may stay with a process that has been replaced
+	shutdownDelay int64 // seconds for which the proxy goes on after SIGTERM
 }
 
 const (
@@ -66,7 +67,7 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker, --instead-of, --takeover-wait, the two for metrics, and those for Codis.
+// sections are all options: those of nutcracker, --instead-of, --takeover-wait, --shutdown-delay, the two for metrics, and those for Codis.
 //
 // COMPAT: proxy-program: texts and two signals differ from those of nutcracker.
 var sections = []usage.Group[options]{
@@ -92,6 +93,11 @@ var sections = []usage.Group[options]{
 		{Option: usage.Option{Names: []string{"--takeover-wait"}, Value: "SECONDS", Help: "after SIGUSR2, how long clients that cannot go to the new process stay connected (30)"},
 			Set: func(o *options, v string) (err error) {
 				o.takeoverWait, err = numberIn(v, 0, math.MaxInt32)
+				return err
+			}},
+		{Option: usage.Option{Names: []string{"--shutdown-delay"}, Value: "SECONDS", Help: "after SIGTERM, how long the proxy goes on while /ready of --metrics-port turns load balancers away (0)"},
+			Set: func(o *options, v string) (err error) {
+				o.shutdownDelay, err = numberIn(v, 0, math.MaxInt32)
 				return err
 			}},
 		{Option: usage.Option{Names: []string{"-m", "--mbuf-size"}, Value: "BYTES", Help: "no effect: buffers grow and shrink by themselves"},

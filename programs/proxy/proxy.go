@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"kvorum/base/logx"
@@ -127,6 +128,7 @@ type running struct {
 	signals  chan os.Signal
 	lineage  *process.Lineage
 	received chan struct{} // closed when no earlier process sends clients any more
+	leaving  atomic.Bool   // SIGTERM has come
 
 	member *member.Member // nil unless the proxy is one of Codis
 	slots  []*codis.Slot  // the slots of --fillslots; nil without this option
@@ -203,6 +205,8 @@ func (r *running) serve() error {
 		case syscall.SIGTTOU:
 			r.level = max(r.level-1, 0)
 			r.log.SetLevel(levelOf(r.level))
+		case syscall.SIGTERM:
+			return r.end(r.announceEnd())
 		default:
 			return r.end(s)
 		}

@@ -72,7 +72,7 @@ func (d *deployment) work(t *testing.T) {
 }
 
 // startProxy starts a proxy with one pool, shop, in front of a server.
-func startProxy(t *testing.T, server *program) (*program, *child.Process) {
+func startProxy(t *testing.T, server *program, options ...string) (*program, *child.Process) {
 	dir, err := os.MkdirTemp("", "kv") // short enough for the path of a Unix socket
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func startProxy(t *testing.T, server *program) (*program, *child.Process) {
 	port, file := freePort(t), filepath.Join(dir, "nutcracker.yml")
 	p := &program{sock: filepath.Join(dir, "proxy"), metrics: "127.0.0.1:" + port}
 	write(t, file, fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  cache_prefixes: hot\n  servers:\n   - %s:1\n", p.sock, server.sock))
-	return p, run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), "proxy", "--metrics-port", port, "--metrics-bind", "127.0.0.1", file)
+	return p, run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), append([]string{"proxy", "--metrics-port", port, "--metrics-bind", "127.0.0.1", file}, options...)...)
 }
 
 func write(t *testing.T, path, text string) {

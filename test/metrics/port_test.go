@@ -135,6 +135,31 @@ func TestProxyHandsItsPortToItsSuccessor(t *testing.T) {
 	})
 }
 
+// After SIGTERM the health check fails first, while the proxy still takes clients.
+func TestProxyTurnsLoadBalancersAway(t *testing.T) {
+	t.Parallel()
+	proxy, process := startProxy(t, startServer(t, "0"), "--shutdown-delay", "3600")
+	url := "http://" + proxy.metrics + "/ready"
+	if _, err := fetch(url); err != nil {
+		t.Fatal(err)
+	}
+	if err := process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	until(t, func() string {
+		if _, err := fetch(url); err == nil || !strings.Contains(err.Error(), "503 Service Unavailable") {
+			return "the health check does not say that the proxy ends"
+		}
+		return ""
+	})
+	if reply := proxy.ask(t, "INCR a"); !strings.Contains(reply, "1") || strings.Contains(reply, "ERR") {
+		t.Errorf("a new client gets %q", reply)
+	}
+	if forced := process.End(patience, false); forced || process.ExitCode() != 0 {
+		t.Errorf("after a second SIGTERM: killed %v, status %d", forced, process.ExitCode())
+	}
+}
+
 // A load that takes long must not look like a server that has ended. This one never ends: its file is a pipe that nobody writes to.
 func TestPageAnswersWhileDataAreLoaded(t *testing.T) {
 	t.Parallel()
