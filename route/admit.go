@@ -30,10 +30,22 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	if s.cache != nil {
 		s.cache.next(s, r)
 	}
+	closes := s.layout.options.Clients.CloseOnBad
 	switch {
-	case !r.spec.ArityOK(len(args)):
-		s.refuse(r, r.spec.ErrArity())
+	case !r.spec.ArityOK(len(args)), closes && r.way == inParts && (len(args)-1)%r.step != 0:
+		s.refuseBad(r, r.spec.ErrArity())
+		return dealtWith
+	case closes && r.way == refused:
+		s.refuseBad(r, r.why)
+		return dealtWith
 	case s.user != nil && s.lacksRight(r, args):
+		return dealtWith
+	case s.layout.policy != nil:
+		if v := s.withinPolicy(s.layout.policy, r, args); v != admitted {
+			return v
+		}
+	}
+	switch {
 	case s.topics != nil && s.kind.proto == 2 && !r.spec.WhileSubscribed:
 		s.refuse(r, "-ERR Can't execute '"+r.spec.FullName()+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	case s.txn != nil && !r.spec.AtOnce:

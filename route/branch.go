@@ -116,6 +116,10 @@ func (b *branch) findPeers() {
 		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
 			b.masters[len(b.masters)-1] = b.nobody
 		}
+		if sh.ejected && b.layout.options.EjectPolicy != Rehash { // the shard keeps its keys, and has no master
+			master, sh.ejected = b.nobody, false
+			b.masters[len(b.masters)-1] = master
+		}
 		if !sh.ejected && !addresses[master.address()] {
 			addresses[master.address()] = true
 			b.all = append(b.all, master)

@@ -110,12 +110,7 @@ func (lp *loop) onlyServersKnow(r *rule) bool {
 
 // covers reports whether replies for a key may be cached.
 func (o *CacheOptions) covers(key []byte) bool {
-	for _, prefix := range o.Prefixes {
-		if len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.Prefixes, func(prefix string) bool { return hasPrefix(key, prefix) })
 }
 
 // shortestPrefixes returns the prefixes that do not begin with another one. Servers refuse to track prefixes that overlap.
@@ -186,7 +181,9 @@ func (s *session) isBlind() bool {
 	return cc.blind
 }
 
-// readsFromMaster reports whether the request that is being served is one whose reply may be cached. Only masters tell of changes.
-func (s *session) readsFromMaster() bool {
-	return s.cacheClient != nil && s.cacheClient.fromMaster && s.branch.replyCache.options != nil
+// readsFromMaster reports whether the request that is being served is one whose reply may be cached, and its place has a master. Only
+// masters tell of changes.
+func (s *session) readsFromMaster(place int) bool {
+	b := s.branch
+	return s.cacheClient != nil && s.cacheClient.fromMaster && b.replyCache.options != nil && b.masterAt(place) != b.nobody
 }

@@ -201,7 +201,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 // replicaLink returns a link to the replica that answers the client's reads of a place; nil if the master has to answer.
 func (s *session) replicaLink(place int) *link {
 	shard := s.layout.shardOf(place)
-	if shard < 0 || s.writes || s.watch != nil || s.cache != nil || s.readsFromMaster() {
+	if shard < 0 || s.writes || s.watch != nil || s.cache != nil || s.readsFromMaster(place) {
 		return nil
 	}
 	readers := s.branch.readers[shard]

@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -29,8 +30,13 @@ func (s *server) failed(since int64) {
 	if o.Memcached {
 		probe = "the request version"
 	}
-	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: its keys go to the other servers until it answers %s",
-		pool.name, s.title, s.failures, probe)
+	meanwhile := [...]string{
+		Rehash:      "its keys go to the other servers",
+		Refuse:      "requests for its keys get an error",
+		ReadReplica: "reads of its keys go to its replicas, if it has any, and other requests get an error",
+	}
+	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: %s until it answers %s",
+		pool.name, s.title, s.failures, meanwhile[o.EjectPolicy], probe)
 	go s.awaitReturn(pool.background, o)
 }
 
@@ -42,6 +48,17 @@ func (l *layout) hasMaster(s *server) bool {
 		}
 	}
 	return false
+}
+
+// ejectedTitles names the ejected servers for a message; "" if there is none.
+func (l *layout) ejectedTitles() string {
+	var titles []string
+	for _, sh := range l.shards {
+		if sh.ejected {
+			titles = append(titles, sh.master.title)
+		}
+	}
+	return strings.Join(titles, ", ")
 }
 
 // works notes that the server has answered a request.

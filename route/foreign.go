@@ -68,7 +68,7 @@ func (s *session) serveUnknown(args [][]byte) bool {
 			return false
 		}
 	}
-	s.refuse(nil, commands.ErrUnknown(args))
+	s.refuseBad(nil, commands.ErrUnknown(args))
 	return true
 }
 

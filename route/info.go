@@ -134,6 +134,9 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 			maps.Copy(s.values, own.values)                                                                                  // a field that the servers do not have stays out
 		}
 	}
+	if s := sectionOf(all, "Latencystats"); s != nil { // percentiles of several servers cannot be added
+		*s = *j.latencySection()
+	}
 	w := j.writer()
 	w.Verbatim("txt", infoText(all))
 	return w.B

@@ -80,7 +80,7 @@ func (j *job) writeLatencies(w *resp.Writer) {
 	w.Array(len(keys))
 	for _, key := range keys {
 		h := all[key]
-		w.Map(8)
+		w.Map(11)
 		textField(w, "server", key.server)
 		textField(w, "command", key.command)
 		numberField(w, "calls", int64(h.Count()))
@@ -90,6 +90,9 @@ func (j *job) writeLatencies(w *resp.Writer) {
 		numberField(w, "max_usec", h.Max())
 		w.BulkString("histogram_usec")
 		w.Raw(j.buckets(h))
+		numberField(w, "min_usec", h.Percentile(0))
+		numberField(w, "avg_usec", int64(h.Sum()/h.Count()))
+		numberField(w, "p95_usec", h.Percentile(95))
 	}
 }
 

@@ -49,6 +49,7 @@ func (s *session) begin(steps func(j *job)) {
 // beginRequest starts a job for a request. steps returns the reply; nil if it has sent the reply by itself.
 func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rule, args [][]byte) []byte) {
 	args, since := cloneArgs(args), s.loop.net.Now
+	s.kind.use = r.use // no earlier request is on a link
 	s.begin(func(j *job) {
 		reply := steps(j, r, args)
 		if s.gone {

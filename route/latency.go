@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math/bits"
 	"slices"
@@ -96,6 +97,17 @@ func (j *job) latencyHistogram(_ *rule, args [][]byte) []byte {
 		w.Raw(j.buckets(all[key]))
 	}
 	return w.B
+}
+
+// latencySection returns the section Latencystats of INFO with the times that clients of the proxy see.
+func (j *job) latencySection() *section {
+	s := newSection("Latencystats")
+	keys, all := j.latencies(false)
+	for _, key := range keys {
+		h := all[key]
+		s.set("latency_percentiles_usec_"+key.command, fmt.Sprintf("p50=%d.000,p99=%d.000,p99.9=%d.000", h.Percentile(50), h.Percentile(99), h.Percentile(99.9)))
+	}
+	return s
 }
 
 // buckets returns a histogram as a map from powers of two to the number of values up to them.

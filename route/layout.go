@@ -16,7 +16,7 @@ import (
 type layout struct {
 	*setup
 	shards []shard
-	places *place.Map // without the ejected servers; nil for a cluster and for Codis
+	places *place.Map // with Rehash, without the ejected servers; nil for a cluster and for Codis
 	codis  *slotTable // nil unless the pool is of the kind Codis
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	stamp  uint32     // checksum of the masters and their keys; the same in all proxies of a deployment
@@ -90,7 +90,7 @@ func (pool *Pool) lay() *layout {
 			sh.master = serverAt(name, known.Master.Address)
 			sh.ejected = sh.master.ejected
 		}
-		for _, address := range readersOf(&known, o) {
+		for _, address := range readersOf(&known, o, sh.ejected) {
 			sh.readers = append(sh.readers, serverAt(name, address))
 		}
 		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
@@ -105,7 +105,7 @@ func (pool *Pool) lay() *layout {
 		for _, n := range l.slots {
 			sum = append(sum, byte(n), byte(n>>8))
 		}
-	} else if slices.Contains(ejected, true) {
+	} else if o.EjectPolicy == Rehash && slices.Contains(ejected, true) {
 		l.places = l.places.Without(ejected)
 	}
 	l.stamp = crc32.ChecksumIEEE(sum)
@@ -131,8 +131,14 @@ func (pool *Pool) knownShards() []view.Shard {
 }
 
 // readersOf returns the addresses of the replicas that answer reads: those in the proxy's zone whose data are new enough. If there
-// is none, the master answers if it is in this zone, and otherwise replicas of any zone do.
-func readersOf(sh *view.Shard, o *PoolOptions) []string {
+// is none, the master answers if it is in this zone, and otherwise replicas of any zone do. ejected says that the master is ejected.
+func readersOf(sh *view.Shard, o *PoolOptions, ejected bool) []string {
+	switch {
+	case ejected && o.EjectPolicy == ReadReplica:
+		return sh.Standbys
+	case ejected:
+		return nil
+	}
 	var near, far []string
 	for _, r := range sh.Replicas {
 		switch {

@@ -85,10 +85,11 @@ func (s *session) parkFor(queue *order.Client) bool {
 
 // refuseMemcached answers a wrong request.
 func (s *session) refuseMemcached(refusal *memcache.Refusal) {
-	if refusal.Reply != "" {
+	closes := s.layout.options.Clients.CloseOnBad
+	if refusal.Reply != "" && !closes {
 		s.Answer([]byte(refusal.Reply))
 	}
-	if refusal.Ends {
+	if refusal.Ends || closes {
 		s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: it has sent a wrong request", s.branch.pool.name, s.remote())
 		s.branch.counts.ClientErrors++
 		s.End()

@@ -34,6 +34,16 @@ const (
 // String returns the word that INFO shows.
 func (k Kind) String() string { return [...]string{"fixed", "sentinels", "cluster", "codis"}[k] }
 
+// EjectPolicy says what becomes of the requests for the keys of an ejected server.
+type EjectPolicy uint8
+
+// The values of EjectPolicy.
+const (
+	Rehash      EjectPolicy = iota // the other servers get the keys, as with twemproxy
+	Refuse                         // the requests get an error, and every key keeps its place
+	ReadReplica                    // as Refuse, but a replica of the server answers reads
+)
+
 // Access is what a connection to a server or a Sentinel needs.
 type Access struct {
 	User, Password string      // "" for none
@@ -57,7 +67,8 @@ type PoolOptions struct {
 	SentinelAccess Access
 
 	Preconnect   bool          // connect to all servers at the start
-	Eject        bool          // the keys of a server that fails go to the others until it answers again
+	Eject        bool          // a server that fails gets no requests until it answers again
+	EjectPolicy  EjectPolicy   // what becomes of the keys of an ejected server
 	FailureLimit int           // failures in a row after which a server is ejected
 	RetryAfter   time.Duration // how often an ejected server is asked whether it answers
 
@@ -112,6 +123,13 @@ type ClientOptions struct {
 	// ServerUsers lets each client log in at the servers, by way of the proxy, so that the servers decide what it may do.
 	ServerUsers bool
 	Limits      map[string]Limits // by the names of users
+	// Denied are the commands that no client may use, in lower case: keys, client|list, or a category like @dangerous.
+	Denied []string
+	// CommandRates and PrefixRates are the requests per second of all clients together: by commands, which are written as in Denied, and by
+	// the beginnings of keys.
+	CommandRates, PrefixRates map[string]int
+	// CloseOnBad disconnects a client without a reply if its request is unknown or wrong, as twemproxy does.
+	CloseOnBad bool
 	// ProxyProtocol says that each connection begins with a header of the PROXY protocol, which has the client's address.
 	ProxyProtocol bool
 }
@@ -132,7 +150,9 @@ func (o *PoolOptions) follows() bool {
 }
 
 // checksRequests reports whether the requests of all clients have to pass admit.
-func (o *PoolOptions) checksRequests() bool { return o.Cache != nil }
+func (o *PoolOptions) checksRequests() bool {
+	return o.Cache != nil || o.Clients.CloseOnBad || o.Clients.hasPolicy()
+}
 
 // replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.
 func (o *PoolOptions) replyTimeout() int64 {

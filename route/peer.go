@@ -110,6 +110,9 @@ func (b *branch) whyNobody() []byte {
 	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
 		return errorReply(cmp.Or(w.Problem(), "the move to the cluster is not decided yet"))
 	}
+	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
+		return errorReply("the server of this request is ejected until it answers again: " + titles)
+	}
 	f := b.pool.follower.Load()
 	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
 		return errorReply("all servers of the pool are ejected")

@@ -69,6 +69,7 @@ type setup struct {
 	options *PoolOptions
 	places  *place.Map // with all servers; nil for a cluster and for Codis
 	users   *acl.Users // nil without an ACL file
+	policy  *policy    // nil if the pool allows all commands at any rate
 }
 
 // prepare checks the options of a pool.
@@ -84,6 +85,12 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 	if c := &o.Clients; err == nil && c.Users != nil {
 		s.users = acl.New(commands.ForRules())
 		_, err = s.users.Load(c.UsersFile, c.Users, c.Password)
+	}
+	if err == nil {
+		s.policy, err = newPolicy(&o.Clients, commands)
+	}
+	if o.EjectPolicy == ReadReplica && !o.ReadReplicas { // replicas are looked for, and none is new enough while its master works
+		o.ReadReplicas, o.LagMax = true, -1
 	}
 	if err != nil {
 		return nil, fmt.Errorf("pool %s: %w", o.Name, err)

@@ -16,8 +16,23 @@ type quotas struct {
 // usage is what all clients of a user have in use.
 type usage struct {
 	clients atomic.Int64
-	// booked is the time until which the user's requests have used up its rate, on the clock of netloop.Server.Mono.
+	bucket
+}
+
+// bucket spaces requests out to a rate.
+type bucket struct {
+	// booked is the time until which requests have used up the rate, on the clock of netloop.Server.Mono.
 	booked atomic.Int64
+}
+
+// book counts a request, and returns when the request may go on.
+func (b *bucket) book(now int64, perSec int) (dueAt int64) {
+	for cost := int64(time.Second) / int64(perSec); ; {
+		booked := b.booked.Load()
+		if dueAt = max(booked, now-int64(burst)); b.booked.CompareAndSwap(booked, dueAt+cost) {
+			return dueAt
+		}
+	}
 }
 
 // quota is a client's share in the limits of its user.
@@ -85,11 +100,8 @@ func (s *session) withinQuota() verdict {
 	if q.RequestsPerSec == 0 {
 		return admitted
 	}
-	for cost := int64(time.Second) / int64(q.RequestsPerSec); q.paid != s.requests+1; {
-		booked := q.usage.booked.Load()
-		if q.dueAt = max(booked, now-int64(burst)); q.usage.booked.CompareAndSwap(booked, q.dueAt+cost) {
-			q.paid = s.requests + 1
-		}
+	if q.paid != s.requests+1 {
+		q.paid, q.dueAt = s.requests+1, q.usage.book(now, q.RequestsPerSec)
 	}
 	if now >= q.dueAt {
 		return admitted

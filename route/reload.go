@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"kvorum/netloop"
 )
@@ -121,7 +122,7 @@ func (pool *Pool) adopt(s *setup) {
 	pool.change()
 }
 
-// end stops a pool and disconnects its clients.
+// end stops a pool. Its clients are disconnected when their requests under way have replies.
 func (pool *Pool) end() {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
@@ -132,8 +133,38 @@ func (pool *Pool) end() {
 		pool.endWatch()
 	}
 	for _, b := range pool.branches {
-		b.loop.net.Post(b.end)
+		b.loop.net.Post(b.drain)
 	}
+}
+
+const (
+	drainMax   = 5 * time.Second       // how long the requests under way may take when their pool ends
+	drainEvery = 10 * time.Millisecond // pause between two looks at the clients of such a pool
+)
+
+// drain serves no further requests, and ends the branch when its clients have their replies.
+func (b *branch) drain() {
+	limit, look := b.loop.now()+int64(drainMax), &timer{}
+	look.fn = func() {
+		remaining := 0
+		b.eachClient(func(s *session) {
+			switch remaining++; {
+			case s.waits(): // the server decides whether the client has just got an element, so none is lost
+				s.job.final, s.job.waiter.unblocked, s.job.waiter.asError = true, true, true
+				s.job.Wake()
+			case s.job != nil:
+				s.job.final = true
+			case !s.Ending():
+				s.End()
+			}
+		})
+		if remaining == 0 || b.loop.now() >= limit {
+			b.end()
+		} else {
+			b.loop.soon(look, drainEvery)
+		}
+	}
+	look.fn()
 }
 
 // end closes all connections of the branch.

@@ -165,7 +165,7 @@ func (r *rule) describe(s *command.Spec, id int) {
 	if first, last, _, simple := s.KeyRange(many); simple && r.way != published {
 		r.first, r.oneKey = first, first == last
 	}
-	if s.Flags&command.Fast == 0 && s.Categories&heavyCategories != 0 {
+	if s.Flags&command.Fast == 0 && s.Categories&heavyCategories != 0 || s.Name == "keys" || s.Name == "scan" {
 		r.use = heavy
 	}
 }

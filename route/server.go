@@ -34,7 +34,7 @@ type server struct {
 	// Pool.mu guards the fields below.
 	failures int       // failures in a row
 	failedAt int64     // netloop.Server.Mono at the newest failure
-	ejected  bool      // the other servers have the keys of this one
+	ejected  bool      // the server gets no requests until it answers again
 	ejectAt  time.Time // when the server was ejected last
 }
 

@@ -41,13 +41,14 @@ type session struct {
 	learned  uint64  // 1 + number of the newest request about whose command a server was asked
 	wrote    []*link // links that have carried writes since the last WAIT that succeeded
 
-	txn    *transaction // not nil between MULTI and EXEC
-	watch  *watch       // not nil while the client watches keys
-	topics *topics      // not nil while the client is subscribed
-	cache  *cache       // not nil with CLIENT TRACKING
-	user   *acl.User    // nil in a pool without an ACL file
-	quota  *quota       // nil if the client's user has no limits
-	spool  *spool       // not nil while replies wait in a file
+	txn      *transaction // not nil between MULTI and EXEC
+	watch    *watch       // not nil while the client watches keys
+	topics   *topics      // not nil while the client is subscribed
+	cache    *cache       // not nil with CLIENT TRACKING
+	user     *acl.User    // nil in a pool without an ACL file
+	quota    *quota       // nil if the client's user has no limits
+	throttle *throttle    // nil until a request of the client counts for a rate of the pool
+	spool    *spool       // not nil while replies wait in a file
 
 	cacheClient *cacheClient // nil until the client has to do with the pool's cache of replies
 

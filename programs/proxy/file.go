@@ -96,6 +96,8 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	case len(p.Sentinels) > 0:
 		o.Kind = route.Sentinels
 	}
+	o.EjectPolicy = map[string]route.EjectPolicy{"error": route.Refuse, "replica": route.ReadReplica}[p.EjectPolicy]
+	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
 	if p.CachePrefixes != nil {
 		o.Cache = &route.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
 	}

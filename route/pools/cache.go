@@ -18,13 +18,16 @@ const (
 	cacheBytesMax     = 1 << 40
 )
 
+// noPattern is the problem of a prefix that ends with a star.
+const noPattern = "%q must be the beginning of keys, not a pattern: leave the star out"
+
 // addCachePrefix reads the beginning of keys whose replies are cached. A star alone stands for all keys.
 func (p *Pool) addCachePrefix(v string) string {
 	switch {
 	case v == "*":
 		v = ""
 	case strings.HasSuffix(v, "*"):
-		return fmt.Sprintf("%q must be the beginning of keys, not a pattern: leave the star out", v)
+		return fmt.Sprintf(noPattern, v)
 	case strings.ContainsAny(v, " \t"):
 		return fmt.Sprintf(`%q must be one prefix without spaces: write several as ["product:", "price:"]`, v)
 	}

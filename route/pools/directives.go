@@ -33,7 +33,10 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"tcpkeepalive":       func(p *Pool, v string) string { return boolean(&p.TCPKeepalive, v) },
 	"reuseport":          func(p *Pool, v string) string { return boolean(&p.ReusePort, v) },
 
-	"auto_eject_hosts":     func(p *Pool, v string) string { return boolean(&p.AutoEjectHosts, v) },
+	"auto_eject_hosts": func(p *Pool, v string) string { return boolean(&p.AutoEjectHosts, v) },
+	"eject_policy": func(p *Pool, v string) string {
+		return choice(&p.EjectPolicy, v, []string{"rehash", "error", "replica"})
+	},
 	"server_retry_timeout": func(p *Pool, v string) string { return number(&p.ServerRetryTimeoutMs, v) },
 	"server_failure_limit": func(p *Pool, v string) string { return number(&p.ServerFailureLimit, v) },
 
@@ -55,6 +58,10 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"aclfile":        func(p *Pool, v string) string { p.ACLFile = v; return "" },
 	"client_auth":    func(p *Pool, v string) string { return either(&p.ServerUsers, v, "proxy", "servers") },
 	"user_limits":    (*Pool).addLimits,
+	"deny_commands":  (*Pool).addDenied,
+	"command_limits": (*Pool).addCommandLimit,
+	"prefix_limits":  (*Pool).addPrefixLimit,
+	"bad_requests":   func(p *Pool, v string) string { return either(&p.CloseOnBad, v, "error", "close") },
 	"proxy_protocol": func(p *Pool, v string) string { return boolean(&p.ProxyProtocol, v) },
 
 	"tls_cert_file":           func(p *Pool, v string) string { p.ClientTLS.CertFile = v; return "" },
@@ -74,10 +81,13 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 }
 
 // lists are the directives whose value may be a list. The function in directives is called for each element.
-var lists = []string{"cache_prefixes", "moves_to", "sentinels", "servers", "user_limits"}
+var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves_to", "prefix_limits", "sentinels", "servers", "user_limits"}
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
-var onlyForRedis = []string{"cache_prefixes", "moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "slowlog_log_slower_than", "slowlog_max_len"}
+var onlyForRedis = []string{
+	"cache_prefixes", "moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
+	"slowlog_log_slower_than", "slowlog_max_len",
+}
 
 // directiveNames returns all directives for a message.
 func directiveNames() string {

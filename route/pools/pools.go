@@ -16,6 +16,9 @@
 //	keys_apart                                  commands that need keys of several servers at one moment
 //	read_from, replica_lag_max, zone            reading from replicas
 //	aclfile, client_auth, user_limits           who the clients are, and what they may do
+//	deny_commands, command_limits, prefix_limits  what all clients together may do, and how often
+//	bad_requests                                an error for an unknown request, or the end of the connection
+//	eject_policy                                what becomes of the keys of an ejected server
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
 //	proxy_protocol                              a load balancer tells the address of each client
 //	cache_prefixes, cache_ttl, cache_memory     replies that the proxy keeps
@@ -87,6 +90,11 @@ type Pool struct {
 	UserLimits    map[string]Limits // by the names of users
 	ProxyProtocol bool
 
+	DeniedCommands []string       // commands and categories that no client may use, in lower case
+	CommandRates   map[string]int // requests per second, by commands and categories in lower case
+	PrefixRates    map[string]int // requests per second, by the beginnings of keys
+	CloseOnBad     bool           // an unknown or wrong request ends its connection without a reply
+
 	ClientTLS      TLS // the connections of clients are encrypted if it has a CertFile
 	EncryptServers bool
 	ServerTLS      TLS // for servers and Sentinels
@@ -108,9 +116,10 @@ type Pool struct {
 
 	Unused []string // directives of the file that the proxy reads only because nutcracker accepts them
 
-	AutoEjectHosts       bool // leave servers out that fail
-	ServerRetryTimeoutMs int  // how long a server is left out
-	ServerFailureLimit   int  // successive failures after which a server is left out
+	AutoEjectHosts       bool   // leave servers out that fail
+	EjectPolicy          string // rehash, error or replica; empty means rehash
+	ServerRetryTimeoutMs int    // how long a server is left out
+	ServerFailureLimit   int    // successive failures after which a server is left out
 }
 
 // Listen is the address of a pool: a TCP port of a host, or a Unix socket.
@@ -280,6 +289,9 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
 		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
 		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
+		{"eject_policy", !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
+		{"eject_policy", p.EjectPolicy == "replica" && !p.Redis, "cannot be replica without redis: true, since memcached has no replicas"},
+		{"eject_policy", p.EjectPolicy != "rehash" && p.Distribution == "random", "must be rehash with distribution: random, since any server may get any key then"},
 		{"cache_prefixes", moves, "cannot be used with moves_to, since the proxy would not hear of changes in the cluster: remove the line until the move is closed"},
 		{"cache_prefixes", p.Distribution == "random", "cannot be used with distribution: random, since no server is the home of a key then"},
 		{"cache_ttl", p.CachePrefixes == nil, needsPrefixes},

@@ -145,6 +145,8 @@ func checkText(n *yaml.Node, what string) error {
 	switch {
 	case n.Kind == yaml.MappingNode && what == "cache_prefixes":
 		return &Error{n.Line, what + `: a prefix that ends with a colon must be in quotes, as in "product:"`}
+	case n.Kind == yaml.MappingNode && what == "prefix_limits":
+		return &Error{n.Line, what + `: a line whose prefix ends with a colon must be in quotes, as in "cart: requests_per_second=5000"`}
 	case n.Kind != yaml.ScalarNode:
 		return &Error{n.Line, what + " must be a single text: look at the indentation"}
 	case n.Value == "":
@@ -191,6 +193,9 @@ func syntaxError(lines []string, e *yaml.LoadError) error {
 		if strings.ContainsFunc(text, foreign) {
 			return &Error{line, "this line or the one before has a character that only looks like a space, as text from web pages does: type the spaces again"}
 		}
+	}
+	if text := lines[max(0, line-1)]; strings.Contains(text, " @") || strings.Contains(text, "[@") {
+		return &Error{line, `text that begins with @ must be in quotes, as in "@dangerous"`}
 	}
 	if text := lines[max(0, line-1)]; strings.Contains(text, "]:") {
 		return &Error{line, `an address with brackets must be in quotes, as in "[::1]:26379"`}

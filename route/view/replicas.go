@@ -51,6 +51,7 @@ type gauge struct {
 	listed    []string            // addresses of the replicas in the master's INFO
 	replicas  map[string]*replica // by address
 	usable    []Node              // result of the newest measurement; never changed, only replaced
+	standbys  []string            // Shard.Standbys by the newest measurement; never changed, only replaced
 }
 
 // sample is an offset of a master, and when the master was first seen to have it.
@@ -67,11 +68,12 @@ type replica struct {
 
 // state is what INFO says about a server.
 type state struct {
-	zone    string
-	history string
-	offset  int64
-	follows bool     // the server is a replica that is connected to its master and synchronized
-	listed  []string // addresses of its replicas that are online
+	zone      string
+	history   string
+	offset    int64
+	isReplica bool
+	follows   bool     // the server is a replica that is connected to its master and synchronized
+	listed    []string // addresses of its replicas that are online
 }
 
 // complete adds zones and replicas to a view of groups, and begins to measure servers that are new. It reports whether
@@ -94,7 +96,7 @@ func (m *meter) complete(v *View, groups []group) (measured bool) {
 			isNew = master.setReplicas(g.replicas) || isNew
 		}
 		wanted[g.master] = true
-		v.Shards[i].Master.Zone, v.Shards[i].Replicas = master.zone, master.usable
+		v.Shards[i].Master.Zone, v.Shards[i].Replicas, v.Shards[i].Standbys = master.zone, master.usable, master.standbys
 	}
 	for address, master := range m.masters {
 		if !wanted[address] {
@@ -122,6 +124,7 @@ func (g *gauge) setReplicas(addresses []string) (isNew bool) {
 			r.close()
 			delete(g.replicas, address)
 			g.usable = slices.DeleteFunc(slices.Clone(g.usable), func(n Node) bool { return n.Address == address })
+			g.standbys = slices.DeleteFunc(slices.Clone(g.standbys), func(a string) bool { return a == address })
 		}
 	}
 	return isNew
@@ -175,9 +178,12 @@ func (m *meter) end(ended *measurement) {
 	}
 	m.running, m.measured = nil, true
 	for _, g := range m.masters {
-		g.usable = nil
+		g.usable, g.standbys = nil, nil
 		for _, address := range slices.Sorted(maps.Keys(g.replicas)) {
 			r := g.replicas[address]
+			if r.fresh() && r.state.isReplica && g.history != "" && r.state.history == g.history {
+				g.standbys = append(g.standbys, address)
+			}
 			if lag, ok := g.lag(r, ended.began); ok {
 				g.usable = append(g.usable, Node{Address: address, Zone: r.state.zone, Lag: lag})
 			}
@@ -230,7 +236,7 @@ func askState(c *client.Conn) (state, error) {
 		history: info["master_replid"],
 		offset:  info.Number("master_repl_offset"),
 	}
-	if info["role"] == "slave" {
+	if s.isReplica = info["role"] == "slave"; s.isReplica {
 		s.offset = info.Number("slave_repl_offset")
 		s.follows = info["master_link_status"] == "up" && info.Number("master_sync_in_progress") == 0
 	}

@@ -39,6 +39,9 @@ type Shard struct {
 	Name     string // the Sentinels' name of the master, the ID of the node, or the address of the fixed server
 	Master   Node   // Address is "" while no master is known
 	Replicas []Node // only with Options.Replicas: those that are connected, synchronized and not down, sorted by address
+	// Standbys are the addresses of the replicas that answer and have the master's data, however old, also if they have lost their
+	// connection to it. They are sorted, and found only with Options.Replicas.
+	Standbys []string
 }
 
 // View says where the masters are. It is never changed after it is told.
@@ -75,6 +78,6 @@ type Options struct {
 // equal reports whether two views say the same.
 func (v *View) equal(other *View) bool {
 	return slices.Equal(v.Slots, other.Slots) && slices.EqualFunc(v.Shards, other.Shards, func(a, b Shard) bool {
-		return a.Name == b.Name && a.Master == b.Master && slices.Equal(a.Replicas, b.Replicas)
+		return a.Name == b.Name && a.Master == b.Master && slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Standbys, b.Standbys)
 	})
 }

@@ -230,7 +230,7 @@ func TestCacheKnowsWritesOfItsClients(t *testing.T) {
 // confirmed before, or an earlier request of its own pipeline, has seen.
 func TestCacheKeepsTheOrderOfRequests(t *testing.T) {
 	t.Parallel()
-	sock, _ := start(t, pool{servers(t, 2), append([]string{patient, "hash: murmur"}, caching...)})
+	sock, _ := startIn(t, threeLoops, pool{servers(t, 2), append([]string{patient, "hash: murmur"}, caching...)})
 	seed, watcher := rand.Uint64(), clientOn(t, connect(t, sock))
 	t.Logf("seed %d", seed)
 	var confirmed [8]atomic.Int64
@@ -303,6 +303,22 @@ func mixedPipeline(c *peer.Conn, r *rand.Rand, confirmed []atomic.Int64) (proble
 		}
 	}
 	return ""
+}
+
+// A read does not take an older value from the cache than an earlier request of its pipeline may still get from the server.
+func TestCacheDoesNotOvertake(t *testing.T) {
+	p := startCaching(t, caching...)
+	c, writer := p.client(t), p.client(t)
+	writer.Want("SET hot:a old", "OK")
+	c.cache("GET hot:a", "old")
+	p.replies.Lock()
+	c.Send(slices.Concat(request("MGET", "hot:a", "cold"), request("GET", "hot:a")))
+	p.direct.Await("INFO commandstats", "cmdstat_mget:")
+	writer.Say("SET hot:a new")
+	p.direct.AwaitIs("GET hot:a", "new")
+	p.replies.Unlock()
+	c.WantNext("[old nil]")
+	c.WantNext("new")
 }
 
 // Equal reads wait for the one that is under way. Its reply is not kept if an invalidation has overtaken it, and all get an

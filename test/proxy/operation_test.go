@@ -47,11 +47,14 @@ func write(t *testing.T, file, text string) string {
 	return file
 }
 
-// startChangeable starts a proxy with one pool, called main.
+// threeLoops is the environment in which a proxy has three event loops, whatever the machine.
+var threeLoops = []string{"GOMAXPROCS=6"}
+
+// startChangeable starts a proxy with three event loops and one pool, called main.
 func startChangeable(t *testing.T, all []*peer.Server, lines ...string) *running {
 	r := &running{t: t}
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	r.sock, r.log = start(t, pool{all, append(lines, patient)}, "-p", pidFile)
+	r.sock, r.log = startIn(t, threeLoops, pool{all, append(lines, patient)}, "-p", pidFile)
 	wait.For(t, "the pid file", func() bool {
 		text, _ := os.ReadFile(pidFile)
 		r.pid, _ = strconv.Atoi(strings.TrimSuffix(string(text), "\n"))
@@ -319,6 +322,12 @@ func TestWhatOperatorsSee(t *testing.T) {
 	}
 	if got := c.Ask("PROXY LATENCY"); strings.Count(got, "command get calls") != 2 {
 		t.Errorf("PROXY LATENCY: %s", got)
+	}
+	if got := c.Ask("PROXY LATENCY"); !regexp.MustCompile(` min_usec \d+ avg_usec \d+ p95_usec \d+]`).MatchString(got) {
+		t.Errorf("PROXY LATENCY: %s", got)
+	}
+	if got := c.Ask("INFO latencystats"); !strings.Contains(got, "_usec_eval:p50=") || strings.Contains(got, "_usec_time:") { // only the script has used TIME
+		t.Errorf("INFO latencystats tells of other commands than those of the proxy's clients: %s", got)
 	}
 	c.Want("SET written "+strings.Repeat("x", 100_000), "OK")
 	c.Want("SETRANGE read 199999 x", "200000")

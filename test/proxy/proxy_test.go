@@ -61,13 +61,21 @@ func shortDir(t testing.TB) string {
 // start runs kvorum proxy with the pool until the end of the test and returns where it listens.
 func start(t testing.TB, p pool, options ...string) (sock string, out *child.Log) {
 	t.Helper()
+	return startIn(t, nil, p, options...)
+}
+
+// startIn does what start does, with further variables in the proxy's environment.
+func startIn(t testing.TB, environment []string, p pool, options ...string) (sock string, out *child.Log) {
+	t.Helper()
 	text, sock := p.text(t)
 	file := filepath.Join(t.TempDir(), "nutcracker.yml")
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	out = &child.Log{}
-	proxy, err := child.Start(exec.Command(peer.Binary(t), append(append([]string{"proxy"}, options...), file)...), out)
+	command := exec.Command(peer.Binary(t), append(append([]string{"proxy"}, options...), file)...)
+	command.Env = append(os.Environ(), environment...)
+	proxy, err := child.Start(command, out)
 	if err != nil {
 		t.Fatal(err)
 	}
