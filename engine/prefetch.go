@@ -22,6 +22,7 @@ func (b *batch) prefetch(db *keyspace.DB) {
 			ks.TouchWaited(b.keys[i].Hash)
 		}
 	}
+	db.FetchTables(b.keys[:n])
 	var addrs [batchMax]uintptr
 	at := 0
 	for i := range n {

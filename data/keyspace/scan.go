@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"math/bits"
+	"slices"
 
 	"kvorum/data/ds/table"
 	"kvorum/data/mem"
@@ -200,6 +201,28 @@ func drawTable(tables []table.Table, shard, keys int, r1, r2 uint32) *table.Tabl
 
 // Hint returns where a hash belongs in its table, for fetching ahead.
 func (db *DB) Hint(hash uint64) table.Hint { return tableIn(db.tables, hash).Hint(hash) }
+
+// FetchTables starts to fetch what Hint reads for some keys, if the database has a table for each slot of a cluster. The few tables of
+// other databases stay in the processor's cache.
+func (db *DB) FetchTables(keys []Key) {
+	tables := db.tables
+	if len(tables) <= ShardCount {
+		return
+	}
+	var addrs [16]uintptr
+	for some := range slices.Chunk(keys, len(addrs)) {
+		for i := range some {
+			addrs[i] = tableIn(tables, some[i].Hash).Header()
+		}
+		mem.Prefetch16(&addrs, len(some))
+	}
+	for some := range slices.Chunk(keys, len(addrs)) {
+		for i := range some {
+			addrs[i] = tableIn(tables, some[i].Hash).Directory(some[i].Hash)
+		}
+		mem.Prefetch16(&addrs, len(some))
+	}
+}
 
 // tableBlocks calls fn for every block of the database's tables and records.
 func (db *DB) tableBlocks(fn func(mem.Handle)) {

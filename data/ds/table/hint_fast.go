@@ -4,6 +4,7 @@ package table
 
 import (
 	"math/bits"
+	"unsafe"
 
 	"kvorum/data/mem"
 )
@@ -26,12 +27,8 @@ func (t *Table) Hint(hash uint64) Hint {
 	if t.buckets == 0 {
 		return Hint{}
 	}
-	dir := t.dir
-	i := uint32(hash) & t.mask
-	if i < t.split {
-		i = uint32(hash) & (t.mask<<1 | 1)
-	}
-	at := dir + mem.Handle(i>>segmentShift)
+	i := t.likelyBucket(hash)
+	at := t.dir + mem.Handle(i>>segmentShift)
 	if at >= mem.Limit() {
 		return Hint{}
 	}
@@ -40,6 +37,21 @@ func (t *Table) Hint(hash uint64) Hint {
 		return Hint{}
 	}
 	return Hint{b, tagOf(hash)}
+}
+
+// likelyBucket is bucketOf without a branch: after a wrong guess the processor would stop fetching for the keys that follow.
+func (t *Table) likelyBucket(hash uint64) uint32 {
+	i := uint32(hash) & t.mask
+	splitAlready := uint32((int64(i) - int64(t.split)) >> 63)
+	return i | uint32(hash)&(t.mask+1)&splitAlready
+}
+
+// Header returns the address of the table itself, for prefetching what Directory reads.
+func (t *Table) Header() uintptr { return uintptr(unsafe.Pointer(t)) }
+
+// Directory returns the address of the word of the directory that Hint reads, for prefetching. Like Hint it needs no lock.
+func (t *Table) Directory(hash uint64) uintptr {
+	return uintptr(mem.Ptr(min(t.dir+mem.Handle(t.likelyBucket(hash)>>segmentShift), mem.Limit()-1)))
 }
 
 // Bucket returns the address of the bucket, for prefetching.

@@ -9,6 +9,12 @@ type Hint struct{}
 // reads without a lock, so the hint must not read anything.
 func (t *Table) Hint(uint64) Hint { return Hint{} }
 
+// Header returns 0: there is nothing to prefetch.
+func (t *Table) Header() uintptr { return 0 }
+
+// Directory returns 0: there is nothing to prefetch.
+func (t *Table) Directory(uint64) uintptr { return 0 }
+
 // Bucket returns 0: there is nothing to prefetch.
 func (h Hint) Bucket() uintptr { return 0 }
 
