@@ -41,6 +41,13 @@ func (c *ReplyCutter) Next(in []byte) (n int, ended bool, err error) {
 			}
 			continue
 		}
+		if size := ShortReply(in[n:]); size > 0 {
+			n += size
+			if c.values--; c.values == 0 {
+				return n, true, nil
+			}
+			continue
+		}
 		head, err := c.line(in[n:])
 		if head == 0 || err != nil {
 			if begins && n == 0 {
@@ -53,6 +60,32 @@ func (c *ReplyCutter) Next(in []byte) (n int, ended bool, err error) {
 		}
 	}
 	return n, false, nil
+}
+
+// ShortReply returns the size of the value at the front of b if the value is whole and of the most frequent kinds: a string of up to
+// 99 bytes, a missing string, or a status or number of up to 5 bytes with its line end. For all others it returns 0.
+func ShortReply(b []byte) int {
+	if len(b) < 5 {
+		return 0
+	}
+	size := 0
+	switch tens, ones := int(b[1]-'0'), int(b[2]-'0'); {
+	case b[0] == '$' && tens <= 9 && ones <= 9 && b[3] == '\r':
+		size = 10*tens + ones + 7
+	case b[0] == '$' && tens <= 9 && b[2] == '\r':
+		size = tens + 6
+	case b[0] == '$' && string(b[1:4]) == "-1\r":
+		return 5
+	case b[0] != '+' && b[0] != ':' || b[1] == '\n' || b[2] == '\n':
+	case b[3] == '\n':
+		return 4
+	case b[4] == '\n':
+		return 5
+	}
+	if size > len(b) {
+		return 0
+	}
+	return size
 }
 
 // line reads the line at the front of b, which begins a value, and returns its length, 0 if it has not

@@ -138,7 +138,7 @@ func (lp *loop) flush(in []byte) {
 func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 	lp := s.loop
 	k, again, problem := s.linkFor(r, place)
-	request := order.Request{Bytes: in[from:to], Now: lp.net.Now, Command: r.id, Again: again}
+	request := order.Request{Bytes: in[from:to], Now: lp.net.Now, Command: r.id, Again: again, Bundles: to < len(in) && s.bundles(again)}
 	if lp.request.Inline {
 		request.Bytes = resp.AppendCommand(nil, lp.request.Args...)
 	}
@@ -163,6 +163,15 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		lp.flush(in)
 		run.link, run.from, run.to = k, from, to
 	}
+}
+
+// bundleWait is how long a reply waits for the replies to later requests of its pipeline, so that the client gets them in one write.
+const bundleWait = 4 * time.Millisecond
+
+// bundles reports whether the requests of a pipeline form a bundle. The replies of a single server come together anyway, and the slow log
+// sees only the first request of a server's share.
+func (s *session) bundles(again order.Again) bool {
+	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.isSlow(int64(bundleWait))
 }
 
 // linkFor returns the link that carries a request to a place, or an error reply, and says when the request is sent again.

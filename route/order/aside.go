@@ -24,6 +24,7 @@ type Entry struct{ c *call }
 
 // Entries returns the client's requests whose replies have not been sent, the oldest first. No server may owe the client a reply.
 func (cl *Client) Entries() (all []Entry) {
+	cl.dissolveAll()
 	for c := cl.first; c != nil; c = c.next {
 		switch {
 		case c.split != nil:

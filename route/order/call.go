@@ -17,6 +17,8 @@ type Request struct {
 	Now     int64
 	Command uint16 // number of the command, for Observer
 	Again   Again
+	// Bundles says that more requests follow at once, and that the reply may wait for theirs until [Calls.Hurry].
+	Bundles bool
 }
 
 // state says how far an entry is.
@@ -47,16 +49,19 @@ type fields struct {
 	size    int     // bytes of the requests
 	since   int64   // time of the requests
 	command uint16
+	share   uint16 // index in bundle.shares, if the entry is a share
 	again   Again
 	state   state
 	unknown bool   // the server may or may not have executed the request
+	piece   bool   // the entry comes from a dissolved bundle and is not its last one, so Client.removed does not count it
 	request []byte // the whole request if it may be sent again, else the beginning of the first one
 	held    []byte // replies that the client does not get yet
 
 	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no link
 	whole    *Split // the request that the entry is a part of; such an entry is in no client's queue
 	question *Question
-	copy     *Copy // not nil until the Copy of ExpectCopied is final
+	copy     *Copy   // not nil until the Copy of ExpectCopied is final
+	bundle   *bundle // in a client's queue the entry stands for this bundle, in a link for a share of it
 }
 
 // Calls keeps unused entries of the clients and links of one event loop.
@@ -68,6 +73,10 @@ type Calls struct {
 	freeCount int
 	splits    *Split
 	merged    []byte // memory in which replies are put together
+
+	waiting         bundles // bundles to which a server owes a reply
+	freeBundles     *bundle
+	freeBundleCount int
 }
 
 const (

@@ -102,6 +102,7 @@ func (cl *Client) Ending() bool { return cl.ends }
 
 // Gone must be called when the connection has ended. Replies that are still to come are dropped.
 func (cl *Client) Gone() {
+	cl.dissolveAll()
 	for c := cl.first; c != nil; {
 		next := c.next
 		if c.split != nil {
@@ -185,9 +186,13 @@ func (cl *Client) answered(c *call) {
 	if c.whole != nil {
 		c.whole.left--
 	}
-	cl.Waiting -= c.size
+	cl.waitsLess(c.size)
 	c.size = 0
-	if cl.Waiting <= cl.ResumeAt {
+}
+
+// waitsLess notes that requests of size bytes have their replies.
+func (cl *Client) waitsLess(size int) {
+	if cl.Waiting -= size; cl.Waiting <= cl.ResumeAt {
 		cl.ResumeAt = -1
 		cl.Out.Resume()
 	}
@@ -204,7 +209,9 @@ func (cl *Client) left() {
 // remove takes the oldest entry out of the queue.
 func (cl *Client) remove() {
 	c := cl.first
-	cl.removed++
+	if !c.piece {
+		cl.removed++
+	}
 	if cl.first = c.next; cl.first == nil {
 		cl.last = nil
 	}
@@ -215,8 +222,10 @@ func (cl *Client) remove() {
 func (cl *Client) release() {
 	for c := cl.first; c != nil; c = cl.first {
 		switch {
-		case c.state == setAside, c.split != nil && c.split.left > 0:
+		case c.state == setAside, c.split != nil && c.split.left > 0, c.bundle != nil && c.bundle.left > 0:
 			return
+		case c.bundle != nil:
+			cl.sendBundle(c)
 		case c.split != nil:
 			cl.sendMerged(c)
 		default:

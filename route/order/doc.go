@@ -9,8 +9,10 @@
 // link says whose reply is the next one. Where the client still waits for an earlier reply of another
 // server, the reply is held back. Requests that follow each other at the client and at the server share one entry.
 //
-// A request that may be sent again has an entry of its own. If its server refuses it, or its connection ends, the
-// request is set aside: it keeps its place in the client's queue until [Client.Finish] gives it a reply.
+// The short requests of a pipeline can form a bundle, whose replies the client gets in one write (bundle.go).
+//
+// If the server refuses a request that may be sent again, or its connection ends, the request has an entry of its own, and
+// is set aside: it keeps its place in the client's queue until [Client.Finish] gives it a reply.
 // A [Question] is a request whose reply the proxy itself wants, and a [Copy] a client's reply that the proxy wants, too.
 //
 // Everything belongs to one event loop: no method may be called by two goroutines at a time.

@@ -59,6 +59,10 @@ func (k *Link) Unanswered() (requests, bytes int64) {
 // Expect notes that the next request of the link comes from a client.
 func (k *Link) Expect(cl *Client, r *Request) {
 	cl.Waiting += len(r.Bytes)
+	if b := cl.bundleFor(r); b != nil {
+		k.expectIn(b, r)
+		return
+	}
 	if c := cl.last; c != nil && c == k.last && c.since == r.Now && c.command == r.Command && c.again|r.Again == Never {
 		c.left++
 		c.count++
@@ -99,7 +103,15 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 		if k.first == nil {
 			return at, ErrUnasked
 		}
-		n, ended := shortReply(in[at:], &k.cutter)
+		if k.first.bundle != nil {
+			at += k.takeShare(in[at:])
+			from = at
+			continue
+		}
+		n, ended := 0, true
+		if !k.cutter.Within() {
+			n = resp.ShortReply(in[at:])
+		}
 		if n == 0 {
 			if !k.cutter.Within() && in[at] == '>' {
 				err = ErrUnasked // a message of a subscription
@@ -146,37 +158,16 @@ func (k *Link) finish(b []byte, refused bool) {
 	k.calls.deliver(c, b, true)
 }
 
-// shortReply returns the size of the reply at the front of b if it is a string of up to 99 bytes or a status or number of up to
-// 5, the most frequent ones; else 0.
-func shortReply(b []byte, c *resp.ReplyCutter) (n int, ended bool) {
-	if len(b) < 9 || c.Within() {
-		return 0, false
-	}
-	switch b[0] {
-	case '$':
-		if d := int(b[1] - '0'); d <= 9 && b[2] == '\r' && d+6 <= len(b) {
-			return d + 6, true
-		}
-		if tens, d := int(b[1]-'0'), int(b[2]-'0'); tens <= 9 && d <= 9 && b[3] == '\r' && 10*tens+d+7 <= len(b) {
-			return 10*tens + d + 7, true
-		}
-	case '+', ':':
-		if b[3] == '\n' {
-			return 4, true
-		}
-		if b[4] == '\n' {
-			return 5, true
-		}
-	}
-	return 0, false
-}
-
 // Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
 // sent. unsent says that the server has got none of the requests.
 func (k *Link) Fail(reply []byte, unsent bool) {
 	cut := k.partial
 	k.partial, k.cutter = 0, resp.ReplyCutter{}
 	for ; k.first != nil; cut = 0 {
+		if c := k.first; c.bundle != nil {
+			k.calls.dissolve(c.bundle)
+			c.client.release()
+		}
 		c := k.remove()
 		if q := c.question; q != nil {
 			q.Reply, q.Lost, q.Unsent = q.Reply[:0], true, unsent

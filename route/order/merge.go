@@ -61,14 +61,14 @@ func Elements(dst []byte, answers [][]byte, order []uint16) []byte {
 	}
 	dst = resp.AppendArrayHead(dst, len(order))
 	for _, part := range order {
-		var c resp.ReplyCutter
 		rest := answers[part]
-		n, ended := shortReply(rest, &c)
+		n := resp.ShortReply(rest)
 		if n == 0 {
-			n, ended, _ = c.Next(rest) // an error cannot come: the link has found the end of the array
-		}
-		if !ended {
-			return append(dst[:0], errUnexpected...) // the array has fewer elements than the part has keys
+			var c resp.ReplyCutter
+			var ended bool
+			if n, ended, _ = c.Next(rest); !ended { // an error cannot come: the link has found the end of the array
+				return append(dst[:0], errUnexpected...) // the array has fewer elements than the part has keys
+			}
 		}
 		dst = append(dst, rest[:n]...)
 		answers[part] = rest[n:]

@@ -13,6 +13,7 @@ import (
 // output collects what a client gets.
 type output struct {
 	got                    []byte
+	writes                 int
 	open, closed, finished bool // KeepOpen, Close, CloseAfterWrite
 }
 
@@ -26,6 +27,7 @@ func (o *output) CloseAfterWrite() { o.finished = true }
 func (o *output) Send(b []byte) {
 	if !o.closed && !o.finished {
 		o.got = append(o.got, b...)
+		o.writes++
 	}
 }
 
@@ -34,7 +36,9 @@ type world struct {
 	r       *rand.Rand
 	calls   Calls
 	now     int64
-	number  int // number of the newest request
+	bundles bool // requests may form bundles
+	calm    bool // most replies are short and no errors
+	number  int  // number of the newest request
 	clients []*player
 	links   []*wire
 }
@@ -67,6 +71,7 @@ const lost = "-ERR lost\r\n"
 
 func newWorld(seed uint64) *world {
 	w := &world{r: rand.New(rand.NewPCG(seed, 0)), calls: Calls{HeldMax: 1 << 30}}
+	w.bundles, w.calm = w.r.IntN(4) > 0, w.r.IntN(2) == 0
 	for range 1 + w.r.IntN(4) {
 		w.clients = append(w.clients, w.newPlayer())
 	}
@@ -91,7 +96,11 @@ func (w *world) newWire() *wire {
 // reply returns a reply of a random type that contains the number of its request.
 func (w *world) reply(number int) string {
 	text := fmt.Sprint("n", number, ";")
-	switch w.r.IntN(5) {
+	kinds := 5
+	if w.calm && w.r.IntN(20) > 0 {
+		kinds = 2
+	}
+	switch w.r.IntN(kinds) {
 	case 0:
 		return "+" + text + "\r\n"
 	case 1:
@@ -108,7 +117,7 @@ func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 
 // request returns a request whose bytes are the reply that it gets when it is sent again.
 func (w *world) request(reply string) *Request {
-	return &Request{Bytes: []byte(reply), Now: w.now, Again: Again(w.r.IntN(2) * w.r.IntN(4))}
+	return &Request{Bytes: []byte(reply), Now: w.now, Again: Again(w.r.IntN(2) * w.r.IntN(4)), Command: uint16(w.r.IntN(8) / 7), Bundles: w.bundles && w.r.IntN(4) > 0}
 }
 
 // sendAgain gives the requests of a client that are set aside their replies, and now and then repeats one that has a reply.
@@ -261,6 +270,7 @@ func (w *world) run(t *testing.T) {
 			w.clients[i] = w.newPlayer()
 		case 2:
 			w.now++
+			w.calls.Hurry(w.now - int64(w.r.IntN(8)))
 		case 3:
 			w.sendAgain(t, p)
 		case 4, 5, 6, 7, 8, 9:
@@ -268,7 +278,7 @@ func (w *world) run(t *testing.T) {
 		case 10:
 			w.arrive(t, k, 1+w.r.IntN(100_000))
 		default:
-			if !p.out.closed {
+			for n := 1 + w.r.IntN(2)*w.r.IntN(8); n > 0 && !p.out.closed; n-- {
 				w.ask(p)
 			}
 		}
@@ -286,6 +296,52 @@ func (w *world) run(t *testing.T) {
 			t.Fatalf("after the last reply: idle %v, kept open %v, %d bytes held, %d bytes waiting", p.Idle(), p.out.open, p.Held, p.Waiting)
 		}
 	}
+	if _, waits := w.calls.Hurry(-1); waits {
+		t.Fatal("a bundle waits after the last reply")
+	}
+}
+
+// The replies of a bundle reach the client in one write. If a server is late, the replies before its own wait only until Hurry.
+func TestBundleIsWrittenAtOnceUnlessAServerIsLate(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		w := newWorld(1)
+		p, quick, slow := w.newPlayer(), w.newWire(), w.newWire()
+		for _, k := range []*wire{quick, slow, quick} {
+			k.Expect(&p.Client, &Request{Bytes: []byte("request"), Now: 7, Bundles: true})
+		}
+		quick.coming, slow.coming = []byte(":1\r\n:3\r\n"), []byte(":2\r\n")
+		w.arrive(t, quick, 100)
+		if since, waits := w.calls.Hurry(6); since != 7 || !waits || len(p.out.got) > 0 {
+			t.Fatalf("Hurry returns %d, %v, and the client has %q", since, waits, p.out.got)
+		}
+		if late {
+			if w.calls.Hurry(7); string(p.out.got) != ":1\r\n" {
+				t.Fatalf("after Hurry the client has %q", p.out.got)
+			}
+		}
+		if w.arrive(t, slow, 100); string(p.out.got) != ":1\r\n:2\r\n:3\r\n" || !late && p.out.writes != 1 {
+			t.Fatalf("late: %v: the client has %q from %d writes", late, p.out.got, p.out.writes)
+		}
+	}
+}
+
+// A mark behind a bundle is passed only when its own request has a reply, also if the bundle is dissolved.
+func TestMarkBehindADissolvedBundle(t *testing.T) {
+	w := newWorld(1)
+	p, k := w.newPlayer(), w.newWire()
+	for range 3 {
+		k.Expect(&p.Client, &Request{Bytes: []byte("request"), Bundles: true})
+	}
+	mark := p.NextMark()
+	k.Expect(&p.Client, &Request{Bytes: []byte("request"), Now: 1})
+	k.Expect(&p.Client, &Request{Bytes: []byte("request"), Now: 2})
+	w.calls.Hurry(0)
+	for replies := 1; replies <= 4; replies++ {
+		k.coming = ok
+		if w.arrive(t, k, len(ok)); p.Passed(mark) != (replies == 4) {
+			t.Fatalf("after %d replies Passed is %v", replies, p.Passed(mark))
+		}
+	}
 }
 
 // Steady traffic takes no memory (invariant 5).
@@ -301,6 +357,7 @@ func TestRepliesAllocateNothing(t *testing.T) {
 	part := []byte("*2\r\n$1\r\na\r\n$-1\r\n")
 	turn := func() {
 		out.got = out.got[:0]
+		request.Bundles = !request.Bundles
 		links[0].Expect(&client, request)
 		links[1].Expect(&client, request)
 		s := client.Split(Elements, 2)

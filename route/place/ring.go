@@ -18,8 +18,8 @@ type point struct {
 // ring finds the first point that is not below a hash. Hashes above the last point belong to the
 // first one.
 //
-// The hashes are divided into equal ranges, about as many as there are points. A search begins at
-// the first point of the hash's range, or behind it, and so looks at two points on average.
+// The hashes are divided into equal ranges, at least four times as many as there are points. A search begins at
+// the first point of the hash's range, or behind it, and nine of ten searches end at this point.
 //
 //	points  │   4  │ 9 11 │      │ 25   │ 35
 //	begin   │0     │1     │3     │3     │4          ranges of 8 hashes
@@ -33,7 +33,7 @@ type ring struct {
 func newRing(points []point) ring {
 	last := points[len(points)-1].value
 	r := ring{points: points}
-	ranges := bits.Len(uint(len(points)))
+	ranges := bits.Len(uint(4 * len(points)))
 	r.shift = uint8(max(0, bits.Len32(last)-ranges))
 	r.begin = make([]uint32, last>>r.shift+1)
 	next := uint32(0)
