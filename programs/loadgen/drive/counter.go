@@ -3,6 +3,8 @@ package drive
 import (
 	"bytes"
 	"fmt"
+
+	"kvorum/resp"
 )
 
 // ReplyCounter counts complete replies in a stream of bytes that may be cut anywhere.
@@ -30,6 +32,10 @@ func (c *ReplyCounter) Feed(b []byte) (done int, err error) {
 			if c.skip == 0 {
 				done += c.leaf()
 			}
+			continue
+		}
+		if n := resp.ShortReply(b); n > 0 && len(c.line) == 0 {
+			b, done = b[n:], done+c.leaf()
 			continue
 		}
 		i := bytes.IndexByte(b, '\n')

@@ -153,8 +153,20 @@ func (t *Template) fill(wire []byte, keys *Keys, tag string) {
 	}
 }
 
+// fourDigits has the text of each number below 10000, with leading zeros.
+var fourDigits = func() (all [10000][4]byte) {
+	for n := range all {
+		all[n] = [4]byte{byte('0' + n/1000), byte('0' + n/100%10), byte('0' + n/10%10), byte('0' + n%10)}
+	}
+	return all
+}()
+
 // putDigits writes a number with leading zeros, so that it fills dst.
 func putDigits(dst []byte, n uint64) {
+	for ; len(dst) >= 4; dst = dst[:len(dst)-4] {
+		*(*[4]byte)(dst[len(dst)-4:]) = fourDigits[n%10000]
+		n /= 10000
+	}
 	for i := len(dst) - 1; i >= 0; i-- {
 		dst[i] = byte('0' + n%10)
 		n /= 10
