@@ -38,6 +38,9 @@ type transport struct {
 	closing atomic.Bool // Close was called: nothing may wait for long any more
 }
 
+// NetConn returns the connection below, as the method of tls.Conn does.
+func (t *transport) NetConn() net.Conn { return t.Conn }
+
 // SetWriteDeadline implements net.Conn. Package crypto/tls would wait for five seconds at the end of a
 // connection.
 func (t *transport) SetWriteDeadline(at time.Time) error {

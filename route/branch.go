@@ -176,10 +176,11 @@ func (b *branch) closeUnused() {
 	now := b.loop.now()
 	for s, p := range b.peers {
 		for _, k := range slices.Concat(p.links, p.spare) {
-			if p.inLayout && k.kind == (linkKind{proto: 2}) || !k.Idle() {
+			outdated := k.sharing != b.sharing(k.kind)
+			if p.inLayout && k.kind == (linkKind{proto: 2}) && !outdated || !k.Idle() {
 				continue
 			}
-			if unused := time.Duration(now - k.usedAt); unused > unusedMax || !p.inLayout && unused > sweepEvery {
+			if unused := time.Duration(now - k.usedAt); unused > unusedMax || !p.inLayout && unused > sweepEvery || outdated && k.state == ready {
 				k.close()
 			}
 		}

@@ -36,11 +36,16 @@ func placesOf(servers ...*servertest.Instance) place.Options {
 
 func startRig(t *testing.T, o route.PoolOptions) *rig {
 	t.Helper()
+	return startRigWithLoops(t, 1, o)
+}
+
+func startRigWithLoops(t *testing.T, loops int, o route.PoolOptions) *rig {
+	t.Helper()
 	o.Name, o.Listen = "main", netloop.ListenOptions{Network: "tcp", Addr: "127.0.0.1:0", Backlog: 16}
 	if o.Timeout == 0 {
 		o.Timeout = time.Minute
 	}
-	p, err := route.New(route.Options{Pools: []route.PoolOptions{o}, Log: logx.New(logx.Options{Stdout: io.Discard}), Loops: 1, OutputMax: 1 << 30})
+	p, err := route.New(route.Options{Pools: []route.PoolOptions{o}, Log: logx.New(logx.Options{Stdout: io.Discard}), Loops: loops, OutputMax: 1 << 30})
 	if err == nil {
 		err = p.Listen()
 	}

@@ -223,11 +223,13 @@ func TestSessionsUnderFaults(t *testing.T) {
 		first = uint64(rand.Uint32())
 	}
 	for seed := first; seed < first+uint64(*seedCount); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { underFaults(t, seed) })
+		for shared := range 2 {
+			t.Run(fmt.Sprint("seed=", seed, ",shared_connections=", shared), func(t *testing.T) { underFaults(t, seed, shared) })
+		}
 	}
 }
 
-func underFaults(t *testing.T, seed uint64) {
+func underFaults(t *testing.T, seed uint64, sharedConnections int) {
 	var faulty atomic.Bool
 	var faults atomic.Int64
 	o := route.PoolOptions{Timeout: faultTimeout, RefuseApart: true, Place: place.Options{Hash: "murmur"}}
@@ -241,6 +243,7 @@ func underFaults(t *testing.T, seed uint64) {
 	if seed%4 == 1 || seed%4 == 2 {
 		o.Cache = &route.CacheOptions{Prefixes: []string{"c"}, TTL: time.Hour, Bytes: 1 << 20}
 	}
+	o.SharedConnections = sharedConnections
 	address, _ := route.StartProxy(t, 1<<30, o)
 	var all sync.WaitGroup
 	var working atomic.Int64

@@ -24,17 +24,21 @@ func anyError([]byte) bool { return true }
 // understands that speaks the newer one.
 func noHello(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR unknown command")) }
 
+// credentials returns how the link logs in.
+func (k *link) credentials() credentials {
+	if k.kind.login != nil {
+		return k.kind.login.credentials
+	}
+	return credentials{k.peer.server.access.User, k.peer.server.access.Password}
+}
+
 // greeting returns what a server has to answer before a link is ready.
 func (k *link) greeting() (steps []step) {
 	s, o := k.peer.server, k.peer.branch.layout.options
 	if o.Memcached {
 		return nil
 	}
-	who := credentials{s.access.User, s.access.Password}
-	if k.kind.login != nil {
-		who = k.kind.login.credentials
-	}
-	if who != (credentials{}) {
+	if who := k.credentials(); who != (credentials{}) {
 		steps = append(steps, step{words: client.Login(who.user, who.password)})
 	}
 	if k.kind.proto == 3 {
@@ -67,16 +71,22 @@ func (k *link) opened(c *netloop.Conn) bool {
 	if k.state == broken {
 		return false
 	}
-	lp := k.peer.branch.loop
-	lp.connections++
-	k.conn, k.state, k.greets = c, greeting, k.greeting()
+	k.conn = c
+	c.Send(k.beginGreeting())
+	return true
+}
+
+// beginGreeting is called when the connection is made, and returns the requests of the greeting.
+func (k *link) beginGreeting() (requests []byte) {
+	k.peer.branch.loop.connections += int64(k.connections())
+	k.state, k.greets = greeting, k.greeting()
 	for _, s := range k.greets {
-		lp.net.Out = resp.AppendCommandStrings(lp.net.Out, s.words...)
+		requests = resp.AppendCommandStrings(requests, s.words...)
 	}
 	if len(k.greets) == 0 {
 		k.greeted()
 	}
-	return true
+	return requests
 }
 
 // greeted sends the requests that have waited for the end of the greeting.
@@ -84,7 +94,7 @@ func (k *link) greeted() {
 	a := &k.peer.away
 	k.state, k.readyAt = ready, k.peer.branch.loop.now()
 	a.reply, a.slow = nil, false
-	k.conn.Send(k.waiting)
+	k.send(k.waiting)
 	k.waiting = nil
 	k.wakeJobs()
 }

@@ -195,7 +195,10 @@ func (b *branch) addTo(c *census) {
 			c.servers[s.address] = &serverCensus{}
 		}
 		to := c.servers[s.address]
-		to.links, to.requests, to.away = to.links+len(p.open), to.requests+p.counts.Requests, to.away || p.away.reply != nil
+		for k := range p.open {
+			to.links += k.connections()
+		}
+		to.requests, to.away = to.requests+p.counts.Requests, to.away || p.away.reply != nil
 		to.faults += p.counts.Errors + p.counts.Timeouts + p.counts.EOFs
 	}
 }

@@ -47,7 +47,9 @@ type link struct {
 	order.Link
 
 	peer    *peer
-	conn    *netloop.Conn // nil while connecting
+	conn    *netloop.Conn // nil while connecting, and with shared
+	shared  *membership   // not nil if the link shares its connection with others
+	sharing int           // what branch.sharing said when the link was made
 	kind    linkKind
 	state   linkState
 	refused bool   // a reply of the current input has said that the server cannot serve
@@ -71,7 +73,7 @@ type link struct {
 // newLink begins a connection. It becomes ready, or fails, later.
 func newLink(p *peer, kind linkKind) *link {
 	lp, s := p.branch.loop, p.server
-	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now()}
+	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now(), sharing: p.branch.sharing(kind)}
 	if k.Init(&lp.calls, k); p.branch.layout.options.Memcached {
 		k.memcached = &memcache.Cutter{}
 		k.Init(&lp.calls, unobserved{})
@@ -82,6 +84,10 @@ func newLink(p *peer, kind linkKind) *link {
 		lp.timed = append(lp.timed, k)
 	}
 	limit := time.Now().Add(p.branch.layout.options.patience())
+	if k.sharing > 0 {
+		k.share(limit)
+		return k
+	}
 	go func() {
 		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
 		defer cancel()
@@ -162,22 +168,54 @@ func (k *link) close() {
 	if k.state == broken {
 		return
 	}
-	if k.conn != nil {
-		k.conn.Close()
-	}
+	k.hangUp()
 	k.end(errorReply("the proxy has closed the connection to server " + k.peer.server.title))
 }
 
 // fail closes the connection because of a fault. The errors that requests get say why.
 func (k *link) fail(problem string) {
-	if k.conn == nil {
+	if k.state == connecting {
+		k.hangUp()
 		k.unreachable(problem)
 		return
 	}
 	if k.problem == "" {
 		k.problem = problem
 	}
-	k.conn.Close()
+	k.hangUp()
+}
+
+// hangUp closes the connection. The event loop calls closed later.
+func (k *link) hangUp() {
+	if k.conn != nil {
+		k.conn.Close()
+	} else if k.shared != nil {
+		k.shared.close()
+	}
+}
+
+// closing reports whether the connection has ended, or is about to.
+func (k *link) closing() bool {
+	if k.conn != nil {
+		return k.conn.Closing()
+	}
+	return k.shared != nil && k.shared.closing
+}
+
+// connections returns what the link adds to the number of the connections to its server.
+func (k *link) connections() int {
+	if k.shared != nil && !k.shared.member.Oldest() {
+		return 0
+	}
+	return 1
+}
+
+// roundTrip returns the time of the way to the server and back, as the system has measured it. The link is ready.
+func (k *link) roundTrip() time.Duration {
+	if k.shared != nil {
+		return k.shared.roundTrip()
+	}
+	return roundTrip(k.conn.FD())
 }
 
 // waitsSince returns since when the link waits for its server.
@@ -301,6 +339,8 @@ func (k *link) send(b []byte) {
 	switch {
 	case k.state != ready:
 		k.waiting = append(k.waiting, b...)
+	case k.shared != nil:
+		k.shared.send(b)
 	case len(b) < sendNowMin:
 		k.conn.Send(b)
 	default:

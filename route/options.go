@@ -61,6 +61,9 @@ type PoolOptions struct {
 	// Timeout is how long a request may wait for its reply. 0 means for ever with fixed servers, and 2 s in other pools.
 	Timeout time.Duration
 
+	// SharedConnections is how many connections of each kind all event loops and databases share to a server; 0: each has its own.
+	SharedConnections int
+
 	Memcached bool // clients and servers speak memcached's text protocol; Kind is Fixed
 
 	Sentinels      []string // addresses

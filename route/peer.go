@@ -52,7 +52,7 @@ func (p *peer) address() string {
 // link returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
 func (p *peer) link(kind linkKind) (k *link, problem []byte) {
 	for _, k := range p.links {
-		if k.kind == kind && k.state == ready && !k.conn.Closing() {
+		if k.kind == kind && k.state == ready && !k.closing() {
 			return k, nil
 		}
 	}
@@ -65,7 +65,7 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 	if at >= 0 {
 		k = p.links[at]
 	}
-	if k != nil && k.conn != nil && k.conn.Closing() {
+	if k != nil && k.closing() {
 		if p.branch.layout.options.follows() { // the requests of the old link are to be sent again before new ones
 			return nil, errorReply("no connection to server " + p.server.title + ": it has ended")
 		}

@@ -16,6 +16,7 @@ import (
 	"kvorum/route/codis"
 	"kvorum/route/move"
 	"kvorum/route/place"
+	"kvorum/route/trunk"
 	"kvorum/route/view"
 )
 
@@ -40,6 +41,7 @@ type Pool struct {
 	audience audience
 	slowlog  slowlog
 	quotas   quotas
+	trunks   trunk.Set[trunkKey]
 
 	versions     *keyVersions // see keyVersions
 	versionsOnce sync.Once

@@ -153,9 +153,12 @@ func (p *Proxy) Close() error {
 	return nil
 }
 
-// endJobs is called when the event loops have ended.
+// endJobs ends the jobs and the shared connections. It is called when the event loops have ended.
 func (p *Proxy) endJobs() {
 	for _, lp := range p.loops {
 		lp.runJobs() // jobs end when they find their clients gone
+	}
+	for _, pool := range p.allPools() {
+		pool.trunks.Close()
 	}
 }

@@ -192,6 +192,9 @@ func (b *branch) reloaded(before *PoolOptions) {
 	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
 		b.caches.allChanged()
 	}
+	if o.SharedConnections != before.SharedConnections {
+		b.closeUnused()
+	}
 	b.eachClient(func(s *session) {
 		switch {
 		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.db != 0, !b.layout.mayHaveUser(s.userName):

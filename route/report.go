@@ -99,8 +99,8 @@ func (p *peer) addCounts(to *stats.Server) (connections int64) {
 			to.OutQueueBytes += bytes
 		}
 		if k.state != connecting {
-			to.Connections++
-			connections++
+			to.Connections += int64(k.connections())
+			connections += int64(k.connections())
 		}
 	}
 	return connections

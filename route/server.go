@@ -72,14 +72,20 @@ func hostOf(address string) string {
 	return host
 }
 
+// dial makes a connection for a goroutine, and encrypts it if the server wants that.
+func (a *Access) dial(ctx context.Context, address string) (net.Conn, error) {
+	raw, err := dial(ctx, "", address)
+	if err == nil && a.TLS != nil && !isSocket(address) {
+		return client.Encrypt(ctx, raw, a.TLS, hostOf(address))
+	}
+	return raw, err
+}
+
 // Connect returns a connection for a goroutine, logged in. patience limits connecting and each exchange.
 func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	raw, err := dial(ctx, "", address)
-	if err == nil && a.TLS != nil && !isSocket(address) {
-		raw, err = client.Encrypt(ctx, raw, a.TLS, hostOf(address))
-	}
+	raw, err := a.dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

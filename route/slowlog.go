@@ -54,7 +54,7 @@ func (s *session) logSlow(args []string, k *link, took, queue int64) {
 	e := slowEntry{unixSeconds: time.Now().Unix(), args: args, client: s.remote(), name: s.name, took: time.Duration(took), queue: time.Duration(min(queue, took))}
 	if k != nil {
 		if e.server = k.peer.address(); k.state == ready {
-			e.network = min(roundTrip(k.conn.FD()), e.took-e.queue)
+			e.network = min(k.roundTrip(), e.took-e.queue)
 		}
 	}
 	log := &s.branch.pool.slowlog

@@ -57,10 +57,11 @@ var layout = []room{
 	{folder: "remote", zone: shell},
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
 	{folder: "route/move", zone: shell, sees: []string{"base", "resp", "route/place", "programs/manager/plan", "client"}},
+	{folder: "route/trunk", zone: shell, sees: []string{"resp"}},
 	{folder: "route/codis", zone: shell, sees: []string{"base"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "route", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "route/codis", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "route/codis", "route/trunk", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},

@@ -83,7 +83,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	o := route.PoolOptions{
 		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: route.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
-		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, RefuseApart: p.RefuseApart,
+		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
 		Sentinels: p.Sentinels, SentinelAccess: route.Access{User: p.SentinelUser, Password: p.SentinelAuth},
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs),
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,

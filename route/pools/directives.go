@@ -29,6 +29,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"backlog":            func(p *Pool, v string) string { return number(&p.Backlog, v) },
 	"client_connections": func(p *Pool, v string) string { return number(&p.ClientConnections, v) },
 	"server_connections": (*Pool).setServerConnections,
+	"shared_connections": func(p *Pool, v string) string { return number(&p.SharedConnections, v) },
 	"preconnect":         func(p *Pool, v string) string { return boolean(&p.Preconnect, v) },
 	"tcpkeepalive":       func(p *Pool, v string) string { return boolean(&p.TCPKeepalive, v) },
 	"reuseport":          func(p *Pool, v string) string { return boolean(&p.ReusePort, v) },
@@ -85,7 +86,7 @@ var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
 var onlyForRedis = []string{
-	"cache_prefixes", "moves_to", "keys_apart", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
+	"cache_prefixes", "moves_to", "keys_apart", "shared_connections", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
 	"slowlog_log_slower_than", "slowlog_max_len",
 }
 

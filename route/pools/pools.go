@@ -13,6 +13,7 @@
 //	cluster                                     the servers are the first nodes of a cluster to ask
 //	moves_to, moves_to_...                      the cluster that the keys are going to move to
 //	redis_user                                  the name that goes with redis_auth
+//	shared_connections                          few connections to each server, however many processors there are
 //	keys_apart                                  commands that need keys of several servers at one moment
 //	read_from, replica_lag_max, zone            reading from replicas
 //	aclfile, client_auth, user_limits           who the clients are, and what they may do
@@ -110,6 +111,7 @@ type Pool struct {
 	Backlog           int  // connections that wait to be accepted
 	ClientConnections int  // nutcracker reads this limit but does not keep it; 0: none
 	ServerConnections int  // most connections to each server, at least 1
+	SharedConnections int  // connections of each kind to a server that all event loops and databases share; 0: each has its own
 	Preconnect        bool // connect to the servers at the start, not with the first request
 	TCPKeepalive      bool
 	ReusePort         bool // several processes may listen on the same port

@@ -23,6 +23,9 @@ func TestSessions(t *testing.T) {
 			r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kr", "rk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
 			return behindSentinels(t, r, patient)
 		},
+		"cluster with shared connections": func(t *testing.T) *deployment {
+			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), patient, "shared_connections: 1")
+		},
 		"cluster": func(t *testing.T) *deployment {
 			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), patient)
 		},
