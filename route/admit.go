@@ -32,6 +32,9 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	}
 	closes := s.layout.options.Clients.CloseOnBad
 	switch {
+	case !r.spec.ArityOK(len(args)) && r.way == toKeys && r.spec.Arity < 0 && len(args) > 1: // twemproxy passes such a request on
+		s.refuse(r, r.spec.ErrArity())
+		return dealtWith
 	case !r.spec.ArityOK(len(args)), closes && r.way == inParts && (len(args)-1)%r.step != 0:
 		s.refuseBad(r, r.spec.ErrArity())
 		return dealtWith

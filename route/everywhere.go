@@ -114,11 +114,7 @@ func joined(dst []byte, answers [][]byte, _ []uint16) []byte {
 		n, _ := num.ParseInt64(textOf(answer)) // the link has checked the header
 		count, answers[i] = count+int(n), answer[bytes.IndexByte(answer, '\n')+1:]
 	}
-	dst = resp.AppendArrayHead(dst, count)
-	for _, elements := range answers {
-		dst = append(dst, elements...)
-	}
-	return dst
+	return slices.Concat(slices.Insert(answers, 0, resp.AppendArrayHead(dst, count))...)
 }
 
 // union does what joined does, and leaves out the elements that have come before.

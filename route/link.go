@@ -249,7 +249,7 @@ func (k *link) closed() {
 		return
 	}
 	if k.lost = true; k.problem == "" {
-		k.problem = "it has closed the connection"
+		k.problem = "it has closed the connection (Broken pipe)" // programs look for twemproxy's words
 		p.counts.EOFs++
 	}
 	if k.state == greeting {

@@ -136,7 +136,7 @@ func (q *Calls) abandon(c *call) {
 
 // hold keeps replies until the client has got the earlier ones.
 func (c *call) hold(b []byte) {
-	c.held = append(c.held, b...)
+	c.held = appendLarge(c.held, b)
 	c.client.holds(len(b))
 }
 

@@ -21,7 +21,7 @@ func (k *Link) Ask(q *Question, count, size int, now int64) {
 // answerQuestion keeps replies, or a part of one.
 func (q *Calls) answerQuestion(c *call, b []byte, done bool) {
 	question := c.question
-	question.Reply = append(question.Reply, b...)
+	question.Reply = appendLarge(question.Reply, b)
 	if done {
 		q.put(c)
 		question.Done = true

@@ -71,13 +71,15 @@ func (cl *Client) sendMerged(c *call) {
 		s.answers = append(s.answers, part.held)
 		cl.Held -= len(part.held)
 	}
-	if q.merged = s.merge(q.merged[:0], s.answers, s.Order); c.next == nil {
-		cl.sendLast(q.merged)
-	} else {
-		cl.send(q.merged)
-	}
-	if cap(q.merged) > mergedKept {
+	switch q.merged = s.merge(roomFor(q.merged, s.answers), s.answers, s.Order); {
+	case cap(q.merged) > mergedKept:
+		cl.Sent += uint64(len(q.merged))
+		cl.Out.Give(q.merged)
 		q.merged = nil
+	case c.next == nil:
+		cl.sendLast(q.merged)
+	default:
+		cl.send(q.merged)
 	}
 	for _, part := range s.parts {
 		q.put(part)

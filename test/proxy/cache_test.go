@@ -379,7 +379,9 @@ func TestCacheJoinsEqualReads(t *testing.T) {
 	p.breaks.Store(true)
 	p.replies.Unlock()
 	for _, c := range clients {
-		c.WantNext("-ERR server ")
+		if reply := c.Next(); !strings.HasSuffix(reply, "it has closed the connection (Broken pipe)") {
+			t.Errorf("a client whose reply is lost gets %q", reply)
+		}
 	}
 	p.breaks.Store(false)
 	c.cache("GET hot:lost", "nil")

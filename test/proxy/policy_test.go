@@ -27,6 +27,7 @@ func TestBadRequestsCloseTheConnection(t *testing.T) {
 		{redis, "MSET a 1 b\r\n", ""},
 		{redis, "PING\r\nSHUTDOWN\r\n", "+PONG\r\n"},
 		{redis, "INCRBY a x\r\nQUIT\r\n", "-ERR value is not an integer or out of range\r\n+OK\r\n"},
+		{redis, "ZREM a\r\nQUIT\r\n", "-ERR wrong number of arguments for 'zrem' command\r\n+OK\r\n"}, // as with twemproxy
 		{memcached, "get a\r\nnosuch\r\nget a\r\n", "END\r\n"},
 	} {
 		conn, err := net.Dial("unix", c.sock)

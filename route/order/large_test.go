@@ -1,0 +1,46 @@
+package order
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// counted is an output that keeps nothing.
+type counted struct {
+	output
+	bytes int
+}
+
+func (c *counted) SendNow(b []byte) { c.bytes += len(b) }
+func (c *counted) Give(b []byte)    { c.bytes += len(b) }
+
+// Large replies that come in pieces are merged with few copies.
+func TestLargePartsAreNotCopiedOften(t *testing.T) {
+	const size, parts = 7 << 20, 2
+	calls, out := &Calls{HeldMax: 1 << 30}, &counted{}
+	var cl Client
+	cl.Init(calls, out, &player{})
+	whole, links := cl.Split(Elements, parts), make([]Link, parts)
+	for i := range links {
+		links[i].Init(calls, observer{})
+		links[i].ExpectPart(whole, &Request{Bytes: []byte("MGET k\r\n")})
+		whole.Order = append(whole.Order, uint16(i))
+	}
+	reply := fmt.Appendf(nil, "*1\r\n$%d\r\n%s\r\n", size, bytes.Repeat([]byte("x"), size))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for i := range links {
+		for piece := range slices.Chunk(reply, 64<<10) {
+			if _, err := links[i].Take(piece); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; out.bytes < parts*size || allocated > 4*parts*size {
+		t.Errorf("%d bytes were allocated for a reply of %d", allocated, out.bytes)
+	}
+}
