@@ -96,3 +96,16 @@ func tellUnused(list []route.PoolOptions, log *logx.Logger) {
 		}
 	}
 }
+
+// databaseWarnings returns a line for each pool whose keys twemproxy has kept in another database than the file says.
+//
+// COMPAT: proxy-database: twemproxy sends SELECT before AUTH, and goes on when the server refuses SELECT.
+func databaseWarnings(list []route.PoolOptions) (lines []string) {
+	for i := range list {
+		if o := &list[i]; o.DB != 0 && o.Access.Password != "" && o.Access.User == "" {
+			lines = append(lines, fmt.Sprintf("Pool %s uses database %d. With redis_auth, twemproxy cannot select a database and uses number 0: "+
+				"if the keys are to be those that twemproxy has written, remove redis_db", o.Name, o.DB))
+		}
+	}
+	return lines
+}

@@ -83,6 +83,9 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return err
 	}
 	if o.test {
+		for _, line := range databaseWarnings(list) {
+			fmt.Fprintln(problems, line)
+		}
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is ok\n", name, o.file)
 		return nil
 	}
@@ -102,6 +105,9 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return fmt.Errorf("%s: %w", log.Path(), err)
 	}
 	tellUnused(list, log)
+	for _, line := range databaseWarnings(list) {
+		log.Warningf("%s", line)
+	}
 	signals := make(chan os.Signal, 4)
 	logCrashes(log)
 	signal.Ignore(syscall.SIGPIPE)

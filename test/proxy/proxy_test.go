@@ -283,7 +283,8 @@ func TestNoCommandsFromBrowsers(t *testing.T) {
 // The servers' password is asked of the clients, too, and the pool's database is used.
 func TestPasswordAndDatabase(t *testing.T) {
 	s := peer.StartOracle(t, "--save", "", "--requirepass", "secret")
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{"redis_auth: secret", "redis_db: 3"}})
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{"redis_auth: secret", "redis_db: 3"}})
+	wait.For(t, "the warning that twemproxy's keys are in database 0", func() bool { return strings.Contains(log.Text(), "remove redis_db") })
 	c := connect(t, sock)
 	expect(t, c, "GET k", "-NOAUTH Authentication required\r\n")
 	expect(t, c, "PING", "-NOAUTH")
