@@ -76,11 +76,11 @@ func plainOwnScenario() *scenario {
 }
 
 func plainAnyScenario() *scenario {
-	const masters, depth, rounds = 3, 16, 3
+	const masters, depth, rounds, requests = 3, 16, 11, 600_000
 	tests := []string{"set", "get"}
 	s := &scenario{
 		name: "plain-any",
-		doc: fmt.Sprintf("redis-benchmark at the plain port of one of %d masters, or divided among all, and with --cluster, %d times in turn, %d clients, %d keys, pipeline %d; medians of the ratios",
+		doc: fmt.Sprintf("kvorum benchmark at the plain port of one of %d masters, or divided among all, and with --cluster, %d times in turn, %d clients, %d keys, pipeline %d; medians of the ratios",
 			masters, rounds, stdClients, smallKeys, depth),
 		secs: 60,
 	}
@@ -103,11 +103,11 @@ func plainAnyScenario() *scenario {
 				continue
 			}
 			_, ratios, err := turns.InTurn(r.opt.pick(rounds, 1), func(way int) (float64, error) {
-				b := stdBench{test: test, depth: depth, keys: smallKeys, requests: stdRequests(r.opt, depth), threads: masters, cluster: way == 1}
+				b := stdBench{test: test, depth: depth, keys: smallKeys, requests: requests, threads: masters, cluster: way == 1, byKvorum: true}
 				if spread && !b.cluster {
 					return r.spreadOver(plain, b)
 				}
-				res, err := b.run(r.ctx, r.opt.redisBench, [][]*launch.Server{plain, r.ring.Nodes}[way]...)
+				res, err := b.run(r.ctx, r.opt.ours, [][]*launch.Server{plain, r.ring.Nodes}[way]...)
 				return res.rps, err
 			})
 			if err != nil {
@@ -127,7 +127,7 @@ func (r *run) spreadOver(servers []*launch.Server, b stdBench) (float64, error) 
 	rates, errs := make([]float64, len(servers)), make([]error, len(servers))
 	var all sync.WaitGroup
 	for i, s := range servers {
-		all.Go(func() { rates[i], errs[i] = benchmarkFigure(r.ctx, r.opt.redisBench, b.args(s.Port), "rps") })
+		all.Go(func() { rates[i], errs[i] = benchmarkFigure(r.ctx, r.opt.ours, b.args(s.Port), "rps") })
 	}
 	all.Wait()
 	return slices.Min(rates) * float64(len(servers)), errors.Join(errs...)

@@ -11,12 +11,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"kvorum/bench/launch"
 	"kvorum/bench/load"
 	"kvorum/bench/proc"
+	"kvorum/bench/turns"
+	"kvorum/programs/loadgen/drive"
 )
 
 // kvorum proxy beside twemproxy (nutcracker), both in front of the peer's servers.
@@ -42,21 +45,40 @@ func (r *run) startProxy(servers []*launch.Server) error {
 	if err := r.stop(); err != nil {
 		return err
 	}
-	side, words := r.side, []string{"proxy"}
-	if side.Name == sidePeer {
-		path, err := nutcrackerPath()
-		if err != nil {
-			return err
-		}
-		stats, err := launch.FreePort()
-		if err != nil {
-			return err
-		}
-		side.Binary, words = path, []string{"-a", "127.0.0.1", "-s", stats}
+	var err error
+	if r.isProxy = true; r.side.Name == sidePeer {
+		r.srv, err = r.launchNutcracker(servers)
+	} else {
+		r.srv, err = r.launchProxy(r.side, []string{"proxy"}, servers, "")
 	}
-	srv, err := r.launchProxy(side, words, servers, "")
-	r.srv, r.isProxy = srv, true
 	return err
+}
+
+// launchNutcracker starts twemproxy in front of servers.
+func (r *run) launchNutcracker(servers []*launch.Server) (*launch.Server, error) {
+	path, err := nutcrackerPath()
+	if err != nil {
+		return nil, err
+	}
+	stats, err := launch.FreePort()
+	if err != nil {
+		return nil, err
+	}
+	return r.launchProxy(launch.Program{Name: sidePeer, Binary: path}, []string{"-a", "127.0.0.1", "-s", stats}, servers, "")
+}
+
+// besideNutcracker gives fn kvorum proxy and twemproxy in front of the same servers, for bursts in turn. The peer's side has nothing to do.
+func (r *run) besideNutcracker(count int, fn func(proxies []*launch.Server) error) error {
+	if r.side.Name == sidePeer {
+		return nil
+	}
+	return r.behindProxy(count, func(servers []*launch.Server) error {
+		other, err := r.launchNutcracker(servers)
+		if err != nil {
+			return err
+		}
+		return firstError(fn([]*launch.Server{r.srv, other}), other.Stop())
+	})
 }
 
 // launchProxy starts a program with the words before its options, and with one pool. The servers are named m0, m1 and so on, as
@@ -120,62 +142,87 @@ func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
 	return s
 }
 
+// proxyKeysScenario has two numbers of keys. With few keys the proxies limit the rate. With many keys the servers wait for their memory,
+// and on a small machine they then take most of the processors, whichever proxy is before them.
 func proxyKeysScenario() *scenario {
-	return &scenario{
+	const bursts = 9
+	counts := []int{smallKeys / 10, smallKeys}
+	s := &scenario{
 		name: "proxy-keys",
-		doc:  fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of %d servers of the peer, kvorum benchmark, %d clients", proxyKeys, proxyServers, stdClients),
-		secs: 12,
-		rows: []row{{"mget-rps", fmt.Sprintf("MGET of %d keys of %d servers through a proxy", proxyKeys, proxyServers), "req/s", []must{{kind: ratioAtLeast, bound: 2}}}},
-		run: func(r *run) error {
-			return r.behindProxy(proxyServers, func([]*launch.Server) error {
-				command := []string{"MGET"}
-				for range proxyKeys {
-					command = append(command, "key:__rand_int__")
-				}
-				res, err := r.standard(&stdBench{command: command, depth: 1, keys: smallKeys, requests: r.opt.pick(60_000, 10_000)})
-				r.set("mget-rps", res.rps)
-				return err
-			})
-		},
+		doc: fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of the same %d servers of the peer, kvorum benchmark, %d clients, "+
+			"%d bursts in turn; medians of the ratios", proxyKeys, proxyServers, stdClients, bursts),
+		secs: 30,
 	}
+	for _, keys := range counts {
+		what := fmt.Sprintf("MGET of %d of %d keys", proxyKeys, keys)
+		s.rows = append(s.rows, row{fmt.Sprint("rate-", keys), what + ": kvorum proxy / twemproxy", "×", []must{{kind: oursAtLeast, bound: 2}}},
+			row{fmt.Sprint("cpu-", keys), what + ": CPU per request, kvorum proxy / twemproxy", "×", nil})
+	}
+	command := append([]string{"MGET"}, slices.Repeat([]string{"key:" + drive.Random}, proxyKeys)...)
+	s.run = func(r *run) error {
+		return r.besideNutcracker(proxyServers, func(proxies []*launch.Server) error {
+			for _, keys := range counts {
+				b := stdBench{command: command, depth: 1, keys: keys, requests: 8000, byKvorum: true}
+				r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(b.args("PORT"), " "))
+				var cpu [2]float64
+				_, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) {
+					res, err := b.run(r.ctx, r.opt.ours, proxies[proxy])
+					cpu[proxy] += res.cpuUsPerReq
+					return res.rps, err
+				})
+				if err != nil {
+					return err
+				}
+				r.set(fmt.Sprint("rate-", keys), drive.Median(ratios))
+				r.set(fmt.Sprint("cpu-", keys), cpu[0]/cpu[1])
+			}
+			return nil
+		})
+	}
+	return s
 }
 
 func proxyLatencyScenario() *scenario {
-	return &scenario{
+	const bursts = 15
+	tests := []string{"set", "get"}
+	s := &scenario{
 		name: "proxy-latency",
-		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of one server of the peer; kvorum benchmark sends %d requests/s one by one over %d clients, "+
-			"and times count from when a request was due", proxyRate, stdClients),
-		secs: 14,
-		rows: []row{
-			{"set-p99", fmt.Sprintf("set through a proxy at %d req/s: p99", proxyRate), "µs", []must{{kind: ratioAtMost, bound: 1}}},
-			{"get-p99", fmt.Sprintf("get through a proxy at %d req/s: p99", proxyRate), "µs", []must{{kind: ratioAtMost, bound: 1}}},
-		},
-		run: func(r *run) error {
-			return r.behindProxy(1, func([]*launch.Server) error {
-				for _, test := range []string{"set", "get"} {
-					if !r.wants(test + "-p99") {
-						continue
-					}
-					p99, err := r.proxyP99(test)
-					if err != nil {
-						return err
-					}
-					r.set(test+"-p99", p99)
-				}
-				return nil
-			})
-		},
+		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of the same server of the peer; kvorum benchmark sends %d requests/s one by one over %d clients, "+
+			"and times count from when a request was due; %d bursts of a second in turn; medians", proxyRate, stdClients, bursts),
+		secs: 95,
 	}
+	for _, test := range tests {
+		what := fmt.Sprintf("%s at %d req/s: p99", test, proxyRate)
+		s.rows = append(s.rows, row{test + "-p99", what + " through kvorum proxy", "µs", nil},
+			row{test + "-ratio", what + ", kvorum proxy / twemproxy", "×", []must{{kind: oursAtMost, bound: 1}}})
+	}
+	s.run = func(r *run) error {
+		return r.besideNutcracker(1, func(proxies []*launch.Server) error {
+			for _, test := range tests {
+				if !r.wants(test+"-p99", test+"-ratio") {
+					continue
+				}
+				times, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) { return r.proxyP99(proxies[proxy], test, 1) })
+				if err != nil {
+					return err
+				}
+				r.set(test+"-p99", drive.Median(times[0]))
+				r.set(test+"-ratio", drive.Median(ratios))
+			}
+			return nil
+		})
+	}
+	return s
 }
 
-// proxyP99 returns the p99 of a test of kvorum benchmark at proxyRate, in µs.
-func (r *run) proxyP99(test string) (float64, error) {
+// proxyP99 returns the p99 of a test of kvorum benchmark that sends proxyRate requests per second to a proxy for some seconds, in µs.
+func (r *run) proxyP99(proxy *launch.Server, test string, seconds int) (float64, error) {
 	args := func(port string) []string {
 		return strings.Fields(fmt.Sprintf("benchmark -h 127.0.0.1 -p %s -c %d -d %d -r %d --rate %d --warm-up 0.5 --duration %d --csv -t %s",
-			port, stdClients, stdValueSize, smallKeys, proxyRate, r.opt.pick(5, 1), test))
+			port, stdClients, stdValueSize, smallKeys, proxyRate, seconds, test))
 	}
 	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(args("PORT"), " "))
-	ms, err := benchmarkFigure(r.ctx, r.opt.ours, args(r.srv.Port), "p99_latency_ms")
+	ms, err := benchmarkFigure(r.ctx, r.opt.ours, args(proxy.Port), "p99_latency_ms")
 	return ms * 1e3, err
 }
 
@@ -214,7 +261,7 @@ func (r *run) leaveUnread(server *launch.Server) error {
 	if _, err := server.Do("SETRANGE", "large", fmt.Sprint(unreadBytes-1), "x"); err != nil {
 		return err
 	}
-	alone, err := r.proxyP99("get")
+	alone, err := r.proxyP99(r.srv, "get", r.opt.pick(5, 1))
 	if err != nil {
 		return err
 	}
@@ -255,7 +302,7 @@ func (r *run) proxyP99BesideUnread() (float64, error) {
 	if err := r.pause(time.Second); err != nil { // the reply passes from the server to the proxy
 		return 0, err
 	}
-	p99, err := r.proxyP99("get")
+	p99, err := r.proxyP99(r.srv, "get", r.opt.pick(5, 1))
 	if err != nil {
 		return 0, err
 	}
