@@ -5,13 +5,17 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
-	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"kvorum/bench/launch"
+	"kvorum/bench/load"
 	"kvorum/bench/turns"
+	"kvorum/programs/loadgen"
 	"kvorum/programs/loadgen/drive"
 )
 
@@ -76,13 +80,13 @@ func plainOwnScenario() *scenario {
 }
 
 func plainAnyScenario() *scenario {
-	const masters, depth, rounds, requests = 3, 16, 11, 600_000
+	const masters, depth, bursts = 3, 16, 15
 	tests := []string{"set", "get"}
 	s := &scenario{
 		name: "plain-any",
-		doc: fmt.Sprintf("kvorum benchmark at the plain port of one of %d masters, or divided among all, and with --cluster, %d times in turn, %d clients, %d keys, pipeline %d; medians of the ratios",
-			masters, rounds, stdClients, smallKeys, depth),
-		secs: 60,
+		doc: fmt.Sprintf("the generator of kvorum benchmark at the plain port of one of %d masters, or divided among all, and as a client that sends each master "+
+			"only its own keys; %d short bursts in turn, %d clients, the same %d keys, pipeline %d; medians of the ratios", masters, bursts, stdClients, smallKeys, depth),
+		secs: 45,
 	}
 	for _, test := range tests {
 		musts := []must{{kind: oursAtLeast, bound: 0.6}}
@@ -97,18 +101,30 @@ func plainAnyScenario() *scenario {
 		if err != nil {
 			return err
 		}
+		own, err := r.fillRing(plain[0])
+		if err != nil {
+			return err
+		}
 		for _, line := range s.rows {
 			test, spread := strings.CutSuffix(line.figure, "-spread")
 			if !r.wants(line.figure) {
 				continue
 			}
-			_, ratios, err := turns.InTurn(r.opt.pick(rounds, 1), func(way int) (float64, error) {
-				b := stdBench{test: test, depth: depth, keys: smallKeys, requests: requests, threads: masters, cluster: way == 1, byKvorum: true}
-				if spread && !b.cluster {
-					return r.spreadOver(plain, b)
+			_, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(way int) (float64, error) {
+				var loads []*load.Load
+				for i, node := range r.ring.Nodes {
+					l := &load.Load{
+						Addr: plain[0].Addr, Conns: (stdClients + i) / masters, Depth: depth, Request: loadgen.Words(test, stdValueSize),
+						Keys: drive.Keys{Count: smallKeys, Seed: rand.Uint64()}, Duration: 300 * time.Millisecond,
+					}
+					if way == 1 {
+						l.Addr, l.Keys.Among = node.Addr, own[i]
+					} else if spread {
+						l.Addr = plain[i].Addr
+					}
+					loads = append(loads, l)
 				}
-				res, err := b.run(r.ctx, r.opt.ours, [][]*launch.Server{plain, r.ring.Nodes}[way]...)
-				return res.rps, err
+				return r.together(loads)
 			})
 			if err != nil {
 				return err
@@ -120,15 +136,46 @@ func plainAnyScenario() *scenario {
 	return s
 }
 
-// spreadOver divides the clients and the requests of a benchmark among servers, as a load balancer would. It returns the requests per
-// second until the last part has ended.
-func (r *run) spreadOver(servers []*launch.Server, b stdBench) (float64, error) {
-	b.clients, b.requests, b.threads = stdClients/len(servers), b.requests/len(servers), 0
-	rates, errs := make([]float64, len(servers)), make([]error, len(servers))
+// fillRing stores smallKeys keys by way of a plain port, and returns the numbers of the keys that each node of the cluster has.
+func (r *run) fillRing(plain *launch.Server) (own [][]uint64, err error) {
+	fill := &load.Load{
+		Addr: plain.Addr, Conns: 4, Depth: loadDepth, Request: loadgen.Words("set", stdValueSize),
+		Keys: drive.Keys{Count: smallKeys, InOrder: true}, Total: smallKeys,
+	}
+	if _, err := fill.Run(r.ctx); err != nil {
+		return nil, err
+	}
+	for _, node := range r.ring.Nodes {
+		keys, err := node.Do("KEYS", "key:*")
+		if err != nil {
+			return nil, err
+		}
+		var numbers []uint64
+		for _, key := range strings.Fields(keys) {
+			n, err := strconv.ParseUint(strings.TrimPrefix(key, "key:"), 10, 64)
+			if err != nil {
+				return nil, err
+			}
+			numbers = append(numbers, n)
+		}
+		own = append(own, numbers)
+	}
+	return own, nil
+}
+
+// together sends loads at the same time, and returns the sum of their requests per second.
+func (r *run) together(loads []*load.Load) (sum float64, err error) {
+	results, errs := make([]*load.Result, len(loads)), make([]error, len(loads))
 	var all sync.WaitGroup
-	for i, s := range servers {
-		all.Go(func() { rates[i], errs[i] = benchmarkFigure(r.ctx, r.opt.ours, b.args(s.Port), "rps") })
+	for i, l := range loads {
+		all.Go(func() { results[i], errs[i] = l.Run(r.ctx) })
 	}
 	all.Wait()
-	return slices.Min(rates) * float64(len(servers)), errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return 0, err
+	}
+	for _, res := range results {
+		sum += res.Rate()
+	}
+	return sum, nil
 }

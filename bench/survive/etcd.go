@@ -36,7 +36,7 @@ func (b *bench) besideEtcd(onDisk bool) func() (ours, other measure, err error) 
 		transport := &http.Transport{Protocols: new(http.Protocols)}
 		transport.Protocols.SetUnencryptedHTTP2(true)
 		c := &http.Client{Transport: transport}
-		return setLoop(with[0].Addr), loop(func() (func(string) error, func(), error) {
+		return b.rate(with[0].Addr, 1, set), loop(func() (func(string) error, func(), error) {
 			return func(key string) error { return put(b.ctx, c, leader, key) }, func() {}, nil
 		}), err
 	}

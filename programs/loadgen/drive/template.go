@@ -81,6 +81,7 @@ type Keys struct {
 	InOrder bool    // the numbers are not random but ascending, and begin again after the last one
 	Skew    float64 // 0: all numbers are equally likely; up to 0.999: the lower ones are more popular
 	Seed    uint64
+	Among   []uint64 // if not nil, the numbers to choose from, instead of First and Count
 
 	// Times are random, from TimeFirst to TimeFirst+TimeSpan, in milliseconds since 1970.
 	TimeFirst, TimeSpan uint64
@@ -92,7 +93,9 @@ type Keys struct {
 
 // prepare makes keys for one worker. given belongs to all workers of the run. Cost: O(Count) if there is a skew.
 func (k Keys) prepare(worker int, given *atomic.Uint64) Keys {
-	k.Count, k.given = max(k.Count, 1), given
+	if k.Count, k.given = max(k.Count, 1), given; k.Among != nil {
+		k.Count = uint64(len(k.Among))
+	}
 	k.state = (k.Seed+1)*0x9e3779b97f4a7c15 ^ uint64(worker+1)*0xbf58476d1ce4e5b9
 	if k.state == 0 {
 		k.state = 1
@@ -116,7 +119,12 @@ func (k *Keys) random() uint64 {
 	return k.state
 }
 
-func (k *Keys) next() uint64 { return k.First + k.index() }
+func (k *Keys) next() uint64 {
+	if k.Among != nil {
+		return k.Among[k.index()]
+	}
+	return k.First + k.index()
+}
 
 func (k *Keys) index() uint64 {
 	if k.InOrder {
