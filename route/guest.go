@@ -116,17 +116,13 @@ func (g *Guest) Direct(in []byte, own *slot.Set) (run Run) {
 		return Run{}
 	}
 	var parser resp.Parser
-	var r *rule
-	var name []byte
 	for run.Bytes < len(in) {
 		n, ok, _, _ := parser.Next(in[run.Bytes:], &lp.request, &lp.limits) // the session reports what is no request
 		if !ok || run.Requests > 0 && run.Bytes+n > runBytesMax {
 			break
 		}
 		args := lp.request.Args
-		if r == nil || r.spec.Parent != nil || string(args[0]) != string(name) {
-			r, name = s.branch.ruleOf(args), args[0]
-		}
+		r := s.branch.ruleOf(args)
 		if r == nil || lp.request.Inline || !lp.hasOwnKeys(r, args, own) {
 			if run.Requests < runMin {
 				return Run{}

@@ -19,8 +19,10 @@ type layout struct {
 	places *place.Map // with Rehash, without the ejected servers; nil for a cluster and for Codis
 	codis  *slotTable // nil unless the pool is of the kind Codis
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
-	stamp  uint32     // checksum of the masters and their keys; the same in all proxies of a deployment
-	held   bool       // no key has a master until the entry of a move says where the keys are
+	// blocks has for each blockSlots slots what slots has for all of them, or 0 if they differ. It stays in the processor's cache.
+	blocks [slot.Count / blockSlots]uint16
+	stamp  uint32 // checksum of the masters and their keys; the same in all proxies of a deployment
+	held   bool   // no key has a master until the entry of a move says where the keys are
 }
 
 // shard is a part of the keys with its servers.
@@ -33,6 +35,9 @@ type shard struct {
 func (a shard) equal(b shard) bool {
 	return a.master == b.master && a.ejected == b.ejected && slices.Equal(a.readers, b.readers)
 }
+
+// blockSlots is how many slots one element of layout.blocks stands for.
+const blockSlots = 64
 
 // noSlots is the slots of a cluster that has not answered yet.
 var noSlots = make([]uint16, slot.Count)
@@ -51,10 +56,13 @@ func (l *layout) placeOf(key []byte) int {
 
 // shardOf returns the shard of a place, -1 if it has none.
 func (l *layout) shardOf(place int) int {
-	if l.slots != nil {
-		return int(l.slots[place]) - 1
+	if l.slots == nil {
+		return place
 	}
-	return place
+	if n := l.blocks[place/blockSlots]; n != 0 {
+		return int(n) - 1
+	}
+	return int(l.slots[place]) - 1
 }
 
 // placeCount returns the number of places.
@@ -104,6 +112,11 @@ func (pool *Pool) lay() *layout {
 		}
 		for _, n := range l.slots {
 			sum = append(sum, byte(n), byte(n>>8))
+		}
+		for i := range l.blocks {
+			if block := l.slots[i*blockSlots:][:blockSlots]; slices.Min(block) == slices.Max(block) {
+				l.blocks[i] = block[0]
+			}
 		}
 	} else if o.EjectPolicy == Rehash && slices.Contains(ejected, true) {
 		l.places = l.places.Without(ejected)

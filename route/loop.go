@@ -19,6 +19,9 @@ type loop struct {
 
 	ownRules map[string]*rule // rules of the commands that only proxies have, by their names
 
+	lastName []byte // name of the newest command without subcommands, as its client has written it
+	lastRule *rule  // rule of lastName; nil before the first request
+
 	request   resp.Request
 	limits    resp.Limits // limits of requests
 	strangers resp.Limits // limits of requests from clients that have not given the password

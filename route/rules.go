@@ -172,9 +172,16 @@ func (r *rule) describe(s *command.Spec, id int) {
 
 // ruleOf returns the rule of a request, nil if the proxy does not know its command.
 func (b *branch) ruleOf(args [][]byte) *rule {
-	p := b.loop.proxy
-	if spec := p.commands.Find(args); spec != nil {
-		return &p.rules[spec.ID]
+	lp := b.loop
+	if lp.lastRule != nil && string(args[0]) == string(lp.lastName) {
+		return lp.lastRule
+	}
+	if spec := lp.proxy.commands.Find(args); spec != nil {
+		r := &lp.proxy.rules[spec.ID]
+		if spec.Parent == nil && len(spec.Subs) == 0 {
+			lp.lastRule, lp.lastName = r, append(lp.lastName[:0], args[0]...)
+		}
+		return r
 	}
 	return b.foreignRule(args)
 }
