@@ -30,6 +30,9 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	if s.cache != nil {
 		s.cache.next(s, r)
 	}
+	if s.name != "" || s.kind.name != (linkName{}) {
+		s.forwardName()
+	}
 	closes := s.layout.options.Clients.CloseOnBad
 	switch {
 	case !r.spec.ArityOK(len(args)) && r.way == toKeys && r.spec.Arity < 0 && len(args) > 1: // twemproxy passes such a request on

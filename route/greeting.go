@@ -47,6 +47,9 @@ func (k *link) greeting() (steps []step) {
 	if db := s.db + int(k.kind.db); db != 0 && k.kind.use != kills { // a busy server refuses SELECT
 		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
 	}
+	if k.kind.name != (linkName{}) {
+		steps = append(steps, step{[]string{"CLIENT", "SETNAME", k.kind.name.Value()}, anyError})
+	}
 	if k.kind.noTouch {
 		steps = append(steps, step{words: []string{"CLIENT", "NO-TOUCH", "ON"}})
 	}

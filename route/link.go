@@ -35,8 +35,9 @@ const (
 // linkKind is all that the greeting of a link depends on. Clients share a link if they need the same kind.
 type linkKind struct {
 	login   *login // nil: the pool's own user
-	db      int32  // database as clients count
-	proto   uint8  // version of the protocol of replies: 2 or 3
+	name    linkName
+	db      int32 // database as clients count
+	proto   uint8 // version of the protocol of replies: 2 or 3
 	use     use
 	noTouch bool // CLIENT NO-TOUCH
 	replica bool // the server is asked as a replica

@@ -133,6 +133,8 @@ type ClientOptions struct {
 	CommandRates, PrefixRates map[string]int
 	// CloseOnBad disconnects a client without a reply if its request is unknown or wrong, as twemproxy does.
 	CloseOnBad bool
+	// ForwardNames gives the connections to the servers the names that their clients have set.
+	ForwardNames bool
 	// ProxyProtocol says that each connection begins with a header of the PROXY protocol, which has the client's address.
 	ProxyProtocol bool
 }
@@ -154,7 +156,7 @@ func (o *PoolOptions) follows() bool {
 
 // checksRequests reports whether the requests of all clients have to pass admit.
 func (o *PoolOptions) checksRequests() bool {
-	return o.Cache != nil || o.Clients.CloseOnBad || o.Clients.hasPolicy()
+	return o.Cache != nil || o.Clients.CloseOnBad || o.Clients.ForwardNames || o.Clients.hasPolicy()
 }
 
 // replyTimeout returns how many nanoseconds a request may wait for its reply; 0: for ever.

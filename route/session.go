@@ -83,7 +83,7 @@ func newSession(b *branch, c *netloop.Conn) *session {
 // review sets special after the state of the client has changed.
 func (s *session) review() {
 	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
-		s.branch.layout.options.checksRequests()
+		s.branch.layout.options.checksRequests() || s.kind.name != linkName{}
 }
 
 // closed is called when the connection has ended.

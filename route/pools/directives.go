@@ -56,14 +56,15 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"replica_lag_max": func(p *Pool, v string) string { return number(&p.ReplicaLagMaxMs, v) },
 	"zone":            func(p *Pool, v string) string { p.Zone = v; return "" },
 
-	"aclfile":        func(p *Pool, v string) string { p.ACLFile = v; return "" },
-	"client_auth":    func(p *Pool, v string) string { return either(&p.ServerUsers, v, "proxy", "servers") },
-	"user_limits":    (*Pool).addLimits,
-	"deny_commands":  (*Pool).addDenied,
-	"command_limits": (*Pool).addCommandLimit,
-	"prefix_limits":  (*Pool).addPrefixLimit,
-	"bad_requests":   func(p *Pool, v string) string { return either(&p.CloseOnBad, v, "error", "close") },
-	"proxy_protocol": func(p *Pool, v string) string { return boolean(&p.ProxyProtocol, v) },
+	"aclfile":              func(p *Pool, v string) string { p.ACLFile = v; return "" },
+	"client_auth":          func(p *Pool, v string) string { return either(&p.ServerUsers, v, "proxy", "servers") },
+	"user_limits":          (*Pool).addLimits,
+	"deny_commands":        (*Pool).addDenied,
+	"command_limits":       (*Pool).addCommandLimit,
+	"prefix_limits":        (*Pool).addPrefixLimit,
+	"bad_requests":         func(p *Pool, v string) string { return either(&p.CloseOnBad, v, "error", "close") },
+	"forward_client_names": func(p *Pool, v string) string { return boolean(&p.ForwardNames, v) },
+	"proxy_protocol":       func(p *Pool, v string) string { return boolean(&p.ProxyProtocol, v) },
 
 	"tls_cert_file":           func(p *Pool, v string) string { p.ClientTLS.CertFile = v; return "" },
 	"tls_key_file":            func(p *Pool, v string) string { p.ClientTLS.KeyFile = v; return "" },
@@ -87,7 +88,7 @@ var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
 var onlyForRedis = []string{
 	"cache_prefixes", "moves_to", "keys_apart", "shared_connections", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
-	"slowlog_log_slower_than", "slowlog_max_len",
+	"forward_client_names", "slowlog_log_slower_than", "slowlog_max_len",
 }
 
 // directiveNames returns all directives for a message.

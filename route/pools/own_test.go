@@ -163,6 +163,7 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\ncache_ttl: 5" + oneServer, "line 4: cache_ttl needs cache_prefixes"},
 	{"redis: true\ncache_memory: 5mb" + oneServer, "line 4: cache_memory needs cache_prefixes"},
 
+	{"redis: true\nforward_client_names: true\nmoves_to: b:1" + oneServer, "line 4: forward_client_names must be false with moves_to"},
 	{"bad_requests: drop" + oneServer, `line 3: bad_requests: "drop" is unknown: choose one of error, close`},
 	{"auto_eject_hosts: true\neject_policy: keep" + oneServer, `line 4: eject_policy: "keep" is unknown: choose one of rehash, error, replica`},
 	{"eject_policy: error" + oneServer, "line 3: eject_policy needs auto_eject_hosts: true"},

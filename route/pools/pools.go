@@ -22,6 +22,7 @@
 //	eject_policy                                what becomes of the keys of an ejected server
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
 //	proxy_protocol                              a load balancer tells the address of each client
+//	forward_client_names                        the servers see the names of clients
 //	cache_prefixes, cache_ttl, cache_memory     replies that the proxy keeps
 //	slowlog_log_slower_than, slowlog_max_len    the log of slow requests
 //
@@ -90,6 +91,7 @@ type Pool struct {
 	ServerUsers   bool              // clients log in at the servers, by way of the proxy
 	UserLimits    map[string]Limits // by the names of users
 	ProxyProtocol bool
+	ForwardNames  bool // connections to the servers have the names of their clients
 
 	DeniedCommands []string       // commands and categories that no client may use, in lower case
 	CommandRates   map[string]int // requests per second, by commands and categories in lower case
@@ -294,6 +296,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"eject_policy", !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", p.EjectPolicy == "replica" && !p.Redis, "cannot be replica without redis: true, since memcached has no replicas"},
 		{"eject_policy", p.EjectPolicy != "rehash" && p.Distribution == "random", "must be rehash with distribution: random, since any server may get any key then"},
+		{"forward_client_names", moves && p.ForwardNames, "must be false with moves_to, since the move finds the proxy's connections by their names"},
 		{"cache_prefixes", moves, "cannot be used with moves_to, since the proxy would not hear of changes in the cluster: remove the line until the move is closed"},
 		{"cache_prefixes", p.Distribution == "random", "cannot be used with distribution: random, since no server is the home of a key then"},
 		{"cache_ttl", p.CachePrefixes == nil, needsPrefixes},

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -397,4 +398,33 @@ func TestRepliesWaitInAFile(t *testing.T) {
 		t.Errorf("%d bytes have come instead of %d; the last ones are %q", got.Len(), len(want), got.Bytes()[max(got.Len()-40, 0):])
 	}
 	wait.For(t, "the file is gone", func() bool { return files() == 0 })
+}
+
+// With forward_client_names, a server's slow log tells which client has sent a request.
+func TestServersSeeTheNamesOfClients(t *testing.T) {
+	t.Parallel()
+	all := []*peer.Server{peer.StartOracle(t, "--save", "", "--slowlog-log-slower-than", "0")}
+	r, direct := startChangeable(t, all, "forward_client_names: true"), clientOn(t, connect(t, all[0].Sock()))
+	count := 0
+	nameOf := func(c client) string {
+		count++
+		c.Want(fmt.Sprint("GET key", count), "nil")
+		return regexp.MustCompile(fmt.Sprintf(`\[GET key%d\] \S+ (\w*)\]`, count)).FindStringSubmatch(direct.Ask("SLOWLOG GET 20"))[1]
+	}
+	shop, bank, nameless := r.client(t), r.client(t), r.client(t)
+	shop.Want("CLIENT SETNAME shop", "OK")
+	bank.Ask("HELLO 3 SETNAME bank")
+	if have := []string{nameOf(shop), nameOf(bank), nameOf(nameless)}; !slices.Equal(have, []string{"shop", "bank", ""}) {
+		t.Errorf("the server sees the names %q", have)
+	}
+	shop.Want("WATCH k", "OK")
+	shop.Want("CLIENT SETNAME mall", "OK")
+	shop.Want("MULTI", "OK")
+	shop.Want("INCR k", "QUEUED")
+	shop.Want("EXEC", "[1]")
+	if have := nameOf(shop); have != "mall" {
+		t.Errorf("the server sees the name %q after a new one was set", have)
+	}
+	r.reload(poolText("main", r.sock, all), reloaded)
+	wait.For(t, "the server sees no name", func() bool { return nameOf(shop) == "" })
 }
