@@ -13,6 +13,7 @@ import (
 	"kvorum/base/quote"
 	"kvorum/command"
 	"kvorum/command/all"
+	"kvorum/config"
 	"kvorum/programs/cli/reply"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
@@ -65,15 +66,17 @@ type Line struct {
 	Confirmed bool   `json:"confirmed"` // the person knows that the command is grave
 }
 
-// ForLog returns the name of the command and its keys. The other arguments may be passwords or private data.
+// ForLog returns the name of the command and its keys, or the names of the settings that it changes. The other arguments may be passwords or private data.
 func (l Line) ForLog() string {
 	words, _ := quote.Words(l.Text)
 	if len(words) == 0 {
 		return ""
 	}
 	name, keys := keysOf(words)
-	if name == "config|set" && len(words) > 2 {
-		keys = words[2:3]
+	for i := 2; name == "config|set" && i < len(words); i += 2 {
+		if _, known := config.Lookup(strings.ToLower(words[i])); known || i == 2 { // another word may be a part of a password whose quotes are missing
+			keys = append(keys, words[i])
+		}
 	}
 	return text.Line(text.Head(strings.Join(append([]string{name}, keys...), " "), 500))
 }
