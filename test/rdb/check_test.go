@@ -25,7 +25,7 @@ func TestCheck(t *testing.T) {
 	theirs := peer.StartOracle(t)
 	c := dial(t, theirs)
 	c.values(5)
-	c.do("SAVE")
+	c.Must("SAVE")
 	whole, err := os.ReadFile(dumpFile(theirs))
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestCheckChangedBytes(t *testing.T) {
 	theirs := peer.StartOracle(t)
 	c := dial(t, theirs)
 	c.values(5)
-	c.do("SAVE")
+	c.Must("SAVE")
 	whole, err := os.ReadFile(dumpFile(theirs))
 	if err != nil {
 		t.Fatal(err)

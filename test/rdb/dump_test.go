@@ -16,28 +16,28 @@ func TestDumpToReal(t *testing.T) {
 
 // carry copies all values with DUMP and RESTORE to the other server, and back again.
 func carry(t *testing.T, from, to *client) {
-	from.t, to.t = t, t
-	from.do("FLUSHALL")
-	to.do("FLUSHALL")
+	from.T, to.T = t, t
+	from.Must("FLUSHALL")
+	to.Must("FLUSHALL")
 	from.values(7)
 	for _, k := range from.keys() {
 		payload := from.text("DUMP", k)
-		due := from.do("PEXPIRETIME", k).Int
+		due := from.Must("PEXPIRETIME", k).Int
 		if due > 0 {
-			to.do("RESTORE", k, itoa(due), payload, "ABSTTL")
+			to.Must("RESTORE", k, itoa(due), payload, "ABSTTL")
 		} else {
-			to.do("RESTORE", k, "0", payload)
+			to.Must("RESTORE", k, "0", payload)
 		}
 		want := from.describe(k)
 		if got := to.describe(k); got != want {
-			t.Errorf("%q of %s\n%s: %s\n%s: %s", k, from.s, from.s, want, to.s, got)
+			t.Errorf("%q of %s\n%s: %s\n%s: %s", k, from.Server, from.Server, want, to.Server, got)
 		}
-		from.do("RESTORE", k, "0", to.text("DUMP", k), "REPLACE")
+		from.Must("RESTORE", k, "0", to.text("DUMP", k), "REPLACE")
 		if due > 0 {
-			from.do("PEXPIREAT", k, itoa(due))
+			from.Must("PEXPIREAT", k, itoa(due))
 		}
 		if got := from.describe(k); got != want {
-			t.Errorf("%q back at %s\nwas %s\nis %s", k, from.s, want, got)
+			t.Errorf("%q back at %s\nwas %s\nis %s", k, from.Server, want, got)
 		}
 	}
 }

@@ -24,13 +24,13 @@ func TestFileToReal(t *testing.T) {
 func moveFile(t *testing.T, from, to *peer.Server) {
 	t.Helper()
 	c := dial(t, from)
-	c.do("FLUSHALL")
+	c.Must("FLUSHALL")
 	c.values(11)
 	want, digest := map[string]string{}, c.text("DEBUG", "DIGEST")
 	for _, k := range c.keys() {
 		want[k] = c.describe(k)
 	}
-	c.do("SAVE")
+	c.Must("SAVE")
 	b, err := os.ReadFile(dumpFile(from))
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func moveFile(t *testing.T, from, to *peer.Server) {
 		t.Fatal(err)
 	}
 	d := dial(t, to)
-	for len(d.try("PING").Str) > 4 { // until the server does not reply -LOADING any more
+	for len(d.Try("PING").Str) > 4 { // until the server does not reply -LOADING any more
 	}
 	whole := peer.Older("7.1.0", from.Version) && peer.Older("7.1.0", to.Version) // see describe
 	if got := d.text("DEBUG", "DIGEST"); whole && got != digest {
@@ -54,7 +54,7 @@ func moveFile(t *testing.T, from, to *peer.Server) {
 		}
 	}
 	digest = d.text("DEBUG", "DIGEST")
-	d.do("DEBUG", "RELOAD")
+	d.Must("DEBUG", "RELOAD")
 	if got := d.text("DEBUG", "DIGEST"); got != digest {
 		t.Errorf("digest after DEBUG RELOAD: %s, want %s", got, digest)
 	}

@@ -69,20 +69,20 @@ func TestWriteNewerFiles(t *testing.T) {
 		t.Skip("this is no check: it writes a file of testdata when -write names one")
 	}
 	c := dial(t, peer.StartOracle(t, newerSettings...))
-	c.try("FUNCTION", "LOAD", newerLibrary)
+	c.Try("FUNCTION", "LOAD", newerLibrary)
 	for _, line := range newerValues {
-		if v := c.try(strings.Fields(line)...); v.Type == '-' {
+		if v := c.Try(strings.Fields(line)...); v.Type == '-' {
 			t.Logf("%.40s: %s", line, v.Str)
 		}
 	}
-	c.do("SAVE")
-	file, err := os.ReadFile(dumpFile(c.s))
+	c.Must("SAVE")
+	file, err := os.ReadFile(dumpFile(c.Server))
 	if err != nil {
 		t.Fatal(err)
 	}
 	lines := c.lines()
 	for _, db := range []string{"0", "3"} {
-		c.do("SELECT", db)
+		c.Must("SELECT", db)
 		names := c.keys()
 		slices.Sort(names)
 		for _, k := range names {
@@ -98,18 +98,18 @@ func TestWriteNewerFiles(t *testing.T) {
 // lines describes all data of a server.
 func (c *client) lines() (out []string) {
 	for _, db := range []string{"0", "3"} {
-		c.do("SELECT", db)
+		c.Must("SELECT", db)
 		names := c.keys()
 		slices.Sort(names)
 		uses := map[string]int64{}
 		for _, k := range names { // before the keys are read, which counts as use
-			uses[k] = c.do("OBJECT", "FREQ", k).Int
+			uses[k] = c.Must("OBJECT", "FREQ", k).Int
 		}
 		for _, k := range names {
-			out = append(out, fmt.Sprintf("key %s %s %s %d %d %s", db, k, c.text("TYPE", k), c.do("PEXPIRETIME", k).Int, uses[k], c.content(k)))
+			out = append(out, fmt.Sprintf("key %s %s %s %d %d %s", db, k, c.text("TYPE", k), c.Must("PEXPIRETIME", k).Int, uses[k], c.content(k)))
 		}
 	}
-	for _, lib := range c.do("FUNCTION", "LIST", "WITHCODE").Elems {
+	for _, lib := range c.Must("FUNCTION", "LIST", "WITHCODE").Elems {
 		for i, v := range lib.Elems {
 			if string(v.Str) == "library_code" {
 				out = append(out, fmt.Sprintf("function %q", lib.Elems[i+1].Str))
@@ -143,18 +143,18 @@ func (c *client) content(key string) string {
 	var out []string
 	switch c.text("TYPE", key) {
 	case "string":
-		out = []string{word(c.do("GET", key))}
+		out = []string{word(c.Must("GET", key))}
 	case "list":
-		out = words(c.do("LRANGE", key, "0", "-1"))
+		out = words(c.Must("LRANGE", key, "0", "-1"))
 	case "set":
-		out = words(c.do("SMEMBERS", key))
+		out = words(c.Must("SMEMBERS", key))
 		slices.Sort(out)
 	case "zset":
-		out = pairs(c.do("ZRANGE", key, "0", "-1", "WITHSCORES"))
+		out = pairs(c.Must("ZRANGE", key, "0", "-1", "WITHSCORES"))
 	case "hash":
-		all := c.do("HGETALL", key)
+		all := c.Must("HGETALL", key)
 		for i, pair := range pairs(all) {
-			if v := c.try("HPEXPIRETIME", key, "FIELDS", "1", string(all.Elems[2*i].Str)); v.Type == '*' && v.Elems[0].Int != -1 {
+			if v := c.Try("HPEXPIRETIME", key, "FIELDS", "1", string(all.Elems[2*i].Str)); v.Type == '*' && v.Elems[0].Int != -1 {
 				pair += fmt.Sprint(" until ", v.Elems[0].Int)
 			}
 			out = append(out, pair)
@@ -168,16 +168,16 @@ func (c *client) content(key string) string {
 
 // streamContent describes a stream with its groups and pending entries.
 func (c *client) streamContent(key string) []string {
-	out := []string{"entries", flat(c.do("XRANGE", key, "-", "+"))}
-	info := c.do("XINFO", "STREAM", key).Elems
+	out := []string{"entries", stableText(c.Must("XRANGE", key, "-", "+"))}
+	info := c.Must("XINFO", "STREAM", key).Elems
 	for i := 0; i+1 < len(info); i += 2 {
 		switch name := string(info[i].Str); name {
 		case "length", "last-generated-id", "max-deleted-entry-id", "entries-added":
-			out = append(out, name, flat(info[i+1]))
+			out = append(out, name, stableText(info[i+1]))
 		}
 	}
 	if len(info) > 0 {
-		for _, g := range c.do("XINFO", "GROUPS", key).Elems {
+		for _, g := range c.Must("XINFO", "GROUPS", key).Elems {
 			name := ""
 			for i := 0; i+1 < len(g.Elems); i += 2 {
 				switch field := string(g.Elems[i].Str); field {
@@ -185,10 +185,10 @@ func (c *client) streamContent(key string) []string {
 					name = string(g.Elems[i+1].Str)
 					out = append(out, "group", name)
 				case "last-delivered-id", "entries-read":
-					out = append(out, field, flat(g.Elems[i+1]))
+					out = append(out, field, stableText(g.Elems[i+1]))
 				}
 			}
-			for _, p := range c.do("XPENDING", key, name, "-", "+", "100").Elems {
+			for _, p := range c.Must("XPENDING", key, name, "-", "+", "100").Elems {
 				out = append(out, "pending", string(p.Elems[0].Str), cmp.Or(string(p.Elems[1].Str), "XNACK"), fmt.Sprint(p.Elems[3].Int))
 			}
 		}
@@ -313,20 +313,20 @@ func refused(t *testing.T, f newerFile, file []byte) {
 func TestNewerPayloads(t *testing.T) {
 	c := dial(t, peer.StartKvorum(t, newerSettings...))
 	for _, f := range newerFiles(t) {
-		c.do("FLUSHALL")
+		c.Must("FLUSHALL")
 		for _, d := range f.dumps {
 			payload, err := hex.DecodeString(d[2])
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.do("SELECT", d[0])
-			v := c.try("RESTORE", d[1], "0", string(payload))
+			c.Must("SELECT", d[0])
+			v := c.Try("RESTORE", d[1], "0", string(payload))
 			foreign := slices.ContainsFunc(f.foreign, func(line string) bool { return strings.HasPrefix(line, "key "+d[0]+" "+d[1]+" ") })
 			if foreign != (v.Type == '-') {
 				t.Errorf("%s: %s: %s", f.name, d[1], v.Str)
 			}
 			if due, _ := strings.CutPrefix(d[1], "due"); due == "" {
-				c.do("PEXPIREAT", d[1], "33177117420123")
+				c.Must("PEXPIREAT", d[1], "33177117420123")
 			}
 		}
 		keys := slices.DeleteFunc(slices.Clone(f.lines), func(line string) bool { return strings.HasPrefix(line, "function") })
@@ -339,17 +339,17 @@ func TestNewerPayloads(t *testing.T) {
 func TestReplicaOfReal(t *testing.T) {
 	port := itoa(int64(peer.ReservePort(t)))
 	theirs := dial(t, peer.StartOracle(t, append([]string{"--port", port, "--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0"}, newerSettings...)...))
-	theirs.try("FUNCTION", "LOAD", newerLibrary)
+	theirs.Try("FUNCTION", "LOAD", newerLibrary)
 	for _, line := range newerValues {
-		theirs.try(strings.Fields(line)...)
+		theirs.Try(strings.Fields(line)...)
 	}
-	theirs.do("DEL", "vectors", "array") // kvorum refuses data with types that it does not have
+	theirs.Must("DEL", "vectors", "array") // kvorum refuses data with types that it does not have
 	ours := dial(t, peer.StartKvorum(t, append([]string{"--replicaof", "127.0.0.1 " + port}, newerSettings...)...))
 	wait.For(t, "the link is up", func() bool { return strings.Contains(ours.text("INFO", "replication"), "master_link_status:up") })
 	compareLines(t, ours.lines(), theirs.lines())
-	theirs.do("HSET", "later", "f", "v")
-	theirs.try("HPEXPIREAT", "later", "33177117420000", "FIELDS", "1", "f")
-	theirs.do("WAIT", "1", "10000")
+	theirs.Must("HSET", "later", "f", "v")
+	theirs.Try("HPEXPIREAT", "later", "33177117420000", "FIELDS", "1", "f")
+	theirs.Must("WAIT", "1", "10000")
 	compareLines(t, withoutUses(ours.lines()), withoutUses(theirs.lines()))
 }
 

@@ -30,11 +30,11 @@ func TestOperationsInAnyOrder(t *testing.T) {
 		}
 		c := dial(t, s)
 		for db := range 3 {
-			c.do("SELECT", itoa(int64(db)))
+			c.Must("SELECT", itoa(int64(db)))
 			for k := range keys {
 				name := itoa(int64(k))
-				due := c.do("PEXPIRETIME", name).Int
-				have[i] = append(have[i], fmt.Sprintf("db %d key %s due %d freq %v", db, name, due, c.try("OBJECT", "FREQ", name)))
+				due := c.Must("PEXPIRETIME", name).Int
+				have[i] = append(have[i], fmt.Sprintf("db %d key %s due %d freq %v", db, name, due, c.Try("OBJECT", "FREQ", name)))
 			}
 		}
 	}

@@ -1,4 +1,5 @@
 // Package talk lets a test write each request and each reply as one line of text: c.Want("MGET a b", "[1 nil]").
+// A Caller is for tests that look into the replies.
 //
 // Tests only; no package of the program may import it.
 package talk
@@ -17,6 +18,44 @@ import (
 type Client struct {
 	*peer.Conn
 	T testing.TB
+}
+
+// Caller is a connection to a server whose replies are read as values. A broken connection ends the test T with the server's log.
+type Caller struct {
+	T      testing.TB
+	Conn   *peer.Conn
+	Server *peer.Server
+}
+
+// Dial returns a connection that is closed with the test.
+func Dial(t testing.TB, s *peer.Server) Caller {
+	t.Helper()
+	c, err := s.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return Caller{t, c, s}
+}
+
+// Must sends a request and returns its reply. An error reply ends the test.
+func (c Caller) Must(words ...string) resp.Value {
+	c.T.Helper()
+	return c.checked(c.Conn.Must(words...))
+}
+
+// Try sends a request and returns its reply, which may be an error reply.
+func (c Caller) Try(words ...string) resp.Value {
+	c.T.Helper()
+	return c.checked(c.Conn.Do(words...))
+}
+
+func (c Caller) checked(v resp.Value, err error) resp.Value {
+	c.T.Helper()
+	if err != nil {
+		c.T.Fatalf("%s: %v\n%s", c.Server, err, c.Server.Log())
+	}
+	return v
 }
 
 // Flat returns a reply in one line: the texts of all its elements, with nil for null.

@@ -9,45 +9,28 @@ import (
 
 	"kvorum/resp"
 	"kvorum/test/peer"
+	"kvorum/test/talk"
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// client is a connection. A command that fails ends the test.
-type client struct {
-	t testing.TB
-	c *peer.Conn
-	s *peer.Server
-}
+// client is a connection with the steps that these tests share.
+type client struct{ talk.Caller }
 
 func dial(t testing.TB, s *peer.Server) *client {
 	t.Helper()
-	c, err := s.Dial()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return &client{t, c, s}
-}
-
-func (c *client) do(words ...string) resp.Value {
-	c.t.Helper()
-	v, err := c.c.Must(words...)
-	if err != nil {
-		c.t.Fatalf("%s: %v\n%s", c.s, err, c.s.Log())
-	}
-	return v
+	return &client{talk.Dial(t, s)}
 }
 
 // info returns a field of INFO.
 func (c *client) info(name string) string {
-	c.t.Helper()
-	for line := range strings.SplitSeq(string(c.do("INFO", "everything").Str), "\r\n") {
+	c.T.Helper()
+	for line := range strings.SplitSeq(string(c.Must("INFO", "everything").Str), "\r\n") {
 		if v, ok := strings.CutPrefix(line, name+":"); ok {
 			return v
 		}
 	}
-	c.t.Fatalf("INFO has no %s", name)
+	c.T.Fatalf("INFO has no %s", name)
 	return ""
 }
 
@@ -61,28 +44,28 @@ func (c *client) fill(timed bool) {
 	c.collections()
 	c.stream()
 	if timed {
-		c.do("HSET", "hash:timed", "a", "1", "b", "2", "c", "3")
-		c.do("HPEXPIREAT", "hash:timed", strconv.Itoa(farFuture), "FIELDS", "2", "a", "b")
+		c.Must("HSET", "hash:timed", "a", "1", "b", "2", "c", "3")
+		c.Must("HPEXPIREAT", "hash:timed", strconv.Itoa(farFuture), "FIELDS", "2", "a", "b")
 		c.many("HSET", "hash:timed:large", 600, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })
-		c.do("HPEXPIREAT", "hash:timed:large", strconv.Itoa(farFuture+1), "FIELDS", "1", "f7")
+		c.Must("HPEXPIREAT", "hash:timed:large", strconv.Itoa(farFuture+1), "FIELDS", "1", "f7")
 	}
 	for _, db := range []string{"3", "15"} {
-		c.do("SELECT", db)
-		c.do("SET", "here", db)
+		c.Must("SELECT", db)
+		c.Must("SET", "here", db)
 	}
-	c.do("SELECT", "0")
+	c.Must("SELECT", "0")
 }
 
 func (c *client) strings() {
 	for i, v := range []string{"", "0", "-1", "127", "-129", "32768", "-2147483649", "9223372036854775807", "9223372036854775808",
 		"007", "1.5", "a", strings.Repeat("a", 44), strings.Repeat("ab", 5000), "\x00\xff binary\r\n"} {
-		c.do("SET", fmt.Sprint("string:", i), v)
+		c.Must("SET", fmt.Sprint("string:", i), v)
 	}
-	c.do("SET", "string:due", "x", "PXAT", strconv.Itoa(farFuture))
-	c.do("SETBIT", "bits", "1000", "1")
-	c.do("PFADD", "hll:sparse", "a", "b", "c")
+	c.Must("SET", "string:due", "x", "PXAT", strconv.Itoa(farFuture))
+	c.Must("SETBIT", "bits", "1000", "1")
+	c.Must("PFADD", "hll:sparse", "a", "b", "c")
 	c.many("PFADD", "hll:dense", 3000, func(i int) []string { return []string{fmt.Sprint(i)} })
-	c.do("GEOADD", "geo", "13.361389", "38.115556", "Palermo", "15.087269", "37.502669", "Catania")
+	c.Must("GEOADD", "geo", "13.361389", "38.115556", "Palermo", "15.087269", "37.502669", "Catania")
 }
 
 // collections writes small collections, which are packed, and larger ones, which are not.
@@ -95,11 +78,11 @@ func (c *client) collections() {
 		c.many("ZADD", "zset:"+size, n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 8), fmt.Sprint("m", i)} })
 		c.many("RPUSH", "list:"+size, n, func(i int) []string { return []string{fmt.Sprint("element ", i)} })
 	}
-	c.do("SADD", "integers:wide", "9223372036854775807", "-9223372036854775808")
-	c.do("ZADD", "zset:ends", "inf", "a", "-inf", "b", "-0", "c", "1e300", "d")
-	c.do("HSET", "hash:long", "f", strings.Repeat("v", 5000))
-	c.do("RPUSH", "list:long", strings.Repeat("v", 9000), "", "1")
-	c.do("PEXPIREAT", "list:long", strconv.Itoa(farFuture))
+	c.Must("SADD", "integers:wide", "9223372036854775807", "-9223372036854775808")
+	c.Must("ZADD", "zset:ends", "inf", "a", "-inf", "b", "-0", "c", "1e300", "d")
+	c.Must("HSET", "hash:long", "f", strings.Repeat("v", 5000))
+	c.Must("RPUSH", "list:long", strings.Repeat("v", 9000), "", "1")
+	c.Must("PEXPIREAT", "list:long", strconv.Itoa(farFuture))
 }
 
 // many runs one command for a key with the words of n elements.
@@ -108,59 +91,59 @@ func (c *client) many(name, key string, n int, words func(i int) []string) {
 	for i := range n {
 		line = append(line, words(i)...)
 	}
-	c.do(line...)
+	c.Must(line...)
 }
 
 func (c *client) stream() {
 	for i := range 300 {
-		c.do("XADD", "stream", fmt.Sprintf("%d-1", i+1), "field", strconv.Itoa(i))
+		c.Must("XADD", "stream", fmt.Sprintf("%d-1", i+1), "field", strconv.Itoa(i))
 	}
 	for i := 3; i < 300; i += 4 {
-		c.do("XDEL", "stream", fmt.Sprintf("%d-1", i))
+		c.Must("XDEL", "stream", fmt.Sprintf("%d-1", i))
 	}
-	c.do("XGROUP", "CREATE", "stream", "first", "0")
-	c.do("XGROUP", "CREATE", "stream", "last", "$")
-	c.do("XREADGROUP", "GROUP", "first", "alice", "COUNT", "50", "STREAMS", "stream", ">")
-	c.do("XREADGROUP", "GROUP", "first", "bob", "COUNT", "30", "STREAMS", "stream", ">")
-	c.do("XACK", "stream", "first", "1-1", "2-1")
-	c.do("XADD", "stream:empty", "7-7", "a", "b")
-	c.do("XDEL", "stream:empty", "7-7")
-	c.do("XGROUP", "CREATE", "stream:empty", "g", "$")
+	c.Must("XGROUP", "CREATE", "stream", "first", "0")
+	c.Must("XGROUP", "CREATE", "stream", "last", "$")
+	c.Must("XREADGROUP", "GROUP", "first", "alice", "COUNT", "50", "STREAMS", "stream", ">")
+	c.Must("XREADGROUP", "GROUP", "first", "bob", "COUNT", "30", "STREAMS", "stream", ">")
+	c.Must("XACK", "stream", "first", "1-1", "2-1")
+	c.Must("XADD", "stream:empty", "7-7", "a", "b")
+	c.Must("XDEL", "stream:empty", "7-7")
+	c.Must("XGROUP", "CREATE", "stream:empty", "g", "$")
 }
 
 // describe returns all data as lines: the database, the key, its type, its expiry time and a
 // digest of its value; for streams and hashes also what the digest does not include.
 func (c *client) describe() (lines []string) {
-	c.t.Helper()
+	c.T.Helper()
 	for db := range 16 {
-		c.do("SELECT", strconv.Itoa(db))
-		for _, key := range c.do("KEYS", "*").Elems {
+		c.Must("SELECT", strconv.Itoa(db))
+		for _, key := range c.Must("KEYS", "*").Elems {
 			k := string(key.Str)
-			kind := string(c.do("TYPE", k).Str)
-			line := fmt.Sprintf("%d %q %s %d %s", db, k, kind, c.do("PEXPIRETIME", k).Int, c.do("DEBUG", "DIGEST-VALUE", k).Elems[0].Str)
+			kind := string(c.Must("TYPE", k).Str)
+			line := fmt.Sprintf("%d %q %s %d %s", db, k, kind, c.Must("PEXPIRETIME", k).Int, c.Must("DEBUG", "DIGEST-VALUE", k).Elems[0].Str)
 			switch {
 			case kind == "stream":
 				const groupFields = 8 // name, consumers, pending, last-delivered-id: some files do not have the others
-				for _, g := range c.do("XINFO", "GROUPS", k).Elems {
-					line += " " + flat(resp.Value{Elems: g.Elems[:groupFields]}) + " " + flat(c.do("XPENDING", k, string(g.Elems[1].Str)))
+				for _, g := range c.Must("XINFO", "GROUPS", k).Elems {
+					line += " " + storedText(resp.Value{Elems: g.Elems[:groupFields]}) + " " + storedText(c.Must("XPENDING", k, string(g.Elems[1].Str)))
 				}
 			case strings.HasPrefix(k, "hash:timed"):
-				line += " " + flat(c.do("HPEXPIRETIME", k, "FIELDS", "3", "a", "c", "f7"))
+				line += " " + storedText(c.Must("HPEXPIRETIME", k, "FIELDS", "3", "a", "c", "f7"))
 			}
 			lines = append(lines, line)
 		}
 	}
-	c.do("SELECT", "0")
+	c.Must("SELECT", "0")
 	slices.Sort(lines)
 	return lines
 }
 
-// flat returns a reply as one line.
-func flat(v resp.Value) string {
+// storedText returns a reply as the files in testdata have it. Unlike in talk.Flat, a null is 0.
+func storedText(v resp.Value) string {
 	if len(v.Elems) > 0 {
 		parts := make([]string, len(v.Elems))
 		for i, e := range v.Elems {
-			parts[i] = flat(e)
+			parts[i] = storedText(e)
 		}
 		return "[" + strings.Join(parts, " ") + "]"
 	}

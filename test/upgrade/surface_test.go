@@ -36,11 +36,11 @@ func surface(t *testing.T) []byte {
 	t.Helper()
 	var lines []string
 	c := dial(t, peer.StartKvorum(t))
-	docs := c.do("COMMAND", "DOCS").Elems
+	docs := c.Must("COMMAND", "DOCS").Elems
 	for i := 0; i+1 < len(docs); i += 2 {
 		lines = appendCommand(lines, string(docs[i].Str), docs[i+1])
 	}
-	pairs := c.do("CONFIG", "GET", "*").Elems
+	pairs := c.Must("CONFIG", "GET", "*").Elems
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if name := string(pairs[i].Str); !slices.Contains(ownToEach, name) {
 			lines = append(lines, fmt.Sprintf("directive %s %q", name, pairs[i+1].Str))
@@ -163,7 +163,7 @@ func TestOldSettingsLoad(t *testing.T) {
 		if err := os.WriteFile(path, file.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		dial(t, peer.StartKvorum(t, path)).do("PING")
+		dial(t, peer.StartKvorum(t, path)).Must("PING")
 	}
 }
 

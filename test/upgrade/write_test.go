@@ -52,7 +52,7 @@ func writeDump(t *testing.T, version int, to string) []string {
 	dir := t.TempDir()
 	c := dial(t, peer.StartKvorum(t, "--dir", dir, "--rdb-version", strconv.Itoa(min(version, 11))))
 	c.fill(version == 12)
-	c.do("SAVE")
+	c.Must("SAVE")
 	copyOut(t, filepath.Join(dir, "dump.rdb"), to)
 	return c.describe()
 }
@@ -64,30 +64,30 @@ func writeLog(t *testing.T, preamble, to string) (lines, history []string) {
 	dir := t.TempDir()
 	s := peer.StartKvorum(t, "--dir", dir, "--appendonly", "yes", "--aof-use-rdb-preamble", preamble, "--aof-timestamp-enabled", "yes")
 	c, replica := dial(t, s), dial(t, s)
-	if err := replica.c.Send([]byte("PSYNC ? -1\r\n")); err != nil {
+	if err := replica.Conn.Send([]byte("PSYNC ? -1\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	wait.For(t, "the replica", func() bool { return c.info("connected_slaves") == "1" })
 	c.fill(true)
-	c.do("BGREWRITEAOF")
+	c.Must("BGREWRITEAOF")
 	wait.For(t, "the end of the rewrite", func() bool { return c.info("aof_rewrite_in_progress") == "0" && c.info("aof_rewrites") != "0" })
-	c.do("DEL", "string:1", "hash:3")
-	c.do("APPEND", "string:2", " and more")
-	c.do("SPOP", "set:600", "5")
-	c.do("EXPIRE", "list:3", "100000000000")
-	c.do("MULTI")
-	c.do("SET", "in a transaction", "1")
-	c.do("INCRBYFLOAT", "in a transaction", "0.5")
-	c.do("EXEC")
+	c.Must("DEL", "string:1", "hash:3")
+	c.Must("APPEND", "string:2", " and more")
+	c.Must("SPOP", "set:600", "5")
+	c.Must("EXPIRE", "list:3", "100000000000")
+	c.Must("MULTI")
+	c.Must("SET", "in a transaction", "1")
+	c.Must("INCRBYFLOAT", "in a transaction", "0.5")
+	c.Must("EXEC")
 	lines = c.describe()
 	id := c.info("master_replid")
-	replica.c.Close()
+	replica.Conn.Close()
 	wait.For(t, "the end of the replica", func() bool { return c.info("connected_slaves") == "0" })
 	offset, err := strconv.ParseInt(c.info("master_repl_offset"), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.c.Send([]byte("SHUTDOWN\r\n")); err != nil {
+	if err := c.Conn.Send([]byte("SHUTDOWN\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.AwaitEnd(waitForEnd); err != nil {
