@@ -253,3 +253,17 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	c.wantSamples()
 	c.Await("INFO proxy", "pool_kind:sentinels")
 }
+
+// The import reads the stream of a server, but WAIT does not count it as a replica: the decision of a move back relies on WAIT.
+func TestWaitDoesNotCountTheImport(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	old := w.connect(w.old[0].Sock())
+	old.Want("SET "+counter(0)+" 1", "OK")
+	w.trap.set("DUMP", counter(0))
+	w.trap.await(t, w.startImport())
+	old.Await("INFO replication", "state=online")
+	old.Want("WAIT 1 1500", "0") // the import acknowledges once a second
+}

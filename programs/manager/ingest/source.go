@@ -109,11 +109,9 @@ func (src *source) follow() {
 	go func() {
 		t := time.NewTicker(ackEvery)
 		defer t.Stop()
+		// The import is no replica that could take over. With its true offset, WAIT at the server would count it as one.
+		ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0")
 		for { // the server sends no stream before the first acknowledgement
-			src.mu.Lock()
-			offset := src.offset
-			src.mu.Unlock()
-			ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", strconv.FormatInt(offset, 10))
 			if err := src.link.Send(ack); err != nil {
 				return // the other goroutine reports it
 			}
