@@ -48,28 +48,35 @@ func (p *Proxy) useCodisRules() {
 		case "hscan", "sscan", "zscan": // a cursor holds only at one server, so no replica answers
 			r.reads = false
 		case "auth":
-			r.steps = (*job).codisAuth
+			r.steps, r.spec = (*job).codisAuth, withAnyArity(r.spec)
 		case "select":
-			r.way, r.answer, r.alone = here, codisSelect, true
+			r.way, r.answer, r.alone, r.spec = here, codisSelect, true, withAnyArity(r.spec)
 		case "ping", "info":
 			r.way, r.steps = inSteps, (*job).codisInfo
 		default:
 			if slices.Contains(refusedNames, name) || r.spec.MayBlock { // a request that waits would hold the move of its slot up
-				r.way, r.why = refused, notAllowed(name)
+				r.way, r.why, r.spec = refused, notAllowed(name), withAnyArity(r.spec)
 			}
 		}
 	}
 	for _, lp := range p.loops {
-		add := func(name string, arity int, r rule) {
-			lp.ownRules[name] = lp.addRule(r, &command.Spec{Name: name, Arity: arity})
+		add := func(name string, r rule) {
+			lp.ownRules[name] = lp.addRule(r, &command.Spec{Name: name, Arity: -1})
 		}
 		for _, name := range strings.Fields(codisServerOnly) {
-			add(name, -1, rule{way: refused, why: notAllowed(name)})
+			add(name, rule{way: refused, why: notAllowed(name)})
 		}
-		add("slotsinfo", -2, rule{way: inSteps, steps: (*job).codisInfo})
-		add("slotsscan", -3, rule{way: inSteps, steps: (*job).scanSlot})
-		add("slotsmapping", -1, rule{way: here, answer: slotsMapping})
+		add("slotsinfo", rule{way: inSteps, steps: (*job).codisInfo})
+		add("slotsscan", rule{way: inSteps, steps: (*job).scanSlot})
+		add("slotsmapping", rule{way: here, answer: slotsMapping})
 	}
+}
+
+// withAnyArity returns a copy of a command's row that leaves it to the rule to count the arguments.
+func withAnyArity(spec *command.Spec) *command.Spec {
+	lenient := *spec
+	lenient.Arity = -1
+	return &lenient
 }
 
 func errCodisArity(name string) []byte {
@@ -84,11 +91,14 @@ func (j *job) codisAuth(r *rule, args [][]byte) []byte {
 }
 
 func codisSelect(s *session, args [][]byte) []byte {
-	n, isNumber := num.ParseInt64(args[1])
+	if len(args) != 2 {
+		return errCodisArity("SELECT")
+	}
+	n, err := strconv.Atoi(string(args[1])) // Codis takes 01 and +1, too
 	switch count := s.layout.options.Codis.Databases; {
-	case !isNumber:
+	case err != nil:
 		return lineReply("-ERR invalid DB index")
-	case n < 0 || n >= int64(count):
+	case n < 0 || n >= count:
 		return lineReply(fmt.Sprintf("-ERR invalid DB index, only accept DB [0,%d)", count))
 	}
 	s.kind.db = int32(n)
@@ -102,6 +112,8 @@ func (j *job) codisInfo(r *rule, args [][]byte) []byte {
 		return pongReply
 	case r.spec.Name == "info" && (len(args) == 1 || !bytes.Contains(args[1], []byte(":"))):
 		return j.info(r, args)
+	case len(args) == 1:
+		return errCodisArity("SLOTSINFO")
 	}
 	for s, p := range j.branch.peers {
 		if p.inLayout && s.address == string(args[1]) {
@@ -126,6 +138,9 @@ func (s *session) slotNamed(number []byte) (*codis.Slot, []byte) {
 
 // scanSlot serves SLOTSSCAN.
 func (j *job) scanSlot(_ *rule, args [][]byte) []byte {
+	if len(args) < 3 {
+		return errCodisArity("SLOTSSCAN")
+	}
 	s, problem := j.slotNamed(args[1])
 	if s == nil {
 		return problem
@@ -158,6 +173,10 @@ func slotsMapping(s *session, args [][]byte) []byte {
 		reply = resp.AppendArrayHead(reply, 4)
 		for _, text := range []string{strconv.Itoa(slot.ID), slot.Master, slot.From} {
 			reply = append(reply, lineReply("+"+text)...)
+		}
+		if len(slot.Replicas) == 0 {
+			reply = append(reply, "*-1\r\n"...)
+			continue
 		}
 		reply = resp.AppendArrayHead(reply, len(slot.Replicas))
 		for _, near := range slot.Replicas {
