@@ -219,7 +219,7 @@ metrics:
 
 move:
 	@tools/deps.sh coordinators
-	KVORUM_MOVES=all $(GO) test -count=1 -timeout 1800s -v ./test/move
+	KVORUM_MOVES=all $(GO) test -count=1 -timeout 3600s -v ./test/move
 
 suite: suite-src build
 	$(GO) run ./test/suite -src $(SRC) $(SUITEFLAGS)

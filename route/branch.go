@@ -22,6 +22,7 @@ type branch struct {
 	nobody  *peer     // stands for masters that are not known
 
 	paused    map[*job]struct{} // jobs that wait for another layout
+	heldUntil int64             // when the newest hold of a move has ended, or is to end; the time limits of requests count from here
 	sweep     timer
 	idleSweep timer // disconnects the idle clients of a proxy for Codis
 	databases int   // every database below this number is known to exist
@@ -98,6 +99,11 @@ func (b *branch) masterAt(place int) *peer {
 // masterOf returns the master that has a key.
 func (b *branch) masterOf(key []byte) *peer { return b.masterAt(b.layout.placeOf(key)) }
 
+// patientUntil returns until when a request that came at a time waits for a master.
+func (b *branch) patientUntil(since int64) int64 {
+	return max(since, b.heldUntil) + int64(b.layout.options.patience())
+}
+
 // findPeers sets masters, readers and all by the layout.
 func (b *branch) findPeers() {
 	b.masters, b.readers, b.all = nil, nil, nil
@@ -136,8 +142,11 @@ func (b *branch) findPeers() {
 // use takes a new layout into use.
 func (b *branch) use(l *layout) {
 	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
-	if b.layout.held && !l.held {
-		before, b.nobody.away = b.all, away{} // the next request without a master has all its time to wait
+	switch {
+	case l.held && !b.layout.held:
+		b.heldUntil = b.loop.now() + int64(l.hold)
+	case b.layout.held && !l.held:
+		before, b.heldUntil = b.all, b.loop.now()
 	}
 	b.layout = l
 	b.findPeers()

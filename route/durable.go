@@ -39,7 +39,8 @@ func (s *session) noteWrite(k *link) {
 // waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
 func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	b, t := j.branch, j.timeoutOf(r, args)
-	wrote := j.wrote
+	j.awaitRelease()
+	wrote, tried := j.wrote, b.layout
 	j.wrote = nil
 	var peers []*peer
 	unsure := false // a master has failed since a write: its successor may not have the write
@@ -51,13 +52,16 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 		}
 	}
 	if peers == nil {
+		j.awaitMasters()
 		peers = b.all
 	}
 	var least []int64
 	for _, p := range peers {
 		counts, problem := j.waitAt(p, args, &t)
 		if problem != nil {
-			j.wrote = wrote
+			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
+				return j.waitForReplicas(r, args)
+			}
 			return problem
 		}
 		if least == nil {

@@ -88,7 +88,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 		return false
 	}
 	e.to, e.asking = nil, false
-	until := j.since + int64(tried.options.patience())
+	until := b.patientUntil(j.since)
 	if why == unable {
 		p.fails(j.loop.now())
 		until = p.patientUntil(j.since)

@@ -17,13 +17,31 @@ import (
 // awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
 func (j *job) awaitMasters() {
 	b := j.branch
-	for try := 0; b.layout.options.follows() && slices.Contains(b.all, b.nobody) && !j.gone; try++ {
+	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.all, b.nobody)) && !j.gone; try++ {
 		b.nobody.fails(j.loop.now())
 		until := b.nobody.patientUntil(j.since)
 		if j.loop.now() >= until {
 			return
 		}
 		j.pause(try, until, b.layout)
+	}
+}
+
+// awaitRelease waits while a move holds the requests, for as long as a request may wait.
+func (j *job) awaitRelease() {
+	if j.branch.layout.held {
+		j.awaitMasters()
+	}
+}
+
+// askMasters does what askEach does for all masters. They are asked once more if one has not answered because the keys have moved meanwhile.
+func (j *job) askMasters(e *errand) (replies [][]byte, why []refusal) {
+	for {
+		j.awaitMasters()
+		tried := j.branch.layout
+		if replies, why = j.askEach(j.branch.all, e); !slices.Contains(why, unable) || !j.overtaken(tried) {
+			return replies, why
+		}
 	}
 }
 
@@ -53,6 +71,7 @@ func (j *job) askAll(reads bool, args [][]byte) [][]byte {
 	b, e := j.branch, newErrand(nil, reads, args...)
 	answers := map[*peer][]byte{}
 	for try := 0; ; try++ {
+		j.awaitRelease()
 		tried, masters := b.layout, b.all
 		open := slices.DeleteFunc(slices.Clone(masters), func(p *peer) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)

@@ -59,6 +59,9 @@ func (k *link) greeting() (steps []step) {
 	if o.Move != nil && s.inCluster { // a move back ends the connections that have this name
 		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", move.LinkName(o.Name)}})
 	}
+	if o.Move != nil && !s.inCluster { // checkSide needs the run_id
+		steps = append(steps, step{whoRuns, anyError})
+	}
 	switch {
 	case k.kind.use == private:
 		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
@@ -126,6 +129,9 @@ func (k *link) acceptGreeting(in []byte) (consumed int) {
 		}
 		if reply[0] == ':' {
 			k.id = bytes.Clone(bytes.TrimSpace(reply[1:]))
+		}
+		if reply[0] == '$' || reply[0] == '=' {
+			k.runID = runIDIn(reply)
 		}
 		consumed += n
 	}

@@ -112,8 +112,7 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 	}
 	var all []*section
 	if len(args) != 2 || !ascii.EqualFold(args[1], "proxy") { // the proxy's own section must not wait for servers
-		j.awaitMasters()
-		replies, why := j.askEach(j.branch.all, newErrand(nil, true, args...))
+		replies, why := j.askMasters(newErrand(nil, true, args...))
 		for i, reply := range replies {
 			if !isError(reply) {
 				all = addInfo(all, string(textOf(reply)))

@@ -3,11 +3,11 @@ package route
 import (
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"kvorum/base/slot"
 
 	"kvorum/route/codis"
-	"kvorum/route/move"
 	"kvorum/route/place"
 	"kvorum/route/view"
 )
@@ -21,8 +21,9 @@ type layout struct {
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	// blocks has for each blockSlots slots what slots has for all of them, or 0 if they differ. It stays in the processor's cache.
 	blocks [slot.Count / blockSlots]uint16
-	stamp  uint32 // checksum of the masters and their keys; the same in all proxies of a deployment
-	held   bool   // no key has a master until the entry of a move says where the keys are
+	stamp  uint32        // checksum of the masters and their keys; the same in all proxies of a deployment
+	held   bool          // no key has a master until the entry of a move says where the keys are
+	hold   time.Duration // how long the end of a move may keep the layout held
 }
 
 // shard is a part of the keys with its servers.
@@ -70,7 +71,7 @@ func (l *layout) placeCount() int { return max(len(l.slots), len(l.shards)) }
 
 // lay returns the layout that follows from the options, the view and the ejections. pool.mu is held.
 func (pool *Pool) lay() *layout {
-	l := &layout{setup: pool.setup, places: pool.setup.places, held: pool.entryAwaited || pool.entry.Step == move.Closing}
+	l := &layout{setup: pool.setup, places: pool.setup.places, held: pool.entryAwaited || pool.holding, hold: pool.entry.Hold()}
 	o, before := l.options, pool.servers
 	pool.servers = map[serverKey]*server{}
 	serverAt := func(name, address string) *server {

@@ -57,6 +57,7 @@ type link struct {
 	lost    bool   // the link has ended by a fault
 	greets  []step // steps of the greeting whose replies are still to come
 	id      []byte // number of a private link among the clients of the server; nil if the server does not tell it
+	runID   string // run_id of an old server of a pool that moves; "" if the server does not tell it
 	waiting []byte // requests that are sent when the link is ready
 	jobs    []*job // jobs that wait until the link is ready or broken
 	ear     *ear   // not nil for a listening link

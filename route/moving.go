@@ -6,14 +6,17 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"kvorum/base/slot"
 
 	"kvorum/client"
+	"kvorum/resp"
 	"kvorum/route/codis"
 	"kvorum/route/move"
+	"kvorum/route/order"
 	"kvorum/route/place"
 )
 
@@ -42,7 +45,7 @@ func (pool *Pool) watchMove() {
 	}
 	o := pool.given.options
 	if o.Move == nil {
-		pool.entry, pool.entryAwaited = move.Entry{}, false
+		pool.entry, pool.entryAwaited, pool.holding = move.Entry{}, false, false
 		pool.checksLinks.Store(false)
 		pool.watcher.Store(nil)
 		return
@@ -58,9 +61,10 @@ func (pool *Pool) watchMove() {
 	pool.refused.begin()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
-		Store:   move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
-		Changed: func(e move.Entry) { pool.followEntry(ctx, e) },
-		Report:  pool.moveReport,
+		Store:    move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
+		Changed:  func(e move.Entry) { pool.followEntry(ctx, e) },
+		Reopened: pool.release,
+		Report:   pool.moveReport,
 		DialOld: func(name string) (*client.Conn, error) {
 			address := pool.masterCalled(name)
 			if address == "" {
@@ -80,6 +84,9 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	}
 	switched := e.InCluster != pool.entry.InCluster
 	pool.entry, pool.entryAwaited = e, false
+	// After a move that is given up, requests wait until the old servers are open: a server that opens in the middle of a pipeline would
+	// execute a later write of a key, and the earlier one could not be sent again.
+	pool.holding = e.Step == move.Closing || pool.holding && !switched && !e.InCluster
 	pool.checksLinks.Store(e.Step != move.Final)
 	if switched {
 		pool.adopt(pool.currentSetup())
@@ -92,10 +99,28 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	}
 	pool.proxy.log.Noticef("Pool %s: the entry of the move says %s", pool.name, e)
 	if e.Step == move.Closing {
+		if !e.InCluster { // the cluster may fail; the old servers refuse by themselves what must not be executed
+			time.AfterFunc(e.Hold()+e.Hold()/8, func() { pool.release(e) })
+		}
 		limit, cancel := context.WithTimeout(ctx, e.Hold()/4)
 		defer cancel()
 		pool.awaitReplies(limit, func(string) bool { return true })
 	}
+}
+
+// release lets the requests go on that wait for the end of a move, unless another attempt than that of an entry holds them now.
+func (pool *Pool) release(e move.Entry) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if pool.holding && (pool.entry.Step != move.Closing || pool.entry.Is(e)) {
+		pool.holding = false
+		pool.change()
+	}
+}
+
+// overtaken reports whether the pool is about to move or has moved, and has another layout than the one with which the job has failed.
+func (j *job) overtaken(tried *layout) bool {
+	return tried.options.Move != nil && j.branch.layout != tried && !j.gone
 }
 
 // masterCalled returns the address of the old server with a name, "" if the layout has none.
@@ -122,8 +147,51 @@ func (pool *Pool) moveReport() move.Report {
 	return r
 }
 
-// checkSide lets a link that has been greeted become ready if its server is on the side that has the keys now.
+// whoRuns is the request whose reply has the run_id of a server.
+var whoRuns = []string{"INFO", "server"}
+
+// runIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
+func runIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }
+
+// waker is a function as the Asker of a question.
+type waker func()
+
+// Wake calls the function.
+func (f waker) Wake() { f() }
+
+// checkSide lets a link that has been greeted become ready if its server cannot have forgotten a refusal. An old server has not if an older
+// link to the same process still works: a restart and a move back both end all connections. So such a link needs no answer of the cluster.
 func (k *link) checkSide(w *move.Watcher) {
+	b := k.peer.branch
+	at := slices.IndexFunc(k.peer.links, func(older *link) bool {
+		return older.state == ready && older.kind.use <= heavy && !older.conn.Closing()
+	})
+	if at < 0 || k.runID == "" {
+		k.checkEntry(w)
+		return
+	}
+	q := &order.Question{}
+	judge := func() {
+		switch {
+		case k.state != greeting:
+		case q.Lost || runIDIn(q.Reply) != k.runID:
+			k.checkEntry(w)
+		case b.layout.held: // the import may have been told that no request is under way
+			b.loop.soon(&timer{fn: func() { k.checkSide(w) }}, pauseMax/5)
+		default:
+			k.greeted()
+		}
+		b.loop.runJobsSoon()
+	}
+	q.Asker = waker(func() { b.loop.net.Post(judge) })
+	older, request := k.peer.links[at], resp.AppendCommandStrings(nil, whoRuns...)
+	older.send(request)
+	older.Ask(q, 1, len(request), b.loop.now())
+	older.count(1, len(request))
+}
+
+// checkEntry lets a link that has been greeted become ready if its server is on the side that has the keys now.
+func (k *link) checkEntry(w *move.Watcher) {
 	b := k.peer.branch
 	inCluster, patience := k.peer.server.inCluster, b.layout.options.patience()
 	go func() {
@@ -134,7 +202,7 @@ func (k *link) checkSide(w *move.Watcher) {
 			case err != nil:
 				k.fail(err.Error())
 			case b.layout.held: // the import may have been told that no request is under way
-				k.checkSide(w)
+				k.checkEntry(w)
 			case e.InCluster != inCluster:
 				k.close()
 			default:

@@ -179,7 +179,7 @@ func (p *peer) patientUntil(since int64) int64 {
 	if a := &p.away; a.since != 0 && since-a.last <= patience {
 		since = min(since, a.since)
 	}
-	return since + patience
+	return p.branch.patientUntil(since)
 }
 
 // givenUp reports whether the server has been away for so long that requests get their error at once.

@@ -60,6 +60,7 @@ type Pool struct {
 
 	entry        move.Entry         // what the watcher has told last
 	entryAwaited bool               // the pool has begun with PoolOptions.Move, and the watcher has told nothing yet
+	holding      bool               // requests wait for the end of a move
 	endWatch     context.CancelFunc // ends the watcher; nil if there has been none
 
 	apart   atomic.Int64 // commands that named keys of several servers and went to one of them

@@ -113,7 +113,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {
 			return forClient(refused, b.layout.options)
 		}
-	case j.loop.now() >= j.since+int64(b.layout.options.patience()):
+	case j.loop.now() >= b.patientUntil(j.since):
 		return refused
 	}
 	if r.merge == nil || len(args) <= 1+r.step || (len(args)-1)%r.step != 0 {

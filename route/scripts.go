@@ -93,11 +93,8 @@ func scriptName(r *rule, args [][]byte) []byte {
 
 func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	j.branch.noteScript(args[2])
-	if j.awaitMasters(); j.gone {
-		return errGone
-	}
 	// A master that is away gets the script when it is asked to run it.
-	replies, why := j.askEach(j.branch.all, newErrand(nil, true, args...))
+	replies, why := j.askMasters(newErrand(nil, true, args...))
 	return replies[max(slices.Index(why, notRefused), 0)]
 }
 

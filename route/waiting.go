@@ -189,8 +189,8 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	j.beginWait(w)
 	late := int64(never)
 	if t.until != never {
-		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
-		late = t.until + int64(serverTick+j.branch.layout.options.patience())
+		const serverTick = 100 * time.Millisecond                                         // a server looks at timeouts so often
+		late = t.until + j.delayed + int64(serverTick+j.branch.layout.options.patience()) // the server counts from when it gets the request
 	}
 	j.branch.paused[j] = struct{}{}
 	ends := j.await(late, func() bool {

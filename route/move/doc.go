@@ -2,7 +2,7 @@
 //
 //	                 ┌──── Store: one Entry and the proxies' Reports, in a key of the cluster ────┐
 //	import ──────────┘                                                                            └── Watcher ── proxy
-//	   └── RefuseWrites, Freeze, RefuseReads ──► old servers ◄── Reopen ──────────────────────────────────┘
+//	   └── Fence ──────────────────────────────► old servers ◄── Reopen ──────────────────────────────────┘
 //
 // The entry says which side has the keys, and how far a move to the other side is:
 //
@@ -10,12 +10,13 @@
 //		                    └─► GivenUp   the import after an error, or a proxy that has waited for too long
 //
 //	 1. The entry changes only by compare and set, so a move is either made or given up.
-//	 2. Nobody acts on an entry before the replicas of its master have it.
+//	 2. Nobody acts on an entry before the replicas of its master have it, unless it is withdrawn: the only process that could have asked
+//	    for Moved says that it never will.
 //	 3. Before Moved, the side that has the keys serves no connection of a proxy any more: the old servers refuse every
 //	    command on keys, and the nodes of the cluster have ended these connections.
-//	 4. A proxy uses a new connection only after a look at the entry that began later than the connection. So a server that has
-//	    forgotten its refusal in a restart gets no request.
-//	 5. Reopen cannot undo the refusal of a later move, however long its process hangs.
+//	 4. A proxy uses a new connection only after a look at the entry that began later than the connection, or after a reply of the
+//	    same process of an old server on an older connection. So a server that has forgotten its refusal in a restart gets no request.
+//	 5. Reopen and Fence.Lift cannot undo the refusal of a later move, however long their process hangs.
 //
 // The package must not copy keys or know the clients of the proxy.
 package move

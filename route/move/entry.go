@@ -36,6 +36,8 @@ type Entry struct {
 	Step      Step   `json:"step"`
 	Attempt   string `json:"attempt"` // name that differs for each attempt of each import
 	HoldMs    int64  `json:"hold_ms"` // a proxy gives the move up when it has seen Closing for so long
+	// Withdrawn says that the import has ended the attempt without asking for Moved. So no failover can lead to Moved any more.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 
 	Databases []int               `json:"databases,omitempty"` // databases of the old servers that move; nil for all
 	Servers   map[string]Settings `json:"servers,omitempty"`   // what Reopen restores, by the names of the old servers
@@ -48,7 +50,7 @@ func (e Entry) Is(other Entry) bool { return e.text == other.text }
 
 // With returns the entry at another step.
 func (e Entry) With(step Step) Entry {
-	e.Step = step
+	e.Step, e.Withdrawn = step, false
 	return e
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 
 	"kvorum/client"
 	"kvorum/resp"
@@ -63,27 +64,79 @@ func setting(d Do, name string) (string, error) {
 	return string(v.Elems[1].Str), nil
 }
 
-// RefuseWrites makes a server refuse writes. The entry must be at the step Closing. First the connections end on which somebody may be
-// about to reopen the server because of an earlier entry: see Reopen.
-func RefuseWrites(d Do) error {
-	err := Disconnect(d, func(c map[string]string) bool {
-		return strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof"
-	})
-	if err == nil {
-		_, err = d.must("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
-	}
-	if err == nil {
-		_, err = d.must("CONFIG", "SET", minReplicas, tooMany)
-	}
-	return err
+// Fence makes an old server refuse clients for one attempt of an import, and can take this back without a look at the entry. Any goroutine
+// may use it.
+type Fence struct {
+	mu     sync.Mutex
+	conn   *client.Conn
+	name   string
+	was    Settings
+	lifted bool
 }
 
-// Freeze makes sure that the data of a server do not change any more, and returns an offset of its replication stream behind which no write
+// fencePrefix begins the name of the connection of a Fence.
+const fencePrefix = "kvorum-fence-"
+
+// ErrLifted says that a server was not made to refuse, because Lift has come first.
+var ErrLifted = errors.New("the attempt is over")
+
+// NewFence returns the Fence of an attempt whose entry is not Closing yet. The Fence uses the connection until the caller closes it.
+func NewFence(c *client.Conn, attempt string, was Settings) (*Fence, error) {
+	f := &Fence{conn: c, name: fencePrefix + attempt, was: was}
+	_, err := do(c, "CLIENT", "SETNAME", f.name)
+	return f, err
+}
+
+// raise does a step of the refusal, unless the Fence is lifted.
+func (f *Fence) raise(step func(d Do) error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.lifted {
+		return ErrLifted
+	}
+	return step(f.conn.Do)
+}
+
+// Lift makes the server serve clients again. The import must never ask for Moved in this attempt, neither before nor afterwards.
+func (f *Fence) Lift() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.lifted {
+		f.lifted = true
+		_, _ = Reopen(f.conn, f.was, false, func() bool { return true }) // after an error the proxies and the import reopen the server by the entry
+	}
+}
+
+// RefuseWrites makes the server refuse writes. The entry must be at the step Closing. First the connections end on which somebody may be
+// about to reopen the server because of an earlier entry: those of other fences, and those that Reopen describes.
+func (f *Fence) RefuseWrites() error {
+	return f.raise(func(d Do) error {
+		err := Disconnect(d, func(c map[string]string) bool {
+			return c["name"] != f.name &&
+				(strings.HasPrefix(c["name"], fencePrefix) || strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof")
+		})
+		if err == nil {
+			_, err = d.must("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
+		}
+		if err == nil {
+			_, err = d.must("CONFIG", "SET", minReplicas, tooMany)
+		}
+		return err
+	})
+}
+
+// Freeze makes sure that the data of the server do not change any more, and returns an offset of its replication stream behind which no write
 // begins. The server may disconnect its replicas.
+func (f *Fence) Freeze() (offset int64, err error) {
+	err = f.raise(func(d Do) (err error) { offset, err = freeze(d); return err })
+	return offset, err
+}
+
+// freeze does the work of Fence.Freeze.
 //
 // Redis before 6.2 puts the MULTI of this function into the stream, and never sends it. No write is so short, so its bytes do not count. A
 // transaction before it has the stream select the connection's database.
-func Freeze(d Do) (offset int64, err error) {
+func freeze(d Do) (offset int64, err error) {
 	const multiBytes = int64(len("*1\r\n$5\r\nMULTI\r\n"))
 	var v resp.Value
 	for _, words := range [][]string{
@@ -102,10 +155,12 @@ func Freeze(d Do) (offset int64, err error) {
 	return offset - multiBytes, err
 }
 
-// RefuseReads makes a server refuse reads, after Freeze.
-func RefuseReads(d Do) error {
-	_, err := d.must("CONFIG", "SET", serveStale, "no")
-	return err
+// RefuseReads makes the server refuse reads, after Freeze.
+func (f *Fence) RefuseReads() error {
+	return f.raise(func(d Do) error {
+		_, err := d.must("CONFIG", "SET", serveStale, "no")
+		return err
+	})
 }
 
 // Reopen makes a server serve clients again if it refuses them, and reports whether it did. allowed has to look at the entry. It is called

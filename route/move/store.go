@@ -30,8 +30,9 @@ return redis.call('HGET', KEYS[1], 'entry')`
 	// reportScript writes the report ARGV[2] into the field ARGV[1].
 	reportScript = `return redis.call('HSET', KEYS[1], ARGV[1], redis.call('TIME')[1] .. ' ' .. ARGV[2])`
 
-	reportField  = "proxy:"
-	replicasMost = 500 * time.Millisecond // longest wait until the replicas have the entry
+	reportField    = "proxy:"
+	replicasMost   = 500 * time.Millisecond // longest wait until the replicas have the entry
+	withdrawnEvery = 20 * time.Millisecond  // how often that wait looks whether the import has withdrawn the attempt
 )
 
 // Store reads and changes the entry of a pool. One goroutine at a time may use it.
@@ -48,6 +49,11 @@ type Store struct {
 // NewStore returns the store of a pool in the cluster of some nodes. dial returns a connection that is logged in and has a time limit.
 func NewStore(pool string, nodes []string, dial func(address string) (*client.Conn, error)) *Store {
 	return &Store{key: Key(pool), dial: dial, seeds: nodes}
+}
+
+// Another returns a store of the same pool for another goroutine. That store first asks the node that has answered last.
+func (s *Store) Another() *Store {
+	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds)}
 }
 
 // Close ends the connection. The store makes a new one if it is used again.
@@ -72,24 +78,67 @@ func (s *Store) Change(from, to Entry) (now Entry, changed bool, err error) {
 	return now, err == nil && now.text == string(text), err
 }
 
-// entryBy sends a request whose reply is the entry, and returns the entry when the replicas have it.
+// Withdraw brings an attempt that is Closing or GivenUp to the step Copying or GivenUp, without waiting for replicas, and returns the entry that
+// the cluster has then. Only the import of the attempt may call it, and only if that import has never asked for Moved in this attempt.
+func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
+	err := s.use(func(c *client.Conn) error {
+		for v, err := do(c, "HGET", s.key, "entry"); ; {
+			e, _ := parseEntry(string(v.Str)) // Look tells of an entry that cannot be read
+			if err != nil || e.Attempt != attempt || e.Withdrawn && e.Step == to || e.Step != Closing && e.Step != GivenUp {
+				return err
+			}
+			e.Step, e.Withdrawn = to, true
+			text, _ := json.Marshal(e) // an Entry has a JSON
+			v, err = do(c, "EVAL", changeScript, "1", s.key, e.text, string(text))
+		}
+	})
+	if err != nil {
+		return Entry{}, err
+	}
+	return s.Look()
+}
+
+// Probe returns an error unless a new entry would reach the replicas within some time.
+func (s *Store) Probe(most time.Duration) error {
+	return s.use(func(c *client.Conn) error {
+		if _, err := do(c, "HINCRBY", s.key, "writes", "1"); err != nil {
+			return err
+		}
+		return AwaitReplicas(c.Do, most)
+	})
+}
+
+// entryBy sends a request whose reply is the entry, and returns the entry when the replicas have it, or when it is withdrawn.
 func (s *Store) entryBy(request ...string) (Entry, error) {
 	var text string
 	err := s.use(func(c *client.Conn) error {
 		v, err := do(c, request...)
-		if text = string(v.Str); err != nil || text == s.safe || text == "" {
+		if text = string(v.Str); err != nil || text == s.safe || text == "" || isWithdrawn(text) {
 			return err
 		}
 		if _, err := do(c, "HINCRBY", s.key, "writes", "1"); err != nil {
 			return err
 		}
-		return AwaitReplicas(c.Do, replicasMost)
+		for end := time.Now().Add(replicasMost); ; {
+			if err = AwaitReplicas(c.Do, withdrawnEvery); !errors.As(err, new(refusal)) || time.Now().After(end) {
+				return err
+			}
+			if v, err = do(c, "HGET", s.key, "entry"); err != nil || isWithdrawn(string(v.Str)) {
+				text = string(v.Str)
+				return err
+			}
+		}
 	})
 	if err != nil {
 		return Entry{}, err
 	}
 	s.safe = text
 	return parseEntry(text)
+}
+
+func isWithdrawn(text string) bool {
+	e, _ := parseEntry(text) // an entry that cannot be read is not withdrawn
+	return e.Withdrawn
 }
 
 // Tell writes the report of a proxy.

@@ -33,7 +33,9 @@ type Proxy struct {
 	// Changed gets the first entry and each different one. At the step Closing it returns when the requests under way have their
 	// replies, or have had enough time.
 	Changed func(Entry)
-	Report  func() Report
+	// Reopened gets an entry that leaves the keys on the old servers, when those that can be reached serve clients.
+	Reopened func(Entry)
+	Report   func() Report
 	// DialOld returns a connection to the old server with a name. The connection is logged in and has a time limit.
 	DialOld func(name string) (*client.Conn, error)
 }
@@ -188,8 +190,8 @@ func (w *Watcher) look() error {
 		w.entry, w.known, w.seenAt = e, true, time.Now()
 		w.Changed(e)
 	}
-	if (isNew || refused) && !e.InCluster && e.Step != Closing && len(e.Servers) > 0 && !w.reopening.Swap(true) {
-		go w.reopen(e.Servers)
+	if (isNew || refused && len(e.Servers) > 0) && !e.InCluster && e.Step != Closing && !w.reopening.Swap(true) {
+		go w.reopen(e)
 	}
 	if e.Step == Final || !isNew && time.Since(w.toldAt) < idleEvery {
 		return nil
@@ -203,11 +205,11 @@ func (w *Watcher) look() error {
 }
 
 // reopen makes the old servers serve clients again if a move that was given up has left them refusing.
-func (w *Watcher) reopen(servers map[string]Settings) {
+func (w *Watcher) reopen(seen Entry) {
 	const patience = 2 * time.Second
 	defer w.reopening.Store(false)
 	var all sync.WaitGroup
-	for name, settings := range servers {
+	for name, settings := range seen.Servers {
 		all.Go(func() {
 			c, err := w.DialOld(name)
 			if err != nil {
@@ -226,5 +228,6 @@ func (w *Watcher) reopen(servers map[string]Settings) {
 		})
 	}
 	all.Wait()
+	w.Reopened(seen)
 	time.Sleep(copyingEvery) // a server that fails hurries the Watcher all the time
 }

@@ -49,7 +49,7 @@ type Node struct {
 type Cluster struct {
 	T        testing.TB
 	Masters  []*Node
-	Replicas []*Node // replica i began with master i
+	Replicas []*Node // the masters got the replicas in turn: replica 0 began with master 0
 }
 
 // place is where a node runs: the words that run a program there, and the IP address.
@@ -88,8 +88,8 @@ func startNode(t testing.TB, at place, ours bool, port int, args ...string) *Nod
 	return n
 }
 
-// Start starts a cluster: a letter stands for each node, k for kvorum and r for the other server. There
-// are as many replicas as masters, or none. All nodes get the arguments args.
+// Start starts a cluster: a letter stands for each node, k for kvorum and r for the other server. The
+// masters get the replicas in turn. All nodes get the arguments args.
 func Start(t testing.TB, masters, replicas string, args ...string) *Cluster {
 	t.Helper()
 	return start(t, masters, replicas, func(ours bool, _ int, _ bool) *Node { return StartNode(t, ours, args...) })
@@ -113,7 +113,7 @@ func start(t testing.TB, masters, replicas string, newNode func(ours bool, i int
 		c.Masters = append(c.Masters, newNode(kind == 'k', i, false))
 	}
 	for i, kind := range replicas {
-		c.Replicas = append(c.Replicas, newNode(kind == 'k', i, true))
+		c.Replicas = append(c.Replicas, newNode(kind == 'k', i%len(masters), true))
 	}
 	first := c.Masters[0]
 	for i, n := range c.Masters {
@@ -135,7 +135,7 @@ func start(t testing.TB, masters, replicas string, newNode func(ours bool, i int
 		return !slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return len(n.Lines()) != len(c.Nodes()) })
 	})
 	for i, r := range c.Replicas {
-		r.Must("CLUSTER", "REPLICATE", c.Masters[i].ID)
+		r.Must("CLUSTER", "REPLICATE", c.Masters[i%len(masters)].ID)
 	}
 	c.AwaitHealthy()
 	c.Until("that all nodes know all replicas", func() bool {

@@ -154,11 +154,14 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 	c.has(c.servers[slotOf("scores")%3], "sum")
 	for _, step := range [][2]string{
 		{"MGET a none b c d e", "[1 nil 2 3 6 7]"}, {"EXISTS a b none d e", "4"}, {"DEL a b none", "2"}, {"PING", "PONG"}, {"PING " + c.servers[1], "PONG"},
-		{"PING nowhere", "-ERR backend server 'nowhere' not found"}, {"SLOTSMAPPING 4", "[4 " + c.servers[1] + "  []]"},
+		{"PING nowhere", "-ERR backend server 'nowhere' not found"}, {"SLOTSMAPPING 4", "[4 " + c.servers[1] + "  nil]"},
 		{"SLOTSMAPPING 1024", "-ERR parse slotnum '1024' failed, out of range"},
 		{"KEYS *", "-ERR handle request, command 'KEYS' is not allowed"}, {"multi", "-ERR handle request, command 'MULTI' is not allowed"},
 		{"CLIENT LIST", "-ERR handle request, command 'CLIENT' is not allowed"}, {"BLPOP a 0", "-ERR handle request, command 'BLPOP' is not allowed"},
 		{"SLOTSMGRT-EXEC-WRAPPER c GET c", "-ERR handle request, command 'SLOTSMGRT-EXEC-WRAPPER' is not allowed"},
+		{"CLIENT", "-ERR handle request, command 'CLIENT' is not allowed"}, {"AUTH", "-ERR wrong number of arguments for 'AUTH' command"},
+		{"SELECT", "-ERR wrong number of arguments for 'SELECT' command"}, {"SELECT 01", "OK"},
+		{"SLOTSINFO", "-ERR wrong number of arguments for 'SLOTSINFO' command"}, {"SLOTSSCAN 1", "-ERR wrong number of arguments for 'SLOTSSCAN' command"},
 		{"SELECT x", "-ERR invalid DB index"}, {"SELECT 4", "-ERR invalid DB index, only accept DB [0,4)"}, {"SELECT 3", "OK"}, {"GET c", "nil"},
 	} {
 		a.Want(step[0], step[1])
@@ -268,7 +271,7 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 				}
 			}
 			for k := range len(cs.confirmed) {
-				a.AwaitIs(fmt.Sprint("SLOTSMAPPING ", slotOf(counter(k))), fmt.Sprintf("[%d %s  []]", slotOf(counter(k)), c.servers[1]))
+				a.AwaitIs(fmt.Sprint("SLOTSMAPPING ", slotOf(counter(k))), fmt.Sprintf("[%d %s  nil]", slotOf(counter(k)), c.servers[1]))
 				c.has(c.servers[1], counter(k))
 			}
 			cs.awaitProgress()
@@ -316,7 +319,7 @@ func TestProxyOfCodisFollowsSentinels(t *testing.T) {
 	sentinel.Ask("SENTINEL", "MONITOR", product+"-1", host, port, "1")
 	sentinel.Ask("SENTINEL", "SET", product+"-1", "auth-pass", productAuth)
 	c.must(c.put(p, "sentinels", object{"servers": []string{fmt.Sprintf("%s:%d", sentinel.Host, sentinel.Port)}}))
-	c.connect(p.sock).AwaitIs("SLOTSMAPPING 0", "[0 "+c.servers[1]+"  []]")
+	c.connect(p.sock).AwaitIs("SLOTSMAPPING 0", "[0 "+c.servers[1]+"  nil]")
 	var stats struct{ Sentinels object }
 	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); stats.Sentinels["switched"] != true {
 		t.Errorf("the statistics have %v", stats.Sentinels)
@@ -437,7 +440,10 @@ func TestWrongFilesOfCodis(t *testing.T) {
 		"backend_recv_timeout = 'soon'": "is no time",
 		"proto_type = 'udp'":            "proto_type must",
 		"jodis_addr = '127.0.0.1:1'":    "zookeeper or etcd",
-		"moves_to = 'nowhere'":          "moves_to: ",
+		"moves_to_tls = true":           "moves_to_tls needs moves_to",
+		"server_tls_ca_cert_file = 'a'": "need moves_to_tls",
+		"moves_to = 'a:1'\nmoves_to_tls = true\nserver_tls_ca_cert_file = 'none.pem'": "authorities cannot be read",
+		"moves_to = 'nowhere'": "moves_to: ",
 		"\ufeffproduct_name = \"a\"\r\nsession_recv_timeout = \"1d\"\r\njodis_timeout = 5\r\n": "syntax is ok",
 	} {
 		p := w.start("proxy", "-t", w.write("proxy.toml", text))

@@ -59,7 +59,7 @@ func newPlace(t *testing.T) *world {
 // oldArgs are the arguments of all old servers.
 var oldArgs = []string{"--save", "", "--repl-diskless-sync-delay", "0"}
 
-// addPool starts proxies for the old servers, with further directives.
+// addPool starts proxies for the old servers, with further directives, in which {n} stands for the number of the proxy.
 func (w *world) addPool(proxies int, lines ...string) {
 	var direct, relayed []string
 	for i, s := range w.old {
@@ -68,7 +68,7 @@ func (w *world) addPool(proxies int, lines ...string) {
 	lines = append(lines, "moves_to: "+w.nodes())
 	for i := range proxies {
 		sock := filepath.Join(w.dir, fmt.Sprint("proxy", i))
-		w.startProxy(sock, w.write(fmt.Sprint(i, ".yml"), poolText(sock, direct, lines)))
+		w.startProxy(sock, w.write(fmt.Sprint(i, ".yml"), strings.ReplaceAll(poolText(sock, direct, lines), "{n}", fmt.Sprint(i))))
 	}
 	w.from = []string{"--from-pool", w.write("import.yml", poolText("127.0.0.1:1", relayed, lines))}
 }
@@ -102,6 +102,12 @@ func (w *world) write(name, text string) (path string) {
 		w.t.Fatal(err)
 	}
 	return path
+}
+
+func (w *world) read(path string) string {
+	text, err := os.ReadFile(path)
+	w.must(err)
+	return string(text)
 }
 
 // program is a process, which ends with the test.
@@ -229,7 +235,8 @@ func (w *world) connect(sock string) client {
 // trap holds the import up when it has sent a certain request to an old server: no reply reaches it until the trap is released.
 type trap struct {
 	mu       sync.Mutex
-	request  []byte // nil if the trap is not set
+	request  []byte      // nil if the trap is not set
+	when     func() bool // not nil: only a request counts for which this holds
 	sprung   chan struct{}
 	released chan struct{} // not nil while replies are held
 }
@@ -269,7 +276,7 @@ func (tr *trap) release() {
 func (tr *trap) Write(b []byte) (int, error) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if tr.request != nil && bytes.Contains(b, tr.request) {
+	if tr.request != nil && bytes.Contains(b, tr.request) && (tr.when == nil || tr.when()) {
 		tr.request, tr.released = nil, make(chan struct{})
 		close(tr.sprung)
 	}

@@ -57,6 +57,11 @@ func (p *Pool) Look() (move.Entry, error) {
 	return p.entry, err
 }
 
+// awaitStore waits until a new entry would reach the replicas at once. A proxy makes no connection while it sees an entry that has not.
+func (p *Pool) awaitStore() error {
+	return patiently(func() error { return p.Store.Probe(time.Second) })
+}
+
 // errOvertaken says that somebody else has changed the entry.
 var errOvertaken = errors.New("[ERR] Another import of this pool has begun, or the entry of the move was deleted.")
 
@@ -227,8 +232,9 @@ func (p *Pool) run(j *Job, first move.Entry, prepare func() error) (err error) {
 			err = m.giveUp(err)
 		}
 	}()
-	first.Step, first.Attempt, first.HoldMs = move.Copying, m.name, p.Hold.Milliseconds()
-	for _, step := range []func() error{func() error { return p.change(first) }, prepare, j.connect, m.excludeOthers, j.copy, j.compare, m.switchOver} {
+	first = first.With(move.Copying)
+	first.Attempt, first.HoldMs = m.name, p.Hold.Milliseconds()
+	for _, step := range []func() error{p.awaitStore, func() error { return p.change(first) }, prepare, j.connect, m.excludeOthers, j.copy, j.compare, m.switchOver} {
 		if err := step(); err != nil {
 			return err
 		}

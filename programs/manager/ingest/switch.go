@@ -3,11 +3,13 @@ package ingest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"kvorum/programs/manager/wire"
 	"kvorum/route/move"
 )
 
@@ -22,7 +24,8 @@ import (
 //	secure   replicas have everything; reads are refused      replicas have everything
 //	entry    Moved                                            Moved
 //
-// An attempt that the proxies give up before the freeze is repeated.
+// An attempt that takes longer than Pool.Hold is withdrawn, and the old servers are opened at once, also while the cluster does not answer. If
+// this happens before the freeze, the attempt is repeated.
 
 const (
 	attemptsMost = 10
@@ -39,9 +42,11 @@ type mover struct {
 	back bool      // the keys move from the cluster to the old servers
 	name string    // random prefix of Entry.Attempt in all attempts of this import
 	all  []*reader // for the way back: connections to all nodes
+
+	fences map[string]*move.Fence // those of the newest attempt, by the names of the old servers; none for the way back
 }
 
-// errTooSlow ends an attempt that a proxy has given up.
+// errTooSlow ends an attempt whose time is over.
 var errTooSlow = errors.New("[ERR] The end of the move has taken longer than --hold allows.")
 
 func (m *mover) ownsEntry() bool { return strings.HasPrefix(m.entry.Attempt, m.name) }
@@ -81,7 +86,7 @@ func (m *mover) switchOver() error {
 			return err
 		}
 		m.job.Out.Warn("*** The end of the move has taken longer than %s, so clients go on, and it is tried again.\n", m.Hold)
-		if err := errors.Join(m.reopen(), m.change(m.entry.With(move.Copying))); err != nil {
+		if err := m.reopen(); err != nil {
 			return err
 		}
 		time.Sleep(m.Hold) // the requests that have waited come first
@@ -92,6 +97,9 @@ func (m *mover) switchOver() error {
 // look at the entry often.
 func (m *mover) prepareEnd() error {
 	if err := m.Unchanged(); err != nil {
+		return err
+	}
+	if err := m.awaitStore(); err != nil {
 		return err
 	}
 	m.awaitProxies(ReportMost, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
@@ -132,36 +140,92 @@ func (m *mover) secure(p *part, most time.Duration) error {
 
 // end makes one attempt. again says that another one may follow.
 func (m *mover) end(attempt string) (again bool, err error) {
-	j, closing := m.job, m.entry.With(move.Closing)
+	m.fences = map[string]*move.Fence{}
+	if !m.back {
+		for _, s := range m.Servers {
+			c, err := wire.Dial(s.Host, s.Port, s.Login)
+			if err != nil {
+				return false, err
+			}
+			defer c.Close()
+			if m.fences[s.Name], err = move.NewFence(c.Conn, attempt, m.entry.Servers[s.Name]); err != nil {
+				return false, about(c.Address, "cannot be made to refuse clients", err)
+			}
+		}
+	}
+	closing := m.entry.With(move.Closing)
 	closing.Attempt = attempt
 	if err := m.change(closing); err != nil {
 		return false, err
 	}
+	fences := slices.Collect(maps.Values(m.fences))
+	lift := func() { _ = eachOf(fences, func(f *move.Fence) error { f.Lift(); return nil }) } // Lift has no error
+	store := m.Store.Another()
+	alarm := time.AfterFunc(m.Hold, func() { // complete may hang with a node of the cluster
+		defer store.Close()
+		lift()
+		_, _ = store.Withdraw(attempt, move.GivenUp) // withdraw tries again
+	})
+	frozen, err := m.complete(attempt, time.Now().Add(m.Hold))
+	if inTime := alarm.Stop(); err != nil || !inTime {
+		if lift(); err == nil || errors.Is(err, move.ErrLifted) {
+			err = errTooSlow
+		}
+		if again = errors.Is(err, errTooSlow) && !frozen; again {
+			return m.withdraw(attempt, move.Copying), err
+		}
+		m.withdraw(attempt, move.GivenUp)
+		return false, err
+	}
+	moved := m.entry.With(move.Moved)
+	moved.InCluster = !m.back
+	if err = m.change(moved); errors.Is(err, errOvertaken) && m.ownsEntry() {
+		return m.back && m.change(m.entry.With(move.Copying)) == nil, errTooSlow
+	}
+	return false, err
+}
+
+// complete does all of an attempt that lies between the entries Closing and Moved. frozen says that old servers may have ended their streams.
+func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err error) {
 	m.awaitProxies(m.Hold/4, func(r move.Report) bool { return r.Seen == attempt })
+	if time.Now().After(limit) { // the proxies may be sending requests again
+		return false, errTooSlow
+	}
 	if err := m.stopWriters(); err != nil {
 		return false, err
 	}
-	if err := j.each((*part).copyNewest); err != nil {
+	if err := m.job.each((*part).copyNewest); err != nil {
 		return false, err
 	}
 	if _, err := m.Look(); err != nil || !m.ownsEntry() {
 		return false, errors.Join(err, errOvertaken)
 	}
 	if m.entry.Step != move.Closing {
-		return true, errTooSlow
+		return false, errTooSlow
 	}
-	if err := j.each(m.finishPart); err != nil {
-		return false, err
+	if err := m.job.each(m.finishPart); err != nil {
+		return !m.back, err
 	}
 	if err := m.Unchanged(); err != nil {
-		return false, err
+		return !m.back, err
 	}
-	moved := m.entry.With(move.Moved)
-	moved.InCluster = !m.back
-	if err = m.change(moved); errors.Is(err, errOvertaken) && m.ownsEntry() {
-		return m.back, errTooSlow
+	if err := m.Store.Probe(time.Until(limit)); err != nil { // requests would wait for as long as Moved is not safe
+		return !m.back, fmt.Errorf("%w\nThe decision would not be safe: %w", errTooSlow, err)
 	}
-	return false, err
+	return !m.back, nil
+}
+
+// withdraw brings an attempt that has not asked for Moved to another step, and reports whether the entry is at this step and belongs to the
+// import then. If not, giveUp tells why.
+func (m *mover) withdraw(attempt string, to move.Step) bool {
+	err := patiently(func() error {
+		e, err := m.Store.Withdraw(attempt, to)
+		if err == nil {
+			m.entry = e
+		}
+		return err
+	})
+	return err == nil && m.ownsEntry() && m.entry.Step == to
 }
 
 // stopWriters keeps the proxies from writing to the side that has the keys.
@@ -173,7 +237,7 @@ func (m *mover) stopWriters() error {
 		})
 	}
 	return m.job.each(func(p *part) error {
-		return about(p.src.asks.Address, "does not refuse writes", move.RefuseWrites(p.src.asks.Do))
+		return about(p.src.asks.Address, "does not refuse writes", m.fences[p.src.server.Name].RefuseWrites())
 	})
 }
 
@@ -196,12 +260,12 @@ func (p *part) copyWritten() error {
 
 // finishPart makes sure that the other side and its replicas have all keys of a source, and that the source serves no proxy any more.
 func (m *mover) finishPart(p *part) error {
-	asks := p.src.asks
+	asks, fence := p.src.asks, m.fences[p.src.server.Name]
 	if m.back {
 		if err := errors.Join(p.src.unmoved(), p.src.reach()); err != nil {
 			return err
 		}
-	} else if err := p.src.freeze(); err != nil {
+	} else if err := p.src.freeze(fence); err != nil {
 		return err
 	}
 	if err := p.copyWritten(); err != nil {
@@ -220,18 +284,18 @@ func (m *mover) finishPart(p *part) error {
 	if err := m.secure(p, m.Hold); err != nil || m.back {
 		return err
 	}
-	return about(asks.Address, "does not refuse reads", move.RefuseReads(asks.Do))
+	return about(asks.Address, "does not refuse reads", fence.RefuseReads())
 }
 
 // freeze makes sure that an old server changes no more, and reads its stream to the end.
-func (src *source) freeze() error {
+func (src *source) freeze(fence *move.Fence) error {
 	if err := src.reach(); err != nil {
 		return err
 	}
 	src.mu.Lock()
 	src.frozen = true
 	src.mu.Unlock()
-	offset, err := move.Freeze(src.asks.Do)
+	offset, err := fence.Freeze()
 	if err != nil {
 		return about(src.asks.Address, "may still change", err)
 	}

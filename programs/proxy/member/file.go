@@ -2,6 +2,7 @@ package member
 
 import (
 	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"kvorum/certs"
 	"kvorum/config"
 	"kvorum/netloop"
 	"kvorum/programs/proxy/coordinator"
@@ -61,8 +63,13 @@ type File struct {
 	MovesTo     string `toml:"moves_to" json:"moves_to,omitempty"`
 	MovesToUser string `toml:"moves_to_user" json:"-"`
 	MovesToAuth string `toml:"moves_to_auth" json:"-"`
+	MovesToTLS  bool   `toml:"moves_to_tls" json:"-"`
+	CAFile      string `toml:"server_tls_ca_cert_file" json:"-"`
+	CertFile    string `toml:"server_tls_cert_file" json:"-"`
+	KeyFile     string `toml:"server_tls_key_file" json:"-"`
 
-	unused []string // keys of the file that have no effect
+	nodesTLS *tls.Config // nil without MovesToTLS
+	unused   []string    // keys of the file that have no effect
 }
 
 // span is a time as Codis writes it: 30s, 1.5h, 2d, 1m30s, or a number of seconds.
@@ -125,7 +132,10 @@ func (o *Overrides) Read(text []byte) (*File, error) {
 			f.unused = append(f.unused, "backend_primary_only")
 		}
 	}
-	return f, f.check()
+	if err = f.check(); err == nil && f.MovesToTLS {
+		f.nodesTLS, err = (&certs.Tool{CAFile: f.CAFile, CertFile: f.CertFile, KeyFile: f.KeyFile}).Config()
+	}
+	return f, err
 }
 
 func (f *File) check() error {
@@ -157,6 +167,9 @@ func (f *File) check() error {
 		{f.JodisAddress != "" && f.JodisAuth != "" && !coordinator.IsAuth(f.JodisAuth), "jodis_auth must be USER:PASSWORD"},
 		{f.MovesToAuth != "" && f.MovesTo == "", "moves_to_auth needs moves_to"},
 		{f.MovesToUser != "" && f.MovesToAuth == "", "moves_to_user needs moves_to_auth"},
+		{f.MovesToTLS && f.MovesTo == "", "moves_to_tls needs moves_to"},
+		{f.CAFile+f.CertFile+f.KeyFile != "" && !f.MovesToTLS, "the keys server_tls_... need moves_to_tls = true"},
+		{(f.CertFile == "") != (f.KeyFile == ""), "server_tls_cert_file and server_tls_key_file need each other"},
 	} {
 		if rule.wrong {
 			return errors.New(rule.problem)
@@ -202,7 +215,7 @@ func (f *File) Pool() route.PoolOptions {
 	}
 	if f.MovesTo != "" {
 		nodes, _ := pools.Nodes(f.MovesTo) // File.check has found the addresses valid
-		o.Move = &route.MoveOptions{Nodes: nodes, Access: route.Access{User: f.MovesToUser, Password: f.MovesToAuth}}
+		o.Move = &route.MoveOptions{Nodes: nodes, Access: route.Access{User: f.MovesToUser, Password: f.MovesToAuth, TLS: f.nodesTLS}}
 	}
 	return o
 }
@@ -212,6 +225,7 @@ func (f *File) CanBecome(next *File) error {
 	a, b := *f, *next
 	for _, file := range []*File{&a, &b} {
 		file.MovesTo, file.MovesToUser, file.MovesToAuth, file.PrimaryOnly, file.unused = "", "", "", false, nil
+		file.MovesToTLS, file.CAFile, file.CertFile, file.KeyFile, file.nodesTLS = false, "", "", "", nil
 		file.SessionAuth, file.ClientsMax, file.IdleMax, file.ReplyTimeout = "", 0, 0, 0
 	}
 	if !reflect.DeepEqual(a, b) {
