@@ -203,7 +203,8 @@ func (w *world) loseNode(cs *clients, lost *cluster.Node, how loss, unnoticed bo
 	w.cluster.AwaitHealthy()
 }
 
-// newDurableWorld returns a world with old servers that lose nothing when they are killed, and two proxies with users of their own.
+// newDurableWorld returns a world with old servers that lose nothing when they are killed, and two proxies with users of their own. The
+// second proxy shares its connections.
 func newDurableWorld(t *testing.T, replicas string, nodeArgs ...string) *world {
 	for i := range 2 {
 		nodeArgs = slices.Concat(nodeArgs, strings.Fields(fmt.Sprintf("--user proxy%d on >word ~* &* +@all", i)))
@@ -211,7 +212,7 @@ func newDurableWorld(t *testing.T, replicas string, nodeArgs ...string) *world {
 	w := newWorld(t, replicas, nodeArgs...)
 	durable := slices.Concat(oldArgs, []string{"--appendonly", "yes"})
 	w.old = []*peer.Server{peer.StartOracle(t, durable...), peer.StartOracle(t, durable...)}
-	w.addPool(2, "moves_to_user: proxy{n}", "moves_to_auth: word")
+	w.addPool(2, "moves_to_user: proxy{n}", "moves_to_auth: word", "shared_connections: {n}")
 	return w
 }
 

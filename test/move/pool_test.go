@@ -260,10 +260,14 @@ func TestWaitDoesNotCountTheImport(t *testing.T) {
 	w := newWorld(t, "")
 	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
 	w.addPool(1)
-	old := w.connect(w.old[0].Sock())
-	old.Want("SET "+counter(0)+" 1", "OK")
+	old, writer, earlier := w.connect(w.old[0].Sock()), w.connect(w.old[0].Sock()), w.connect(w.old[0].Sock())
+	earlier.Say("PSYNC ? -1") // a server counts its offset from its first replica on
+	old.Await("INFO replication", "connected_slaves:1")
+	earlier.Close()
+	old.Await("INFO replication", "connected_slaves:0")
+	writer.Want("SET "+counter(0)+" 1", "OK")
 	w.trap.set("DUMP", counter(0))
 	w.trap.await(t, w.startImport())
 	old.Await("INFO replication", "state=online")
-	old.Want("WAIT 1 1500", "0") // the import acknowledges once a second
+	writer.Want("WAIT 1 1500", "0") // the import acknowledges once a second
 }

@@ -70,7 +70,7 @@ func (w *world) addPool(proxies int, lines ...string) {
 		sock := filepath.Join(w.dir, fmt.Sprint("proxy", i))
 		w.startProxy(sock, w.write(fmt.Sprint(i, ".yml"), strings.ReplaceAll(poolText(sock, direct, lines), "{n}", fmt.Sprint(i))))
 	}
-	w.from = []string{"--from-pool", w.write("import.yml", poolText("127.0.0.1:1", relayed, lines))}
+	w.from = []string{"--from-pool", w.write("import.yml", strings.ReplaceAll(poolText("127.0.0.1:1", relayed, lines), "{n}", "0"))}
 }
 
 // nodes returns the addresses of the masters of the cluster, with blanks between them.
