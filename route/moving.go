@@ -164,7 +164,7 @@ func (f waker) Wake() { f() }
 func (k *link) checkSide(w *move.Watcher) {
 	b := k.peer.branch
 	at := slices.IndexFunc(k.peer.links, func(older *link) bool {
-		return older.state == ready && older.kind.use <= heavy && !older.conn.Closing()
+		return older.state == ready && older.kind.use <= heavy && !older.closing()
 	})
 	if at < 0 || k.runID == "" {
 		k.checkEntry(w)
