@@ -22,6 +22,8 @@ type errand struct {
 	// own is set for requests that need a link for themselves. It gets the link, and returns the question that it has asked.
 	own func(k *link) *order.Question
 
+	grown func(q *order.Question) // order.Question.Grown of each attempt
+
 	kind *linkKind // not nil: the kind of link, instead of the client's
 
 	to     *peer // not nil: the node that a redirection has named
@@ -174,7 +176,7 @@ var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 
 // send sends the requests of an errand through a link.
 func (j *job) send(k *link, e *errand) *order.Question {
-	q, count := &order.Question{Asker: j}, e.extra+e.count
+	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
 	k.send(e.before)
 	if e.asking {
 		k.send(askingRequest)

@@ -68,7 +68,12 @@ func (j *job) askEach(peers []*peer, e *errand) (replies [][]byte, why []refusal
 
 // askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
 func (j *job) askAll(reads bool, args [][]byte) [][]byte {
-	b, e := j.branch, newErrand(nil, reads, args...)
+	return j.askAllFor(newErrand(nil, reads, args...))
+}
+
+// askAllFor does what askAll does for an errand.
+func (j *job) askAllFor(e *errand) [][]byte {
+	b := j.branch
 	answers := map[*peer][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()

@@ -114,16 +114,24 @@ type spool struct {
 	closeAfter    bool // CloseAfterWrite was called
 }
 
+// namelessFile returns a temporary file that ends when it is closed.
+func namelessFile() (*os.File, error) {
+	f, err := os.CreateTemp("", "kvorum-proxy-")
+	if err == nil {
+		_ = os.Remove(f.Name()) // a file that stays does no harm but take room
+	}
+	return f, err
+}
+
 // beginSpool sends the client's further replies to a file. If there can be none, they wait in memory.
 func (s *session) beginSpool() {
 	lp := s.loop
-	f, err := os.CreateTemp("", "kvorum-proxy-")
+	f, err := namelessFile()
 	if err != nil {
 		lp.spoolAt = lp.now() + int64(spoolRetry)
 		lp.proxy.log.Warningf("Replies for slow clients wait in memory, because no file can be made in %s: %s", os.TempDir(), logx.Reason(err))
 		return
 	}
-	_ = os.Remove(f.Name()) // a file that stays does no harm but take room
 	sp := &spool{client: s, file: f, keepOpen: !s.Idle() || s.job != nil && !s.waits()}
 	s.spool = sp
 	s.connectOutput()

@@ -99,7 +99,7 @@ func special() map[string]rule {
 		"pubsub|channels": reading(all(union)), "pubsub|shardchannels": reading(all(union)), "pubsub|numpat": reading(all(largest)),
 		"pubsub|numsub": steps((*job).countSubscribers), "pubsub|shardnumsub": steps((*job).countSubscribers),
 
-		"keys": allKeys(all(joined)), "dbsize": allKeys(all(order.Sum)), "randomkey": allKeys(all(anyOne)),
+		"keys": allKeys(steps((*job).keys)), "dbsize": allKeys(all(order.Sum)), "randomkey": allKeys(all(anyOne)),
 		"scan": allKeys(steps((*job).scan)), "flushdb": allKeys(all(order.First)),
 		"flushall": allKeys(steps((*job).flushAll)), "swapdb": allKeys(all(order.First)),
 

@@ -9,6 +9,8 @@ type Question struct {
 	Unsent bool // with Lost: the server has got none of the requests
 	// Asker is told when Done is set. It must not send anything.
 	Asker interface{ Wake() }
+	// Grown, if it is not nil, is called when Reply has grown and is not whole yet. It may take bytes out of Reply.
+	Grown func(q *Question)
 }
 
 // Ask notes that the next count requests of the link, of size bytes in all, are those of a question.
@@ -26,5 +28,7 @@ func (q *Calls) answerQuestion(c *call, b []byte, done bool) {
 		q.put(c)
 		question.Done = true
 		question.Asker.Wake()
+	} else if question.Grown != nil {
+		question.Grown(question)
 	}
 }

@@ -17,7 +17,8 @@
 //	keys_apart                                  commands that need keys of several servers at one moment
 //	read_from, replica_lag_max, zone            reading from replicas
 //	aclfile, client_auth, user_limits           who the clients are, and what they may do
-//	deny_commands, command_limits, prefix_limits  what all clients together may do, and how often
+//	deny_commands                               commands that no client may use
+//	command_limits, prefix_limits               requests per second of all clients together
 //	bad_requests                                an error for an unknown request, or the end of the connection
 //	eject_policy                                what becomes of the keys of an ejected server
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers

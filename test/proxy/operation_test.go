@@ -428,3 +428,45 @@ func TestServersSeeTheNamesOfClients(t *testing.T) {
 	r.reload(poolText("main", r.sock, all), reloaded)
 	wait.For(t, "the server sees no name", func() bool { return nameOf(shop) == "" })
 }
+
+// A long reply to KEYS waits in a file and not in the proxy's memory, and has every key once.
+func TestKeysWaitInAFile(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	const keysEach, keySize = 25_000, 1000
+	for i, s := range all {
+		const fill = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, '') end"
+		if _, err := connect(t, s.Sock()).Must("EVAL", fill, "0", fmt.Sprint(i, strings.Repeat("k", keySize)), fmt.Sprint(keysEach)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := startChangeable(t, all)
+	peakKB := func() int {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.pid))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, _ := strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]))
+		return n
+	}
+	c, leaver := r.client(t), r.client(t)
+	c.Want("KEYS none", "[]")
+	before := peakKB()
+	leaver.Say("KEYS *")
+	leaver.Close()
+	v, err := c.Must("KEYS", "*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := map[string]bool{}
+	for _, key := range v.Elems {
+		keys[string(key.Str[:1])+string(key.Str[keySize:])] = true
+	}
+	if len(v.Elems) != 2*keysEach || len(keys) != 2*keysEach {
+		t.Errorf("%d keys have come, of which %d differ", len(v.Elems), len(keys))
+	}
+	c.Want("PING", "PONG")
+	if grown, size := peakKB()-before, 2*keysEach*keySize>>10; grown > size/2 {
+		t.Errorf("the proxy has needed %d KB more for a reply of %d KB", grown, size)
+	}
+}
