@@ -58,7 +58,10 @@ func (e Entry) Request() []byte {
 }
 
 // Reply returns the reply, borrowed; for a request that is set aside the reason.
-func (e Entry) Reply() []byte { return e.c.held }
+func (e Entry) Reply() []byte {
+	e.c.join()
+	return e.c.held
+}
 
 // Since returns the time of the request.
 func (e Entry) Since() int64 { return e.c.since }

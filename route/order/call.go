@@ -52,10 +52,11 @@ type fields struct {
 	share   uint16 // index in bundle.shares, if the entry is a share
 	again   Again
 	state   state
-	unknown bool   // the server may or may not have executed the request
-	piece   bool   // the entry comes from a dissolved bundle and is not its last one, so Client.removed does not count it
-	request []byte // the whole request if it may be sent again, else the beginning of the first one
-	held    []byte // replies that the client does not get yet
+	unknown bool     // the server may or may not have executed the request
+	piece   bool     // the entry comes from a dissolved bundle and is not its last one, so Client.removed does not count it
+	request []byte   // the whole request if it may be sent again, else the beginning of the first one
+	held    []byte   // replies that the client does not get yet
+	pieces  [][]byte // large replies that come before held
 
 	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no link
 	whole    *Split // the request that the entry is a part of; such an entry is in no client's queue
@@ -136,12 +137,13 @@ func (q *Calls) abandon(c *call) {
 
 // hold keeps replies until the client has got the earlier ones.
 func (c *call) hold(b []byte) {
-	c.held = appendLarge(c.held, b)
+	c.makeRoom(len(b))
+	c.held = append(c.held, b...)
 	c.client.holds(len(b))
 }
 
 // drop forgets the replies that are held.
 func (c *call) drop() {
-	c.client.Held -= len(c.held)
-	c.held = c.held[:0]
+	c.client.Held -= c.heldBytes()
+	c.pieces, c.held = nil, c.held[:0]
 }

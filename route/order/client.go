@@ -240,12 +240,14 @@ func (cl *Client) release() {
 
 // sendHeld sends what is held of the replies of the oldest entry.
 func (cl *Client) sendHeld(c *call) {
-	n := len(c.held)
-	cl.Held -= n
-	switch {
+	cl.Held -= c.heldBytes()
+	for _, piece := range c.pieces {
+		cl.give(piece)
+	}
+	c.pieces = nil
+	switch n := len(c.held); {
 	case n >= giveMin:
-		cl.Sent += uint64(n)
-		cl.Out.Give(c.held)
+		cl.give(c.held)
 		c.held = nil
 	case n > 0:
 		cl.send(c.held)

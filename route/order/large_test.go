@@ -17,8 +17,8 @@ type counted struct {
 func (c *counted) SendNow(b []byte) { c.bytes += len(b) }
 func (c *counted) Give(b []byte)    { c.bytes += len(b) }
 
-// Large replies that come in pieces are merged with few copies.
-func TestLargePartsAreNotCopiedOften(t *testing.T) {
+// Large replies that come in pieces are copied once.
+func TestLargePartsAreCopiedOnce(t *testing.T) {
 	const size, parts = 7 << 20, 2
 	calls, out := &Calls{HeldMax: 1 << 30}, &counted{}
 	var cl Client
@@ -40,7 +40,7 @@ func TestLargePartsAreNotCopiedOften(t *testing.T) {
 		}
 	}
 	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; out.bytes < parts*size || allocated > 4*parts*size {
+	if allocated := after.TotalAlloc - before.TotalAlloc; out.bytes < parts*size || allocated > parts*size*5/4 {
 		t.Errorf("%d bytes were allocated for a reply of %d", allocated, out.bytes)
 	}
 }

@@ -188,7 +188,7 @@ func (k *Link) Fail(reply []byte, unsent bool) {
 // uncut forgets the n bytes of a reply whose rest will not come. If the client has got some of them already, it is
 // disconnected, and uncut returns false.
 func (c *call) uncut(n int) bool {
-	if len(c.held) < n {
+	if c.join(); len(c.held) < n {
 		c.client.Out.Close()
 		return false
 	}

@@ -175,6 +175,9 @@ func (w *world) ask(p *player) {
 			part = w.r.IntN(len(w.links))
 		}
 		element := bulk(fmt.Sprintf("n%d.%d;", w.number, i))
+		if w.r.IntN(300) == 0 {
+			element = bulk(strings.Repeat(element, w.r.IntN(20_000)))
+		}
 		s.Order = append(s.Order, uint16(part))
 		parts[part] += element
 		counts[part]++

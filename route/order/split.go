@@ -67,19 +67,8 @@ func (s *Split) SetPartAside(r *Request, reason []byte) {
 // sendMerged sends the reply to the oldest entry, a split request whose parts all have their replies.
 func (cl *Client) sendMerged(c *call) {
 	q, s := cl.calls, c.split
-	for _, part := range s.parts {
-		s.answers = append(s.answers, part.held)
-		cl.Held -= len(part.held)
-	}
-	switch q.merged = s.merge(roomFor(q.merged, s.answers), s.answers, s.Order); {
-	case cap(q.merged) > mergedKept:
-		cl.Sent += uint64(len(q.merged))
-		cl.Out.Give(q.merged)
-		q.merged = nil
-	case c.next == nil:
-		cl.sendLast(q.merged)
-	default:
-		cl.send(q.merged)
+	if !cl.sendLargeElements(s) {
+		cl.sendByMerge(s, c.next == nil)
 	}
 	for _, part := range s.parts {
 		q.put(part)
@@ -91,4 +80,23 @@ func (cl *Client) sendMerged(c *call) {
 		s.Order = nil
 	}
 	q.splits = s
+}
+
+// sendByMerge sends what the request's Merge makes of the replies to its parts. last says that the client waits for no other reply.
+func (cl *Client) sendByMerge(s *Split, last bool) {
+	q := cl.calls
+	for _, part := range s.parts {
+		part.join()
+		s.answers = append(s.answers, part.held)
+		cl.Held -= len(part.held)
+	}
+	switch q.merged = s.merge(q.merged[:0], s.answers, s.Order); {
+	case cap(q.merged) > mergedKept:
+		cl.give(q.merged)
+		q.merged = nil
+	case last:
+		cl.sendLast(q.merged)
+	default:
+		cl.send(q.merged)
+	}
 }
