@@ -122,7 +122,7 @@ func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
 		}
 	}
 	if p.ClientTLS.CertFile != "" {
-		if o.Clients.TLS, err = clientTLS(p.ClientTLS); err != nil {
+		if o.Clients.TLS, err = clientTLS(p.ClientTLS, p.MoreCerts); err != nil {
 			return err
 		}
 	}
@@ -140,8 +140,9 @@ func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
 	return err
 }
 
-// clientTLS returns the rules for the connections of clients. With authorities, every client needs a certificate.
-func clientTLS(t pools.TLS) (*tls.Config, error) {
+// clientTLS returns the rules for the connections of clients. With authorities, every client needs a certificate. Package crypto/tls
+// shows a client the first certificate that has the host name that it asks for, and otherwise that of t.
+func clientTLS(t pools.TLS, more []pools.TLS) (*tls.Config, error) {
 	settings := certs.Settings{CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.CAFile, Sessions: true, SessionAge: 5 * time.Minute}
 	if t.CAFile != "" {
 		settings.Auth = certs.AuthYes
@@ -149,6 +150,14 @@ func clientTLS(t pools.TLS) (*tls.Config, error) {
 	rules, err := certs.Load(&settings)
 	if err != nil {
 		return nil, err
+	}
+	for _, other := range more {
+		settings.CertFile, settings.KeyFile = other.CertFile, other.KeyFile
+		its, err := certs.Load(&settings)
+		if err != nil {
+			return nil, err
+		}
+		rules.Server.Certificates = append(rules.Server.Certificates, its.Server.Certificates...)
 	}
 	return rules.Server, nil
 }

@@ -11,6 +11,16 @@ type TLS struct {
 	CAFile            string // authorities by which the certificates of the other side must be signed
 }
 
+// addCertificate reads CERTFILE KEYFILE.
+func (p *Pool) addCertificate(v string) string {
+	files := strings.Fields(v)
+	if len(files) != 2 {
+		return fmt.Sprintf("%q must be the file of a certificate and that of its key, like: shop.crt shop.key", v)
+	}
+	p.MoreCerts = append(p.MoreCerts, TLS{CertFile: files[0], KeyFile: files[1]})
+	return ""
+}
+
 // Limits hold for all clients of a user together; 0 means no limit.
 type Limits struct {
 	Clients        int

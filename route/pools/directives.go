@@ -68,6 +68,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 
 	"tls_cert_file":           func(p *Pool, v string) string { p.ClientTLS.CertFile = v; return "" },
 	"tls_key_file":            func(p *Pool, v string) string { p.ClientTLS.KeyFile = v; return "" },
+	"tls_more_certs":          (*Pool).addCertificate,
 	"tls_ca_cert_file":        func(p *Pool, v string) string { p.ClientTLS.CAFile = v; return "" },
 	"server_tls":              func(p *Pool, v string) string { return boolean(&p.EncryptServers, v) },
 	"server_tls_cert_file":    func(p *Pool, v string) string { p.ServerTLS.CertFile = v; return "" },
@@ -83,7 +84,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 }
 
 // lists are the directives whose value may be a list. The function in directives is called for each element.
-var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves_to", "prefix_limits", "sentinels", "servers", "user_limits"}
+var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves_to", "prefix_limits", "sentinels", "servers", "tls_more_certs", "user_limits"}
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
 var onlyForRedis = []string{

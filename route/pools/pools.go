@@ -99,7 +99,8 @@ type Pool struct {
 	PrefixRates    map[string]int // requests per second, by the beginnings of keys
 	CloseOnBad     bool           // an unknown or wrong request ends its connection without a reply
 
-	ClientTLS      TLS // the connections of clients are encrypted if it has a CertFile
+	ClientTLS      TLS   // the connections of clients are encrypted if it has a CertFile
+	MoreCerts      []TLS // for clients that ask for other host names (SNI); without CAFile
 	EncryptServers bool
 	ServerTLS      TLS // for servers and Sentinels
 
@@ -307,6 +308,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"tls_cert_file", p.ClientTLS.KeyFile == "", "needs tls_key_file in the same pool"},
 		{"tls_cert_file", p.Listen.Path != "", "needs a TCP port in listen: Unix sockets are not encrypted"},
 		{"tls_key_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
+		{"tls_more_certs", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"tls_ca_cert_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"server_tls_ca_cert_file", !encrypts, needsTLS},
 		{"server_tls_cert_file", !encrypts, needsTLS},

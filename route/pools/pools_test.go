@@ -59,7 +59,7 @@ var files = []struct {
 	{text: "listen: 127.0.0.1:22122", problem: "line 5: listen is already set in line 2"},
 	{text: "sentinel: x", problem: `line 5: unknown directive "sentinel": there are aclfile, auto_eject_hosts, backlog`},
 	{text: "Timeout: 1", problem: `line 5: unknown directive "Timeout"`},
-	{text: "timeout:\n- 1", problem: "line 6: timeout takes one value: only cache_prefixes, command_limits, deny_commands, moves_to, prefix_limits, sentinels, servers, user_limits can be lists"},
+	{text: "timeout:\n- 1", problem: "line 6: timeout takes one value: only cache_prefixes, command_limits, deny_commands, moves_to, prefix_limits, sentinels, servers, tls_more_certs, user_limits can be lists"},
 	{text: "timeout:\n  a: 1", problem: "line 6: timeout must be a single text"},
 
 	// Servers.

@@ -255,6 +255,29 @@ func TestTLS(t *testing.T) {
 	})
 }
 
+// A client gets the certificate for the host name that it asks for.
+func TestCertificateByHostName(t *testing.T) {
+	t.Parallel()
+	dirs, port := map[string]string{"shop.example": t.TempDir(), "bank.example": t.TempDir()}, peer.ReservePort(t)
+	for host, dir := range dirs {
+		if err := certs.Create(dir, host); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shop, bank, all := dirs["shop.example"]+"/", dirs["bank.example"]+"/", servers(t, 1)
+	startChangeable(t, all).reload(poolText("secure", fmt.Sprint("127.0.0.1:", port), all, "tls_cert_file: "+shop+certs.CreatedCert,
+		"tls_key_file: "+shop+certs.CreatedKey, "tls_more_certs: "+bank+certs.CreatedCert+" "+bank+certs.CreatedKey), reloaded)
+	for asked, shown := range map[string]string{"shop.example": "shop.example", "bank.example": "bank.example", "other.example": "shop.example"} {
+		c, err := tls.Dial("tcp", fmt.Sprint("127.0.0.1:", port), &tls.Config{ServerName: asked, InsecureSkipVerify: true}) // the next lines check the name
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(c.ConnectionState().PeerCertificates[0].VerifyHostname(shown), c.Close()); err != nil {
+			t.Errorf("a client that asks for %s: %v", asked, err)
+		}
+	}
+}
+
 // Behind a load balancer the proxy knows its clients by the header of the PROXY protocol, however the header is cut.
 func TestProxyProtocol(t *testing.T) {
 	t.Parallel()
