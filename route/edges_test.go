@@ -20,7 +20,7 @@ import (
 
 // rig is a proxy with one pool whose options a test can change.
 type rig struct {
-	t       *testing.T
+	t       testing.TB
 	proxy   *route.Proxy
 	options route.PoolOptions
 }
@@ -34,12 +34,12 @@ func placesOf(servers ...*servertest.Instance) place.Options {
 	return o
 }
 
-func startRig(t *testing.T, o route.PoolOptions) *rig {
+func startRig(t testing.TB, o route.PoolOptions) *rig {
 	t.Helper()
 	return startRigWithLoops(t, 1, o)
 }
 
-func startRigWithLoops(t *testing.T, loops int, o route.PoolOptions) *rig {
+func startRigWithLoops(t testing.TB, loops int, o route.PoolOptions) *rig {
 	t.Helper()
 	o.Name, o.Listen = "main", netloop.ListenOptions{Network: "tcp", Addr: "127.0.0.1:0", Backlog: 16}
 	if o.Timeout == 0 {
@@ -69,7 +69,7 @@ func (r *rig) reload(change func(o *route.PoolOptions)) {
 
 // talker is a client of a rig. Its requests and replies are words with spaces between them.
 type talker struct {
-	t    *testing.T
+	t    testing.TB
 	conn net.Conn
 	in   *resp.ReplyReader
 }

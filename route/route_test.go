@@ -98,7 +98,7 @@ func startProxy(t *testing.T, outputMax int64, o PoolOptions) (address string, l
 	return p.Addresses()[0], log
 }
 
-func dialProxy(t *testing.T, address string) net.Conn {
+func dialProxy(t testing.TB, address string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
