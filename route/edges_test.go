@@ -262,3 +262,25 @@ func TestCachesEndWhenKeysChangePlaces(t *testing.T) {
 	r.reload(func(o *route.PoolOptions) { o.Place.Hash = "md5" })
 	c.want("PING", "invalidate")
 }
+
+// Requests and replies of many megabytes are split and merged like short ones, also when they follow each other at once.
+func TestLargeRequestsInParts(t *testing.T) {
+	r := startRig(t, route.PoolOptions{Place: placesOf(servertest.Start(t), servertest.Start(t))})
+	c, keys := r.client(), strings.Fields("a b c d e f g h")
+	var wanted []string
+	for _, letter := range []string{"x", "y"} {
+		mset, values := "MSET", []string{}
+		for i, key := range keys {
+			values = append(values, key+strings.Repeat(letter, i%3*700_000))
+			mset += " " + key + " " + values[i]
+		}
+		c.send(mset)
+		c.send("MGET " + strings.Join(keys, " "))
+		wanted = append(wanted, "OK", strings.Join(values, " "))
+	}
+	for i, want := range wanted {
+		if have := c.next(); have != want {
+			t.Errorf("reply %d has %d bytes and begins with %.20q, want %d bytes", i, len(have), have, len(want))
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package route
 
 import (
+	"slices"
+
 	"kvorum/resp"
 	"kvorum/route/order"
 )
@@ -53,6 +55,17 @@ func (p *parts) add(place int, key []byte) uint16 {
 	return uint16(n)
 }
 
+// reserve gives the request of each part its memory at once. Without this, write would copy a large request several times.
+func (p *parts) reserve(args [][]byte, step int) {
+	sizes := make([]int, len(p.list))
+	for i, n := range p.of {
+		sizes[n] += resp.CommandRoom(args[1+i*step:][:step])
+	}
+	for i, size := range sizes {
+		p.list[i].request = slices.Grow(p.list[i].request, size+resp.CommandRoom(args[:1]))
+	}
+}
+
 // write makes the requests of the parts. The command is in lower case, as twemproxy sends it.
 func (p *parts) write(r *rule, args [][]byte) {
 	step := r.step
@@ -84,7 +97,9 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		s.forward(r, p.list[0].place, in, from, to)
 		return
 	}
-	lp.flush(in)
+	if lp.flush(in); to-from > partKept {
+		p.reserve(args, r.step)
+	}
 	p.write(r, args)
 	whole := s.Split(r.merge, len(p.list))
 	whole.Order = append(whole.Order, p.of...)
@@ -97,7 +112,7 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 	}
 }
 
-// sendPart sends the next part of a request to a place.
+// sendPart sends the next part of a request to a place. A request of more than partKept bytes belongs to the link from now on.
 func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byte) {
 	k, again, problem := s.linkFor(r, place)
 	part := order.Request{Bytes: request, Now: s.loop.net.Now, Command: r.id, Again: again}
@@ -105,7 +120,11 @@ func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byt
 	case k != nil:
 		k.ExpectPart(whole, &part)
 		k.count(1, len(request))
-		k.send(request)
+		if len(request) > partKept && k.state == ready && k.conn != nil {
+			k.conn.Give(request)
+		} else {
+			k.send(request)
+		}
 	case again >= order.IfNotDone:
 		whole.SetPartAside(&part, problem)
 	default:
