@@ -164,7 +164,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	alarm := time.AfterFunc(m.Hold, func() { // complete may hang with a node of the cluster
 		defer store.Close()
 		lift()
-		_, _ = store.Withdraw(attempt, move.GivenUp) // withdraw tries again
+		_, _ = store.Withdraw(attempt, move.GivenUp) // after an error mover.withdraw tries again
 	})
 	frozen, err := m.complete(attempt, time.Now().Add(m.Hold))
 	if inTime := alarm.Stop(); err != nil || !inTime {
