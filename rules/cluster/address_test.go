@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -46,5 +47,25 @@ func TestFailedMasterWhoseAddressBelongsToAnotherNode(t *testing.T) {
 	}
 	if !m.Find([]byte(b)).is(bus.MaybeDown|bus.Down) || !accused || third.is(bus.MaybeDown|bus.Down) {
 		t.Errorf("others are told: %t\n%s", accused, m.NodeLines(5000, Sight{UnixMs: 5000}, false))
+	}
+}
+
+// A pod has lost its volume, and the node that replaces it has its address. So this node calls itself when it calls the lost one.
+func TestNodeThatCallsItselfKeepsItsHostName(t *testing.T) {
+	a, lost := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	m := New(Settings{Timeout: 1000, Port: 1, BusPort: 11, Hostname: "pod"}, 1)
+	if err := m.Load([]byte(a + " 10.0.0.1:1@11,pod myself,master - 0 0 1 connected\n" + lost + " 10.0.0.1:1@11 master - 0 0 2 connected 0-16383\n" +
+		"vars currentEpoch 2 lastVoteEpoch 0\n")); err != nil {
+		t.Fatal(err)
+	}
+	const now, inbound = 100, 1 << 30
+	sight := Sight{UnixMs: now}
+	m.Tick(now, sight)
+	m.Step(now, sight, LinkUp{Link: take(m).dials[0].Link, Local: "10.0.0.1", Remote: "10.0.0.1"})
+	ping := bytes.Clone(take(m).sends[0].Packet)
+	m.Step(now, sight, Accepted{Link: inbound, Local: "10.0.0.1", Remote: "10.0.0.1"})
+	m.Step(now, sight, &Received{Link: inbound, Packet: ping})
+	if m.self.Hostname != "pod" {
+		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, sight, false))
 	}
 }

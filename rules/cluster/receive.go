@@ -124,6 +124,9 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 			m.readGossip(nil)
 		}
 		m.answer(l)
+		if sender == m.self {
+			return // this node has the address of the node that it has called, and learns nothing from its own packet
+		}
 	}
 	if sender != nil && sender.is(bus.MeetAgain) {
 		sender.Flags &^= bus.MeetAgain
