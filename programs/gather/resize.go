@@ -21,7 +21,12 @@ type resizing struct {
 	*Cluster
 	hasLeaving bool
 	uneven     bool // slots have begun to move to new masters, and must be divided evenly at the end
+	divided    bool // the slots are divided evenly, so unevenKey is to be deleted
 }
+
+// unevenKey is a key of the cluster while slots move to new masters. By the key a later job tells work that was left unfinished
+// from unequal parts that an operator has chosen.
+const unevenKey = "__kvorum_resize__"
 
 // Resize changes the cluster until it consists of the nodes of Hosts, with as many masters as follow from Replicas. leaving
 // names the hosts whose nodes give their slots to the others and are removed. Clients go on meanwhile.
@@ -32,6 +37,9 @@ func (c *Cluster) Resize(leaving []string, deadline time.Time) error {
 
 // turn takes one step. It returns nil if the cluster is as it should be.
 func (r *resizing) turn(s *survey) error {
+	if err := r.recall(s); err != nil {
+		return err
+	}
 	if !r.hasLeaving && !r.uneven && len(s.members) > 0 && r.fits(s.members[0]) {
 		return nil // also while some pods restart
 	}
@@ -52,6 +60,49 @@ func (r *resizing) turn(s *survey) error {
 		}
 	}
 	return nil
+}
+
+// recall learns from unevenKey whether an earlier job has left the slots uneven, and deletes the key when the work is done.
+func (r *resizing) recall(s *survey) error {
+	if r.uneven || len(s.members) == 0 {
+		return nil
+	}
+	found, err := askForUnevenKey(s, "EXISTS", unevenKey)
+	var refusal *wire.ReplyError
+	switch {
+	case errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, "ASK "): // the slot of the key is still moving
+		r.uneven = true
+	case err != nil && (r.divided || !equalParts(s.members[0])):
+		return err
+	case found > 0 && r.divided:
+		_, err = askForUnevenKey(s, "DEL", unevenKey)
+		return err
+	case found > 0:
+		r.uneven = true
+	}
+	return nil
+}
+
+// askForUnevenKey sends a command to the master of unevenKey, and returns the number in the reply.
+func askForUnevenKey(s *survey, words ...string) (int64, error) {
+	for _, m := range s.serving() {
+		if m.Slots.Has(slot.Of([]byte(unevenKey))) {
+			reply, err := m.conn.Do(words...)
+			return reply.Int, err
+		}
+	}
+	return 0, fmt.Errorf("the master of the key %s does not answer", unevenKey)
+}
+
+// equalParts reports whether a node knows no two masters whose numbers of slots differ by more than rounding explains.
+func equalParts(m *member) bool {
+	var parts []int
+	for _, n := range append([]plan.Node{m.Node}, m.others...) {
+		if n.Slots.Len() > 0 {
+			parts = append(parts, n.Slots.Len())
+		}
+	}
+	return len(parts) == 0 || slices.Max(parts)-slices.Min(parts) <= len(parts)
 }
 
 // fits reports whether a node knows the right numbers of nodes, of masters, and of replicas of each master.
@@ -135,7 +186,7 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 	if missing <= 0 && !r.uneven {
 		return nil
 	}
-	words := []string{"rebalance", masters[0].Address(), "--use-empty-masters"}
+	words := []string{"rebalance", masters[0].Address(), "--use-empty-masters", "--threshold", "0.01"}
 	for _, m := range s.members {
 		switch {
 		case m.IsReplica() || m.Slots.Len() > 0:
@@ -149,8 +200,11 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 		spare := stayingReplicas(staying, mostFollowed(s.members, staying)) // a master without slots may have the only replicas
 		return changed(r.tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT"))
 	}
+	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are moving to new masters"); err != nil { // a full cluster must be able to grow
+		r.Log.Warningf("If this job is ended early, run kvorum cluster rebalance: %v", err)
+	}
 	err := r.manage(words...)
-	r.uneven = err != errChanged
+	r.uneven, r.divided = err != errChanged, err == errChanged
 	return err
 }
 

@@ -9,8 +9,8 @@
 //	Reunite  beside each node of Bitnami's image: the node meets the others at their new addresses
 //	Resize   in a job of the chart: masters, replicas and slots become as many as the values say
 //
-// G1: each step follows from the newest survey, so the process may be killed at any moment. Only Resize remembers something,
-// a rebalance that has failed: if it is killed then, the masters may keep unequal parts of the slots. G2: a node takes the slots
+// G1: each step follows from the newest survey, so the process may be killed at any moment. Resize notes a rebalance
+// that has begun in a key of the cluster, by which the next Resize finishes the work. G2: a node takes the slots
 // of a new cluster only if every host answers and none knows an owner of these slots. G3: an empty node gets the slots of its
 // former self only if no replica with their keys exists any more.
 //
