@@ -27,7 +27,8 @@
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
 #   make package          a Debian package and an archive in dist/
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
-#   make image-test       unpacks and starts them as Docker would; needs root
+#   make image-test       unpacks and starts them as Docker would, the one for the other processor
+#                         if qemu-user-static is installed; needs root
 #   make chart-test       renders the chart with Helm, and plays the life of its pods; needs root
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 

@@ -159,6 +159,42 @@ func TestImagesAreForTheirProcessors(t *testing.T) {
 	}
 }
 
+// qemu is called by its name, so the machine needs no entry in binfmt_misc.
+func TestImageForTheOtherProcessorRunsUnderQemu(t *testing.T) {
+	arch, emulator := "arm64", "qemu-aarch64-static"
+	if runtime.GOARCH == arch {
+		arch, emulator = "amd64", "qemu-x86_64-static"
+	}
+	qemu, err := exec.LookPath(emulator)
+	if err != nil || !strings.Contains(os.Getenv("KVORUM_IMAGE_ARCHS"), arch) {
+		t.Skipf("this test needs %s in ARCHS, and %s of Debian's qemu-user-static in PATH", arch, emulator)
+	}
+	e := newEngine(t)
+	image, err := unpacked("-bash-" + arch)()
+	e.must(err)
+	s := box.Spec{
+		Image: image, User: 1001, Command: []string{"/qemu", "/usr/local/bin/" + image.Args[0]}, Args: []string{"--appendonly", "yes"},
+		// qemu 7 keeps a record of each page that a program reserves: the server's terabytes would fill the machine's memory.
+		Env:    []string{"QEMU_RESERVED_VA=4G"},
+		Mounts: []box.Mount{{From: qemu, To: "/qemu"}, {From: e.volume(0, 0o777), To: "/data"}},
+	}
+	c := e.start("other", s)
+	c.await("ready", "/qemu", "/usr/local/bin/kvorum", "health")
+	c.want("OK", "SET k v")
+	c.want("2", "ZADD z 1.5 a 2 b")
+	c.want("42", "EVAL return(6*7) 0")
+	e.start("own", box.Spec{Args: []string{"--replicaof", "other", "6379"}}).ready().want("1.5", "ZSCORE z a")
+	c.await("3", "/qemu", "/bin/bash", "-c", "echo $((1 + 2))")
+	for _, path := range []string{"/bin/grep", "/bin/sed", "/bin/chown", "/bin/hostname", "/usr/bin/expr", "/usr/bin/timeout"} {
+		if out, err := c.Exec(t.Context(), "/qemu", path, "--version"); err != nil {
+			t.Errorf("%s does not run: %v: %s", path, err, out)
+		}
+	}
+	c.stop()
+	c = e.start("other", s)
+	c.await("v", "/qemu", "/usr/local/bin/redis-cli", "GET", "k")
+}
+
 func TestAnyUserServesOtherMachinesAndKeepsItsData(t *testing.T) {
 	e := newEngine(t)
 	s := box.Spec{User: 123456, Group: 654321, Mounts: []box.Mount{{From: e.volume(0, 0o777), To: "/data"}}}
