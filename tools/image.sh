@@ -102,6 +102,7 @@ shell_root() {
 	done
 	ln -s bash "$root/bin/sh"
 	ln -s mawk "$root/usr/bin/awk"
+	install -m 755 tools/sysctl.sh "$root/usr/bin/sysctl"
 }
 
 tags=() loadable=()

@@ -5,7 +5,7 @@
 # master. cluster: a cluster, with the values of Bitnami's chart redis-cluster.
 architecture: "" # replication in the chart kvorum, cluster in the chart kvorum-cluster
 
-# Values that this chart does not know and is to pass over, by their paths, such as master.preExecCmds.
+# Values that this chart does not know and is to pass over, by their paths, such as master.args.
 ignoredValues: []
 
 image:
@@ -36,6 +36,28 @@ commonLabels: {}
 commonAnnotations: {}
 secretAnnotations: {}
 extraDeploy: []
+
+# The containers run this command instead of their servers, in the image with bash and without probes.
+diagnosticMode:
+  enabled: false
+  command: [sleep]
+  args: [infinity]
+
+# For storage that ignores fsGroup: a container of root first gives the data volume to the server's user.
+volumePermissions:
+  enabled: false
+  containerSecurityContext:
+    enabled: true
+    runAsUser: 0 # auto: the platform chooses the user, who gets the volume
+  resources: {}
+  resourcesPreset: ""
+
+# Rights in Kubernetes for your own sidecars and hooks.
+rbac:
+  create: false
+  rules: []
+  role:
+    rules: [] # the name of rules in a cluster
 
 # The part of the container's memory limit, less 48 MB for the server itself, that becomes maxmemory unless the configuration
 # sets it. The rest is for clients, replication and copies during a save. 0: no maxmemory.
@@ -91,19 +113,30 @@ metrics:
     ports:
       http: 9121
     clusterIP: ""
+    loadBalancerIP: ""
+    loadBalancerClass: ""
+    loadBalancerSourceRanges: []
+    extraPorts: []
     annotations: {}
     labels: {}
-  serviceMonitor:
+  serviceMonitor: &monitor
     enabled: false
     namespace: ""
     interval: 30s
     scrapeTimeout: ""
     honorLabels: false
     relabelings: []
+    relabellings: [] # the older name of relabelings
     metricRelabelings: []
     podTargetLabels: []
+    jobLabel: ""
+    sampleLimit: false
+    targetLimit: false
+    additionalEndpoints: []
     additionalLabels: {}
     labels: {}
+    annotations: {}
+  podMonitor: *monitor
   prometheusRule:
     enabled: false
     namespace: ""
@@ -130,6 +163,22 @@ auth:
   acl:
     enabled: false
     users: [] # each with username, password, enabled, keys, channels, commands
+    userSecret: "" # a secret with the password of each user under the user's name, instead of password; read when a pod starts
+    sentinel: false # the users that have a password may do everything at the Sentinels
+
+# A privileged container runs this command first, in the image with bash unless another one is named.
+sysctl:
+  enabled: false
+  command: []
+  mountHostSys: false # the machine's /sys at /host-sys
+  image: &shell
+    registry: ""
+    repository: ""
+    tag: ""
+    digest: ""
+    pullPolicy: IfNotPresent
+  resources: {}
+  resourcesPreset: ""
 
 commonConfiguration: |-
   appendonly yes
@@ -139,6 +188,13 @@ commonConfiguration: |-
 existingConfigmap: ""
 
 master:
+  count: 1 # 0 with replica.externalMaster
+  preExecCmds: [] # commands of bash that run before the server
+  # While the master's pod is replaced, the first replica takes the writes. The master's container gets a token for Kubernetes,
+  # with which it may label the pod of that replica. The notes of the release say if other values rule this out.
+  standIn:
+    enabled: true
+    containerPort: 6380 # port of the replica's pod to which the master's service leads meanwhile
   configuration: ""
   disableCommands: [FLUSHDB, FLUSHALL]
   extraFlags: []
@@ -155,10 +211,10 @@ master:
     startupProbe: &startup
       enabled: true
       initialDelaySeconds: 0
-      periodSeconds: 2
+      periodSeconds: 1
       timeoutSeconds: 5
       successThreshold: 1
-      failureThreshold: 60
+      failureThreshold: 120
     livenessProbe: &liveness
       enabled: true
       initialDelaySeconds: 0
@@ -275,6 +331,19 @@ master:
 # The replicas, or with Sentinels all data servers.
 replica:
   replicaCount: 3
+  # Without Sentinels: a HorizontalPodAutoscaler chooses the number of replicas.
+  autoscaling:
+    enabled: false
+    minReplicas: 1
+    maxReplicas: 11
+    targetCPU: ""
+    targetMemory: ""
+  # The replicas follow a master outside of the release, which has the same password. Sentinels begin with this master.
+  externalMaster: &external
+    enabled: false
+    host: ""
+    port: 6379
+  preExecCmds: []
   configuration: ""
   disableCommands: [FLUSHDB, FLUSHALL]
   extraFlags: []
@@ -302,6 +371,10 @@ sentinel:
   downAfterMilliseconds: 5000
   failoverTimeout: 60000
   parallelSyncs: 1
+  externalMaster: *external # another name of replica.externalMaster
+  preExecCmds: []
+  annotations: {}
+  extraPodSpec: {}
   configuration: ""
   containerPorts:
     sentinel: 26379
@@ -339,6 +412,7 @@ sentinel:
       sentinel: ""
     headless:
       annotations: {}
+      extraPorts: []
     createMaster: false # the older name of masterService.enabled
     <<: *service
   # FULLNAME-master: the master, through a proxy in each pod.
@@ -360,6 +434,32 @@ cluster:
   init: true # empty nodes form a cluster by themselves
   nodes: 6 # masters and replicas
   replicas: 1 # replicas of each master
+  # Clients outside of Kubernetes: each pod gets the service FULLNAME-NUMBER-svc.
+  externalAccess:
+    enabled: false
+    hostMode: false # loadBalancerIP has host names
+    service:
+      type: LoadBalancer
+      port: 6379
+      loadBalancerIP: [] # the address of each service, which its node announces to everybody
+      disableLoadBalancerIP: false # the services do not ask for these addresses
+      loadBalancerIPAnnotaion: "" # the services ask for these addresses by this annotation; spelled as in Bitnami's chart
+      loadBalancerClass: ""
+      loadBalancerSourceRanges: []
+      annotations: {}
+
+# As sysctl.
+sysctlImage:
+  enabled: false
+  command: []
+  mountHostSys: false
+  <<: *shell
+  containerSecurityContext:
+    enabled: true
+    runAsUser: 0
+    privileged: true
+  resources: {}
+  resourcesPreset: ""
 
 # The jobs that move slots when helm upgrade changes cluster.nodes or cluster.replicas.
 updateJob:
@@ -368,6 +468,10 @@ updateJob:
   annotations: {}
   podAnnotations: {}
   podLabels: {}
+  affinity: {}
+  nodeSelector: {} # nodeSelector, tolerations and priorityClassName are those under redis unless they are set here
+  tolerations: []
+  priorityClassName: ""
   resources: {}
   resourcesPreset: ""
 
@@ -410,3 +514,4 @@ service:
     annotations: {}
   <<: *service
 pdb: *budget
+podDisruptionBudget: {} # the older name of pdb

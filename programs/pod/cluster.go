@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"kvorum/base/logx"
@@ -21,7 +22,7 @@ const gapMax = 8
 func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
 	return &gather.Cluster{
 		Hosts: p.hosts(), Access: a, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
-		Log: log, Announced: true,
+		Log: log, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
 	}
 }
 
@@ -31,12 +32,12 @@ func (p *set) clusterNode(s *container.Setup) error {
 		return err
 	}
 	s.Add("cluster-enabled", "yes")
-	s.Add("cluster-announce-hostname", p.own())
 	s.Default("shutdown-on-sigterm", "failover")
 	c, index := p.cluster(s.Access(), s.Log), p.index()
 	if index < 0 {
 		return fmt.Errorf("the pod %s is not one of the set %s", p.pod, p.name)
 	}
+	p.announce(s, index)
 	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
 		return err
 	}
@@ -51,6 +52,26 @@ func (p *set) clusterNode(s *container.Setup) error {
 		c.Tend(index)
 	})
 	return nil
+}
+
+// announce sets the name under which a node is known. With access from outside the node announces its own service.
+func (p *set) announce(s *container.Setup, index int) {
+	hosts, ips := strings.Fields(os.Getenv("KVORUM_OUTER_HOSTS")), strings.Fields(os.Getenv("KVORUM_OUTER_IPS"))
+	s.Add("cluster-announce-hostname", p.own())
+	switch {
+	case index < len(hosts):
+		s.Add("cluster-announce-hostname", hosts[index])
+		s.Default("cluster-preferred-endpoint-type", "hostname")
+	case index < len(ips):
+		s.Add("cluster-announce-ip", ips[index])
+	default:
+		return
+	}
+	if s.Config.Bool("tls-cluster") {
+		s.Default("cluster-announce-tls-port", p.text("KVORUM_OUTER_PORT"))
+	} else {
+		s.Default("cluster-announce-port", p.text("KVORUM_OUTER_PORT"))
+	}
 }
 
 // resize is the roles "shrink" and "resize". Before an upgrade it does nothing unless pods are to go, so that an upgrade can repair

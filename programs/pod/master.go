@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -21,38 +22,84 @@ const (
 	othersWait = 15 * time.Second
 )
 
-// replica is the role "replica": a data server that follows the master's pod.
+// replica is the role "replica": a data server that follows the master's pod. The first replica can stand in for the master.
 func (p *set) replica(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil {
 		return err
 	}
 	s.Default("replicaof", p.text("KVORUM_MASTER"), strconv.Itoa(p.number("KVORUM_MASTER_PORT")))
+	if os.Getenv("KVORUM_RELAY_PORT") == "" || p.index() != 0 {
+		return p.err
+	}
+	l, err := net.Listen("tcp", ":"+p.text("KVORUM_RELAY_PORT"))
+	if err != nil {
+		return err
+	}
+	ending, release, err := awaitEnding()
+	if err != nil {
+		return err
+	}
+	r := &relay{own: health.NoteOf(s.Config)}
+	s.Then(r.own, func() {
+		defer release()
+		r.run(ending, l)
+	})
 	return p.err
 }
 
-// master is the role "master". A master without data fetches the data of a replica before it serves.
+// master is the role "master". The master serves only when it has the data: from its volume, from its stand-in, or from a replica.
 func (p *set) master(s *container.Setup) error {
-	if err := p.dataServer(s); err != nil || hasData(s) || p.size == 0 {
+	if err := p.dataServer(s); err != nil {
 		return err
 	}
-	a := s.Access()
-	a.Port = p.number("KVORUM_REPLICA_PORT")
-	w := p.newWaiter(s)
-	for p.err == nil {
-		holder, reason := findData(askServers(a, p.hosts()), time.Since(w.began), w.emptyWait)
+	h, wasHandedOver, empty := p.newStandIn(s), handedOver(), !hasData(s)
+	if p.err != nil {
+		return p.err
+	}
+	follows, lends := false, wasHandedOver || h.terms != ""
+	if empty && p.size > 0 {
+		p.fetchData(p.newWaiter(s), h.access, lends)
+	} else if wasHandedOver {
+		follows = h.follow(p.newWaiter(s))
+	}
+	if !follows {
+		s.Fail(removeHandedOver())
+	}
+	if !lends {
+		return nil
+	}
+	ending, release, err := awaitEnding()
+	if err != nil {
+		return err
+	}
+	s.Then(h.note, func() {
+		defer release()
+		h.accompany(ending, wasHandedOver || empty)
+	})
+	return nil
+}
+
+// fetchData gives a master without data those of the replica that has the newest ones. lends says that the first replica may be
+// standing in for the master, and may have clients that write.
+func (p *set) fetchData(w *waiter, a health.Access, lends bool) {
+	for {
+		servers := askServers(a, p.hosts())
+		holder, reason := findData(servers, time.Since(w.began), w.emptyWait)
+		if first := &servers[0]; reason == "" && holder == nil && lends && first.info["role"] == "master" {
+			holder = first
+		}
 		if reason == "" && holder == nil {
-			return nil
+			return
 		}
 		if reason == "" {
-			err := w.fetch(a, holder.host)
+			err := w.fetch(a, holder.host, lends && holder == &servers[0])
 			if err == nil {
-				return nil
+				return
 			}
 			reason = err.Error()
 		}
 		w.wait(reason, false)
 	}
-	return p.err
 }
 
 // saves reports whether the server keeps its data in files.
@@ -80,20 +127,23 @@ func askAll[T any](hosts []string, ask func(host string) T) []T {
 	return results
 }
 
-// askServers asks data servers for INFO.
+// askServer asks a data server for INFO.
+func askServer(a health.Access, host string) server {
+	c, err := a.Dial(host)
+	if err != nil {
+		return server{host: host}
+	}
+	defer c.Close()
+	text, err := c.Text("INFO")
+	if err != nil {
+		return server{host: host}
+	}
+	return server{host, client.ParseInfo(text)}
+}
+
+// askServers asks data servers for INFO, all at once.
 func askServers(a health.Access, hosts []string) []server {
-	return askAll(hosts, func(host string) server {
-		c, err := a.Dial(host)
-		if err != nil {
-			return server{host: host}
-		}
-		defer c.Close()
-		text, err := c.Text("INFO")
-		if err != nil {
-			return server{host: host}
-		}
-		return server{host, client.ParseInfo(text)}
-	})
+	return askAll(hosts, func(host string) server { return askServer(a, host) })
 }
 
 // findData returns the server with the newest data, or the reason for waiting longer. Both are empty if the pod may start
@@ -144,17 +194,28 @@ func (w *waiter) wait(reason string, needsPods bool) {
 
 // fetch makes the data of a replica the RDB file of this server. A replica without a link gives its data to nobody, so it is a
 // master meanwhile. The file gets its name only when the replica follows this pod again: if the process is killed before,
-// the next start repeats everything.
-func (w *waiter) fetch(a health.Access, host string) error {
+// the next start repeats everything. With hasWriters the replica takes no writes meanwhile, since the file would lack them.
+func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
 	w.tell("this pod has no data, and fetches those of "+host, false)
 	name := w.Config.String("dbfilename")
 	temp := "temp-fetched-" + name
 	defer os.Remove(temp)
-	err := send(a, host, "REPLICAOF", "NO", "ONE")
+	var err error
+	if hasWriters {
+		const dayMs = "86400000" // longer than any download
+		err = send(a, host, "CLIENT", "PAUSE", dayMs, "WRITE")
+	}
+	if err == nil {
+		err = send(a, host, "REPLICAOF", "NO", "ONE")
+	}
 	if err == nil {
 		err = download(a, host, temp)
 	}
-	if err = errors.Join(err, send(a, host, "REPLICAOF", w.own, strconv.Itoa(health.AccessOf(w.Config).Port))); err != nil {
+	err = errors.Join(err, send(a, host, "REPLICAOF", w.own, strconv.Itoa(health.AccessOf(w.Config).Port)))
+	if hasWriters {
+		err = errors.Join(err, send(a, host, "CLIENT", "UNPAUSE"))
+	}
+	if err != nil {
 		return fmt.Errorf("the data of %s cannot be fetched: %w", host, err)
 	}
 	if !saves(w.Setup) {
@@ -196,7 +257,7 @@ func download(a health.Access, host, path string) error {
 // removeWhenLoaded removes the RDB file of a server that never saves. At a later start the file would bring back old data.
 func removeWhenLoaded(own health.Note, path string) {
 	for ; ; time.Sleep(lookEvery) {
-		if askServers(own.Access, []string{own.Host})[0].info["loading"] == "0" {
+		if askServer(own.Access, own.Host).info["loading"] == "0" {
 			_ = os.Remove(path) // the next start fetches newer data if a replica has some
 			return
 		}

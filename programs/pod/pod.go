@@ -3,12 +3,12 @@
 //
 //	variables of the chart ─► set: names of the pods ─► ask Sentinels and servers ─► lines of the configuration ─► server
 //
-// P1: only names of pods are kept or announced, never addresses. P2: a pod without data becomes a master only after it has
+// P1: only names of pods are kept, never addresses. P2: a pod without data becomes a master only after it has
 // fetched the data of a replica, or when no replica has any. P3: among Sentinels, a pod starts as the master only if the newest
 // failover that most of them know of has made it the master. P4: a pod that waits for other pods is ready, since Kubernetes may
 // start these only then.
 //
-// Only the job that makes secrets talks to Kubernetes.
+// Only the job that makes secrets, and a master that has a stand-in (standin.go), talk to Kubernetes.
 package pod
 
 import (
@@ -27,6 +27,9 @@ What the containers and jobs of the chart for Kubernetes run. The chart sets the
 variables that they need. See docs/ops/kubernetes.md.
 
   master, replica   a data server of a master with replicas
+  ending SECONDS    returns when the master has handed over to its first
+                    replica, or this replica is not needed any more, after
+                    SECONDS at the latest
   node, sentinel    a data server that Sentinels watch, and its Sentinel
   proxy             leads to the master of the Sentinels
   outlive SECONDS   returns when the data server of this pod has ended, after
@@ -51,6 +54,8 @@ func Main(args []string, start container.Starter, version string) int {
 	switch role {
 	case "secret":
 		err = makeSecret(args)
+	case "ending":
+		err = ending(args)
 	case "outlive":
 		err = outlive(args)
 	case "shrink", "resize":
@@ -144,6 +149,7 @@ const (
 func (p *set) dataServer(s *container.Setup) error {
 	s.Variables()
 	s.Defaults()
+	addUsers(s)
 	if percent, limit := p.number("KVORUM_MAXMEMORY_PERCENT"), p.number("KVORUM_MEMORY_LIMIT"); percent > 0 && limit > 0 {
 		s.Default("maxmemory", strconv.Itoa(max((limit-serverBytes)/100*percent, maxmemoryMin)))
 	}

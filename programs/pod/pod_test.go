@@ -81,3 +81,39 @@ func TestPodIsMissingOnlyIfTheNameServiceSaysSo(t *testing.T) {
 		t.Errorf("a name service that does not answer gives %v and no error", hosts)
 	}
 }
+
+// A wrong moveLead would lose the stand-in's writes, and a wrong movePromote those of the master.
+func TestMasterTakesItsRoleBackOnlyWithAllWrites(t *testing.T) {
+	info := func(role string, offset int, more ...string) client.Info {
+		f := replicaWith("", 1, offset).info
+		f["role"], f["master_failover_state"] = role, "no-failover"
+		for ; len(more) > 0; more = more[2:] {
+			f[more[0]] = more[1]
+		}
+		return f
+	}
+	alone, linked := info("slave", 100), info("slave", 100, "master_link_status", "up")
+	for _, row := range []struct {
+		other, own client.Info
+		want       move
+	}{
+		{nil, alone, moveWait},
+		{info("master", 200), nil, moveWait},
+		{info("master", 200), alone, moveWait},
+		{info("master", 200), linked, moveSwap},
+		{info("master", 200+lagBytesMax), linked, moveWait},
+		{info("slave", 100, "master_failover_state", "failover-in-progress", "master_host", "own"), linked, moveWait},
+		{info("slave", 100, "master_failover_state", "failover-in-progress", "master_host", "former"), alone, moveAbort},
+		{info("slave", 200), info("master", 100), moveDone},
+		{info("slave", 200), alone, movePromote},
+		{info("slave", 0), alone, movePromote},
+		{info("slave", 0, "loading", "1"), alone, moveWait},
+		{info("slave", 200), info("slave", 0, "loading", "1"), moveWait},
+		{info("slave", 0, "db0", "keys=0"), alone, moveLead},
+		{info("slave", 50), alone, moveLead},
+	} {
+		if have := nextMove(row.other, row.own, "own"); have != row.want {
+			t.Errorf("%+v: have %d", row, have)
+		}
+	}
+}

@@ -77,9 +77,10 @@ func fields(v resp.Value) client.Info {
 }
 
 // sentinel is the role "sentinel". A Sentinel without a state file begins with what the other Sentinels know, else with the
-// first pod as the master in epoch 0, which every failover outranks.
+// external master or the first pod as the master in epoch 0, which every failover outranks.
 func (p *set) sentinel(s *container.Setup) error {
 	s.Variables()
+	addUsers(s)
 	if s.Config.Int("tls-port") != 0 {
 		s.Add("port", "0")
 	} else {
@@ -87,6 +88,9 @@ func (p *set) sentinel(s *container.Setup) error {
 	}
 	name, state := p.text("KVORUM_MASTER_NAME"), p.text("KVORUM_SENTINEL_STATE")
 	known := opinion{master: p.host(0), port: strconv.Itoa(p.number("KVORUM_SERVER_PORT"))}
+	if external := os.Getenv("KVORUM_MASTER"); external != "" {
+		known = opinion{master: external, port: p.text("KVORUM_MASTER_PORT")}
+	}
 	if _, err := os.Stat(state); err != nil && s.Err() == nil {
 		s.Fail(health.Note{Waiting: "the Sentinel asks the others who the master is"}.Leave())
 		if all := p.askSentinels(s.Access()); len(all) > 0 {
@@ -177,7 +181,7 @@ func (p *set) node(s *container.Setup) error {
 			s.Add("replicaof", c.follow.master, c.follow.port)
 			return nil
 		case c.fetch != "":
-			if err := w.fetch(a, c.fetch); err != nil {
+			if err := w.fetch(a, c.fetch, false); err != nil {
 				w.wait(err.Error(), false)
 			} else {
 				now.hasData = true

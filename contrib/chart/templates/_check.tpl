@@ -11,14 +11,15 @@ values.yaml, which templates cannot read.
   {{- $default := get $.defaults $key -}}
   {{- if and (not $known) (or (empty $value) (and (eq $.prefix "global.") (ne $key "redis"))) -}}
     {{- /* An empty value asks for nothing, and global values may be meant for other charts. */ -}}
+  {{- else if and (kindIs "map" $value) (regexMatch $.switches $path) (not (get $value "enabled")) -}}
   {{- else if and (not $known) (kindIs "map" $value) -}}
     {{- if or (not (hasKey $value "enabled")) $value.enabled $value.create -}}
-      {{- include "kvorum.compare" (dict "values" $value "defaults" dict "prefix" (print $path ".") "found" $.found "open" $.open) -}}
+      {{- include "kvorum.compare" (dict "values" $value "defaults" dict "prefix" (print $path ".") "found" $.found "open" $.open "switches" $.switches) -}}
     {{- end -}}
   {{- else if not $known -}}
     {{- $_ := set $.found.unknown $path $value -}}
   {{- else if and (kindIs "map" $value) (kindIs "map" $default) $default (not (regexMatch $.open $path)) -}}
-    {{- include "kvorum.compare" (dict "values" $value "defaults" $default "prefix" (print $path ".") "found" $.found "open" $.open) -}}
+    {{- include "kvorum.compare" (dict "values" $value "defaults" $default "prefix" (print $path ".") "found" $.found "open" $.open "switches" $.switches) -}}
   {{- else if and (or $value $default) (ne (toJson $value) (toJson $default)) -}}
     {{- $_ := set $.found.changed $path $value -}}
   {{- end -}}
@@ -33,11 +34,20 @@ values.yaml, which templates cannot read.
 {{- $found := dict "unknown" dict "changed" dict -}}
 {{- $wrong := list -}}
 {{- /* A chart that has this one as a dependency switches it on with "enabled". */ -}}
-{{- include "kvorum.compare" (dict "values" (omit $v "enabled") "defaults" (.Files.Get "defaults.yaml" | fromYaml) "prefix" "" "found" $found "open" (printf "^(%s)$" $foreign.open)) -}}
+{{- include "kvorum.compare" (dict "values" (omit $v "enabled") "defaults" (.Files.Get "defaults.yaml" | fromYaml) "prefix" "" "found" $found "open" (printf "^(%s)$" $foreign.open)
+      "switches" (printf "^(%s)$" $foreign.switches)) -}}
 {{- range $path, $value := $found.unknown -}}
   {{- $reason := "" -}}
   {{- range $pattern, $text := $foreign.needless -}}
     {{- if regexMatch (printf "^(%s)$" $pattern) $path }}{{ $reason = $text }}{{ end -}}
+  {{- end -}}
+  {{- $refusal := "has no meaning in this chart: remove it" -}}
+  {{- range $pattern, $text := $foreign.refused -}}
+    {{- if regexMatch (printf "^(%s)$" $pattern) $path }}{{ $refusal = printf "is not in this chart (%s): remove it" $text }}{{ end -}}
+  {{- end -}}
+  {{- /* Another kind has its data in a claim that Helm would delete. */ -}}
+  {{- if and (has $path (list "master.kind" "replica.kind")) (or (eq $kind "sentinel") (not (index $v (trimSuffix ".kind" $path) "persistence" "enabled"))) -}}
+    {{- $reason = "the pods are always those of a stateful set" -}}
   {{- end -}}
   {{- range $v.ignoredValues -}}
     {{- if hasPrefix (print . ".") (print $path ".") }}{{ $reason = "ignoredValues names it" }}{{ end -}}
@@ -48,7 +58,7 @@ values.yaml, which templates cannot read.
   {{- else if hasKey $foreign.fixed $path -}}
     {{- $wrong = append $wrong (printf "%s can only be %v" $path (get $foreign.fixed $path)) -}}
   {{- else -}}
-    {{- $wrong = append $wrong (printf "%s has no meaning in this chart: remove it, or name it in ignoredValues" $path) -}}
+    {{- $wrong = append $wrong (printf "%s %s, or name it in ignoredValues" $path $refusal) -}}
   {{- end -}}
 {{- end -}}
 {{- range $path, $_ := $found.changed -}}
@@ -63,6 +73,12 @@ values.yaml, which templates cannot read.
   {{- else if $kinds }}
   {{ $path }}: it does not count for a deployment of the kind {{ $kind }}
   {{- end -}}
+{{- end -}}
+{{- with include "kvorum.sysctl" . | fromYaml }}{{ if and .enabled .image.repository (not .ownImage) }}
+  {{ .image.repository }}: the command for sysctl runs in kvorum's image with bash
+{{- end }}{{ end -}}
+{{- if and (eq (toString $v.useHostnames) "false") (ne $kind "sentinel") }}
+  useHostnames: pods know each other by their names
 {{- end -}}
 {{- $wrong = concat $wrong (include "kvorum.mistakes" . | trim | splitList "\n" | compact) -}}
 {{- if $wrong -}}
@@ -86,9 +102,30 @@ image.repository names an image of another server: remove the values under image
 {{- if eq (toString $v.auth.usePasswordFileFromSecret) "false" }}
 auth.usePasswordFileFromSecret can only be true
 {{- end -}}
-{{- if eq (toString $v.useHostnames) "false" }}
+{{- if and (eq (toString $v.useHostnames) "false") (eq $kind "sentinel") }}
 useHostnames can only be true, because the addresses of pods change
 {{- end -}}
+{{- if and $v.image.digest (not (hasSuffix "-bash" (toString $v.image.tag))) (include "kvorum.needsBash" .) }}
+diagnosticMode, preExecCmds, volumePermissions and sysctl need the image with bash: with image.digest, name its digest and its tag
+{{- end -}}
+{{- with include "kvorum.sysctl" . | fromYaml }}{{ if and .enabled (not .command) }}
+the container for sysctl needs a command
+{{- end }}{{ end -}}
+{{- $external := include "kvorum.externalMaster" . | fromYaml -}}
+{{- if and $external (not $external.host) }}
+externalMaster needs a host
+{{- end -}}
+{{- if and (has $kind (list "standalone" "replication")) (ne (toString $v.master.count) "1") (not (and $external (eq (toString $v.master.count) "0"))) }}
+master.count can only be 1, or 0 with replica.externalMaster
+{{- end -}}
+{{- with $v.replica.autoscaling }}{{ if and .enabled (eq $kind "replication") -}}
+  {{- if or (lt (int .minReplicas) 1) (lt (int .maxReplicas) (int .minReplicas)) }}
+replica.autoscaling needs 1 <= minReplicas <= maxReplicas
+  {{- end -}}
+  {{- if $v.replica.persistence.existingClaim }}
+replica.autoscaling would give replica.persistence.existingClaim to several servers
+  {{- end -}}
+{{- end }}{{ end -}}
 {{- if and $v.tls.enabled (not (or $v.tls.autoGenerated $v.tls.existingSecret $v.tls.certificatesSecret)) }}
 tls.enabled needs tls.existingSecret or tls.autoGenerated
 {{- end -}}
@@ -106,6 +143,9 @@ existingConfigmap cannot be used with Sentinels: put its lines into commonConfig
 sentinel.quorum is larger than replica.replicaCount, so no master would ever be replaced
   {{- end -}}
 {{- end -}}
+{{- if and (include "kvorum.standIn" .) (eq (int $v.master.standIn.containerPort) (int $v.replica.containerPorts.redis)) }}
+master.standIn.containerPort must differ from replica.containerPorts.redis
+{{- end -}}
 {{- if and $v.replica.persistence.existingClaim (has $kind (list "replication" "sentinel")) (gt (int $v.replica.replicaCount) 1) }}
 replica.persistence.existingClaim would give one volume to several servers
 {{- end -}}
@@ -113,6 +153,12 @@ replica.persistence.existingClaim would give one volume to several servers
   {{- if lt (div (int $v.cluster.nodes) (add1 (int $v.cluster.replicas))) 3 }}
 a cluster needs 3 masters: with cluster.replicas={{ $v.cluster.replicas }}, cluster.nodes must be {{ mul 3 (add1 (int $v.cluster.replicas)) }} at least
   {{- end -}}
+  {{- with $v.cluster.externalAccess }}{{ if and .enabled .service.loadBalancerIP (lt (len .service.loadBalancerIP) (int $v.cluster.nodes)) }}
+cluster.externalAccess.service.loadBalancerIP needs an address for each of cluster.nodes
+  {{- end }}{{ end -}}
+  {{- with $v.cluster.externalAccess }}{{ if and .enabled .hostMode (ne (int .service.port) (int $v.redis.containerPorts.redis)) }}
+with cluster.externalAccess.hostMode, service.port must be redis.containerPorts.redis: the nodes use one port for clients and for each other
+  {{- end }}{{ end -}}
   {{- if ne $v.redis.podManagementPolicy "Parallel" }}
 redis.podManagementPolicy must be Parallel: no node is ready before the others run
   {{- end -}}

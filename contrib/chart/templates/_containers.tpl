@@ -90,6 +90,9 @@ resources:
     fieldRef: {fieldPath: metadata.name}
 {{- include "kvorum.env" (list "KVORUM_SET" (print $name $set.peers) "KVORUM_DOMAIN" (printf "%s-headless.%s" $name (include "kvorum.domain" $root))
       "KVORUM_SERVER_PORT" (int $set.pod.containerPorts.redis) "KVORUM_HEALTH_FILE" (print "/dev/shm/kvorum-health-" (last .))) -}}
+{{- with $root.Values.cluster.externalAccess }}{{ if and (eq $set.role "cluster") .enabled .service.loadBalancerIP -}}
+  {{- include "kvorum.env" (list (.hostMode | ternary "KVORUM_OUTER_HOSTS" "KVORUM_OUTER_IPS") (join " " .service.loadBalancerIP) "KVORUM_OUTER_PORT" (int .service.port)) -}}
+{{- end }}{{ end -}}
 {{- with $root.Values.tls }}{{ if .enabled -}}
   {{- $files := include "kvorum.tlsFiles" $root | fromYaml -}}
   {{- include "kvorum.env" (list "REDIS_TLS_ENABLED" "yes" "REDIS_TLS_AUTH_CLIENTS" (.authClients | ternary "yes" "no")

@@ -117,18 +117,21 @@ security, storage, service and budget, which a cluster has at the top.
 {{- $v := .Values -}}
 {{- $kind := include "kvorum.kind" . -}}
 {{- $sets := list -}}
-{{- if has $kind (list "standalone" "replication") -}}
+{{- if and (has $kind (list "standalone" "replication")) (ne (toString $v.master.count) "0") -}}
   {{- $sets = append $sets (dict "role" "master" "suffix" "-master" "component" "master" "count" 1 "file" "master.conf" "pod" $v.master "own" $v.master
         "account" $v.master.serviceAccount "accountSuffix" "-master" "peers" "-replicas") -}}
 {{- end -}}
 {{- if eq $kind "replication" -}}
-  {{- $sets = append $sets (dict "role" "replica" "suffix" "-replicas" "component" "replica" "count" $v.replica.replicaCount "file" "replica.conf" "pod" $v.replica "own" $v.replica
+  {{- $scaling := $v.replica.autoscaling -}}
+  {{- $count := $scaling.enabled | ternary $scaling.minReplicas $v.replica.replicaCount -}}
+  {{- $sets = append $sets (dict "role" "replica" "suffix" "-replicas" "component" "replica" "count" $count "autoscaled" $scaling.enabled "file" "replica.conf" "pod" $v.replica "own" $v.replica
         "account" $v.replica.serviceAccount "accountSuffix" "-replica" "peers" "-replicas") -}}
 {{- else if eq $kind "sentinel" -}}
   {{- $sets = append $sets (dict "role" "node" "suffix" "-node" "component" "node" "count" $v.replica.replicaCount "file" "replica.conf" "pod" $v.replica "own" $v.replica
         "account" $v.serviceAccount "accountSuffix" "" "peers" "-node") -}}
 {{- else if eq $kind "cluster" -}}
-  {{- $own := pick $v "podSecurityContext" "containerSecurityContext" "persistence" "persistentVolumeClaimRetentionPolicy" "service" "pdb" -}}
+  {{- $own := pick $v "podSecurityContext" "containerSecurityContext" "persistence" "persistentVolumeClaimRetentionPolicy" "service" -}}
+  {{- $_ := set $own "pdb" (mergeOverwrite (deepCopy $v.pdb) ($v.podDisruptionBudget | default dict)) -}}
   {{- $sets = append $sets (dict "role" "cluster" "suffix" "" "component" "" "count" $v.cluster.nodes "file" "" "pod" $v.redis "own" $own
         "account" $v.serviceAccount "accountSuffix" "" "peers" "") -}}
 {{- end -}}
@@ -149,4 +152,19 @@ security, storage, service and budget, which a cluster has at the top.
 {{/* Not empty if a service leads to the master of the Sentinels, through proxies. */}}
 {{- define "kvorum.hasProxy" -}}
 {{- if and (eq (include "kvorum.kind" .) "sentinel") (or .Values.sentinel.masterService.enabled .Values.sentinel.service.createMaster) }}yes{{ end -}}
+{{- end -}}
+
+{{/* As YAML: host and port of the master outside of the release. Empty if there is none. */}}
+{{- define "kvorum.externalMaster" -}}
+{{- $kind := include "kvorum.kind" . -}}
+{{- if and .Values.replica.externalMaster.enabled (has $kind (list "replication" "sentinel")) -}}
+  {{- toYaml .Values.replica.externalMaster -}}
+{{- else if and .Values.sentinel.externalMaster.enabled (eq $kind "sentinel") -}}
+  {{- toYaml .Values.sentinel.externalMaster -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The secret with the passwords of the users. Empty if there is none. */}}
+{{- define "kvorum.userSecret" -}}
+{{- if and .Values.auth.acl.enabled (ne (include "kvorum.kind" .) "cluster") }}{{ include "kvorum.render" (list . (.Values.auth.acl.userSecret | default "")) }}{{ end -}}
 {{- end -}}

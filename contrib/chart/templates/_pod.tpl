@@ -5,6 +5,7 @@
 {{- $set := last . -}}
 {{- $v := $root.Values -}}
 {{- $port := int $set.pod.containerPorts.redis -}}
+{{- $standIn := include "kvorum.standIn" $root -}}
 - name: {{ eq $set.role "cluster" | ternary (include "kvorum.fullname" $root) "redis" }}
   {{- include "kvorum.image" $root | nindent 2 }}
   {{- include "kvorum.security" (list $root $set.own.containerSecurityContext) | nindent 2 }}
@@ -28,7 +29,13 @@
     - {{ toString . | quote }}
     {{- end }}
   ports:
+    {{- if and $standIn (eq $set.role "replica") }}
+    {{- /* The master's service leads to the port called redis of each pod that it selects. */}}
+    - {name: replica, containerPort: {{ $port }}}
+    - {name: redis, containerPort: {{ int $v.master.standIn.containerPort }}}
+    {{- else }}
     - {name: {{ eq $set.role "cluster" | ternary "tcp-redis" "redis" }}, containerPort: {{ $port }}}
+    {{- end }}
     {{- if eq $set.role "cluster" }}
     - {name: tcp-redis-bus, containerPort: {{ int $set.pod.containerPorts.bus }}}
     {{- end }}
@@ -37,13 +44,25 @@
     {{- end }}
   {{- include "kvorum.probes" (list $root $set.pod "ready") | indent 2 }}
   {{- include "kvorum.resources" (list $set.pod "256Mi" "512Mi") | nindent 2 }}
-  {{- with $set.pod.lifecycleHooks }}
+  {{- $hooks := deepCopy ($set.pod.lifecycleHooks | default dict) }}
+  {{- if $standIn }}
+    {{- /* The server needs the last seconds of the grace period for its end. */}}
+    {{- $seconds := sub (int $set.pod.terminationGracePeriodSeconds) 5 | max 0 | toString }}
+    {{- $_ := set $hooks "preStop" (dict "exec" (dict "command" (list "kvorum" "pod" "ending" $seconds))) }}
+  {{- end }}
+  {{- with $hooks }}
   lifecycle: {{- include "kvorum.render" (list $root .) | nindent 4 }}
   {{- end }}
   volumeMounts:
     {{- include "kvorum.dataMount" $set | nindent 4 }}
     - {name: config, mountPath: /opt/bitnami/redis/mounted-etc, readOnly: true}
     {{- include "kvorum.commonMounts" $root | nindent 4 }}
+    {{- if include "kvorum.userSecret" $root }}
+    - {name: user-passwords, mountPath: /opt/bitnami/redis/users, readOnly: true}
+    {{- end }}
+    {{- if and $standIn (eq $set.role "master") }}
+    - {name: kubernetes-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+    {{- end }}
     {{- with $set.pod.extraVolumeMounts }}{{ include "kvorum.render" (list $root .) | nindent 4 }}{{ end }}
   env:
     - name: KVORUM_MEMORY_LIMIT
@@ -56,12 +75,19 @@
     {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
     {{- include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}
     {{- $env := list "REDIS_PORT_NUMBER" $port "REDIS_TLS_PORT_NUMBER" $port "KVORUM_MAXMEMORY_PERCENT" (int $v.maxmemoryPercent) -}}
-    {{- if eq $set.role "master" -}}
+    {{- if include "kvorum.userSecret" $root }}{{ $env = concat $env (list "KVORUM_USERS" (include "kvorum.users" (list $root false))) }}{{ end -}}
+    {{- if $standIn }}{{ $env = concat $env (list "KVORUM_RELAY_PORT" (int $v.master.standIn.containerPort)) }}{{ end -}}
+    {{- if eq $set.role "master" }}
+    - name: KVORUM_POD_IP
+      valueFrom:
+        fieldRef: {fieldPath: status.podIP}
+      {{- with $standIn }}{{ $env = concat $env (list "KVORUM_STAND_IN" . "KVORUM_NAMESPACE" (include "kvorum.namespace" $root)) }}{{ end -}}
       {{- $env = concat $env (list "KVORUM_REPLICA_PORT" (int $v.replica.containerPorts.redis) "KVORUM_EMPTY_WAIT_SECONDS" (int $v.emptyMasterWaitSeconds)) -}}
     {{- else if eq $set.role "replica" -}}
       {{- $name := include "kvorum.fullname" $root -}}
-      {{- $env = concat $env (list "KVORUM_MASTER" (printf "%s-master-0.%s-headless.%s" $name $name (include "kvorum.domain" $root))
-            "KVORUM_MASTER_PORT" (int $v.master.containerPorts.redis)) -}}
+      {{- $own := dict "host" (printf "%s-master-0.%s-headless.%s" $name $name (include "kvorum.domain" $root)) "port" $v.master.containerPorts.redis -}}
+      {{- $master := include "kvorum.externalMaster" $root | fromYaml | default $own -}}
+      {{- $env = concat $env (list "KVORUM_MASTER" $master.host "KVORUM_MASTER_PORT" (int $master.port)) -}}
     {{- else if eq $set.role "node" -}}
       {{- $env = concat $env (list "KVORUM_MASTER_NAME" $v.sentinel.masterSet "KVORUM_SENTINEL_PORT" (int $v.sentinel.containerPorts.sentinel)
             "KVORUM_EMPTY_WAIT_SECONDS" (int $v.emptyMasterWaitSeconds)) -}}
@@ -120,11 +146,16 @@
     {{- end }}
     - {name: config, mountPath: /opt/bitnami/redis-sentinel/mounted-etc, readOnly: true}
     {{- include "kvorum.commonMounts" $root | nindent 4 }}
+    {{- if include "kvorum.userSecret" $root }}
+    - {name: user-passwords, mountPath: /opt/bitnami/redis/users, readOnly: true}
+    {{- end }}
     {{- with $v.extraVolumeMounts }}{{ include "kvorum.render" (list $root .) | nindent 4 }}{{ end }}
   env:
     {{- include "kvorum.commonEnv" (list $root $set "sentinel") | indent 4 }}
     {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
     {{- include "kvorum.passwordEnv" (list $root "REDIS_MASTER_PASSWORD") | indent 4 }}
+    {{- if include "kvorum.userSecret" $root }}{{ include "kvorum.env" (list "KVORUM_USERS" (include "kvorum.users" (list $root true))) | indent 4 }}{{ end }}
+    {{- with include "kvorum.externalMaster" $root | fromYaml }}{{ include "kvorum.env" (list "KVORUM_MASTER" .host "KVORUM_MASTER_PORT" (int .port)) | indent 4 }}{{ end }}
     {{- if $root.Values.auth.sentinel }}{{ include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}{{ end }}
     {{- include "kvorum.env" (list "REDIS_TLS_PORT_NUMBER" $port "KVORUM_SENTINEL_PORT" $port
           "KVORUM_MASTER_NAME" $v.masterSet "KVORUM_QUORUM" (int $v.quorum)

@@ -17,7 +17,7 @@ data:
   replicas: {{ int $v.cluster.replicas | quote }}
   create: {{ $v.cluster.init | ternary "yes" "" | quote }}
   {{- else }}
-  pods: {{ eq $kind "standalone" | ternary 0 (int $v.replica.replicaCount) | quote }}
+  pods: {{ eq $kind "standalone" | ternary 0 (int (last (include "kvorum.sets" . | fromYaml).sets | default dict).count) | quote }}
   {{- end }}
 {{- with (include "kvorum.auth" . | fromYaml).password }}
 ---

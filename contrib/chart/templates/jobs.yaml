@@ -13,6 +13,8 @@ service leads to it, and runs on the same kind of machines.
 {{- $root := first . -}}
 {{- $set := index . 1 -}}
 {{- $own := dict "app.kubernetes.io/name" (print (include "kvorum.name" $root | trunc 59) "-job") (print (include "kvorum.fullname" $root) "-client") "true" -}}
+{{- $placement := pick $set.pod "nodeSelector" "tolerations" "priorityClassName" -}}
+{{- range $name, $value := last . }}{{ if $value }}{{ $_ := set $placement $name $value }}{{ end }}{{ end -}}
 metadata:
   labels: {{- include "kvorum.labels" (list $root "job" (include "kvorum.merged" (list $root $own (last .).podLabels))) | nindent 4 }}
   annotations: {{- include "kvorum.merged" (list $root (last .).podAnnotations) | nindent 4 }}
@@ -21,7 +23,7 @@ spec:
   enableServiceLinks: false
   {{- include "kvorum.pullSecrets" $root | nindent 2 }}
   {{- include "kvorum.security" (list $root $set.own.podSecurityContext) | nindent 2 }}
-  {{- include "kvorum.fields" (list $root $set.pod "nodeSelector" "tolerations" "priorityClassName") | indent 2 }}
+  {{- include "kvorum.fields" (list $root $placement "affinity" "nodeSelector" "tolerations" "priorityClassName") | indent 2 }}
 {{- end -}}
 
 {{- $v := .Values -}}

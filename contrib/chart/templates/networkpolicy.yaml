@@ -17,6 +17,7 @@
 {{- range $sets }}{{ $ports = concat $ports (values .pod.containerPorts) }}{{ end }}
 {{- if eq (include "kvorum.kind" .) "sentinel" }}{{ $ports = append $ports $v.sentinel.containerPorts.sentinel }}{{ end }}
 {{- if include "kvorum.hasProxy" . }}{{ $ports = append $ports $v.sentinel.proxy.containerPort }}{{ end }}
+{{- if include "kvorum.standIn" . }}{{ $ports = append $ports $v.master.standIn.containerPort }}{{ end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "kvorum.metadata" (dict "root" .) }}

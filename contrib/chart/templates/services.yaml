@@ -1,4 +1,5 @@
-{{/* (dict root suffix component set values ports): a service. Each of ports is (list NAME KEY TARGET), with the key of its number in values. */}}
+{{/* (dict root suffix component set values ports [label always only]): a service. "always" adds pods that are not ready, and "only" has
+further labels that the pods need. Each of ports is (list NAME KEY TARGET), with the key of its number in values. */}}
 {{- define "kvorum.service" -}}
 {{- $v := .values -}}
 {{- $outside := has $v.type (list "NodePort" "LoadBalancer") }}
@@ -14,6 +15,7 @@ spec:
   publishNotReadyAddresses: true
   {{- end }}
   selector: {{- include "kvorum.selector" (list .root .component .set.pod.podLabels) | nindent 4 }}
+    {{- with .only }}{{ toYaml . | nindent 4 }}{{ end }}
   ports:
     {{- range .ports }}
     - name: {{ first . }}
@@ -37,18 +39,43 @@ spec:
   {{- include "kvorum.service" (dict "root" . "set" $first "values" $v.service "ports" $ports) -}}
   {{- $ports = append $ports (list "tcp-redis-bus" "bus" "tcp-redis-bus") -}}
   {{- $_ := set $headless "annotations" $v.service.headless.annotations -}}
+  {{- with $v.cluster.externalAccess }}{{ range $i := until (.enabled | ternary (int $v.cluster.nodes) 0) -}}
+    {{- $outer := $v.cluster.externalAccess.service -}}
+    {{- $pod := printf "%s-%d" (include "kvorum.fullname" $) $i -}}
+    {{- $values := pick $outer "type" "loadBalancerClass" "loadBalancerSourceRanges" "annotations" | deepCopy -}}
+    {{- $values = merge $values (dict "labels" (dict "pod" $pod) "ports" (dict "redis" $outer.port "bus" $v.redis.containerPorts.bus)) -}}
+    {{- if le (len $outer.loadBalancerIP) $i -}}
+    {{- else if $outer.loadBalancerIPAnnotaion -}}
+      {{- $_ := set $values "annotations" (include "kvorum.merged" (list $ (dict $outer.loadBalancerIPAnnotaion (index $outer.loadBalancerIP $i)) $outer.annotations)) -}}
+    {{- else if not (or $outer.disableLoadBalancerIP $v.cluster.externalAccess.hostMode) -}}
+      {{- $_ := set $values "loadBalancerIP" (index $outer.loadBalancerIP $i) -}}
+    {{- end -}}
+    {{- /* The nodes reach each other through these services, too, before they are ready. */ -}}
+    {{- include "kvorum.service" (dict "root" $ "suffix" (printf "-%d-svc" $i) "set" $first "values" $values "ports" $ports "always" true
+          "only" (dict "statefulset.kubernetes.io/pod-name" $pod)) -}}
+  {{- end }}{{ end -}}
 {{- else if eq $kind "sentinel" -}}
   {{- $ports = append $ports (list "tcp-sentinel" "sentinel" "redis-sentinel") -}}
   {{- $_ := set $headless.ports "sentinel" $v.sentinel.containerPorts.sentinel -}}
-  {{- $_ = set $headless "annotations" $v.sentinel.service.headless.annotations -}}
+  {{- $headless = merge $headless $v.sentinel.service.headless -}}
   {{- include "kvorum.service" (dict "root" . "component" "node" "set" $first "values" $v.sentinel.service "ports" $ports) -}}
   {{- if include "kvorum.hasProxy" . -}}
     {{- include "kvorum.service" (dict "root" . "suffix" "-master" "component" "node" "set" $first "values" $v.sentinel.masterService "ports" (list (list "tcp-redis" "redis" "proxy"))) -}}
   {{- end -}}
 {{- else -}}
+  {{- $standIn := include "kvorum.standIn" . -}}
   {{- range $sets -}}
-    {{- $port := list (dig "portNames" "redis" "tcp-redis" .own.service) "redis" "redis" -}}
-    {{- include "kvorum.service" (dict "root" $ "suffix" .suffix "component" .component "set" . "values" .own.service "ports" (list $port)) -}}
+    {{- $service := dict "root" $ "suffix" .suffix "label" .component "component" .component "set" . "values" .own.service -}}
+    {{- $target := "redis" -}}
+    {{- if eq .role "master" -}}
+      {{- if $standIn }}{{ $_ := set (unset $service "component") "only" (dict "kvorum/master" "true") }}{{ end -}}
+      {{- /* A service with a single pod has no better one, so its clients need not wait for a probe. */ -}}
+      {{- $_ := set $service "always" (not (and $standIn (int (last $sets).count))) -}}
+    {{- else if $standIn -}}
+      {{- $target = int .pod.containerPorts.redis -}}
+      {{- $ports = list (list "tcp-redis" "redis" (int $first.pod.containerPorts.redis)) -}}
+    {{- end -}}
+    {{- include "kvorum.service" (set $service "ports" (list (list (dig "portNames" "redis" "tcp-redis" .own.service) "redis" $target))) -}}
   {{- end -}}
 {{- end -}}
 {{- if $sets -}}

@@ -7,14 +7,18 @@
 {{- $pod := $set.pod }}
 {{- $storage := $set.own.persistence }}
 {{- $sentinels := eq $set.role "node" }}
+{{- $annotations := include "kvorum.merged" (list $ (and $sentinels $v.sentinel.annotations) $pod.annotations) }}
 {{- $claimed := and $storage.enabled (not $storage.existingClaim) }}
 {{- $metrics := $v.metrics.enabled | ternary $v.metrics dict }}
+{{- $standIn := eq $set.role "master" | ternary (include "kvorum.standIn" $) "" }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "kvorum.metadata" (dict "root" $ "suffix" $set.suffix "component" $set.component "annotations" $pod.annotations) }}
+{{ include "kvorum.metadata" (dict "root" $ "suffix" $set.suffix "component" $set.component "annotations" $annotations) }}
 spec:
+  {{- if not $set.autoscaled }}
   replicas: {{ int $set.count }}
+  {{- end }}
   serviceName: {{ $name }}-headless
   selector:
     matchLabels: {{- include "kvorum.selector" (list $ $set.component $pod.podLabels) | nindent 6 }}
@@ -28,9 +32,10 @@ spec:
   {{- end }}
   template:
     metadata:
-      labels: {{- include "kvorum.labels" (list $ $set.component (include "kvorum.merged" (list $ $pod.podLabels $metrics.podLabels))) | nindent 8 }}
+      labels: {{- include "kvorum.labels" (list $ $set.component (include "kvorum.merged" (list $ (and $standIn (dict "kvorum/master" "true")) $pod.podLabels $metrics.podLabels))) | nindent 8 }}
       {{- $read := pick $files "redis.conf" "sentinel.conf" $set.file }}
       {{- $sums := dict "checksum/configmap" (toJson $read | sha256sum) "checksum/secret" (print $name $password | sha256sum) }}
+      {{- with $standIn }}{{ $_ := set $sums "kvorum/stand-in" . }}{{ end }}
       annotations: {{- include "kvorum.merged" (list $ $sums $pod.podAnnotations $metrics.podAnnotations) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "kvorum.account" (list $ $set) | quote }}
@@ -40,13 +45,16 @@ spec:
       {{- include "kvorum.pullSecrets" $ | nindent 6 }}
       {{- include "kvorum.security" (list $ $set.own.podSecurityContext) | nindent 6 }}
       {{- include "kvorum.placement" (list $ $set) | nindent 6 }}
-      {{- include "kvorum.fields" (list $ $pod "hostAliases" "dnsPolicy" "dnsConfig" "shareProcessNamespace" "initContainers") | indent 6 }}
-      {{- with $pod.extraPodSpec }}{{ include "kvorum.render" (list $ .) | nindent 6 }}{{ end }}
+      {{- include "kvorum.fields" (list $ $pod "hostAliases" "dnsPolicy" "dnsConfig" "shareProcessNamespace") | indent 6 }}
+      {{- with include "kvorum.initContainers" (list $ $set) | trim }}
+      initContainers: {{- nindent 8 . }}
+      {{- end }}
+      {{- with and $sentinels $v.sentinel.extraPodSpec | default $pod.extraPodSpec }}{{ include "kvorum.render" (list $ .) | nindent 6 }}{{ end }}
       containers:
-        {{- include "kvorum.server" (list $ $set) | nindent 8 }}
+        {{- include "kvorum.scripted" (list $ $pod (include "kvorum.server" (list $ $set))) | nindent 8 }}
         {{- if $sentinels }}
-        {{- include "kvorum.sentinel" (list $ $set) | nindent 8 }}
-        {{- if include "kvorum.hasProxy" $ }}{{ include "kvorum.proxy" (list $ $set) | nindent 8 }}{{ end }}
+        {{- include "kvorum.scripted" (list $ $v.sentinel (include "kvorum.sentinel" (list $ $set))) | nindent 8 }}
+        {{- if include "kvorum.hasProxy" $ }}{{ include "kvorum.scripted" (list $ dict (include "kvorum.proxy" (list $ $set))) | nindent 8 }}{{ end }}
         {{- end }}
         {{- with $pod.sidecars }}{{ include "kvorum.render" (list $ .) | nindent 8 }}{{ end }}
       volumes:
@@ -54,6 +62,13 @@ spec:
           configMap:
             name: {{ include "kvorum.render" (list $ (and $set.file $v.existingConfigmap | default (print $name "-configuration"))) | quote }}
         {{- include "kvorum.commonVolumes" (list $ false) | nindent 8 }}
+        {{- if $standIn }}{{ include "kvorum.tokenVolume" $ | nindent 8 }}{{ end }}
+        {{- with include "kvorum.userSecret" $ }}
+        - {name: user-passwords, secret: {secretName: {{ quote . }}}}
+        {{- end }}
+        {{- with include "kvorum.sysctl" $ | fromYaml }}{{ if and .enabled .mountHostSys }}
+        - {name: host-sys, hostPath: {path: /sys}}
+        {{- end }}{{ end }}
         {{- if not $storage.enabled }}
         - name: redis-data
           emptyDir: {{- include "kvorum.fields" (list $ $storage "medium" "sizeLimit") | default " {}" | indent 12 }}
@@ -74,6 +89,20 @@ spec:
     {{- include "kvorum.claim" (list $ "sentinel-data" $set.component $v.sentinel.persistence) | nindent 4 }}
     {{- end }}
   {{- end }}
+{{- if $set.autoscaled }}
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+{{ include "kvorum.metadata" (dict "root" $ "suffix" $set.suffix "component" $set.component) }}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ $name }}{{ $set.suffix }}}
+  minReplicas: {{ int $pod.autoscaling.minReplicas }}
+  maxReplicas: {{ int $pod.autoscaling.maxReplicas }}
+  metrics:
+    {{- range $resource, $percent := dict "cpu" $pod.autoscaling.targetCPU "memory" $pod.autoscaling.targetMemory }}{{ if $percent }}
+    - {type: Resource, resource: {name: {{ $resource }}, target: {type: Utilization, averageUtilization: {{ int $percent }}}}}
+    {{- end }}{{ end }}
+{{- end }}
 {{- with $set.own.pdb }}{{ if .create }}
 ---
 apiVersion: policy/v1

@@ -144,8 +144,8 @@ func (l *ledger) write() {
 	})
 }
 
-// during writes all the time while work is done. It logs the longest pause at each step of a rolling update.
-func (l *ledger) during(work func()) {
+// during writes all the time while work is done. It returns the longest pause of the writes at each step of a rolling update.
+func (l *ledger) during(work func()) []time.Duration {
 	var stop atomic.Bool
 	var writer sync.WaitGroup
 	c := l.connect()
@@ -171,8 +171,9 @@ func (l *ledger) during(work func()) {
 		}
 	}
 	if len(pauses) > 0 {
-		l.w.Logf("longest pause of writes at each step: %v, median %v", pauses, slices.Sorted(slices.Values(pauses))[len(pauses)/2])
+		l.w.Logf("longest pause of writes at each step: %v", pauses)
 	}
+	return pauses
 }
 
 // check fails if a confirmed key is missing.

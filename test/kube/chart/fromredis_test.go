@@ -28,7 +28,7 @@ const (
 
 // withRedis returns a release like that of Bitnami's chart: the secret is one of its objects, and its pods run Redis.
 func withRedis(t *testing.T, values ...string) *release {
-	r := render(t, append(values, "global: {redis: {password: of-bitnami}}")...)
+	r := render(t, append(values, "{global: {redis: {password: of-bitnami}}, master: {standIn: {enabled: false}}}")...)
 	for _, s := range every[apps.StatefulSet](r.objects) {
 		pod := &s.Spec.Template.Spec
 		scripts := [][2]string{{redisNode}}

@@ -6,18 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"reflect"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"kvorum/certs"
 	"kvorum/internal/child"
@@ -25,6 +28,10 @@ import (
 )
 
 var ourImage = sync.OnceValues(func() (*box.Image, error) { return box.Unpack(os.Getenv("KVORUM_IMAGE_TAG") + "-" + runtime.GOARCH) })
+
+var bashImage = sync.OnceValues(func() (*box.Image, error) {
+	return box.Unpack(os.Getenv("KVORUM_IMAGE_TAG") + "-bash-" + runtime.GOARCH)
+})
 
 // machineImage stands for an image with the real redis-server: the files of this machine.
 const machineImage = "machine"
@@ -34,6 +41,7 @@ type pod struct {
 	w        *world
 	name     string
 	template *core.PodTemplateSpec
+	labels   labels.Set // labels of the template, and those of patches; used with the world locked
 	dir      string
 	claims   []core.PersistentVolumeClaim
 	isJob    bool
@@ -57,9 +65,9 @@ type container struct {
 
 // startPod makes a pod. set is nil for the pod of a job. The world must be locked.
 func (w *world) startPod(name string, template *core.PodTemplateSpec, set *apps.StatefulSet) *pod {
-	p := &pod{w: w, name: name, template: template, isJob: set == nil, ending: make(chan struct{}), gone: make(chan struct{})}
+	p := &pod{w: w, name: name, template: template, labels: maps.Clone(template.Labels), isJob: set == nil, ending: make(chan struct{}), gone: make(chan struct{})}
 	if set != nil {
-		p.claims = set.Spec.VolumeClaimTemplates
+		p.claims, p.labels[apps.StatefulSetPodNameLabel] = set.Spec.VolumeClaimTemplates, name
 	}
 	host, err := w.net.AddHost(name)
 	dir, err2 := os.MkdirTemp(w.dir, name)
@@ -75,13 +83,14 @@ func (w *world) startPod(name string, template *core.PodTemplateSpec, set *apps.
 		fmt.Fprintf(c.log, "=== new pod at %s\n", host.Address)
 	}
 	go func() {
+		p.initialize()
 		var all sync.WaitGroup
 		for _, c := range p.parts {
 			all.Go(func() { p.run(c) })
 		}
 		all.Wait()
-		host.Remove()
 		w.locked(func() { delete(w.pods, name) })
+		host.Remove()
 		close(p.gone)
 	}()
 	return p
@@ -89,7 +98,11 @@ func (w *world) startPod(name string, template *core.PodTemplateSpec, set *apps.
 
 // available reports whether a pod exists, is ready, and is not about to end.
 func (p *pod) available() bool {
-	return p != nil && !p.deleted.Load() && !slices.ContainsFunc(p.parts, func(c *container) bool { return !c.ready.Load() })
+	return p != nil && !p.deleted.Load() && p.ready()
+}
+
+func (p *pod) ready() bool {
+	return !slices.ContainsFunc(p.parts, func(c *container) bool { return !c.ready.Load() })
 }
 
 // outdated reports whether the template of a set has changed since the pod was made.
@@ -146,16 +159,29 @@ func (p *pod) kill(index int) {
 	}
 }
 
+// initialize runs the containers that come before the others.
+func (p *pod) initialize() {
+	for i := range p.template.Spec.InitContainers {
+		c := &container{Container: &p.template.Spec.InitContainers[i], log: p.parts[0].log}
+		if b, err := p.start(c); err != nil || b.Status() != 0 {
+			p.w.Errorf("%s/%s has failed: %v", p.name, c.Name, err)
+		}
+	}
+}
+
+func (p *pod) start(c *container) (*box.Container, error) {
+	var spec box.Spec
+	var err error
+	if p.w.locked(func() { spec, err = p.spec(c) }); err != nil {
+		return nil, err
+	}
+	return box.Start(spec)
+}
+
 // run runs a container until its pod ends, or until a job has done its work.
 func (p *pod) run(c *container) {
 	for !p.deleted.Load() {
-		var spec box.Spec
-		var err error
-		p.w.locked(func() { spec, err = p.spec(c) })
-		var b *box.Container
-		if err == nil {
-			b, err = box.Start(spec)
-		}
+		b, err := p.start(c)
 		if err != nil {
 			p.w.Errorf("%s/%s cannot start: %v", p.name, c.Name, err)
 			return
@@ -283,12 +309,21 @@ func fetch(ctx context.Context, url, host string) (string, error) {
 // spec returns what a container is started with. The world must be locked.
 func (p *pod) spec(c *container) (s box.Spec, err error) {
 	s = box.Spec{
-		Host: p.host, Command: c.Command, Args: c.Args, Log: c.log, User: int(*c.SecurityContext.RunAsUser), Group: int(*c.SecurityContext.RunAsGroup),
+		Host: p.host, Args: c.Args, Log: c.log, User: int(*c.SecurityContext.RunAsUser), Group: int(*cmp.Or(c.SecurityContext.RunAsGroup, new(int64))),
 		Env: []string{"HOSTNAME=" + p.name, "KUBERNETES_SERVICE_HOST=" + apiHost, "KUBERNETES_SERVICE_PORT=443"},
 	}
-	if c.Image == machineImage {
+	for _, word := range c.Command {
+		s.Command = append(s.Command, strings.ReplaceAll(word, "$$", "$"))
+	}
+	switch {
+	case c.Image == machineImage:
 		s.Image = &box.Image{Root: "/", Cwd: "/", Env: []string{"PATH=" + os.Getenv("PATH")}}
-	} else if s.Image, err = ourImage(); err != nil {
+	case strings.HasSuffix(c.Image, "-bash"):
+		s.Image, err = bashImage()
+	default:
+		s.Image, err = ourImage()
+	}
+	if err != nil {
 		return s, err
 	}
 	for _, e := range c.Env {
@@ -309,11 +344,16 @@ func (p *pod) spec(c *container) (s box.Spec, err error) {
 		s.Mounts = append(s.Mounts, box.Mount{From: dir, To: m.MountPath, ReadOnly: m.ReadOnly})
 	}
 	if mount := p.template.Spec.AutomountServiceAccountToken; mount == nil || *mount {
-		authority, _ := os.ReadFile(p.w.dir + "/api/" + certs.CreatedCA) // without the authority the container fails
-		err = project(p.dir+"/account", map[string][]byte{"ca.crt": authority, "token": []byte(p.template.Spec.ServiceAccountName)})
+		err = project(p.dir+"/account", map[string][]byte{"ca.crt": p.w.authority(), "token": []byte(p.template.Spec.ServiceAccountName)})
 		s.Mounts = append(s.Mounts, box.Mount{From: p.dir + "/account", To: "/var/run/secrets/kubernetes.io/serviceaccount", ReadOnly: true})
 	}
 	return s, err
+}
+
+// authority returns the certificate of the API server's authority.
+func (w *world) authority() []byte {
+	text, _ := os.ReadFile(w.dir + "/api/" + certs.CreatedCA) // without the authority the container fails
+	return text
 }
 
 // value returns the value of a variable.
@@ -358,6 +398,14 @@ func (p *pod) volume(name string) (dir string, err error) {
 	switch {
 	case v.EmptyDir != nil:
 		return dir, p.ownedFolder(dir)
+	case v.Projected != nil:
+		for _, source := range v.Projected.Sources {
+			if token := source.ServiceAccountToken; token != nil {
+				files[token.Path] = []byte(p.template.Spec.ServiceAccountName)
+			} else if source.ConfigMap.Name == "kube-root-ca.crt" {
+				files[source.ConfigMap.Items[0].Path] = p.w.authority()
+			}
+		}
 	case v.ConfigMap != nil && find[core.ConfigMap](p.w.objects, v.ConfigMap.Name) != nil:
 		for file, text := range find[core.ConfigMap](p.w.objects, v.ConfigMap.Name).Data {
 			files[file] = []byte(text)

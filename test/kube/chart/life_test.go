@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 
 	"kvorum/certs"
 	"kvorum/programs/manager/plan"
@@ -42,6 +43,12 @@ func deploy(t *testing.T, values ...string) *deployment {
 }
 
 func newDeployment(t *testing.T) *deployment {
+	t.Parallel()
+	return newSerialDeployment(t)
+}
+
+// newSerialDeployment returns a deployment beside which no other test runs.
+func newSerialDeployment(t *testing.T) *deployment {
 	w := newWorld(t)
 	return &deployment{w, &ledger{w: w, connect: func() redis.UniversalClient {
 		if w.name() == "my-redis-cluster" {
@@ -210,6 +217,35 @@ func (d *deployment) page(service, portAndPath, want string) {
 		text, err := fetch(d.Context(), fmt.Sprint("http://", d.resolve(service + "." + domain)[0], portAndPath), "ops.example")
 		return map[bool]string{false: fmt.Sprint(err, text)}[err == nil && strings.Contains(text, want)]
 	})
+}
+
+// Most steps of an upgrade replace a replica, which no writer notices. So the worst step of each upgrade counts.
+func TestClientsWriteAgainWithinASecondAtEachStepOfAnUpgrade(t *testing.T) {
+	for _, kind := range [][2]string{
+		{"standalone", "architecture: standalone"}, {"replication", ""}, {"one replica", "replica: {replicaCount: 1}"}, {"sentinels", sentinels}, {"cluster", cluster},
+	} {
+		t.Run(kind[0], func(t *testing.T) {
+			d := newSerialDeployment(t)
+			d.helm(kind[1])
+			d.verify()
+			var quick, slow []time.Duration
+			for len(quick) < 3 && len(slow) < 3 { // three upgrades on one side of the limit decide the median of five
+				worst := slices.Max(d.during(func() {
+					d.helm(kind[1], fmt.Sprintf("image: {tag: v%d}", len(quick)+len(slow)))
+					d.settle()
+				}))
+				if d.verify(); worst <= time.Second {
+					quick = append(quick, worst)
+				} else {
+					slow = append(slow, worst)
+				}
+			}
+			all := slices.Sorted(slices.Values(slices.Concat(quick, slow)))
+			if t.Logf("%s: the worst step of each upgrade stops writes for %v, median %v", kind[0], all, all[len(all)/2]); len(slow) == 3 {
+				t.Error("the median is above one second")
+			}
+		})
+	}
 }
 
 func TestDashboardIsServedUnderItsName(t *testing.T) {
@@ -407,6 +443,44 @@ func TestHelmChangesTheNumberOfMasters(t *testing.T) {
 	}
 }
 
+// Without replicas nothing but the parts of the slots shows that the job has not finished.
+func TestResizeJobFinishesTheWorkOfAKilledOne(t *testing.T) {
+	size := func(nodes int) string { return fmt.Sprintf("cluster: {nodes: %d, replicas: 0}", nodes) }
+	d := deploy(t, cluster, size(3))
+	d.helm(cluster, size(4), "updateJob: {enabled: false}")
+	d.settle()
+	// One master keeps its slots for now, so the job is killed when only a part of the slots has moved.
+	d.ask("my-redis-cluster-2", 6379, "ACL", "SETUSER", "default", "-cluster|migrateslots", "-cluster|setslot")
+	job := find[batch.Job](render(t, cluster, size(4)).objects, "my-redis-cluster-resize")
+	d.locked(func() { d.startPod("killed", &job.Spec.Template, nil) })
+	d.await("the first slots of the new master", func() string {
+		own := d.nodes("my-redis-cluster-3")
+		return map[bool]string{false: "it has none"}[len(own) > 0 && own[0].Slots.Len() > 0]
+	})
+	d.crash("killed")
+	if have := d.nodes("my-redis-cluster-3")[0].Slots.Len(); have > 3000 {
+		t.Fatalf("the job is killed too late: the new master has %d slots", have)
+	}
+	d.ask("my-redis-cluster-2", 6379, "ACL", "SETUSER", "default", "+@all")
+	d.helm(cluster, size(4))
+	d.shards(4)
+	d.verify()
+	if n, err := d.connectCluster().Exists(context.Background(), "__kvorum_resize__").Result(); n != 0 || err != nil {
+		t.Errorf("the job has left its key: %v", err)
+	}
+
+	// Parts that an operator has chosen stay as they are.
+	first := d.nodes("my-redis-cluster-0")[0]
+	out, err := d.pod("my-redis-cluster-0").parts[0].running.Load().Exec(t.Context(), "kvorum", "cluster", "rebalance", "127.0.0.1:6379", "-a", d.password(), "--weight", first.ID+"=2", "--yes")
+	if err != nil {
+		t.Fatal(err, out)
+	}
+	d.helm(cluster, size(4))
+	if have := d.nodes("my-redis-cluster-0")[0].Slots.Len(); have < 6000 {
+		t.Errorf("the master with the weight 2 has %d slots after an upgrade", have)
+	}
+}
+
 func TestSlotsComeBackWithPodsThatWereScaledAway(t *testing.T) {
 	d := deploy(t, cluster, "{cluster: {nodes: 4, replicas: 0}, redis: {configmap: cluster-node-timeout 2000}}")
 	d.scale("my-redis-cluster", 3)
@@ -431,7 +505,7 @@ func TestRandomFaults(t *testing.T) {
 // Masters hand over to replicas that are ending, too.
 func TestDeletingAllPodsLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	for name, values := range map[string]string{"sentinels": sentinels, "cluster": cluster} {
+	for name, values := range map[string]string{"replication": "", "sentinels": sentinels, "cluster": cluster} {
 		t.Run(name, func(t *testing.T) {
 			d := deploy(t, values)
 			for range *rounds {

@@ -28,6 +28,8 @@ const (
 	forAll  = `{commonLabels: {owner: us}, commonAnnotations: {note: "1"}, global: {imagePullSecrets: [pull]}, networkPolicy: {allowExternal: false,
 	  allowExternalEgress: false, ingressNSMatchLabels: {a: b}}, tls: {enabled: true, existingSecret: own, certFilename: c, certKeyFilename: k, certCAFilename: a},
 	  metrics: {enabled: true, serviceMonitor: {enabled: true}, prometheusRule: {enabled: true, rules: [{alert: a, expr: up}]}}}`
+	extras       = `{volumePermissions: {enabled: true}, rbac: {create: true}, metrics: {enabled: true, extraArgs: {a: b}}}`
+	kernel       = "{enabled: true, mountHostSys: true, command: [sh, -c, 'sysctl -w net.core.somaxconn=10000']}"
 	outerService = "{type: LoadBalancer, nodePorts: {redis: '30001'}, loadBalancerSourceRanges: [10.0.0.0/8], annotations: {a: b}}"
 )
 
@@ -47,7 +49,21 @@ func variants() map[string][]string {
 		"replication, names":   {"{nameOverride: cache, auth: {existingSecret: s, existingSecretPasswordKey: k}, global: {storageClass: '-'}}"},
 		"replication, labels":  {"{fullnameOverride: store, commonLabels: {app.kubernetes.io/name: other}, master: {persistence: {enabled: false, medium: Memory}}}"},
 		"sentinels, options":   append(slices.Clone(sets), sentinels, "sentinel: {persistence: {enabled: true}, service: {createMaster: true}}", "rbac: {create: true}", "replica: {automountServiceAccountToken: true}"),
-		"cluster, options":     {forAll, "redis: " + everyOption, "persistence: " + storage, "persistence: {matchLabels: {a: b}}", "service: " + outerService, "password: p"},
+		"replication, extras": {
+			extras, "sysctl: " + kernel, "replica: {autoscaling: {enabled: true, targetCPU: '80'}, preExecCmds: [ulimit -n]}", "useHostnames: false",
+			"metrics: {podMonitor: {enabled: true, relabellings: [{action: drop}], additionalEndpoints: [{port: more, relabelings: [], relabellings: []}]}}",
+			"rbac: {rules: [{apiGroups: [''], resources: [pods], verbs: [get]}]}",
+		},
+		"replication, external master": {"{master: {count: 0}, replica: {externalMaster: {enabled: true, host: old}}}"},
+		"sentinels, extras": {
+			sentinels, extras, "sysctl: " + kernel, "diagnosticMode: {enabled: true}", "metrics: {podMonitor: {enabled: true}}",
+			"sentinel: {externalMaster: {enabled: true, host: old}, annotations: {a: b}, service: {headless: {extraPorts: [{name: more, port: 1, targetPort: 1}]}}}",
+		},
+		"cluster, extras": {
+			extras, "sysctlImage: " + kernel, "{podDisruptionBudget: {maxUnavailable: 2}, updateJob: {nodeSelector: {a: b}}}",
+			"cluster: {externalAccess: {enabled: true, service: {loadBalancerIP: [10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4, 10.0.0.5, 10.0.0.6]}}}",
+		},
+		"cluster, options": {forAll, "redis: " + everyOption, "persistence: " + storage, "persistence: {matchLabels: {a: b}}", "service: " + outerService, "password: p"},
 	}
 }
 
@@ -139,7 +155,7 @@ func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 						for _, change := range forbidden(o, now.objects[key]) {
 							t.Error(change)
 						}
-					} else if kind, _, _ := strings.Cut(key, "/"); slices.Contains([]string{"StatefulSet", "Service", "PodDisruptionBudget"}, kind) {
+					} else if kind, _, _ := strings.Cut(key, "/"); slices.Contains([]string{"StatefulSet", "Service", "PodDisruptionBudget", "HorizontalPodAutoscaler", "PodMonitor", "ServiceMonitor"}, kind) {
 						t.Errorf("%s is gone", key)
 					}
 				}
@@ -150,11 +166,17 @@ func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 
 func TestValuesWithoutMeaningAreReported(t *testing.T) {
 	for values, want := range map[string]string{
-		"master: {persistance: {size: 1Gi}}":                   "master.persistance.size has no meaning",
-		"master: {preExecCmds: [x]}":                           "master.preExecCmds has no meaning",
-		"volumePermissions: {enabled: true}":                   "volumePermissions.enabled has no meaning",
+		"master: {persistance: {size: 1Gi}}":                         "master.persistance.size has no meaning",
+		"master: {args: [x]}":                                        "options go into extraFlags",
+		"sentinel: {enabled: true, externalAccess: {enabled: true}}": "sentinel.masterService.type=LoadBalancer",
+		"{volumePermissions: {enabled: true}, image: {digest: d}}":   "need the image with bash",
+		"sysctl: {enabled: true}":                                    "needs a command",
+		"master: {count: 2}":                                         "master.count can only be 1",
+		"replica: {externalMaster: {enabled: true}}":                 "externalMaster needs a host",
+		"replica: {autoscaling: {enabled: true, minReplicas: 0}}":    "1 <= minReplicas",
+		"{architecture: cluster, cluster: {externalAccess: {enabled: true, service: {loadBalancerIP: [a]}}}}": "an address for each",
 		"master: {kind: Deployment}":                           "master.kind can only be StatefulSet",
-		"useHostnames: false":                                  "useHostnames can only be true",
+		"{useHostnames: false, sentinel: {enabled: true}}":     "useHostnames can only be true",
 		"image: {repository: bitnamilegacy/redis}":             "image.repository names an image of another server",
 		"cluster: {nodes: 8}":                                  "use the chart kvorum-cluster",
 		"{architecture: cluster, auth: {password: p}}":         "auth.password is no value of clusters",
@@ -172,9 +194,14 @@ func TestValuesWithoutMeaningAreReported(t *testing.T) {
 		}
 	}
 	for values, want := range map[string]string{
-		"{master: {preExecCmds: [x]}, ignoredValues: [master.preExecCmds]}": "master.preExecCmds: ignoredValues names it",
-		"metrics: {image: {tag: x}}":                                        "metrics.image.tag: one image has all programs",
-		"{architecture: standalone, replica: {replicaCount: 5}}":            "replica.replicaCount: it does not count",
+		"{master: {args: [x]}, ignoredValues: [master.args]}": "master.args: ignoredValues names it",
+		"useHostnames: false": "useHostnames: pods know each other",
+		"master: {kind: Deployment, persistence: {enabled: false}}":                    "master.kind: the pods are always",
+		"podSecurityPolicy: {create: true}":                                            "podSecurityPolicy.create: Kubernetes has no",
+		"{sentinel: {enabled: true}, replica: {autoscaling: {enabled: true}}}":         "replica.autoscaling.enabled: it does not count",
+		"sysctl: {enabled: true, command: [x], image: {repository: bitnami/os-shell}}": "bitnami/os-shell: the command for sysctl runs in",
+		"metrics: {image: {tag: x}}":                                                   "metrics.image.tag: one image has all programs",
+		"{architecture: standalone, replica: {replicaCount: 5}}":                       "replica.replicaCount: it does not count",
 	} {
 		if notes := render(t, values).notes; !strings.Contains(notes, want) {
 			t.Errorf("%s: the notes lack %q:\n%s", values, want, notes)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	apps "k8s.io/api/apps/v1"
+	autoscaling "k8s.io/api/autoscaling/v2"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
@@ -56,6 +57,9 @@ func (r *release) problems() []string {
 			}
 		case *core.Service:
 			c.service(o)
+		case *autoscaling.HorizontalPodAutoscaler:
+			s := find[apps.StatefulSet](r.objects, o.Spec.ScaleTargetRef.Name)
+			c.need(s != nil && s.Spec.Replicas == nil, "its set is missing, or has a number of pods that each upgrade would bring back")
 		case *policy.PodDisruptionBudget:
 			c.need((o.Spec.MinAvailable == nil) != (o.Spec.MaxUnavailable == nil), "it needs one of minAvailable and maxUnavailable")
 			c.need(len(c.selected(o.Spec.Selector.MatchLabels)) == 1, "it does not select one set")
@@ -71,7 +75,11 @@ func selects(selector map[string]string, pod *core.PodTemplateSpec) bool {
 // selected returns the templates of the lasting pods that a selector selects.
 func (c *checker) selected(selector map[string]string) (pods []*core.PodTemplateSpec) {
 	for _, s := range every[apps.StatefulSet](c.objects) {
-		pods = append(pods, &s.Spec.Template)
+		pod := s.Spec.Template.DeepCopy()
+		if name := selector[apps.StatefulSetPodNameLabel]; strings.HasPrefix(name, s.Name+"-") {
+			pod.Labels[apps.StatefulSetPodNameLabel] = name
+		}
+		pods = append(pods, pod)
 	}
 	for _, d := range every[apps.Deployment](c.objects) {
 		pods = append(pods, &d.Spec.Template)
@@ -109,7 +117,7 @@ func (c *checker) pod(p *core.PodTemplateSpec, volumes []string) {
 	}
 	account := p.Spec.ServiceAccountName
 	c.need(!strings.HasPrefix(account, "my-") || find[core.ServiceAccount](c.objects, account) != nil, "no service account %s", account)
-	for _, container := range p.Spec.Containers {
+	for _, container := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		once("container", container.Name)
 		c.valid(container.Name, validation.IsDNS1123Label(container.Name))
 		for _, port := range container.Ports {

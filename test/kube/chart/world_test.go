@@ -2,17 +2,13 @@ package chart
 
 import (
 	"cmp"
-	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -22,10 +18,9 @@ import (
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
-	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
-	"kvorum/certs"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/test/kube/box"
@@ -51,7 +46,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	w := &world{
@@ -305,11 +299,20 @@ func (w *world) resolve(name string) (addresses []netip.Addr) {
 	return addresses
 }
 
+// endpoints returns the pods to which a service leads. Without a ready one these are the pods that end and still serve, as with kube-proxy.
 func (w *world) endpoints(s *core.Service) (pods []*pod) {
+	var ending []*pod
 	for _, p := range w.pods {
-		if p.host != nil && selects(s.Spec.Selector, p.template) && (s.Spec.PublishNotReadyAddresses || p.available()) {
+		switch {
+		case !labels.SelectorFromSet(s.Spec.Selector).Matches(p.labels):
+		case s.Spec.PublishNotReadyAddresses || p.available():
 			pods = append(pods, p)
+		case p.ready() && !p.crashed.Load():
+			ending = append(ending, p)
 		}
+	}
+	if pods == nil {
+		return ending
 	}
 	return pods
 }
@@ -356,48 +359,4 @@ func (w *world) forward(conn net.Conn, service, portName string) {
 		to.Close()
 	}()
 	_, _ = io.Copy(conn, to)
-}
-
-// serveAPI is the API server, as far as secrets are made and patched. The token of a service account is its name.
-func (w *world) serveAPI() {
-	dir := w.dir + "/api/"
-	w.must(certs.Create(dir, apiHost))
-	pair, err := tls.LoadX509KeyPair(dir+certs.CreatedCert, dir+certs.CreatedKey)
-	w.must(err)
-	l, err := tls.Listen("tcp", w.net.Gateway.String()+":443", &tls.Config{Certificates: []tls.Certificate{pair}})
-	w.must(err)
-	mux := http.NewServeMux()
-	mux.HandleFunc("PATCH /api/v1/namespaces/shop/secrets/{name}", func(reply http.ResponseWriter, r *http.Request) {
-		w.locked(func() {
-			s, status := w.patchSecret(r)
-			reply.WriteHeader(status)
-			_ = json.NewEncoder(reply).Encode(s) // the client reports a reply that is cut off
-		})
-	})
-	server := &http.Server{Handler: mux}
-	go func() { _ = server.Serve(l) }() // until Close
-	w.Cleanup(func() { server.Close() })
-}
-
-func (w *world) patchSecret(r *http.Request) (*core.Secret, int) {
-	account, name := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), r.PathValue("name")
-	may := func(verb string) bool {
-		return slices.ContainsFunc(every[rbac.RoleBinding](w.objects), func(b *rbac.RoleBinding) bool {
-			return b.Subjects[0].Name == account && slices.ContainsFunc(find[rbac.Role](w.objects, b.RoleRef.Name).Rules, func(rule rbac.PolicyRule) bool {
-				return slices.Contains(rule.Verbs, verb) && slices.Contains(rule.ResourceNames, name)
-			})
-		})
-	}
-	s, applies := find[core.Secret](w.objects, name).DeepCopy(), path.Base(r.Header.Get("Content-Type")) == "apply-patch+yaml"
-	switch {
-	case !may("patch") || s == nil && applies && !may("create"):
-		return nil, http.StatusForbidden
-	case s == nil && !applies:
-		return nil, http.StatusNotFound
-	}
-	if s = cmp.Or(s, &core.Secret{}); json.NewDecoder(r.Body).Decode(s) != nil {
-		return nil, http.StatusBadRequest
-	}
-	w.objects[keyOf(s)] = s
-	return s, http.StatusOK
 }
