@@ -5,6 +5,7 @@
 //
 //	Join     beside each node of the chart: the node takes its slots or its master, or the place of its former self
 //	Tend     afterwards: nodes that exist no more are forgotten
+//	StepDown before a pod of the chart ends: a replica takes the place of its master
 //	Form     beside Bitnami's creator: all nodes take their slots or their masters
 //	Reunite  beside each node of Bitnami's image: the node meets the others at their new addresses
 //	Resize   in a job of the chart: masters, replicas and slots become as many as the values say

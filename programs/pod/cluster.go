@@ -32,7 +32,8 @@ func (p *set) clusterNode(s *container.Setup) error {
 		return err
 	}
 	s.Add("cluster-enabled", "yes")
-	s.Default("shutdown-on-sigterm", "failover")
+	stepsDown := !s.Config.IsSet("shutdown-on-sigterm")
+	s.Default("shutdown-on-sigterm", "failover") // for a pod with a hook of the user's, and if StepDown fails
 	c, index := p.cluster(s.Access(), s.Log), p.index()
 	if index < 0 {
 		return fmt.Errorf("the pod %s is not one of the set %s", p.pod, p.name)
@@ -41,6 +42,16 @@ func (p *set) clusterNode(s *container.Setup) error {
 	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
 		return err
 	}
+	ending, release, err := awaitEnding()
+	if err != nil {
+		return err
+	}
+	go func() {
+		defer release()
+		if <-ending.Done(); stepsDown {
+			c.StepDown(index)
+		}
+	}()
 	note := health.NoteOf(s.Config)
 	note.Joining = true
 	s.Then(note, func() {

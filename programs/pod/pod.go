@@ -27,9 +27,8 @@ What the containers and jobs of the chart for Kubernetes run. The chart sets the
 variables that they need. See docs/ops/kubernetes.md.
 
   master, replica   a data server of a master with replicas
-  ending SECONDS    returns when the master has handed over to its first
-                    replica, or this replica is not needed any more, after
-                    SECONDS at the latest
+  ending SECONDS    returns when the data server of this pod has handed its
+                    clients over, after SECONDS at the latest
   node, sentinel    a data server that Sentinels watch, and its Sentinel
   proxy             leads to the master of the Sentinels
   outlive SECONDS   returns when the data server of this pod has ended, after

@@ -37,9 +37,10 @@ const (
 	termsKey       = "kvorum/stand-in" // annotation of the master's pods: a checksum of ports, password and TLS
 	// spreadTime is how long the machines of a Kubernetes get to learn that a service has another pod.
 	spreadTime   = 2 * time.Second
-	readyWaitMax = time.Minute // longest wait for Kubernetes to see that the master's pod is ready
-	catchUpMs    = "1000"      // longest time for which FAILOVER lets writes wait
-	lagBytesMax  = 1 << 20     // a server that lags further behind would not catch up within catchUpMs
+	readyWaitMax = time.Minute     // longest wait for Kubernetes to see that the master's pod is ready
+	requestMax   = 8 * time.Second // longest wait for Kubernetes; a handover has two requests, and 25 seconds by default
+	catchUpMs    = "1000"          // longest time for which FAILOVER lets writes wait
+	lagBytesMax  = 1 << 20         // a server that lags further behind would not catch up within catchUpMs
 )
 
 // standIn is what the master's pod knows about itself and its first replica.
@@ -65,7 +66,7 @@ func (p *set) newStandIn(s *container.Setup) *standIn {
 	}
 	h.access.Port = p.number("KVORUM_REPLICA_PORT")
 	if h.terms != "" {
-		h.api, h.relayPort, h.password = p.kubernetes(dialMax), p.number("KVORUM_RELAY_PORT"), s.Variable("PASSWORD")
+		h.api, h.relayPort, h.password = p.kubernetes(requestMax), p.number("KVORUM_RELAY_PORT"), s.Variable("PASSWORD")
 	}
 	return h
 }

@@ -45,7 +45,7 @@
   {{- include "kvorum.probes" (list $root $set.pod "ready") | indent 2 }}
   {{- include "kvorum.resources" (list $set.pod "256Mi" "512Mi") | nindent 2 }}
   {{- $hooks := deepCopy ($set.pod.lifecycleHooks | default dict) }}
-  {{- if $standIn }}
+  {{- if or $standIn (and (eq $set.role "cluster") (not $hooks.preStop)) }}
     {{- /* The server needs the last seconds of the grace period for its end. */}}
     {{- $seconds := sub (int $set.pod.terminationGracePeriodSeconds) 5 | max 0 | toString }}
     {{- $_ := set $hooks "preStop" (dict "exec" (dict "command" (list "kvorum" "pod" "ending" $seconds))) }}

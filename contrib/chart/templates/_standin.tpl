@@ -21,7 +21,7 @@
   one of the commands FAILOVER, REPLICAOF, CLIENT and INFO is disabled
 {{- else if or (dig "preStop" "" ($v.master.lifecycleHooks | default dict)) (dig "preStop" "" ($v.replica.lifecycleHooks | default dict)) -}}
   lifecycleHooks has a preStop
-{{- else if or (eq (toString $v.master.updateStrategy.type) "OnDelete") (dig "rollingUpdate" "partition" 0 $v.master.updateStrategy) -}}
+{{- else if or (eq (toString $v.master.updateStrategy.type) "OnDelete") ($v.master.updateStrategy.rollingUpdate | default dict).partition -}}
   master.updateStrategy keeps the present pod, which the master's service would not find
 {{- else if eq $account "default" -}}
   the master has the service account default, whose rights other pods would get, too
