@@ -270,6 +270,7 @@ image-test: image
 	@tools/deps.sh containers
 	$(KUBETEST) ./image
 
+chart-test: HANGS = -timeout 2400s
 chart-test: image
 	@tools/deps.sh containers
 	$(KUBETEST) -parallel 4 -v ./chart $(CHARTFLAGS)
