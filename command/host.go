@@ -148,6 +148,8 @@ type ServerHost interface {
 	Table() *Table
 	// NowUs returns the wall time in microseconds since the epoch. Anywhere.
 	NowUs() int64
+	// ShiftClock sets the wall time of this server ms ahead of the machine's. Anywhere.
+	ShiftClock(ms int64)
 	// Sleep blocks the caller for microseconds. In a Task, or in an exclusive
 	// handler that means to stop the world.
 	Sleep(us int64)

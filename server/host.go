@@ -17,6 +17,9 @@ type host struct {
 // NowUs implements command.ServerHost.
 func (h host) NowUs() int64 { return h.s.clock.NowUs() }
 
+// ShiftClock implements command.ServerHost.
+func (h host) ShiftClock(ms int64) { h.s.clock.ShiftWall(ms) }
+
 // Sleep implements command.ServerHost.
 func (h host) Sleep(us int64) {
 	how := time.Duration(us) * time.Microsecond

@@ -13,15 +13,13 @@
 // Invariants:
 //
 //	I1  MonoNs never decreases.
-//
-// I2  A Clock does not change after it was made and may be copied. Any goroutine may use it, and
-// move a Manual, without a lock.
-//
+//	I2  A Clock may be copied, and its copies tell the same time. Any goroutine may use it, and move a Manual, without a lock.
 //	I3  Conversions of ticks do not overflow, whatever the uptime.
 package clock
 
 import (
 	"math/bits"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,13 +33,14 @@ type Clock struct {
 	ticksPerNano uint64
 	counter      bool // Ticks reads the processor's counter, not the monotonic clock
 	missed       *missed
+	shiftMs      *atomic.Int64 // by how much ShiftWall has set wall time ahead of the system's; nil with a Manual
 }
 
 // New makes a clock that shows the system's time. If the processor has a usable counter, New
 // calibrates it, which takes about 5 ms.
 func New() Clock {
 	c := nanosecondClock()
-	c.start, c.missed = time.Now(), new(missed)
+	c.start, c.missed, c.shiftMs = time.Now(), new(missed), new(atomic.Int64)
 	if counterUsable() {
 		if r, ok := calibrate(); ok {
 			c.counter, c.nanosPerTick, c.ticksPerNano = true, r.nanosPerTick(), r.ticksPerNano()
@@ -63,7 +62,7 @@ func (c *Clock) NowMs() int64 {
 	if c.manual != nil {
 		return c.manual.wallMs.Load()
 	}
-	return time.Now().UnixMilli()
+	return time.Now().UnixMilli() + c.shift()
 }
 
 // NowUs returns wall time in microseconds since the epoch. Cost: about 40 ns.
@@ -71,7 +70,26 @@ func (c *Clock) NowUs() int64 {
 	if c.manual != nil {
 		return c.manual.wallMs.Load() * UsPerMs
 	}
-	return time.Now().UnixMicro()
+	return time.Now().UnixMicro() + c.shift()*UsPerMs
+}
+
+// ShiftMsMax is the largest shift of wall time in both directions: ten years.
+const ShiftMsMax = 10 * 365 * 24 * 3600 * MsPerSec
+
+// ShiftWall sets wall time ms ahead of the system's, or behind it if ms is negative, as if somebody had set the time of the machine.
+// Tests use it to make the clock of one process jump. The clock of a Manual does not change.
+func (c *Clock) ShiftWall(ms int64) {
+	if c.shiftMs != nil {
+		c.shiftMs.Store(ms)
+	}
+}
+
+// shift returns the milliseconds of the last ShiftWall.
+func (c *Clock) shift() int64 {
+	if c.shiftMs == nil {
+		return 0
+	}
+	return c.shiftMs.Load()
 }
 
 // MonoNs returns nanoseconds since the clock was made, unaffected by changes of wall time. They go on while the machine is

@@ -29,6 +29,23 @@ func TestTicksRunLikeTheMonotonicClock(t *testing.T) {
 	}
 }
 
+func TestShiftMovesWallTimeOfAllCopiesAndNothingElse(t *testing.T) {
+	c := New()
+	other := c
+	for _, ms := range []int64{ShiftMsMax, -ShiftMsMax, 0} {
+		before := time.Now()
+		c.ShiftWall(ms)
+		us, wall, mono := other.NowUs()-ms*UsPerMs, other.NowMs()-ms, other.MonoNs()
+		after := time.Now()
+		if us < before.UnixMicro() || us > after.UnixMicro() || wall < before.UnixMilli() || wall > after.UnixMilli() {
+			t.Errorf("without the shift of %d ms NowUs is %d and NowMs %d, outside [%v, %v]", ms, us, wall, before, after)
+		}
+		if mono < 0 || mono > int64(24*time.Hour) {
+			t.Errorf("after a shift of %d ms MonoNs is %d", ms, mono)
+		}
+	}
+}
+
 func TestWallTimeIsTheSystems(t *testing.T) {
 	c := New()
 	before := time.Now()

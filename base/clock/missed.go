@@ -84,7 +84,7 @@ func (c *Clock) read() reading {
 	}
 	now := time.Now()
 	r.mono = int64(now.Sub(c.start))
-	r.ahead = now.UnixNano() - r.mono
+	r.ahead = now.UnixNano() + c.shift()*NsPerMs - r.mono
 	return r
 }
 

@@ -72,6 +72,7 @@ func tools() []tool {
 		{"set-active-expire", "<0|1>", "Turns the removal of expired keys in the background off or on.", 1, 1, debugActiveExpire},
 		{"set-disable-deny-scripts", "<0|1>", "Lets scripts use all commands, or only those made for it.", 1, 1, debugDenyScripts},
 		{"set-skip-checksum-validation", "<0|1>", "Has check sums of RDB files and of payloads not looked at.", 1, 1, debugSkipChecksum},
+		{"shift-clock", "<milliseconds>", "Sets the time of this server so far ahead of the machine's, or behind it with a negative number, for tests.", 1, 1, debugShiftClock},
 		{"slotmigration", "<PREVENT-PAUSE|PREVENT-FAILOVER> <0|1>", "Stops moves of slots before writes are paused, or before the target takes the slots.", 2, 2, debugSlotMigration},
 		{"sleep", "<seconds>", "Stops the whole server for some time, fractions allowed.", 1, 1, debugSleep},
 	}
@@ -113,6 +114,19 @@ func debugError(c *command.Ctx) {
 func debugLog(c *command.Ctx) {
 	c.Host.Server.Log("DEBUG LOG: " + string(c.Args[2]))
 	c.W.OK()
+}
+
+func debugShiftClock(c *command.Ctx) {
+	ms, ok := c.Int(2)
+	switch {
+	case !ok:
+	case ms < -clock.ShiftMsMax || ms > clock.ShiftMsMax:
+		c.Err("-ERR The clock can be shifted by ten years at most")
+	default:
+		c.Host.Server.ShiftClock(ms)
+		c.Host.Server.Sleep(clock.UsPerMs) // commands read the time once per millisecond
+		c.W.OK()
+	}
 }
 
 func debugMemcheck(c *command.Ctx) {

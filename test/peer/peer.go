@@ -274,6 +274,14 @@ func (s *Server) StartAgainWith(args ...string) error {
 	return s.StartAgain()
 }
 
+// StartAgainUnder does what StartAgain does, this time by way of one more program, as StartUnder describes it.
+func (s *Server) StartAgainUnder(words ...string) error {
+	bin, own := s.bin, s.words
+	defer func() { s.bin, s.words = bin, own }()
+	s.bin, s.words = words[0], slices.Concat(words[1:], []string{bin}, own)
+	return s.StartAgain()
+}
+
 // Exchange ends the server in order and starts the other kind in its place, on the same files: kvorum after the server
 // to compare with, and the reverse. StartUnder must have started it without further words. No other method may run at
 // the same time.
