@@ -341,6 +341,9 @@ type GroupHost interface {
 	Have(member []byte, epoch uint64, offset int64)
 	// IsSafe reports whether a history is safe up to an offset, or becomes so soon. In a Task only.
 	IsSafe(history string, offset int64) bool
+	// AwaitShown reports whether, within min-sync-timeout, all changes so far are safe and this server is known to be the master.
+	// Then what a command has read may leave the server. Not on an event loop.
+	AwaitShown() bool
 	// Exchange answers the request of a member that has connected from a host, or returns an error reply. In a Task only.
 	Exchange(request []byte, from string) (answer, refusal string)
 	// Forget removes a member, named by its ID or address. In a Task only.
@@ -350,6 +353,9 @@ type GroupHost interface {
 	// Salvage makes the server the master of the members that answer. Unless accepted is true, Salvage only says what may be lost. In a Task only.
 	Salvage(accepted bool) (reason string)
 }
+
+// InGroup reports whether the server has min-sync-replicas. Anywhere.
+func (h *Host) InGroup() bool { return h != nil && h.Group != nil && h.Group.On() }
 
 // ErrWaitsForNoLog is the error of WAITAOF that is to wait for the log while the log is off.
 const ErrWaitsForNoLog = "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"kvorum/rules/cluster"
 	"kvorum/rules/slotmove"
 )
 
@@ -17,6 +18,16 @@ type MoveHost interface {
 	Jobs() []slotmove.Job
 	// Conflict returns why slots cannot be moved key by key now, nil if they can. Anywhere.
 	Conflict() error
+	// NoteFirst makes a change of the node when all later masters of its group (min-sync-replicas) will know of it: a slot begins to
+	// leave for the node with the ID to, or with nil, belongs to this node. It returns why the group may not know, or the error of
+	// change. In a Task only.
+	NoteFirst(s int, to []byte, change func(*cluster.Machine) error) (reason string, err error)
+	// NoteSlots returns when all later masters of the node's group will know its present slots, or why they may not. In a Task only.
+	NoteSlots() (reason string)
+	// Doubt says that a key of a leaving slot may be on the target as well as here. Anywhere.
+	Doubt(s int)
+	// Doubts reports whether keys of a leaving slot may be on the target as well as here. Anywhere.
+	Doubts(s int) bool
 	// Prevent has moves stop at a certain point, or go on late, for tests, and reports whether what names one. Anywhere.
 	Prevent(what string, on bool) bool
 	// Offer prepares to take slots that another node wants to give, and returns the Task that replies.

@@ -143,9 +143,10 @@ func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags comman
 	if text == "" && r.View.Held != nil && r.mayUseAnySlot(s, spec, args) {
 		text = route.Wait
 	}
-	if text == "" && r.Moves() && s.Txn != nil && !spec.AtOnce && (!s.Txn.Selects || r.e.KS.DBCount() == 1) {
+	if text == "" && r.Moves() && s.Txn != nil && !spec.AtOnce && (!s.Txn.Selects || r.e.KS.DBCount() == 1) && !r.e.hooks.Host.InGroup() {
 		// A client that queues the command gets ASK at once, and not only when it sends EXEC. Behind a queued SELECT
-		// only EXEC finds out in which database the keys are.
+		// only EXEC finds out in which database the keys are. With min-sync-replicas EXEC decides, too: the client would take the
+		// whole transaction to the target, where another of its keys may be a copy that does not count yet.
 		r.locks.lock(keys)
 		text = r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
 		r.locks.unlock()

@@ -16,8 +16,16 @@ import (
 func (s *Server) newGroup() *groupnode.Group {
 	return groupnode.New(groupnode.Options{
 		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
-		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged,
+		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.movesTrouble,
 	})
+}
+
+// movesTrouble says why a node refuses writes to some of its slots; "": it does not.
+func (s *Server) movesTrouble() string {
+	if s.cluster == nil {
+		return ""
+	}
+	return s.cluster.moves.Trouble()
 }
 
 // groupDemotes keeps a node from moving slots while its group has made it a replica.
@@ -66,6 +74,7 @@ func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
 	g.On, g.Yields = status.Group.Name != "", status.Yields
 	g.Epoch, g.Taken = c.moves.Opening()
+	g.Followers = len(status.Group.Members) - 1 + status.Joining
 	if status.Deserted {
 		l := status.Group.Lists[0]
 		g.Voters = len(l.IDs) - l.K
@@ -88,6 +97,11 @@ func (c *clustering) Promise(line func(name string, value any)) {
 	if c.s.group.On() {
 		p, _ := c.s.group.Promise()
 		promiseLines(&p, line)
+		c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+			if m.HasStranger() {
+				line("sync_warning", cluster.StrangerWarning)
+			}
+		})
 	}
 }
 

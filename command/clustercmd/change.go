@@ -162,14 +162,25 @@ func setslot(c *command.Ctx) {
 	}
 	switch {
 	case withNode && c.Is(3, "migrating"):
-		changeOK(c, func(m *cluster.Machine) error { return m.Migrate(s, id) })
+		migrate := func(m *cluster.Machine) error { return m.Migrate(s, id) }
+		if waitsForGroup(c) && mayMigrate(c, s, id) {
+			noteFirst(c, s, id, migrate)
+		} else {
+			changeOK(c, migrate)
+		}
 	case withNode && c.Is(3, "importing"):
-		changeOK(c, func(m *cluster.Machine) error { return m.Import(s, id) })
+		changeNoted(c, func(m *cluster.Machine) error { return m.Import(s, id) })
 	case len(c.Args) == 4 && c.Is(3, "stable"):
-		changeOK(c, func(m *cluster.Machine) error { return m.Settle(s) })
+		warnOfReturn(c, s)
+		changeNoted(c, func(m *cluster.Machine) error { return m.Settle(s) })
 	case withNode && c.Is(3, "node"):
 		hasKeys := slotLen(c, s, c.KS.SlotLen) > 0
-		changeOK(c, func(m *cluster.Machine) error { return m.Give(s, id, hasKeys) })
+		give := func(m *cluster.Machine) error { return m.Give(s, id, hasKeys) }
+		if v := c.Host.Cluster.View(); waitsForGroup(c) && string(id) == v.Self.ID.String() && !serves(v, s) {
+			noteFirst(c, s, nil, give)
+		} else {
+			changeNoted(c, give)
+		}
 	default:
 		c.Err("-ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
 	}

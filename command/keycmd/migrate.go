@@ -2,6 +2,8 @@ package keycmd
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
@@ -25,6 +27,8 @@ import (
 //
 // Redis 7.4 and Valkey 9 have forms of their own for a hash with TTLs on fields. If the target cannot read such a
 // payload, it gets one in the form of Valkey.
+//
+// With min-sync-replicas nothing is sent before it is safe, and before this server is known to be the master still.
 //
 // COMPAT: migrate-beside: other clients are served while it waits for the other server, except in a
 // transaction or a script. It fails if FLUSHALL or a script changes its keys meanwhile.
@@ -83,6 +87,8 @@ const (
 	errMigrateReading = "-IOERR error or timeout reading to target instance"
 	errMigrateChanged = "-IOERR the keys were changed while the target instance took them: it has the old ones"
 	errMigrateTarget  = "-ERR Target instance replied with error: "
+	errMigrateUnsafe  = "-NOREPLICAS No key was sent: too few replicas have confirmed the data (min-sync-replicas)."
+	errMigrateInside  = "-ERR With min-sync-replicas MIGRATE waits for replicas, which it cannot do in a transaction or a script. Send it as a request of its own"
 )
 
 // migrateKeys finds the keys. It skips options that it does not know, and a KEYS without keys.
@@ -123,6 +129,7 @@ type migration struct {
 	db, timeoutMs int64
 	copy, replace bool
 	asking        bool     // the keys go to a node of a cluster, which may still be importing their slot
+	guarded       bool     // the server has min-sync-replicas, and the command is not on its way by a Near
 	none          bool     // the request has KEYS, but no key behind it
 	login         [][]byte // AUTH with its arguments; nil: no login
 
@@ -135,6 +142,7 @@ type migration struct {
 	unread  []keyspace.Key // such keys whose payload the target cannot read
 	taken   []keyspace.Key // keys that the target has taken
 	refusal string         // first error that the target has replied
+	unsure  bool           // the target may have a key that stays here
 }
 
 func migrate(c *command.Ctx) {
@@ -158,6 +166,10 @@ func migrate(c *command.Ctx) {
 	if m.leaves(c) {
 		return
 	}
+	if m.guarded && !c.LeftLoop() {
+		c.Err(errMigrateInside)
+		return
+	}
 	failure, again := "", true
 	m.version = c.DumpForm.Version
 	for tries := 0; again && tries < migrateTriesMax; tries++ { // a second try helps if a kept connection has ended
@@ -172,6 +184,7 @@ func migrate(c *command.Ctx) {
 	}
 	if !m.copy {
 		m.remove(c)
+		m.doubt(c)
 	}
 	switch {
 	case m.refusal != "":
@@ -185,7 +198,7 @@ func migrate(c *command.Ctx) {
 
 // leaves reports whether the command is called again where it may wait for the other server.
 func (m *migration) leaves(c *command.Ctx) bool {
-	if !c.LeftLoop() && m.isSmall(c) {
+	if !c.LeftLoop() && !m.guarded && m.isSmall(c) {
 		if near := c.Host.Targets.Near(c.Sess, m.host, m.port, m.timeoutMs); near != nil && command.LongNear(c, near) {
 			return true
 		}
@@ -207,7 +220,7 @@ func (m *migration) isSmall(c *command.Ctx) bool {
 
 // readMigrate reads the arguments; ok is false after the error reply.
 func readMigrate(c *command.Ctx) (m *migration, ok bool) {
-	m = &migration{asking: c.InCluster()}
+	m = &migration{asking: c.InCluster(), guarded: c.Host.InGroup() && command.NearOf(c) == nil}
 options:
 	for i := migrateOptions; i < len(c.Args); i++ {
 		more := len(c.Args) - 1 - i
@@ -286,6 +299,11 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 				failure = errMigrateWriting // Redis notices the error only when it writes
 				return
 			}
+			if m.guarded && !c.Host.Group.AwaitShown() {
+				m.target.Close()
+				m.target, failure = nil, errMigrateUnsafe
+				return
+			}
 			if opening := m.opening(); len(pieces) == 0 {
 				pieces = [][]byte{opening}
 			} else if len(opening) > 0 {
@@ -294,6 +312,7 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 		}
 		for _, piece := range pieces {
 			if err = m.target.Send(piece); err != nil {
+				m.unsure = true
 				m.target.Close()
 				failure, again = errMigrateWriting, !timedOut(err)
 				return
@@ -306,6 +325,7 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 		switch {
 		case err != nil:
 			m.target.Close()
+			m.unsure = true
 			failure, again = errMigrateReading, answered == 0 && !timedOut(err)
 		case m.refusal != "":
 			m.target.Keep(-1)
@@ -316,6 +336,7 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 	if unchanged || last && m.copy {
 		return failure, again
 	}
+	m.unsure = m.unsure || m.target != nil
 	if m.taken = nil; failure != "" {
 		return failure, false
 	}
@@ -399,6 +420,7 @@ func (m *migration) receive() (answered int, err error) {
 		if refusal == "" {
 			refusal = refusalOf(line)
 		}
+		m.unsure = m.unsure || strings.HasPrefix(refusal, "UNCONFIRMED") || strings.HasPrefix(refusal, "BUSYKEY")
 		switch {
 		case refusal == "":
 			m.taken = append(m.taken, k)
@@ -417,6 +439,18 @@ func refusalOf(line []byte) string {
 		return ""
 	}
 	return string(line[1:])
+}
+
+// doubt tells a node with min-sync-replicas that keys of a leaving slot may be on the target as well as here.
+func (m *migration) doubt(c *command.Ctx) {
+	if !m.unsure || !m.guarded || !m.asking {
+		return
+	}
+	s := keyspace.SlotOf(c.Keys[0].Hash)
+	stays := slices.ContainsFunc(c.Keys, func(k keyspace.Key) bool { return c.DB.Find(k).OK() })
+	if stays && c.Host.Cluster.View().Migrating[s] != nil {
+		c.Host.Cluster.Moves().Doubt(s)
+	}
 }
 
 // remove deletes the keys that the target has taken.

@@ -16,13 +16,17 @@ type presence struct {
 	several       bool // the request uses more than one key, so a redirection because of one key says nothing about the others
 	crosses       bool // a command carries a value to another database: MOVE, or COPY with DB
 
+	// keepsExpired lets keys count that have expired and are not deleted yet. With min-sync-replicas no client is sent on because
+	// of a clock: the next master's clock may be behind, and the key would be here again.
+	keepsExpired bool
+
 	firstDB   *keyspace.DB // database of the first key; nil before the first key
 	firstName []byte
 }
 
 // add looks for a key, whose shard is locked.
 func (p *presence) add(db *keyspace.DB, k keyspace.Key, nowMs int64) {
-	if e := db.Find(k); e.OK() && !e.Expired(nowMs) {
+	if e := db.Find(k); e.OK() && (p.keepsExpired || !e.Expired(nowMs)) {
 		p.have++
 	} else {
 		p.missing++
@@ -35,8 +39,10 @@ func (p *presence) add(db *keyspace.DB, k keyspace.Key, nowMs int64) {
 
 // look looks for the keys of a request, each in the database in which the request uses it. The keys are locked.
 func (r *Router) look(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, nowMs int64) (p presence) {
+	p.keepsExpired = r.request.target != nil && r.host.InGroup()
 	if spec.Mode == command.Transaction && s.Txn != nil && r.ks.DBCount() > 1 {
-		return r.lookInQueue(s.DB, s.Txn.Queue, nowMs)
+		r.lookInQueue(&p, s.DB, s.Txn.Queue, nowMs)
+		return p
 	}
 	for i := range keys {
 		p.add(s.DB, keys[i], nowMs)
@@ -48,7 +54,7 @@ func (r *Router) look(s *command.Session, spec *command.Spec, args [][]byte, key
 }
 
 // lookInQueue is look for the commands of a transaction that begins in the database db.
-func (r *Router) lookInQueue(db *keyspace.DB, queue []command.Queued, nowMs int64) (p presence) {
+func (r *Router) lookInQueue(p *presence, db *keyspace.DB, queue []command.Queued, nowMs int64) {
 	for _, q := range queue {
 		if q.Spec.Selects() {
 			if next := r.database(q.Spec.HighestDB(q.Args)); next != nil {
@@ -61,7 +67,6 @@ func (r *Router) lookInQueue(db *keyspace.DB, queue []command.Queued, nowMs int6
 		}
 		p.crosses = p.crosses || r.crosses(db, q.Spec, q.Args)
 	}
-	return p
 }
 
 // crosses reports whether a command carries a value from the database db to another one.

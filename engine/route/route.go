@@ -25,6 +25,8 @@ const (
 	errDown      = "-CLUSTERDOWN The cluster is down"
 	errDownReads = "-CLUSTERDOWN The cluster is down and only accepts read commands"
 	errUnserved  = "-CLUSTERDOWN Hash slot not served"
+
+	errInterrupted = "-TRYAGAIN The move of the key's slot was interrupted, and the key may be on two nodes (min-sync-replicas). 'kvorum cluster fix' finishes the move"
 )
 
 // Wait stands for the error of a request whose slot is being handed over to another node: the request
@@ -150,6 +152,8 @@ func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, args [][]byte
 	switch {
 	case found.crosses:
 		return errTryAgain
+	case to != nil && found.have > 0 && r.request.writes && r.host.InGroup() && r.host.Cluster.Moves().Doubts(r.request.slot):
+		return errInterrupted
 	case found.missing == 0 || to == nil && !found.several:
 		return ""
 	case to == nil || found.have > 0:
@@ -184,6 +188,8 @@ func (r *Router) InScript(s *command.Session, spec *command.Spec, args [][]byte,
 		return errScriptDown
 	case text == errDownReads:
 		return errScriptDownReads
+	case text == errInterrupted:
+		return text
 	case text != "":
 		return errScriptElsewhere
 	case oneSlot && r.scriptSlot >= 0 && r.scriptSlot != at:

@@ -48,6 +48,8 @@ type Options struct {
 	// Demoting is called before the server becomes a replica, and Changed when the Status has changed in a way that concerns a
 	// cluster. Both may wait.
 	Demoting, Changed func()
+	// Trouble returns why a master refuses some writes although its group works; "": it does not. It must not wait.
+	Trouble func() string
 }
 
 // Group is a server as a member of its group. It implements command.GroupHost and repl.Group.

@@ -51,6 +51,8 @@ type placed struct{ ticket, position uint64 }
 // awaiting is a goroutine that waits until a position is safe.
 type awaiting struct {
 	position uint64
+	at       int64 // time that the lease must cover; NoLease: none
+	era      uint32
 	done     chan struct{}
 }
 
@@ -153,7 +155,7 @@ func (t *gate) publish() {
 	t.placed = slices.Delete(t.placed, 0, n)
 	if len(t.awaiting) > 0 {
 		t.awaiting = slices.DeleteFunc(t.awaiting, func(a awaiting) bool {
-			over := a.position <= t.safe || t.rule.Mode == rules.Plain
+			over := a.position <= t.safe && (a.at == rules.NoLease || a.at <= leaseUntil) || t.rule.Mode == rules.Plain || a.era != t.safety.Era()
 			if over {
 				close(a.done)
 			}
@@ -246,8 +248,16 @@ func (t *gate) confirm(position uint64, era uint32) {
 }
 
 // awaitSafe reports whether all changes so far are safe within some time.
-func (t *gate) awaitSafe(most time.Duration) bool {
-	era, a := t.safety.Era(), awaiting{t.safety.Position(), make(chan struct{})}
+func (t *gate) awaitSafe(most time.Duration) bool { return t.awaitLeased(most, rules.NoLease) }
+
+// AwaitShown implements command.GroupHost.
+func (t *gate) AwaitShown() bool {
+	return (t.counts.Load() || !t.gated.Load()) && t.awaitLeased(t.g.settings.Load().timeout, t.g.Clock.MonoNs())
+}
+
+// awaitLeased is awaitSafe, and also waits for a lease that covers a time, unless that time is NoLease.
+func (t *gate) awaitLeased(most time.Duration, at int64) bool {
+	a := awaiting{era: t.safety.Era(), position: t.safety.Position(), at: at, done: make(chan struct{})}
 	t.gateMu.Lock()
 	t.awaiting = append(t.awaiting, a)
 	t.publish()
@@ -257,7 +267,7 @@ func (t *gate) awaitSafe(most time.Duration) bool {
 	defer timer.Stop()
 	select {
 	case <-a.done:
-		return era == t.safety.Era()
+		return a.era == t.safety.Era()
 	case <-timer.C:
 	case <-t.g.Stop:
 	}

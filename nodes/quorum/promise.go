@@ -30,6 +30,9 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	if p.SafeEnd, p.Confirmed = g.tally.SafeEnd, make(map[string]int64); g.broken || p.SafeEnd < 0 || g.isClosed() {
 		p.Trouble = g.trouble(status)
 	}
+	if p.Trouble == "" {
+		p.Trouble = g.Trouble()
+	}
 	if oldest, waits := g.tally.Oldest(); waits {
 		p.WaitingMs = (g.Clock.MonoNs() - oldest) / clock.NsPerMs
 	}

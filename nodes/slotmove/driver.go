@@ -105,6 +105,7 @@ type Mover struct {
 
 	cleaner cleaner
 	ledger  ledger
+	doubts  doubts
 }
 
 // New returns a Mover. Start must be called when the data are loaded, before any other method but Freeze and SetReplica.
@@ -115,7 +116,7 @@ func New(o Options) *Mover {
 	}
 	m.core = driver.New[rules.Sight, rules.Event, rules.Action](m.machine, world{m}, false)
 	m.cleaner.init(m)
-	m.ledger.m, m.ledger.wake = m, make(chan struct{}, 1)
+	m.ledger.init(m)
 	return m
 }
 

@@ -105,7 +105,7 @@ func (x *outbound) carryOut(a rules.Action) {
 	case rules.Ask:
 		x.lane.add(x.m.Guard, func() {
 			if j := a.Grants; j != nil {
-				if reason := x.m.ledger.give(j.Name, rules.Set(j.Slots), j.Target); reason != "" {
+				if reason := x.m.ledger.give(j); reason != "" {
 					x.m.step(rules.Broken{Link: x.id, Reason: reason, Refused: true})
 					return
 				}

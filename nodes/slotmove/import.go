@@ -155,12 +155,12 @@ func (in *inbound) take(a rules.Claim) {
 	var err error
 	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { err = may(c) })
 	if err == nil {
-		err = m.ledger.take(a.Name, a.Slots, func() {
+		err = m.ledger.keeper.Take(&a, func() {
 			in.claim(func(c *cluster.Machine) (uint64, error) { return c.ClaimSlots(a.Slots, a.Epoch), nil })
 		})
 	}
 	if err != nil {
-		m.step(rules.Claimed{Link: in.id, Reason: err.Error(), Doubt: errors.Is(err, errDoubt)})
+		m.step(rules.Claimed{Link: in.id, Reason: err.Error(), Doubt: errors.Is(err, rules.ErrDoubt)})
 	}
 }
 

@@ -1,9 +1,6 @@
 package slotmove
 
 import (
-	"errors"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,14 +13,11 @@ import (
 
 // Group is the group of a node with min-sync-replicas. Any goroutine may call its methods.
 type Group interface {
-	// Term returns whether the node belongs to a group, the epoch in which it is the group's master (0: it is not), and the
-	// group's note.
+	// Term, Note, Protects and AwaitShown are those of rules.Member.
 	Term() (on bool, epoch uint64, note string)
-	// Note replaces the note if the node is still the master of an epoch. It returns when all later masters will know the note, or
-	// with the reason why they may not.
 	Note(epoch uint64, text string) (reason string)
-	// Protects reports whether the node is the master of a group that can confirm writes.
 	Protects() bool
+	AwaitShown() bool
 	// Open says that the node may serve its slots in an epoch, or with epoch 0, why it may not yet.
 	Open(epoch uint64, reason string)
 }
@@ -31,21 +25,25 @@ type Group interface {
 // ledgerLook is the time between two looks at a ledger that is not in order.
 const ledgerLook = 50 * time.Millisecond
 
-// errDoubt says that the group may or may not have taken slots: its next master knows.
-var errDoubt = errors.New("The master has been replaced before its replicas knew of the slots")
-
-// ledger keeps the rules.Ledger of the node's group.
+// ledger is the node as the rules.Keeper of its group's ledger needs it. It implements rules.Member.
 type ledger struct {
-	m    *Mover
-	wake chan struct{}
-	open atomic.Pointer[opening]
-	mu   sync.Mutex // held while the note is changed, and until the node's slots fit the change
+	Group
+	sync.Mutex
+	m      *Mover
+	keeper rules.Keeper
+	wake   chan struct{}
+	open   atomic.Pointer[opening]
+	swept  uint64 // epoch in which the cleaner was told of the spent slots; only run uses it
 }
 
 // opening says that the ledger of an epoch is in order.
 type opening struct {
 	epoch uint64
 	taken *slot.Set // slots that the node claims when it takes over
+}
+
+func (l *ledger) init(m *Mover) {
+	l.Group, l.m, l.keeper, l.wake = m.Group, m, rules.Keeper{Member: l}, make(chan struct{}, 1)
 }
 
 // kick has the ledger looked at soon.
@@ -88,130 +86,146 @@ func (l *ledger) run() {
 
 // look does what the ledger needs, and reports whether it is in order.
 func (l *ledger) look() bool {
-	m := l.m
-	_, epoch, note := m.Group.Term()
+	_, epoch, _ := l.Term()
 	if epoch == 0 {
+		l.m.doubts.keep(nil)
 		return true
 	}
-	if open, _ := m.Opening(); open != epoch {
-		reason := l.inherit(epoch, rules.ParseLedger(note))
+	if l.Opened() != epoch {
+		taken, reason := l.keeper.Inherit(epoch)
 		if reason != "" {
-			m.Group.Open(0, reason)
+			l.Open(0, reason)
 			return false
 		}
-	}
-	return l.change(epoch, func(book *rules.Ledger) {
-		jobs := m.Jobs() // before the slots: a move that has ended has changed them by then
-		if own, isMaster := m.shardSlots(); isMaster {
-			book.Follow(&own, func(name string) bool {
-				return slices.ContainsFunc(jobs, func(j rules.Job) bool { return j.Name.String() == name && !j.State.Ended() })
-			})
+		if epoch > 1 { // the first epoch is that of a founder, which has no predecessor
+			l.m.doubts.add(l.Standing().Leaving.Slots())
 		}
-	}) == ""
-}
-
-// change changes the ledger of an epoch, and returns why it is not known to be changed. The next change may undo one that has failed,
-// so nobody builds on a failed change.
-func (l *ledger) change(epoch uint64, edit func(*rules.Ledger)) (reason string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, _, note := l.m.Group.Term()
-	book := rules.ParseLedger(note)
-	if edit(&book); book.Text() == note {
-		return ""
+		l.open.Store(&opening{epoch, taken})
+		l.Open(epoch, "")
 	}
-	return l.m.Group.Note(epoch, book.Text())
+	swept := l.sweep(epoch)
+	return l.follow(epoch) == "" && swept
 }
 
-// shardSlots returns the slots that this node's shard serves as far as the node knows, and whether the node is their master.
-func (m *Mover) shardSlots() (slots slot.Set, isMaster bool) {
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
-		slots, isMaster = *c.ShardSlots(), !c.Self().IsReplica()
+// sweep has the keys deleted that an earlier master has moved away and not deleted any more. It reports false as long as this node
+// must not change the data. If such keys stayed, a repair would bring those back that clients have deleted at the target.
+func (l *ledger) sweep(epoch uint64) bool {
+	if l.swept == epoch {
+		return true
+	}
+	if l.m.View().Replica || l.m.cleaner.isReplica() {
+		return false
+	}
+	_, _, note := l.Term()
+	if spent := rules.ParseLedger(note).Spent; len(spent) > 0 {
+		l.m.cleaner.lose(rules.Set(spent), true)
+	}
+	l.swept = epoch
+	return true
+}
+
+// follow brings the ledger and the doubts up to date with the node's slots, and returns why the ledger is not known to be so.
+func (l *ledger) follow(epoch uint64) (reason string) {
+	l.m.doubts.keep(func() *slot.Set { return l.Standing().Leaving.Slots() })
+	return l.keeper.Follow(epoch)
+}
+
+// Opened implements rules.Member.
+func (l *ledger) Opened() uint64 {
+	if l.m.ended() {
+		return 0
+	}
+	epoch, _ := l.m.Opening()
+	return epoch
+}
+
+// Standing implements rules.Member.
+func (l *ledger) Standing() *rules.Standing {
+	var now rules.Standing
+	var leaving, coming map[bus.ID]*slot.Set
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+		now.Own, now.IsMaster, now.Epoch = *c.ShardSlots(), !c.Self().IsReplica(), c.NewestEpoch()
+		leaving, coming = c.OpenSlots()
 	})
-	return slots, isMaster
+	now.Leaving, now.Coming = passages(leaving), passages(coming)
+	return &now
 }
 
-// inherit brings a new master to know the outcome of all earlier moves, and lets it serve. It returns why that has to wait.
-func (l *ledger) inherit(epoch uint64, book rules.Ledger) (reason string) {
-	m := l.m
-	own, _ := m.shardSlots()
-	for _, g := range book.Grants {
-		taken := !rules.Overlap(&own, rules.Set(g.Slots)) && !rules.Overlap(rules.Set(book.Taken), rules.Set(g.Slots))
-		if !taken {
-			shard, _ := bus.ParseID(g.Shard) // nobody has the zero ID
-			answer := m.askShard(shard, rules.OutcomeRequest(g.Name, g.Slots))
-			if taken = strings.HasPrefix(answer, "TAKEN"); !taken && answer != "FREE" {
-				return "the master of shard " + g.Shard + " has not said yet whether it has taken the slots " + rules.Text(g.Slots)
-			}
-		}
-		if reason := l.change(epoch, func(b *rules.Ledger) { b.Decide(g.Name, taken) }); reason != "" {
-			return reason
-		}
-		book.Decide(g.Name, taken)
+func passages(byNode map[bus.ID]*slot.Set) rules.Passages {
+	p := make(rules.Passages, len(byNode))
+	for id, slots := range byNode {
+		p[id.String()] = slots.Ranges()
 	}
-	own, isMaster := m.shardSlots()
-	if rules.Overlap(&own, rules.Set(book.Gone)) {
-		return "this node has not heard yet who serves the slots that its group has given away"
-	}
-	if lacking := book.Lacking(&own); isMaster && lacking.Len() > 0 {
-		if _, err := m.Node.ChangeSaved(func(c *cluster.Machine) error { c.ClaimSlots(lacking, 0); return nil }); err != nil {
-			return "the slots that the group has taken cannot be claimed: " + err.Error()
-		}
-	}
-	l.open.Store(&opening{epoch, rules.Set(book.Taken)})
-	m.Group.Open(epoch, "")
-	return ""
+	return p
 }
 
-// give notes that slots are about to be granted to a node. It returns why they must not be; "": they may.
-func (l *ledger) give(name bus.ID, slots *slot.Set, target bus.ID) (reason string) {
-	m := l.m
-	if on, _, _ := m.Group.Term(); !on {
+// UnderWay implements rules.Member.
+func (l *ledger) UnderWay() (names []string) {
+	for _, j := range l.m.Jobs() {
+		if !j.State.Ended() {
+			names = append(names, j.Name.String())
+		}
+	}
+	return names
+}
+
+// Serves implements rules.Member.
+func (l *ledger) Serves(node string, s int) (yes bool) {
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { yes = c.ServedByShardOf(s, []byte(node)) })
+	return yes
+}
+
+// AskShard implements rules.Member.
+func (l *ledger) AskShard(shard string, words []string) string {
+	id, _ := bus.ParseID(shard) // nobody has the zero ID
+	return l.m.askShard(id, words)
+}
+
+// Restore implements rules.Member.
+func (l *ledger) Restore(claim *slot.Set, book *rules.Ledger) error {
+	if claim.Len()+len(book.Leaving)+len(book.Coming)+len(book.Spent) == 0 && book.Epoch == 0 {
+		return nil
+	}
+	restore := func(c *cluster.Machine) error {
+		c.Restore(claim, book.Epoch)
+		c.EndImports(rules.Set(book.Spent)) // a node that starts with keys of another one's slots imports them
+		book.Leaving.Each(func(s int, node string) { c.Reopen(s, cluster.SlotMigrates, []byte(node)) })
+		book.Coming.Each(func(s int, node string) { c.Reopen(s, cluster.SlotImports, []byte(node)) })
+		return nil
+	}
+	if claim.Len() == 0 {
+		return l.m.Node.Change(restore)
+	}
+	_, err := l.m.Node.ChangeSaved(restore)
+	return err
+}
+
+// give notes that the slots of a move are about to be granted. It returns why they must not be; "": they may.
+func (l *ledger) give(j *rules.Job) (reason string) {
+	if on, _, _ := l.Term(); !on {
 		return ""
 	}
-	epoch, _ := m.Opening()
-	grant := rules.Grant{Name: name.String(), Shard: m.shardOf(target).String(), Slots: slots.Ranges()}
-	if reason = l.change(epoch, func(b *rules.Ledger) { b.Grants = append(b.Grants, grant) }); reason != "" {
-		return "The replicas of the source do not know of the move (min-sync-replicas): " + reason
-	}
-	return ""
+	return l.keeper.Give(rules.Grant{Name: j.Name.String(), Shard: l.m.shardOf(j.Target).String(), Slots: j.Slots})
 }
 
-// take notes that the group takes slots, and calls claim when its later masters will know that. It waits for as long as the node is
-// the master: until then nobody can tell the outcome.
-func (l *ledger) take(name bus.ID, slots *slot.Set, claim func()) error {
-	m := l.m
-	epoch, _ := m.Opening()
-	if epoch == 0 || !m.Group.Protects() {
-		return errors.New("The target has too few replicas (min-sync-replicas)")
+// NoteFirst implements command.MoveHost.
+func (m *Mover) NoteFirst(s int, to []byte, change func(*cluster.Machine) error) (reason string, err error) {
+	defer m.ledger.kick() // the ledger forgets a change that was not made
+	apply := func() { err = m.Node.Change(change) }
+	if to == nil {
+		reason = m.ledger.keeper.Assign(s, apply)
+	} else {
+		reason = m.ledger.keeper.Open(s, string(to), apply)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, _, note := m.Group.Term()
-	book := rules.ParseLedger(note)
-	book.Take(name.String(), slots)
-	for m.Group.Note(epoch, book.Text()) != "" {
-		if now, _ := m.Opening(); now != epoch || m.ended() {
-			return errDoubt
-		}
-	}
-	claim()
-	return nil
+	return reason, err
 }
 
-// outcome completes what a node of a group tells the source of a move. Only a master that shows that it still is one may say that the
-// slots were not taken.
-func (l *ledger) outcome(name bus.ID, e *rules.Looked) {
-	m := l.m
-	_, epoch, _ := m.Group.Term() // not Opening: two groups that have granted each other slots would wait for each other
-	if epoch == 0 || !m.Group.Protects() {
-		e.Doubt = true
-		return
+// NoteSlots implements command.MoveHost.
+func (m *Mover) NoteSlots() (reason string) {
+	if epoch := m.ledger.Opened(); epoch != 0 {
+		return m.ledger.follow(epoch)
 	}
-	e.Doubt = l.change(epoch, func(b *rules.Ledger) {
-		e.Owned = e.Owned || slices.Contains(b.Names, name.String())
-		b.Checks++
-	}) != ""
+	return "" // the node confirms nothing before it has opened, and then notes its slots
 }
 
 // askShard asks the nodes of a shard for the outcome of a move, until one knows it. The master of the shard's group may still be a

@@ -73,7 +73,7 @@ func (m *Mover) look(a rules.Look) {
 		e.Lost, e.TargetDown = !rules.Overlap(self.OwnSlots(), a.Slots), target == nil || target.IsDown()
 	})
 	if on, _, _ := m.Group.Term(); on && a.Name != (bus.ID{}) {
-		m.ledger.outcome(a.Name, &e)
+		m.ledger.keeper.Outcome(&a, &e)
 	}
 	m.step(e)
 }

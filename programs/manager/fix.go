@@ -148,6 +148,9 @@ func (s *session) fixOpen(number int) error {
 	if err != nil {
 		return err
 	}
+	if b.owner == nil && b.goesOn() {
+		b.owner = b.migrating[0]
+	}
 	if b.owner == nil {
 		if err := s.chooseOwner(b); err != nil {
 			return err
@@ -174,6 +177,16 @@ func (s *session) fixOpen(number int) error {
 		}
 	}
 	return b.unknown()
+}
+
+// goesOn reports whether a slot is on its way from a node with min-sync-replicas to the only other node with keys of it. Such a move is
+// finished, wherever most keys are: while keys went back, clients would miss confirmed writes.
+func (b *broken) goesOn() bool {
+	if len(b.migrating) != 1 || len(b.importing) != 1 || !b.migrating[0].Slots.Has(b.slot) || b.importing[0].Slots.Has(b.slot) {
+		return false
+	}
+	promise, _ := b.migrating[0].info("sync_promise") // "" without the setting; an error of the connection comes again
+	return promise != ""
 }
 
 func (b *broken) unknown() error {

@@ -17,6 +17,7 @@ import (
 const (
 	leadAgainMs      = 1000 // time between two attempts of a replica to lead its group
 	desertedTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
+	strangersMs      = 2000 // time after which a replica that has the setting has told its master so
 )
 
 // GroupSight is what a node must know of its group.
@@ -27,6 +28,8 @@ type GroupSight struct {
 	Yields bool      // another member holds an election, or has won one
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
 	Voters int
+	// Followers is, on a master of a group, how many other servers are members or about to become members.
+	Followers int
 }
 
 // grouping is what a node remembers of its group.
@@ -35,6 +38,8 @@ type grouping struct {
 	askedAt    int64  // time of the last LeadGroup
 	desertedAt int64  // time since which too few members follow this master; 0: enough do
 	toldAt     int64  // time at which this master last called itself down
+	strangerAt int64  // time since which a replica outside of the group may replace this master; 0: none may
+	warned     bool   // the log has told of this replica
 }
 
 // GroupChanged says that Sight.Group has changed. Change has to call it.
@@ -89,6 +94,104 @@ func (m *Machine) ShardNodes(shard bus.ID) (ids []bus.ID) {
 	}
 	return ids
 }
+
+// OpenSlots returns the slots whose keys move one by one, by the node at the other end.
+func (m *Machine) OpenSlots() (leaving, coming map[bus.ID]*slot.Set) {
+	byNode := func(moves map[int]*Node) map[bus.ID]*slot.Set {
+		sets := make(map[bus.ID]*slot.Set)
+		for s, n := range moves {
+			if sets[n.ID] == nil {
+				sets[n.ID] = new(slot.Set)
+			}
+			sets[n.ID].Add(s)
+		}
+		return sets
+	}
+	return byNode(m.slots.migrating), byNode(m.slots.importing)
+}
+
+// ServedByShardOf reports whether the node with an ID, or another one of its shard, serves a slot.
+func (m *Machine) ServedByShardOf(s int, id []byte) bool {
+	n, owner := m.Find(id), m.slots.owner[s]
+	return n != nil && owner != nil && (owner == n.leader() || owner.Shard == n.Shard)
+}
+
+// forgetEndedMoves lets a member that follows its master forget the moves of slots that have changed hands. The stream may not tell
+// it: an election may come between the claim and CLUSTER SETSLOT NODE.
+func (m *Machine) forgetEndedMoves() {
+	o := &m.slots
+	if open := len(o.migrating) + len(o.importing); open > 0 && m.sight.Group.On && m.sight.Group.Epoch == 0 && m.self.master != nil {
+		if o.keepMoves(m.self.master); len(o.migrating)+len(o.importing) < open {
+			m.changed(doState)
+		}
+	}
+}
+
+// NewestEpoch returns the largest epoch that this node knows.
+func (m *Machine) NewestEpoch() uint64 { return m.maxEpoch() }
+
+// Restore has the new master of a group claim slots that the group has taken, and all its slots under no epoch before the given one.
+// A replica does so when it takes over.
+func (m *Machine) Restore(taken *slot.Set, epoch uint64) {
+	if epoch > m.epoch {
+		m.epoch = epoch
+		m.changed(0)
+	}
+	if taken.Len() > 0 || m.self.ConfigEpoch < epoch {
+		m.ClaimSlots(taken, epoch)
+	}
+}
+
+// EndImports ends the moves that bring keys of some slots to this node one by one.
+func (m *Machine) EndImports(slots *slot.Set) {
+	for s := range m.slots.importing {
+		if slots.Has(s) {
+			delete(m.slots.importing, s)
+			m.changed(doState)
+		}
+	}
+}
+
+// Reopen has the new master of a group go on with a move that its predecessor has begun: state is SlotMigrates or SlotImports, and id
+// names the node at the other end. A replica keeps the move when it takes over, unless the slot has changed hands.
+func (m *Machine) Reopen(s int, state SlotState, id []byte) {
+	moves, n := m.slots.importing, m.Find(id)
+	if state == SlotMigrates {
+		moves = m.slots.migrating
+	}
+	if n == nil || n.leader() == m.self.leader() || !m.self.IsReplica() && (m.slots.owner[s] == m.self) != (state == SlotMigrates) {
+		return
+	}
+	moves[s] = n.leader()
+	m.changed(doState)
+}
+
+// StrangerWarning says what is wrong while HasStranger reports true.
+const StrangerWarning = "a replica of this master does not have min-sync-replicas, and may take over without the last confirmed writes. " +
+	"Give it 'cluster-replica-no-failover yes'"
+
+// watchStrangers looks whether this master has more replicas that may take over than its group has. The other masters would vote for
+// such a replica, and no member can keep them from it.
+func (m *Machine) watchStrangers() {
+	g, candidates := &m.group, 0
+	for _, r := range m.self.replicas {
+		if !r.is(bus.NoFailover | bus.Down | bus.MaybeDown) {
+			candidates++
+		}
+	}
+	switch {
+	case m.sight.Group.Epoch == 0 || !m.self.votes() || candidates <= m.sight.Group.Followers:
+		g.strangerAt, g.warned = 0, false
+	case g.strangerAt == 0:
+		g.strangerAt = m.now
+	case !g.warned && m.now-g.strangerAt >= strangersMs:
+		g.warned = true
+		m.log(logx.LevelWarning, "The promise of min-sync-replicas is at risk: %s.", StrangerWarning)
+	}
+}
+
+// HasStranger reports whether a replica outside of this master's group may replace the master.
+func (m *Machine) HasStranger() bool { return m.group.warned }
 
 // resign calls this master down if its members work, and do not reach it. They can go on without it.
 func (m *Machine) resign() {

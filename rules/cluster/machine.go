@@ -110,12 +110,14 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.renewLease()
 	m.awaitSuccessor()
 	m.resign()
+	m.watchStrangers()
 	m.followMaster()
 	m.judgeLate()
 	m.forgetLongest()
 	m.keepTimes()
 	if m.self.Flags&bus.Replica != 0 {
 		m.accuseEmpty()
+		m.forgetEndedMoves()
 		m.elect()
 		m.adoptOrphan()
 	}

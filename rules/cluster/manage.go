@@ -104,19 +104,24 @@ func (m *Machine) otherMaster(id []byte) (*Node, error) {
 
 var errOnlyMasters = errors.New("Please use SETSLOT only with masters.")
 
-// Migrate begins to move a slot of this node to another one.
-func (m *Machine) Migrate(s int, to []byte) error {
+// MayMigrate returns why a slot cannot move from this node to another one, nil if it can.
+func (m *Machine) MayMigrate(s int, to []byte) error {
 	if m.self.is(bus.Replica) {
 		return errOnlyMasters
 	}
 	if m.slots.owner[s] != m.self {
 		return fmt.Errorf("I'm not the owner of hash slot %d", s)
 	}
-	n, err := m.otherMaster(to)
-	if err != nil {
+	_, err := m.otherMaster(to)
+	return err
+}
+
+// Migrate begins to move a slot of this node to another one.
+func (m *Machine) Migrate(s int, to []byte) error {
+	if err := m.MayMigrate(s, to); err != nil {
 		return err
 	}
-	m.slots.migrating[s] = n
+	m.slots.migrating[s] = m.Find(to)
 	m.changed(doState)
 	return nil
 }

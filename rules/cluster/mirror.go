@@ -66,16 +66,15 @@ func (m *Machine) ForgetMoves() {
 	}
 }
 
-// keepMoves has a replica that becomes the master go on with the moves of its slots. A move is over if its slot has
-// changed hands.
-func (o *ownership) keepMoves(self *Node) {
+// keepMoves keeps the moves of a master's slots that are not over. A move is over if its slot has changed hands.
+func (o *ownership) keepMoves(master *Node) {
 	for s := range o.migrating {
-		if o.owner[s] != self {
+		if o.owner[s] != master {
 			delete(o.migrating, s)
 		}
 	}
 	for s := range o.importing {
-		if o.owner[s] == self {
+		if o.owner[s] == master {
 			delete(o.importing, s)
 		}
 	}

@@ -25,7 +25,7 @@
 //	Q6  While the list of members or k changes, writes and elections need enough members of the old list and of the new one.
 //	Q7  A master answers reads only during a lease of k members, and a new master waits for the end of the leases.
 //	Q8  A server that has started is incomplete until it has caught up with a master. A server without its file has a new ID.
-//	Q9  A note that is settled is known to all later masters. Slots that move rely on it.
+//	Q9  A note that is settled is known to all later masters. Slots that move rely on it: the Ledger of package rules/slotmove.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is
 // decided here. docs/design/0015-quorum.md has the reasons.

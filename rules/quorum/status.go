@@ -17,6 +17,7 @@ type Status struct {
 	Established bool     // the server is the master, and a version of the group has been settled in its term
 	Yields      bool     // the server hears a master or a candidate that the group has named, and no order
 	There       []string // on a master: IDs of the members that have polled it lately, and its own
+	Joining     int      // on a master: servers that poll it and are no members yet
 	Deserted    bool     // on a master: too few members have polled it for a while, although the group has enough
 	Trouble     string   // why the server can confirm nothing, or does not count; "" if all is well
 }
@@ -71,6 +72,11 @@ func (m *Machine) describeMembers(st *Status) {
 			st.There = append(st.There, mb.ID)
 		} else {
 			away = append(away, mb.At.String())
+		}
+	}
+	for i := range l.pupils {
+		if g.member(l.pupils[i].last.ID) == nil {
+			st.Joining++
 		}
 	}
 	for i := range g.Lists {

@@ -243,7 +243,9 @@ func (m *Machine) followed(x *exportJob, stalled bool) {
 
 // answered handles an answer of the target.
 func (m *Machine) answered(x *exportJob, text string) {
-	x.wakeAt = 0
+	if x.stage != inquiring { // a late WAIT must not end the inquiries
+		x.wakeAt = 0
+	}
 	switch x.stage {
 	case leveling:
 		m.leveled(x)
