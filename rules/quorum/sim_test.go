@@ -11,26 +11,17 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 150, "number of simulated groups")
-	seed  = flag.Uint64("seed", 0, "the only simulated group, whose servers write their logs")
+	seeds     = flag.Uint64("seeds", 150, "number of simulated worlds of each kind")
+	seed      = flag.Uint64("seed", 0, "the only simulated world, whose servers write their logs")
+	firstSeed = flag.Uint64("from", 1, "seed of the first simulated world")
 )
 
 // simulate runs a group under faults, heals everything, and returns the first violated invariant; "": there is none.
 func simulate(t *testing.T, number uint64, omitted rules, wrong mistake) string {
-	w := &world{random: rng.New(number), cut: make(map[[2]int]bool), omitted: omitted, mistake: wrong}
-	if *seed != 0 {
-		w.trace = func(format string, args ...any) { t.Logf("%6d %s", w.now, fmt.Sprintf(format, args...)) }
-	}
-	shape := [][2]int{{3, 1}, {3, 1}, {3, 1}, {4, 1}, {4, 2}, {5, 2}}[w.random.Intn(6)]
-	w.k, w.always = shape[1], w.oneIn(4)
-	for range shape[0] {
-		w.addServer(0)
-	}
-	w.clients()
-	if !w.runUntil(20_000, w.isWhole) {
+	w := &world{timeline: newTimeline(t, number, omitted, wrong)}
+	if !w.form() {
 		return w.fault + " the group does not form"
 	}
-	w.group = w.leader().m.state.Group.Name
 	for i := 0; i < 40 && w.fault == ""; i++ {
 		w.disturb()
 		w.runUntil(w.upTo([]int{30, 300, 2000}[w.random.Intn(3)]), nil)
@@ -39,11 +30,37 @@ func simulate(t *testing.T, number uint64, omitted rules, wrong mistake) string 
 	return w.fault
 }
 
+func newTimeline(t *testing.T, number uint64, omitted rules, wrong mistake) *timeline {
+	w := &timeline{random: rng.New(number), omitted: omitted, mistake: wrong}
+	if *seed != 0 {
+		w.trace = func(format string, args ...any) { t.Logf("%6d %s", w.now, fmt.Sprintf(format, args...)) }
+	}
+	return w
+}
+
+// form starts the servers of a group and their clients, and reports whether the group becomes whole.
+func (w *world) form() bool {
+	shape := [][2]int{{3, 1}, {3, 1}, {3, 1}, {4, 1}, {4, 2}, {5, 2}}[w.random.Intn(6)]
+	w.k, w.always, w.cut = shape[1], w.oneIn(4), make(map[[2]int]bool)
+	for range shape[0] {
+		w.addServer(0)
+	}
+	w.clients()
+	if !w.runUntil(20_000, w.isWhole) {
+		return false
+	}
+	w.group = w.leader().m.state.Group.Name
+	return true
+}
+
 // addServer starts a new server, which follows another one unless it is the first.
 func (w *world) addServer(master int) {
 	s := &server{w: w, number: len(w.servers), rate: 960 + w.upTo(80)}
 	if s.number > 0 {
 		s.master = w.servers[master].address()
+	}
+	if w.cluster != nil {
+		w.cluster.addNode(s, master)
 	}
 	w.servers = append(w.servers, s)
 	s.start()
@@ -57,7 +74,9 @@ func (w *world) clients() {
 	for _, s := range w.servers {
 		if s.up {
 			s.rule.Lonely = s.rule.Lonely && (s.tally == nil || s.tally.SafeEnd < 0)
-			s.request(w.oneIn(2))
+			if write := w.oneIn(2); s.node == nil || !s.node.request(write) {
+				s.request(write, nil)
+			}
 		}
 	}
 }
@@ -131,16 +150,14 @@ func (w *world) disturb() {
 		s = l
 	}
 	if w.trace != nil {
-		w.trace("disturbance %d of servers %d and %d", what, s.number, other.number)
+		w.trace("disturbance %d of servers %v and %v", what, s, other)
 	}
 	switch what {
 	case 0:
 		w.cut[[2]int{s.number, other.number}] = true
 		w.cut[[2]int{other.number, s.number}] = w.oneIn(2)
 	case 1:
-		for _, o := range w.servers {
-			w.cut[[2]int{s.number, o.number}], w.cut[[2]int{o.number, s.number}] = true, true
-		}
+		w.isolate(s)
 	case 2, 3:
 		clear(w.cut)
 	case 4, 5:
@@ -162,11 +179,18 @@ func (w *world) disturb() {
 	case 13, 14:
 		w.changeGroup(s)
 	default:
-		if s.up {
+		if s.up && s.node == nil { // the note of a shard is its ledger
 			w.count++
 			s.notes[Call(w.count)] = fmt.Sprintf("%012d", w.count)
 			s.post(Note{Call(w.count), s.m.state.Term.Epoch.Number, s.notes[Call(w.count)]})
 		}
+	}
+}
+
+// isolate cuts a server off from the rest of its group.
+func (w *world) isolate(s *server) {
+	for _, o := range w.servers {
+		w.cut[[2]int{s.number, o.number}], w.cut[[2]int{o.number, s.number}] = true, true
 	}
 }
 
@@ -228,8 +252,15 @@ func (w *world) heal() {
 	w.fail("the group does not work again")
 }
 
-func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) {
-	first, last := uint64(1), *seeds
+// simulation runs the world of a seed, and returns the first violated invariant; "": there is none.
+type simulation func(t *testing.T, number uint64, omitted rules, wrong mistake) string
+
+func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) { runSeeds(t, simulate) }
+
+// runSeeds runs a simulation with the seeds that the flags name.
+func runSeeds(t *testing.T, simulate simulation) {
+	t.Parallel()
+	first, last := *firstSeed, *firstSeed+*seeds-1
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}
@@ -240,18 +271,18 @@ func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) {
 	}
 }
 
-// The simulation must notice each rule that is missing. A change of the machine or of the world may change which seeds do.
-func TestEachRuleIsNeeded(t *testing.T) {
-	for _, c := range []struct {
-		name    string
-		omitted rules
-		wrong   mistake
-		from    uint64 // seed at which the search begins
-	}{
-		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 4}, {"Q3", keepPromise, 0, 378}, {"Q4 epochs", compareEpochs, 0, 48},
-		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 24}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 1371},
-		{"Q8", doubtRestart, 0, 17}, {"Q9", settleNotes, 0, 22},
-	} {
+// omission is a rule that a test takes out.
+type omission struct {
+	name    string
+	omitted rules
+	wrong   mistake
+	from    uint64 // seed at which the search for a violation begins
+}
+
+// findViolations checks that a simulation notices each rule that is missing. A change of a machine or of the world may change
+// which seeds do.
+func findViolations(t *testing.T, simulate simulation, omissions []omission) {
+	for _, c := range omissions {
 		t.Run(c.name, func(t *testing.T) {
 			for number := c.from; number < c.from+5000; number++ {
 				if fault := simulate(t, number, c.omitted, c.wrong); isViolation(fault) {
@@ -264,7 +295,16 @@ func TestEachRuleIsNeeded(t *testing.T) {
 	}
 }
 
+func TestEachRuleIsNeeded(t *testing.T) {
+	findViolations(t, simulate, []omission{
+		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 4}, {"Q3", keepPromise, 0, 378}, {"Q4 epochs", compareEpochs, 0, 48},
+		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 24}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 1371},
+		{"Q8", doubtRestart, 0, 17}, {"Q9", settleNotes, 0, 22},
+	})
+}
+
 // isViolation tells a wrong answer from a group that does not work.
 func isViolation(fault string) bool {
-	return strings.Contains(fault, "contradicts") || strings.Contains(fault, "answers a read") || strings.Contains(fault, "settled note")
+	return strings.Contains(fault, "contradicts") || strings.Contains(fault, "answers a read") || strings.Contains(fault, "settled note") ||
+		strings.Contains(fault, "confirmed writes of slot")
 }

@@ -15,12 +15,22 @@ import (
 
 const leaseMs = 500
 
-// mistake is a rule outside of the machine that a test takes out.
+// mistake is a rule outside of the quorum's machine that a test takes out.
 type mistake uint8
 
 const (
-	showsAtOnce mistake = iota + 1 // Q2: reads do not wait
-	dropsTail                      // Q5: a master that is cut off drops what is not safe, and goes on
+	showsAtOnce      mistake = iota + 1 // Q2: reads do not wait
+	dropsTail                           // Q5: a master that is cut off drops what is not safe, and goes on
+	givesUnnoted                        // Q9: the source grants slots without an entry in its ledger
+	takesUnnoted                        // Q9: the target claims and serves slots without an entry in its ledger
+	takesUnsafe                         // Q9: the target notes its claim before the keys are safe
+	deletesEarly                        // Q9: the source deletes its keys as soon as it has granted the slots
+	answersUnchecked                    // Q9: a master tells the outcome of a move without showing that it still is the master
+	inheritsBlindly                     // Q9: a new master of the source does not ask for the outcome of a grant
+	forgetsGone                         // Q9: a new master of the source claims slots that its group has given away
+	forgetsTaken                        // Q9: a new master of the target does not claim slots that its group has taken
+	forgetsEpoch                        // Q9: a new master of the target may claim under an older epoch than the source had
+	takesBack                           // Q9: the source takes slots back from a target that does not answer
 )
 
 type happening struct {
@@ -43,19 +53,27 @@ func (a *agenda) Pop() any {
 	return last
 }
 
-type world struct {
+// timeline is what all groups of a simulation share.
+type timeline struct {
 	random  *rng.Rand
 	now     int64
 	agenda  agenda
 	count   uint64
-	servers []*server
-	cut     map[[2]int]bool // directions in which nothing arrives
-	slow    bool            // some messages and disks take seconds
-	always  bool            // all servers sync their logs always
-	k       int
+	slow    bool // some messages and disks take seconds
 	omitted rules
 	mistake mistake
 	trace   func(format string, args ...any)
+	fault   string // first violated invariant
+}
+
+// world is one group.
+type world struct {
+	*timeline
+	cluster *cluster // cluster of which the group is a shard; nil: none
+	servers []*server
+	cut     map[[2]int]bool // directions in which nothing arrives
+	always  bool            // all servers sync their logs always
+	k       int
 
 	group     string   // name of the group; a master that has lost its disk founds another one at first
 	shown     []uint64 // longest stream that a client has seen
@@ -63,20 +81,19 @@ type world struct {
 	writes    int      // confirmed writes
 	note      string   // newest note that was settled
 	noteEpoch Epoch
-	fault     string // first violated invariant
 }
 
-func (w *world) after(ms int64, do func()) {
+func (w *timeline) after(ms int64, do func()) {
 	w.count++
 	heap.Push(&w.agenda, happening{w.now + ms, w.count, do})
 }
 
-func (w *world) upTo(ms int) int64 { return int64(w.random.Intn(ms + 1)) }
+func (w *timeline) upTo(ms int) int64 { return int64(w.random.Intn(ms + 1)) }
 
-func (w *world) oneIn(n int) bool { return w.random.Intn(n) == 0 }
+func (w *timeline) oneIn(n int) bool { return w.random.Intn(n) == 0 }
 
 // delay returns the time that a message or a write to a disk takes.
-func (w *world) delay() int64 {
+func (w *timeline) delay() int64 {
 	if w.slow && w.oneIn(25) {
 		return w.upTo(1500)
 	}
@@ -84,7 +101,7 @@ func (w *world) delay() int64 {
 }
 
 // runUntil lets time pass until done returns true, an invariant is violated, or ms are over.
-func (w *world) runUntil(ms int64, done func() bool) bool {
+func (w *timeline) runUntil(ms int64, done func() bool) bool {
 	for end := w.now + ms; w.fault == "" && w.agenda[0].at <= end; {
 		h := heap.Pop(&w.agenda).(happening)
 		w.now = h.at
@@ -95,7 +112,7 @@ func (w *world) runUntil(ms int64, done func() bool) bool {
 	return false
 }
 
-func (w *world) fail(format string, args ...any) {
+func (w *timeline) fail(format string, args ...any) {
 	if w.fault == "" {
 		w.fault = fmt.Sprintf("at %d ms: ", w.now) + fmt.Sprintf(format, args...)
 	}
@@ -122,7 +139,8 @@ type reply struct {
 	stream []uint64 // the stream when the command ran
 	at     int64
 	write  bool
-	least  int // length of the stream that was confirmed when the request came
+	least  int    // length of the stream that was confirmed when the request came
+	sent   func() // called when the reply leaves; may be nil
 }
 
 // link is the connection of a replica to the server whose stream it takes.
@@ -142,6 +160,7 @@ type server struct {
 	life   int
 	up     bool
 	paused int64 // time until which the process stands still
+	node   *node // the server as a node of a cluster; nil: it is none
 
 	disk   State
 	master Address // configured master
@@ -163,6 +182,13 @@ type server struct {
 	rule      Rule
 	tally     *Tally
 	replies   []reply
+}
+
+func (s *server) String() string {
+	if s.node != nil {
+		return fmt.Sprintf("%c%d", 'A'+s.node.shard, s.number)
+	}
+	return fmt.Sprint(s.number)
 }
 
 func (s *server) address() Address { return Address{"host", s.number} }
@@ -196,6 +222,9 @@ func (s *server) start() {
 	s.isReplica, s.copy, s.rule, s.tally, s.replies, s.grantedAt = s.master != Address{}, Copy{}, Rule{}, nil, nil, 0
 	s.m = New(s.config(), s.disk, s.w.random.Uint64())
 	s.m.omitted = s.w.omitted
+	if s.node != nil {
+		s.node.start()
+	}
 	s.post(Started{s.master})
 	s.connect()
 }
@@ -203,7 +232,9 @@ func (s *server) start() {
 // crash ends the process. What it keeps of its data depends on the world.
 func (s *server) crash(losesDisk bool) {
 	w := s.w
-	s.up = false
+	if s.up = false; s.node != nil {
+		s.node.end()
+	}
 	s.hangUp()
 	s.dropReplicas()
 	switch {
@@ -247,7 +278,11 @@ func (s *server) work() {
 	if s.busy {
 		return
 	}
-	if st := s.m.Status(); st.Settled && st.Group.Name == s.w.group && st.Group.Epoch.compare(s.w.noteEpoch) > 0 && st.Group.Note < s.w.note {
+	st := s.m.Status()
+	if s.node != nil {
+		s.node.see(&st)
+	}
+	if st.Settled && st.Group.Name == s.w.group && st.Group.Epoch.compare(s.w.noteEpoch) > 0 && st.Group.Note < s.w.note {
 		s.w.fail("server %d is master of a later epoch, and does not know the settled note %s", s.number, s.w.note)
 	}
 	if due := s.m.Due(); s.tickAt == 0 || due < s.tickAt {
@@ -275,7 +310,7 @@ func (s *server) carryOut(a Action) {
 	switch a := a.(type) {
 	case Log:
 		if w.trace != nil {
-			w.trace("%d (%d entries, end %d): %s", s.number, len(s.stream), s.end(), a.Text)
+			w.trace("%v (%d entries, end %d): %s", s, len(s.stream), s.end(), a.Text)
 		}
 		if strings.HasPrefix(a.Text, "Too few members") && !w.always && w.omitted == 0 {
 			w.fail("server %d doubts its data, although no more servers have failed than the setting allows", s.number)
@@ -298,6 +333,9 @@ func (s *server) carryOut(a Action) {
 		s.asked[a.Call](a.Message)
 		delete(s.asked, a.Call)
 	case Outcome:
+		if s.node != nil {
+			s.node.outcomes = append(s.node.outcomes, a)
+		}
 		if text, ok := s.notes[a.Call]; ok && a.Reason == "" && s.m.state.Group.Name == w.group && text > w.note {
 			w.note, w.noteEpoch = text, s.m.state.Term.Epoch
 		}
@@ -310,6 +348,9 @@ func (s *server) carryOut(a Action) {
 func (s *server) change(a Action) {
 	switch a := a.(type) {
 	case Copy:
+		if s.node != nil {
+			s.node.demote()
+		}
 		if l := s.link; l != nil && (l.from.address() != a.From || !a.Any && l.history != a.History) {
 			s.hangUp()
 		}
@@ -490,23 +531,23 @@ func (s *server) confirm() {
 	})
 }
 
-// request executes a client's read or write.
-func (s *server) request(write bool) {
+// request executes a client's read or write, and reports whether it did. sent is called when the reply leaves, and may be nil.
+func (s *server) request(write bool, sent func()) bool {
 	w := s.w
 	if s.tally == nil || w.now < s.paused || s.rule.Lonely {
-		return
+		return false
 	}
 	if at, waits := s.tally.Oldest(); waits && s.clock()-at > 1000 {
 		if w.mistake != dropsTail || s.tally.SafeEnd < 0 {
 			s.replies = nil // they end with errors
-			return
+			return false
 		}
 		s.stream, s.replies = slices.Clone(s.stream[:s.tally.SafeEnd-s.base]), nil
 		s.tally.marks, s.tally.last = nil, mark{uint64(len(s.stream)) + 1, s.end(), s.clock()}
 		s.dropReplicas()
 	}
 	w.count++
-	r := reply{stream: s.stream, at: s.clock(), write: write, least: w.confirmed}
+	r := reply{stream: s.stream, at: s.clock(), write: write, least: w.confirmed, sent: sent}
 	if _, waits := s.tally.Oldest(); write {
 		s.stream = append(s.stream, 2*w.count+1)
 		r.stream = s.stream
@@ -516,6 +557,7 @@ func (s *server) request(write bool) {
 	s.replies = append(s.replies, r)
 	s.pump()
 	s.release()
+	return true
 }
 
 // release sends the replies that are safe.
@@ -531,6 +573,9 @@ func (s *server) release() {
 		}
 		if r.write {
 			w.confirmed, w.writes = max(w.confirmed, len(r.stream)), w.writes+1
+		}
+		if r.sent != nil {
+			r.sent()
 		}
 		return true
 	})
