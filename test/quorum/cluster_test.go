@@ -2,10 +2,12 @@ package quorum
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/base/slot"
 	"kvorum/internal/wait"
@@ -14,46 +16,90 @@ import (
 
 const shards = 3
 
+// asNode returns the arguments of a node of a cluster.
+func asNode(t testing.TB, timeoutMs int) []string {
+	return []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(peer.ReservePort(t)), "--cluster-node-timeout", strconv.Itoa(timeoutMs),
+		"--cluster-require-full-coverage", "no", "--cluster-allow-replica-migration", "no"}
+}
+
+func (m *member) id() string { return m.ask("CLUSTER MYID") }
+
+// formCluster makes one cluster of groups of new nodes. The first node of each group is the master of an equal part of the slots.
+func formCluster(groups ...group) {
+	all, first := slices.Concat(groups...), groups[0][0]
+	for n, g := range groups {
+		g[0].await(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", n*slot.Count/len(groups), " ", (n+1)*slot.Count/len(groups)-1), "OK")
+		g[0].want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", n+1), "OK")
+	}
+	wait.For(first.t, "all nodes know each other", func() bool {
+		known := true
+		for i, m := range all {
+			nodes := m.ask("CLUSTER NODES")
+			for _, other := range all[:i] {
+				if !strings.Contains(nodes, other.address()+"@") {
+					m.ask(fmt.Sprint("CLUSTER MEET ", other.host, " ", other.port, " ", other.Args[slices.Index(other.Args, "--cluster-port")+1]))
+				}
+			}
+			known = known && strings.Count(nodes, " connected") == len(all) && !strings.Contains(nodes, "handshake")
+		}
+		return known
+	}, all.explain)
+	for _, g := range groups {
+		for _, m := range g[1:] {
+			m.await("CLUSTER REPLICATE "+g[0].id(), "OK")
+		}
+	}
+	all.awaitAgreement()
+}
+
+// awaitAgreement waits until all nodes work and tell the same of all slots, their masters and their replicas.
+func (g group) awaitAgreement() {
+	g[0].t.Helper()
+	wait.For(g[0].t, "all nodes agree", func() bool {
+		want := g[0].roles()
+		return !slices.ContainsFunc(g, func(m *member) bool {
+			return m.roles() != want || !strings.Contains(m.ask("CLUSTER INFO"), "cluster_state:ok")
+		})
+	}, g.explain)
+}
+
+// roles returns of each line of CLUSTER NODES the ID, the master and the slots that are not open.
+func (m *member) roles() string {
+	var roles []string
+	for line := range strings.Lines(m.ask("CLUSTER NODES")) {
+		closed, _, _ := strings.Cut(line, "[")
+		if f := strings.Fields(closed); len(f) >= 8 {
+			roles = append(roles, fmt.Sprint(f[0], f[3], f[8:]))
+		}
+	}
+	slices.Sort(roles)
+	return strings.Join(roles, "\n")
+}
+
 // asCluster starts a cluster of three shards. At first each host has one master.
 func (d *deployment) asCluster() *deployment {
-	meet := ""
+	var masterFirst []group
 	for shard := range shards {
 		var g group
 		for host := range hosts {
-			bus := strconv.Itoa(peer.ReservePort(d.t))
-			m := d.start(host, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", "1500", "--cluster-require-full-coverage", "no")
-			if g = append(g, m); meet == "" {
-				meet = fmt.Sprint("CLUSTER MEET ", m.host, " ", m.port, " ", bus)
-			}
+			g = append(g, d.start(host, asNode(d.t, 1500)...))
 		}
-		g[shard].await(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", shard*slot.Count/shards, " ", (shard+1)*slot.Count/shards-1), "OK")
-		g[shard].want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", shard+1), "OK")
-		d.groups = append(d.groups, g)
+		d.groups, masterFirst = append(d.groups, g), append(masterFirst, slices.Concat(g[shard:], g[:shard]))
 	}
-	wait.For(d.t, "all nodes know each other", func() bool {
-		all := true
-		for _, m := range d.servers() {
-			nodes := m.ask("CLUSTER NODES")
-			if m != d.groups[0][0] && !strings.Contains(nodes, d.groups[0][0].address()) {
-				m.ask(meet)
-			}
-			all = all && strings.Count(nodes, " connected") == shards*hosts && !strings.Contains(nodes, "handshake")
-		}
-		return all
-	}, d.explain)
-	for shard, g := range d.groups {
-		for _, m := range g.without(g[shard]) {
-			m.await("CLUSTER REPLICATE "+g[shard].ask("CLUSTER MYID"), "OK")
-		}
-	}
+	formCluster(masterFirst...)
 	d.awaitWhole()
 	return d
 }
 
-// clusterKnows reports whether all nodes know that a server is a master that works, and that it has two replicas.
+// clusterKnows reports whether a master keeps the promise, and all nodes know the master.
 func (d *deployment) clusterKnows(master *member) bool {
-	id := master.ask("CLUSTER MYID")
-	return strings.Contains(master.ask("CLUSTER INFO"), "sync_promise:holds") && !slices.ContainsFunc(d.servers(), func(m *member) bool {
+	return strings.Contains(master.ask("CLUSTER INFO"), "sync_promise:holds") && d.nodesKnow(master)
+}
+
+// nodesKnow reports whether all nodes know that a server is a master that works, and that it has two replicas.
+func (d *deployment) nodesKnow(master *member) bool {
+	id := master.id()
+	return !slices.ContainsFunc(d.servers(), func(m *member) bool {
 		nodes := m.ask("CLUSTER NODES")
 		return strings.Count(nodes, "slave "+id) != 2 || strings.Contains(nodes, "fail") || !strings.Contains(m.ask("CLUSTER INFO"), "cluster_state:ok")
 	})
@@ -97,10 +143,100 @@ func (d *deployment) moveSlot(g group, from *member) {
 	if d.random.IntN(2) == 0 {
 		d.awaitWrites(objectOperations)
 	}
-	victim.must(victim.StartAgain())
+	d.startAgain(victim)
+}
+
+// moveKeys moves the slot of the present object to another group key by key. One of the two masters may be killed at any step; then
+// kvorum cluster fix finishes the move.
+func (d *deployment) moveKeys(g group, from *member) {
+	others := slices.DeleteFunc(slices.Clone(d.groups), func(other group) bool { return other[0] == g[0] })
+	to, object := others[d.random.IntN(len(others))].awaitWhole(), tag(int(d.object.Load()))
+	setSlot := fmt.Sprint("CLUSTER SETSLOT ", slot.Of([]byte(object)))
+	migrate := fmt.Sprint("MIGRATE ", to.host, " ", to.port, " ", object)
+	steps := []struct {
+		at      *member
+		request string
+	}{
+		{to, setSlot + " IMPORTING " + from.id()}, {from, setSlot + " MIGRATING " + to.id()},
+		{from, migrate + "l 0 5000"}, {from, migrate + "r 0 5000"}, {from, migrate + "c 0 5000"},
+		{to, setSlot + " NODE " + to.id()}, {from, setSlot + " NODE " + to.id()},
+	}
+	victim, last := []*member{nil, from, to}[d.random.IntN(3)], d.random.IntN(len(steps))
+	d.t.Logf("keys of %s to %s; the source is killed: %v, the target: %v, at step %d", object, to.address(), victim == from, victim == to, last)
+	for i, step := range steps {
+		if victim != nil && i == last {
+			step.at.send(step.request)
+			time.Sleep(time.Duration(d.random.IntN(1<<d.random.IntN(14))) * time.Microsecond) // chooses the moment of the kill; nothing is awaited
+			victim.must(victim.Kill())
+			d.awaitTries(int64(objectOperations << d.random.IntN(7)))
+			d.startAgain(victim)
+			break
+		}
+		if reply := step.at.ask(step.request); strings.HasPrefix(reply, "-") { // on a busy machine the replicas may be too slow
+			d.t.Logf("%s: %s", step.request, reply)
+			break
+		}
+		d.awaitTries(objectOperations / 3)
+	}
+	d.finishMoves()
+}
+
+// finishMoves does what an operator does after a move key by key was interrupted.
+func (d *deployment) finishMoves() {
+	var said []byte
+	wait.For(d.t, "kvorum cluster fix closes all slots", func() bool {
+		var masters group
+		for _, g := range d.groups {
+			i := slices.IndexFunc(g, func(m *member) bool { return m.info()["sync_safe_offset"] != "" })
+			if i < 0 || !d.nodesKnow(g[i]) {
+				return false
+			}
+			masters = append(masters, g[i])
+		}
+		if !slices.ContainsFunc(masters, func(m *member) bool { return strings.Contains(m.ask("CLUSTER NODES"), "[") }) {
+			return true
+		}
+		d.awaitTries(objectOperations) // the clients use the open slot at the new masters
+		words := append(d.net.Enter(0), peer.Binary(d.t), "cluster", "fix", masters[0].address(), "--cluster-yes")
+		said, _ = exec.Command(words[0], words[1:]...).CombinedOutput() // the next round looks whether it has worked
+		return false
+	}, d.explain, func() { d.t.Logf("%s", said) })
 }
 
 func TestHistoriesOfACluster(t *testing.T) {
 	t.Parallel()
-	newDeployment(t, true).asCluster().check(moveSlot)
+	newDeployment(t, true).asCluster().check(moveKeys)
+}
+
+// The source of a move fails before it has deleted its keys. Its successor deletes them, also those that the target no longer has:
+// otherwise kvorum cluster fix would bring these back.
+func TestSuccessorDeletesKeysThatHaveMoved(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 3), startNodes(t, 2)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.want("SET {b}x 1", "OK")
+	awaitState := func(m *member, states ...string) (state string) {
+		wait.For(t, fmt.Sprint("the move is ", states), func() bool {
+			_, state, _ = strings.Cut(m.ask("CLUSTER GETSLOTMIGRATIONS"), " state ")
+			state, _, _ = strings.Cut(state, " ")
+			return slices.Contains(states, state)
+		}, m.explain)
+		return state
+	}
+	for { // on a busy machine the target may find that the grant is too old
+		to.want("DEBUG SLOTMIGRATION PREVENT-FAILOVER 1", "OK")
+		from.want("CLUSTER MIGRATESLOTS SLOTSRANGE "+movedSlot+" "+movedSlot+" NODE "+to.id(), "OK")
+		awaitState(to, "failover-granted")
+		from.must(from.Pause())
+		if to.want("DEBUG SLOTMIGRATION PREVENT-FAILOVER 0", "OK"); awaitState(to, "success", "failed") == "success" {
+			break
+		}
+		from.must(from.Resume())
+		awaitState(from, "failed")
+	}
+	to.want("DEL {b}x", "1")
+	from.must(from.Kill())
+	source[1].takeOver()
+	source[1].await("DBSIZE", "0")
 }

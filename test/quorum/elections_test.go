@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
@@ -170,4 +171,36 @@ func TestSentinelsLoseNothing(t *testing.T) {
 			g[1].await("GET x", "confirmed")
 		})
 	}
+}
+
+// SENTINEL EXPLAIN says why the master confirms nothing.
+func TestSentinelExplainsABrokenPromise(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	g[0].must(g[1].Kill())
+	g[0].want("CONFIG SET min-sync-timeout 100", "OK")
+	g[0].await("GET x", "-NOREPLICAS Not enough")
+	s := startSentinel(t, nil, "127.0.0.1", true, g[0], 1, 600000)
+	wait.For(t, "the Sentinel names the member that is away", func() bool {
+		_, reason, _ := strings.Cut(ask(s, "SENTINEL", "EXPLAIN", "main"), "min-sync-replicas does not hold")
+		return strings.Contains(reason, "away: "+g[1].address())
+	}, func() { t.Log(ask(s, "SENTINEL", "EXPLAIN", "main")) })
+}
+
+// All members restart one after the other, without any saved data, as docs/ops/upgrades.md describes it. No confirmed write is missing.
+func TestRollingRestart(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	for i, m := range []*member{g[1], g[2], g[0]} {
+		master := g.awaitWhole()
+		if master.want("INCR x", strconv.Itoa(i+1)); m == master {
+			m.want("FAILOVER", "OK")
+			m.await("ROLE", "slave")
+			g.awaitWhole()
+		}
+		m.must(m.Terminate())
+		m.must(m.AwaitEnd(time.Minute))
+		m.must(m.StartAgain())
+	}
+	g.awaitWhole().want("GET x", "3")
 }

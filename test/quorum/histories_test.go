@@ -53,6 +53,8 @@ type deployment struct {
 	history map[int][]porcupine.Operation
 	tries   atomic.Int64 // operations that the clients have tried
 	writes  atomic.Int64 // confirmed writes of the present object
+	jumps   atomic.Int64 // jumps of wall clocks
+	boots   int          // starts with other monotonic clocks
 }
 
 func newDeployment(t *testing.T, promises bool) *deployment {
@@ -157,17 +159,24 @@ func (r *reader) hangUp(next *member) {
 }
 
 // do tries an operation, records it unless it has certainly not happened, and reports whether its outcome is known.
-func (r *reader) do(o operation) bool {
+func (r *reader) do(o operation) bool { return r.try(o, false) }
+
+// try is do. asking says that another node has sent the client here with ASK.
+func (r *reader) try(o operation, asking bool) bool {
 	if r.conn == nil && !r.connect() {
 		return false
 	}
+	all := o.requests()
+	if asking {
+		all = slices.Insert(all, 0, []string{"ASKING"})
+	}
 	var requests []byte
-	for _, words := range o.requests() {
+	for _, words := range all {
 		requests = resp.AppendCommandStrings(requests, words...)
 	}
 	record := porcupine.Operation{ClientId: r.number, Input: o, Call: int64(time.Since(r.d.began))}
 	err, outcome, refusal := r.conn.Send(requests), "", ""
-	for i := 0; i < len(o.requests()) && err == nil; i++ {
+	for i := 0; i < len(all) && err == nil; i++ {
 		var v resp.Value
 		if v, err = r.conn.Read(); err == nil {
 			if outcome = text(v); v.IsError() && refusal == "" {
@@ -191,8 +200,12 @@ func (r *reader) do(o operation) bool {
 	if i := slices.IndexFunc(r.d.servers(), func(m *member) bool { return strings.HasSuffix(refusal, " "+m.address()) }); i >= 0 {
 		next = r.d.servers()[i]
 	}
-	r.hangUp(next)
-	return false
+	from := r.at
+	if r.hangUp(next); !strings.HasPrefix(refusal, "-ASK ") || asking {
+		return false
+	}
+	defer r.hangUp(from)
+	return r.try(o, true)
 }
 
 func (d *deployment) record(o porcupine.Operation) {
@@ -272,8 +285,10 @@ const (
 	cutAll // no host reaches another
 	desert // the replicas of the master stand still
 	handOver
-	restart // as in a rolling upgrade: a master hands over before it ends
+	jumpClocks // nothing else happens; clocks also jump during a third of the other faults
+	restart    // as in a rolling upgrade: a master hands over before it ends
 	moveSlot
+	moveKeys
 )
 
 // disturb causes a fault while clients use a new object, waits until writes are confirmed where they can be, and repairs it.
@@ -291,6 +306,9 @@ func (d *deployment) disturb(fault int) {
 	host := slices.Index(g, victim)
 	d.t.Logf("object %d: fault %d at %s; the master is %s", d.object.Load(), fault, victim.address(), master.address())
 	goOn := func() { d.awaitSuccessor(g, victim); d.awaitWrites(objectOperations / 2) }
+	if d.promises && (fault == jumpClocks || d.random.IntN(3) == 0) {
+		defer d.startJumps()()
+	}
 	switch fault {
 	case isolate, mute:
 		outvoted := d.mastersAt(host) > 1 // the other hosts lack a majority of the cluster's masters
@@ -306,7 +324,7 @@ func (d *deployment) disturb(fault int) {
 		if d.random.IntN(2) == 0 { // else it is back before anybody misses it
 			goOn()
 		}
-		victim.must(victim.StartAgain())
+		d.startAgain(victim)
 	case pause:
 		victim.must(victim.Pause())
 		goOn()
@@ -318,12 +336,16 @@ func (d *deployment) disturb(fault int) {
 		d.starve(g, master, fault == cutAll)
 	case handOver:
 		d.handOver(g.without(master)[d.random.IntN(2)])
+	case jumpClocks:
+		d.awaitWrites(5 * objectOperations)
 	case restart:
 		victim.must(victim.Terminate())
 		victim.must(victim.AwaitEnd(time.Minute))
-		victim.must(victim.StartAgain())
+		d.startAgain(victim)
 	case moveSlot:
 		d.moveSlot(g, master)
+	case moveKeys:
+		d.moveKeys(g, master)
 	}
 	d.net.Each(func(w *netns.Way) { w.Blocked.Store(false) })
 	d.awaitWhole()
@@ -383,6 +405,7 @@ func (d *deployment) check(last int) {
 		}
 	}
 	end()
+	d.t.Logf("%d faults, %d jumps of wall clocks, %d starts with other monotonic clocks", *faults, d.jumps.Load(), d.boots)
 	for _, object := range d.violations() {
 		d.t.Errorf("the history of object %d is not linearizable:\n%v", object, d.history[object])
 	}

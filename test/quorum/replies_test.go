@@ -201,3 +201,52 @@ func TestChainsAndCopiedFiles(t *testing.T) {
 	last.must(last.StartAgainWith(append(g[0].asMaster(), "--min-sync-file", file)...))
 	append(g, last).awaitWhole()
 }
+
+// Nobody learns that a key was evicted or has expired before the replicas know it, and the next master does not have the key.
+func TestEvictionAndExpiryWaitUntilTheyAreSafe(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--notify-keyspace-events", "Exe", "--maxmemory-policy", "volatile-ttl")
+	m := g[0]
+	m.send("SET expires 1 EX 1800", "SET evicted 1 EX 100000", "SET stays 1").want("OK", "OK", "OK")
+	listener := m.send("PSUBSCRIBE __keyevent@0__:*").want("psubscribe")
+	m.must(g[1].Pause())
+	m.want(hourAhead, "OK")
+	awaitStat := func(name string) {
+		wait.For(t, name+" is 1", func() bool { return client.ParseInfo(m.ask("INFO stats"))[name] == "1" }, m.explain)
+	}
+	first := m.send("EXISTS expires")
+	awaitStat("expired_keys")
+	m.want("CONFIG SET maxmemory 1", "OK")
+	awaitStat("evicted_keys")
+	m.want("CONFIG SET maxmemory 0", "OK")
+	second := m.send("EXISTS evicted")
+	m.awaitCalls("exists", "2")
+	if i := slices.IndexFunc([]conn{listener, first, second}, conn.Arrived); i >= 0 {
+		t.Fatalf("client %d knows that a key is gone, and the replica does not", i)
+	}
+	m.must(g[1].Resume())
+	first.want("0")
+	second.want("0")
+	listener.want("pmessage __keyevent@0__:* __keyevent@0__:expired expires", "pmessage __keyevent@0__:* __keyevent@0__:evicted evicted")
+	g[1].lead()
+	g[1].want("MGET expires evicted stays", "  1")
+}
+
+// A client that caches keys loses its connection, and so its cache, when its server can no longer tell it of changes.
+func TestCachesEndWithTheirMaster(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	caching := func(m *member) conn {
+		return m.send("HELLO 3", "CLIENT TRACKING ON", "GET x").want("server", "OK", "1")
+	}
+	g[0].want("SET x 1", "OK")
+	cache := caching(g[0])
+	g[1].lead()
+	cache.want("EOF")
+
+	cache = caching(g.awaitWhole())
+	g[1].must(g[0].Kill())
+	g[1].must(g[2].Kill())
+	g[1].want("CONFIG SET min-sync-timeout 100", "OK")
+	cache.want("EOF")
+}

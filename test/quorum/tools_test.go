@@ -14,8 +14,9 @@ import (
 // manage runs kvorum cluster.
 func manage(t *testing.T, args ...string) {
 	t.Helper()
-	if out, err := exec.Command(peer.Binary(t), append([]string{"cluster"}, args...)...).CombinedOutput(); err != nil {
-		t.Fatalf("kvorum cluster %s: %v\n%s", args[0], err, out)
+	out, err := exec.Command(peer.Binary(t), append([]string{"cluster"}, args...)...).CombinedOutput()
+	if t.Logf("kvorum cluster %s:\n%s", args[0], out); err != nil {
+		t.Fatal(err)
 	}
 }
 

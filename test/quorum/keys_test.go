@@ -1,0 +1,169 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/base/slot"
+	"kvorum/internal/wait"
+)
+
+// Slots that move key by key: CLUSTER SETSLOT and MIGRATE.
+
+// never is a node timeout that no test reaches.
+const never = 600000
+
+// startNodes starts nodes of kvorum with the setting.
+func startNodes(t testing.TB, count int) (g group) {
+	for range count {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, asNode(t, never), []string{"--cluster-ping-interval", "200"})...))
+	}
+	return g
+}
+
+// movedSlot is the slot of the keys that begin with {b}. It belongs to the first shard of two or three.
+var movedSlot = strconv.Itoa(slot.Of([]byte("b")))
+
+func (m *member) setSlot(words string) {
+	m.t.Helper()
+	m.want("CLUSTER SETSLOT "+movedSlot+" "+words, "OK")
+}
+
+func migrateTo(to *member, key string) string {
+	return fmt.Sprint("MIGRATE ", to.host, " ", to.port, " ", key, " 0 600000")
+}
+
+// takeOver makes a replica of a cluster the master of its shard.
+func (m *member) takeOver() {
+	m.t.Helper()
+	wait.For(m.t, "the replica takes over", func() bool {
+		m.ask("CLUSTER FAILOVER TAKEOVER")
+		return strings.Contains(m.ask("CLUSTER NODES"), "myself,master") && m.info()["sync_safe_offset"] != ""
+	}, m.explain)
+}
+
+func TestMigrateSendsOnlyWhatIsSafe(t *testing.T) {
+	t.Parallel()
+	g, other := startGroup(t, 2), startMember(t, nil, "127.0.0.1", false)
+	g[0].send("SET x safe", "SET y safe").want("OK", "OK")
+	g[0].send("MULTI", migrateTo(other, "x"), "EXEC").want("OK", "QUEUED", "-ERR With min-sync-replicas MIGRATE waits for replicas")
+	g[0].want(migrateTo(other, "y"), "OK")
+	g[0].must(g[1].Pause())
+	g[0].want("CONFIG SET min-sync-timeout 300", "OK")
+	g[0].send("SET x unsafe", migrateTo(other, "x")).want("-UNCONFIRMED ")
+	g[0].await("GET y", "-NOREPLICAS Not enough")
+	other.want("MGET x y", " safe")
+
+	g[0].want("CONFIG SET min-sync-timeout 600000", "OK")
+	g[0].must(g[1].Resume())
+	g[0].await(migrateTo(other, "x"), "OK")
+	other.want("GET x", "unsafe")
+}
+
+// No client is sent to the target before the source's replicas know that the slot moves, and that the key is gone.
+func TestAskWaitsUntilItIsSafe(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.await("MSET {b}deleted 1 {b}stays 1", "OK")
+	from.want("SET {b}expires 1 EX 1800", "OK")
+	to.setSlot("IMPORTING " + from.id())
+	from.want("CLUSTER SETSLOT "+movedSlot+" MIGRATING nobody", "-ERR I don't know about node nobody")
+	from.must(source[1].Pause())
+	operator := from.send("CLUSTER SETSLOT " + movedSlot + " MIGRATING " + to.id())
+	if from.want("PING", "PONG"); operator.Arrived() || strings.Contains(from.ask("CLUSTER NODES"), "->-") {
+		t.Fatal("the slot moves, although no replica knows of it")
+	}
+	from.must(source[1].Resume())
+	operator.want("OK")
+
+	from.send("DEBUG SET-ACTIVE-EXPIRE 0", hourAhead, "SET {b}expires 2", hourBehind, "GET {b}expires").want("OK", "OK", "OK", "OK", "2")
+
+	from.must(source[1].Pause())
+	deleter := from.send("DEL {b}deleted")
+	from.awaitCalls("del", "1")
+	plain, queued := from.send("SET {b}deleted 2"), from.send("MULTI", "SET {b}deleted 2").want("OK", "QUEUED").send("EXEC")
+	from.await("INFO errorstats", "# Errorstats\r\nerrorstat_ASK:count=2")
+	if from.want("PING", "PONG"); plain.Arrived() || queued.Arrived() {
+		t.Fatal("a client is sent to the target, although the next master may have the key")
+	}
+	from.must(source[1].Resume())
+	deleter.want("1")
+	plain.want("-ASK ")
+	queued.want("-ASK ")
+	from.send("MULTI", "GET {b}deleted", "GET {b}stays", "EXEC").want("OK", "QUEUED", "QUEUED", "-TRYAGAIN ")
+
+	// The target takes a key, and the source does not hear of it in time.
+	to.must(target[1].Pause())
+	from.want(strings.Replace(migrateTo(to, "{b}stays"), "600000", "50", 1), "-IOERR ")
+	to.must(target[1].Resume())
+	from.send("DEL {b}stays", "GET {b}stays").want("-TRYAGAIN The move of the key's slot was interrupted", "1")
+	from.want(migrateTo(to, "{b}stays")+" REPLACE", "OK")
+	from.setSlot("STABLE")
+	from.want("SET {b}expires 3", "OK")
+	wait.For(t, "the log warns of keys on the target", func() bool { return strings.Contains(from.Log(), "STABLE ends a move") }, from.explain)
+	source.awaitWhole()
+}
+
+// Both masters are replaced while a slot is open. Their streams do not tell of the move, because a replica of Redis reads them.
+func TestOpenSlotSurvivesFailovers(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 3), startNodes(t, 3)
+	var redis group
+	for range 2 {
+		redis = append(redis, startMember(t, nil, "127.0.0.1", false, append(asNode(t, never), "--cluster-replica-no-failover", "yes")...))
+	}
+	formCluster(append(source[:3:3], redis[0]), append(target[:3:3], redis[1]))
+	from, to := source.awaitWhole(), target.awaitWhole()
+	for _, m := range []*member{from, to} {
+		wait.For(t, "Redis follows, too", func() bool { return m.info()["connected_slaves"] == "3" }, m.explain)
+	}
+	from.await("MSET {b}moved 1 {b}both 1 {b}stays 1", "OK")
+	to.setSlot("IMPORTING " + from.id())
+	from.setSlot("MIGRATING " + to.id())
+	from.want(migrateTo(to, "{b}moved"), "OK")
+	from.want(migrateTo(to, "{b}both")+" COPY", "OK") // as if the master had failed before its DEL was safe
+	to.send("ASKING", "SET {b}moved confirmed").want("OK", "OK")
+
+	all := slices.Concat(source, target, redis)
+	from, to = source[1], target[1]
+	to.takeOver()
+	all.awaitAgreement()
+	from.takeOver()
+	from.await("GET {b}moved", "-ASK "+movedSlot+" "+to.address())
+	to.send("ASKING", "GET {b}moved").want("OK", "confirmed")
+	from.send("DEL {b}both", "GET {b}both").want("-TRYAGAIN The move of the key's slot was interrupted", "1")
+	from.want("EVAL return(redis.call('del',KEYS[1])) 1 {b}both", "-TRYAGAIN The move of the key's slot was interrupted")
+	if info := from.info(); info["sync_promise"] != "broken" || !strings.Contains(info["sync_promise_reason"], movedSlot) {
+		t.Fatalf("the promise %s: %s", info["sync_promise"], info["sync_promise_reason"])
+	}
+
+	all.awaitAgreement()
+	manage(t, "fix", from.address(), "--cluster-yes")
+	to.want("MGET {b}moved {b}both {b}stays", "confirmed 1 1")
+	source.awaitWhole()
+}
+
+// A master that has been replaced, and has not heard of it, does not claim a slot.
+func TestReplacedMasterTakesNoSlot(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 3)
+	formCluster(source, target)
+	from, old := source.awaitWhole(), target.awaitWhole()
+	claim := "CLUSTER SETSLOT " + movedSlot + " NODE " + old.id()
+	from.await("SET {b}x 1", "OK")
+	old.setSlot("IMPORTING " + from.id())
+	operator := old.send("DEBUG DROP-CLUSTER-PACKET-FILTER -2").want("OK")
+	old.must(old.Pause())
+	target[1].takeOver()
+	operator.send(claim)
+	old.must(old.Resume())
+	operator.want("-NOREPLICAS The slot stays as it is")
+	old.want("DEBUG DROP-CLUSTER-PACKET-FILTER -1", "OK")
+	target.awaitWhole()
+	from.want("GET {b}x", "1")
+}
