@@ -25,6 +25,9 @@ type Group interface {
 // ledgerLook is the time between two looks at a ledger that is not in order.
 const ledgerLook = 50 * time.Millisecond
 
+// unnotedMs is how long the ledger may take to reach a replica after the stream has told it of an open slot.
+const unnotedMs = 2000
+
 // ledger is the node as the rules.Keeper of its group's ledger needs it. It implements rules.Member.
 type ledger struct {
 	Group
@@ -33,7 +36,11 @@ type ledger struct {
 	keeper rules.Keeper
 	wake   chan struct{}
 	open   atomic.Pointer[opening]
-	swept  uint64 // epoch in which the cleaner was told of the spent slots; only run uses it
+
+	// Only run uses the following fields.
+	swept     uint64   // epoch in which the cleaner was told of the spent slots
+	unnoted   slot.Set // on a replica: open slots that the ledger lacks
+	unnotedAt int64    // time since which unnoted has not changed
 }
 
 // opening says that the ledger of an epoch is in order.
@@ -86,10 +93,10 @@ func (l *ledger) run() {
 
 // look does what the ledger needs, and reports whether it is in order.
 func (l *ledger) look() bool {
-	_, epoch, _ := l.Term()
+	on, epoch, note := l.Term()
 	if epoch == 0 {
 		l.m.doubts.keep(nil)
-		return true
+		return !on || l.closeUnnoted(note)
 	}
 	if l.Opened() != epoch {
 		taken, reason := l.keeper.Inherit(epoch)
@@ -105,6 +112,28 @@ func (l *ledger) look() bool {
 	}
 	swept := l.sweep(epoch)
 	return l.follow(epoch) == "" && swept
+}
+
+// closeUnnoted lets a replica forget open slots that the ledger has lacked for a while, and reports whether there are none. A master
+// that fails right after CLUSTER SETSLOT may start without the slot, and would never tell its replicas that the move is over.
+func (l *ledger) closeUnnoted(note string) bool {
+	now, book := l.Standing(), rules.ParseLedger(note)
+	var unnoted slot.Set
+	if !now.IsMaster {
+		unnoted = *book.Unnoted(now)
+	}
+	if unnoted != l.unnoted {
+		l.unnoted, l.unnotedAt = unnoted, l.m.nowMs()
+	}
+	if unnoted.Len() > 0 && l.m.nowMs()-l.unnotedAt >= unnotedMs {
+		_ = l.m.Node.Change(func(c *cluster.Machine) (err error) { // after an error the node is a master, and notes its slots itself
+			for s := unnoted.Next(0); s < slot.Count && err == nil; s = unnoted.Next(s + 1) {
+				err = c.Mirror(s, cluster.SlotStable, nil, false)
+			}
+			return err
+		})
+	}
+	return unnoted.Len() == 0
 }
 
 // sweep has the keys deleted that an earlier master has moved away and not deleted any more. It reports false as long as this node

@@ -139,6 +139,11 @@ func (l *Ledger) Follow(now *Standing, underWay []string, left *Slots) {
 	l.Spent = without(Set(l.Spent), union(own, l.Coming.Slots())).Ranges()
 }
 
+// Unnoted returns the slots that are open on a node, and not in the Ledger.
+func (l *Ledger) Unnoted(now *Standing) *Slots {
+	return union(without(now.Leaving.Slots(), l.Leaving.Slots()), without(now.Coming.Slots(), l.Coming.Slots()))
+}
+
 // union returns the slots that are in a or in b.
 func union(a, b *Slots) *Slots {
 	both := *a

@@ -167,3 +167,18 @@ func TestReplacedMasterTakesNoSlot(t *testing.T) {
 	target.awaitWhole()
 	from.want("GET {b}x", "1")
 }
+
+// A replica forgets an open slot that its master has forgotten by a crash. Otherwise no tool would move slots any more.
+func TestReplicaForgetsASlotThatIsNotOpen(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	to.setSlot("IMPORTING " + from.id())
+	to.want("DEBUG REPLICATE CLUSTER SETSLOT 7 IMPORTING "+from.id(), "OK")
+	target[1].awaitCalls("cluster|setslot", "2")
+	wait.For(t, "the replica has one open slot", func() bool {
+		nodes := target[1].ask("CLUSTER NODES")
+		return strings.Count(nodes, "[") == 1 && strings.Contains(nodes, "["+movedSlot+"-<-")
+	}, target.explain)
+}
