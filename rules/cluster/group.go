@@ -127,6 +127,20 @@ func (m *Machine) forgetEndedMoves() {
 	}
 }
 
+// heirInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
+// last slot may go to another shard, if it has moved just before the failover.
+func (m *Machine) heirInGroup() *Node {
+	if !m.sight.Group.On || m.self.leader().slotCount > 0 {
+		return nil
+	}
+	for _, n := range m.list {
+		if n != m.self && n.Shard == m.self.Shard && n.votes() {
+			return n
+		}
+	}
+	return nil
+}
+
 // NewestEpoch returns the largest epoch that this node knows.
 func (m *Machine) NewestEpoch() uint64 { return m.maxEpoch() }
 

@@ -182,3 +182,25 @@ func TestReplicaForgetsASlotThatIsNotOpen(t *testing.T) {
 		return strings.Count(nodes, "[") == 1 && strings.Contains(nodes, "["+movedSlot+"-<-")
 	}, target.explain)
 }
+
+// A master that was replaced hears last of a slot that has gone to another shard. It follows its successor all the same.
+func TestOldMasterStaysInItsShard(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 3), startNodes(t, 2)
+	formCluster(source, target)
+	old, to := source.awaitWhole(), target.awaitWhole()
+	to.setSlot("IMPORTING " + old.id())
+	old.want("DEBUG DROP-CLUSTER-PACKET-FILTER -2", "OK")
+	to.setSlot("NODE " + to.id())
+	slices.Concat(source[1:], target).awaitAgreement()
+	source[1].takeOver()
+	to.must(to.Pause())
+	old.want("DEBUG DROP-CLUSTER-PACKET-FILTER -1", "OK")
+	wait.For(t, "the old master hears of its successor", func() bool {
+		return strings.Contains(old.roles(), source[1].id()+"-[0-")
+	}, old.explain)
+	to.must(to.Resume())
+	wait.For(t, "the old master follows", func() bool {
+		return strings.Contains(old.ask("CLUSTER NODES"), "myself,slave "+source[1].id())
+	}, old.explain)
+}
