@@ -185,7 +185,8 @@ scripts: deps
 profile:
 	@tmp=$$(mktemp -d) && trap 'rm -r $$tmp' EXIT && \
 	$(GO) test -pgo=off ./engine -run '^$$' -bench '100K|Push|Pop|Add|LRange' -o $$tmp/test -cpuprofile $$tmp/cpu && \
-	$(GO) tool pprof -proto $$tmp/cpu >$$tmp/profile && cp $$tmp/profile $(PROFILE)
+	$(GO) test -pgo=off ./route -run '^$$' -bench Pipelines -benchtime 3s -o $$tmp/test -cpuprofile $$tmp/proxy && \
+	$(GO) tool pprof -proto $$tmp/cpu $$tmp/proxy >$$tmp/profile && cp $$tmp/profile $(PROFILE)
 
 bench: build
 	$(GO) run ./bench $(BENCHFLAGS)
