@@ -107,7 +107,7 @@ func (c *conn) flush() error {
 
 // receive reads once and returns how many replies have become complete.
 func (c *conn) receive(buf []byte) (done int, err error) {
-	n, err := unix.Read(c.fd, buf)
+	n, _, err := unix.Recvfrom(c.fd, buf, 0) // cheaper than read, which passes the checks for files
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 		return 0, nil
