@@ -80,13 +80,13 @@ func plainOwnScenario() *scenario {
 }
 
 func plainAnyScenario() *scenario {
-	const masters, depth, bursts = 3, 16, 15
+	const masters, depth, bursts = 3, 16, 31
 	tests := []string{"set", "get"}
 	s := &scenario{
 		name: "plain-any",
 		doc: fmt.Sprintf("the generator of kvorum benchmark at the plain port of one of %d masters, or divided among all, and as a client that sends each master "+
 			"only its own keys; %d short bursts in turn, %d clients, the same %d keys, pipeline %d; medians of the ratios", masters, bursts, stdClients, smallKeys, depth),
-		secs: 45,
+		secs: 85,
 	}
 	for _, test := range tests {
 		musts := []must{{kind: oursAtLeast, bound: 0.6}}

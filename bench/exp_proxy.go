@@ -151,7 +151,7 @@ func proxyKeysScenario() *scenario {
 		name: "proxy-keys",
 		doc: fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of the same %d servers of the peer, kvorum benchmark, %d clients, "+
 			"%d bursts in turn; medians of the ratios", proxyKeys, proxyServers, stdClients, bursts),
-		secs: 30,
+		secs: 70,
 	}
 	for _, keys := range counts {
 		what := fmt.Sprintf("MGET of %d of %d keys", proxyKeys, keys)
@@ -161,8 +161,14 @@ func proxyKeysScenario() *scenario {
 	command := append([]string{"MGET"}, slices.Repeat([]string{"key:" + drive.Random}, proxyKeys)...)
 	s.run = func(r *run) error {
 		return r.besideNutcracker(proxyServers, func(proxies []*launch.Server) error {
+			if _, err := r.command("FLUSHALL"); err != nil {
+				return err
+			}
 			for _, keys := range counts {
-				b := stdBench{command: command, depth: 1, keys: keys, requests: 8000, byKvorum: true}
+				if err := r.loadKeys(keys); err != nil {
+					return err
+				}
+				b := stdBench{command: command, depth: 1, keys: keys, requests: 25_000, byKvorum: true}
 				r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(b.args("PORT"), " "))
 				var cpu [2]float64
 				_, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) {

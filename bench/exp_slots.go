@@ -21,13 +21,13 @@ import (
 // Pools that place keys by slots beside a pool of fixed servers. Each has several servers: with one, a fixed pool would hash no key.
 
 func proxySlotsScenario() *scenario {
-	const bursts, depth, masters = 15, 20, 2
+	const bursts, depth, masters = 31, 20, 2
 	kinds, tests := []string{"codis", "cluster"}, []string{"set", "get"}
 	s := &scenario{
 		name: "proxy-slots",
 		doc: fmt.Sprintf("kvorum proxy with the slots of Codis, with those of a cluster and with a fixed pool, each in front of %d servers; "+
 			"%d short bursts in turn, %d clients, pipeline %d; medians of the ratios", masters, bursts, stdClients, depth),
-		secs: 30,
+		secs: 85,
 	}
 	for _, kind := range kinds {
 		for _, test := range tests {

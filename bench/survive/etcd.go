@@ -21,7 +21,8 @@ import (
 )
 
 // besideEtcd compares SET with the puts of etcd. With onDisk both sync each write. Otherwise kvorum has no log, and the files of etcd
-// are in /dev/shm, which is memory.
+// are in /dev/shm, which is memory. Each side gets its load as from its own benchmark: kvorum from the generator of kvorum benchmark, and
+// etcd from a goroutine for each client.
 func (b *bench) besideEtcd(onDisk bool) func() (ours, other measure, err error) {
 	return func() (ours, other measure, err error) {
 		args, place := promised, "/dev/shm"

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"syscall"
@@ -108,7 +109,10 @@ func (b *bench) print(l line) error {
 	if err != nil {
 		return err
 	}
-	figures, ratios, err := turns.InTurn(b.bursts, func(side int) (float64, error) { return []measure{ours, other}[side]() })
+	figures, ratios, err := turns.InTurn(b.bursts, func(side int) (float64, error) {
+		runtime.GC() // otherwise the garbage of one side's clients is collected during the burst of the other side
+		return []measure{ours, other}[side]()
+	})
 	if err != nil {
 		return err
 	}
