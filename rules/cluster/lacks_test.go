@@ -60,3 +60,17 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 		}
 	}
 }
+
+// A node may have got the same epoch as its master before it became a replica. With that epoch nobody would accept its claim.
+func TestTakeoverHasANewerEpochThanTheMaster(t *testing.T) {
+	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	m := New(Settings{Timeout: 1000, Port: 1, BusPort: 11}, 1)
+	if err := m.Load([]byte(a + " 10.0.0.1:1@11 myself,slave " + b + " 0 0 3 connected\n" + b + " 10.0.0.2:1@11 master - 0 0 3 connected 0-16383\n" +
+		"vars currentEpoch 3 lastVoteEpoch 0\n")); err != nil {
+		t.Fatal(err)
+	}
+	m.self.ConfigEpoch = 3 // the file has no epoch of a replica
+	if err := m.Failover(false, true); err != nil || m.self.ConfigEpoch <= 3 {
+		t.Errorf("the new master has the epoch %d, error %v", m.self.ConfigEpoch, err)
+	}
+}

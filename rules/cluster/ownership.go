@@ -206,7 +206,9 @@ func (m *Machine) maxEpoch() uint64 {
 // raiseEpoch gives this node's slots a new epoch, unless they have the newest one already. Nobody is
 // asked: another node may take the same epoch, which resolveCollision puts right.
 func (m *Machine) raiseEpoch() bool {
-	if m.self.ConfigEpoch != 0 && m.self.ConfigEpoch == m.maxEpoch() {
+	// A replica that takes over cannot rely on resolveCollision if it has its master's epoch, because the master may be gone.
+	sameAsMaster := m.self.master != nil && m.self.master.ConfigEpoch == m.self.ConfigEpoch && m.manual.ready
+	if m.self.ConfigEpoch != 0 && m.self.ConfigEpoch == m.maxEpoch() && !sameAsMaster {
 		return false
 	}
 	m.epoch = m.maxEpoch() + 1
