@@ -124,14 +124,19 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 type run struct {
 	link     *link // nil if there is no run
 	from, to int
+	bundled  bool // the requests are part of a pipeline over several servers
 }
 
 // flush sends the requests of the current run.
 func (lp *loop) flush(in []byte) {
-	if r := &lp.run; r.link != nil {
+	switch r := &lp.run; {
+	case r.link == nil:
+	case r.bundled:
+		r.link.gather(in[r.from:r.to])
+	default:
 		r.link.send(in[r.from:r.to])
-		r.link = nil
 	}
+	lp.run.link = nil
 }
 
 // forward sends loop.request, which is in[from:to], to a place.
@@ -161,7 +166,7 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		run.to = to
 	default:
 		lp.flush(in)
-		run.link, run.from, run.to = k, from, to
+		run.link, run.from, run.to, run.bundled = k, from, to, request.Bundles || from > 0 && s.bundles(again)
 	}
 }
 

@@ -22,6 +22,9 @@ const markPrefix = "__kvorum_wait__:"
 // noteWrite remembers that a link has carried a write of the client.
 func (s *session) noteWrite(k *link) {
 	const linksMax = 64 // beyond it, links that have ended in order make room
+	if slices.Contains(s.wrote, k) {
+		return
+	}
 	if i := slices.IndexFunc(s.wrote, func(old *link) bool { return old.peer == k.peer && !old.lost }); i >= 0 {
 		last := len(s.wrote) - 1
 		s.wrote[i], s.wrote[last] = s.wrote[last], k

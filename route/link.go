@@ -47,20 +47,21 @@ type linkKind struct {
 type link struct {
 	order.Link
 
-	peer    *peer
-	conn    *netloop.Conn // nil while connecting, and with shared
-	shared  *membership   // not nil if the link shares its connection with others
-	sharing int           // what branch.sharing said when the link was made
-	kind    linkKind
-	state   linkState
-	refused bool   // a reply of the current input has said that the server cannot serve
-	lost    bool   // the link has ended by a fault
-	greets  []step // steps of the greeting whose replies are still to come
-	id      []byte // number of a private link among the clients of the server; nil if the server does not tell it
-	runID   string // run_id of an old server of a pool that moves; "" if the server does not tell it
-	waiting []byte // requests that are sent when the link is ready
-	jobs    []*job // jobs that wait until the link is ready or broken
-	ear     *ear   // not nil for a listening link
+	peer     *peer
+	conn     *netloop.Conn // nil while connecting, and with shared
+	shared   *membership   // not nil if the link shares its connection with others
+	sharing  int           // what branch.sharing said when the link was made
+	kind     linkKind
+	state    linkState
+	refused  bool   // a reply of the current input has said that the server cannot serve
+	lost     bool   // the link has ended by a fault
+	greets   []step // steps of the greeting whose replies are still to come
+	id       []byte // number of a private link among the clients of the server; nil if the server does not tell it
+	runID    string // run_id of an old server of a pool that moves; "" if the server does not tell it
+	waiting  []byte // requests that are sent when the link is ready
+	gathered []byte // requests that wait for those of the next rounds
+	jobs     []*job // jobs that wait until the link is ready or broken
+	ear      *ear   // not nil for a listening link
 
 	memcached *memcache.Cutter // not nil for a link to memcached
 
@@ -338,6 +339,14 @@ const sendNowMin = 16 << 10
 
 // send sends requests, for which Expect was called, behind earlier ones.
 func (k *link) send(b []byte) {
+	if len(k.gathered) > 0 {
+		k.sendGathered()
+	}
+	k.write(b)
+}
+
+// write gives requests to the connection, or keeps them until the link is ready.
+func (k *link) write(b []byte) {
 	switch {
 	case k.state != ready:
 		k.waiting = append(k.waiting, b...)

@@ -26,6 +26,7 @@ type loop struct {
 	limits    resp.Limits // limits of requests
 	strangers resp.Limits // limits of requests from clients that have not given the password
 	run       run
+	gathering gathering
 	refs      []command.KeyRef // memory for the keys of a request
 	keys      [][]byte         // memory for the result of keysOf
 	parts     parts
@@ -114,6 +115,9 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	lp := h.proxy.loops[l.ID]
 	lp.timers.fire(now)
 	lp.runJobs()
+	if lp.gathering.goesOn(now) {
+		return 0
+	}
 	next := lp.closeLate(now)
 	if at, ok := lp.timers.next(); ok && (next < 0 || at < next) {
 		next = at

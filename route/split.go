@@ -121,9 +121,10 @@ func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byt
 		k.ExpectPart(whole, &part)
 		k.count(1, len(request))
 		if len(request) > partKept && k.state == ready && k.conn != nil {
+			k.sendGathered()
 			k.conn.Give(request)
 		} else {
-			k.send(request)
+			k.gather(request)
 		}
 	case again >= order.IfNotDone:
 		whole.SetPartAside(&part, problem)
