@@ -73,6 +73,9 @@ func proxySlotsScenario() *scenario {
 		}
 		for _, kind := range kinds {
 			for _, test := range tests {
+				if !r.wants(kind + "-" + test) {
+					continue
+				}
 				_, ratios, err := turns.InTurn(r.opt.pick(bursts, bursts/5), func(way int) (float64, error) {
 					return turns.Burst(r.ctx, test, proxies[[]string{kind, "fixed"}[way]].Addr, depth)
 				})
