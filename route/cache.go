@@ -72,7 +72,7 @@ type cachedReply struct {
 	size  int64         // bytes that CacheFigures.Bytes includes
 
 	serial  uint64 // counts the requests that the loop has sent for the cache
-	version uint64 // of the key, before the request was sent
+	version uint64 // version that the key had before the request was sent
 	lease   *lease
 	askedAt int64
 	until   int64 // the reply is void from this time on

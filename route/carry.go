@@ -149,7 +149,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	b.loop.proxy.clients.Store(s.id, s)
 	s.header, s.noEvict = a.HeaderDue, a.NoEvict
 	s.kind.db, s.kind.proto, s.kind.noTouch = a.DB, max(a.Proto, 2), a.NoTouch
-	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // this process may not have heard of the client's last write yet
+	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
 		s.distrustCache()
 	}
 	if a.RepliesOff {

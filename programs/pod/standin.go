@@ -135,7 +135,7 @@ type move int
 
 const (
 	moveWait    move = iota
-	moveDone         // this server is the master
+	moveDone         // the server of the master's pod is the master again
 	moveSwap         // FAILOVER on the stand-in
 	moveAbort        // the stand-in hands over to a pod that is gone
 	movePromote      // the stand-in has restarted as a replica, with writes that this server lacks

@@ -28,7 +28,7 @@ type manual struct {
 	overAt   int64 // on a master: time at which the replica turned out not to have taken over in time; 0: it still may
 	offset   int64 // on a replica: where the paused master's stream ends; -1: not known yet
 	paused   bool  // on a master: writes are paused, so the offset is the end of the stream
-	unvoted  bool  // this replica takes over without votes once it leads its group
+	unvoted  bool  // the replica takes over without votes once it leads its group
 	ready    bool  // on a replica: all data are here, or are not waited for
 }
 

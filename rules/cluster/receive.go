@@ -125,7 +125,7 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 		}
 		m.answer(l)
 		if sender == m.self {
-			return // this node has the address of the node that it has called, and learns nothing from its own packet
+			return // a node that calls an address which is now its own gets its own packet, and learns nothing from that
 		}
 	}
 	if sender != nil && sender.is(bus.MeetAgain) {

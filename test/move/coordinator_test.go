@@ -20,7 +20,7 @@ type coordinator struct {
 	lines   string                   // for proxy.toml
 	// guard writes an entry that only the user jodis with the password word may read.
 	guard     func(path, text string)
-	addresses string // of the store and of a server that is away
+	addresses string // addresses of the store and of a server that is away
 }
 
 func zooKeeper(w *world) coordinator {

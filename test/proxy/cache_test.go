@@ -120,7 +120,7 @@ func (r *relay) cutEars() {
 type cachingProxy struct {
 	*running
 	*relay
-	direct client // of the server
+	direct client // connection to the server itself, past the proxy
 	lines  []string
 }
 

@@ -43,7 +43,7 @@ type mover struct {
 	name string    // random prefix of Entry.Attempt in all attempts of this import
 	all  []*reader // for the way back: connections to all nodes
 
-	fences map[string]*move.Fence // those of the newest attempt, by the names of the old servers; none for the way back
+	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
 }
 
 // errTooSlow ends an attempt whose time is over.

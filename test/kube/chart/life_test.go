@@ -449,7 +449,7 @@ func TestResizeJobFinishesTheWorkOfAKilledOne(t *testing.T) {
 	d := deploy(t, cluster, size(3))
 	d.helm(cluster, size(4), "updateJob: {enabled: false}")
 	d.settle()
-	// One master keeps its slots for now, so the job is killed when only a part of the slots has moved.
+	// One master is kept from giving slots away, so the job is killed when only a part of the slots has moved.
 	d.ask("my-redis-cluster-2", 6379, "ACL", "SETUSER", "default", "-cluster|migrateslots", "-cluster|setslot")
 	job := find[batch.Job](render(t, cluster, size(4)).objects, "my-redis-cluster-resize")
 	d.locked(func() { d.startPod("killed", &job.Spec.Template, nil) })
