@@ -170,8 +170,8 @@ func (c *codisOptions) beginDailyLog(log *logx.Logger) {
 	_ = os.MkdirAll(filepath.Dir(c.dailyLog), 0o777) // Logger.Probe tells if the file cannot be made
 	log.SetPath(c.logOfDay(time.Now()))
 	go func() {
-		for now := range time.Tick(time.Second) {
-			if path := c.logOfDay(now); path != log.Path() {
+		for moment := range time.Tick(time.Second) {
+			if path := c.logOfDay(moment); path != log.Path() {
 				log.SetPath(path)
 				logCrashes(log)
 			}
