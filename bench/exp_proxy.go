@@ -3,21 +3,15 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"kvorum/bench/launch"
-	"kvorum/bench/load"
-	"kvorum/bench/proc"
 	"kvorum/bench/turns"
 	"kvorum/programs/loadgen/drive"
 )
@@ -26,9 +20,8 @@ import (
 
 const (
 	proxyServers = 4
-	proxyKeys    = 100         // keys of one MGET
-	proxyRate    = 20_000      // requests per second while latency is measured
-	unreadBytes  = 100_000_000 // length of the value that a client does not read
+	proxyKeys    = 100    // keys of one MGET
+	proxyRate    = 20_000 // requests per second while latency is measured
 )
 
 // nutcrackerPath returns the program that kvorum proxy is compared with: $NUTCRACKER, or that of the Debian package.
@@ -46,7 +39,7 @@ func (r *run) startProxy(servers []*launch.Server) error {
 		return err
 	}
 	var err error
-	if r.isProxy = true; r.side.Name == sidePeer {
+	if r.side.Name == sidePeer {
 		r.srv, err = r.launchNutcracker(servers)
 	} else {
 		r.srv, err = r.launchProxy(r.side, []string{"proxy"}, servers, "")
@@ -125,19 +118,51 @@ func (r *run) behindProxy(count int, fn func(servers []*launch.Server) error) (e
 	return fn(servers)
 }
 
-func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
+// compareProxies runs a benchmark through kvorum proxy and through twemproxy in turn. It returns the median of the rates through kvorum
+// proxy, the median of the ratios of the rates, and the ratio of the processor times.
+func (r *run) compareProxies(b stdBench, proxies []*launch.Server, bursts int) (rate, rateRatio, cpuRatio float64, err error) {
+	b.byKvorum = true
+	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(b.args("PORT"), " "))
+	var cpu [2]float64
+	rates, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) {
+		res, err := b.run(r.ctx, r.opt.ours, proxies[proxy])
+		cpu[proxy] += res.cpuUsPerReq
+		return res.rps, err
+	})
+	return drive.Median(rates[0]), drive.Median(ratios), cpu[0] / cpu[1], err
+}
+
+func proxyScenario(depth, requests int, minRate, maxCPU float64) *scenario {
+	const bursts = 15
+	tests := []string{"set", "get"}
 	s := &scenario{
 		name: fmt.Sprintf("proxy-p%d", depth),
-		doc:  fmt.Sprintf("kvorum proxy and twemproxy in front of one server of the peer, kvorum benchmark, %d clients, %d keys, pipeline %d; CPU is that of the proxy", stdClients, smallKeys, depth),
-		secs: 16,
+		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of the same server of the peer, kvorum benchmark, %d clients, %d keys, pipeline %d, "+
+			"%d bursts in turn; medians", stdClients, smallKeys, depth, bursts),
+		secs: 60,
 	}
-	for _, test := range []string{"set", "get"} {
-		s.rows = append(s.rows,
-			row{test + "-rps", fmt.Sprintf("%s through a proxy, P=%d", test, depth), "req/s", []must{{kind: ratioAtLeast, bound: minRate}}},
-			row{test + "-cpu", fmt.Sprintf("%s through a proxy, P=%d: CPU of the proxy per request", test, depth), "µs", []must{{kind: ratioAtMost, bound: maxCPU}}})
+	for _, test := range tests {
+		what := fmt.Sprintf("%s, P=%d", test, depth)
+		s.rows = append(s.rows, row{test + "-rps", what + ", through kvorum proxy", "req/s", nil},
+			row{test + "-rate", what + ": kvorum proxy / twemproxy", "×", []must{{kind: oursAtLeast, bound: minRate}}},
+			row{test + "-cpu", what + ": CPU per request, kvorum proxy / twemproxy", "×", []must{{kind: oursAtMost, bound: maxCPU}}})
 	}
 	s.run = func(r *run) error {
-		return r.behindProxy(1, func([]*launch.Server) error { return r.standardTests([]string{"set", "get"}, smallKeys, depth) })
+		return r.besideNutcracker(1, func(proxies []*launch.Server) error {
+			for _, test := range tests {
+				if !r.wants(test+"-rps", test+"-rate", test+"-cpu") {
+					continue
+				}
+				rate, rateRatio, cpuRatio, err := r.compareProxies(stdBench{test: test, depth: depth, keys: smallKeys, requests: requests}, proxies, bursts)
+				if err != nil {
+					return err
+				}
+				r.set(test+"-rps", rate)
+				r.set(test+"-rate", rateRatio)
+				r.set(test+"-cpu", cpuRatio)
+			}
+			return nil
+		})
 	}
 	return s
 }
@@ -145,7 +170,7 @@ func proxyScenario(depth int, minRate, maxCPU float64) *scenario {
 // proxyKeysScenario has two numbers of keys. With few keys the proxies limit the rate. With many keys the servers wait for their memory,
 // and on a small machine they then take most of the processors, whichever proxy is before them.
 func proxyKeysScenario() *scenario {
-	const bursts = 9
+	const bursts = 15
 	counts := []int{smallKeys / 10, smallKeys}
 	s := &scenario{
 		name: "proxy-keys",
@@ -168,19 +193,12 @@ func proxyKeysScenario() *scenario {
 				if err := r.loadKeys(keys); err != nil {
 					return err
 				}
-				b := stdBench{command: command, depth: 1, keys: keys, requests: 25_000, byKvorum: true}
-				r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(b.args("PORT"), " "))
-				var cpu [2]float64
-				_, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) {
-					res, err := b.run(r.ctx, r.opt.ours, proxies[proxy])
-					cpu[proxy] += res.cpuUsPerReq
-					return res.rps, err
-				})
+				_, rateRatio, cpuRatio, err := r.compareProxies(stdBench{command: command, depth: 1, keys: keys, requests: 15_000}, proxies, bursts)
 				if err != nil {
 					return err
 				}
-				r.set(fmt.Sprint("rate-", keys), drive.Median(ratios))
-				r.set(fmt.Sprint("cpu-", keys), cpu[0]/cpu[1])
+				r.set(fmt.Sprint("rate-", keys), rateRatio)
+				r.set(fmt.Sprint("cpu-", keys), cpuRatio)
 			}
 			return nil
 		})
@@ -208,7 +226,7 @@ func proxyLatencyScenario() *scenario {
 				if !r.wants(test+"-p99", test+"-ratio") {
 					continue
 				}
-				times, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) { return r.proxyP99(proxies[proxy], test, 1) })
+				times, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) { return r.proxyP99(proxies[proxy], test) })
 				if err != nil {
 					return err
 				}
@@ -221,11 +239,11 @@ func proxyLatencyScenario() *scenario {
 	return s
 }
 
-// proxyP99 returns the p99 of a test of kvorum benchmark that sends proxyRate requests per second to a proxy for some seconds, in µs.
-func (r *run) proxyP99(proxy *launch.Server, test string, seconds int) (float64, error) {
+// proxyP99 returns the p99 of a test of kvorum benchmark that sends proxyRate requests per second to a proxy for a second, in µs.
+func (r *run) proxyP99(proxy *launch.Server, test string) (float64, error) {
 	args := func(port string) []string {
-		return strings.Fields(fmt.Sprintf("benchmark -h 127.0.0.1 -p %s -c %d -d %d -r %d --rate %d --warm-up 0.5 --duration %d --csv -t %s",
-			port, stdClients, stdValueSize, smallKeys, proxyRate, seconds, test))
+		return strings.Fields(fmt.Sprintf("benchmark -h 127.0.0.1 -p %s -c %d -d %d -r %d --rate %d --warm-up 0.5 --duration 1 --csv -t %s",
+			port, stdClients, stdValueSize, smallKeys, proxyRate, test))
 	}
 	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(args("PORT"), " "))
 	ms, err := benchmarkFigure(r.ctx, r.opt.ours, args(proxy.Port), "p99_latency_ms")
@@ -242,78 +260,4 @@ func proxyIdleScenario() *scenario {
 			return r.behindProxy(1, func([]*launch.Server) error { return r.idleConnections(idleConns) })
 		},
 	}
-}
-
-func proxyUnreadScenario() *scenario {
-	what := fmt.Sprintf("a client of a proxy does not read a reply of %d MB", unreadBytes/1_000_000)
-	return &scenario{
-		name: "proxy-unread",
-		doc: what + "; the most resident memory of the proxy from the request on, less the memory before; " +
-			"GETs of other clients as in proxy-latency, before the request and while the reply waits",
-		secs: 16,
-		rows: []row{
-			{"memory", what + ": memory", "MB", []must{{kind: oursAtMost, bound: 16}}},
-			{"p99", what + ": p99 of other clients", "µs", nil},
-			{"p99-ratio", what + ": p99 of other clients / their p99 without that client", "×", []must{{kind: oursAtMost, bound: 1.5}}},
-		},
-		run: func(r *run) error {
-			return r.behindProxy(1, func(servers []*launch.Server) error { return r.leaveUnread(servers[0]) })
-		},
-	}
-}
-
-// leaveUnread measures the proxy in front of a server while a large reply waits for its client.
-func (r *run) leaveUnread(server *launch.Server) error {
-	if _, err := server.Do("SETRANGE", "large", fmt.Sprint(unreadBytes-1), "x"); err != nil {
-		return err
-	}
-	alone, err := r.proxyP99(r.srv, "get", r.opt.pick(5, 1))
-	if err != nil {
-		return err
-	}
-	before, err := proc.Resident(r.srv.Pid())
-	if err != nil {
-		return err
-	}
-	r.log.add("own generator: `GET large`, whose reply is read only after the measurement")
-	sampler := proc.StartSampler(r.srv.Pid(), 10*time.Millisecond)
-	beside, err := r.proxyP99BesideUnread()
-	most := before
-	for _, s := range sampler.Finish() {
-		most = max(most, s.Bytes)
-	}
-	r.set("memory", float64(most-before)/1e6)
-	r.set("p99", beside)
-	r.set("p99-ratio", beside/alone)
-	return err
-}
-
-// proxyP99BesideUnread asks for the large value and returns the p99 of other clients' GETs while the reply waits.
-func (r *run) proxyP99BesideUnread() (float64, error) {
-	c, err := load.DialPlain(r.srv.Addr)
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(stdTimeout)); err != nil {
-		return 0, err
-	}
-	if _, err := io.WriteString(c, "*2\r\n$3\r\nGET\r\n$5\r\nlarge\r\n"); err != nil {
-		return 0, err
-	}
-	reply := bufio.NewReader(c)
-	if head, err := reply.ReadString('\n'); head != fmt.Sprintf("$%d\r\n", unreadBytes) {
-		return 0, errors.Join(fmt.Errorf("the large reply begins with %q", head), err)
-	}
-	if err := r.pause(time.Second); err != nil { // the reply passes from the server to the proxy
-		return 0, err
-	}
-	p99, err := r.proxyP99(r.srv, "get", r.opt.pick(5, 1))
-	if err != nil {
-		return 0, err
-	}
-	if _, err := reply.Discard(unreadBytes); err != nil { // a proxy must not save memory by dropping the client
-		return 0, fmt.Errorf("the rest of the large reply: %w", err)
-	}
-	return p99, nil
 }

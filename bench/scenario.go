@@ -109,7 +109,6 @@ type run struct {
 	ring    *launch.Ring // cluster of which srv is the first node; nil: there is no cluster
 	figures map[string]float64
 	log     *commandLog
-	isProxy bool // srv is a proxy
 }
 
 // commandLog records the executed commands, each line once, in order.
@@ -163,7 +162,7 @@ func (r *run) stop() error {
 		return nil
 	}
 	srv, ring := r.srv, r.ring
-	r.srv, r.ring, r.isProxy = nil, nil, false
+	r.srv, r.ring = nil, nil
 	if ring != nil {
 		return ring.Stop()
 	}
@@ -183,23 +182,19 @@ func (r *run) command(args ...string) (string, error) {
 	return c.Do(args...)
 }
 
-// standard runs redis-benchmark, or kvorum benchmark if the server is a proxy.
+// standard runs redis-benchmark.
 func (r *run) standard(b *stdBench) (stdResult, error) {
 	if r.opt.own {
 		return r.standardOwn(b)
 	}
 	b.threads = max(b.threads, r.opt.benchThreads)
-	program, name := r.opt.redisBench, "redis-benchmark"
-	if b.byKvorum = r.isProxy; b.byKvorum {
-		program, name = r.opt.ours, launch.DisplayPath(r.opt.ours)
-	}
 	line := b.args("PORT")
 	for i, a := range line {
 		if strings.ContainsAny(a, " ") {
 			line[i] = "'" + a + "'"
 		}
 	}
-	r.log.add(name + " " + strings.Join(line, " "))
+	r.log.add("redis-benchmark " + strings.Join(line, " "))
 	if len(b.command) > 0 {
 		// redis-benchmark ignores error replies: make sure that there are none.
 		words := slices.Clone(b.command)
@@ -211,9 +206,9 @@ func (r *run) standard(b *stdBench) (stdResult, error) {
 		}
 	}
 	if b.cluster {
-		return b.run(r.ctx, program, r.ring.Nodes...)
+		return b.run(r.ctx, r.opt.redisBench, r.ring.Nodes...)
 	}
-	return b.run(r.ctx, program, r.srv)
+	return b.run(r.ctx, r.opt.redisBench, r.srv)
 }
 
 // value is the value that the load generators store.
