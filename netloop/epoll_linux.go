@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"kvorum/netloop/sock"
 	"kvorum/netloop/uring"
 )
 
@@ -464,7 +465,7 @@ func (c *Conn) receive(b []byte) int {
 	n, more := 0, false
 	switch {
 	case c.medium == nil:
-		n = recv(c.fd, b)
+		n = sock.Recv(c.fd, b)
 	case c.medium.tls != nil:
 		return c.receiveTLS(b)
 	default:
@@ -625,7 +626,7 @@ func (c *Conn) sysWrite(b []byte) int {
 		return c.writeTLS(b)
 	}
 	c.loop.Writes++
-	n := send(c.fd, b)
+	n := sock.Send(c.fd, b)
 	if n >= 0 {
 		return n
 	}

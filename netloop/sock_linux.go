@@ -10,17 +10,6 @@ import (
 // System calls of the Linux loop. The calls that every request needs are raw: the sockets do not
 // block, so the Go scheduler need not know of the call.
 
-// recv reads into b, which must not be empty. It returns the bytes read, 0 at the end of the
-// stream, or -errno.
-func recv(fd int32, b []byte) int {
-	n, _, e := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fd),
-		uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
-	if e != 0 {
-		return -int(e)
-	}
-	return int(n)
-}
-
 // recvUnix is recv for a Unix socket. more means that the read stopped behind a message that came
 // with descriptors, and that more data may follow. The system closes the descriptors, because
 // recvUnix has no room for them.
@@ -40,17 +29,6 @@ func inputWaits(fd int32) bool {
 	n, _, e := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fd),
 		uintptr(unsafe.Pointer(&b[0])), 1, syscall.MSG_PEEK, 0, 0)
 	return e == 0 && n > 0
-}
-
-// send writes b, which must not be empty, without raising SIGPIPE. It returns the bytes written
-// or -errno.
-func send(fd int32, b []byte) int {
-	n, _, e := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd),
-		uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), syscall.MSG_NOSIGNAL, 0, 0)
-	if e != 0 {
-		return -int(e)
-	}
-	return int(n)
 }
 
 // sendAll is send for several pieces of memory in one system call.

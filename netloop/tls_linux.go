@@ -11,6 +11,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"kvorum/netloop/sock"
 )
 
 // TLS on a Linux loop.
@@ -134,7 +136,7 @@ func (t *transport) Read(b []byte) (int, error) {
 		}
 		room := shared.in[:min(t.room, readSize)]
 		t.room = 0
-		t.got = recv(t.fd, room)
+		t.got = sock.Recv(t.fd, room)
 		switch e := syscall.Errno(-t.got); {
 		case t.got > 0:
 			t.in, t.full = room[:t.got], t.got == len(room)
@@ -179,7 +181,7 @@ func (t *transport) push() bool {
 	}
 	shared.out = shared.out[:0]
 	t.loop.Writes++
-	n := send(t.fd, b)
+	n := sock.Send(t.fd, b)
 	if e := syscall.Errno(-n); n < 0 && e != syscall.EAGAIN && e != syscall.EINTR {
 		return false
 	}

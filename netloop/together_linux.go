@@ -5,6 +5,7 @@ package netloop
 import (
 	"syscall"
 
+	"kvorum/netloop/sock"
 	"kvorum/netloop/uring"
 )
 
@@ -128,7 +129,7 @@ func (l *Loop) serveReceived(c *Conn, input []byte) {
 	}
 	if full { // read as much as without the ring
 		n := copy(l.rbuf, input)
-		more := recv(c.fd, l.rbuf[n:])
+		more := sock.Recv(c.fd, l.rbuf[n:])
 		n += max(more, 0)
 		if more <= 0 || n == len(l.rbuf) {
 			c.readAgain()

@@ -103,6 +103,7 @@ var bans = []ban{
 			"netloop":   "system calls",
 
 			"netloop/region": "memory from the system that grows in place",
+			"netloop/sock":   "system calls",
 			"netloop/uring":  "memory that is shared with the kernel",
 
 			"script/lua": "values of 16 bytes that the collector can follow",

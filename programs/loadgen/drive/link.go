@@ -11,12 +11,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kvorum/netloop/sock"
 	"kvorum/programs/cli/link"
 )
 
 // conn is one connection of a worker. The worker reads and writes its socket without Go's runtime.
 type conn struct {
 	fd      int
+	blocks  bool   // the socket blocks: see worker.alone
 	node    int    // index of its server
 	tag     string // hash tag of its requests
 	rest    []byte // bytes that the socket has not taken yet; they belong to buf or to the connection
@@ -88,10 +90,34 @@ func bridge(c net.Conn) (fd int, err error) {
 	return pair[0], unix.SetNonblock(pair[0], true)
 }
 
+// read reads from the socket once.
+func (c *conn) read(b []byte) (int, error) {
+	if c.blocks {
+		return unix.Read(c.fd, b)
+	}
+	return countOrError(sock.Recv(int32(c.fd), b))
+}
+
+// write writes to the socket once.
+func (c *conn) write(b []byte) (int, error) {
+	if c.blocks {
+		return unix.Write(c.fd, b)
+	}
+	return countOrError(sock.Send(int32(c.fd), b))
+}
+
+// countOrError returns a result of package sock in the form of package unix.
+func countOrError(n int) (int, error) {
+	if n < 0 {
+		return 0, unix.Errno(-n)
+	}
+	return n, nil
+}
+
 // flush writes until the socket is full or nothing is left.
 func (c *conn) flush() error {
 	for len(c.rest) > 0 {
-		n, err := unix.Write(c.fd, c.rest)
+		n, err := c.write(c.rest)
 		switch err {
 		case nil:
 			c.rest = c.rest[n:]
@@ -107,7 +133,7 @@ func (c *conn) flush() error {
 
 // receive reads once and returns how many replies have become complete.
 func (c *conn) receive(buf []byte) (done int, err error) {
-	n, _, err := unix.Recvfrom(c.fd, buf, 0) // cheaper than read, which passes the checks for files
+	n, err := c.read(buf)
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 		return 0, nil

@@ -3,6 +3,7 @@ package drive
 import (
 	"bytes"
 	"math"
+	"math/bits"
 	"sync/atomic"
 
 	"kvorum/base/slot"
@@ -131,7 +132,8 @@ func (k *Keys) index() uint64 {
 		return (k.given.Add(1) - 1) % k.Count
 	}
 	if k.Skew == 0 {
-		return k.random() % k.Count
+		n, _ := bits.Mul64(k.random(), k.Count) // as uniform as a remainder, and without a division
+		return n
 	}
 	u := float64(k.random()>>11) / (1 << 53)
 	switch at := u * k.zeta; {
@@ -148,10 +150,10 @@ func (t *Template) fill(wire []byte, keys *Keys, tag string) {
 	n := uint64(0)
 	for _, at := range t.randoms {
 		n = keys.next()
-		putDigits(wire[at:at+len(Random)], n)
+		putTwelveDigits((*[len(Random)]byte)(wire[at:]), n)
 	}
 	for _, at := range t.sames {
-		putDigits(wire[at:at+len(Same)], n)
+		putTwelveDigits((*[len(Same)]byte)(wire[at:]), n)
 	}
 	for _, at := range t.times {
 		putDigits(wire[at:at+len(Time)], keys.TimeFirst+keys.random()%(keys.TimeSpan+1))
@@ -168,6 +170,12 @@ var fourDigits = func() (all [10000][4]byte) {
 	}
 	return all
 }()
+
+// putTwelveDigits is putDigits for the size of a random number.
+func putTwelveDigits(dst *[12]byte, n uint64) {
+	high, low := n/1e8, uint32(n%1e8)
+	*(*[4]byte)(dst[0:]), *(*[4]byte)(dst[4:]), *(*[4]byte)(dst[8:]) = fourDigits[high%1e4], fourDigits[low/1e4], fourDigits[low%1e4]
+}
 
 // putDigits writes a number with leading zeros, so that it fills dst.
 func putDigits(dst []byte, n uint64) {

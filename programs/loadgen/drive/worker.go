@@ -58,7 +58,7 @@ func (w *worker) dial(c *conn, id int) (err error) {
 		return err
 	}
 	c.tag, c.replies = w.tag(c.node, &w.keys), ReplyCounter{}
-	if w.alone {
+	if c.blocks = w.alone; c.blocks {
 		return unix.SetNonblock(c.fd, false)
 	}
 	return w.poll.add(c.fd, id)
@@ -82,7 +82,7 @@ func (w *worker) run() error {
 		return w.pace()
 	}
 	for id, c := range w.conns {
-		more, err := w.next(c, id)
+		more, err := w.next(c, id, w.now())
 		if err != nil {
 			return err
 		}
@@ -117,8 +117,8 @@ func (w *worker) take(most int, at time.Duration) int {
 }
 
 // next sends the next batch on a connection, if there is one.
-func (w *worker) next(c *conn, id int) (more bool, err error) {
-	count := w.take(w.Depth, w.now())
+func (w *worker) next(c *conn, id int, now time.Duration) (more bool, err error) {
+	count := w.take(w.Depth, now)
 	if count == 0 {
 		return false, nil
 	}
@@ -195,7 +195,7 @@ func (w *worker) handle(id int) error {
 			return err
 		}
 	}
-	more, err := w.next(c, id)
+	more, err := w.next(c, id, now)
 	if !more {
 		w.active--
 	}

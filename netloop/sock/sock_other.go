@@ -1,0 +1,20 @@
+//go:build !linux
+
+package sock
+
+import "syscall"
+
+// Recv reads into b, which must not be empty. It returns the bytes read, 0 at the end of the
+// stream, or -errno.
+func Recv(fd int32, b []byte) int { return result(syscall.Read(int(fd), b)) }
+
+// Send writes b, which must not be empty. It returns the bytes written or -errno.
+func Send(fd int32, b []byte) int { return result(syscall.Write(int(fd), b)) }
+
+// result returns n, or -errno if a system call has failed.
+func result(n int, err error) int {
+	if e, failed := err.(syscall.Errno); failed {
+		return -int(e)
+	}
+	return n
+}
