@@ -114,7 +114,7 @@ type IOUring uint8
 const (
 	IOUringNo   IOUring = iota // never
 	IOUringYes                 // where the system allows it
-	IOUringAuto                // where the system allows it, and a measurement in New finds it faster
+	IOUringAuto                // as IOUringYes, but a program that is built without io_uring does not call Config.RingFailed
 )
 
 // acceptRetryMs is the pause of a listener after a failed accept. The usual cause is that the

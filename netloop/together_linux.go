@@ -14,7 +14,7 @@ import (
 //
 //	epoll ─► events ─► receive from all ─► Serve, Serve, Serve ─► send to all
 //
-// Where entering the kernel is dear, this saves a quarter of the processor time (docs/design/0001).
+// This saves a twentieth of the processor time, and a quarter where entering the kernel is dear (docs/design/0001).
 //
 // The ring does only what usually succeeds. Where it received nothing, or sent less than all, an
 // ordinary system call tries again and handles what is wrong: the end of a stream, a broken
@@ -30,7 +30,7 @@ func (s *Server) startRings() {
 	if s.cfg.IOUring == IOUringNo {
 		return
 	}
-	for i, l := range s.loops {
+	for _, l := range s.loops {
 		r, err := uring.New()
 		if err == nil {
 			l.ring, l.togetherMin = r, togetherMin
@@ -39,10 +39,6 @@ func (s *Server) startRings() {
 		if err != nil {
 			l.releaseRing()
 			s.ringFailed(err)
-			return
-		}
-		if i == 0 && s.cfg.IOUring == IOUringAuto && !r.Saves() {
-			l.releaseRing()
 			return
 		}
 		s.rings.Add(1)

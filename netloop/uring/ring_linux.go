@@ -3,11 +3,9 @@ package uring
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"sync/atomic"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"kvorum/internal/invariants"
@@ -224,33 +222,4 @@ func (r *Ring) try() error {
 		return fmt.Errorf("io_uring cannot send and receive without waiting: results %d", got)
 	}
 	return nil
-}
-
-// Saves measures whether the ring is faster than ordinary system calls: not where entering the kernel
-// is cheap. It takes less than a millisecond.
-func (r *Ring) Saves() bool {
-	const calls, rounds = 8, 32
-	fds, err := pair()
-	if err != nil {
-		return false
-	}
-	defer closePair(fds)
-	b := make([]byte, 1)
-	together, single := time.Duration(math.MaxInt64), time.Duration(math.MaxInt64)
-	for range rounds {
-		began := time.Now()
-		r.Begin()
-		for i := range calls {
-			r.Receive(i, int32(fds[0]), b)
-		}
-		if r.Perform() != nil {
-			return false
-		}
-		between := time.Now()
-		for range calls { // the socket is empty: each call finds nothing
-			syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fds[0]), uintptr(unsafe.Pointer(&b[0])), 1, 0, 0, 0)
-		}
-		together, single = min(together, between.Sub(began)), min(single, time.Since(between))
-	}
-	return together < single
 }
