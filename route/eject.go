@@ -86,7 +86,11 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 			s.ejected, s.failures = false, 0
 			s.failing.Store(false)
 			s.pool.change()
-			s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.title)
+			if s.reported {
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again, and stays ejected until all proxies can use it", s.pool.name, s.title)
+			} else {
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.title)
+			}
 		}
 		back = back || !s.pool.layout.hasMaster(s) // a master that Sentinels have replaced is not asked any more
 		s.pool.mu.Unlock()

@@ -97,7 +97,7 @@ func (pool *Pool) lay() *layout {
 		var sh shard
 		if known.Master.Address != "" {
 			sh.master = serverAt(name, known.Master.Address)
-			sh.ejected = sh.master.ejected
+			sh.ejected = sh.master.ejected || sh.master.reported
 		}
 		for _, address := range readersOf(&known, o, sh.ejected) {
 			sh.readers = append(sh.readers, serverAt(name, address))

@@ -74,6 +74,8 @@ type PoolOptions struct {
 	EjectPolicy  EjectPolicy   // what becomes of the keys of an ejected server
 	FailureLimit int           // failures in a row after which a server is ejected
 	RetryAfter   time.Duration // how often an ejected server is asked whether it answers
+	// ShareEjections lets the proxies of a pool eject the same servers: see gossip.go.
+	ShareEjections bool
 
 	// RefuseApart refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.
 	RefuseApart bool

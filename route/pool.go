@@ -54,9 +54,10 @@ type Pool struct {
 	servers    map[serverKey]*server // the servers of the layout
 	slots      []*codis.Slot         // what Codis's dashboard has told; never changed, only replaced
 	layout     *layout
-	endFollow  context.CancelFunc // ends the follower and the questions to ejected servers
+	endFollow  context.CancelFunc // ends the follower, the questions to ejected servers and the gossip
 	background context.Context    // ended by endFollow
 	ejects     int64              // how often a server was ejected
+	gossip     gossip
 
 	entry        move.Entry         // what the watcher has told last
 	entryAwaited bool               // the pool has begun with PoolOptions.Move, and the watcher has told nothing yet
@@ -164,6 +165,7 @@ func (pool *Pool) start() {
 func (pool *Pool) follow() {
 	ctx, cancel := context.WithCancel(pool.proxy.context)
 	pool.background, pool.endFollow = ctx, cancel
+	pool.startGossip(ctx)
 	o := pool.setup.options
 	asked := view.Options{
 		Replicas: o.ReadReplicas, Log: pool.proxy.log, Title: "Pool " + pool.name,
@@ -211,6 +213,9 @@ func (pool *Pool) hurry() {
 // change gives the event loops a new layout if it differs from theirs. pool.mu is held.
 func (pool *Pool) change() {
 	old, now := pool.layout, pool.lay()
+	if pool.shareEjections(now) {
+		now = pool.lay()
+	}
 	if old.setup == now.setup && old.stamp == now.stamp && old.held == now.held && now.codis == nil && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
 		return
 	}

@@ -35,6 +35,7 @@ type server struct {
 	failures int       // failures in a row
 	failedAt int64     // netloop.Server.Mono at the newest failure
 	ejected  bool      // the server gets no requests until it answers again
+	reported bool      // the server gets no requests, because another proxy has ejected it
 	ejectAt  time.Time // when the server was ejected last
 }
 

@@ -85,7 +85,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: route.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
 		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
 		Sentinels: p.Sentinels, SentinelAccess: route.Access{User: p.SentinelUser, Password: p.SentinelAuth},
-		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs),
+		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs), ShareEjections: p.ShareEjections,
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,
 		Clients:    route.ClientOptions{UsersFile: p.ACLFile, ServerUsers: p.ServerUsers, ProxyProtocol: p.ProxyProtocol, Limits: map[string]route.Limits{}},
 		SlowerThan: time.Duration(p.SlowerThanUs) * time.Microsecond, SlowlogMax: p.SlowlogMax, Unused: p.Unused,

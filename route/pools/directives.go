@@ -38,6 +38,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"eject_policy": func(p *Pool, v string) string {
 		return choice(&p.EjectPolicy, v, []string{"rehash", "error", "replica"})
 	},
+	"share_ejections":      func(p *Pool, v string) string { return boolean(&p.ShareEjections, v) },
 	"server_retry_timeout": func(p *Pool, v string) string { return number(&p.ServerRetryTimeoutMs, v) },
 	"server_failure_limit": func(p *Pool, v string) string { return number(&p.ServerFailureLimit, v) },
 
@@ -89,7 +90,7 @@ var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
 var onlyForRedis = []string{
 	"cache_prefixes", "moves_to", "keys_apart", "shared_connections", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
-	"forward_client_names", "slowlog_log_slower_than", "slowlog_max_len",
+	"forward_client_names", "share_ejections", "slowlog_log_slower_than", "slowlog_max_len",
 }
 
 // directiveNames returns all directives for a message.

@@ -166,6 +166,8 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\nforward_client_names: true\nmoves_to: b:1" + oneServer, "line 4: forward_client_names must be false with moves_to"},
 	{"bad_requests: drop" + oneServer, `line 3: bad_requests: "drop" is unknown: choose one of error, close`},
 	{"auto_eject_hosts: true\neject_policy: keep" + oneServer, `line 4: eject_policy: "keep" is unknown: choose one of rehash, error, replica`},
+	{"redis: true\nshare_ejections: true" + oneServer, "line 4: share_ejections needs auto_eject_hosts: true"},
+	{"auto_eject_hosts: true\nshare_ejections: true" + oneServer, "line 4: share_ejections needs redis: true"},
 	{"eject_policy: error" + oneServer, "line 3: eject_policy needs auto_eject_hosts: true"},
 	{"auto_eject_hosts: true\neject_policy: replica" + oneServer, "line 4: eject_policy cannot be replica without redis: true"},
 	{"auto_eject_hosts: true\neject_policy: error\ndistribution: random" + oneServer, "line 4: eject_policy must be rehash with distribution: random"},

@@ -20,6 +20,7 @@
 //	deny_commands                               commands that no client may use
 //	command_limits, prefix_limits               requests per second of all clients together
 //	bad_requests                                an error for an unknown request, or the end of the connection
+//	share_ejections                             all proxies of the pool eject the same servers
 //	eject_policy                                what becomes of the keys of an ejected server
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
 //	proxy_protocol                              a load balancer tells the address of each client
@@ -124,6 +125,7 @@ type Pool struct {
 
 	AutoEjectHosts       bool   // leave servers out that fail
 	EjectPolicy          string // rehash, error or replica; empty means rehash
+	ShareEjections       bool   // a server that one proxy leaves out is left out by all
 	ServerRetryTimeoutMs int    // how long a server is left out
 	ServerFailureLimit   int    // successive failures after which a server is left out
 }
@@ -295,6 +297,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
 		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
 		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
+		{"share_ejections", p.ShareEjections && !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", p.EjectPolicy == "replica" && !p.Redis, "cannot be replica without redis: true, since memcached has no replicas"},
 		{"eject_policy", p.EjectPolicy != "rehash" && p.Distribution == "random", "must be rehash with distribution: random, since any server may get any key then"},
