@@ -110,8 +110,9 @@ type spool struct {
 	client        *session
 	file          *os.File
 	read, written int64
-	keepOpen      bool // what KeepOpen was told last
-	closeAfter    bool // CloseAfterWrite was called
+	piece         []byte // memory for what is taken from the file; the connection has it until its output is drained
+	keepOpen      bool   // what KeepOpen was told last
+	closeAfter    bool   // CloseAfterWrite was called
 }
 
 // namelessFile returns a temporary file that ends when it is closed.
@@ -154,7 +155,10 @@ func (sp *spool) pump() {
 		}
 		return
 	}
-	piece := make([]byte, min(sp.written-sp.read, spoolPiece))
+	if sp.piece == nil {
+		sp.piece = make([]byte, spoolPiece)
+	}
+	piece := sp.piece[:min(sp.written-sp.read, spoolPiece)]
 	if _, err := sp.file.ReadAt(piece, sp.read); err != nil {
 		sp.fail(err)
 		return

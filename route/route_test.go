@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +15,7 @@ import (
 
 	"kvorum/base/logx"
 
+	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/netloop"
 	"kvorum/route/place"
@@ -145,6 +148,34 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	})
 	for range 50 { // more than the limit in all
 		exchange(t, other, get("long"), long)
+	}
+}
+
+// A reply that has waited in a file passes through the same memory piece by piece, so it leaves little garbage.
+func TestClientThatReadsLate(t *testing.T) {
+	const size = 64 << 20
+	long := fmt.Sprintf("$%d\r\n%s\r\n", size, strings.Repeat("0123456789abcdefg", size/16)[:size])
+	s := fakeServer(t, func(string) string { return long })
+	address, _ := startProxy(t, 1<<30, PoolOptions{Place: place.Options{Servers: []place.Server{s}}})
+	c, got, asker := dialProxy(t, address), make([]byte, len(long)), client.New(dialProxy(t, address), patience)
+	if _, err := io.WriteString(c, get("long")); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "50 MB or more wait in the proxy", func() bool {
+		list, err := asker.Do("CLIENT", "LIST")
+		return err == nil && regexp.MustCompile(`omem=[56]\d{7} `).Match(list.Str)
+	})
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if _, err := io.ReadFull(c, got); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if string(got) != long {
+		t.Error("the reply has changed on its way")
+	}
+	if taken := after.TotalAlloc - before.TotalAlloc; taken > size/2 {
+		t.Errorf("%d bytes of memory were taken for a reply of %d bytes", taken, size)
 	}
 }
 
