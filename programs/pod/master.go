@@ -200,20 +200,18 @@ func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
 	name := w.Config.String("dbfilename")
 	temp := "temp-fetched-" + name
 	defer os.Remove(temp)
+	copyData := func() error {
+		err := send(a, host, "REPLICAOF", "NO", "ONE")
+		if err == nil {
+			err = download(a, host, temp)
+		}
+		return errors.Join(err, send(a, host, "REPLICAOF", w.own, strconv.Itoa(health.AccessOf(w.Config).Port)))
+	}
 	var err error
 	if hasWriters {
-		const dayMs = "86400000" // longer than any download
-		err = send(a, host, "CLIENT", "PAUSE", dayMs, "WRITE")
-	}
-	if err == nil {
-		err = send(a, host, "REPLICAOF", "NO", "ONE")
-	}
-	if err == nil {
-		err = download(a, host, temp)
-	}
-	err = errors.Join(err, send(a, host, "REPLICAOF", w.own, strconv.Itoa(health.AccessOf(w.Config).Port)))
-	if hasWriters {
-		err = errors.Join(err, send(a, host, "CLIENT", "UNPAUSE"))
+		err = whileWritesPause(a, host, pauseLasts, copyData)
+	} else {
+		err = copyData()
 	}
 	if err != nil {
 		return fmt.Errorf("the data of %s cannot be fetched: %w", host, err)

@@ -1,0 +1,44 @@
+package pod
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"kvorum/programs/health"
+)
+
+// pauseLasts is how long a stand-in takes no writes after the last word of the master's pod. A pod that is killed ends no pause.
+const pauseLasts = 10 * time.Second
+
+// errPauseEnded says that a server may have taken writes while they were meant to be paused.
+var errPauseEnded = errors.New("the pause of its writes was not renewed in time")
+
+// whileWritesPause calls fn while the server on a host takes no writes. The pause lasts only for a while, and is renewed until fn returns.
+func whileWritesPause(a health.Access, host string, lasts time.Duration, fn func() error) error {
+	var until time.Time // the server certainly takes no writes before this time
+	renew := func() error {
+		sent := time.Now()
+		err := send(a, host, "CLIENT", "PAUSE", strconv.FormatInt(lasts.Milliseconds(), 10), "WRITE")
+		if err == nil && (until.IsZero() || time.Now().Before(until)) {
+			until = sent.Add(lasts)
+		}
+		return err
+	}
+	if err := renew(); err != nil {
+		return err
+	}
+	done := make(chan error)
+	go func() { done <- fn() }()
+	for {
+		select {
+		case err := <-done:
+			if time.Now().After(until) {
+				err = errors.Join(err, errPauseEnded)
+			}
+			return errors.Join(err, send(a, host, "CLIENT", "UNPAUSE"))
+		case <-time.After(lasts / 5):
+			_ = renew() // the next attempt may come in time, and until tells if none has
+		}
+	}
+}
