@@ -37,7 +37,9 @@ func ping(s *session, args [][]byte) []byte {
 func echo(_ *session, args [][]byte) []byte { return resp.AppendBulk(nil, args[1]) }
 
 func quit(s *session, _ [][]byte) []byte {
-	s.Answer(okReply)
+	if !s.layout.options.Clients.AsTwemproxy {
+		s.Answer(okReply)
+	}
 	s.End()
 	return nil
 }

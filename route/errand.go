@@ -163,7 +163,7 @@ func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []by
 	case k.state == broken:
 		problem, why = k.ending, unable
 	default:
-		problem, why = errorReply("no connection to server "+p.server.title+": it does not answer"), unable
+		problem, why = errorReply(noConnection+p.server.title+": it does not answer"), unable
 	}
 	if k.jobs = without(k.jobs, j); own {
 		k.close()

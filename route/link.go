@@ -111,6 +111,12 @@ func newLink(p *peer, kind linkKind) *link {
 	return k
 }
 
+// Words of the errors for a request that has not reached its server, and for one that may have reached it.
+const (
+	noConnection = "no connection to server "
+	notAnswered  = " did not answer, the command may have been executed: "
+)
+
 // errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
 //
 // COMPAT: proxy-errors: twemproxy has the texts of the C library.
@@ -127,7 +133,10 @@ func (k *link) unreachable(why string) {
 		return
 	}
 	p := k.peer
-	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError("no connection to server "+p.server.title+": "+why)
+	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError(noConnection+p.server.title+": "+why)
+	if b.layout.options.Clients.AsTwemproxy && isWrongPassword(k.refusal) {
+		reply = []byte(errPoolPassword)
+	}
 	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
 		if a.reply == nil {
 			b.loop.proxy.log.Warningf("Pool %s: no connection to server %s: %s", b.pool.name, p.server.title, why)
@@ -240,7 +249,7 @@ func (k *link) timeOut(since int64) {
 	}
 	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String() + " (Connection timed out)" // programs look for twemproxy's words
 	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
-		p.away.reply = errorReply("no connection to server " + p.server.title + ": " + why)
+		p.away.reply = errorReply(noConnection + p.server.title + ": " + why)
 	}
 	k.fail(why)
 }
@@ -266,7 +275,7 @@ func (k *link) closed() {
 	if k.kind.use <= heavy {
 		p.server.failed(k.begun)
 	}
-	k.end(p.branch.layout.options.serverError("server " + p.server.title + " did not answer, the command may have been executed: " + k.problem))
+	k.end(p.branch.layout.options.serverError("server " + p.server.title + notAnswered + k.problem))
 }
 
 // serve passes replies on.

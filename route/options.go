@@ -135,6 +135,8 @@ type ClientOptions struct {
 	CommandRates, PrefixRates map[string]int
 	// CloseOnBad disconnects a client without a reply if its request is unknown or wrong, as twemproxy does.
 	CloseOnBad bool
+	// AsTwemproxy gives twemproxy's answers also where the proxy's own say more: see twemproxy.go. It needs CloseOnBad.
+	AsTwemproxy bool
 	// ForwardNames gives the connections to the servers the names that their clients have set.
 	ForwardNames bool
 	// ProxyProtocol says that each connection begins with a header of the PROXY protocol, which has the client's address.

@@ -67,7 +67,7 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 	}
 	if k != nil && k.closing() {
 		if p.branch.layout.options.follows() { // the requests of the old link are to be sent again before new ones
-			return nil, errorReply("no connection to server " + p.server.title + ": it has ended")
+			return nil, errorReply(noConnection + p.server.title + ": it has ended")
 		}
 		p.links, k = slices.Delete(p.links, at, at+1), nil
 	}

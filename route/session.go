@@ -167,6 +167,9 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 			return consumed, 0
 		case s.conn.Full():
 			return consumed, netloop.Later
+		case in[consumed] != '*' && s.layout.options.Clients.AsTwemproxy:
+			s.refuseBad(nil, "-ERR twemproxy knows neither inline requests nor empty lines")
+			return len(in), 0
 		}
 		limits := &lp.limits
 		if !s.known && !s.anonymous {

@@ -91,8 +91,10 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		s.say(r.spec.ErrArity())
 		return
 	}
-	p := &lp.parts
-	if p.divide(s.layout, args, r.step); len(p.list) == 1 {
+	p, merge := &lp.parts, r.merge
+	if p.divide(s.layout, args, r.step); s.layout.options.Clients.AsTwemproxy {
+		merge = hidingErrors(merge)
+	} else if len(p.list) == 1 {
 		p.list[0].key = nil
 		s.forward(r, p.list[0].place, in, from, to)
 		return
@@ -101,7 +103,7 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		p.reserve(args, r.step)
 	}
 	p.write(r, args)
-	whole := s.Split(r.merge, len(p.list))
+	whole := s.Split(merge, len(p.list))
 	whole.Order = append(whole.Order, p.of...)
 	for i := range p.list {
 		t := &p.list[i]

@@ -98,7 +98,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 	}
 	o.EjectPolicy = map[string]route.EjectPolicy{"error": route.Refuse, "replica": route.ReadReplica}[p.EjectPolicy]
 	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
-	o.Clients.ForwardNames = p.ForwardNames
+	o.Clients.ForwardNames, o.Clients.AsTwemproxy = p.ForwardNames, p.AsTwemproxy
 	if p.CachePrefixes != nil {
 		o.Cache = &route.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
 	}

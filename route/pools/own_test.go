@@ -164,6 +164,7 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\ncache_memory: 5mb" + oneServer, "line 4: cache_memory needs cache_prefixes"},
 
 	{"redis: true\nforward_client_names: true\nmoves_to: b:1" + oneServer, "line 4: forward_client_names must be false with moves_to"},
+	{"redis: true\ntwemproxy_replies: true" + oneServer, "line 4: twemproxy_replies needs bad_requests: close"},
 	{"bad_requests: drop" + oneServer, `line 3: bad_requests: "drop" is unknown: choose one of error, close`},
 	{"auto_eject_hosts: true\neject_policy: keep" + oneServer, `line 4: eject_policy: "keep" is unknown: choose one of rehash, error, replica`},
 	{"redis: true\nshare_ejections: true" + oneServer, "line 4: share_ejections needs auto_eject_hosts: true"},

@@ -20,6 +20,7 @@
 //	deny_commands                               commands that no client may use
 //	command_limits, prefix_limits               requests per second of all clients together
 //	bad_requests                                an error for an unknown request, or the end of the connection
+//	twemproxy_replies                           twemproxy's answers to QUIT, inline requests and errors of servers
 //	share_ejections                             all proxies of the pool eject the same servers
 //	eject_policy                                what becomes of the keys of an ejected server
 //	tls_..., server_tls, server_tls_...         encryption of the connections of clients, and of those to servers
@@ -99,6 +100,7 @@ type Pool struct {
 	CommandRates   map[string]int // requests per second, by commands and categories in lower case
 	PrefixRates    map[string]int // requests per second, by the beginnings of keys
 	CloseOnBad     bool           // an unknown or wrong request ends its connection without a reply
+	AsTwemproxy    bool           // QUIT, inline requests and errors of servers are answered as by twemproxy
 
 	ClientTLS      TLS   // the connections of clients are encrypted if it has a CertFile
 	MoreCerts      []TLS // for clients that ask for other host names (SNI); without CAFile
@@ -297,6 +299,8 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
 		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
 		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
+		{"twemproxy_replies", p.AsTwemproxy && !p.CloseOnBad, "needs bad_requests: close in the same pool: add that line, or remove this one"},
+		{"twemproxy_replies", p.AsTwemproxy && (p.Cluster || moves), "cannot be used with a cluster, since twemproxy knows none: remove the line"},
 		{"share_ejections", p.ShareEjections && !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", p.EjectPolicy == "replica" && !p.Redis, "cannot be replica without redis: true, since memcached has no replicas"},

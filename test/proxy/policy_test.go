@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/nutcracker"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -41,6 +42,54 @@ func TestBadRequestsCloseTheConnection(t *testing.T) {
 		}
 		conn.Close()
 	}
+}
+
+// With twemproxy_replies a pool answers as the real twemproxy does where it would otherwise say more.
+func TestTwemproxyReplies(t *testing.T) {
+	t.Parallel()
+	readOnly := func() *peer.Server { return peer.StartOracle(t, "--save", "", "--min-replicas-to-write", "1") }
+	withPassword := readOnly()
+	clientOn(t, connect(t, withPassword.Sock())).Want("CONFIG SET requirepass right", "OK")
+	for _, c := range []struct {
+		pool     pool
+		requests []string // each on a connection of its own, before a QUIT
+	}{
+		{pool{servers: []*peer.Server{readOnly(), readOnly()}}, []string{"PING", "", "DEL a", "DEL a a", "DEL a b c 1 22 333", "MSET a 1 22 2", "MGET a 22"}},
+		{pool{[]*peer.Server{withPassword}, []string{"redis_auth: wrong"}}, []string{"GET a", "AUTH wrong;GET a"}},
+	} {
+		text, theirs := c.pool.text(t)
+		nutcracker.Start(t, text)
+		ours, _ := start(t, pool{c.pool.servers, append(c.pool.lines, "bad_requests: close", "twemproxy_replies: true")})
+		for _, lines := range c.requests {
+			if have, want := repliesUntilQuit(t, ours, lines), repliesUntilQuit(t, theirs, lines); have != want {
+				t.Errorf("%q: have %q, want %q", lines, have, want)
+			}
+		}
+	}
+}
+
+// repliesUntilQuit sends requests with semicolons between them, or an empty line for "", and then QUIT. It returns all that comes back.
+func repliesUntilQuit(t *testing.T, sock, lines string) string {
+	conn, err := net.Dial("unix", sock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(patience))
+	var requests []byte
+	for line := range strings.SplitSeq(lines+";QUIT", ";") {
+		if line == "" {
+			requests = append(requests, "\r\n"...)
+		} else {
+			requests = append(requests, request(strings.Fields(line)...)...)
+		}
+	}
+	conn.Write(requests)
+	replies, err := io.ReadAll(conn)
+	if err != nil {
+		t.Fatalf("%q: %v", lines, err)
+	}
+	return string(replies)
 }
 
 // No client may use the commands of deny_commands. The list changes with the file, and a name that does not exist is refused.
