@@ -118,92 +118,107 @@ func (r *run) behindProxy(count int, fn func(servers []*launch.Server) error) (e
 	return fn(servers)
 }
 
-// compareProxies runs a benchmark through kvorum proxy and through twemproxy in turn. It returns the median of the rates through kvorum
-// proxy, the median of the ratios of the rates, and the ratio of the processor times.
-func (r *run) compareProxies(b stdBench, proxies []*launch.Server, bursts int) (rate, rateRatio, cpuRatio float64, err error) {
-	b.byKvorum = true
-	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(b.args("PORT"), " "))
+// proxyLoad is a load under which both proxies are compared, and the ratios to reach.
+type proxyLoad struct {
+	name, what string // beginnings of the figures and of the texts of its rows
+	stdBench
+	minRate, maxCPU float64 // 0: the row has no goal
+}
+
+// fewKeys are so few that a server finds them in the caches of its processor. With smallKeys and many keys per request or pipeline the
+// servers mostly wait for their memory: on a small machine they then set the rate, and no proxy can raise it.
+const fewKeys = 1000
+
+func proxyP1Scenario() *scenario {
+	var loads []proxyLoad
+	for _, test := range []string{"set", "get"} {
+		loads = append(loads, proxyLoad{test, test + ", P=1", stdBench{test: test, depth: 1, keys: smallKeys, requests: 25_000}, 1.4, 0.6})
+	}
+	return proxyScenario("proxy-p1", 1, 61, loads)
+}
+
+func proxyP20Scenario() *scenario {
+	var loads []proxyLoad
+	for _, keys := range []struct {
+		count   int
+		minRate float64
+	}{{fewKeys, 3}, {smallKeys, 0}} {
+		for _, test := range []string{"set", "get"} {
+			loads = append(loads, proxyLoad{
+				fmt.Sprint(test, "-", keys.count), fmt.Sprintf("%s of %d keys, P=20", test, keys.count),
+				stdBench{test: test, depth: 20, keys: keys.count, requests: 150_000}, keys.minRate, 0.25,
+			})
+		}
+	}
+	return proxyScenario("proxy-p20", 1, 21, loads)
+}
+
+func proxyKeysScenario() *scenario {
+	mget := func(keys int, minRate float64) proxyLoad {
+		command := append([]string{"MGET"}, slices.Repeat([]string{"key:" + drive.Random}, proxyKeys)...)
+		return proxyLoad{
+			fmt.Sprint("mget-", keys), fmt.Sprintf("MGET of %d of %d keys", proxyKeys, keys),
+			stdBench{command: command, depth: 1, keys: keys, requests: 8_000}, minRate, 0,
+		}
+	}
+	return proxyScenario("proxy-keys", proxyServers, 21, []proxyLoad{mget(fewKeys, 2), mget(smallKeys/10, 2), mget(smallKeys, 0)})
+}
+
+// proxyScenario compares both proxies in front of the same servers, which have just the keys of each load.
+func proxyScenario(name string, servers, bursts int, loads []proxyLoad) *scenario {
+	s := &scenario{
+		name: name,
+		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of the same servers of the peer (%d), kvorum benchmark, %d clients, %d bursts in turn; "+
+			"medians of the rates and of their ratios, sums of the CPU", servers, stdClients, bursts),
+		secs: 70,
+	}
+	goal := func(m must) []must {
+		if m.bound == 0 {
+			return nil
+		}
+		return []must{m}
+	}
+	for _, l := range loads {
+		s.rows = append(s.rows, row{l.name + "-rps", l.what + ", through kvorum proxy", "req/s", nil},
+			row{l.name + "-rate", l.what + ": kvorum proxy / twemproxy", "×", goal(must{kind: oursAtLeast, bound: l.minRate})},
+			row{l.name + "-cpu", l.what + ": CPU per request, kvorum proxy / twemproxy", "×", goal(must{kind: oursAtMost, bound: l.maxCPU})})
+	}
+	s.run = func(r *run) error {
+		return r.besideNutcracker(servers, func(proxies []*launch.Server) error {
+			for _, l := range loads {
+				if !r.wants(l.name+"-rps", l.name+"-rate", l.name+"-cpu") {
+					continue
+				}
+				if err := r.compareProxies(l, proxies, r.opt.pick(bursts, 1)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return s
+}
+
+// compareProxies sends bursts of a load through kvorum proxy and through twemproxy in turn, and records the figures.
+func (r *run) compareProxies(l proxyLoad, proxies []*launch.Server, bursts int) error {
+	if _, err := r.command("FLUSHALL"); err != nil {
+		return err
+	}
+	if err := r.loadKeys(l.keys); err != nil {
+		return err
+	}
+	l.byKvorum = true
+	r.log.add(launch.DisplayPath(r.opt.ours) + " " + strings.Join(l.args("PORT"), " "))
 	var cpu [2]float64
-	rates, ratios, err := turns.InTurn(r.opt.pick(bursts, 1), func(proxy int) (float64, error) {
-		res, err := b.run(r.ctx, r.opt.ours, proxies[proxy])
+	rates, ratios, err := turns.InTurn(bursts, func(proxy int) (float64, error) {
+		res, err := l.run(r.ctx, r.opt.ours, proxies[proxy])
 		cpu[proxy] += res.cpuUsPerReq
 		return res.rps, err
 	})
-	return drive.Median(rates[0]), drive.Median(ratios), cpu[0] / cpu[1], err
-}
-
-func proxyScenario(depth, requests int, minRate, maxCPU float64) *scenario {
-	const bursts = 15
-	tests := []string{"set", "get"}
-	s := &scenario{
-		name: fmt.Sprintf("proxy-p%d", depth),
-		doc: fmt.Sprintf("kvorum proxy and twemproxy in front of the same server of the peer, kvorum benchmark, %d clients, %d keys, pipeline %d, "+
-			"%d bursts in turn; medians", stdClients, smallKeys, depth, bursts),
-		secs: 60,
-	}
-	for _, test := range tests {
-		what := fmt.Sprintf("%s, P=%d", test, depth)
-		s.rows = append(s.rows, row{test + "-rps", what + ", through kvorum proxy", "req/s", nil},
-			row{test + "-rate", what + ": kvorum proxy / twemproxy", "×", []must{{kind: oursAtLeast, bound: minRate}}},
-			row{test + "-cpu", what + ": CPU per request, kvorum proxy / twemproxy", "×", []must{{kind: oursAtMost, bound: maxCPU}}})
-	}
-	s.run = func(r *run) error {
-		return r.besideNutcracker(1, func(proxies []*launch.Server) error {
-			for _, test := range tests {
-				if !r.wants(test+"-rps", test+"-rate", test+"-cpu") {
-					continue
-				}
-				rate, rateRatio, cpuRatio, err := r.compareProxies(stdBench{test: test, depth: depth, keys: smallKeys, requests: requests}, proxies, bursts)
-				if err != nil {
-					return err
-				}
-				r.set(test+"-rps", rate)
-				r.set(test+"-rate", rateRatio)
-				r.set(test+"-cpu", cpuRatio)
-			}
-			return nil
-		})
-	}
-	return s
-}
-
-// proxyKeysScenario has two numbers of keys. With few keys the proxies limit the rate. With many keys the servers wait for their memory,
-// and on a small machine they then take most of the processors, whichever proxy is before them.
-func proxyKeysScenario() *scenario {
-	const bursts = 15
-	counts := []int{smallKeys / 10, smallKeys}
-	s := &scenario{
-		name: "proxy-keys",
-		doc: fmt.Sprintf("MGET of %d random keys through kvorum proxy and twemproxy in front of the same %d servers of the peer, kvorum benchmark, %d clients, "+
-			"%d bursts in turn; medians of the ratios", proxyKeys, proxyServers, stdClients, bursts),
-		secs: 70,
-	}
-	for _, keys := range counts {
-		what := fmt.Sprintf("MGET of %d of %d keys", proxyKeys, keys)
-		s.rows = append(s.rows, row{fmt.Sprint("rate-", keys), what + ": kvorum proxy / twemproxy", "×", []must{{kind: oursAtLeast, bound: 2}}},
-			row{fmt.Sprint("cpu-", keys), what + ": CPU per request, kvorum proxy / twemproxy", "×", nil})
-	}
-	command := append([]string{"MGET"}, slices.Repeat([]string{"key:" + drive.Random}, proxyKeys)...)
-	s.run = func(r *run) error {
-		return r.besideNutcracker(proxyServers, func(proxies []*launch.Server) error {
-			if _, err := r.command("FLUSHALL"); err != nil {
-				return err
-			}
-			for _, keys := range counts {
-				if err := r.loadKeys(keys); err != nil {
-					return err
-				}
-				_, rateRatio, cpuRatio, err := r.compareProxies(stdBench{command: command, depth: 1, keys: keys, requests: 15_000}, proxies, bursts)
-				if err != nil {
-					return err
-				}
-				r.set(fmt.Sprint("rate-", keys), rateRatio)
-				r.set(fmt.Sprint("cpu-", keys), cpuRatio)
-			}
-			return nil
-		})
-	}
-	return s
+	r.set(l.name+"-rps", drive.Median(rates[0]))
+	r.set(l.name+"-rate", drive.Median(ratios))
+	r.set(l.name+"-cpu", cpu[0]/cpu[1])
+	return err
 }
 
 func proxyLatencyScenario() *scenario {
