@@ -107,12 +107,13 @@ type sysLoop struct {
 	rbuf      []byte // read buffer
 	iov       [batchMax]syscall.Iovec
 	gather    [][]byte
-	idle      bool    // the last sleep was longer than idleNs
-	pauser    pauser  // decides about pauses before the loop sleeps
-	yielded   int64   // Mono at which the loop yielded last
-	trimmed   int64   // Mono at which buffers were trimmed last
-	retryAt   int64   // Mono at which listeners that failed to accept are tried again; 0 for none
-	hungUp    []*Conn // connections whose peer has shut down sending; handled up to hungUpAt (flagHungUp)
+	idle      bool     // the last sleep was longer than idleNs
+	pauser    pauser   // decides about pauses before the loop sleeps
+	linger    lingerer // decides whether the loop polls for an answer before it sleeps
+	yielded   int64    // Mono at which the loop yielded last
+	trimmed   int64    // Mono at which buffers were trimmed last
+	retryAt   int64    // Mono at which listeners that failed to accept are tried again; 0 for none
+	hungUp    []*Conn  // connections whose peer has shut down sending; handled up to hungUpAt (flagHungUp)
 	hungUpAt  int
 	waiting   []int                // listeners with connections to accept in this round
 	accepts   [acceptsMax]int      // descriptors of the connections that acceptBatch took
@@ -177,7 +178,7 @@ func (l *Loop) sysInit() (err error) {
 	}
 	l.events = make([]syscall.EpollEvent, eventsMin)
 	l.rbuf = make([]byte, readSize)
-	if !l.server.cfg.PollOnce {
+	if !l.server.cfg.Relays {
 		l.pollNs = pollTime(l.pollCost())
 	}
 	return nil
@@ -229,15 +230,9 @@ func (l *Loop) run() {
 		n := l.poll(timeoutMs)
 		l.Now = l.server.Mono()
 		l.idle = l.Now-now > idleNs
-		if l.Now-l.yielded > yieldNs {
-			l.yielded = l.Now
-			l.pauser.endSlice(l.Now, l.Reads+uint64(n))
-			l.park.busy()
-			if l.Now-l.trimmed > trimNs {
-				l.trimmed = l.Now
-				l.buffers.trim()
-			}
-			runtime.Gosched()
+		yields := l.Now-l.yielded > yieldNs
+		if yields {
+			l.endSlice(n)
 		}
 		l.delayReplies = n > 1
 		l.dispatchAll(l.events[:n])
@@ -274,12 +269,28 @@ func (l *Loop) run() {
 			l.waiting = l.waiting[:0]
 			l.settle()
 		}
+		if yields { // the replies of the round are written, so that none waits for the scheduler
+			runtime.Gosched()
+		}
 		now = l.server.Mono()
 		delay := l.handler.Tick(l, now)
 		l.settle()
 		timeoutMs = l.timeout(delay, now)
 	}
 	l.teardown()
+}
+
+// endSlice does what is due each time the loop yields. events is the number of the events that are about to be handled.
+func (l *Loop) endSlice(events int) {
+	l.yielded = l.Now
+	if !l.server.cfg.Relays {
+		l.pauser.endSlice(l.Now, l.Reads+uint64(events))
+	}
+	l.park.busy()
+	if l.Now-l.trimmed > trimNs {
+		l.trimmed = l.Now
+		l.buffers.trim()
+	}
 }
 
 // timeout returns how long the next poll may sleep, in milliseconds; -1 means for ever.
@@ -333,6 +344,11 @@ func (l *Loop) poll(timeoutMs int) int {
 			if n := epollPoll(l.epfd, l.events); n > 0 {
 				return n
 			}
+		}
+	}
+	if l.AwaitsAnswer && !l.idle && l.server.spareCPU && l.linger.tries(l.Now) {
+		if n := l.pollForAnswer(); n > 0 {
+			return n
 		}
 	}
 	l.box.waiting.Store(true)

@@ -22,6 +22,7 @@ type Loop struct {
 	Out             []byte // replies to the connection that is being opened or served; empty when the callback begins
 	User            any    // the handler's state of this loop
 	ReplyAfterFlush bool   // set by the handler in Serve: Out is written after the next call of Config.Flush
+	AwaitsAnswer    bool   // set by the handler in Tick: another program is about to answer, so the loop may poll a little longer before it sleeps
 	Now             int64  // Server.Mono at the beginning of the current batch, nanoseconds
 
 	// Blocking is set by the handler and called once, on Linux only, after the replies of the

@@ -34,7 +34,7 @@ type parker struct {
 }
 
 // awayNs is how long a loop must have been busy before its set leaves the gate.
-const awayNs = 1_000_000_000
+const awayNs = 50_000_000
 
 // newParker makes a parker for the loop, whose epoll set must exist.
 func newParker(l *Loop) (*parker, error) {

@@ -81,9 +81,9 @@ type Config struct {
 	// several events at once. Rest is called on the loop; nil: no rest.
 	Rest func() time.Duration
 
-	// PollOnce lets a loop without work look for events only once before it pauses or sleeps. It is for a
-	// program that waits for other programs, which may need the processor to answer.
-	PollOnce bool
+	// Relays is for a program that waits for other programs, which may need the processor to answer. A loop
+	// without work then looks for events only once before it sleeps, unless Loop.AwaitsAnswer, and never pauses.
+	Relays bool
 
 	// KeepAlive returns the idle seconds before TCP keepalive probes. Listen and KeepAliveChanged
 	// call it; <= 0 or nil: no keepalive.

@@ -118,6 +118,7 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	if lp.gathering.goesOn(now) {
 		return 0
 	}
+	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0
 	next := lp.closeLate(now)
 	if at, ok := lp.timers.next(); ok && (next < 0 || at < next) {
 		next = at

@@ -54,7 +54,7 @@ func New(o Options) (*Proxy, error) {
 		MaxInput:    func() int64 { return inputMax },
 		Pending:     p.pending,
 		AcceptError: func(err error) { p.log.Warningf("A client could not be accepted: %s", logx.Reason(err)) },
-		PollOnce:    true,
+		Relays:      true,
 		IOUring:     netloop.IOUringAuto,
 		RingFailed:  func(err error) { p.log.Warningf("The event loops do not use io_uring: %s", logx.Reason(err)) },
 	}, handler{p})

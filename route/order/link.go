@@ -79,6 +79,7 @@ func (k *Link) Expect(cl *Client, r *Request) {
 func (k *Link) append(c *call) {
 	if k.last == nil {
 		k.first = c
+		k.calls.Awaited++
 	} else {
 		k.last.after = c
 	}
@@ -90,6 +91,7 @@ func (k *Link) remove() *call {
 	c := k.first
 	if k.first = c.after; k.first == nil {
 		k.last = nil
+		k.calls.Awaited--
 	}
 	c.after = nil
 	return c
