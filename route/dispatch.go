@@ -143,7 +143,9 @@ func (lp *loop) flush(in []byte) {
 func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 	lp := s.loop
 	k, again, problem := s.linkFor(r, place)
-	request := order.Request{Bytes: in[from:to], Now: lp.net.Now, Command: r.id, Again: again, Bundles: to < len(in) && s.bundles(again)}
+	var request order.Request // the compiler would build a literal elsewhere and copy it, which makes the processor wait
+	request.Bytes, request.Now, request.Command, request.Again = in[from:to], lp.net.Now, r.id, again
+	request.Bundles = to < len(in) && s.bundles(again)
 	if lp.request.Inline {
 		request.Bytes = resp.AppendCommand(nil, lp.request.Args...)
 	}
@@ -202,7 +204,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 			return k, order.IfNoAnswer, nil
 		}
 	}
-	if k, problem = b.masterAt(place).link(s.kind); k != nil && !r.reads {
+	if k, problem = b.masterAt(place).linkOf(&s.kind); k != nil && !r.reads {
 		s.writes = true
 		if n := len(s.wrote); n == 0 || s.wrote[n-1] != k {
 			s.noteWrite(k)

@@ -43,6 +43,11 @@ type linkKind struct {
 	replica bool // the server is asked as a replica
 }
 
+// equals does what == does, without the call that the compiler makes of it.
+func (a *linkKind) equals(b *linkKind) bool {
+	return a.use == b.use && a.login == b.login && a.name == b.name && a.db == b.db && a.proto == b.proto && a.noTouch == b.noTouch && a.replica == b.replica
+}
+
 // link is one connection of an event loop to a server. It never connects again: a new link takes its place.
 type link struct {
 	order.Link

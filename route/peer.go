@@ -50,13 +50,16 @@ func (p *peer) address() string {
 }
 
 // link returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
-func (p *peer) link(kind linkKind) (k *link, problem []byte) {
+func (p *peer) link(kind linkKind) (k *link, problem []byte) { return p.linkOf(&kind) }
+
+// linkOf does what link does without a copy of the kind, for the way of each request.
+func (p *peer) linkOf(kind *linkKind) (k *link, problem []byte) {
 	for _, k := range p.links {
-		if k.kind == kind && k.state == ready && !k.closing() {
+		if k.kind.equals(kind) && k.state == ready && !k.closing() {
 			return k, nil
 		}
 	}
-	return p.unreadyLink(kind)
+	return p.unreadyLink(*kind)
 }
 
 // unreadyLink does what link does if no link of the kind is ready.

@@ -104,7 +104,8 @@ func (q *Calls) putBundle(b *bundle) {
 		return
 	}
 	clear(b.shares)
-	*b = bundle{items: b.items[:0], shares: b.shares[:0], requests: b.requests[:0], replies: b.replies[:0], newer: q.freeBundles}
+	b.items, b.shares, b.requests, b.replies = b.items[:0], b.shares[:0], b.requests[:0], b.replies[:0]
+	b.entry, b.left, b.older, b.newer = nil, 0, nil, q.freeBundles
 	q.freeBundles = b
 	q.freeBundleCount++
 }

@@ -117,7 +117,8 @@ func (q *Calls) put(c *call) {
 		return
 	}
 	held, request := emptied(c.held), emptied(c.request)
-	c.fields = fields{next: q.free, held: held, request: request}
+	c.fields = fields{}
+	c.next, c.held, c.request = q.free, held, request
 	q.free = c
 	q.freeCount++
 }
