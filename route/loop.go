@@ -110,6 +110,9 @@ func (lp *loop) runJobsSoon() {
 	}
 }
 
+// lingerAwaitedMax is the largest number of open requests for whose replies a loop polls. A server needs too long for more of them.
+const lingerAwaitedMax = 4
+
 // Tick implements netloop.Handler: it runs timers and jobs, and closes connections to servers that do not answer in time.
 func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	lp := h.proxy.loops[l.ID]
@@ -118,7 +121,7 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	if lp.gathering.goesOn(now) {
 		return 0
 	}
-	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0
+	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0 && lp.calls.Awaited <= lingerAwaitedMax
 	next := lp.closeLate(now)
 	if at, ok := lp.timers.next(); ok && (next < 0 || at < next) {
 		next = at

@@ -244,6 +244,7 @@ func (q *Calls) dissolve(b *bundle) {
 func (q *Calls) dissolveShare(b *bundle, sh share, entries *[bundleItems]*call) {
 	c, behind := sh.entry, sh.entry.after
 	c.client.owed += c.left - 1
+	q.Awaited += int(c.left - 1)
 	c.bundle, entries[sh.first] = nil, c
 	for at := sh.first; at != sh.last; {
 		at = b.items[at].next

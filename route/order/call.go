@@ -69,7 +69,7 @@ type fields struct {
 type Calls struct {
 	// HeldMax is how many bytes of replies may be held back for one client. Beyond it the client is disconnected.
 	HeldMax int
-	// Awaited is the number of the links whose servers owe a reply.
+	// Awaited is the number of the entries in the queues of all links.
 	Awaited int
 
 	free      *call

@@ -79,11 +79,11 @@ func (k *Link) Expect(cl *Client, r *Request) {
 func (k *Link) append(c *call) {
 	if k.last == nil {
 		k.first = c
-		k.calls.Awaited++
 	} else {
 		k.last.after = c
 	}
 	k.last = c
+	k.calls.Awaited++
 }
 
 // remove takes the oldest entry out of the queue.
@@ -91,9 +91,9 @@ func (k *Link) remove() *call {
 	c := k.first
 	if k.first = c.after; k.first == nil {
 		k.last = nil
-		k.calls.Awaited--
 	}
 	c.after = nil
+	k.calls.Awaited--
 	return c
 }
 
