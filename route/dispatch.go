@@ -124,14 +124,14 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 type run struct {
 	link     *link // nil if there is no run
 	from, to int
-	mayWait  bool // the requests are part of a pipeline over several servers, or their server is busy with earlier ones
+	bundled  bool // the requests are part of a pipeline over several servers
 }
 
 // flush sends the requests of the current run.
 func (lp *loop) flush(in []byte) {
 	switch r := &lp.run; {
 	case r.link == nil:
-	case r.mayWait:
+	case r.bundled:
 		r.link.gather(in[r.from:r.to])
 	default:
 		r.link.send(in[r.from:r.to])
@@ -158,7 +158,6 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		s.Answer(problem)
 		return
 	}
-	busy := !k.Idle()
 	k.Expect(&s.Client, &request)
 	k.count(1, len(request.Bytes))
 	switch run := &lp.run; {
@@ -169,7 +168,7 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		run.to = to
 	default:
 		lp.flush(in)
-		run.link, run.from, run.to, run.mayWait = k, from, to, busy || request.Bundles || from > 0 && s.bundles(again)
+		run.link, run.from, run.to, run.bundled = k, from, to, request.Bundles || from > 0 && s.bundles(again)
 	}
 }
 

@@ -2,9 +2,8 @@ package route
 
 import "time"
 
-// A write to a server costs the proxy and the server about as much as a dozen requests. So while requests keep arriving, the event loop
-// gathers them over several rounds. It never sleeps meanwhile: the first round without a new request sends them. A single request for
-// a server that has answered all others does not wait.
+// A write to a server costs the proxy and the server about as much as a dozen requests. So while pipelines keep arriving, the event loop
+// gathers their requests over several rounds. It never sleeps meanwhile: the first round without a new request sends them.
 
 // gatherFor is how long requests wait at most for those of later rounds.
 const gatherFor = 300 * time.Microsecond
