@@ -302,6 +302,9 @@ func (w *world) run(t *testing.T) {
 	if _, waits := w.calls.Hurry(-1); waits {
 		t.Fatal("a bundle waits after the last reply")
 	}
+	if w.calls.Awaited != 0 {
+		t.Fatalf("%d entries are awaited after the last reply", w.calls.Awaited)
+	}
 }
 
 // The replies of a bundle reach the client in one write. If a server is late, the replies before its own wait only until Hurry.
