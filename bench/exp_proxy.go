@@ -122,7 +122,8 @@ func (r *run) behindProxy(count int, fn func(servers []*launch.Server) error) (e
 type proxyLoad struct {
 	name, what string // beginnings of the figures and of the texts of its rows
 	stdBench
-	minRate, maxCPU float64 // 0: the row has no goal
+	minRate float64
+	maxCPU  float64 // 0: the processor time has no goal
 }
 
 // fewKeys are so few that a server finds them in the caches of its processor. With smallKeys and many keys per request or pipeline the
@@ -139,14 +140,11 @@ func proxyP1Scenario() *scenario {
 
 func proxyP20Scenario() *scenario {
 	var loads []proxyLoad
-	for _, keys := range []struct {
-		count   int
-		minRate float64
-	}{{fewKeys, 3}, {smallKeys, 0}} {
+	for _, keys := range []int{fewKeys, smallKeys} {
 		for _, test := range []string{"set", "get"} {
 			loads = append(loads, proxyLoad{
-				fmt.Sprint(test, "-", keys.count), fmt.Sprintf("%s of %d keys, P=20", test, keys.count),
-				stdBench{test: test, depth: 20, keys: keys.count, requests: 150_000}, keys.minRate, 0.25,
+				fmt.Sprint(test, "-", keys), fmt.Sprintf("%s of %d keys, P=20", test, keys),
+				stdBench{test: test, depth: 20, keys: keys, requests: 150_000}, 3, 0.25,
 			})
 		}
 	}
@@ -154,14 +152,14 @@ func proxyP20Scenario() *scenario {
 }
 
 func proxyKeysScenario() *scenario {
-	mget := func(keys int, minRate float64) proxyLoad {
+	mget := func(keys int) proxyLoad {
 		command := append([]string{"MGET"}, slices.Repeat([]string{"key:" + drive.Random}, proxyKeys)...)
 		return proxyLoad{
 			fmt.Sprint("mget-", keys), fmt.Sprintf("MGET of %d of %d keys", proxyKeys, keys),
-			stdBench{command: command, depth: 1, keys: keys, requests: 8_000}, minRate, 0,
+			stdBench{command: command, depth: 1, keys: keys, requests: 8_000}, 2, 0,
 		}
 	}
-	return proxyScenario("proxy-keys", proxyServers, 21, []proxyLoad{mget(fewKeys, 2), mget(smallKeys/10, 2), mget(smallKeys, 0)})
+	return proxyScenario("proxy-keys", proxyServers, 21, []proxyLoad{mget(fewKeys), mget(smallKeys)})
 }
 
 // proxyScenario compares both proxies in front of the same servers, which have just the keys of each load.
@@ -172,16 +170,14 @@ func proxyScenario(name string, servers, bursts int, loads []proxyLoad) *scenari
 			"medians of the rates and of their ratios, sums of the CPU", servers, stdClients, bursts),
 		secs: 70,
 	}
-	goal := func(m must) []must {
-		if m.bound == 0 {
-			return nil
-		}
-		return []must{m}
-	}
 	for _, l := range loads {
+		var cpuGoal []must
+		if l.maxCPU > 0 {
+			cpuGoal = []must{{kind: oursAtMost, bound: l.maxCPU}}
+		}
 		s.rows = append(s.rows, row{l.name + "-rps", l.what + ", through kvorum proxy", "req/s", nil},
-			row{l.name + "-rate", l.what + ": kvorum proxy / twemproxy", "×", goal(must{kind: oursAtLeast, bound: l.minRate})},
-			row{l.name + "-cpu", l.what + ": CPU per request, kvorum proxy / twemproxy", "×", goal(must{kind: oursAtMost, bound: l.maxCPU})})
+			row{l.name + "-rate", l.what + ": kvorum proxy / twemproxy", "×", []must{{kind: oursAtLeast, bound: l.minRate}}},
+			row{l.name + "-cpu", l.what + ": CPU per request, kvorum proxy / twemproxy", "×", cpuGoal})
 	}
 	s.run = func(r *run) error {
 		return r.besideNutcracker(servers, func(proxies []*launch.Server) error {
