@@ -21,7 +21,7 @@ func whileWritesPause(a health.Access, host string, lasts time.Duration, fn func
 		sent := time.Now()
 		err := send(a, host, "CLIENT", "PAUSE", strconv.FormatInt(lasts.Milliseconds(), 10), "WRITE")
 		if err == nil && (until.IsZero() || time.Now().Before(until)) {
-			until = sent.Add(lasts)
+			until = sent.Add(lasts * 9 / 10) // the server's clock is coarser, and may run faster
 		}
 		return err
 	}
