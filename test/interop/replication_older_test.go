@@ -31,7 +31,8 @@ func TestReplicaTooOldForFieldTTLs(t *testing.T) {
 	k.must(t, "HEXPIRE", "h", "1000", "FIELDS", "1", "f")
 	name := "127.0.0.1:" + strconv.Itoa(r.port)
 	k.await(t, "slaves_too_old", name+" Redis "+r.Version)
-	if log := k.Log(); strings.Count(log, "cannot follow") != 1 || !strings.Contains(log, "The replica "+name+" is Redis "+r.Version+" and cannot follow") {
+	awaitLog(t, k, "The replica "+name+" is Redis "+r.Version+" and cannot follow")
+	if log := k.Log(); strings.Count(log, "cannot follow") != 1 {
 		t.Error(log)
 	}
 }

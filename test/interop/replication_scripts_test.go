@@ -145,9 +145,9 @@ func TestReplicaIsKilledAmidScripts(t *testing.T) {
 			t.Errorf("%s is %s, not %d\n%s", key, have, want, n.Log())
 		}
 	}
-	if log := n.Log(); !strings.Contains(log, "Successful partial resynchronization with master.") {
-		t.Errorf("the replica began anew though it knew its place in the stream:\n%s", log)
-	}
+	wait.For(t, "the replica goes on from its place in the stream", func() bool {
+		return strings.Contains(n.Log(), "Successful partial resynchronization with master.")
+	}, func() { t.Log(n.Log()) })
 }
 
 // oldMaster returns the port of a master without data that sends a stream to each of its replicas: up to

@@ -189,9 +189,7 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 			t.Errorf("have %v, want %s", err, problem)
 		}
 	}
-	if !strings.Contains(p.log.Text(), "no effect: proxy_heap_placeholder") {
-		t.Error("the log does not name the key that has no effect")
-	}
+	wait.For(t, "the log names the key that has no effect", func() bool { return strings.Contains(p.log.Text(), "no effect: proxy_heap_placeholder") })
 	text, _ := os.ReadFile(p.args[1])
 	c.reload(p, string(text)+"proxy_max_clients = 1\n", "has been read again")
 	wait.For(t, "a second client is turned away", func() bool {

@@ -68,9 +68,7 @@ func TestEjectedServerComesBack(t *testing.T) {
 	}
 	wait.For(t, "the server has its key back", func() bool { return do(t, c, "GET "+key) == "$-1\r\n" })
 	for _, want := range []string{"has failed 2 times in a row", "answers again and has its keys back"} {
-		if !strings.Contains(out.Text(), want) {
-			t.Errorf("the log does not say %q", want)
-		}
+		awaitLog(t, out, want)
 	}
 }
 

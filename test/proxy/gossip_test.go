@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
@@ -31,12 +30,6 @@ func startWithout(t *testing.T, all []*peer.Server) (r *running, mend func()) {
 	}
 }
 
-// awaitLogged waits until the log of a proxy has a text.
-func (r *running) awaitLogged(text string) {
-	r.t.Helper()
-	wait.For(r.t, text, func() bool { return strings.Contains(r.log.Text(), text) })
-}
-
 // A server that only one proxy has lost is ejected by the others, too, also by one that starts later. So all find the same value.
 func TestProxiesEjectTogether(t *testing.T) {
 	t.Parallel()
@@ -47,7 +40,7 @@ func TestProxiesEjectTogether(t *testing.T) {
 	key := keyOf(t, c.Conn, all[3])
 	other.AwaitIs("SET "+key+" elsewhere", "OK")
 	c.AwaitIs("GET "+key, "elsewhere")
-	healthy.awaitLogged("is ejected, because proxy")
+	awaitLog(t, healthy.log, "is ejected, because proxy")
 	late := startChangeable(t, all, sharing...).client(t)
 	late.AwaitIs("GET "+key, "elsewhere")
 
@@ -77,8 +70,8 @@ func TestMessagesAboutEjections(t *testing.T) {
 	} {
 		publish(text)
 	}
-	r.awaitLogged("server server3 (" + all[3].Sock() + `) is ejected, because proxy "b"`)
-	r.awaitLogged("server server3 (" + all[3].Sock() + ") is no longer ejected")
+	awaitLog(t, r.log, "server server3 ("+all[3].Sock()+`) is ejected, because proxy "b"`)
+	awaitLog(t, r.log, "server server3 ("+all[3].Sock()+") is no longer ejected")
 	if n := strings.Count(r.log.Text(), "is ejected"); n != 1 {
 		t.Errorf("%d servers were ejected, want 1", n)
 	}
@@ -91,6 +84,6 @@ func TestEjectionsWithoutTheRightToTheChannel(t *testing.T) {
 	all := servers(t, 1)
 	clientOn(t, connect(t, all[0].Sock())).Want("ACL SETUSER default resetchannels", "OK")
 	r := startChangeable(t, all, sharing...)
-	r.awaitLogged("carries no messages for share_ejections: it refuses: NOPERM")
+	awaitLog(t, r.log, "carries no messages for share_ejections: it refuses: NOPERM")
 	r.client(t).Want("SET k v", "OK")
 }

@@ -100,6 +100,12 @@ func startIn(t testing.TB, environment []string, p pool, options ...string) (soc
 	return sock, out
 }
 
+// awaitLog waits until the log of a proxy has a text. The log comes through a pipe, so later than the reply to a request.
+func awaitLog(t testing.TB, out *child.Log, text string) {
+	t.Helper()
+	wait.For(t, fmt.Sprintf("%q in the log", text), func() bool { return strings.Contains(out.Text(), text) })
+}
+
 // connect returns a client, which ends with the test.
 func connect(t testing.TB, sock string) *peer.Conn {
 	t.Helper()
@@ -275,9 +281,7 @@ func TestNoCommandsFromBrowsers(t *testing.T) {
 		}
 	}
 	expect(t, connect(t, all[0].Sock()), "EXISTS k", ":0")
-	if !strings.Contains(out.Text(), "speaks HTTP") {
-		t.Error("the log says nothing")
-	}
+	awaitLog(t, out, "speaks HTTP")
 }
 
 // The servers' password is asked of the clients, too, and the pool's database is used.
@@ -315,7 +319,5 @@ func TestKeysOfSeveralServers(t *testing.T) {
 	}
 	expect(t, c, "RENAME "+one+" "+other, "+OK")
 	expect(t, connect(t, all[0].Sock()), "EXISTS "+other, ":1")
-	if want := "RENAME names keys of several servers and went to the server of the first one, as with twemproxy (1 such commands so far)"; !strings.Contains(out.Text(), want) {
-		t.Errorf("the log does not say %q", want)
-	}
+	awaitLog(t, out, "RENAME names keys of several servers and went to the server of the first one, as with twemproxy (1 such commands so far)")
 }
