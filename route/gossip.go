@@ -18,11 +18,11 @@ import (
 // Proxies that eject different servers look for one key in different places. With PoolOptions.ShareEjections they tell each other which
 // servers they cannot reach, by messages on a channel of the pool's first servers, the carriers. So no proxy needs the address of another.
 //
-//	proxy A ── PUBLISH {"ejected":["two"]} ──► carriers ── message ──► proxy B: ejects two until A takes its word back, or falls silent
+//	proxy A ── PUBLISH {"ejected":["two"]} ──► carriers ── message ──► proxy B: ejects server two while A keeps sending this
 //
-// A server is ejected everywhere while any proxy has ejected it by itself. A proxy never passes on what it has only heard, so a rumour
-// ends with its source. When more than half of the servers would be ejected, the proxies' own connections are more likely at fault than
-// the servers, and each proxy goes by its own failures only.
+// A server is ejected everywhere while any proxy has ejected it by itself. A proxy never passes on what it has only heard, so the
+// ejection ends when that proxy stops reporting it. When more than half of the servers would be ejected, the proxies' own
+// connections are more likely at fault than the servers, and each proxy goes by its own failures only.
 
 const (
 	carriersMax = 3               // servers that carry the messages

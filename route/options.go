@@ -135,7 +135,7 @@ type ClientOptions struct {
 	CommandRates, PrefixRates map[string]int
 	// CloseOnBad disconnects a client without a reply if its request is unknown or wrong, as twemproxy does.
 	CloseOnBad bool
-	// AsTwemproxy gives twemproxy's answers also where the proxy's own say more: see twemproxy.go. It needs CloseOnBad.
+	// AsTwemproxy gives twemproxy's replies instead of the proxy's more detailed ones: see twemproxy.go. It needs CloseOnBad.
 	AsTwemproxy bool
 	// ForwardNames gives the connections to the servers the names that their clients have set.
 	ForwardNames bool

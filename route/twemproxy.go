@@ -6,7 +6,7 @@ import (
 	"kvorum/route/order"
 )
 
-// With ClientOptions.AsTwemproxy a pool gives twemproxy's answers also where its own say more, for programs that depend on them.
+// With ClientOptions.AsTwemproxy a pool gives twemproxy's replies instead of its own, more detailed ones, for programs that depend on them.
 
 const (
 	errOfPart       = "-ERR Invalid argument\r\n"            // twemproxy's reply if a server has refused a part of a split request

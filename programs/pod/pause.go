@@ -8,7 +8,8 @@ import (
 	"kvorum/programs/health"
 )
 
-// pauseLasts is how long a stand-in takes no writes after the last word of the master's pod. A pod that is killed ends no pause.
+// pauseLasts is how long one CLIENT PAUSE holds a stand-in's writes. It is short, because a master's pod that is killed cannot send
+// CLIENT UNPAUSE.
 const pauseLasts = 10 * time.Second
 
 // errPauseEnded says that a server may have taken writes while they were meant to be paused.
@@ -38,7 +39,7 @@ func whileWritesPause(a health.Access, host string, lasts time.Duration, fn func
 			}
 			return errors.Join(err, send(a, host, "CLIENT", "UNPAUSE"))
 		case <-time.After(lasts / 5):
-			_ = renew() // the next attempt may come in time, and until tells if none has
+			_ = renew() // a later attempt may still come in time; a pause that has ended is noticed when fn returns
 		}
 	}
 }
