@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"time"
 
@@ -79,6 +80,15 @@ func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 	}
 	_ = control.SetReadDeadline(time.Time{}) // every connection of the server has deadlines
 	return true
+}
+
+// discardBody reads what a handler has left of a request. Otherwise the server may close the connection while a browser or a web proxy
+// still sends, and the sender would see a broken connection instead of the reason for a refusal.
+func discardBody(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
+		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax)                               // the answer is the same if the body is cut off
+	}
 }
 
 // answer sends a result, or {"error": PHRASE}. The status 401 makes the page ask for a login.

@@ -21,6 +21,7 @@ import (
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/test/peer"
+	"kvorum/test/talk"
 )
 
 // Another site in the same browser sends its own origin, or makes its own name lead to loopback.
@@ -55,6 +56,23 @@ func TestOtherSitesCanDoNothing(t *testing.T) {
 	defer answer.Body.Close()
 	if policy := answer.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "frame-ancestors 'none'") || !strings.Contains(policy, "script-src 'self';") {
 		t.Errorf("the policy is %q", policy)
+	}
+}
+
+// A web proxy sends all of a long request before it reads. The web proxy must get the refusal, or the page shows only "Bad Gateway".
+func TestRefusalOfLongRequestArrives(t *testing.T) {
+	t.Parallel()
+	p := startPage(t, "--connect", startServer(t, here, true).address())
+	for _, c := range []struct {
+		path, origin string
+		want         int
+	}{
+		{"api/change", "https://other.example", http.StatusForbidden},
+		{"api/login", p.origin, http.StatusBadRequest},
+	} {
+		if status := talk.StatusOfLongRequest(t, http.MethodPost, p.url+c.path, c.origin); status != c.want {
+			t.Errorf("%s from %s: have status %d, want %d", c.path, c.origin, status, c.want)
+		}
 	}
 }
 

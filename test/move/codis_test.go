@@ -18,6 +18,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
+	"kvorum/test/talk"
 )
 
 // codis is a deployment of Codis, played or real. Each of its servers begins as the only one of a group, from number 1 on.
@@ -206,6 +207,18 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 	}
 }
 
+// A caller that sends all of a long request before it reads is told why the admin port refuses the request.
+func TestAdminPortExplainsRefusalOfLongRequest(t *testing.T) {
+	t.Parallel()
+	c := newPlace(t).startCodis("sync", 0)
+	admin := "http://" + c.admins[c.startMember("")]
+	for route, want := range map[string]int{"/api/proxy/fillslots/guess": 800, "/api/proxy/unknown": http.StatusNotFound} {
+		if status := talk.StatusOfLongRequest(t, http.MethodPut, admin+route, ""); status != want {
+			t.Errorf("%s: have status %d, want %d", route, status, want)
+		}
+	}
+}
+
 // A request for a locked slot waits, and the lock is not confirmed while an earlier request is under way. Replicas answer reads.
 func TestLockedSlotHasNoRequestUnderWay(t *testing.T) {
 	t.Parallel()
@@ -371,6 +384,7 @@ func TestCodisMovesToTheClusterAndBack(t *testing.T) {
 	c.assign()
 	foreign := httptest.NewUnstartedServer(nil)
 	foreign.Config.Handler = http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body) // otherwise the connection is closed while the dashboard still sends the slots
 		if strings.HasSuffix(r.URL.Path, "/model") {
 			fmt.Fprintf(out, `{"token": "old", "admin_addr": %q, "product_name": %q, "sys": "Linux"}`, foreign.Listener.Addr(), product)
 		} else if !strings.Contains(r.URL.Path, "/stats/") {

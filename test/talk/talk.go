@@ -1,5 +1,5 @@
 // Package talk lets a test write each request and each reply as one line of text: c.Want("MGET a b", "[1 nil]").
-// A Caller is for tests that look into the replies.
+// A Caller is for tests that look into the replies. StatusOfLongRequest is for the program's web servers.
 //
 // Tests only; no package of the program may import it.
 package talk

@@ -16,6 +16,9 @@ import (
 	"kvorum/route/codis"
 )
 
+// bodyBytesMax is the most that the admin port reads of a request's body.
+const bodyBytesMax = 16 << 20
+
 // call serves a request of the admin port, and returns what becomes the JSON of the reply.
 type call func(r *http.Request) (any, error)
 
@@ -48,7 +51,12 @@ func (m *Member) routes() http.Handler {
 		guarded := strings.Contains(pattern, "{auth}")
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { m.answer(w, r, c, guarded) })
 	}
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mux.ServeHTTP(w, r)
+		// The rest of a refused request is read, too. If the connection were closed while the caller still sends, the caller would
+		// see a broken connection instead of the reason.
+		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax) // the answer is the same if the body is cut off
+	})
 }
 
 func (m *Member) answer(w http.ResponseWriter, r *http.Request, c call, guarded bool) {
@@ -69,13 +77,12 @@ func (m *Member) answer(w http.ResponseWriter, r *http.Request, c call, guarded 
 
 // readBody reads the JSON of a request.
 func readBody(r *http.Request, into any) (err error) {
-	const bodyMost = 16 << 20
 	var in io.Reader = r.Body
 	if r.Header.Get("Content-Encoding") == "gzip" {
 		in, err = gzip.NewReader(in)
 	}
 	if err == nil {
-		err = json.NewDecoder(io.LimitReader(in, bodyMost)).Decode(into)
+		err = json.NewDecoder(io.LimitReader(in, bodyBytesMax)).Decode(into)
 	}
 	if err != nil {
 		return fmt.Errorf("the body of the request cannot be read: %w", err)

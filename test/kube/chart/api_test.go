@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"encoding/json"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -32,6 +33,7 @@ func (w *world) serveAPI() {
 		"GET /apis/apps/v1/namespaces/shop/statefulsets/{name}": w.getStatefulSet,
 	} {
 		mux.HandleFunc(pattern, func(reply http.ResponseWriter, r *http.Request) {
+			defer io.Copy(io.Discard, r.Body) // otherwise the connection may be closed while a refused pod still sends
 			w.locked(func() {
 				object, status := handle(r)
 				reply.WriteHeader(status)

@@ -1,0 +1,39 @@
+package talk
+
+import (
+	"bufio"
+	"bytes"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// StatusOfLongRequest sends a web server a request with a body of 15 MB, which is more than the sockets hold, and returns the status
+// of the reply. Like a web proxy it asks for "Connection: close", and reads only when it has sent everything: the test fails if the
+// server closes the connection before that. origin is the header Origin, or "" for none.
+func StatusOfLongRequest(t testing.TB, method, url, origin string) int {
+	t.Helper()
+	request, err := http.NewRequest(method, url, bytes.NewReader(bytes.Repeat([]byte(" "), 15<<20)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if request.Close = true; origin != "" {
+		request.Header.Set("Origin", origin)
+	}
+	conn, err := net.Dial("tcp", request.URL.Host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(time.Minute)) // an open connection of TCP has deadlines
+	if err := request.Write(conn); err != nil {
+		t.Fatalf("%s: the request cannot be sent: %v", url, err)
+	}
+	reply, err := http.ReadResponse(bufio.NewReader(conn), request)
+	if err != nil {
+		t.Fatalf("%s: the reply cannot be read: %v", url, err)
+	}
+	defer reply.Body.Close()
+	return reply.StatusCode
+}
