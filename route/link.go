@@ -3,6 +3,7 @@ package route
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"kvorum/netloop"
@@ -116,11 +117,23 @@ func newLink(p *peer, kind linkKind) *link {
 	return k
 }
 
-// Words of the errors for a request that has not reached its server, and for one that may have reached it.
+// Words of the errors that the proxy gives in place of a server's answer. Only after notAnswered and closedByProxy may the server have
+// got the request.
 const (
-	noConnection = "no connection to server "
-	notAnswered  = " did not answer, the command may have been executed: "
+	noConnection  = "no connection to server "
+	serverEjected = "the server of this request is ejected until it answers again: "
+	allEjected    = "all servers of the pool are ejected"
+	noMaster      = "the proxy knows no master for this request: "
+	closedByProxy = "the proxy has closed the connection to server "
+	notAnswered   = " did not answer, the command may have been executed: "
 )
+
+// lacksAnswer reports whether a reply is one of the errors that the proxy gives in place of a server's answer.
+func lacksAnswer(reply []byte) bool {
+	text, isError := bytes.CutPrefix(reply, []byte("-ERR "))
+	return isError && slices.ContainsFunc([]string{noConnection, serverEjected, allEjected, noMaster, closedByProxy, notAnswered},
+		func(words string) bool { return bytes.Contains(text, []byte(words)) })
+}
 
 // errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
 //
@@ -186,7 +199,7 @@ func (k *link) close() {
 		return
 	}
 	k.hangUp()
-	k.end(errorReply("the proxy has closed the connection to server " + k.peer.server.title))
+	k.end(errorReply(closedByProxy + k.peer.server.title))
 }
 
 // fail closes the connection because of a fault. The errors that requests get say why.

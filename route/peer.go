@@ -114,16 +114,16 @@ func (b *branch) whyNobody() []byte {
 		return errorReply(cmp.Or(w.Problem(), "the move to the cluster is not decided yet"))
 	}
 	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
-		return errorReply("the server of this request is ejected until it answers again: " + titles)
+		return errorReply(serverEjected + titles)
 	}
 	f := b.pool.follower.Load()
 	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
-		return errorReply("all servers of the pool are ejected")
+		return errorReply(allEjected)
 	}
 	if problem := f.Problem(); problem != "" {
-		return errorReply("the proxy knows no master for this request: " + problem)
+		return errorReply(noMaster + problem)
 	}
-	return errorReply("the proxy knows no master for this request: no server has said that it serves these keys")
+	return errorReply(noMaster + "no server has said that it serves these keys")
 }
 
 // spareMax is how many private links of a server are kept while no client needs them.

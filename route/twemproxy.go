@@ -13,12 +13,12 @@ const (
 	errPoolPassword = "-NOAUTH Authentication required.\r\n" // what servers tell twemproxy's clients if the pool has a wrong password
 )
 
-// hidingErrors returns a Merge that replaces the error of a server by twemproxy's. An error that says that a server has not
-// answered stays, since programs tell by it whether they may try again.
+// hidingErrors returns a Merge that replaces the error of a server by twemproxy's. An error that says why no server has
+// answered stays, since programs tell by this error whether they may try again.
 func hidingErrors(merge order.Merge) order.Merge {
 	return func(dst []byte, answers [][]byte, parts []uint16) []byte {
 		for _, answer := range answers {
-			if bytes.HasPrefix(answer, []byte("-ERR "+noConnection)) || answer[0] == '-' && bytes.Contains(answer, []byte(notAnswered)) {
+			if lacksAnswer(answer) {
 				return append(dst, answer...)
 			}
 		}

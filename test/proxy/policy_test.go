@@ -68,6 +68,25 @@ func TestTwemproxyReplies(t *testing.T) {
 	}
 }
 
+// twemproxy_replies hides only the errors of servers: a program can still tell that the proxy could not ask a server.
+func TestTwemproxyRepliesKeepTheErrorsOfTheProxy(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ line, want string }{
+		{"auto_eject_hosts: false", "no connection to server"},
+		{"auto_eject_hosts: true", "all servers of the pool are ejected"},
+		{"auto_eject_hosts: true\n  eject_policy: error", "is ejected until it answers again"},
+	} {
+		all := servers(t, 1)
+		sock, _ := start(t, pool{all, []string{patient, "bad_requests: close", "twemproxy_replies: true", c.line}})
+		if err := all[0].Kill(); err != nil {
+			t.Fatal(err)
+		}
+		client := clientOn(t, connect(t, sock))
+		client.Await("GET a", c.want)
+		client.Await("MGET a b", c.want)
+	}
+}
+
 // repliesUntilQuit sends requests with semicolons between them, or an empty line for "", and then QUIT. It returns all that comes back.
 func repliesUntilQuit(t *testing.T, sock, lines string) string {
 	conn, err := net.Dial("unix", sock)
