@@ -24,7 +24,7 @@ func TestLimitedAddressSpace(t *testing.T) {
 	cmd.Env = append(os.Environ(), asServer+"=1", "MALLOC_ARENA_MAX=1")
 	cmd.Dir = dir
 	p := startCommand(t, cmd)
-	awaitLog(t, p.stdout.String, `The address space of this process is limited \(ulimit -v.*so there is room for \d+ MB of data(?s:.*)`+readyLine)
+	awaitLog(t, p.stdout.Text, `The address space of this process is limited \(ulimit -v.*so there is room for \d+ MB of data(?s:.*)`+readyLine)
 	conn, err := net.Dial("unix", dir+"/s")
 	if err != nil {
 		t.Fatal(err)
@@ -38,5 +38,5 @@ func TestLimitedAddressSpace(t *testing.T) {
 		}
 	}
 	p.exit(t)
-	awaitLog(t, func() string { return p.stdout.String() + p.stderr.String() }, `out of memory: .*ulimit -v, the limit of address space, is 2000000 kB`)
+	awaitLog(t, func() string { return p.stdout.Text() + p.stderr.Text() }, `out of memory: .*ulimit -v, the limit of address space, is 2000000 kB`)
 }

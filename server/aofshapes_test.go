@@ -84,8 +84,8 @@ func TestOpenTransactionsInTheLog(t *testing.T) {
 			writeLog(t, dir, c.manifest, map[string]string{"i1": c.first, "i2": c.second})
 			if c.want == "" {
 				p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--appendonly", "yes")
-				if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.String(), c.log) {
-					t.Errorf("status %d, and the log says\n%s", code, p.stdout.String())
+				if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), c.log) {
+					t.Errorf("status %d, and the log says\n%s", code, p.stdout.Text())
 				}
 				return
 			}
@@ -97,8 +97,8 @@ func TestOpenTransactionsInTheLog(t *testing.T) {
 					conn.Want(`"1"`, "GET", key)
 				}
 				conn.Want(":"+strconv.Itoa(len(want)), "DBSIZE")
-				if !strings.Contains(p.stdout.String(), c.log) {
-					t.Errorf("%q is not in\n%s", c.log, p.stdout.String())
+				if !strings.Contains(p.stdout.Text(), c.log) {
+					t.Errorf("%q is not in\n%s", c.log, p.stdout.Text())
 				}
 				if strings.HasPrefix(c.log, "Revert") || strings.Contains(c.log, "no EXEC for") || strings.HasPrefix(c.log, "Trunc") {
 					c.log = ""
@@ -123,8 +123,8 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--cluster-enabled", "yes", "--cluster-port", "1", "--appendonly", log)
-		if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.String(), "of database 3, and 'cluster-databases' is 1") {
-			t.Errorf("appendonly %s: status %d, and the log says\n%s", log, code, p.stdout.String())
+		if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), "of database 3, and 'cluster-databases' is 1") {
+			t.Errorf("appendonly %s: status %d, and the log says\n%s", log, code, p.stdout.Text())
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestCheckConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	running := startProcess(t, dir, conf)
-	await(t, func() bool { return strings.Contains(running.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(running.stdout.Text(), "Ready to accept connections unix\n") })
 	before, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +38,8 @@ func TestCheckConfig(t *testing.T) {
 		{nil, 1, `Usage: kvorum server --check-config`},
 	} {
 		p := startProcess(t, dir, append([]string{"--check-config"}, test.args...)...)
-		if code := p.exit(t); code != test.status || !regexp.MustCompile(test.says).MatchString(p.stdout.String()+p.stderr.String()) {
-			t.Errorf("%v: status %d\n%s%s", test.args, code, p.stdout.String(), p.stderr.String())
+		if code := p.exit(t); code != test.status || !regexp.MustCompile(test.says).MatchString(p.stdout.Text()+p.stderr.Text()) {
+			t.Errorf("%v: status %d\n%s%s", test.args, code, p.stdout.Text(), p.stderr.Text())
 		}
 	}
 	if after, err := os.ReadDir(dir); err != nil || len(after) != len(before) {

@@ -31,7 +31,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 // dialProcess connects to a process that listens on the socket s in dir.
 func dialProcess(t *testing.T, p *process, dir string) *servertest.Conn {
 	t.Helper()
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
 	conn, err := net.Dial("unix", filepath.Join(dir, "s"))
 	if err != nil {
 		t.Fatal(err)
@@ -105,8 +105,8 @@ func TestRefusedLines(t *testing.T) {
 		if code := p.exit(t); code != 1 {
 			t.Errorf("%q: exit status %d", test.text, code)
 		}
-		if !strings.Contains(p.stdout.String(), test.stdout) || !strings.Contains(p.stderr.String(), test.stderr) {
-			t.Errorf("%q: stdout\n%s\nstderr\n%s", test.text, p.stdout.String(), p.stderr.String())
+		if !strings.Contains(p.stdout.Text(), test.stdout) || !strings.Contains(p.stderr.Text(), test.stderr) {
+			t.Errorf("%q: stdout\n%s\nstderr\n%s", test.text, p.stdout.Text(), p.stderr.Text())
 		}
 	}
 }
@@ -133,8 +133,8 @@ func TestIncludesAndNotices(t *testing.T) {
 	}
 	c.Want("+OK", "CONFIG", "SET", "activerehashing", "yes")
 	c.Want("+OK", "CONFIG", "SET", "activedefrag", "no", "jemalloc-bg-thread", "no") // the log gets the lines of this command last
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "jemalloc-bg-thread") })
-	log := p.stdout.String()
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "jemalloc-bg-thread") })
+	log := p.stdout.Text()
 	for _, line := range []string{"The directive activedefrag has no effect: ", "The directive activerehashing has no effect: "} {
 		if n := strings.Count(log, line); n != 1 {
 			t.Errorf("%q is logged %d times in\n%s", line, n, log)
@@ -179,7 +179,7 @@ func TestOwnFileStarts(t *testing.T) {
 	p := startProcess(t, dir, file, "--port", "0", "--unixsocket", "s")
 	c := dialProcess(t, p, dir)
 	c.Want("*2\n  \"maxmemory-policy\"\n  \"noeviction\"", "CONFIG", "GET", "maxmemory-policy")
-	if log := p.stdout.String(); strings.Contains(log, "has no effect") {
+	if log := p.stdout.Text(); strings.Contains(log, "has no effect") {
 		t.Errorf("the log is\n%s", log)
 	}
 }

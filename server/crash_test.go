@@ -156,8 +156,8 @@ func TestWatchdog(t *testing.T) {
 	c.Want("*2\n  \"watchdog-period\"\n  \"200\"", "CONFIG", "GET", "watchdog-period")
 	c.Want("+OK", "DEBUG", "SLEEP", "0.7")
 	c.Want("+OK", "CONFIG", "SET", "watchdog-period", "0")
-	awaitLog(t, p.stdout.String, `(?s)--- WATCHDOG TIMER EXPIRED ---\n.*debugSleep.*STACK TRACE DONE.*--------\n`)
-	if n := strings.Count(p.stdout.String(), "WATCHDOG TIMER EXPIRED"); n != 1 {
+	awaitLog(t, p.stdout.Text, `(?s)--- WATCHDOG TIMER EXPIRED ---\n.*debugSleep.*STACK TRACE DONE.*--------\n`)
+	if n := strings.Count(p.stdout.Text(), "WATCHDOG TIMER EXPIRED"); n != 1 {
 		t.Errorf("it was told %d times", n)
 	}
 	c.Want("+PONG", "PING")
@@ -197,15 +197,15 @@ func TestSupervisedBySystemd(t *testing.T) {
 		p.signal(t, syscall.SIGTERM)
 		want("STOPPING=1\n")
 		want("STATUS=Saving the final RDB snapshot\n")
-		if code := p.exit(t); code != 0 || !strings.Contains(p.stdout.String(), "* Supervised by systemd. Please make sure you set appropriate values for TimeoutStartSec and TimeoutStopSec in your service unit.\n") {
-			t.Errorf("status %d\n%s", code, p.stdout.String())
+		if code := p.exit(t); code != 0 || !strings.Contains(p.stdout.Text(), "* Supervised by systemd. Please make sure you set appropriate values for TimeoutStartSec and TimeoutStopSec in your service unit.\n") {
+			t.Errorf("status %d\n%s", code, p.stdout.Text())
 		}
 		if err := os.Unsetenv("NOTIFY_SOCKET"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	p := launch(t, shortDir(t), "--supervised", "systemd")
-	awaitLog(t, p.stdout.String, `# systemd supervision error: NOTIFY_SOCKET not found!\n`)
+	awaitLog(t, p.stdout.Text, `# systemd supervision error: NOTIFY_SOCKET not found!\n`)
 }
 
 // A replica tells systemd that it waits for its master, and later how it got the data.
@@ -242,13 +242,13 @@ func TestSupervisedByUpstart(t *testing.T) {
 	dir := shortDir(t)
 	t.Setenv("UPSTART_JOB", "kvorum")
 	p := startProcess(t, dir, "--supervised", "auto", "--port", "0", "--unixsocket", dir+"/s")
-	awaitLog(t, p.stdout.String, `\* supervised by upstart, will stop to signal readiness\.\n`)
+	awaitLog(t, p.stdout.Text, `\* supervised by upstart, will stop to signal readiness\.\n`)
 	await(t, func() bool {
 		stat := strings.Fields(file("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/stat")())
 		return len(stat) > 2 && stat[2] == "T"
 	})
 	p.signal(t, syscall.SIGCONT)
-	awaitLog(t, p.stdout.String, readyLine)
+	awaitLog(t, p.stdout.Text, readyLine)
 	if have := dial(t, dir).Info("process_supervised"); have != "upstart" {
 		t.Errorf("process_supervised is %q", have)
 	}

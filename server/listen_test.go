@@ -327,8 +327,8 @@ func TestStartsThatCannotListen(t *testing.T) {
 		if code := p.exit(t); code != 1 {
 			t.Errorf("%v: exit status %d", test.args, code)
 		}
-		if !regexp.MustCompile(test.log).MatchString(p.stdout.String()) {
-			t.Errorf("%v: the log is\n%s", test.args, p.stdout.String())
+		if !regexp.MustCompile(test.log).MatchString(p.stdout.Text()) {
+			t.Errorf("%v: the log is\n%s", test.args, p.stdout.Text())
 		}
 	}
 }
@@ -338,13 +338,13 @@ func TestTwoServersOnOnePort(t *testing.T) {
 	dir := shortDir(t)
 	port := strconv.Itoa(freePort(t))
 	first := startProcess(t, dir, "--port", port, "--bind", "127.0.0.1")
-	await(t, func() bool { return strings.Contains(first.stdout.String(), "Ready to accept connections tcp\n") })
+	await(t, func() bool { return strings.Contains(first.stdout.Text(), "Ready to accept connections tcp\n") })
 	second := startProcess(t, dir, "--port", port, "--bind", "127.0.0.1")
 	if code := second.exit(t); code != 1 {
 		t.Errorf("exit status %d", code)
 	}
-	if !strings.Contains(second.stdout.String(), " # Warning: Could not create server TCP listening socket 127.0.0.1:"+port+": bind: Address already in use\n") {
-		t.Errorf("the log is\n%s", second.stdout.String())
+	if !strings.Contains(second.stdout.Text(), " # Warning: Could not create server TCP listening socket 127.0.0.1:"+port+": bind: Address already in use\n") {
+		t.Errorf("the log is\n%s", second.stdout.Text())
 	}
 	n, err := strconv.Atoi(port)
 	if err != nil {
@@ -358,7 +358,7 @@ func TestTwoServersOnOnePort(t *testing.T) {
 // A failed change of bind is logged, with its reason.
 func TestFailedBindIsLogged(t *testing.T) {
 	p := startProcess(t, shortDir(t), "--port", "0", "--unixsocket", "s")
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
 	conn, err := net.Dial("unix", filepath.Join(p.cmd.Dir, "s"))
 	if err != nil {
 		t.Fatal(err)
@@ -366,5 +366,5 @@ func TestFailedBindIsLogged(t *testing.T) {
 	c := servertest.NewConn(t, conn)
 	c.Do("CONFIG", "SET", "port", strconv.Itoa(freePort(t)), "bind", nobodysAddr)
 	const want = "# Failed applying new configuration. Possibly related to new port setting. Restoring previous settings.\n"
-	await(t, func() bool { return strings.Contains(p.stdout.String(), want) }) // the output comes through a pipe
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), want) })
 }

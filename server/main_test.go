@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/child"
 	"kvorum/server"
 	"kvorum/server/servertest"
 )
@@ -41,8 +42,8 @@ func TestMain(m *testing.M) {
 // process is a running server program.
 type process struct {
 	cmd            *exec.Cmd
-	stdout, stderr servertest.Buffer
-	done           chan struct{}
+	stdout, stderr child.Log
+	done           <-chan struct{}
 }
 
 func startProcess(t *testing.T, dir string, args ...string) *process {
@@ -56,19 +57,13 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 // startCommand starts a command that becomes a server.
 func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	p := &process{cmd: cmd, done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	if err := p.cmd.Start(); err != nil {
+	p := &process{cmd: cmd}
+	started, err := child.StartApart(cmd, &p.stdout, &p.stderr)
+	if err != nil {
 		t.Fatal(err)
 	}
-	go func() {
-		_ = p.cmd.Wait() // tests that need the exit status read it from p.cmd
-		close(p.done)
-	}()
-	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill() // fails if the process has ended, as it usually has
-		<-p.done
-	})
+	p.done = started.Done()
+	t.Cleanup(func() { _ = started.Kill() }) // fails if the process has ended, as it usually has
 	return p
 }
 
@@ -78,7 +73,7 @@ func (p *process) exit(t *testing.T) int {
 	select {
 	case <-p.done:
 	case <-time.After(2 * time.Minute):
-		t.Fatalf("the server does not end:\n%s%s", p.stdout.String(), p.stderr.String())
+		t.Fatalf("the server does not end:\n%s%s", p.stdout.Text(), p.stderr.Text())
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
@@ -108,10 +103,10 @@ func TestProcessLife(t *testing.T) {
 	}
 	// The test would not wait for as long as shutdown-timeout.
 	p := startProcess(t, dir, "a.conf", "--maxmemory-samples", "7", "--shutdown-timeout", "1000000")
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
 	order := regexp.MustCompile(fmt.Sprintf(`(?s)^%[1]d:C .*Configuration loaded\n.*%[1]d:M .*activedefrag has no effect.* PID: %[1]d\n.*\* Server initialized\n.*\* Ready to accept`, p.cmd.Process.Pid))
-	if !order.MatchString(p.stdout.String()) {
-		t.Errorf("the log is\n%s", p.stdout.String())
+	if !order.MatchString(p.stdout.Text()) {
+		t.Errorf("the log is\n%s", p.stdout.Text())
 	}
 	pid, err := os.ReadFile(filepath.Join(dir, "pid"))
 	if err != nil || string(pid) != fmt.Sprintf("%d\n", p.cmd.Process.Pid) {
@@ -134,8 +129,8 @@ func TestProcessLife(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "pid")); !os.IsNotExist(err) {
 		t.Error("the pid file is left")
 	}
-	if !regexp.MustCompile(`(?m)^\d+:signal-handler \(\d+\) Received SIGTERM scheduling shutdown\.\.\.$`).MatchString(p.stdout.String()) {
-		t.Errorf("the log is\n%s", p.stdout.String())
+	if !regexp.MustCompile(`(?m)^\d+:signal-handler \(\d+\) Received SIGTERM scheduling shutdown\.\.\.$`).MatchString(p.stdout.Text()) {
+		t.Errorf("the log is\n%s", p.stdout.Text())
 	}
 }
 
@@ -174,8 +169,8 @@ func TestProcessRefusesToStart(t *testing.T) {
 		if code := p.exit(t); code != 1 {
 			t.Errorf("%v: exit status %d", test.args, code)
 		}
-		if !regexp.MustCompile(test.stdout).MatchString(p.stdout.String()) || !regexp.MustCompile(test.stderr).MatchString(p.stderr.String()) {
-			t.Errorf("%v: stdout\n%s\nstderr\n%s", test.args, p.stdout.String(), p.stderr.String())
+		if !regexp.MustCompile(test.stdout).MatchString(p.stdout.Text()) || !regexp.MustCompile(test.stderr).MatchString(p.stderr.Text()) {
+			t.Errorf("%v: stdout\n%s\nstderr\n%s", test.args, p.stdout.Text(), p.stderr.Text())
 		}
 	}
 }
@@ -186,29 +181,22 @@ func TestProcessVersion(t *testing.T) {
 	if code := p.exit(t); code != 0 {
 		t.Errorf("exit status %d", code)
 	}
-	if !regexp.MustCompile(`^Redis server v=7\.2\.\d+ .*bits=64.*\n$`).MatchString(p.stdout.String()) {
-		t.Errorf("have %q", p.stdout.String())
+	if !regexp.MustCompile(`^Redis server v=7\.2\.\d+ .*bits=64.*\n$`).MatchString(p.stdout.Text()) {
+		t.Errorf("have %q", p.stdout.Text())
 	}
 }
 
 // A server starts without a configuration file, and with a configuration on standard input.
 func TestProcessReadsStandardInput(t *testing.T) {
 	dir := shortDir(t)
-	p := &process{cmd: exec.Command(os.Args[0], "-", "--port", "0"), done: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), asServer+"=1", "GORACE=atexit_sleep_ms=0")
-	p.cmd.Dir = dir
-	p.cmd.Stdin = bytes.NewReader([]byte("port 1\nunixsocket s\n"))
-	p.cmd.Stdout = &p.stdout
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait() // a signal has ended it
-		close(p.done)
-	}()
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
-	if strings.Contains(p.stdout.String(), "tcp") {
-		t.Errorf("the log is\n%s", p.stdout.String())
+	cmd := exec.Command(os.Args[0], "-", "--port", "0")
+	cmd.Env = append(os.Environ(), asServer+"=1", "GORACE=atexit_sleep_ms=0")
+	cmd.Dir = dir
+	cmd.Stdin = bytes.NewReader([]byte("port 1\nunixsocket s\n"))
+	p := startCommand(t, cmd)
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
+	if strings.Contains(p.stdout.Text(), "tcp") {
+		t.Errorf("the log is\n%s", p.stdout.Text())
 	}
 	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)

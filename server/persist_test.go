@@ -41,7 +41,7 @@ func TestSaves(t *testing.T) {
 		"point": func(p *process, c *servertest.Conn) {
 			c.Want("+OK", "CONFIG", "SET", "save", "1 1")
 			awaitField(t, c, "rdb_saves", "1")
-			awaitLog(t, p.stdout.String, `\* 1 changes in 1 seconds\. Saving\.\.\.\n`)
+			awaitLog(t, p.stdout.Text, `\* 1 changes in 1 seconds\. Saving\.\.\.\n`)
 			c.Want("+OK", "CONFIG", "SET", "save", "")
 		},
 		"end": func(p *process, c *servertest.Conn) { c.Want("+OK", "CONFIG", "SET", "save", "1000 1") },
@@ -117,7 +117,7 @@ func TestDamagedFile(t *testing.T) {
 		if code := p.exit(t); code != 1 {
 			t.Errorf("%s: status %d", name, code)
 		}
-		out := p.stdout.String()
+		out := p.stdout.Text()
 		for _, want := range []string{c.log, `'kvorum check-rdb dump\.rdb' tells how far it is right`, `# Fatal error loading the DB, check server logs\. Exiting\.\n`} {
 			if !regexp.MustCompile(`(?s)` + want).MatchString(out) {
 				t.Errorf("%s: %q is not in\n%s", name, want, out)
@@ -195,7 +195,7 @@ func TestLoading(t *testing.T) {
 	if after, err := os.ReadFile(dir + "/dump.rdb"); err != nil || !bytes.Equal(before, after) {
 		t.Errorf("the file has changed (%v)", err)
 	}
-	if strings.Contains(p.stdout.String(), "Ready to accept") {
+	if strings.Contains(p.stdout.Text(), "Ready to accept") {
 		t.Error("a server that was stopped while it loaded says that it is ready")
 	}
 	p = launch(t, dir, "--save", "")

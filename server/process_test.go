@@ -31,7 +31,7 @@ func launch(t *testing.T, dir string, args ...string) *process {
 	await(t, func() bool {
 		select {
 		case <-p.done:
-			t.Fatalf("the server has ended:\n%s%s", p.stdout.String(), p.stderr.String())
+			t.Fatalf("the server has ended:\n%s%s", p.stdout.Text(), p.stderr.Text())
 		default:
 		}
 		conn, err := net.Dial("unix", dir+"/s")
@@ -107,17 +107,17 @@ func TestSignals(t *testing.T) {
 		c.Want("+PONG", "PING")
 	}
 	p.signal(t, syscall.SIGALRM)
-	awaitLog(t, p.stdout.String, `Received SIGALRM\n\n-+ STACK TRACE -+\ngoroutine (?s:.*)-+ STACK TRACE DONE -+\n`)
+	awaitLog(t, p.stdout.Text, `Received SIGALRM\n\n-+ STACK TRACE -+\ngoroutine (?s:.*)-+ STACK TRACE DONE -+\n`)
 	c.Want("+PONG", "PING")
 
 	// This command blocks its loop, so that the first INT does not end the process.
 	c.Send("DEBUG", "SLEEP", "5")
 	awaitStopped(t, dir)
 	p.signal(t, syscall.SIGINT)
-	awaitLog(t, p.stdout.String, `\d+:signal-handler \(\d+\) Received SIGINT scheduling shutdown\.\.\.\n`)
+	awaitLog(t, p.stdout.Text, `\d+:signal-handler \(\d+\) Received SIGINT scheduling shutdown\.\.\.\n`)
 	p.signal(t, syscall.SIGINT)
-	if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.String(), ") You insist... exiting now.\n") {
-		t.Errorf("status %d\n%s", code, p.stdout.String())
+	if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), ") You insist... exiting now.\n") {
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
 	}
 }
 
@@ -151,14 +151,14 @@ func TestSignalThatWouldSave(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.signal(t, syscall.SIGTERM)
-	awaitLog(t, p.stdout.String, `# Error trying to save the DB, can't exit\.\n.*# Errors trying to shut down the server\. Check the logs for more information\.\n`)
+	awaitLog(t, p.stdout.Text, `# Error trying to save the DB, can't exit\.\n.*# Errors trying to shut down the server\. Check the logs for more information\.\n`)
 	c.Want("+PONG", "PING")
 	c.Want("-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN", "SAVE")
 	c.Want("-ERR No shutdown in progress.", "SHUTDOWN", "ABORT")
 	c.Want("+OK", "CONFIG", "SET", "shutdown-on-sigterm", "default")
 	p.signal(t, syscall.SIGINT)
-	if code := p.exit(t); code != 0 || !strings.Contains(p.stdout.String(), "# Error trying to save the DB. Exit anyway.\n") {
-		t.Errorf("status %d\n%s", code, p.stdout.String())
+	if code := p.exit(t); code != 0 || !strings.Contains(p.stdout.Text(), "# Error trying to save the DB. Exit anyway.\n") {
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
 	}
 }
 
@@ -172,10 +172,10 @@ func TestSignalDuringShutdownThatFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Send("SHUTDOWN", "SAVE")
-	awaitLog(t, p.stdout.String, `Saving the final RDB snapshot`)
+	awaitLog(t, p.stdout.Text, `Saving the final RDB snapshot`)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.exit(t); code != 0 {
-		t.Errorf("status %d\n%s", code, p.stdout.String())
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
 	}
 }
 
@@ -187,14 +187,14 @@ func TestSignalDuringFirstBase(t *testing.T) {
 	c.Want("+OK", "SET", "a", "1")
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
 	for range 2 {
-		before := strings.Count(p.stdout.String(), "can't exit")
+		before := strings.Count(p.stdout.Text(), "can't exit")
 		p.signal(t, syscall.SIGTERM)
-		await(t, func() bool { return strings.Count(p.stdout.String(), "Writing initial AOF, can't exit.") > before })
+		await(t, func() bool { return strings.Count(p.stdout.Text(), "Writing initial AOF, can't exit.") > before })
 		c.Want("+OK", "SET", "b", "1")
 	}
 	c.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "0")
 	if code := p.exit(t); code != 0 {
-		t.Errorf("status %d\n%s", code, p.stdout.String())
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
 	}
 	launch(t, dir, "--save", "", "--appendonly", "yes")
 	dial(t, dir).Want(":2", "EXISTS", "a", "b")
@@ -213,7 +213,7 @@ func TestShutdownCommand(t *testing.T) {
 		if code := p.exit(t); code != 0 {
 			t.Errorf("%v: status %d", words, code)
 		}
-		awaitLog(t, p.stdout.String, `(?s)\* User requested shutdown\.\.\.\n.*\* Removing the pid file\.\n.*\* Removing the unix socket file\.\n.*# Redis is now ready to exit, bye bye\.\.\.\n$`)
+		awaitLog(t, p.stdout.Text, `(?s)\* User requested shutdown\.\.\.\n.*\* Removing the pid file\.\n.*\* Removing the unix socket file\.\n.*# Redis is now ready to exit, bye bye\.\.\.\n$`)
 		left, _ := filepath.Glob(dir + "/*")
 		if saved := len(words) != 3 || words[1] == "SAVE"; saved != (len(left) == 1 && filepath.Base(left[0]) == "dump") {
 			t.Errorf("%v: left are %v", words, left)
@@ -231,8 +231,8 @@ func TestLogOnFullDiskAndRotated(t *testing.T) {
 	c.Want("+OK", "DEBUG", "LOG", "lost")
 	c.Want("+PONG", "PING")
 	p.signal(t, syscall.SIGTERM)
-	if code := p.exit(t); code != 0 || p.stdout.String()+p.stderr.String() != "" {
-		t.Errorf("status %d\n%s%s", code, p.stdout.String(), p.stderr.String())
+	if code := p.exit(t); code != 0 || p.stdout.Text()+p.stderr.Text() != "" {
+		t.Errorf("status %d\n%s%s", code, p.stdout.Text(), p.stderr.Text())
 	}
 
 	dir = shortDir(t)
@@ -257,14 +257,14 @@ func TestLogOnFullDiskAndRotated(t *testing.T) {
 func TestWarningsAtStart(t *testing.T) {
 	linuxOnly(t)
 	p := launch(t, shortDir(t), "--tcp-backlog", "100000000", "--maxmemory", "1000")
-	awaitLog(t, p.stdout.String, `# WARNING: The TCP backlog setting of 100000000 cannot be enforced because /proc/sys/net/core/somaxconn is set to the lower value of \d+\.\n`)
-	awaitLog(t, p.stdout.String, `# WARNING: You specified a maxmemory value that is less than 1MB \(current value is 1000 bytes\)\. Are you sure this is what you really want\?\n`)
+	awaitLog(t, p.stdout.Text, `# WARNING: The TCP backlog setting of 100000000 cannot be enforced because /proc/sys/net/core/somaxconn is set to the lower value of \d+\.\n`)
+	awaitLog(t, p.stdout.Text, `# WARNING: You specified a maxmemory value that is less than 1MB \(current value is 1000 bytes\)\. Are you sure this is what you really want\?\n`)
 }
 
 // If the pid file cannot be written, the server logs it and continues.
 func TestPidFileUnwritable(t *testing.T) {
 	p := launch(t, shortDir(t), "--pidfile", "/nosuch/pid")
-	awaitLog(t, p.stdout.String, `# Failed to write PID file: No such file or directory\n`)
+	awaitLog(t, p.stdout.Text, `# Failed to write PID file: No such file or directory\n`)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.exit(t); code != 0 {
 		t.Errorf("status %d", code)
@@ -280,7 +280,7 @@ func TestDaemonize(t *testing.T) {
 	args := []string{"--daemonize", "yes", "--port", "0", "--unixsocket", dir + "/s", "--logfile", "log", "--pidfile", dir + "/pid"}
 	p := startProcess(t, dir, args...)
 	if code := p.exit(t); code != 0 {
-		t.Fatalf("status %d\n%s%s%s", code, p.stdout.String(), p.stderr.String(), file(dir+"/log")())
+		t.Fatalf("status %d\n%s%s%s", code, p.stdout.Text(), p.stderr.Text(), file(dir+"/log")())
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(file(dir + "/pid")()))
 	if err != nil {
@@ -311,8 +311,8 @@ func TestDaemonize(t *testing.T) {
 		"kvorum: .* has not started: Failed opening Unix socket: bind: No such file or directory\n$": {"--unixsocket", "/nosuch/s"},
 	} {
 		p := startProcess(t, dir, append(args, bad...)...)
-		if code := p.exit(t); code != 1 || !regexp.MustCompile(reason).MatchString(p.stderr.String()) {
-			t.Errorf("%v: status %d, standard error %q", bad, code, p.stderr.String())
+		if code := p.exit(t); code != 1 || !regexp.MustCompile(reason).MatchString(p.stderr.Text()) {
+			t.Errorf("%v: status %d, standard error %q", bad, code, p.stderr.Text())
 		}
 	}
 }
@@ -481,12 +481,12 @@ func TestProcessAnswers(t *testing.T) {
 		code := p.exit(t)
 		if test.status == -1 {
 			test.status = 0
-			if strings.Contains(p.stdout.String(), "WARNING") {
+			if strings.Contains(p.stdout.Text(), "WARNING") {
 				test.status = 1
 			}
 		}
-		if code != test.status || !regexp.MustCompile(test.stdout).MatchString(p.stdout.String()) || !regexp.MustCompile(test.stderr).MatchString(p.stderr.String()) {
-			t.Errorf("%v: status %d, stdout\n%s\nstderr\n%s", test.args, code, p.stdout.String(), p.stderr.String())
+		if code != test.status || !regexp.MustCompile(test.stdout).MatchString(p.stdout.Text()) || !regexp.MustCompile(test.stderr).MatchString(p.stderr.Text()) {
+			t.Errorf("%v: status %d, stdout\n%s\nstderr\n%s", test.args, code, p.stdout.Text(), p.stderr.Text())
 		}
 	}
 }
@@ -500,7 +500,7 @@ func TestNoMoreLoopsThanProcessors(t *testing.T) {
 		t.Setenv("GOMAXPROCS", test.maxProcs)
 		asked := runtime.NumCPU() + 5
 		p := launch(t, shortDir(t), "--io-threads", strconv.Itoa(asked))
-		awaitLog(t, p.stdout.String, fmt.Sprintf(`\* io-threads is %d: there are %d event loops`, asked, test.want))
+		awaitLog(t, p.stdout.Text, fmt.Sprintf(`\* io-threads is %d: there are %d event loops`, asked, test.want))
 	}
 }
 

@@ -93,22 +93,10 @@ func TestReplicaMayWaitForMore(t *testing.T) {
 func startLimited(t *testing.T, dir string, files int, args ...string) *process {
 	t.Helper()
 	shell := append([]string{"-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), os.Args[0]}, args...)
-	p := &process{cmd: exec.Command("sh", shell...), done: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), asServer+"=1", "GORACE=atexit_sleep_ms=0")
-	p.cmd.Dir = dir
-	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait() // tests that need the exit status read it from p.cmd
-		close(p.done)
-	}()
-	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill() // fails if the process has ended, as it usually has
-		<-p.done
-	})
-	return p
+	cmd := exec.Command("sh", shell...)
+	cmd.Env = append(os.Environ(), asServer+"=1", "GORACE=atexit_sleep_ms=0")
+	cmd.Dir = dir
+	return startCommand(t, cmd)
 }
 
 // unprivileged skips the test if the process may raise its limits at will.
@@ -126,13 +114,13 @@ func unprivileged(t *testing.T) {
 func TestLowFileLimit(t *testing.T) {
 	unprivileged(t)
 	p := startLimited(t, shortDir(t), 200, "--port", "0", "--unixsocket", "s", "--io-threads", "1")
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
 	const refused = "requiring at least %d max file descriptors.\n" +
 		`[^\n]* # Server can't set maximum open files to %d because of OS error: Operation not permitted.\n` +
 		`[^\n]* # Current maximum open files is 200. maxclients has been reduced to 168 to compensate for low ulimit. ` +
 		"If you need higher maxclients increase 'ulimit -n'.\n"
-	if !regexp.MustCompile(fmt.Sprintf("# You requested maxclients of 10000 "+refused, 10032, 10032)).MatchString(p.stdout.String()) {
-		t.Errorf("the log is\n%s", p.stdout.String())
+	if !regexp.MustCompile(fmt.Sprintf("# You requested maxclients of 10000 "+refused, 10032, 10032)).MatchString(p.stdout.Text()) {
+		t.Errorf("the log is\n%s", p.stdout.Text())
 	}
 	c := dialProcess(t, p, p.cmd.Dir)
 	c.Want("*2\n  \"maxclients\"\n  \"168\"", "CONFIG", "GET", "maxclients")
@@ -140,7 +128,7 @@ func TestLowFileLimit(t *testing.T) {
 		"The operating system is not able to handle the specified number of clients, try with 168", "CONFIG", "SET", "maxclients", "1000")
 	c.Want("*2\n  \"maxclients\"\n  \"168\"", "CONFIG", "GET", "maxclients")
 	again := regexp.MustCompile(fmt.Sprintf("# You requested maxclients of 1000 "+refused, 1032, 1032))
-	await(t, func() bool { return again.MatchString(p.stdout.String()) }) // the output comes through a pipe
+	await(t, func() bool { return again.MatchString(p.stdout.Text()) })
 	c.Want("+OK", "CONFIG", "SET", "maxclients", "100")
 
 	p = startLimited(t, shortDir(t), 30, "--port", "0", "--unixsocket", "s", "--io-threads", "1")
@@ -148,8 +136,8 @@ func TestLowFileLimit(t *testing.T) {
 		t.Errorf("exit status %d", code)
 	}
 	const hardly = "# Your current 'ulimit -n' of 30 is not enough for the server to start. Please increase your open file limit to at least 10032. Exiting.\n"
-	if !strings.HasSuffix(p.stdout.String(), hardly) {
-		t.Errorf("the log is\n%s", p.stdout.String())
+	if !strings.HasSuffix(p.stdout.Text(), hardly) {
+		t.Errorf("the log is\n%s", p.stdout.Text())
 	}
 }
 
@@ -192,7 +180,7 @@ func cpuTicks(t *testing.T, pid int) (ticks int) {
 // clients, and accepts others as soon as there are descriptors.
 func TestNoDescriptorsLeft(t *testing.T) {
 	p := startProcess(t, shortDir(t), "--port", "0", "--unixsocket", "s")
-	await(t, func() bool { return strings.Contains(p.stdout.String(), "Ready to accept connections unix\n") })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
 	old := dialProcess(t, p, p.cmd.Dir)
 	old.Want("+PONG", "PING")
 	pid := p.cmd.Process.Pid
@@ -210,7 +198,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 		conns = append(conns, c)
 	}
 	const line = " # Accepting client connection: accept: Too many open files\n"
-	await(t, func() bool { return strings.Contains(p.stdout.String(), line) })
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), line) })
 	before, from := cpuTicks(t, pid), time.Now()
 	for time.Since(from) < 300*time.Millisecond { // there is no event to wait for: nothing must happen
 		old.Want("+PONG", "PING")
@@ -219,7 +207,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 	if used := cpuTicks(t, pid) - before; used > 15 {
 		t.Errorf("%d ms of processor time in 300 ms", 10*used)
 	}
-	if n, most := strings.Count(p.stdout.String(), line), 2+int(time.Since(from)/time.Second); n > most {
+	if n, most := strings.Count(p.stdout.Text(), line), 2+int(time.Since(from)/time.Second); n > most {
 		t.Errorf("%d lines in the log, want at most %d", n, most)
 	}
 	setFileLimit(t, pid, 10000)

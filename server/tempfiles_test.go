@@ -81,11 +81,11 @@ func TestTemporaryFilesOfKilledServersGo(t *testing.T) {
 	}
 	touch(t, dir+"/appendonlydir", "temp-rewriteaof-appendonly.aof", "temp-appendonly.aof.incr", "temp-appendonly.aof.manifest")
 	p := startProcess(t, dir, "redis.conf", "--port", "0", "--unixsocket", dir+"/t")
-	awaitLog(t, p.stdout.String, readyLine)
+	awaitLog(t, p.stdout.Text, readyLine)
 	want := []string{dir + "/other.conf.temp-99999999", dir + "/temp-88888888.rdb", own, dir + "/temp-mine.rdb"}
 	have := temps(t, dir)
-	if len(have) != len(want) || strings.Count(p.stdout.String(), "a temporary file of a server that was killed") != 7 {
-		t.Errorf("left are %v, not %v\n%s", have, want, p.stdout.String())
+	if len(have) != len(want) || strings.Count(p.stdout.Text(), "a temporary file of a server that was killed") != 7 {
+		t.Errorf("left are %v, not %v\n%s", have, want, p.stdout.Text())
 	}
 	if _, err := os.Stat(own); err != nil {
 		t.Error(err)
@@ -131,11 +131,11 @@ func TestSecondServerOnALogIsRefused(t *testing.T) {
 	if code := second.exit(t); code != 1 {
 		t.Errorf("status %d", code)
 	}
-	awaitLog(t, second.stdout.String, taken)
+	awaitLog(t, second.stdout.Text, taken)
 
 	launch2 := func(args ...string) *process {
 		p := startProcess(t, dir, append([]string{"--port", "0", "--unixsocket", dir + "/t"}, args...)...)
-		awaitLog(t, p.stdout.String, readyLine)
+		awaitLog(t, p.stdout.Text, readyLine)
 		return p
 	}
 	launch2("--appendonly", "yes", "--appendfilename", "other.aof")
@@ -143,7 +143,7 @@ func TestSecondServerOnALogIsRefused(t *testing.T) {
 	other := dialSocket(t, dir+"/t")
 	const refused = "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - Unable to turn on AOF. Check server logs."
 	other.Want(refused, "CONFIG", "SET", "appendonly", "yes")
-	awaitLog(t, third.stdout.String, taken)
+	awaitLog(t, third.stdout.Text, taken)
 	other.Want("-ERR Can't execute an AOF background rewriting. Please check the server logs for more information.", "BGREWRITEAOF")
 
 	// A server that turns its log off lets others use it.

@@ -220,7 +220,7 @@ func TestStartsWithoutCertificates(t *testing.T) {
 		if code := p.exit(t); code != 1 {
 			t.Errorf("%v: exit status %d", test.args, code)
 		}
-		lines := strings.Split(strings.TrimSpace(p.stdout.String()), "\n")
+		lines := strings.Split(strings.TrimSpace(p.stdout.Text()), "\n")
 		for i, want := range test.log {
 			if have := lines[max(len(lines)-len(test.log)+i, 0)]; !strings.HasSuffix(have, " # "+want) {
 				t.Errorf("%v: have %q, want %q", test.args, have, want)

@@ -3,7 +3,9 @@ package child
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -116,5 +118,33 @@ func TestPausedProcessStandsStill(t *testing.T) {
 	p, _ := start(t, "echo ready; while :; do :; done")
 	if err := Pause(p.Pid()); err != nil || runs(p.Pid()) {
 		t.Fatalf("the process runs on: %v", err)
+	}
+}
+
+// The process prints a line and then answers on another pipe, as a server logs and then replies.
+func TestLogHasWhatWasPrintedBeforeAReply(t *testing.T) {
+	cmd, log := exec.Command("sh", "-c", `while read n; do echo "line $n."; echo >&3; done`), &Log{}
+	requests, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	replies, theirEnd, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer replies.Close()
+	cmd.ExtraFiles = []*os.File{theirEnd}
+	p, err := Start(cmd, log)
+	if err = errors.Join(err, theirEnd.Close()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Kill() }) // fails if the process has ended
+	for n := range 2000 {
+		if _, err = fmt.Fprintln(requests, n); err == nil {
+			_, err = replies.Read(make([]byte, 1))
+		}
+		if err != nil || !strings.HasSuffix(log.Text(), fmt.Sprintf("line %d.\n", n)) {
+			t.Fatalf("the log lacks line %d; error %v", n, err)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 // Log keeps the beginning and the end of what a process prints: the message of a panic comes
@@ -12,6 +13,9 @@ type Log struct {
 	mu   sync.Mutex
 	head bytes.Buffer
 	last []byte
+
+	pipes  map[syscall.RawConn]struct{} // the pipes that processes print into
+	buffer []byte                       // for reading from the pipes
 }
 
 const (
@@ -23,7 +27,12 @@ const (
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := len(p)
+	l.add(p)
+	return len(p), nil
+}
+
+// add appends to the log. l.mu is held.
+func (l *Log) add(p []byte) {
 	if room := logPart - l.head.Len(); room > 0 {
 		take := min(room, len(p))
 		l.head.Write(p[:take])
@@ -33,13 +42,13 @@ func (l *Log) Write(p []byte) (int, error) {
 	if len(l.last) > 2*logPart {
 		l.last = append(l.last[:0], l.last[len(l.last)-logPart:]...)
 	}
-	return n, nil
 }
 
-// Text returns all that is kept.
+// Text returns all that is kept. The text includes everything that the processes of Start have printed before the call.
 func (l *Log) Text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.catchUp()
 	return l.head.String() + string(l.last)
 }
 

@@ -23,16 +23,49 @@ type Process struct {
 
 // Start starts a server. log gets what it prints; it may hold the output of earlier processes.
 func Start(cmd *exec.Cmd, log *Log) (*Process, error) {
-	p := &Process{cmd: cmd, done: make(chan struct{}), log: log}
-	cmd.Stdout, cmd.Stderr = log, log
+	return StartApart(cmd, log, log)
+}
+
+// StartApart does what Start does, with one log for standard output and one for standard error.
+func StartApart(cmd *exec.Cmd, log, errorLog *Log) (*Process, error) {
+	out, outEnded, err := log.openPipe()
+	if err != nil {
+		return nil, err
+	}
+	defer out.Close() // the process has a copy
+	errOut, errEnded := out, outEnded
+	if errorLog != log {
+		if errOut, errEnded, err = errorLog.openPipe(); err != nil {
+			return nil, err
+		}
+		defer errOut.Close() // the process has a copy
+	}
+	cmd.Stdout, cmd.Stderr = out, errOut
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+	p := &Process{cmd: cmd, done: make(chan struct{}), log: log}
 	go func() {
 		_ = cmd.Wait() // ProcessState has the result
+		awaitPipes(cmd.WaitDelay, outEnded, errEnded)
 		close(p.done)
 	}()
 	return p, nil
+}
+
+// awaitPipes waits until the children of an ended process have closed its pipes, too. A limit of 0 means no limit.
+func awaitPipes(limit time.Duration, pipes ...<-chan struct{}) {
+	var late <-chan time.Time
+	if limit > 0 {
+		late = time.After(limit)
+	}
+	for _, ended := range pipes {
+		select {
+		case <-ended:
+		case <-late:
+			return
+		}
+	}
 }
 
 // Pid returns the ID of the process.

@@ -100,7 +100,7 @@ func startIn(t testing.TB, environment []string, p pool, options ...string) (soc
 	return sock, out
 }
 
-// awaitLog waits until the log of a proxy has a text. The log comes through a pipe, so later than the reply to a request.
+// awaitLog waits until the log of a proxy has a text. The proxy may log an event after it has replied.
 func awaitLog(t testing.TB, out *child.Log, text string) {
 	t.Helper()
 	wait.For(t, fmt.Sprintf("%q in the log", text), func() bool { return strings.Contains(out.Text(), text) })
