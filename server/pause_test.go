@@ -92,7 +92,8 @@ func TestMessagesDoNotWaitForTheEndOfTheLog(t *testing.T) {
 	}
 
 	replica.Want("+OK", "REPLICAOF", "127.0.0.1", port)
-	awaitInfo(t, replica, "master_link_status", "up")
+	c.Want("+OK", "SET", "k", "x")
+	c.Want(":1", "WAIT", "1", "0") // the replica takes its link for up a moment before it gets the stream
 	thaw = s.Server.Freeze()
 	writer.Send("PUBLISH", "news", "late")
 	awaitInfo(t, c, "blocked_clients", "1")

@@ -270,9 +270,7 @@ func TestReplicaThatTakesNothing(t *testing.T) {
 	fmt.Fprint(conn, "PSYNC ? -1\r\n")
 	await(t, func() bool { return strings.Contains(admin.Info("slave0"), "state=send_bulk") })
 	await(t, func() bool { return admin.Info("connected_slaves") == "0" })
-	if log := s.Log.String(); !strings.Contains(log, "Disconnecting timedout replica (full sync)") {
-		t.Error(log)
-	}
+	awaitLog(t, s.Log.String, `Disconnecting timedout replica \(full sync\)`)
 }
 
 // While a replica loads its data, it tells its master once a second that it is alive.

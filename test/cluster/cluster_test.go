@@ -193,7 +193,8 @@ func TestNodesComeBack(t *testing.T) {
 	r := client(t, c)
 	fill(t, r, 0, 100)
 	back := c.Masters[0]
-	c.Until("that the replica has all data", func() bool { return back.Ask("DBSIZE") == c.Replicas[0].Ask("DBSIZE") })
+	keys := back.Ask("DBSIZE")
+	c.Until("that the replica has all data", func() bool { return c.Replicas[0].Ask("DBSIZE") == keys })
 	if err := back.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -212,6 +213,7 @@ func TestNodesComeBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Until("that the node is back with its ID", func() bool { return back.Ask("CLUSTER", "MYID") == back.ID }) // a node that loads its data replies an error
+	c.Until("that the master has the lost keys back", func() bool { return back.Ask("DBSIZE") == keys })        // it serves reads before that
 	c.AwaitHealthy()
 	check(t, r, 100)
 }

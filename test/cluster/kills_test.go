@@ -67,17 +67,33 @@ func removeBulk(n *Node) {
 	}
 }
 
+// usedMemory returns used_memory of a node, in bytes.
+func usedMemory(t *testing.T, n *Node) int {
+	t.Helper()
+	_, rest, _ := strings.Cut(string(n.Must("INFO", "memory").Str), "used_memory:")
+	number, _, _ := strings.Cut(rest, "\r")
+	used, err := strconv.Atoi(number)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return used
+}
+
 // stopInSnapshot begins a move and has the target stand still while the source copies its keys.
 func stopInSnapshot(t *testing.T, c *Cluster, from, to *Node) {
 	t.Helper()
 	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1") // if the copy is over too soon, the move can be given up
 	for {
 		moveSlots(t, from, to)
-		state := ""
-		for state != "snapshotting" && state != "waiting-to-pause" {
+		// The state is "snapshotting" a moment before the snapshot is made. The snapshot exists when keys arrive at the target.
+		state, arrives := "", false
+		for least := usedMemory(t, to); (state != "snapshotting" || !arrives) && state != "waiting-to-pause"; {
 			if state, _ = newestMove(t, from); state == "failed" {
 				t.Fatal("the move has failed")
 			}
+			used := usedMemory(t, to)
+			least = min(least, used) // the target may still delete the keys of an earlier move
+			arrives = used > least+1<<20
 		}
 		if err := to.Pause(); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
@@ -44,6 +45,8 @@ func TestLinksAreClients(t *testing.T) {
 		n    *server
 		kind string
 	}{{m, "replica"}, {r, "master"}, {m, "slave"}} {
+		// A replica shows its link as up a moment before the link is a client.
+		wait.For(t, "the link is a client", func() bool { return kill.n.do(t, "CLIENT", "LIST", "TYPE", kill.kind) != "" })
 		if v, err := kill.n.admin.Do("CLIENT", "KILL", "TYPE", kill.kind); err != nil || v.Int != 1 {
 			t.Errorf("killed %v of type %s: %v", v.Int, kill.kind, err)
 		}
