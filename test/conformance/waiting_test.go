@@ -100,10 +100,32 @@ func (p *pair) wait(o op) (*mismatch, error) {
 		if err != nil {
 			return nil, err
 		}
+		if n == p.waiting() {
+			// Our server must have the request, too: otherwise later requests on other connections could overtake it.
+			if m := p.awaitWaiting(n); m != nil {
+				return m, nil
+			}
+		}
 		if n == p.waiting() || w.conns[1].Arrived() {
 			return p.served()
 		}
 	}
+}
+
+// awaitWaiting waits until so many clients of our server wait. The result is a mismatch if that does not happen.
+func (p *pair) awaitWaiting(want int) *mismatch {
+	failure := ""
+	counted := soon(func() bool {
+		n, err := p.ours.waitingClients()
+		if err != nil {
+			failure = p.gone(err)
+		}
+		return err != nil || n == want
+	})
+	if failure != "" || !counted {
+		return &mismatch{ours: cmp.Or(failure, "other clients wait"), theirs: fmt.Sprint(want, " clients wait")}
+	}
+	return nil
 }
 
 // served reads the replies to requests that no longer wait on the other server, and awaits the same on ours.
@@ -116,16 +138,8 @@ func (p *pair) served() (*mismatch, error) {
 	if err != nil || left == before {
 		return nil, err
 	}
-	failure := ""
-	counted := soon(func() bool {
-		n, err := p.ours.waitingClients()
-		if err != nil {
-			failure = p.gone(err)
-		}
-		return err != nil || n == left
-	})
-	if failure != "" || !counted {
-		return &mismatch{ours: cmp.Or(failure, "other clients wait"), theirs: fmt.Sprint(left, " clients wait")}, nil
+	if m := p.awaitWaiting(left); m != nil {
+		return m, nil
 	}
 	for i := range p.waiters {
 		w := &p.waiters[i]

@@ -194,6 +194,9 @@ func halfOpen(t *testing.T, a *apart) {
 	}
 	// A replica gives up a connection and its master does not notice. The replica then connects
 	// again, and the master has two connections with it.
+	for _, p := range a.pairs {
+		p.r.awaitLinkClient(t, "master")
+	}
 	a.Way(1, 0).Blocked.Store(true)
 	for _, p := range a.pairs {
 		if v, err := p.r.admin.Do("CLIENT", "KILL", "TYPE", "master"); err != nil || v.Int != 1 {

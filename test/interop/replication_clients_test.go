@@ -20,6 +20,12 @@ func lineOf(t *testing.T, n *server, kind string) string {
 	return text
 }
 
+// awaitLinkClient waits until a server has a client of a type. A replica shows its link as up a moment before the link is a client.
+func (n *server) awaitLinkClient(t *testing.T, kind string) {
+	t.Helper()
+	wait.For(t, "the link is a client", func() bool { return n.do(t, "CLIENT", "LIST", "TYPE", kind) != "" })
+}
+
 // Each end of a replication link is a client with a type of its own. CLIENT KILL can end it, and
 // the numbers of clients in INFO count it.
 func TestLinksAreClients(t *testing.T) {
@@ -45,8 +51,7 @@ func TestLinksAreClients(t *testing.T) {
 		n    *server
 		kind string
 	}{{m, "replica"}, {r, "master"}, {m, "slave"}} {
-		// A replica shows its link as up a moment before the link is a client.
-		wait.For(t, "the link is a client", func() bool { return kill.n.do(t, "CLIENT", "LIST", "TYPE", kill.kind) != "" })
+		kill.n.awaitLinkClient(t, kill.kind)
 		if v, err := kill.n.admin.Do("CLIENT", "KILL", "TYPE", kill.kind); err != nil || v.Int != 1 {
 			t.Errorf("killed %v of type %s: %v", v.Int, kill.kind, err)
 		}
