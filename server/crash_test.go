@@ -75,7 +75,7 @@ func TestCrashReport(t *testing.T) {
 			t.Parallel()
 			dir := shortDir(t)
 			p := launch(t, dir, append(test.args, "--logfile", "log", "--requirepass", "secret", "--io-threads", "2")...)
-			awaitLog(t, file(dir+"/log"), readyLine) // otherwise this line may stand inside the report
+			awaitLog(t, file(dir+"/log"), readyLine) // a late "Ready" line would stand inside the crash report
 			c := dial(t, dir)
 			c.Want("+OK", "AUTH", "secret")
 			c.Want("+OK", "CLIENT", "SETNAME", "me")
@@ -100,7 +100,7 @@ func TestCrashReportOfSignals(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGABRT, syscall.SIGSYS} {
 		dir := shortDir(t)
 		p := launch(t, dir, "--logfile", "log", "--requirepass", "secret")
-		awaitLog(t, file(dir+"/log"), readyLine) // otherwise this line may stand inside the report
+		awaitLog(t, file(dir+"/log"), readyLine) // a late "Ready" line would stand inside the crash report
 		c := dial(t, dir)
 		c.Want("+OK", "AUTH", "secret")
 		c.Want("+OK", "CLIENT", "SETNAME", "me")

@@ -15,7 +15,7 @@ type Log struct {
 	last []byte
 
 	pipes  map[syscall.RawConn]struct{} // the pipes that processes print into
-	buffer []byte                       // for reading from the pipes
+	buffer []byte                       // space for one read from a pipe
 }
 
 const (

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// A process prints into a pipe. A goroutine empties the pipe, so that the process never waits. Log.Text empties it, too: otherwise a test
+// A process prints into a pipe. A goroutine empties the pipe, so that the process never waits. Log.Text empties the pipe, too: otherwise a test
 // could have a server's reply while the line that the server has logged before the reply is still in the pipe.
 
 // pipeBytes is what a pipe holds at the most, with the usual size of a memory page.

@@ -213,7 +213,7 @@ func TestNodesComeBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Until("that the node is back with its ID", func() bool { return back.Ask("CLUSTER", "MYID") == back.ID }) // a node that loads its data replies an error
-	c.Until("that the master has the lost keys back", func() bool { return back.Ask("DBSIZE") == keys })        // it serves reads before that
+	c.Until("that the master has the lost keys back", func() bool { return back.Ask("DBSIZE") == keys })        // a master serves reads while it still fetches the lost keys
 	c.AwaitHealthy()
 	check(t, r, 100)
 }

@@ -384,7 +384,7 @@ func TestCodisMovesToTheClusterAndBack(t *testing.T) {
 	c.assign()
 	foreign := httptest.NewUnstartedServer(nil)
 	foreign.Config.Handler = http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // otherwise the connection is closed while the dashboard still sends the slots
+		io.Copy(io.Discard, r.Body) // an unread body closes the connection while the dashboard still sends the slots
 		if strings.HasSuffix(r.URL.Path, "/model") {
 			fmt.Fprintf(out, `{"token": "old", "admin_addr": %q, "product_name": %q, "sys": "Linux"}`, foreign.Listener.Addr(), product)
 		} else if !strings.Contains(r.URL.Path, "/stats/") {

@@ -157,7 +157,7 @@ func (w *world) playDashboard(method string) string {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		result, err := d.serve(r)
-		io.Copy(io.Discard, r.Body) // otherwise the connection may be closed while the caller still sends
+		io.Copy(io.Discard, r.Body) // an unread body may close the connection while the caller still sends
 		if err != nil {
 			out.WriteHeader(800)
 			result = object{"Cause": err.Error()}

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// StatusOfLongRequest sends a web server a request with a body of 15 MB, which is more than the sockets hold, and returns the status
-// of the reply. Like a web proxy it asks for "Connection: close", and reads only when it has sent everything: the test fails if the
-// server closes the connection before that. origin is the header Origin, or "" for none.
+// StatusOfLongRequest sends a web server a request with a body of 15 MB, more than the sockets hold, and returns the reply's status.
+// The request has "Connection: close", and is sent completely before the reply is read, as a web proxy does.
+// The test fails if the server closes the connection during the sending. origin is the header Origin, or "" for none.
 func StatusOfLongRequest(t testing.TB, method, url, origin string) int {
 	t.Helper()
 	request, err := http.NewRequest(method, url, bytes.NewReader(bytes.Repeat([]byte(" "), 15<<20)))

@@ -33,7 +33,7 @@ func (w *world) serveAPI() {
 		"GET /apis/apps/v1/namespaces/shop/statefulsets/{name}": w.getStatefulSet,
 	} {
 		mux.HandleFunc(pattern, func(reply http.ResponseWriter, r *http.Request) {
-			defer io.Copy(io.Discard, r.Body) // otherwise the connection may be closed while a refused pod still sends
+			defer io.Copy(io.Discard, r.Body) // an unread body may close the connection while a refused pod still sends
 			w.locked(func() {
 				object, status := handle(r)
 				reply.WriteHeader(status)
