@@ -17,8 +17,9 @@ import (
 const (
 	bodyBytesMax  = 32 << 20
 	loginBytesMax = 8 << 10
-	planBytesMax  = 64 << 10    // the dashboard keeps the requests of up to plansMax plans
-	transferMost  = time.Minute // longest time for reading a request or writing an answer
+	planBytesMax  = 64 << 10        // the dashboard keeps the requests of up to plansMax plans
+	transferMost  = time.Minute     // longest time for reading a request or writing an answer
+	discardWait   = 5 * time.Second // how long an answer waits for the rest of a body that no handler has read
 )
 
 // routes returns what the page can ask for. Files and the stream are asked for by GET, all else by a POST with JSON.
@@ -86,8 +87,8 @@ func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 // still sends, and the sender would see a broken connection instead of the reason for a refusal.
 func discardBody(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
-		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax)                               // the answer is the same if the body is cut off
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardWait)) // every connection of the server has deadlines
+		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax)                              // the answer is the same if the body is cut off
 	}
 }
 

@@ -74,6 +74,9 @@ func TestRefusalOfLongRequestArrives(t *testing.T) {
 			t.Errorf("%s from %s: have status %d, want %d", c.path, c.origin, status, c.want)
 		}
 	}
+	if status := talk.StatusOfStalledRequest(t, http.MethodPost, p.url+"api/login", p.origin); status != http.StatusBadRequest {
+		t.Errorf("a sender that stalls gets status %d", status)
+	}
 }
 
 func TestWrongOptionsAreExplained(t *testing.T) {

@@ -217,6 +217,9 @@ func TestAdminPortExplainsRefusalOfLongRequest(t *testing.T) {
 			t.Errorf("%s: have status %d, want %d", route, status, want)
 		}
 	}
+	if status := talk.StatusOfStalledRequest(t, http.MethodPut, admin+"/api/proxy/fillslots/guess", ""); status != 800 {
+		t.Errorf("a caller that stalls gets status %d", status)
+	}
 }
 
 // A request for a locked slot waits, and the lock is not confirmed while an earlier request is under way. Replicas answer reads.

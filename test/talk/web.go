@@ -14,6 +14,17 @@ import (
 // The test fails if the server closes the connection during the sending. origin is the header Origin, or "" for none.
 func StatusOfLongRequest(t testing.TB, method, url, origin string) int {
 	t.Helper()
+	return statusOf(t, method, url, origin, 0)
+}
+
+// StatusOfStalledRequest does what StatusOfLongRequest does, but never sends the last byte of the body.
+func StatusOfStalledRequest(t testing.TB, method, url, origin string) int {
+	t.Helper()
+	return statusOf(t, method, url, origin, 1)
+}
+
+func statusOf(t testing.TB, method, url, origin string, unsentBytes int) int {
+	t.Helper()
 	request, err := http.NewRequest(method, url, bytes.NewReader(bytes.Repeat([]byte(" "), 15<<20)))
 	if err != nil {
 		t.Fatal(err)
@@ -21,13 +32,15 @@ func StatusOfLongRequest(t testing.TB, method, url, origin string) int {
 	if request.Close = true; origin != "" {
 		request.Header.Set("Origin", origin)
 	}
+	var wire bytes.Buffer
+	_ = request.Write(&wire) // a buffer takes everything
 	conn, err := net.Dial("tcp", request.URL.Host)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(time.Minute)) // an open connection of TCP has deadlines
-	if err := request.Write(conn); err != nil {
+	if _, err := conn.Write(wire.Bytes()[:wire.Len()-unsentBytes]); err != nil {
 		t.Fatalf("%s: the request cannot be sent: %v", url, err)
 	}
 	reply, err := http.ReadResponse(bufio.NewReader(conn), request)

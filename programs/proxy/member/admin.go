@@ -11,13 +11,16 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"time"
 
 	"kvorum/base/logx"
 	"kvorum/route/codis"
 )
 
-// bodyBytesMax is the most that the admin port reads of a request's body.
-const bodyBytesMax = 16 << 20
+const (
+	bodyBytesMax = 16 << 20        // the most that the admin port reads of a request's body
+	discardWait  = 5 * time.Second // how long an answer waits for the rest of a body that no route has read
+)
 
 // call serves a request of the admin port, and returns what becomes the JSON of the reply.
 type call func(r *http.Request) (any, error)
@@ -55,7 +58,8 @@ func (m *Member) routes() http.Handler {
 		mux.ServeHTTP(w, r)
 		// The rest of a refused request is read, too. If the connection were closed while the caller still sends, the caller would
 		// see a broken connection instead of the reason.
-		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax) // the answer is the same if the body is cut off
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardWait)) // every connection of the server has deadlines
+		_, _ = io.CopyN(io.Discard, r.Body, bodyBytesMax)                              // the answer is the same if the body is cut off
 	})
 }
 
