@@ -19,6 +19,7 @@ import (
 	slotmover "kvorum/nodes/slotmove"
 	"kvorum/pubsub"
 	"kvorum/rules/cluster"
+	"kvorum/rules/handover"
 	"kvorum/rules/repl"
 )
 
@@ -343,16 +344,16 @@ func (c *clustering) endPause() {
 	}
 }
 
-// successors returns the addresses of the replicas that could take the place of this master, the best one
-// first.
-func (c *clustering) successors() (addresses []string) {
+// shard returns which nodes could take the place of this master, now or soon.
+func (c *clustering) shard() (s handover.Shard) {
 	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
 		for _, n := range m.Successors() {
 			at := m.AddressOf(n)
-			addresses = append(addresses, client.Address(at.IP, at.Port))
+			s.Replicas = append(s.Replicas, client.Address(at.IP, at.Port))
 		}
+		s.Joining = m.AwaitsReplica()
 	})
-	return addresses
+	return s
 }
 
 // clusterLinks returns the number of connections to and from other nodes.

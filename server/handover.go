@@ -21,7 +21,7 @@ func (sh *shutdown) handOver(alone bool) bool {
 	}
 	sh.s.cfgMu.RLock()
 	o := handover.Options{
-		Master: handingOver{sh.s}, Heard: &sh.s.heard,
+		Master: handingOver{sh.s}, Heard: &sh.s.heard, RunID: sh.s.runID,
 		User: sh.s.cfg.String("masteruser"), Password: sh.s.cfg.String("masterauth"),
 		Encrypt: sh.s.front.Sockets.EncryptLink,
 	}
@@ -31,7 +31,7 @@ func (sh *shutdown) handOver(alone bool) bool {
 		if v := c.View(); !slices.ContainsFunc(v.Served(), func(part cluster.Served) bool { return part.Master == v.Self }) {
 			return true // the node serves no slots that a replica could take over
 		}
-		o.Replicas = c.successors
+		o.Shard = c.shard
 	}
 	var err error
 	aborted := sh.abortable(func(cancel <-chan struct{}) {
@@ -102,11 +102,12 @@ func (h handingOver) Pause() {
 
 func (h handingOver) Resume() { h.s.thaw(frozenForHandover) }
 
-func (h handingOver) InStep() bool {
-	some := false
+func (h handingOver) HasReplicas() (some bool) {
 	h.s.repl.Ask(func(m *repl.Machine) { some = len(m.Peers()) > 0 })
-	return some && h.s.shutdown.replicasInStep()
+	return some
 }
+
+func (h handingOver) InStep() bool { return h.s.shutdown.replicasInStep() }
 
 func (h handingOver) Follow(host string, port int) { h.s.repl.ChangeMaster(host, port, true) }
 func (h handingOver) Log(text string)              { h.s.log.Noticef("%s", text) }

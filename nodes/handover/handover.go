@@ -37,7 +37,9 @@ type Master interface {
 	// Pause lets writes wait until Resume.
 	Pause()
 	Resume()
-	// InStep reports whether there are replicas and all of them have the whole stream.
+	// HasReplicas reports whether at least one replica is connected.
+	HasReplicas() bool
+	// InStep reports whether all replicas have the whole stream.
 	InStep() bool
 	// Follow makes the server a replica of another one.
 	Follow(host string, port int)
@@ -48,11 +50,12 @@ type Master interface {
 type Options struct {
 	Master   Master
 	Heard    *Heard
+	RunID    string // run ID of the Master, as INFO shows it
 	User     string // how to log in at Sentinels, or at replicas of a cluster, that want a password
 	Password string
-	// Replicas returns the addresses of the replicas, the best one first, if the server is a node of a
-	// cluster; otherwise Replicas is nil.
-	Replicas func() []string
+	// Shard returns what is known of the other nodes of the shard if the server is a node of a cluster;
+	// otherwise Shard is nil.
+	Shard func() rules.Shard
 	// Encrypt encrypts a connection that was made to another server at host, or returns it as it is. After
 	// an error conn is closed. nil encrypts nothing.
 	Encrypt func(ctx context.Context, conn net.Conn, host string) (net.Conn, error)
@@ -73,14 +76,14 @@ type world struct {
 // it is not possible.
 func Run(ctx context.Context, o Options) error {
 	m := rules.New()
-	if o.Replicas != nil {
-		m = rules.NewNode(o.Replicas())
+	if o.Shard != nil {
+		m = rules.NewNode()
 	}
 	w := &world{Options: &o, ctx: ctx, links: make(map[rules.LinkID]*client.Conn)}
 	core := driver.New[rules.Sight, rules.Event, rules.Action](m, w, false)
 	began := time.Now()
 	nowMs := func() int64 { return time.Since(began).Milliseconds() + 1 }
-	core.Change(nowMs(), func() { m.Begin(nowMs(), w.Sight()) }, nil)
+	core.Change(nowMs(), func() { m.Begin(nowMs(), w.left().Milliseconds(), w.Sight()) }, nil)
 	stopped := ctx.Done()
 	for !w.over {
 		if len(w.todo) > 0 {
@@ -109,7 +112,11 @@ func Run(ctx context.Context, o Options) error {
 
 // Sight implements driver.World.
 func (w *world) Sight() rules.Sight {
-	s := rules.Sight{IsReplica: w.Master.IsReplica(), FailingOver: w.Master.FailingOver(), InStep: w.Master.InStep()}
+	s := rules.Sight{IsReplica: w.Master.IsReplica(), FailingOver: w.Master.FailingOver(), HasReplicas: w.Master.HasReplicas()}
+	s.InStep = s.HasReplicas && w.Master.InStep()
+	if w.Shard != nil {
+		s.Shard = w.Shard()
+	}
 	var hellos []Hello
 	hellos, w.news = w.Heard.Alive(time.Now())
 	for _, h := range hellos {
@@ -161,12 +168,16 @@ func (w *world) Sync() {}
 // Hasten implements driver.World. Run looks when the machine is due anyway.
 func (w *world) Hasten() {}
 
-func (w *world) failover() rules.Event {
-	timeout := askTimeout
+// left returns how long the handover may still take.
+func (w *world) left() time.Duration {
 	if end, ok := w.ctx.Deadline(); ok {
-		timeout = time.Until(end)
+		return time.Until(end)
 	}
-	if err := w.Master.Failover(timeout); err != nil {
+	return askTimeout
+}
+
+func (w *world) failover() rules.Event {
+	if err := w.Master.Failover(w.left()); err != nil {
 		return rules.Broken{Reason: err.Error()}
 	}
 	return rules.Replied{}
@@ -179,7 +190,7 @@ func (w *world) connect(a rules.Connect) rules.Event {
 		return rules.Broken{Reason: err.Error()}
 	}
 	w.links[a.Link] = c
-	return rules.Connected{Link: a.Link, Ours: strings.Contains(info, "kvorum_version:")}
+	return rules.Connected{Link: a.Link, Ours: strings.Contains(info, "kvorum_version:"), Itself: strings.Contains(info, "run_id:"+w.RunID)}
 }
 
 // ask sends a request to another server and waits for the reply.
@@ -196,6 +207,7 @@ func (w *world) ask(a rules.Ask) rules.Event {
 	if len(reply.Elems) == 2 {
 		if port, err := strconv.Atoi(string(reply.Elems[1].Str)); err == nil {
 			e.Host, e.Port = string(reply.Elems[0].Str), port
+			e.Address = client.Address(e.Host, port)
 		}
 	}
 	return e

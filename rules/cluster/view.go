@@ -198,6 +198,14 @@ func (m *Machine) Successors() []*Node {
 	return list
 }
 
+// AwaitsReplica reports whether a node of the shard seems to work, serves no slots, and has not said yet that it follows
+// this master. The old master and its other replicas are such nodes for a moment after a failover.
+func (m *Machine) AwaitsReplica() bool {
+	return slices.ContainsFunc(m.list, func(n *Node) bool {
+		return n.Shard == m.self.Shard && n.master != m.self && n.slotCount == 0 && !n.is(bus.Myself|bus.MaybeDown|bus.Down|bus.NoAddress)
+	})
+}
+
 // Self returns this node.
 func (m *Machine) Self() *Node { return m.self }
 

@@ -7,6 +7,10 @@
 //	only others do ─► writes wait until the replicas are in step ─► SENTINEL FAILOVER
 //	                                     ─► every Sentinel has told that it knows the new master
 //
+// A server may be told to end when it has been the master for only a moment. Then the old master is not yet its replica, and
+// the Sentinels are still busy with the last failover, or name the old master. The handover waits until they are ready, for half
+// of its time at most: a failover that begins later may go on after the server has ended, or has let clients write again.
+//
 // H1: a handover that fails leaves a master that takes writes. H2: Stopped ends a handover at once.
 //
 // The package must not read sockets, clocks or data. Package nodes/handover does what is decided here.
@@ -15,6 +19,7 @@ package handover
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"kvorum/rules/machine"
@@ -26,13 +31,13 @@ type Machine struct {
 	sight   Sight
 	stage   stage
 	limit   int64  // time at which the present stage is given up; 0: only Stopped ends it
+	ready   int64  // time until which replicas and Sentinels can get ready
 	stopped bool   // nothing new is to be begun
 	paused  bool   // clients cannot write, or are about to be kept from it
-	asks    bool   // the leading Sentinel is being asked who the master is
 	reason  string // why the last attempt has failed
 
-	isNode   bool     // the server is a node of a cluster
-	replicas []string // replicas in the cluster: the first one is asked, the others later
+	isNode bool     // the server is a node of a cluster
+	told   []string // replicas in the cluster that were told to take over; the last one is the present one
 
 	sentinels []Sentinel // Sentinels: the first one is asked, the others later
 	best      *leader    // Sentinel that leads the handover, nil if none has answered yet
@@ -46,6 +51,11 @@ type leader struct {
 	Sentinel
 	link LinkID
 	ours bool // the Sentinel is one of kvorum's: its failover of a master that works loses no write
+
+	asks     bool   // the Sentinel is being asked who the master is
+	named    Follow // other master that the Sentinel has named
+	againAt  int64  // time at which the Sentinel is asked once more to replace this master; 0: it has agreed
+	refusals int    // how often the Sentinel has found no replica to promote
 }
 
 // stage is what a handover waits for.
@@ -55,12 +65,14 @@ const (
 	connecting stage = iota // a replica of the cluster, or a Sentinel, answers
 	telling                 // the replica of the cluster agrees to take over
 	awaiting                // the replica takes over
+	seeking                 // the master gets a replica
 	beginning               // the coordinated failover begins
 	alone                   // the coordinated failover ends
 	pausing                 // clients cannot write any more
 	syncing                 // the replicas have the whole stream
 	asking                  // the Sentinel agrees to replace this master
 	replacing               // the Sentinel does so
+	checking                // the server that the Sentinel names as master answers
 	learning                // all Sentinels know the new master
 	over
 )
@@ -69,19 +81,20 @@ const (
 	lookMs     = 10   // time between two looks at the server
 	takeoverMs = 5000 // longest wait for one replica of a cluster. A replica gives up after five seconds, too
 	learnMs    = 5000 // longest wait for Sentinels to tell that they know the new master. Each one tells every two seconds
+
+	againMs     = 100 // time between two requests to a Sentinel that is not ready for a failover
+	refusalsMax = 10  // most requests to a Sentinel that finds no replica to promote. After a failover it has to ask all replicas anew
 )
 
 // New returns a machine for a server that no cluster has.
 func New() *Machine { return &Machine{} }
 
-// NewNode returns a machine for a node of a cluster with the addresses of its replicas, the best one first.
-func NewNode(replicas []string) *Machine {
-	return &Machine{isNode: true, replicas: replicas, reason: "no replica works"}
-}
+// NewNode returns a machine for a node of a cluster.
+func NewNode() *Machine { return &Machine{isNode: true, reason: "no replica works"} }
 
-// Begin begins the handover. It must be called before any other method.
-func (m *Machine) Begin(nowMs int64, s Sight) {
-	m.now, m.sight = nowMs, s
+// Begin begins the handover, which will be stopped after lastsMs. It must be called before any other method.
+func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
+	m.now, m.sight, m.ready = nowMs, s, nowMs+lastsMs/2
 	switch {
 	case m.isNode:
 		m.askReplica()
@@ -119,8 +132,8 @@ func (m *Machine) Tick(nowMs int64, s Sight) {
 		m.giveUp()
 	}
 	m.look()
-	if m.stage == replacing && !m.best.ours && !m.asks { // one of kvorum's Sentinels has this master hand over
-		m.asks = true
+	if m.stage == replacing && !m.best.asks {
+		m.best.asks = true
 		m.do(Ask{m.best.link, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", m.best.Master}})
 	}
 }
@@ -153,15 +166,29 @@ func (m *Machine) connect(address string) {
 	m.do(Connect{m.lastLink, address})
 }
 
-// askReplica asks the next replica of the cluster to take over.
+// askReplica asks the best replica of the cluster to take over that has not been asked yet, or waits for one.
 func (m *Machine) askReplica() {
-	if m.stopped || len(m.replicas) == 0 {
+	shard := &m.sight.Shard
+	next := slices.IndexFunc(shard.Replicas, func(address string) bool { return !slices.Contains(m.told, address) })
+	switch {
+	case m.stopped, next < 0 && !shard.Joining:
 		m.end(m.reason)
-		return
+	case next < 0:
+		m.seek()
+	default:
+		m.told = append(m.told, shard.Replicas[next])
+		m.log("Telling replica %s to take over.", shard.Replicas[next])
+		m.limit = m.now + takeoverMs
+		m.connect(shard.Replicas[next])
 	}
-	m.log("Telling replica %s to take over.", m.replicas[0])
-	m.limit = m.now + takeoverMs
-	m.connect(m.replicas[0])
+}
+
+// seek waits for a replica. Clients can write meanwhile.
+func (m *Machine) seek() {
+	if m.stage != seeking {
+		m.log("Waiting for a replica that can take over.")
+		m.stage, m.limit = seeking, m.ready
+	}
 }
 
 // askSentinel looks what the next Sentinel is. One of kvorum's leads the handover if there is one.
@@ -171,8 +198,11 @@ func (m *Machine) askSentinel() {
 		m.connect(m.sentinels[0].Address)
 	case m.best == nil:
 		m.end(m.reason)
+	case !m.best.ours && !m.sight.HasReplicas:
+		m.seek()
 	default:
 		m.log("Asking Sentinel %s to replace this master (%s).", &m.best.Sentinel, m.best.Master)
+		m.limit = 0
 		if m.best.ours {
 			m.askLeader()
 			return
@@ -191,13 +221,16 @@ func (m *Machine) askLeader() {
 // connected goes on with a server that has answered.
 func (m *Machine) connected(e Connected) {
 	switch {
+	case m.stage == checking:
+		m.do(HangUp{e.Link})
+		m.checked(e.Itself)
 	case m.stage != connecting:
 		m.do(HangUp{e.Link})
 	case m.isNode:
 		m.stage = telling
 		m.do(Ask{e.Link, []string{"CLUSTER", "FAILOVER"}})
 	default:
-		s := &leader{m.sentinels[0], e.Link, e.Ours}
+		s := &leader{Sentinel: m.sentinels[0], link: e.Link, ours: e.Ours}
 		m.sentinels = m.sentinels[1:]
 		if m.best == nil || s.ours {
 			m.best, s = s, m.best
@@ -223,32 +256,65 @@ func (m *Machine) replied(e Replied) {
 	case pausing:
 		m.stage = syncing
 	case asking:
-		if e.IsError && !strings.HasPrefix(e.Text, "INPROG") {
-			m.end(fmt.Sprintf("Sentinel %s refuses: %s", &m.best.Sentinel, e.Text))
-			return
-		}
-		m.stage = replacing
+		m.leaderAnswered(e)
 	case replacing:
-		m.asks = false
-		if e.Host == "" {
-			m.end(fmt.Sprintf("Sentinel %s does not tell who the master is: %s", &m.best.Sentinel, e.Text))
-			return
-		}
-		if e.Host != m.best.MasterHost || e.Port != m.best.MasterPort {
-			m.do(Follow{e.Host, e.Port}) // the Sentinel itself would only do this seconds later
-			m.learn()
-		}
+		m.leaderNamed(e)
 	}
+}
+
+// leaderAnswered handles the reply to SENTINEL FAILOVER. A failover that is in progress may be the one that has made this
+// server the master, so the Sentinel is asked again until it agrees, or names another master.
+func (m *Machine) leaderAnswered(e Replied) {
+	s := m.best
+	m.stage, s.againAt = replacing, m.now+againMs
+	switch {
+	case !e.IsError:
+		s.againAt = 0
+	case strings.HasPrefix(e.Text, "INPROG"):
+	case strings.HasPrefix(e.Text, "NOGOODSLAVE") && s.refusals < refusalsMax:
+		s.refusals++
+	default:
+		m.end(fmt.Sprintf("Sentinel %s refuses: %s", &s.Sentinel, e.Text))
+	}
+}
+
+// leaderNamed handles the address that the Sentinel names as that of the master.
+func (m *Machine) leaderNamed(e Replied) {
+	s := m.best
+	s.asks = false
+	switch {
+	case e.Host == "":
+		m.end(fmt.Sprintf("Sentinel %s does not tell who the master is: %s", &s.Sentinel, e.Text))
+	case m.sight.IsReplica: // look goes on from here
+	case e.Host != s.MasterHost || e.Port != s.MasterPort:
+		s.named = Follow{e.Host, e.Port}
+		m.connect(e.Address)
+		m.stage = checking
+	case s.againAt != 0 && m.now >= s.againAt && m.now < m.ready:
+		m.askLeader()
+	}
+}
+
+// checked goes on when it is known whether the Sentinel has named this server or another one. The address of this server is
+// news if the last message of the Sentinel is older than the failover that has made this server the master.
+func (m *Machine) checked(itself bool) {
+	s := m.best
+	if itself {
+		s.MasterHost, s.MasterPort = s.named.Host, s.named.Port
+		m.stage, s.againAt = replacing, m.now+againMs // the Sentinel may have agreed to replace the old master
+		return
+	}
+	m.do(s.named) // the Sentinel itself would only do this seconds later
+	m.learn()
 }
 
 // fail deals with a server that does not do what it was asked.
 func (m *Machine) fail(reason string) {
 	switch {
 	case m.isNode && m.stage <= awaiting:
-		m.reason = fmt.Sprintf("replica %s: %s", m.replicas[0], reason)
+		m.reason = fmt.Sprintf("replica %s: %s", m.told[len(m.told)-1], reason)
 		m.log("No handover: %s", m.reason)
 		m.do(HangUp{m.lastLink})
-		m.replicas = m.replicas[1:]
 		m.askReplica()
 	case m.stage == connecting:
 		m.reason = fmt.Sprintf("Sentinel %s: %s", &m.sentinels[0], reason)
@@ -256,6 +322,9 @@ func (m *Machine) fail(reason string) {
 		m.askSentinel()
 	case m.stage == beginning:
 		m.end(reason)
+	case m.stage == checking:
+		m.checked(false)
+	case m.stage == replacing && m.best.ours && m.best.againAt == 0: // the Sentinel has agreed, and will have this master hand over
 	case m.stage == asking || m.stage == replacing:
 		m.end(fmt.Sprintf("Sentinel %s: %s", &m.best.Sentinel, reason))
 	}
@@ -268,6 +337,12 @@ func (m *Machine) look() {
 	case m.stage == awaiting && s.IsReplica:
 		m.do(HangUp{m.lastLink})
 		m.end("")
+	case m.stage == seeking && s.IsReplica:
+		m.end("")
+	case m.stage == seeking && m.isNode:
+		m.askReplica()
+	case m.stage == seeking:
+		m.askSentinel()
 	case m.stage == alone && !s.FailingOver:
 		if s.IsReplica {
 			m.end("")
@@ -292,8 +367,10 @@ func (m *Machine) learn() {
 
 // behind returns a Sentinel that has not told yet that it knows the new master, nil if there is none.
 func (m *Machine) behind(hellos []Sentinel) *Sentinel {
+	s := m.best
 	for i := range hellos {
-		if h := &hellos[i]; h.Master == m.best.Master && h.ConfigEpoch <= m.best.ConfigEpoch {
+		h := &hellos[i]
+		if h.Master == s.Master && (h.ConfigEpoch <= s.ConfigEpoch || h.MasterHost == s.MasterHost && h.MasterPort == s.MasterPort) {
 			return h
 		}
 	}
@@ -310,11 +387,13 @@ func (m *Machine) giveUp() {
 		} else {
 			m.fail("it has not answered in time")
 		}
+	case seeking:
+		m.end("no replica has come in time")
 	case beginning, alone:
 		m.end("no replica took over in time")
 	case pausing, syncing:
 		m.end("no replica has all the data yet")
-	case asking, replacing:
+	case asking, replacing, checking:
 		m.end("the Sentinels have not replaced this master in time")
 	case learning:
 		if h := m.behind(m.sight.Sentinels); h != nil {

@@ -8,6 +8,9 @@ import (
 	"kvorum/base/rng"
 )
 
+// replicas are the addresses of the other nodes of a shard.
+var replicas = []string{"10.0.0.2:1", "10.0.0.3:1"}
+
 // server is a master that hands over, with the servers around it. A seed decides what works.
 type server struct {
 	t         *testing.T
@@ -51,6 +54,9 @@ func (s *server) take(theirs bool) {
 		case Follow:
 			s.sight.IsReplica = true
 		case Pause:
+			if !s.sight.HasReplicas {
+				s.fail("clients have to wait although no replica could take over")
+			}
 			s.todo = append(s.todo, func() Event { s.paused = true; return Replied{} })
 		case Failover:
 			s.todo = append(s.todo, func() Event {
@@ -66,7 +72,7 @@ func (s *server) take(theirs bool) {
 					return Broken{"refused"}
 				}
 				s.links[a.Link] = true
-				return Connected{a.Link, !theirs}
+				return Connected{Link: a.Link, Ours: !theirs}
 			})
 		case Ask:
 			s.todo = append(s.todo, func() Event { return s.answer(a, theirs) })
@@ -81,7 +87,7 @@ func (s *server) answer(a Ask, theirs bool) Event {
 	case !s.works():
 		return Broken{"closed"}
 	case !s.works():
-		return Replied{Text: "ERR no", IsError: true}
+		return Replied{Text: []string{"ERR no", "INPROG", "NOGOODSLAVE"}[s.rnd.Intn(3)], IsError: true}
 	case a.Words[1] == "GET-MASTER-ADDR-BY-NAME":
 		if s.works() {
 			return Replied{Host: "10.0.0.1", Port: 1}
@@ -98,7 +104,10 @@ func (s *server) answer(a Ask, theirs bool) Event {
 func (s *server) change() {
 	s.now += int64(s.rnd.Intn(20))
 	if s.rnd.Intn(10) == 0 {
-		s.sight.InStep = true
+		s.sight.HasReplicas, s.sight.InStep = true, s.sight.HasReplicas
+	}
+	if s.sight.Shard.Joining && s.rnd.Intn(100) == 0 {
+		s.sight.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)]}
 	}
 	if s.asked && s.rnd.Intn(20) == 0 {
 		s.sight.IsReplica = s.works() || s.sight.IsReplica
@@ -119,7 +128,8 @@ func TestHandoversEnd(t *testing.T) {
 		s := &server{t: t, seed: seed, rnd: rng.New(seed), m: New(), now: 1, links: map[LinkID]bool{}}
 		switch seed % 3 {
 		case 0:
-			s.m = NewNode([]string{"10.0.0.2:1", "10.0.0.3:1"}[:s.rnd.Intn(3)])
+			s.m = NewNode()
+			s.sight.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)], Joining: s.works()}
 		case 1:
 			for i := range 1 + s.rnd.Intn(2) {
 				s.sight.Sentinels = append(s.sight.Sentinels,
@@ -127,9 +137,9 @@ func TestHandoversEnd(t *testing.T) {
 			}
 		}
 		theirs := seed%2 == 0
-		s.m.Begin(s.now, s.sight)
-		s.take(theirs)
 		end := int64(s.rnd.Intn(20_000))
+		s.m.Begin(s.now, end, s.sight)
+		s.take(theirs)
 		for stopped := false; !s.over; s.take(theirs) {
 			s.change()
 			switch {

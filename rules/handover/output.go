@@ -13,8 +13,16 @@ type LinkID = machine.LinkID
 type Sight struct {
 	IsReplica   bool       // the server is the replica of another one by now
 	FailingOver bool       // a coordinated failover is under way
+	HasReplicas bool       // at least one replica is connected
 	InStep      bool       // there are replicas, and all of them have the whole stream
 	Sentinels   []Sentinel // Sentinels that watch this server and are alive
+	Shard       Shard      // other nodes of the shard, if the server is a node of a cluster
+}
+
+// Shard is what a master of a cluster knows of the other nodes of its shard.
+type Shard struct {
+	Replicas []string // addresses of the replicas that could take over, the best one first
+	Joining  bool     // a node that works has not said yet that it follows this master, as right after a failover
 }
 
 // Action is something that the machine can have done. All actions are below.
@@ -69,18 +77,21 @@ func (Done) action()     {}
 // Event is something that has happened: Connected, Replied, Broken or Stopped.
 type Event interface{ event() }
 
-// Connected is the end of Connect. Ours says that the server is one of kvorum's.
+// Connected is the end of Connect.
 type Connected struct {
-	Link LinkID
-	Ours bool
+	Link   LinkID
+	Ours   bool // the server at the other end is one of kvorum's
+	Itself bool // the server at the other end is the one that hands over
 }
 
-// Replied is the reply to a request, or the end of Failover or Pause. Host and Port are set if the reply is an address.
+// Replied is the reply to a request, or the end of Failover or Pause. Host, Port and Address are set if the reply names a
+// server.
 type Replied struct {
 	Text    string
 	IsError bool
 	Host    string
 	Port    int
+	Address string // where the named server takes connections
 }
 
 // Broken says that a request could not be sent, or that there is no reply.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -96,5 +97,29 @@ func TestShutdownPromotesAReplica(t *testing.T) {
 		if after := c.Masters[2].epoch(); after != before+1 {
 			t.Errorf("epoch %d before and %d after the handover: there was more than one election", before, after)
 		}
+	}
+}
+
+// A node that has just taken over waits until the old master is its replica, and hands over to that one.
+func TestNewMasterHandsOver(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "k")
+	old, now := c.Masters[0], c.Replicas[0]
+	for _, n := range c.Nodes() { // nobody takes the old master for failed while it stands still
+		n.Must("CONFIG", "SET", "cluster-node-timeout", "600000", "shutdown-timeout", "100", "shutdown-on-sigterm", "failover")
+	}
+	if err := old.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	now.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+	if err := now.Terminate(); err != nil {
+		t.Fatal(err)
+	}
+	c.Until("that the new master waits or ends", func() bool { return strings.Contains(now.Log(), "Waiting for a replica") || !now.Alive() })
+	if err := errors.Join(old.Resume(), now.AwaitEnd(patience)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(now.Log(), "Another server is the master now") {
+		t.Errorf("no replica has taken over\n%s\n%s", now.Log(), old.Log())
 	}
 }

@@ -1,15 +1,37 @@
 package interop
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
+
+// watchPair starts Sentinels for a master with one replica, and waits until they know the replica and each other.
+func watchPair(t *testing.T, m *server, count int, ours bool) (sentinels []*redis.SentinelClient) {
+	t.Helper()
+	for range count {
+		port := strconv.Itoa(peer.ReservePort(t))
+		peer.StartSentinel(t, nil, ours, "port "+port, "bind 127.0.0.1", "sentinel monitor m 127.0.0.1 "+strconv.Itoa(m.port)+" 2",
+			"sentinel down-after-milliseconds m 30000", "sentinel failover-timeout m 10000")
+		s := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + port})
+		t.Cleanup(func() { _ = s.Close() })
+		sentinels = append(sentinels, s)
+	}
+	for _, s := range sentinels {
+		wait.For(t, "that the Sentinels know all", func() bool {
+			state, err := s.Master(t.Context(), "m").Result()
+			return err == nil && state["num-slaves"] == "1" && state["num-other-sentinels"] == strconv.Itoa(count-1)
+		})
+	}
+	return sentinels
+}
 
 // SHUTDOWN FAILOVER gives the role of the master to a replica before the server ends. Every write
 // that was acknowledged is there, whether Sentinels watch the servers or not, and the Sentinels
@@ -22,21 +44,7 @@ func TestShutdownHandsOver(t *testing.T) {
 			m, r := startNode(t, peer.StartKvorum), startNode(t, peer.StartKvorum)
 			r.follow(t, m.port)
 			awaitOnline(t, m, 1)
-			var asked []*redis.SentinelClient
-			for range sentinels {
-				port := strconv.Itoa(peer.ReservePort(t))
-				peer.StartSentinel(t, nil, false, "port "+port, "bind 127.0.0.1", "sentinel monitor m 127.0.0.1 "+strconv.Itoa(m.port)+" 2",
-					"sentinel down-after-milliseconds m 1000", "sentinel failover-timeout m 10000")
-				s := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + port})
-				t.Cleanup(func() { _ = s.Close() })
-				asked = append(asked, s)
-			}
-			for _, s := range asked {
-				wait.For(t, "that the Sentinels know all", func() bool {
-					state, err := s.Master(t.Context(), "m").Result()
-					return err == nil && state["num-slaves"] == "1" && state["num-other-sentinels"] == strconv.Itoa(sentinels-1)
-				})
-			}
+			asked := watchPair(t, m, sentinels, false)
 			writer, err := m.Dial()
 			if err != nil {
 				t.Fatal(err)
@@ -73,6 +81,24 @@ func TestShutdownHandsOver(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A server hands over even if the Sentinels are still busy with the failover that has made it the master.
+func TestNewMasterHandsOver(t *testing.T) {
+	t.Parallel()
+	old := startNode(t, peer.StartKvorum)
+	now := startNode(t, peer.StartKvorum, "--shutdown-on-sigterm", "failover", "--shutdown-timeout", "60")
+	now.follow(t, old.port)
+	awaitOnline(t, old, 1)
+	leader := watchPair(t, old, 3, true)[0]
+	wait.For(t, "that a Sentinel begins a failover", func() bool { return leader.Failover(t.Context(), "m").Err() == nil })
+	wait.For(t, "that the replica takes over", func() bool { return strings.Contains(now.ask("INFO", "replication"), "role:master") })
+	if err := errors.Join(now.Terminate(), now.AwaitEnd(2*time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(now.Log(), "Another server is the master now") {
+		t.Errorf("no replica has taken over\n%s", now.Log())
 	}
 }
 

@@ -37,14 +37,9 @@ func (n *member) retire(alone bool) {
 		n.finish()
 		return
 	}
-	var replicas []string
-	for _, other := range n.m.Successors() {
-		at := n.m.AddressOf(other)
-		replicas = append(replicas, fmt.Sprintf("%s:%d", at.IP, at.Port))
-	}
-	f := &farewell{n: n, m: handover.NewNode(replicas), links: map[handover.LinkID]*member{}, alone: alone}
+	f := &farewell{n: n, m: handover.NewNode(), links: map[handover.LinkID]*member{}, alone: alone}
 	f.core = driver.New[handover.Sight, handover.Event, handover.Action](f.m, door{f}, false)
-	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, door{f}.Sight()) }, nil)
+	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, farewellMost, door{f}.Sight()) }, nil)
 	n.data.later(farewellMost, func() { f.step(handover.Stopped{}) })
 	f.rest()
 }
@@ -69,10 +64,20 @@ func (f *farewell) step(e handover.Event) {
 // door is what the Core of a farewell acts on.
 type door struct{ *farewell }
 
-func (d door) Sight() handover.Sight { return handover.Sight{IsReplica: d.n.data.m.IsReplica()} }
-func (d door) Write()                {}
-func (d door) Sync()                 {}
-func (d door) Hasten()               {} // the timer is short
+// Sight implements driver.World.
+func (d door) Sight() handover.Sight {
+	n := d.n
+	s := handover.Sight{IsReplica: n.data.m.IsReplica(), Shard: handover.Shard{Joining: n.m.AwaitsReplica()}}
+	for _, other := range n.m.Successors() {
+		at := n.m.AddressOf(other)
+		s.Shard.Replicas = append(s.Shard.Replicas, fmt.Sprintf("%s:%d", at.IP, at.Port))
+	}
+	return s
+}
+
+func (d door) Write()  {}
+func (d door) Sync()   {}
+func (d door) Hasten() {} // the timer is short
 
 // Do implements driver.World.
 func (d door) Do(a handover.Action) {
