@@ -102,6 +102,7 @@ func (s *session) look(number int) (*broken, error) {
 // fixAllOpen closes open slots. Nodes refuse to move keys as long as any slot has no owner, so every slot gets one
 // first.
 func (s *session) fixAllOpen(open []int) error {
+	s.shareEpoch()
 	served := s.covered()
 	var unserved []int // open slots without an owner
 	for _, number := range open {
@@ -143,6 +144,7 @@ func (s *session) fixOpen(number int) error {
 	if err := s.mayFix("open slots"); err != nil {
 		return err
 	}
+	s.shareEpoch()
 	s.step(">>> Fixing open slot %d\n", number)
 	b, err := s.look(number)
 	if err != nil {
@@ -444,6 +446,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 	if err := s.mayFix("slots coverage"); err != nil {
 		return 0, err
 	}
+	s.shareEpoch()
 	s.step(">>> Fixing slots coverage...\n")
 	masters := s.masters()
 	var sets [3]slot.Set // slots without keys, with keys in one node, and in several
@@ -551,6 +554,7 @@ func (s *session) bring(from, owner *node, number int) error {
 
 // fixOwners leaves a slot that several masters have to the one with most keys.
 func (s *session) fixOwners(number int, owners []*node) error {
+	s.shareEpoch()
 	s.step(">>> Fixing multiple owners for slot %d...\n", number)
 	owner, err := mostKeys(owners, number)
 	if err != nil {

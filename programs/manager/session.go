@@ -23,6 +23,7 @@ type session struct {
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
 	covers      bool            // fix covers slots without a question: the user has accepted its dry run
+	epochShared bool            // shareEpoch has waited already
 	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil
 	interrupted func() error    // returns an error when somebody has interrupted create or Run; nil outside of them
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -60,6 +61,28 @@ func removeLostNode(t *testing.T, c *Cluster) {
 	if out, status := manage(t, true, "del-node", first.address(), lost.ID); status != 1 || !strings.Contains(out, "No such node ID") {
 		t.Errorf("a node that is gone: status %d\n%s", status, out)
 	}
+}
+
+// A master that has missed the last epoch of a failed node keeps the slots that a repair gives it.
+func TestFixWaitsForTheNewestEpoch(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "")
+	lost, informed, behind := c.Masters[0], c.Masters[1], c.Masters[2]
+	behind.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
+	lost.Must("CLUSTER", "BUMPEPOCH")
+	c.Until("that a master hears of the new epoch", func() bool { return informed.epoch() == lost.epoch() })
+	must(t, lost.Kill())
+	behind.Must("CONFIG", "RESETSTAT")
+	fix, out := talk(t, "yes\n", "fix", informed.address(), "--fix-with-unreachable-masters")
+	c.Until("that the manager has asked for the epoch twice, or has given slots to the master", func() bool {
+		return regexp.MustCompile(`cluster\|info:calls=[2-9]|cluster\|addslots:`).MatchString(behind.Ask("INFO", "commandstats"))
+	})
+	behind.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1")
+	behind.Must("DEBUG", "CLUSTERLINK", "KILL", "ALL", informed.ID) // the nodes ping each other on new connections
+	if err := fix.Wait(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	mustManage(t, true, "del-node", informed.address(), lost.ID)
 }
 
 // findInvisibleKeys gives node b keys of a slot that node a serves, as an interrupted move leaves them.

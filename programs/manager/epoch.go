@@ -1,0 +1,58 @@
+package manager
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// epochMost is the longest wait for masters to hear of the newest epoch. With the default node timeout nodes ping each other
+// at least every 7.5 seconds.
+const epochMost = 10 * time.Second
+
+// shareEpoch waits, once in a session, until all masters know the newest epoch. A repair has masters claim slots under the next
+// epoch that they know of. If a failed node has had the slots under a newer one, the other nodes give them back to that node,
+// and a master of Redis deletes their keys. Masters that do not hear from each other are repaired all the same.
+func (s *session) shareEpoch() {
+	if s.epochShared || s.dryRun {
+		return
+	}
+	s.epochShared = true
+	for end := time.Now().Add(epochMost); !s.mastersKnowEpoch() && time.Now().Before(end); {
+		time.Sleep(joinLook)
+	}
+}
+
+// mastersKnowEpoch reports whether no node knows a newer epoch than any master does. Nodes that do not answer are left out:
+// the repair tells of their errors.
+func (s *session) mastersKnowEpoch() bool {
+	var mu sync.Mutex
+	var newest uint64
+	var ofMasters []uint64
+	each(s.nodes, func(n *node) error {
+		epoch, err := n.currentEpoch()
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if newest = max(newest, epoch); !n.IsReplica() {
+			ofMasters = append(ofMasters, epoch)
+		}
+		return nil
+	})
+	return len(ofMasters) == 0 || slices.Min(ofMasters) == newest
+}
+
+// currentEpoch returns the newest epoch that the node has heard of.
+func (n *node) currentEpoch() (uint64, error) {
+	text, err := n.text("CLUSTER", "INFO")
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(text, "cluster_current_epoch:")
+	number, _, _ := strings.Cut(rest, "\r\n")
+	return strconv.ParseUint(number, 10, 64)
+}
