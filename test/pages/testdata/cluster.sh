@@ -17,6 +17,8 @@ kvorum server --port 7006 --cluster-enabled yes --dir /run/7006
 #replace SLOTSRANGE 0 1364 => SLOTSRANGE $(redis-cli -p 7000 CLUSTER NODES | sed -n 's/.*myself.* \([0-9]*\)-\([0-9]*\)$/\1 \1/p' | head -1)
 
 ## Remove a master
+shows success redis-cli -p 7000 CLUSTER GETSLOTMIGRATIONS
+until_true kvorum cluster check 127.0.0.1:7000
 id=$(redis-cli -p 7001 CLUSTER MYID)
 #replace 127.0.0.1:7000 ID => 127.0.0.1:7000 $id
 

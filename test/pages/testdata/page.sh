@@ -37,7 +37,7 @@ report() {
 	echo "=== it printed:"
 	cat /run/output
 	tail -n 5 /var/log/kvorum/*.log /run/journal-* 2>/dev/null
-	find "$HOME" /run -name kvorum.log -exec tail -v -n 15 {} + 2>/dev/null # servers of kvorum up, and of the page
+	find "$HOME" /run -name kvorum.log -mmin -1 -exec tail -v -n 8 {} + 2>/dev/null # servers of kvorum up, and of the page
 }
 trap 'status=$?; if [ $status -ne 0 ]; then report $status >&3; fi' EXIT
 
