@@ -240,6 +240,23 @@ func TestWaitingClientFollowsItsKey(t *testing.T) {
 	}
 }
 
+// A server that leaves the pool gets time for its last replies, also for writes that it has held back for long.
+func TestFormerMasterHasTimeToAnswer(t *testing.T) {
+	old, now := servertest.Start(t), servertest.Start(t)
+	r := startRig(t, route.PoolOptions{Place: placesOf(old)})
+	c, direct := r.client(), old.Dial()
+	direct.Want("+OK", "CLIENT", "PAUSE", "600000", "WRITE")
+	c.send("INCR n")
+	wait.For(t, "the server holds the write back", func() bool { return direct.Info("blocked_clients") == "1" })
+	held := time.Now()
+	wait.For(t, "the write is old", func() bool { return time.Since(held) > route.DeposedGrace })
+	replaced := time.Now()
+	r.reload(func(o *route.PoolOptions) { o.Place = placesOf(now) })
+	if have, after := c.next(), time.Since(replaced); !strings.Contains(have, "may have been executed") || after < route.DeposedGrace {
+		t.Errorf("%q after %s", have, after)
+	}
+}
+
 // SCRIPT KILL does not wait behind the script, whichever link carries the script.
 func TestScriptKillOvertakesTheScript(t *testing.T) {
 	s := servertest.Start(t, "busy-reply-threshold 10")

@@ -1,7 +1,7 @@
 package route
 
 // What the tests in package route_test use. They start servers, and package server imports this package.
-const Patience = patience
+const Patience, DeposedGrace = patience, deposedGrace
 
 var StartProxy, DialProxy = startProxy, dialProxy
 

@@ -202,19 +202,22 @@ func (p *peer) deposed() bool {
 	return !slices.ContainsFunc(p.branch.masters, func(m *peer) bool { return m.address() == p.address() })
 }
 
-// depose ends the links of a former master or replica that does not answer, now and once more when it has had time for all its requests.
+// depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
+// get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
+// hears of its successor, which the proxy may hear of first.
 func (p *peer) depose() {
 	lp := p.branch.loop
-	endLate := func() {
-		if !p.deposed() {
-			return
-		}
+	end := func(isLate func(k *link) bool) {
 		for _, k := range slices.Collect(maps.Keys(p.open)) {
-			if !k.Idle() && (k.state != ready || lp.now()-k.Since() >= int64(deposedGrace)) {
+			if !k.Idle() && (k.state != ready || isLate(k)) {
 				k.fail("the pool does not use it any more")
 			}
 		}
 	}
-	endLate()
-	lp.soon(&timer{fn: endLate}, deposedGrace)
+	end(func(*link) bool { return false })
+	lp.soon(&timer{fn: func() {
+		if p.deposed() {
+			end(func(k *link) bool { return lp.now()-k.Since() >= int64(deposedGrace) })
+		}
+	}}, deposedGrace)
 }
