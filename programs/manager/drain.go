@@ -9,7 +9,7 @@ import (
 
 // drain is the command of this name: it gives all slots of some masters to the others. No slot moves twice.
 func (s *session) drain(words []string) error {
-	if err := s.openFrom(words[0]); err != nil {
+	if err := s.openAgreed(words[0]); err != nil {
 		return err
 	}
 	var drained []*node

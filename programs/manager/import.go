@@ -36,6 +36,9 @@ func (s *session) importKeys(words []string) error {
 	if err := s.open(first); err != nil {
 		return err
 	}
+	if err := s.awaitAgreement(); err != nil {
+		return err
+	}
 	if err := s.inspect(true); err != nil {
 		return err
 	}

@@ -34,6 +34,9 @@ func (s *session) addNode(words []string) error {
 	if err := s.open(first); err != nil {
 		return err
 	}
+	if err := s.awaitAgreement(); err != nil {
+		return err
+	}
 	if err := s.inspect(true); err != nil {
 		return err
 	}

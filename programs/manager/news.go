@@ -8,20 +8,36 @@ import (
 	"time"
 )
 
-// epochMost is the longest wait for masters to hear of the newest epoch. With the default node timeout nodes ping each other
-// at least every 7.5 seconds.
-const epochMost = 10 * time.Second
+// newsMost is the longest wait for nodes to hear of a change. With the default node timeout nodes ping each other at least
+// every 7.5 seconds.
+const newsMost = 10 * time.Second
+
+// awaitNews waits until heard returns true, for newsMost at most. A dry run does not wait.
+func (s *session) awaitNews(heard func() bool) {
+	for end := time.Now().Add(newsMost); !s.dryRun && !heard() && time.Now().Before(end); time.Sleep(joinLook) {
+		if s.interrupted != nil && s.interrupted() != nil {
+			return
+		}
+	}
+}
+
+// awaitAgreement gives the nodes time to agree about the slots, before a command that would refuse to work otherwise. Right after
+// a move or a failover some of them have not heard of it.
+func (s *session) awaitAgreement() error {
+	if s.dryRun || s.agree() {
+		return nil
+	}
+	s.awaitNews(s.agree)
+	return s.open(s.nodes[0])
+}
 
 // shareEpoch waits, once in a session, until all masters know the newest epoch. A repair has masters claim slots under the next
 // epoch that they know of. If a failed node has had the slots under a newer one, the other nodes give them back to that node,
 // and a master of Redis deletes their keys. Masters that do not hear from each other are repaired all the same.
 func (s *session) shareEpoch() {
-	if s.epochShared || s.dryRun {
-		return
-	}
-	s.epochShared = true
-	for end := time.Now().Add(epochMost); !s.mastersKnowEpoch() && time.Now().Before(end); {
-		time.Sleep(joinLook)
+	if !s.epochShared {
+		s.epochShared = true
+		s.awaitNews(s.mastersKnowEpoch)
 	}
 }
 

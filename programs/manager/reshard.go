@@ -13,7 +13,7 @@ import (
 
 // reshard is the command of this name: it moves a number of slots to one master.
 func (s *session) reshard(words []string) error {
-	if err := s.openFrom(words...); err != nil {
+	if err := s.openAgreed(words...); err != nil {
 		return err
 	}
 	if err := s.mustBeSane(true, "resharding"); err != nil {
@@ -171,7 +171,7 @@ func (s *session) showPlan(sources []*node, to *node) []plan.Move {
 
 // rebalance is the command of this name: it gives each master its part of the slots.
 func (s *session) rebalance(words []string) error {
-	if err := s.openFrom(words...); err != nil {
+	if err := s.openAgreed(words...); err != nil {
 		return err
 	}
 	masters, weight, err := s.weigh()

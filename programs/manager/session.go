@@ -203,6 +203,14 @@ func (s *session) openFrom(words ...string) error {
 	return s.finishMoves()
 }
 
+// openAgreed does what openFrom does for a command that needs nodes which agree about the slots.
+func (s *session) openAgreed(words ...string) error {
+	if err := s.openFrom(words...); err != nil {
+		return err
+	}
+	return s.awaitAgreement()
+}
+
 // Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
 // and --cluster- before its options, or that of redis-trib. It returns the exit status.
 func Main(args []string, in io.Reader, out, errOut io.Writer) int {

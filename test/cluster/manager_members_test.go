@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -75,14 +74,49 @@ func TestFixWaitsForTheNewestEpoch(t *testing.T) {
 	behind.Must("CONFIG", "RESETSTAT")
 	fix, out := talk(t, "yes\n", "fix", informed.address(), "--fix-with-unreachable-masters")
 	c.Until("that the manager has asked for the epoch twice, or has given slots to the master", func() bool {
-		return regexp.MustCompile(`cluster\|info:calls=[2-9]|cluster\|addslots:`).MatchString(behind.Ask("INFO", "commandstats"))
+		return calls(behind, "cluster|info") > 1 || calls(behind, "cluster|addslots") > 0
 	})
-	behind.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1")
-	behind.Must("DEBUG", "CLUSTERLINK", "KILL", "ALL", informed.ID) // the nodes ping each other on new connections
+	hearAgain(behind, informed)
 	if err := fix.Wait(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	mustManage(t, true, "del-node", informed.address(), lost.ID)
+}
+
+// A command waits for a node that has not heard yet of the last move of slots.
+func TestManagerWaitsUntilNodesAgree(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "k")
+	from, to, behind := c.Masters[0], c.Masters[1], c.Replicas[0]
+	behind.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
+	to.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", from.ID)
+	to.Must("CLUSTER", "SETSLOT", "0", "NODE", to.ID)
+	from.Must("CLUSTER", "SETSLOT", "0", "NODE", to.ID)
+	behind.Must("CONFIG", "RESETSTAT")
+	reshard, out := talk(t, "", "reshard", from.address(), "--from", from.ID, "--to", to.ID, "--slots", "1", "--yes")
+	c.Until("that the manager has asked the node several times, or has given up", func() bool {
+		return calls(behind, "cluster|nodes") > 3 || strings.Contains(out.String(), "don't agree")
+	})
+	hearAgain(behind, from, to)
+	if err := reshard.Wait(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
+// calls returns how often a node has executed a command.
+func calls(n *Node, command string) int {
+	_, rest, _ := strings.Cut(n.Ask("INFO", "commandstats"), "cmdstat_"+command+":calls=")
+	number, _, _ := strings.Cut(rest, ",")
+	count, _ := strconv.Atoi(number) // 0 if the command has no line
+	return count
+}
+
+// hearAgain lets a node that has dropped all packets hear from others at once: nodes ping each other on new connections.
+func hearAgain(n *Node, others ...*Node) {
+	n.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1")
+	for _, other := range others {
+		n.Must("DEBUG", "CLUSTERLINK", "KILL", "ALL", other.ID)
+	}
 }
 
 // findInvisibleKeys gives node b keys of a slot that node a serves, as an interrupted move leaves them.
