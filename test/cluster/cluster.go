@@ -172,6 +172,21 @@ func (c *Cluster) AwaitHealthy() {
 	})
 }
 
+// Promote has a replica and its master change places, which loses no write. On a busy machine the nodes may give up;
+// then the replica is asked again. Each request begins the election anew, so the replica is not asked earlier.
+func (c *Cluster) Promote(replica, master *Node) {
+	c.T.Helper()
+	const givenUpAfter = 6 * time.Second // a bit more than nodes try
+	var asked time.Time
+	c.Until("that a replica takes over when it is told to", func() bool {
+		if time.Since(asked) > givenUpAfter {
+			replica.Ask("CLUSTER", "FAILOVER")
+			asked = time.Now()
+		}
+		return replica.IsMaster() && master.IsReplica()
+	})
+}
+
 // Until waits until ok returns true. If this does not happen the test ends with the logs.
 func (c *Cluster) Until(what string, ok func() bool) {
 	c.T.Helper()

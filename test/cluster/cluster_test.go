@@ -101,7 +101,7 @@ func TestReplicasTakeOver(t *testing.T) {
 			check(t, r, 200)
 			fill(t, r, 200, 300)
 
-			c.promote(c.Replicas[1], c.Masters[1])
+			c.Promote(c.Replicas[1], c.Masters[1])
 			c.AwaitHealthy()
 			check(t, r, 300)
 		})

@@ -184,7 +184,7 @@ func TestAllDatabasesMoveUnderWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.AwaitHealthy()
-	c.promote(replica, master)
+	c.Promote(replica, master)
 	replica.Must("DEBUG", "RELOAD") // through an RDB file
 	if have := replica.Ask("DEBUG", "DIGEST"); have != digest {
 		t.Errorf("the new master has other data: %s", sizes(replica))

@@ -25,7 +25,7 @@ func TestClusterIsExchangedNodeByNode(t *testing.T) {
 	for _, kind := range []string{"kvorum", "Redis"} {
 		for i := range c.Masters {
 			c.exchange(c.Replicas[i])
-			c.promote(c.Replicas[i], c.Masters[i])
+			c.Promote(c.Replicas[i], c.Masters[i])
 			c.Masters[i], c.Replicas[i] = c.Replicas[i], c.Masters[i]
 			c.AwaitHealthy()
 			c.exchange(c.Replicas[i])
@@ -55,21 +55,6 @@ func (c *Cluster) exchange(n *Node) {
 	}
 	n.Ours = !n.Ours
 	c.AwaitHealthy()
-}
-
-// promote has a replica and its master change places, which loses no write. On a busy machine the nodes may give up;
-// then the replica is asked again.
-func (c *Cluster) promote(replica, master *Node) {
-	c.T.Helper()
-	const givenUpAfter = 6 * time.Second // a bit more than nodes try
-	var asked time.Time
-	c.Until("that a replica takes over when it is told to", func() bool {
-		if time.Since(asked) > givenUpAfter {
-			replica.Ask("CLUSTER", "FAILOVER")
-			asked = time.Now()
-		}
-		return replica.IsMaster() && master.IsReplica()
-	})
 }
 
 // nodeIDs returns the IDs of all nodes, as the nodes tell them now, in ascending order.

@@ -348,6 +348,6 @@ func TestPlainPortHidesMovesAndFailovers(t *testing.T) {
 		awaitMove(t, c, from, "success")
 	}
 	goOn()
-	c.promote(c.Replicas[0], c.Masters[0])
+	c.Promote(c.Replicas[0], c.Masters[0])
 	goOn()
 }

@@ -213,7 +213,7 @@ func TestClusterChanges(t *testing.T) {
 		t.Errorf("%d writes got an error while slots moved", n)
 	}
 
-	c.Until("a replica takes over", func() bool { c.Replicas[1].Ask("CLUSTER", "FAILOVER"); return c.Replicas[1].IsMaster() })
+	c.Promote(c.Replicas[1], c.Masters[1])
 	c.AwaitHealthy()
 	cs.awaitProgress()
 	cs.end()
