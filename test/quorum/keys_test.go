@@ -45,6 +45,16 @@ func (m *member) takeOver() {
 	}, m.explain)
 }
 
+// hearAgain lets a node that has dropped all packets hear from others. A node whose ping was dropped sends the next one only on a
+// new connection.
+func (m *member) hearAgain(ids ...string) {
+	m.t.Helper()
+	m.want("DEBUG DROP-CLUSTER-PACKET-FILTER -1", "OK")
+	for _, id := range ids {
+		m.want("DEBUG CLUSTERLINK KILL ALL "+id, "OK")
+	}
+}
+
 func TestMigrateSendsOnlyWhatIsSafe(t *testing.T) {
 	t.Parallel()
 	g, other := startGroup(t, 2), startMember(t, nil, "127.0.0.1", false)
@@ -163,7 +173,7 @@ func TestReplacedMasterTakesNoSlot(t *testing.T) {
 	operator.send(claim)
 	old.must(old.Resume())
 	operator.want("-NOREPLICAS The slot stays as it is")
-	old.want("DEBUG DROP-CLUSTER-PACKET-FILTER -1", "OK")
+	old.hearAgain(target[1].id())
 	target.awaitWhole()
 	from.want("GET {b}x", "1")
 }
@@ -194,8 +204,9 @@ func TestOldMasterStaysInItsShard(t *testing.T) {
 	to.setSlot("NODE " + to.id())
 	slices.Concat(source[1:], target).awaitAgreement()
 	source[1].takeOver()
+	others := []string{source[1].id(), to.id()}
 	to.must(to.Pause())
-	old.want("DEBUG DROP-CLUSTER-PACKET-FILTER -1", "OK")
+	old.hearAgain(others...)
 	wait.For(t, "the old master hears of its successor", func() bool {
 		return strings.Contains(old.roles(), source[1].id()+"-[0-")
 	}, old.explain)
