@@ -33,6 +33,9 @@ func (m *Machine) hello(payload string) {
 	}
 	p := w.meet(f[2], f[0], port)
 	w.adoptEpoch(epoch)
+	if p.helloAt != 0 && m.now-p.helloAt > 2*m.timing.PublishPeriod {
+		p.lateUntil = m.now + m.timing.PublishPeriod/2
+	}
 	p.helloAt = m.now
 	if configEpoch <= w.ConfigEpoch {
 		return

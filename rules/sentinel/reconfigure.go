@@ -196,7 +196,7 @@ func (w *Watch) reinstate(p *plan) {
 // majority, and all that can be reached, have said what they know, and no election has taken place since the present
 // master was elected.
 func (w *Watch) isCurrent(since int64) bool {
-	silent := func(p *Peer) bool { return p.helloAt <= since && p.downSince == 0 }
+	silent := func(p *Peer) bool { return !p.hasTold(since) && p.downSince == 0 }
 	return w.machine.epoch == w.ConfigEpoch && w.hearsMajority(since) && !slices.ContainsFunc(w.peers, silent)
 }
 
@@ -204,11 +204,17 @@ func (w *Watch) isCurrent(since int64) bool {
 func (w *Watch) hearsMajority(since int64) bool {
 	heard := 1
 	for _, p := range w.peers {
-		if p.helloAt > since {
+		if p.hasTold(since) {
 			heard++
 		}
 	}
 	return heard > (len(w.peers)+1)/2
+}
+
+// hasTold reports whether a Sentinel has said what it knows since a time. When a cut of the network ends, the messages from the
+// beginning of the cut come first. So the first message after a silence counts only when newer ones have had time to follow.
+func (p *Peer) hasTold(since int64) bool {
+	return p.helloAt > since && p.watch.machine.now >= p.lateUntil
 }
 
 // followReconfiguration notes how far a replica is in following the new master.

@@ -397,6 +397,26 @@ func TestCircleIsBroken(t *testing.T) {
 	}
 }
 
+// A cut of the network ends, and messages from before a failover come ahead of those that tell of it. The Sentinel that was cut off
+// does not make the new master a replica.
+func TestLateHelloIsNoMajority(t *testing.T) {
+	replica := &puppetServer{runID: "b"}
+	s := watchServers(t, map[string]*puppetServer{"10.0.0.1": {runID: "a", replicas: []string{"10.0.0.2"}}, "10.0.0.2": replica},
+		"sentinel known-sentinel m1 10.0.0.8 26379 "+firstPeer, "sentinel known-sentinel m1 10.0.0.9 26379 "+secondPeer)
+	before := "10.0.0.8,26379," + firstPeer + ",0,m1,10.0.0.1,6379,0"
+	s.run(10_000)
+	s.m.Hello(s.now, before)
+	replica.replicas = []string{} // INFO says role:master from now on
+	s.run(30_000)
+	s.m.Hello(s.now, before)
+	s.run(900)
+	s.m.Hello(s.now, "10.0.0.8,26379,"+firstPeer+",1,m1,10.0.0.2,6379,1")
+	s.run(1000)
+	if events := strings.Join(s.seen, "\n"); strings.Contains(events, "+convert-to-slave slave 10.0.0.2") || !strings.Contains(events, "+switch-master") {
+		t.Errorf("the events are\n%s", events)
+	}
+}
+
 // A replica says that it is master. The other Sentinels may have promoted it, so a Sentinel that hears none of them does not
 // make it a replica again: its new writes would be lost.
 func TestPromotedReplicaIsLeftAloneWithoutMajority(t *testing.T) {

@@ -173,6 +173,7 @@ type Peer struct {
 	Addr      Address
 	link      *instanceLink // shared with other Watches; nil if the address is invalid (port 0)
 	helloAt   int64         // time of the last hello message
+	lateUntil int64         // time until which hello messages may be old ones that the network has held back
 	downSince int64         // subjectively down since; 0 if not
 	saysDown  bool          // last answer: the master is down
 	saidAt    int64         // time of this answer
