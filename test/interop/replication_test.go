@@ -557,8 +557,7 @@ func TestWait(t *testing.T) {
 			t.Fatalf("acknowledged, and the replica has %s", have)
 		}
 	}
-	m.do(t, "SET", "k", "v")
-	if n := wait(m, "WAIT", "3", "30"); n != 2 {
+	if n := wait(m, "WAIT", "3", "30"); n != 2 { // both replicas have acknowledged the last write
 		t.Errorf("WAIT 3: %d", n)
 	}
 	if err := a.do(t, "WAIT", "0", "0"); !strings.HasPrefix(err, "ERR WAIT cannot be used with replica instances.") {

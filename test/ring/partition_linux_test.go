@@ -66,6 +66,13 @@ func TestOnlyUnreplicatedWritesAreLost(t *testing.T) {
 				Sentinels: trouble.sentinels, Masters: []string{trouble.nodes}, Place: place(n),
 				NodeLines: []string{"min-replicas-to-write 1", "min-replicas-max-lag 2"},
 			})
+			if s := r.Sentinels[0]; !s.Ours {
+				// A real Sentinel that has missed the failover makes the new master a replica after four of these periods. Its
+				// subscriptions, by which it hears of the failover, may work again seconds later than its other connections.
+				if have := s.Ask("SENTINEL", "DEBUG", "PUBLISH-PERIOD", "5000"); have != "OK" {
+					t.Fatalf("SENTINEL DEBUG: %q", have)
+				}
+			}
 			old := r.Nodes[0][0]
 			near, far := r.Write(r.Sentinels[0], dialFrom(n, 0)), r.Write(r.Sentinels[1], dialFrom(n, 1))
 			peer.CheckFailover(near, far, old.Server, []*peer.Server{r.Nodes[0][1].Server, r.Nodes[0][2].Server}, func() *peer.Server {
