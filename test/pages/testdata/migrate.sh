@@ -36,7 +36,7 @@ echo 'replicaof 127.0.0.1 7000' >>/etc/redis/redis.conf
 sed -i 's/6379 1/7000 1/' /etc/redis/sentinel.conf
 systemctl start redis-server redis-sentinel
 #replace redis-cli INFO replication => shows link_status:up redis-cli INFO replication; redis-cli INFO replication
-#replace redis-cli -p 26379 SENTINEL FAILOVER => shows slaves=1 redis-cli -p 26379 INFO sentinel; shows slave0 redis-cli -p 7000 INFO replication; redis-cli -p 26379 SENTINEL FAILOVER
+#replace redis-cli -p 26379 SENTINEL FAILOVER => shows slaves=1 redis-cli -p 26379 INFO sentinel; shows slave0 redis-cli -p 7000 INFO replication; shows ^OK redis-cli -p 26379 SENTINEL FAILOVER
 
 ## A cluster
 /usr/share/kvorum/take-over --back redis-server >/run/output
@@ -47,7 +47,7 @@ echo 'cluster-enabled yes' >>/etc/redis/redis.conf
 rm -rf /var/lib/redis/*
 systemctl start redis-server
 /usr/bin/kvorum cluster add-node 127.0.0.1:6379 127.0.0.1:7100 --replica >/run/output
-#replace redis-cli CLUSTER FAILOVER => shows cluster_state:ok redis-cli CLUSTER INFO; redis-cli CLUSTER FAILOVER
+#replace redis-cli CLUSTER FAILOVER => shows cluster_state:ok redis-cli CLUSTER INFO; shows ^OK redis-cli CLUSTER FAILOVER
 
 ## From newer servers
 redis-cli SHUTDOWN NOSAVE

@@ -22,6 +22,10 @@ restart() {
 ## A cluster
 shows open redis-cli -p 22131 GET order:1
 
+## From fixed servers to a cluster
+# A busy machine can need longer than the default for the end of a move. test/move tests the default.
+#replace --from-pool users.yml => --from-pool users.yml --hold 100000
+
 ## Changing the file
 shows carl redis-cli -p 22151 GET user:3
 shows pears redis-cli -p 22141 GET cart:2
