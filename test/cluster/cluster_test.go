@@ -174,6 +174,7 @@ func TestRedisCliManagesTheRing(t *testing.T) {
 	for _, move := range [][2]int{{0, 1}, {1, 2}, {2, 0}} {
 		from, to := c.Masters[move[0]], c.Masters[move[1]]
 		run("--cluster", "reshard", "127.0.0.1:"+strconv.Itoa(from.Port), "--cluster-from", from.ID, "--cluster-to", to.ID, "--cluster-slots", "300", "--cluster-yes")
+		settled(c, 3) // packets from before the last slot has moved can still be on their way
 	}
 	close(stop)
 	if err := <-done; err != nil {
