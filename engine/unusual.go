@@ -12,6 +12,7 @@ const (
 	pausedWrites uint32 = 1 << iota // commands that may write are postponed
 	pausedAll                       // all commands are
 	frozen                          // commands that may write are postponed until Thaw
+	recovering                      // such commands are postponed even if the role or a load forbids them: see FreezeAsMaster
 	monitored                       // commands are told to Hooks.OnCommand
 	replica                         // the data are a master's: they change by its stream only
 	readOnly                        // a replica's clients cannot change them either
@@ -67,9 +68,13 @@ func (e *Engine) Unpause() {
 // the data stay as they are. The world stands still.
 func (e *Engine) Freeze() { e.unusual.Or(frozen) }
 
-// Thaw ends that. Postponed requests have to be served again.
+// FreezeAsMaster adds to Freeze that commands which may write are postponed even while the server is a replica, or loads data.
+// A master is a replica for a while when it fetches the lost end of its log. Anywhere.
+func (e *Engine) FreezeAsMaster() { e.unusual.Or(recovering) }
+
+// Thaw ends Freeze and FreezeAsMaster. Postponed requests have to be served again.
 func (e *Engine) Thaw() {
-	e.unusual.And(^frozen)
+	e.unusual.And(^(frozen | recovering))
 	e.KS.Pins.Recheck()
 }
 
@@ -136,6 +141,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		return true
 	case ad.unusual&standby != 0 && ad.standsBy(s, spec, flags):
 		return true
+	case ad.unusual&(frozen|recovering) == frozen|recovering && !deaf(s, spec) && ad.mustWait(s, spec, flags):
 	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
 		return true
 	case ad.unusual&halted == 0, deaf(s, spec), ad.unusual&pausedAll == 0 && !ad.mustWait(s, spec, flags):

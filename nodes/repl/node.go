@@ -320,6 +320,7 @@ func (r *Node) Restore(id string, offset int64, replicas []string) (saved string
 	r.history.Store(&saved)
 	if waits {
 		r.PauseWrites() // at once, because the driver does not run when the first clients come
+		r.eng.FreezeAsMaster()
 	}
 	return saved
 }

@@ -343,6 +343,9 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 			m.kill(t)
 			m.cutLog(t, int64(c.lost)*size)
 			m.restart(t)
+			if c.user != nil { // the master is a replica for a second now, and a write that comes meanwhile waits, too
+				wait.For(t, "that the master follows its replica", func() bool { return strings.Contains(m.Log(), "Connecting to MASTER") })
+			}
 			m.hasAll(t, "100")
 			if r.info(t, "master_link_status") != "up" || m.info(t, "role") != "master" {
 				t.Errorf("the replica has noticed the failure, or the master is none\n%s", m.Log())
