@@ -56,6 +56,9 @@ func (m *Machine) checkOffset() {
 	if f.until == 0 || f.ready || f.offset < 0 || m.sight.Offset < f.offset {
 		return
 	}
+	if m.sight.Offset > f.offset && !m.sight.Linked {
+		return // the offset may belong to another history, as that of a former master does until it has got the data anew
+	}
 	f.ready, m.election = true, election{} // voters make those wait who ask because the master is down
 	m.log(logx.LevelNotice, "All master replication stream processed, manual failover can start.")
 }

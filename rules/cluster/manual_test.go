@@ -56,3 +56,25 @@ func TestSilentMasterIsNoManualFailover(t *testing.T) {
 		}
 	}
 }
+
+// A former master may have a larger offset than its successor, and yet lack the successor's writes. It takes over only when it gets
+// the stream.
+func TestLargerOffsetOfAnotherHistoryIsNotEnough(t *testing.T) {
+	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	for _, test := range []struct {
+		offset        int64
+		linked, ready bool
+	}{{69, true, false}, {70, false, true}, {71, false, false}, {71, true, true}} {
+		m := New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
+		if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 4 connected\n" +
+			b + " 127.0.0.1:2@12 master - 0 0 4 connected 0-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
+			t.Fatal(err)
+		}
+		m.Adopt(true, nil)
+		m.manual = manual{until: 5000, offset: 70}
+		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: test.offset, Linked: test.linked})
+		if m.manual.isReady() != test.ready {
+			t.Errorf("%+v: the replica is ready: %t", test, m.manual.isReady())
+		}
+	}
+}
