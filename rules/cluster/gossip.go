@@ -52,7 +52,7 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 			}
 		}
 	}
-	if brief {
+	if brief && m.tellsNews(to) {
 		b = bus.AppendHeard(b, m.news())
 	}
 	return b

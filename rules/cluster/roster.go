@@ -10,7 +10,7 @@ import (
 
 // In a large cluster nearly all traffic would be gossip: 104 bytes to say that one node was heard lately. Two nodes
 // of kvorum that know the same nodes need a single byte for it: the age of the news, at the place that the node
-// has in the order of all IDs. So each packet tells of all nodes, and hardly any node has to be pinged because
+// has in the order of all IDs. So a packet tells of all nodes, and hardly any node has to be pinged because
 // nobody has said anything about it.
 //
 //	header      hash of the IDs of all nodes that the sender knows: the receiver compares it with its own
@@ -26,15 +26,17 @@ const (
 	gossipLarge = 50  // nodes that a packet to another server tells something about
 	gossipOf    = 4   // nodes drawn for each one that such a packet tells of, which is the one that was heard last
 	pingShare   = 160 // every second a node pings one of so many, chosen at random among those not heard for long
+	newsEvery   = 100 // shortest time between two packets with ages that a master sends to other masters, ms
 )
 
 func (m *Machine) large() bool { return len(m.list) >= largeFrom }
 
 // roster has the nodes of a large cluster in the order of their IDs.
 type roster struct {
-	nodes []*Node   // nodes whose ID is known; nil: the nodes have changed since
-	sum   uint64    // hash of their IDs
-	heard bus.Heard // news about the nodes that others are told; see the method news
+	nodes  []*Node   // nodes whose ID is known; nil: the nodes have changed since
+	sum    uint64    // hash of their IDs
+	heard  bus.Heard // news about the nodes that others are told; see the method news
+	nextAt int64     // time from which the next packet to another master has the news
 }
 
 // fill finds the order of the nodes, unless it is known.
@@ -70,6 +72,19 @@ func (m *Machine) order() ([]*Node, uint64) {
 func (m *Machine) knowsSame(n *Node) bool {
 	_, sum := m.order()
 	return sum != 0 && n != nil && n.rosterSum == sum
+}
+
+// tellsNews decides whether the packet that is being made for a node says when each node was heard last. Masters ping each other
+// for their leases far more often than such news is needed.
+func (m *Machine) tellsNews(to *Node) bool {
+	if !m.self.votes() || !to.votes() {
+		return true
+	}
+	if m.now < m.roster.nextAt {
+		return false
+	}
+	m.roster.nextAt = m.now + newsEvery
+	return true
 }
 
 // news returns when each node was heard last. It is made anew when time has passed or anything else has changed, as
