@@ -337,6 +337,12 @@ func TestAllMastersAreReplacedAtOnce(t *testing.T) {
 	const guards = 17
 	w := newRing(t, max(*flagSeed, 1), guards, *flagMasters, 1, guards/2+1, ringDownAfter)
 	w.run(4000) // time for the Sentinels to find each other
+	// Some transfers of the data fail, and Sentinels do not promote a replica without data.
+	for i := range *flagMasters {
+		for w.groupOf(i)[1].m.Link().State != repl.LinkConnected {
+			w.run(ringDownAfter)
+		}
+	}
 	for i := range *flagMasters {
 		w.kill(w.groupOf(i)[0])
 	}
