@@ -69,7 +69,7 @@ func (e *Engine) Unpause() {
 func (e *Engine) Freeze() { e.unusual.Or(frozen) }
 
 // FreezeAsMaster adds to Freeze that commands which may write are postponed even while the server is a replica, or loads data.
-// A master is a replica for a while when it fetches the lost end of its log. Anywhere.
+// A master is a replica for a while when it fetches the lost end of its log. Any goroutine may call FreezeAsMaster.
 func (e *Engine) FreezeAsMaster() { e.unusual.Or(recovering) }
 
 // Thaw ends Freeze and FreezeAsMaster. Postponed requests have to be served again.
@@ -142,6 +142,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	case ad.unusual&standby != 0 && ad.standsBy(s, spec, flags):
 		return true
 	case ad.unusual&(frozen|recovering) == frozen|recovering && !deaf(s, spec) && ad.mustWait(s, spec, flags):
+		// The request is postponed below, before the role of the moment can deny it.
 	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
 		return true
 	case ad.unusual&halted == 0, deaf(s, spec), ad.unusual&pausedAll == 0 && !ad.mustWait(s, spec, flags):

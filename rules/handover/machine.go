@@ -31,7 +31,7 @@ type Machine struct {
 	sight   Sight
 	stage   stage
 	limit   int64  // time at which the present stage is given up; 0: only Stopped ends it
-	ready   int64  // time until which replicas and Sentinels can get ready
+	ready   int64  // time until which the handover waits for replicas and Sentinels to get ready
 	stopped bool   // nothing new is to be begun
 	paused  bool   // clients cannot write, or are about to be kept from it
 	reason  string // why the last attempt has failed
@@ -92,7 +92,7 @@ func New() *Machine { return &Machine{} }
 // NewNode returns a machine for a node of a cluster.
 func NewNode() *Machine { return &Machine{isNode: true, reason: "no replica works"} }
 
-// Begin begins the handover, which will be stopped after lastsMs. It must be called before any other method.
+// Begin begins the handover, which will be stopped after lastsMs. Begin must be called before any other method.
 func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
 	m.now, m.sight, m.ready = nowMs, s, nowMs+lastsMs/2
 	switch {
@@ -270,7 +270,7 @@ func (m *Machine) leaderAnswered(e Replied) {
 	switch {
 	case !e.IsError:
 		s.againAt = 0
-	case strings.HasPrefix(e.Text, "INPROG"):
+	case strings.HasPrefix(e.Text, "INPROG"): // the Sentinel is asked again at againAt
 	case strings.HasPrefix(e.Text, "NOGOODSLAVE") && s.refusals < refusalsMax:
 		s.refusals++
 	default:
@@ -285,7 +285,7 @@ func (m *Machine) leaderNamed(e Replied) {
 	switch {
 	case e.Host == "":
 		m.end(fmt.Sprintf("Sentinel %s does not tell who the master is: %s", &s.Sentinel, e.Text))
-	case m.sight.IsReplica: // look goes on from here
+	case m.sight.IsReplica: // the method look goes on to the next stage
 	case e.Host != s.MasterHost || e.Port != s.MasterPort:
 		s.named = Follow{e.Host, e.Port}
 		m.connect(e.Address)
