@@ -3,9 +3,10 @@ package manager
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"kvorum/client"
 )
 
 // newsMost is the longest wait for nodes to hear of a change. With the default node timeout nodes ping each other at least
@@ -68,7 +69,5 @@ func (n *node) currentEpoch() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(text, "cluster_current_epoch:")
-	number, _, _ := strings.Cut(rest, "\r\n")
-	return strconv.ParseUint(number, 10, 64)
+	return strconv.ParseUint(client.ParseInfo(text)["cluster_current_epoch"], 10, 64)
 }
