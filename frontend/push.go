@@ -84,7 +84,7 @@ func (state *loopState) deliverPush(cl *Client, b []byte, owners int) {
 	if !cl.holdMessage(b) {
 		cl.Conn.Share(b, owners)
 	}
-	cl.noteReplies(cl.Conn.PendingOut()) // PendingOut includes what was sent just before
+	cl.noteReplies(cl.Conn.NextOut()) // NextOut includes the output that goes in the same write
 }
 
 // sendPushes sends the messages that had to wait for the reply of a long command.
@@ -96,7 +96,7 @@ func (state *loopState) sendPushes(cl *Client) {
 	if !cl.holdMessage(b) {
 		cl.Conn.Send(b)
 	}
-	cl.noteReplies(cl.Conn.PendingOut())
+	cl.noteReplies(cl.Conn.NextOut())
 }
 
 // How long a loop that publishes waits for another loop that has not taken its messages: at most

@@ -222,6 +222,10 @@ func (c *Conn) PendingOut() int {
 	return n
 }
 
+// NextOut returns the part of PendingOut that waits for the next write. Unlike PendingOut, it never counts bytes that the
+// peer has received: the portable implementation learns only later that a write has ended.
+func (c *Conn) NextOut() int { return c.PendingOut() - c.sysInWrite() }
+
 // SendFile writes up to n bytes, at least one, of a file from an offset on to the socket without
 // copying them through the process. The bytes must exist and must not change any more. sent is
 // how many the socket has taken: fewer than n when it is full, none while queued output waits. ok

@@ -632,6 +632,9 @@ func (c *Conn) sysServed(served bool) {
 // sysWriting reports whether another goroutine uses the output queue: never on Linux.
 func (c *Conn) sysWriting() bool { return false }
 
+// sysInWrite returns 0: a write ends before the loop does anything else.
+func (c *Conn) sysInWrite() int { return 0 }
+
 // sysAwaitWritable has the output queue written when the socket takes more.
 func (c *Conn) sysAwaitWritable() { c.arm(c.armed | evOut) }
 

@@ -41,6 +41,7 @@ type sysConn struct {
 	unix    string    // path of the listener if c came through a Unix socket; else ""
 	moved   sync.Cond // signals readLoop to go on: kept input was served, or the connection is closed
 	writing bool      // writeLoop runs for this connection
+	inWrite int       // bytes at the front of the queue that writeLoop is writing without the lock
 }
 
 // incoming is an accepted connection on its way to a loop.
@@ -270,6 +271,14 @@ func (c *Conn) sysAwaitWritable() {
 // sysWriting reports whether writeLoop uses the queue's chunks; it does so without the lock.
 func (c *Conn) sysWriting() bool { return c.writing }
 
+// sysInWrite returns the queued bytes that a running write has been given. The peer may have them already.
+func (c *Conn) sysInWrite() int {
+	if c.out == nil {
+		return 0
+	}
+	return c.inWrite
+}
+
 // writeLoop is the goroutine that writes the queue of c until it is empty.
 func (c *Conn) writeLoop() {
 	l := c.loop
@@ -278,9 +287,13 @@ func (c *Conn) writeLoop() {
 	defer l.mu.Unlock()
 	for c.out != nil && c.flags&flagClosing == 0 {
 		pieces := net.Buffers(c.out.gather(nil))
+		for _, piece := range pieces {
+			c.inWrite += len(piece)
+		}
 		l.mu.Unlock()
 		n, err := pieces.WriteTo(c.nc)
 		l.mu.Lock()
+		c.inWrite = 0
 		l.Writes++
 		if c.out == nil || c.flags&flagClosing != 0 {
 			break
