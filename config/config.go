@@ -24,7 +24,7 @@ type Options struct {
 type Config struct {
 	View
 	opt   Options
-	hooks []hook
+	hooks []hook // in the order of registration, but those of AfterAnyChange last
 
 	savePointsLoaded bool // a save directive of a file replaced the defaults
 }
@@ -67,12 +67,14 @@ func New(opt Options) *Config {
 	return c
 }
 
-// row finds the row of a directive that somebody reads.
-func (v *View) row(name string, kinds ...Kind) int {
-	row := mustRow(name, kinds...)
+// at returns the value of a row. Every getter reads through at, so that the running hook follows the row.
+func (v *View) at(row int) value {
 	v.note(row)
-	return row
+	return v.values[row]
 }
+
+// named returns the value of a directive that is of one of the kinds.
+func (v *View) named(name string, kinds ...Kind) value { return v.at(mustRow(name, kinds...)) }
 
 // note tells the hook that runs now, if one does, that it has read a row.
 func (v *View) note(row int) {
@@ -82,13 +84,13 @@ func (v *View) note(row int) {
 }
 
 // Bool returns the value of a KindBool directive.
-func (v *View) Bool(name string) bool { return v.values[v.row(name, KindBool)].num != 0 }
+func (v *View) Bool(name string) bool { return v.named(name, KindBool).num != 0 }
 
 // Int returns the value of a KindInt or KindOctal directive, or of a
 // KindMemory one that fits (one that does not is reported as the largest).
 func (v *View) Int(name string) int64 {
-	row := v.row(name, KindInt, KindOctal, KindMemory)
-	n := v.values[row].num
+	row := mustRow(name, KindInt, KindOctal, KindMemory)
+	n := v.at(row).num
 	if n < 0 && table[row].Flags&Unsigned != 0 {
 		return 1<<63 - 1
 	}
@@ -96,12 +98,12 @@ func (v *View) Int(name string) int64 {
 }
 
 // Memory returns the value of a KindMemory directive in bytes.
-func (v *View) Memory(name string) uint64 { return uint64(v.values[v.row(name, KindMemory)].num) }
+func (v *View) Memory(name string) uint64 { return uint64(v.named(name, KindMemory).num) }
 
 // MemoryOrPercent returns the value of a KindMemoryOrPercent directive: bytes,
 // or percent with bytes 0.
 func (v *View) MemoryOrPercent(name string) (bytes uint64, percent int) {
-	n := v.values[v.row(name, KindMemoryOrPercent)].num
+	n := v.named(name, KindMemoryOrPercent).num
 	if n < 0 {
 		return 0, int(-n)
 	}
@@ -111,18 +113,18 @@ func (v *View) MemoryOrPercent(name string) (bytes uint64, percent int) {
 // Enum returns the word of a KindEnum directive, or the or-ed Bits' words of
 // a KindEnumSet one, as CONFIG GET shows them.
 func (v *View) Enum(name string) string {
-	row := v.row(name, KindEnum, KindEnumSet)
-	return enumText(&table[row], v.values[row].num)
+	row := mustRow(name, KindEnum, KindEnumSet)
+	return enumText(&table[row], v.at(row).num)
 }
 
 // EnumBits returns the Bits of a KindEnum or KindEnumSet directive.
 func (v *View) EnumBits(name string) int64 {
-	return v.values[v.row(name, KindEnum, KindEnumSet)].num
+	return v.named(name, KindEnum, KindEnumSet).num
 }
 
 // String returns the value of a KindString directive or of dir.
 func (v *View) String(name string) string {
-	return v.values[v.row(name, KindString, KindDir)].str
+	return v.named(name, KindString, KindDir).str
 }
 
 // CompatibleWith returns the version of Redis that must be able to take all data over, as 100 times its first number plus
@@ -144,11 +146,11 @@ func (v *View) RDBVersion() int {
 
 // Bind returns the addresses to listen on. One may begin with "-": it is
 // optional. The slice is borrowed: read only.
-func (v *View) Bind() []string { return v.values[v.row("bind", KindBind)].words }
+func (v *View) Bind() []string { return v.named("bind", KindBind).words }
 
 // ReplicaOf returns the master to replicate from; ok is false for a master.
 func (v *View) ReplicaOf() (host string, port int, ok bool) {
-	w := v.values[v.row("replicaof", KindReplicaOf)].words
+	w := v.named("replicaof", KindReplicaOf).words
 	if len(w) == 0 {
 		return "", 0, false
 	}
@@ -163,7 +165,7 @@ type SavePoint struct {
 
 // SavePoints returns the save directive's pairs in their order.
 func (v *View) SavePoints() []SavePoint {
-	w := v.values[v.row("save", KindSave)].words
+	w := v.named("save", KindSave).words
 	points := make([]SavePoint, 0, len(w)/2)
 	for i := 0; i+1 < len(w); i += 2 {
 		points = append(points, SavePoint{Seconds: number(w[i]), Changes: number(w[i+1])})
@@ -193,7 +195,7 @@ const (
 
 // OutputLimits returns client-output-buffer-limit.
 func (v *View) OutputLimits() (limits [ClassCount]OutputLimit) {
-	w := v.values[v.row("client-output-buffer-limit", KindOutputLimits)].words
+	w := v.named("client-output-buffer-limit", KindOutputLimits).words
 	for i := range limits {
 		limits[i] = OutputLimit{
 			HardBytes:   unsigned(w[3*i]),
@@ -206,7 +208,7 @@ func (v *View) OutputLimits() (limits [ClassCount]OutputLimit) {
 
 // OOMScoreValues returns oom-score-adj-values: master, replica, child.
 func (v *View) OOMScoreValues() (scores [3]int) {
-	w := v.values[v.row("oom-score-adj-values", KindOOMValues)].words
+	w := v.named("oom-score-adj-values", KindOOMValues).words
 	for i := range scores {
 		scores[i] = int(number(w[i]))
 	}
@@ -215,12 +217,12 @@ func (v *View) OOMScoreValues() (scores [3]int) {
 
 // NotifyEvents returns the classes of notify-keyspace-events.
 func (v *View) NotifyEvents() Events {
-	return Events(v.values[v.row("notify-keyspace-events", KindNotifyEvents)].num)
+	return Events(v.named("notify-keyspace-events", KindNotifyEvents).num)
 }
 
 // Percentiles returns latency-tracking-info-percentiles, each in 0..100.
 func (v *View) Percentiles() []float64 {
-	w := v.values[v.row("latency-tracking-info-percentiles", KindPercentiles)].words
+	w := v.named("latency-tracking-info-percentiles", KindPercentiles).words
 	out := make([]float64, len(w))
 	for i := range w {
 		out[i], _ = parseDouble(w[i]) // canonical words parse (I1)
@@ -258,7 +260,7 @@ func (c *Config) SetReplicaOf(host string, port int) {
 func (c *Config) Ineffective(yield func(*Directive) bool) {
 	for i := range table {
 		d := &table[i]
-		if d.Effective() || c.values[i].equal(defaults[i]) {
+		if d.Effective() || c.at(i).equal(defaults[i]) {
 			continue
 		}
 		if !yield(d) {

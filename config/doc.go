@@ -14,7 +14,7 @@
 //
 // Who may call it, and under which lock. A Config is not safe for concurrent
 // use and has no lock of its own. Its owner (the server) guards it with one
-// reader-writer lock: Load, Set, OnChange and RunHooks under the
+// reader-writer lock: Load, Set, RunHooks and the registration of hooks under the
 // exclusive side, everything else under the shared side. Code that serves
 // requests never comes here: a hook copies the values it needs to where they
 // are hot (an atomic, a field of a loop).

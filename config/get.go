@@ -51,4 +51,4 @@ func (c *Config) Text(name string) (text string, ok bool) {
 	return c.text(e.row), true
 }
 
-func (c *Config) text(row int) string { return text(&table[row], c.values[row]) }
+func (c *Config) text(row int) string { return text(&table[row], c.at(row)) }

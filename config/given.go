@@ -6,6 +6,7 @@ package config
 func (c *Config) Given() []Pair {
 	var pairs []Pair
 	for row := range table {
+		c.note(row)
 		if c.isSet[row] && table[row].Flags&Sensitive == 0 {
 			pairs = append(pairs, Pair{Name: table[row].Name, Text: c.text(row)})
 		}

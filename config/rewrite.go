@@ -46,7 +46,7 @@ func (c *Config) Rewrite(old []byte, opt RewriteOptions) []byte {
 	r := newRewriter(old, opt)
 	for i := range table {
 		d := &table[i]
-		lines, force := c.rewriteLines(d, c.values[i], defaults[i])
+		lines, force := c.rewriteLines(d, c.at(i), defaults[i])
 		if d.Kind == KindSave && opt.Sentinel {
 			lines = nil
 		}

@@ -78,6 +78,11 @@ func (c *Config) Set(pairs [][2]string, ctx SetContext) error {
 			}
 		}
 	}
+	// The hooks of AfterAnyChange go to the end; the others keep the order of the pairs.
+	isLast := func(r run) bool { return c.hooks[r.hook].last }
+	last := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return !isLast(r) })
+	runs = append(slices.DeleteFunc(runs, isLast), last...)
+
 	for _, r := range runs {
 		err := c.run(&c.hooks[r.hook])
 		if err == nil {

@@ -40,7 +40,7 @@ func (s *Server) newPlainPort() *plainPort {
 		return nil
 	}
 	p := &plainPort{s: s, node: s.front.OpenPlainPort(max(process.AvailableMemory()/4, plainOutputMin)), changed: make(chan struct{}, 1)}
-	s.cfg.OnChange(func() error {
+	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
 		if !p.begun() {
 			return nil
 		}
