@@ -67,4 +67,6 @@ func (c *Config) run(h *hook) error {
 }
 
 // follows reports whether a hook must run when a directive changes.
-func (h *hook) follows(row int) bool { return h.last || h.reads[row] || !slices.Contains(h.reads, true) }
+func (h *hook) follows(row int) bool {
+	return h.last || h.reads[row] || !slices.Contains(h.reads, true)
+}
