@@ -35,6 +35,7 @@ import (
 	"kvorum/netloop"
 	"kvorum/pubsub"
 	"kvorum/route"
+	"kvorum/rules/quorum"
 )
 
 // Replicas is the part of replication that handles the connections of replicas. Methods with a
@@ -141,10 +142,10 @@ type loopState struct {
 	suspended   *Client       // client whose script runs for long
 	serving     *Client       // client whose requests are being executed; the crash report shows it
 	counts      loopCounts
-	clientBytes atomic.Int64 // sum of Client.counted; written on the loop, read anywhere
-	holders     holders      // clients with held replies
-	delivering  bool         // true while deliverPushes runs
-	batchTicket shown        // condition that all messages of the running deliverPushes wait for
+	clientBytes atomic.Int64      // sum of Client.counted; written on the loop, read anywhere
+	holders     holders           // clients with held replies
+	delivering  bool              // true while deliverPushes runs
+	batchWait   quorum.CommitWait // condition that all messages of the running deliverPushes wait for
 }
 
 // Client is a connection with its session. Only its loop may touch it, except for the atomic
@@ -171,7 +172,7 @@ type Client struct {
 	unaskedSince int64        // Unix seconds since when unasked has been over the soft limit; 0 if it is not
 
 	held          held   // replies that wait for the log, or for replicas
-	era           uint32 // value of Safety.era when the client's newest requests began
+	generation    uint32 // value of Safety.generation when the client's newest requests began
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
 	waitUsec      int64  // how long the running long command had waited to begin, in microseconds; -1 without one
 }

@@ -6,6 +6,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/rules/quorum"
 )
 
 // With an append-only log the reply to a command that changed something is held until the change is in the log: written,
@@ -67,9 +68,9 @@ type held struct {
 
 // heldRare is the part of held that most clients never need.
 type heldRare struct {
-	long  [][]byte // the replies behind held.replies, from the first long piece on; long pieces are not copied
-	shown shown    // what must be safe before the replies are sent
-	// next is output behind this one that has a later ticket; nil: none. If it were added to this one, a subscriber that gets
+	long [][]byte          // the replies behind held.replies, from the first long piece on; long pieces are not copied
+	wait quorum.CommitWait // what must be committed before the replies are sent
+	// next is output behind this one that has a later sequence number; nil: none. If it were added to this one, a subscriber that gets
 	// messages all the time would wait for ever.
 	next *held
 }
@@ -102,8 +103,8 @@ func (h *held) bytes() int {
 }
 
 // tail returns where output is added that waits for w.
-func (h *held) tail(w *shown) *held {
-	if more := h.more(); more.next == nil && h.size > 0 && w.ticket > more.shown.ticket {
+func (h *held) tail(w *quorum.CommitWait) *held {
+	if more := h.more(); more.next == nil && h.size > 0 && w.Sequence > more.wait.Sequence {
 		h.makeMore().next = new(held)
 	}
 	if next := h.more().next; next != nil {
@@ -112,10 +113,10 @@ func (h *held) tail(w *shown) *held {
 	return h
 }
 
-// judge says whether output that waits for an effect and for w can be sent, or never will be.
-func (f *Frontend) judge(number uint64, w *shown) (send, never bool) {
-	send, never = f.safety.judge(w)
-	return send && (number <= f.durable.logged.Load() || !f.durable.on.Load()), never
+// releasable says whether output that waits for an effect and for w can be sent, or never will be.
+func (f *Frontend) releasable(number uint64, w *quorum.CommitWait) (send, aborted bool) {
+	send, aborted = f.safety.releasable(w)
+	return send && (number <= f.durable.logged.Load() || !f.durable.on.Load()), aborted
 }
 
 // add adds a reply. A long reply that nobody else uses (owned) is kept without a copy.
@@ -147,7 +148,7 @@ func (cl *Client) hold(from int, before uint64) bool {
 		number = 0
 	}
 	w := cl.shows()
-	if send, _ := f.judge(number, &w); send && cl.held.size == 0 || len(l.Out) == from {
+	if send, _ := f.releasable(number, &w); send && cl.held.size == 0 || len(l.Out) == from {
 		return false
 	}
 	state.addHeld(cl, l.Out[from:], false, number, &w)
@@ -157,12 +158,12 @@ func (cl *Client) hold(from int, before uint64) bool {
 
 // addHeld holds replies of a client until the effect with the given number is in the log, and until w is safe. owned
 // means that nobody else uses the memory of replies. On the loop.
-func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64, w *shown) {
+func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64, w *quorum.CommitWait) {
 	f, h := state.f, cl.held.tail(w)
 	h.add(replies, owned)
 	h.number = max(h.number, number)
-	if w.since != 0 {
-		h.makeMore().shown.join(w)
+	if w.Since != 0 {
+		h.makeMore().wait.Join(w)
 	}
 	isNew := !cl.held.listed
 	if isNew {
@@ -180,7 +181,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	if !isNew {
 		return
 	}
-	if send, never := f.judge(h.number, &h.more().shown); send || never {
+	if send, aborted := f.releasable(h.number, &h.more().wait); send || aborted {
 		// The write ended before it could see that the list is not empty, so nobody else would
 		// send the replies.
 		cl.Conn.Loop().Post(state.holders.wake)
@@ -189,7 +190,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 
 // sendReply sends a reply that was not made by Serve, or holds it. wrote means that its command
 // may have changed something; w is what it shows. On the client's loop.
-func (cl *Client) sendReply(reply []byte, wrote bool, w *shown) {
+func (cl *Client) sendReply(reply []byte, wrote bool, w *quorum.CommitWait) {
 	if len(reply) == 0 {
 		return
 	}
@@ -198,7 +199,7 @@ func (cl *Client) sendReply(reply []byte, wrote bool, w *shown) {
 	if wrote && f.durable.on.Load() {
 		number = f.eng.Feed.Taken()
 	}
-	if send, _ := f.judge(number, w); send && cl.held.size == 0 {
+	if send, _ := f.releasable(number, w); send && cl.held.size == 0 {
 		cl.give(reply)
 		return
 	}
@@ -209,7 +210,7 @@ func (cl *Client) sendReply(reply []byte, wrote bool, w *shown) {
 // value is in one of them. It also holds b until what it shows is safe. It reports whether b is held. On the client's loop.
 func (cl *Client) holdMessage(b []byte) bool {
 	w := cl.state.showsMessage(b)
-	if cl.held.size == 0 && w.since == 0 || len(b) == 0 {
+	if cl.held.size == 0 && w.Since == 0 || len(b) == 0 {
 		return false
 	}
 	cl.state.addHeld(cl, b, false, 0, &w)
@@ -254,9 +255,9 @@ func (state *loopState) releaseHeldOr(before int64) {
 // release sends a client what need not be held any more, and reports whether nothing is held afterwards. On its loop.
 func (cl *Client) release(before int64) bool {
 	for cl.held.size > 0 && !cl.closed {
-		w := &cl.held.more().shown
-		send, never := cl.state.f.judge(cl.held.number, w)
-		if never || !send && w.since != 0 && w.since < before {
+		w := &cl.held.more().wait
+		send, aborted := cl.state.f.releasable(cl.held.number, w)
+		if aborted || !send && w.Overdue(before) {
 			cl.refuseHeld()
 			return true
 		}

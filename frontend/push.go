@@ -6,6 +6,7 @@ import (
 	"kvorum/command"
 	"kvorum/pubsub"
 	"kvorum/resp"
+	"kvorum/rules/quorum"
 )
 
 // Clients get some bytes that are not replies: messages of channels, and invalidations of keys
@@ -57,7 +58,7 @@ func (state *loopState) deliverPushes() {
 		}
 		state.deliverPush(cl, p.Bytes[0], 1)
 	}
-	state.delivering, state.batchTicket = false, shown{}
+	state.delivering, state.batchWait = false, quorum.CommitWait{}
 	state.inbox.Done(list)
 }
 

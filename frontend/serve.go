@@ -47,7 +47,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LastLogged()
-	cl.era, cl.Ran = h.f.safety.era.Load(), 0
+	cl.generation, cl.Ran = h.f.safety.generation.Load(), 0
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {

@@ -19,10 +19,10 @@ type safeRelay struct {
 	running bool // a goroutine sends the messages
 }
 
-// relayed is a message with the era of frontend.Safety in which it was published.
+// relayed is a message with the generation of frontend.Safety in which it was published.
 type relayed struct {
 	cluster.Message
-	era uint32
+	generation uint32
 }
 
 // Publish implements command.ClusterHost.
@@ -36,7 +36,7 @@ func (c *clustering) Publish(m cluster.Message) {
 	defer r.mu.Unlock()
 	if r.bytes += len(m.Channel) + len(m.Text); r.bytes <= relayBytesMax {
 		m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
-		r.waiting = append(r.waiting, relayed{m, c.s.front.Safety().Era()})
+		r.waiting = append(r.waiting, relayed{m, c.s.front.Safety().Generation()})
 	}
 	if !r.running {
 		r.running = true
@@ -56,7 +56,7 @@ func (c *clustering) relayMessages() {
 		}
 		safe := c.s.group.AwaitSafe()
 		for _, m := range messages {
-			if safe && m.era == c.s.front.Safety().Era() {
+			if safe && m.generation == c.s.front.Safety().Generation() {
 				c.Driver.Publish(m.Message)
 			}
 		}

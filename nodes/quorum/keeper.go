@@ -1,20 +1,15 @@
 package quorum
 
 import (
-	"cmp"
 	"strconv"
 	"time"
 
-	"kvorum/base/clock"
-	"kvorum/engine"
 	"kvorum/resp"
-	rules "kvorum/rules/quorum"
 )
 
 const (
-	lookEvery  = 100 * time.Millisecond // time between two looks at what waits
-	probeEvery = time.Second            // longest time in which an idle master sends its members nothing
-	askAgain   = 50 * time.Millisecond  // pause of a replica after its master has not said what is safe
+	lookEvery = 100 * time.Millisecond // time between two looks at what waits
+	askAgain  = 50 * time.Millisecond  // pause of a replica after its master has not said what is safe
 )
 
 // probe is what a master adds to its stream to have the members confirm something. Replicas of Redis know it, too.
@@ -37,8 +32,8 @@ func (t *gate) keep() {
 			t.safety.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
 			told.look(t.g)
 		}
-		t.place()
-		t.look(wanted)
+		t.assign()
+		t.tick(wanted)
 		if !ticking && t.g.On() {
 			ticking = true
 			timer.Reset(lookEvery)
@@ -46,90 +41,34 @@ func (t *gate) keep() {
 	}
 }
 
-// place finds the position of the tickets that were drawn.
-func (t *gate) place() {
-	ticket := t.safety.Tickets()
-	t.gateMu.Lock()
-	known := t.ticketSafe == ticket || len(t.placed) > 0 && t.placed[len(t.placed)-1].ticket == ticket
+// assign finds the position of the sequence numbers that the frontend has given out.
+func (t *gate) assign() {
+	sequence := t.safety.LastSequence()
+	t.lock()
+	assigned := t.tracker.Assigned(sequence)
 	t.gateMu.Unlock()
-	if known {
+	if assigned {
 		return
 	}
-	t.g.Engine.Exclusive(func() {}) // the commands that have caused the tickets have their positions afterwards
-	p := placed{ticket, t.safety.Position()}
-	t.gateMu.Lock()
+	t.g.Engine.Exclusive(func() {}) // the commands that have caused the output have their positions afterwards
+	position := t.safety.Position()
+	t.lock()
 	defer t.gateMu.Unlock()
-	if n := len(t.placed); n > 0 && t.placed[n-1].position == p.position {
-		t.placed = t.placed[:n-1]
-	}
-	t.placed = append(t.placed, p)
+	t.tracker.Assign(sequence, position)
 	t.publish()
 }
 
-// look has the members confirm something if that is needed, and finds out whether they do. wanted says that somebody waits.
-func (t *gate) look(wanted bool) {
-	t.gateMu.Lock()
+// tick lets the tracker decide what depends on the time. wanted says that somebody waits.
+func (t *gate) tick(wanted bool) {
+	t.lock()
 	defer t.gateMu.Unlock()
-	set, now := t.g.settings.Load(), t.g.Clock.MonoNs()
-	if t.tally == nil {
-		if t.rule.Mode == rules.Replica && t.safety.Position() > t.safe {
-			select {
-			case t.asks <- struct{}{}:
-			default:
-			}
-		}
-		t.standBy()
-		return
-	}
-	t.g.Engine.Feed.Merge()
-	t.mark()
-	t.tally.SetOwn(t.g.Repl.OnDisk()) // the settings may have changed
-	oldest, waits := t.tally.Oldest()
-	age := now - t.markedAt
-	broken := waits && now-oldest > int64(set.timeout) || t.rule.Lonely && t.tally.SafeEnd < 0
-	if renews := age >= set.LeaseMs*clock.NsPerMs/2 || !waits && t.tally.LeaseFrom == rules.NoLease; !broken && (wanted && renews || !waits && age > int64(probeEvery)) {
-		t.g.Engine.Feed.AppendControl(probe)
+	now := t.g.Clock.MonoNs() // before the mark: bytes that are marked now renew the lease, so that no probe is needed
+	if t.tracker.Tally() != nil {
+		t.g.Engine.Feed.Merge()
 		t.mark()
+		t.tracker.Synced(t.g.Repl.OnDisk()) // the settings may have changed
 	}
-	t.publish()
-	was := t.broken
-	t.broken = broken
-	if refusal := t.standBy(); broken && !was {
-		t.safety.EndWaits(refusal)
-	}
-}
-
-// standBy tells the engine whether commands with data may run, and returns their error if they are refused. The mutex is held.
-func (t *gate) standBy() (refusal string) {
-	set, status := t.g.settings.Load(), t.g.Status()
-	var s engine.Standby
-	switch t.rule.Mode {
-	case rules.Master:
-		s.Waits, s.Deserted = t.isClosed(), t.broken && status.Deserted
-	case rules.Closed:
-		s.Waits = true
-	case rules.Replica:
-		s.Waits = t.rule.Awaited || set.Cluster
-	}
-	if t.broken || s.Waits && t.g.Clock.MonoNs()-t.ruleSince > int64(set.timeout) {
-		s.Refusal = "-NOREPLICAS Not enough good replicas: " + t.trouble(status) + "."
-	}
-	if s != t.standby {
-		waited := t.standby.Waits
-		t.standby = s
-		if t.g.Engine.SetStandby(s); waited {
-			t.g.Frontend.ResumeAll()
-		}
-	}
-	return s.Refusal
-}
-
-// trouble says why a server that clients take for the master does not serve them.
-func (t *gate) trouble(status *rules.Status) string {
-	if t.rule.Mode == rules.Master {
-		return cmp.Or(status.Trouble, t.closedFor, "the members, or the disk with appendfsync always, confirm nothing of the stream")
-	}
-	return cmp.Or(status.Trouble, "this server is not the master of its group")
+	t.carryOut(t.tracker.Tick(now, wanted, t.safety.Position(), t.g.Status()))
 }
 
 // askMaster is the goroutine by which a replica asks its master whether its data are safe. It asks only when a client waits, and
@@ -142,15 +81,18 @@ func (t *gate) askMaster() {
 		case <-t.asks:
 		}
 		t.applying.Lock()
-		era, position, history, end := t.safety.Era(), t.safety.Position(), t.g.Repl.History(), t.g.Engine.Feed.Offset()
+		generation, position, history, end := t.safety.Generation(), t.safety.Position(), t.g.Repl.History(), t.g.Engine.Feed.Offset()
 		t.applying.Unlock()
 		from := t.source.Load()
-		if from == nil || history == "" || position <= t.safety.Safe() {
+		if from == nil || history == "" || position <= t.safety.Committed() {
 			continue
 		}
 		reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", history)
 		if err == nil && reply.Int == 1 {
-			t.confirm(position, era)
+			t.lock()
+			t.tracker.Confirmed(position, generation)
+			t.publish()
+			t.gateMu.Unlock()
 			continue
 		}
 		select {

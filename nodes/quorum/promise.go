@@ -19,25 +19,27 @@ type Promise struct {
 func (g *Group) Promise() (Promise, *rules.Status) {
 	status := g.Status()
 	p := Promise{Trouble: status.Trouble, SafeEnd: -1}
-	g.gateMu.Lock()
+	g.lock()
 	defer g.gateMu.Unlock()
-	if g.tally == nil {
+	tally := g.tracker.Tally()
+	if tally == nil {
 		if status.Standing == rules.Off || status.Standing == rules.Leads {
 			p.Trouble = "this server is about to change its role"
 		}
 		return p, status
 	}
-	if p.SafeEnd, p.Confirmed = g.tally.SafeEnd, make(map[string]int64); g.broken || p.SafeEnd < 0 || g.isClosed() {
-		p.Trouble = g.trouble(status)
+	p.SafeEnd, p.Confirmed = tally.SafeEnd, make(map[string]int64)
+	if !g.tracker.Commits() {
+		p.Trouble = g.tracker.Trouble(status)
 	}
 	if p.Trouble == "" {
 		p.Trouble = g.Trouble()
 	}
-	if oldest, waits := g.tally.Oldest(); waits {
+	if oldest, waits := tally.Oldest(); waits {
 		p.WaitingMs = (g.Clock.MonoNs() - oldest) / clock.NsPerMs
 	}
 	for _, mb := range status.Group.Members {
-		p.Confirmed[mb.ID] = g.tally.Had(mb.ID)
+		p.Confirmed[mb.ID] = tally.Had(mb.ID)
 	}
 	return p, status
 }
