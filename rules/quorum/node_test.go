@@ -260,8 +260,7 @@ func (n *node) list(at int) []uint64 {
 // put changes the key of a slot for no client, unless the server is a replica.
 func (n *node) put(at int, list []uint64) {
 	if s := n.s; !s.isReplica {
-		n.c.count++
-		n.c.changes[2*n.c.count+1], s.stream = change{at, list}, append(s.stream, 2*n.c.count+1)
+		n.c.changes[s.write()] = change{at, list}
 		s.pump()
 	}
 }
@@ -281,7 +280,7 @@ func (n *node) request(write bool) bool {
 			c.confirmed[at] = max(c.confirmed[at], len(list))
 		}
 	}) && write {
-		c.changes[n.s.stream[len(n.s.stream)-1]] = change{at, list}
+		c.changes[n.s.stream[len(n.s.visible())-1]] = change{at, list}
 	}
 	return true
 }

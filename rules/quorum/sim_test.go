@@ -73,7 +73,6 @@ func (w *world) clients() {
 	w.after(1+w.upTo(60), w.clients)
 	for _, s := range w.servers {
 		if s.up {
-			s.rule.Lonely = s.rule.Lonely && (s.tally == nil || s.tally.SafeEnd < 0)
 			if write := w.oneIn(2); s.node == nil || !s.node.request(write) {
 				s.request(write, nil)
 			}
@@ -297,9 +296,9 @@ func findViolations(t *testing.T, simulate simulation, omissions []omission) {
 
 func TestEachRuleIsNeeded(t *testing.T) {
 	findViolations(t, simulate, []omission{
-		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 4}, {"Q3", keepPromise, 0, 378}, {"Q4 epochs", compareEpochs, 0, 48},
-		{"Q4 start", awaitStart, 0, 3432}, {"Q5", 0, dropsTail, 24}, {"Q6", keepBothLists, 0, 12}, {"Q7", awaitLeases, 0, 1371},
-		{"Q8", doubtRestart, 0, 17}, {"Q9", settleNotes, 0, 22},
+		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 6}, {"Q3", keepPromise, 0, 450}, {"Q4 epochs", compareEpochs, 0, 72},
+		{"Q4 start", awaitStart, 0, 3800}, {"Q5", 0, dropsTail, 39}, {"Q6", keepBothLists, 0, 123}, {"Q7", awaitLeases, 0, 1720},
+		{"Q8", doubtRestart, 0, 45}, {"Q9", settleNotes, 0, 108},
 	})
 }
 

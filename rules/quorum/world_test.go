@@ -3,8 +3,10 @@ package quorum
 import (
 	"container/heap"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"kvorum/base/rng"
 )
@@ -134,11 +136,10 @@ func (w *world) show(s *server, stream []uint64) {
 	w.shown = append(w.shown, stream[n:]...)
 }
 
-// reply is a reply that waits until it is safe.
+// reply is a reply that waits until it is releasable.
 type reply struct {
-	stream []uint64 // the stream when the command ran
-	at     int64
-	write  bool
+	stream []uint64 // what was visible when the command ran
+	wait   CommitWait
 	least  int    // length of the stream that was confirmed when the request came
 	sent   func() // called when the reply leaves; may be nil
 }
@@ -179,8 +180,8 @@ type server struct {
 	link      *link
 	outlinks  []*link
 	grantedAt int64
-	rule      Rule
-	tally     *Tally
+	tracker   CommitTracker
+	position  uint64 // number of the newest change that the server has made as a master
 	replies   []reply
 }
 
@@ -193,6 +194,7 @@ func (s *server) String() string {
 
 func (s *server) address() Address { return Address{"host", s.number} }
 func (s *server) clock() int64     { return 1 + s.w.now*s.rate/1000 }
+func (s *server) clockNs() int64   { return s.clock() * int64(time.Millisecond) }
 func (s *server) end() int64       { return s.base + int64(len(s.stream)) }
 
 // when calls do as soon as the process runs, unless it has ended.
@@ -219,7 +221,8 @@ func (s *server) start() {
 	s.life++
 	s.up, s.paused, s.busy, s.queue, s.tickAt = true, 0, false, nil, 0
 	s.asked, s.notes = make(map[Call]func(Message)), make(map[Call]string)
-	s.isReplica, s.copy, s.rule, s.tally, s.replies, s.grantedAt = s.master != Address{}, Copy{}, Rule{}, nil, nil, 0
+	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Copy{}, CommitTracker{}, nil, 0
+	s.tracker.Configure(CommitSettings{Lease: leaseMs * time.Millisecond, Timeout: time.Second})
 	s.m = New(s.config(), s.disk, s.w.random.Uint64())
 	s.m.omitted = s.w.omitted
 	if s.node != nil {
@@ -364,15 +367,11 @@ func (s *server) change(a Action) {
 		}
 		s.isReplica = false
 	case Serve:
-		switch r := a.Rule; {
-		case r.Mode != Master:
-			s.tally, s.replies = nil, nil
-		case s.tally != nil:
-			s.tally.SetLists(r.Lists)
-		default:
-			s.tally = NewTally(r, s.clock(), uint64(len(s.stream))+1, s.end())
+		if s.tracker.NeedsPosition(a.Rule) {
+			s.position++
 		}
-		s.rule = a.Rule
+		s.tracker.SetRule(s.clockNs(), a.Rule, ServerState{Position: s.position, End: s.end(), OnDisk: math.MaxInt64})
+		s.tickTracker(true)
 	}
 }
 
@@ -485,11 +484,7 @@ func (l *link) deliver(ms int64, arrive func()) {
 	})
 }
 
-func (s *server) mark() {
-	if s.tally != nil {
-		s.tally.Mark(s.clock(), uint64(len(s.stream))+1, s.end())
-	}
-}
+func (s *server) mark() { s.tracker.Mark(s.clockNs(), s.position, s.end()) }
 
 // pump sends replicas what they lack.
 func (s *server) pump() {
@@ -524,54 +519,84 @@ func (s *server) confirm() {
 		s.hangUp()
 	}
 	s.w.send(s, l.from, s.w.delay(), func() {
-		if t := l.from.tally; t != nil && t.Epoch() == c.Epoch {
-			t.Have([]byte(c.ID), end)
+		if changed, _ := l.from.tracker.Acknowledged([]byte(c.ID), c.Epoch, end); changed {
 			l.from.release()
 		}
 	})
 }
 
-// request executes a client's read or write, and reports whether it did. sent is called when the reply leaves, and may be nil.
+// write adds a write to the stream of a master, and returns its entry.
+func (s *server) write() (entry uint64) {
+	s.w.count++
+	entry = 2*s.w.count + 1
+	s.stream = append(s.stream, entry)
+	s.position++
+	return entry
+}
+
+// visible returns the stream up to its newest write. The probes after it change nothing that a client could see.
+func (s *server) visible() []uint64 {
+	n := len(s.stream)
+	for n > 0 && !isWrite(s.stream[n-1]) {
+		n--
+	}
+	return s.stream[:n]
+}
+
+// tickTracker does what the keeper of package nodes/quorum does. Requests come often enough to stand for its timer.
+func (s *server) tickTracker(wanted bool) {
+	s.mark()
+	if s.tracker.Tick(s.clockNs(), wanted, s.position, &Status{}).Probe {
+		s.w.count++
+		s.stream = append(s.stream, 2*s.w.count)
+		s.pump()
+	}
+	s.release()
+}
+
+// request executes a client's read or write at a master, and reports whether it did. sent is called when the reply leaves, and may be nil.
 func (s *server) request(write bool, sent func()) bool {
-	w := s.w
-	if s.tally == nil || w.now < s.paused || s.rule.Lonely {
+	w, tally := s.w, s.tracker.Tally()
+	if tally == nil || w.now < s.paused {
 		return false
 	}
-	if at, waits := s.tally.Oldest(); waits && s.clock()-at > 1000 {
-		if w.mistake != dropsTail || s.tally.SafeEnd < 0 {
-			s.replies = nil // they end with errors
+	s.tickTracker(false)
+	if s.tracker.Standby(s.clockNs(), &Status{}) != (Standby{}) {
+		if w.mistake != dropsTail || tally.SafeEnd < 0 {
 			return false
 		}
-		s.stream, s.replies = slices.Clone(s.stream[:s.tally.SafeEnd-s.base]), nil
-		s.tally.marks, s.tally.last = nil, mark{uint64(len(s.stream)) + 1, s.end(), s.clock()}
+		s.stream, s.replies = slices.Clone(s.stream[:tally.SafeEnd-s.base]), nil
+		tally.marks, tally.last = nil, mark{s.position, s.end(), s.clockNs()}
 		s.dropReplicas()
 	}
-	w.count++
-	r := reply{stream: s.stream, at: s.clock(), write: write, least: w.confirmed, sent: sent}
-	if _, waits := s.tally.Oldest(); write {
-		s.stream = append(s.stream, 2*w.count+1)
-		r.stream = s.stream
-	} else if !waits && r.at > s.tally.LeaseFrom+leaseMs/2 {
-		s.stream = append(s.stream, 2*w.count)
+	if write {
+		s.write()
 	}
+	m := s.tracker.Watermark()
+	r := reply{stream: s.visible(), least: w.confirmed, sent: sent}
+	r.wait = CommitWait{Since: s.clockNs(), Position: s.position, Generation: m.Generation, Wrote: write}
+	if !write && w.mistake == showsAtOnce {
+		r.wait.Position = 0
+	}
+	wanted := r.wait.Begin(&m, 0)
 	s.replies = append(s.replies, r)
 	s.pump()
-	s.release()
+	s.tickTracker(wanted)
 	return true
 }
 
-// release sends the replies that are safe.
+// release sends the replies that are releasable, and drops those that end with an error. Without the setting a reply promises nothing.
 func (s *server) release() {
-	w, t := s.w, s.tally
+	w, m := s.w, s.tracker.Watermark()
 	s.replies = slices.DeleteFunc(s.replies, func(r reply) bool {
-		safe := t.Safe > uint64(len(r.stream)) || !r.write && w.mistake == showsAtOnce
-		if !safe || r.at > t.LeaseFrom+leaseMs {
-			return false
+		ok, aborted := r.wait.Releasable(&m)
+		if !ok || m.Mode == Plain {
+			return ok || aborted || r.wait.Overdue(s.clockNs()-int64(s.tracker.settings.Timeout))
 		}
 		if w.show(s, r.stream); len(r.stream) < r.least {
 			w.fail("server %d answers a read without a write that was confirmed before", s.number)
 		}
-		if r.write {
+		if r.wait.Wrote {
 			w.confirmed, w.writes = max(w.confirmed, len(r.stream)), w.writes+1
 		}
 		if r.sent != nil {
