@@ -150,6 +150,37 @@ func (m *Mem) Crash(survive func(n int) int) *Mem {
 	return after
 }
 
+// Kill returns the file system that the next start finds if the process is killed now; m does not
+// change. All writes are there, but those that were not synced still are not: a later Crash may
+// lose them. No file is locked.
+func (m *Mem) Kill() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	copies := map[*inode]*inode{nil: nil} // a removal names no file
+	copyOf := func(n *inode) *inode {
+		if _, ok := copies[n]; !ok {
+			copies[n] = &inode{now: slices.Clone(n.now), stable: slices.Clone(n.stable), unsynced: slices.Clone(n.unsynced)}
+		}
+		return copies[n]
+	}
+	after := NewMem()
+	for name, d := range m.dirs {
+		fresh := newMemDir()
+		for base, node := range d.now {
+			fresh.now[base] = copyOf(node)
+		}
+		for base, node := range d.stable {
+			fresh.stable[base] = copyOf(node)
+		}
+		for _, c := range d.unsynced {
+			c.node = copyOf(c.node)
+			fresh.unsynced = append(fresh.unsynced, c)
+		}
+		after.dirs[name] = fresh
+	}
+	return after
+}
+
 // crash returns the file after a power failure.
 func (n *inode) crash(survive func(n int) int) *inode {
 	b := slices.Clone(n.stable)

@@ -150,6 +150,29 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	expect(t, m.Crash(func(n int) int { return n / 2 }), "d/log", "synced+t")
 }
 
+func TestKillKeepsUnsyncedWritesUnsynced(t *testing.T) {
+	m := NewMem()
+	put(t, m, "f", "synced")
+	must(t, m.SyncDir("."))
+	f, err := m.Append("f")
+	must(t, err)
+	must(t, f.Lock())
+	_, err = f.Write([]byte(", cached"))
+	must(t, err)
+	must(t, m.Rename("f", "g"))
+
+	after := m.Kill()
+	_, err = f.Write([]byte(", too late"))
+	must(t, errors.Join(err, f.Sync(), m.SyncDir(".")))
+	expect(t, after, "g", "synced, cached")
+	expect(t, after.Crash(nil), "f", "synced")
+
+	g, err := after.Edit("g")
+	must(t, err)
+	must(t, errors.Join(g.Lock(), g.Sync(), after.SyncDir(".")))
+	expect(t, after.Crash(nil), "g", "synced, cached")
+}
+
 // A file that is replaced by a rename has either the old bytes or the new ones after a crash.
 func TestRenameIsAtomic(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
