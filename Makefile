@@ -11,7 +11,8 @@
 #   make random           random commands beside a real redis-server, from one client
 #                         and from many at once; RANDOMTIME=1h
 #   make lua              100000 random scripts against the real Lua 5.1
-#   make crash            a crash after every operation on a file, and 200 kills
+#   make crash            a crash after every operation on a file, of one server and of
+#                         groups with min-sync-replicas, and 200 kills
 #   make sim              1000 simulated rings of Sentinels and 1000 clusters under
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes, and
@@ -199,7 +200,7 @@ lua:
 	KVORUM_LUA=100000 $(GO) test -count=1 $(HANGS) -v -run '^TestRandomPrograms$$' ./script/lualib
 
 crash:
-	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 1800s -v ./test/crash
+	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 0 -v ./test/crash -seeds 500
 
 sim:
 	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
