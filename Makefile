@@ -17,7 +17,8 @@
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes, and
 #                         10000 groups with min-sync-replicas
-#   make histories        what clients see of min-sync-replicas through 1000 faults; needs root
+#   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
+#                         more with an operator; needs root
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
@@ -206,8 +207,17 @@ sim:
 	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
 
-histories: deps
-	$(GO) test -count=1 -timeout 0 -v -run Histories ./test/quorum -faults 500
+# The release from which the operator of the histories upgrades.
+RELEASED := 4044435a
+bin/kvorum-$(RELEASED):
+	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
+		GOFLAGS=-trimpath $(GO) -C "$$src" build -o '$(CURDIR)/$@' ./cmd/kvorum
+
+histories: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
+histories: export KVORUM_RELEASED ?= $(CURDIR)/bin/kvorum-$(RELEASED)
+histories: deps build $(if $(KVORUM_RELEASED),,bin/kvorum-$(RELEASED))
+	$(GO) test -count=1 -timeout 0 -v -run Histories -skip Operator ./test/quorum -faults 500
+	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel 8 ./test/quorum -deployments 50 -faults 20 -recovery 10s
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop

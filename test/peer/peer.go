@@ -181,6 +181,13 @@ func StartUnder(t testing.TB, words []string, ours bool, args ...string) *Server
 	return start(t, program[0], program[1:], args, ours)
 }
 
+// StartProgram starts a kvorum of the caller's choice, such as an earlier release. program are all words in front of the server's
+// arguments: those of StartUnder, the binary, and "server".
+func StartProgram(t testing.TB, program []string, args ...string) *Server {
+	t.Helper()
+	return start(t, program[0], slices.Clone(program[1:]), args, true)
+}
+
 func start(t testing.TB, bin string, program, args []string, ours bool) *Server {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kv") // short: the path of a socket has at most 107 bytes

@@ -3,22 +3,16 @@ package quorum
 import (
 	"flag"
 	"fmt"
-	"math"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
-	"kvorum/client"
 	"kvorum/internal/wait"
-	"kvorum/resp"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
 )
@@ -40,28 +34,21 @@ const (
 
 // deployment is one group or several, with one server of each group on each host.
 type deployment struct {
-	t         *testing.T
+	*workload
 	net       *netns.Network
 	random    *rand.Rand
 	groups    []group
 	sentinels []*peer.Server // nil in a cluster
 	promises  bool           // the servers have min-sync-replicas
 
-	object  atomic.Int64 // object that the clients use
-	began   time.Time
-	mu      sync.Mutex
-	history map[int][]porcupine.Operation
-	tries   atomic.Int64 // operations that the clients have tried
-	writes  atomic.Int64 // confirmed writes of the present object
-	jumps   atomic.Int64 // jumps of wall clocks
-	boots   int          // starts with other monotonic clocks
+	jumps atomic.Int64 // jumps of wall clocks
+	boots int          // starts with other monotonic clocks
 }
 
 func newDeployment(t *testing.T, promises bool) *deployment {
 	t.Logf("-seed %d", *seed)
 	return &deployment{
-		t: t, net: netns.New(t, *seed, hosts), random: rand.New(rand.NewPCG(*seed, 1)), promises: promises,
-		began: time.Now(), history: make(map[int][]porcupine.Operation),
+		workload: newWorkload(t), net: netns.New(t, *seed, hosts), random: rand.New(rand.NewPCG(*seed, 1)), promises: promises,
 	}
 }
 
@@ -125,118 +112,17 @@ func (d *deployment) awaitWhole() {
 	}, d.explain)
 }
 
-// reader is a client that reaches all servers, also those that are cut off.
-type reader struct {
-	d      *deployment
-	number int
-	at     *member // where the client takes the master to be
-	conn   *client.Conn
-}
-
-// connect connects to a server. With Sentinels it has to say that it is the master, as clients of Sentinels check.
-func (r *reader) connect() bool {
-	all := r.d.servers()
-	if r.at == nil {
-		r.at = all[rand.IntN(len(all))]
+// endpoints returns the endpoints of all servers. Clients reach them also while they are partitioned.
+func (d *deployment) endpoints() (all []endpoint) {
+	for _, m := range d.servers() {
+		all = append(all, m.endpoint(d.sentinels != nil))
 	}
-	c, err := net.Dial("unix", r.at.Sock())
-	if err == nil {
-		r.conn = client.New(c, 3*time.Second)
-		v, err := r.conn.Do("ROLE")
-		if err == nil && (r.d.sentinels == nil || strings.HasPrefix(text(v), "master")) {
-			return true
-		}
-	}
-	r.hangUp(nil)
-	return false
-}
-
-func (r *reader) hangUp(next *member) {
-	if r.conn != nil {
-		r.conn.Close()
-	}
-	r.conn, r.at = nil, next
-}
-
-// do tries an operation, records it unless it has certainly not happened, and reports whether its outcome is known.
-func (r *reader) do(o operation) bool { return r.try(o, false) }
-
-// try is do. asking says that another node has sent the client here with ASK.
-func (r *reader) try(o operation, asking bool) bool {
-	if r.conn == nil && !r.connect() {
-		return false
-	}
-	all := o.requests()
-	if asking {
-		all = slices.Insert(all, 0, []string{"ASKING"})
-	}
-	var requests []byte
-	for _, words := range all {
-		requests = resp.AppendCommandStrings(requests, words...)
-	}
-	record := porcupine.Operation{ClientId: r.number, Input: o, Call: int64(time.Since(r.d.began))}
-	err, outcome, refusal := r.conn.Send(requests), "", ""
-	for i := 0; i < len(all) && err == nil; i++ {
-		var v resp.Value
-		if v, err = r.conn.Read(); err == nil {
-			if outcome = text(v); v.IsError() && refusal == "" {
-				refusal = outcome
-			}
-		}
-	}
-	record.Output, record.Return = outcome, int64(time.Since(r.d.began))
-	switch reads := o.kind == get || o.kind == readAll; {
-	case err == nil && refusal == "":
-		if !reads && o.object == int(r.d.object.Load()) {
-			r.d.writes.Add(1)
-		}
-		r.d.record(record)
-		return true
-	case !reads && (err != nil || strings.HasPrefix(outcome, "-UNCONFIRMED")):
-		record.Output, record.Return = unknown, math.MaxInt64
-		r.d.record(record)
-	}
-	var next *member
-	if i := slices.IndexFunc(r.d.servers(), func(m *member) bool { return strings.HasSuffix(refusal, " "+m.address()) }); i >= 0 {
-		next = r.d.servers()[i]
-	}
-	from := r.at
-	if r.hangUp(next); !strings.HasPrefix(refusal, "-ASK ") || asking {
-		return false
-	}
-	defer r.hangUp(from)
-	return r.try(o, true)
-}
-
-func (d *deployment) record(o porcupine.Operation) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	object := o.Input.(operation).object
-	d.history[object] = append(d.history[object], o)
+	return all
 }
 
 // startClients starts clients, and returns a function that ends them.
 func (d *deployment) startClients() (end func()) {
-	var all sync.WaitGroup
-	var over atomic.Bool
-	for number := range clients {
-		all.Go(func() {
-			r := &reader{d: d, number: number}
-			defer r.hangUp(nil)
-			for n := 0; !over.Load(); n++ {
-				o := operation{kind(rand.IntN(int(kinds))), int(d.object.Load()), strconv.Itoa(n*clients + number)}
-				if number == 0 {
-					o.kind = get // this client has no unconfirmed write that would keep it from an old master
-				}
-				r.do(o)
-				d.tries.Add(1)
-				time.Sleep(pace) // the pause keeps a history short enough for the checker; nothing is awaited
-			}
-		})
-	}
-	end = func() { over.Store(true); all.Wait() }
-	d.t.Cleanup(end)
-	return end
+	return d.runClients(pace, slices.Repeat([]func() []endpoint{d.endpoints}, clients)...)
 }
 
 // awaitWrites waits until more writes are confirmed.
@@ -267,9 +153,9 @@ func (d *deployment) awaitSuccessor(g group, old *member) {
 	d.t.Helper()
 	wait.For(d.t, "another server confirms a write", func() bool {
 		return slices.ContainsFunc(g.without(old), func(m *member) bool {
-			r := &reader{d: d, number: clients, at: m}
-			defer r.hangUp(nil)
-			return m.info()["role"] == "master" && r.do(operation{incr, int(d.object.Load()), ""})
+			r := &reader{w: d.workload, number: clients, endpoints: d.endpoints, at: m.address()}
+			defer r.hangUp()
+			return m.info()["role"] == "master" && r.do(operation{kind: incr, instance: d.current()})
 		})
 	}, d.explain)
 }
@@ -375,22 +261,16 @@ func (d *deployment) handOver(to *member) {
 }
 
 // violations reads all objects once more, and returns those whose history is not linearizable.
-func (d *deployment) violations() (objects []int) {
-	r := &reader{d: d, number: clients}
-	defer r.hangUp(nil)
-	operations, unknowns := 0, 0
-	for object := range int(d.object.Load()) + 1 {
-		wait.For(d.t, "the last read is answered", func() bool { return r.do(operation{readAll, object, ""}) }, d.explain)
-		if !porcupine.CheckOperations(model, d.history[object]) {
-			objects = append(objects, object)
-		}
-		for _, o := range d.history[object] {
-			if operations++; o.Output == unknown {
-				unknowns++
-			}
+func (d *deployment) violations() (objects []instance) {
+	r := &reader{w: d.workload, number: clients, endpoints: d.endpoints}
+	defer r.hangUp()
+	for _, id := range d.instances() {
+		wait.For(d.t, "the last read is answered", func() bool { return r.do(operation{kind: readAll, instance: id}) }, d.explain)
+		if !porcupine.CheckOperations(model, d.historyOf(id)) {
+			objects = append(objects, id)
 		}
 	}
-	d.t.Logf("%d operations, %d of them with an unknown outcome", operations, unknowns)
+	d.t.Log(d.summary())
 	return objects
 }
 
@@ -407,7 +287,7 @@ func (d *deployment) check(last int) {
 	end()
 	d.t.Logf("%d faults, %d jumps of wall clocks, %d starts with other monotonic clocks", *faults, d.jumps.Load(), d.boots)
 	for _, object := range d.violations() {
-		d.t.Errorf("the history of object %d is not linearizable:\n%v", object, d.history[object])
+		d.t.Errorf("the history of object %v is not linearizable:\n%s", object, d.describe(object))
 	}
 	if d.t.Failed() {
 		d.explain()
