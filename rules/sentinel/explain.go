@@ -111,6 +111,12 @@ func (e *explanation) promise() {
 			e.say("The replica %s does not count for min-sync-replicas: %s.", e.at(n.Addr), n.promiseTrouble)
 		}
 	}
+	switch warning, noElection := e.w.groupWarning(); {
+	case noElection:
+		e.say("A failed master CANNOT be replaced now, because no election among the members could succeed: %s.", warning)
+	case warning != "":
+		e.say("Warning about min-sync-replicas: %s.", warning)
+	}
 }
 
 // steps say what a failover does, by its state.

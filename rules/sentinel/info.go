@@ -18,6 +18,9 @@ func (n *Node) infoPeriod() int64 {
 	w := n.watch
 	m, f := w.machine, &w.failover
 	period := m.timing.InfoPeriod
+	if n.promises { // CKQUORUM and EXPLAIN repeat what a member says about its group
+		period = min(period, urgentInfoMs)
+	}
 	since := int64(0)
 	switch {
 	case n == w.master && n.lostHistory != "": // the replicas come back as soon as the master has loaded its data
@@ -84,6 +87,10 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 			r.promises = true
 		case "sync_promise_reason":
 			r.promiseTrouble = value
+		case "sync_warning":
+			r.syncWarning = value
+		case "sync_failover_possible":
+			r.noElection = value == "0"
 		case "second_repl_offset":
 			r.olderTo, _ = strconv.ParseInt(value, 10, 64)
 		default:

@@ -351,7 +351,7 @@ func (m *Machine) SimulateFailure(names []string) error {
 	return nil
 }
 
-// CheckQuorum says whether enough Sentinels can be reached to replace a master.
+// CheckQuorum says whether enough Sentinels can be reached to replace a master, and with min-sync-replicas enough members.
 func (m *Machine) CheckQuorum(name string) (text string, err error) {
 	w := m.watch(name)
 	if w == nil {
@@ -372,8 +372,10 @@ func (m *Machine) CheckQuorum(name string) (text string, err error) {
 	if usable < (len(w.peers)+1)/2+1 {
 		problems = append(problems, "Not enough available Sentinels to reach the majority and authorize a failover")
 	}
-	if len(problems) > 0 {
-		return "", fmt.Errorf("NOQUORUM %d usable Sentinels. %s", usable, strings.Join(append(problems, causes...), ". "))
+	remarks, noElection := w.groupRemarks()
+	if len(problems) > 0 || noElection {
+		return "", fmt.Errorf("NOQUORUM %d usable Sentinels. %s", usable, strings.Join(slices.Concat(problems, causes, remarks), ". "))
 	}
-	return fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable), nil
+	text = fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable)
+	return strings.Join(append([]string{text}, remarks...), ". "), nil
 }

@@ -149,6 +149,8 @@ type Node struct {
 type report struct {
 	promises       bool   // the server has min-sync-replicas
 	promiseTrouble string // why the server confirms nothing, or does not count; "" if all is well
+	syncWarning    string // sync_warning
+	noElection     bool   // sync_failover_possible:0: no election could succeed without the master
 
 	saysReplica   bool   // role:slave
 	masterHost    string // master_host

@@ -1,0 +1,54 @@
+package sentinel
+
+import (
+	"strings"
+	"testing"
+)
+
+// CKQUORUM and EXPLAIN repeat what the members say about their group. CKQUORUM is an error when no election could succeed.
+func TestGroupIsShown(t *testing.T) {
+	const (
+		ok       = "OK 3 usable Sentinels. Quorum and failover authorization can be reached"
+		refused  = "NOQUORUM 3 usable Sentinels. No election among the members of min-sync-replicas could succeed without the master: "
+		broken   = ". The promise of min-sync-replicas does not hold: "
+		cannot   = "CANNOT be replaced now, because no election among the members could succeed: "
+		healthy  = "sync_promise:holds;sync_failover_possible:1"
+		tooSmall = "sync_promise:holds;sync_failover_possible:0;sync_warning:add a replica"
+		down     = "down;" // the server is down, and the fields are those of its last INFO
+	)
+	for _, row := range []struct {
+		servers           [3]string // INFO of the master and of the replicas
+		ckquorum, explain string
+	}{
+		{[3]string{}, ok, "works"},
+		{[3]string{healthy, healthy, healthy}, ok, "holds"},
+		{[3]string{tooSmall, tooSmall}, refused + "add a replica", cannot + "add a replica."},
+		{[3]string{healthy + ";sync_warning:w"}, ok + ". Warning about min-sync-replicas: w", "Warning about min-sync-replicas: w."},
+		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:1"}, ok + broken + "r", "ago): r."},
+		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:0;sync_warning:w"}, refused + "w" + broken + "r", cannot + "w."},
+		{[3]string{down + tooSmall, tooSmall, healthy}, ok + broken + "the master is down", "Nothing is confirmed"},
+		{[3]string{down + healthy, tooSmall, down + healthy}, refused + "add a replica" + broken + "the master is down", cannot + "add a replica."},
+		{[3]string{down + healthy, down + healthy}, refused + "no replica with min-sync-replicas answers" + broken + "the master is down", cannot},
+	} {
+		var ckquorum string
+		explain := explained(t, func(m *Machine, w *Watch) {
+			for i, n := range w.nodes() {
+				n.report, _, _ = parseInfo(strings.ReplaceAll(row.servers[i], ";", "\r\n"))
+				if strings.HasPrefix(row.servers[i], down) {
+					n.health.downSince = 90_000
+				}
+			}
+			text, err := m.CheckQuorum("m1")
+			ckquorum = text
+			if err != nil {
+				ckquorum = err.Error()
+			}
+		})
+		if ckquorum != row.ckquorum {
+			t.Errorf("%q: CKQUORUM says %q, want %q", row.servers, ckquorum, row.ckquorum)
+		}
+		if !strings.Contains(explain, row.explain) || strings.Contains(explain, cannot) != strings.HasPrefix(row.ckquorum, refused) {
+			t.Errorf("%q: EXPLAIN should say %q:\n%s", row.servers, row.explain, explain)
+		}
+	}
+}
