@@ -50,7 +50,7 @@ var problemOrder = []string{
 	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
-	"problem.unprotected", "problem.syncing",
+	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
 }
 
 // diagnosis collects the problems of a picture.
@@ -70,6 +70,7 @@ func problemsOf(p *Picture) []Problem {
 	for _, g := range p.Groups {
 		d.master(g)
 		d.sentinels(g)
+		d.syncWarning(g)
 	}
 	for _, n := range p.Nodes {
 		if n.State != Answers {
@@ -208,6 +209,26 @@ func (d *diagnosis) sentinels(g *Group) {
 	unknown := slices.ContainsFunc(g.Sentinels, func(address string) bool { return d.Node(address).State == Refuses })
 	if len(g.Sentinels) > 0 && g.usable < needed && (g.usable > 0 || !unknown) {
 		d.add(Bad, nil, text.Say("problem.majority", g.Name, g.usable, needed), "", Fix{"action": "add", "role": Sentinel, "group": g.Name})
+	}
+}
+
+// syncWarning shows the sync_warning of a group once: that of the master, or while the master is down, that of a replica.
+func (d *diagnosis) syncWarning(g *Group) {
+	asked := []string{g.Master}
+	if d.Node(g.Master).State != Answers {
+		asked = g.Replicas
+	}
+	for _, address := range asked {
+		n := d.Node(address)
+		if n.State != Answers || n.member.info["sync_warning"] == "" {
+			continue
+		}
+		says := text.Say("problem.sync.warning", g.Master)
+		if n.member.info["sync_failover_possible"] == "0" {
+			says = text.Say("problem.sync.failover", g.Master)
+		}
+		d.add(Warning, n, says, n.member.info["sync_warning"])
+		return
 	}
 }
 

@@ -32,9 +32,12 @@ func pictureOf(replies map[string][]string) *Picture {
 func TestProblemsOfAMaster(t *testing.T) {
 	for replies, want := range map[string]string{
 		"sync_promise:holds": "",
-		"sync_promise:broken;sync_promise_reason:one replica is away":                            "problem.promise one replica is away",
-		"|min_slaves_good_slaves:1;errorstat_NOREPLICAS:count=1":                                 "problem.few",
-		"min_slaves_good_slaves:0":                                                               "problem.few",
+		"sync_promise:holds;sync_failover_possible:0;sync_warning:add a replica":            "problem.sync.failover add a replica",
+		"sync_promise:holds;sync_failover_possible:1;sync_warning:no member":                "problem.sync.warning no member",
+		"sync_promise:broken;sync_promise_reason:a;sync_failover_possible:0;sync_warning:b": "problem.promise a problem.sync.failover b",
+		"sync_promise:broken;sync_promise_reason:one replica is away":                       "problem.promise one replica is away",
+		"|min_slaves_good_slaves:1;errorstat_NOREPLICAS:count=1":                            "problem.few",
+		"min_slaves_good_slaves:0": "problem.few",
 		"aof_last_write_status:err;used_memory:95;maxmemory:100;maxmemory_policy:noeviction":     "problem.disk aof_last_write_status:err problem.memory.nearly",
 		"used_memory:100;maxmemory:100;maxmemory_policy:allkeys-lru":                             "", // a full cache
 		"|used_memory:100;maxmemory:100;maxmemory_policy:volatile-lru;errorstat_OOM:count=3":     "problem.memory.full",
@@ -56,6 +59,23 @@ func TestProblemsOfAMaster(t *testing.T) {
 		}
 		if have != want {
 			t.Errorf("%s: have %q, want %q", replies, have, want)
+		}
+	}
+}
+
+// All members of a group have its warning, which is one problem. It stays while the master is down.
+func TestSyncWarningIsShownOnce(t *testing.T) {
+	const warning = "sync_promise:holds;sync_failover_possible:0;sync_warning:w"
+	replica := []string{"role:slave;master_host:a;master_port:1;master_link_status:up;" + warning}
+	for _, master := range [][]string{{"role:master;" + warning}, nil} {
+		count := 0
+		for _, p := range pictureOf(map[string][]string{"a:1": master, "b:1": replica, "c:1": replica}).Problems {
+			if p.Says.Key == "problem.sync.failover" {
+				count++
+			}
+		}
+		if count != 1 {
+			t.Errorf("the master says %q, and the warning is shown %d times", master, count)
 		}
 	}
 }
