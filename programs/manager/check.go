@@ -35,6 +35,9 @@ func (s *session) check(words []string) error {
 	if errReplicas := s.checkReplicas(); err == nil && !s.repair { // a repair is about slots
 		err = errReplicas
 	}
+	if errGroups := s.checkGroups(); err == nil && !s.repair {
+		err = errGroups
+	}
 	return err
 }
 

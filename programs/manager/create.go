@@ -53,7 +53,7 @@ func (s *session) create(words []string) error {
 	if err := s.open(s.nodes[0]); err != nil {
 		return err
 	}
-	_, _ = s.inspect(true), s.awaitReplicas() // what is wrong has been printed; the cluster exists nevertheless
+	_, _, _ = s.inspect(true), s.awaitReplicas(), s.awaitGroups() // what is wrong has been printed; the cluster exists nevertheless
 	return nil
 }
 

@@ -42,6 +42,11 @@ func (s *session) importKeys(words []string) error {
 	if err := s.inspect(true); err != nil {
 		return err
 	}
+	if !s.pool.back && !s.pool.close { // these two write nothing to the cluster
+		if err := s.awaitGroups(); err != nil {
+			return err
+		}
+	}
 	job := &ingest.Job{
 		What: what, Pattern: s.pattern, Replace: s.replace, Move: !s.copy && s.fromFile == "", Resume: s.resume, Databases: s.databases,
 		Out: ingest.Messages{Writer: s.out, Terminal: isTerminal(s.out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
