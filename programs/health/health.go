@@ -4,7 +4,8 @@
 //	starting server ─► Note, a file ─► kvorum health ─► PING, INFO, CLUSTER INFO ─► status 0 or 1
 //
 // H1: a server that answers anything lives, also with LOADING, BUSY or a refused login, so that no check has a server
-// killed that loads or synchronizes. H2: every wait has a limit.
+// killed that loads or synchronizes. H2: every wait has a limit. H3: where servers start one after the other, a member of
+// a group with min-sync-replicas is ready while it waits for other members, because they may start only then.
 //
 // The package must not change a server.
 package health
@@ -33,10 +34,11 @@ var page = usage.Page{
 	Usage: []string{"[live|ready] [OPTION]..."},
 	About: []string{
 		"Prints one line, and ends with status 0 if all is well, else with 1. It checks data servers, Sentinels and proxies. In the container image it needs no options.",
+		"Set the variable " + OrderedVariable + " where the next server starts only when this one is ready. A server with min-sync-replicas then counts as ready while it waits for members that do not run.",
 	},
 	Commands: []usage.Command{
 		{Name: "live", Help: "the server answers, even if it loads its data or refuses the login"},
-		{Name: "ready", Help: "the server has its data, is in step with its master, and its cluster works (the default)"},
+		{Name: "ready", Help: "the server has its data, is in step with its master, and its cluster and its group of min-sync-replicas work (the default)"},
 	},
 	Examples: []usage.Example{{Line: "kvorum health ready -p 7000", Does: "Ask whether the server on port 7000 can take clients"}},
 	SeeAlso:  []string{"kvorum", "kvorum-cli"},
@@ -173,6 +175,14 @@ func (n Note) ready() (remark string, err error) {
 	info := client.ParseInfo(text)
 	if info["loading"] == "1" {
 		return "", errors.New("the server loads its data")
+	}
+	if info["sync_promise"] == "broken" {
+		if awaited := n.awaited(info); awaited != "" {
+			return "counted as ready so that " + awaited + " can start: " + info["sync_promise_reason"], nil
+		}
+		if err := groupTrouble(c, info); err != nil {
+			return "", err
+		}
 	}
 	if info["cluster_enabled"] == "1" {
 		if text, err = c.Text("CLUSTER", "INFO"); err != nil {

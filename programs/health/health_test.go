@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -12,9 +13,14 @@ import (
 	"kvorum/resp"
 )
 
-// fake is a server that gives fixed replies, by the first word of a request. It returns the path of its socket.
+// fake is a server that gives fixed replies, by the first two words of a request or the first one. It returns the path of its socket.
 func fake(t *testing.T, replies map[string]string) string {
-	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	return fakeAt(t, "unix", filepath.Join(t.TempDir(), "s"), replies).String()
+}
+
+// fakeAt is fake at any address.
+func fakeAt(t *testing.T, network, address string, replies map[string]string) net.Addr {
+	l, err := net.Listen(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,6 +33,9 @@ func fake(t *testing.T, replies map[string]string) string {
 					break
 				}
 				reply := replies[string(request.Elems[0].Str)]
+				if len(request.Elems) > 1 {
+					reply = cmp.Or(replies[string(request.Elems[0].Str)+" "+string(request.Elems[1].Str)], reply)
+				}
 				if !strings.HasPrefix(reply, "-") {
 					reply = fmt.Sprintf("$%d\r\n%s", len(reply), reply)
 				}
@@ -35,7 +44,7 @@ func fake(t *testing.T, replies map[string]string) string {
 			conn.Close()
 		}
 	}()
-	return l.Addr().String()
+	return l.Addr()
 }
 
 func want(t *testing.T, status int, text string, args ...string) {

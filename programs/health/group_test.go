@@ -1,0 +1,75 @@
+package health
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"kvorum/internal/child"
+)
+
+// A member that cannot serve is not ready. Where servers start one after the other it is ready while it waits for one that does not run.
+func TestMembersThatCannotServe(t *testing.T) {
+	lines := func(fields string) string { return strings.ReplaceAll(fields, ";", "\r\n") }
+	peerWith := func(fields string) int {
+		return fakeAt(t, "tcp", "127.0.0.1:0", map[string]string{"INFO": lines(fields)}).(*net.TCPAddr).Port
+	}
+	down, release, err := child.ReservePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = release() }()
+	leader, candidate := peerWith("role:master;sync_id:b;sync_promise:holds"), peerWith("role:slave;sync_id:b;sync_promise:broken")
+	third, plain := peerWith("role:slave;sync_id:c"), peerWith("role:master")
+
+	const broken = "sync_promise:broken;sync_promise_reason:why;sync_id:a;sync_replicas_needed:1;"
+	member := func(b, c int) string {
+		return broken + fmt.Sprintf("sync_members:3;sync_member0:id=a,ip=127.0.0.1,port=1;sync_member1:id=b,ip=127.0.0.1,port=%d;sync_member2:id=c,ip=127.0.0.1,port=%d;", b, c)
+	}
+	follows := func(port int, link string) string {
+		return fmt.Sprintf("role:slave;master_host:127.0.0.1;master_port:%d;master_link_status:%s;", port, link)
+	}
+	for name, row := range map[string]struct {
+		info             string
+		usually, ordered int // exit statuses
+	}{
+		"the promise holds":                   {"role:master;sync_promise:holds", 0, 0},
+		"a new master has no replicas":        {broken + "role:master;sync_members:1;sync_member0:id=a,ip=,port=1", 1, 0},
+		"a master has lost its replicas":      {member(down, down) + "role:master", 1, 0},
+		"replicas have dropped the setting":   {member(plain, plain) + "role:master", 1, 0},
+		"a master has all, and a bad disk":    {member(candidate, third) + "role:master", 1, 1},
+		"the master is down":                  {member(down, third) + follows(down, "down"), 1, 0},
+		"an election lacks a member":          {member(candidate, down) + follows(candidate, "down"), 1, 0},
+		"an election has all members":         {member(candidate, third) + follows(candidate, "down"), 1, 1},
+		"a member catches up":                 {member(leader, down) + follows(leader, "up"), 1, 1},
+		"a member is in a full resync":        {member(candidate, down) + follows(candidate, "down") + "master_sync_in_progress:1", 1, 1},
+		"the master lacks the setting":        {broken + follows(plain, "up"), 0, 0},
+		"a new replica waits for its data":    {broken + follows(plain, "down"), 1, 1},
+		"a new replica waits for an election": {broken + follows(candidate, "down"), 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			socket := fake(t, map[string]string{"INFO": lines(row.info)})
+			want(t, 0, "live", "live", "-s", socket)
+			t.Setenv(OrderedVariable, "")
+			want(t, row.usually, "ready", "-s", socket)
+			t.Setenv(OrderedVariable, "yes")
+			want(t, row.ordered, "ready", "-s", socket)
+		})
+	}
+}
+
+// A master of a cluster whose promise is broken is ready if it has no slots, or if it serves all but some.
+func TestClusterMastersWithABrokenPromise(t *testing.T) {
+	const refusal = "-NOREPLICAS Not enough good replicas"
+	for _, row := range []struct {
+		slots, dbsize string
+		status        int
+	}{{" 0-100", refusal, 1}, {" 0-100", "7", 0}, {"", refusal, 0}} {
+		socket := fake(t, map[string]string{
+			"INFO": "role:master\r\ncluster_enabled:1\r\nsync_promise:broken", "CLUSTER INFO": "cluster_state:ok", "DBSIZE": row.dbsize,
+			"CLUSTER NODES": strings.Repeat("a", 40) + " 127.0.0.1:1@2 myself,master - 0 0 1 connected" + row.slots + "\n",
+		})
+		want(t, row.status, "ready", "-s", socket)
+	}
+}
