@@ -42,6 +42,7 @@ type group struct {
 	all        []*machine
 	directives []string
 	fsyncMax   time.Duration // an fsync takes a random time up to this
+	database   string        // database of the client's keys; a resync or a restart must continue the stream in it
 	random     *rand.Rand
 	log        servertest.Buffer // what the servers have logged and the test has done, in one order
 	admin      map[*machine]*kvclient.Conn
@@ -76,7 +77,9 @@ func newGroup(t *testing.T, seed uint64, p persistence) *group {
 	}
 	g.fsyncMax = pick(g.random, 0, time.Millisecond, 8*time.Millisecond)
 	g.workload = newWorkload(pick(g.random, 1, 4, 4))
-	g.logf("%s; fsyncs take up to %v; %d keys", strings.Join(g.directives, ", "), g.fsyncMax, len(g.keys))
+	g.database = pick(g.random, "0", "1")
+	g.directives = append(g.directives, "aof-timestamp-enabled "+pick(g.random, "no", "no", "yes"))
+	g.logf("%s; fsyncs take up to %v; %d keys in database %s", strings.Join(g.directives, ", "), g.fsyncMax, len(g.keys), g.database)
 	for _, name := range []string{"a", "b", "c"} {
 		m := &machine{name: name, master: g.a}
 		m.disk, m.dir = disk(t)

@@ -26,8 +26,10 @@ type scenario struct {
 	full, notFull string
 }
 
+const firstStart = "first-start"
+
 var scenarios = []scenario{
-	{name: "first-start", prepare: func(*group) {}, act: startAll, operations: 240, full: "a"},
+	{name: firstStart, prepare: func(*group) {}, act: startAll, operations: 240, full: "a"},
 	{name: "election-partial-resync", prepare: leaveBehind(false), act: electLaggard, operations: 150, notFull: "b"},
 	{name: "election-full-resync", prepare: leaveBehind(true), act: electLaggard, operations: 170, full: "b"},
 	{name: "full-resync", prepare: leaveBehind(true), act: (*group).heal, operations: 90, full: "a"},
@@ -123,6 +125,12 @@ func (p crashPlan) run(t *testing.T) (reached bool) {
 	g.pending = 0
 	g.heal()
 
+	// Any two disks have all acknowledged writes between them, once all three machines are members.
+	if failover && len(victims) == len(g.all) && p.name != firstStart {
+		survivors := draw(2)
+		g.salvage(survivors[0], survivors[1])
+		again = false // another crash would find the group short of a member
+	}
 	// The other two go on without a single victim, if both counted when it crashed.
 	if failover && len(victims) == 1 && g.tryPromote(pick(random, g.others(victims...)...)) {
 		g.pending = 2
@@ -141,6 +149,24 @@ func (p crashPlan) run(t *testing.T) (reached bool) {
 	g.start(g.all...)
 	g.checkRecovery()
 	return reached
+}
+
+// salvage goes on with two machines that are down, and gives the third one an empty disk.
+func (g *group) salvage(master, replica *machine) {
+	g.t.Helper()
+	g.loseDisk(g.others(master, replica)[0], master)
+	g.start(master, replica)
+	g.await("two members are salvaged", func() bool {
+		// Without ACCEPT-LOSS the reply names the members that do not answer.
+		risk := string(g.ask(master, "SYNCGROUP", "SALVAGE").Str)
+		g.logf("%s: SYNCGROUP SALVAGE: %s", master.name, risk)
+		return strings.Contains(risk, "ACCEPT-LOSS") && !strings.Contains(risk, ":"+replica.port) &&
+			!isError(g.ask(master, "SYNCGROUP", "SALVAGE", "ACCEPT-LOSS"))
+	})
+	if g.info(master, "replication")["sync_members"] != "2" {
+		g.logf("%s has answered too late for the salvage", replica.name)
+		g.allowLoss()
+	}
 }
 
 // tryPromote asks a machine once to become the master, and reports whether it is.

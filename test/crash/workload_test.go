@@ -52,6 +52,10 @@ func (g *group) nextChange() change {
 	switch dice := g.random.IntN(20); {
 	case dice == 0:
 		return change{[]string{"FLUSHALL"}, g.keys, deleted}
+	case dice == 1 && len(g.keys) > 1: // in the stream and the AOF this is a transaction, which a torn tail may cut
+		both := []*key{g.keys[0], g.keys[2]}
+		const script = "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('APPEND', KEYS[2], ARGV[1])"
+		return change{[]string{"EVAL", script, "2", both[0].name, both[1].name, value}, both, func(old string) string { return old + value }}
 	case exists && (dice < 5 || len(g.keys) == 1):
 		return change{[]string{"DEL", k.name}, []*key{k}, deleted}
 	case k.counter:
@@ -78,6 +82,9 @@ func (g *group) writeOnce() bool {
 	g.t.Helper()
 	if g.conn == nil && !g.reconnect() {
 		return false
+	}
+	if g.random.IntN(5) == 0 {
+		_, _ = g.conn.Do("PUBLISH", "gap", "in the stream, but not in the AOF") // after an error the write fails, too
 	}
 	c := g.nextChange()
 	reply, err := g.conn.Do(c.words...)
@@ -160,9 +167,10 @@ func (g *group) reconnect() bool {
 		if err != nil {
 			continue
 		}
-		role, _ := conn.Do("ROLE") // after an error both replies are empty
+		selected, _ := conn.Do("SELECT", g.database) // after an error the replies are empty
+		role, _ := conn.Do("ROLE")
 		values, _ := conn.Do(mget...)
-		if isMaster(role) && len(values.Elems) == len(g.keys) {
+		if string(selected.Str) == "OK" && isMaster(role) && len(values.Elems) == len(g.keys) {
 			g.conn = conn
 			g.checkValues(m, values)
 			return true
