@@ -81,7 +81,7 @@ func (ad *admission) denial(s *command.Session, spec *command.Spec, flags comman
 		return errNoReplicas
 	case ad.unusual&readOnly != 0 && writes:
 		return errReadOnly
-	case ad.unusual&stale != 0 && lacks&command.Stale != 0:
+	case ad.unusual&stale != 0 && lacks&command.Stale != 0 && !ad.groupAllowsStale(s, spec):
 		return errMasterDown
 	case ad.unusual&loading != 0 && lacks&command.Loading != 0:
 		return errLoading

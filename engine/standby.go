@@ -53,3 +53,13 @@ func (ad *admission) standsBy(s *command.Session, spec *command.Spec, flags comm
 	}
 	return true
 }
+
+// groupAllowsStale reports whether min-sync-replicas exempts a request from replica-serve-stale-data no.
+func (ad *admission) groupAllowsStale(s *command.Session, spec *command.Spec) bool {
+	// A master is a replica without a link until it is elected. Its clients are to see a master, so only the Standby applies.
+	if v := ad.route.View; ad.unusual&standby != 0 && (v == nil || !v.Replica) {
+		return true
+	}
+	// A candidate copies the newest data from a member that has left its master. Replication refuses PSYNC at any other time.
+	return spec.Name == "psync" && s.Replica.Kvorum && ad.e.hooks.Host.InGroup()
+}

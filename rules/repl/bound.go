@@ -21,6 +21,12 @@ type binding struct {
 // waits reports whether the server must not connect to its master. Meanwhile a candidate of the group may copy its data.
 func (b *binding) waits() bool { return b.on && b.history == "" }
 
+// acceptsPingError reports whether the handshake continues after an error reply to PING. A candidate copies from a member that
+// has no master link, and with replica-serve-stale-data no that member refuses PING, but not PSYNC.
+func (b *binding) acceptsPingError(line string) bool {
+	return b.on && strings.HasPrefix(line, "-MASTERDOWN")
+}
+
 // FollowBound does what Follow does for a member of a group, which takes no data until Bind.
 func (m *Machine) FollowBound(host string, port int) {
 	m.Follow(host, port)
