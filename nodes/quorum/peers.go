@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -105,14 +106,28 @@ func (p *peers) exchange(a rules.Ask) rules.Answered {
 	case err != nil:
 		e.Reason = logx.Reason(err)
 	case reply.IsError():
-		e.Reason = string(reply.Str)
-		e.Refused = !strings.HasPrefix(e.Reason, "TRYAGAIN")
+		e.Reason, e.Refused = explainError(string(reply.Str))
 	default:
 		if e.Message, err = rules.ParseMessage(reply.Str); err != nil {
 			e.Reason, e.Refused = "its answer cannot be read: "+err.Error(), true
 		}
 	}
 	return e
+}
+
+// Beginnings of error replies.
+var (
+	transientErrors = []string{"TRYAGAIN"}
+	authErrors      = []string{"NOAUTH", "NOPERM"}
+)
+
+// explainError returns the reason that an error reply stands for, and whether the server will go on refusing the request.
+func explainError(reply string) (reason string, refused bool) {
+	matches := func(prefix string) bool { return strings.HasPrefix(reply, prefix) }
+	if slices.ContainsFunc(authErrors, matches) {
+		return strings.TrimSuffix(reply, ".") + ": check masterauth and masteruser", true
+	}
+	return reply, !slices.ContainsFunc(transientErrors, matches)
 }
 
 // Exchange implements command.GroupHost.

@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"context"
 	"math"
 	"strconv"
 	"sync"
@@ -158,24 +157,4 @@ func (r *Node) AskToLead(host string, port int) { r.group.HandOver(host, port) }
 func (r *Node) Announced() (host string, port int) {
 	cfg := r.replConfig()
 	return cfg.AnnounceIP, cfg.Port
-}
-
-// Connect connects to another server and logs in there as a replica does. A refused login shows in the reply to the next request:
-// a server that wants no password refuses it, too.
-func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.Duration) (*client.Conn, error) {
-	conn, err := r.Dial(ctx, host, port, timeout)
-	if err != nil {
-		return nil, err
-	}
-	r.cfgMu.RLock()
-	cfg := r.replConfig()
-	r.cfgMu.RUnlock()
-	other := client.New(conn, timeout)
-	if auth := cfg.Auth(); auth != nil {
-		if _, err := other.Do(auth...); err != nil {
-			other.Close()
-			return nil, err
-		}
-	}
-	return other, nil
 }

@@ -197,7 +197,7 @@ func (r *Node) replConfig() rules.Config {
 	}
 	return rules.Config{
 		Port: port, AnnounceIP: r.cfg.String("replica-announce-ip"),
-		MasterUser: r.cfg.String("masteruser"), MasterAuth: r.cfg.String("masterauth"),
+		MasterUser: r.cfg.String("masteruser"), MasterAuth: r.cfg.String("masterauth"), GroupPassword: r.groupPassword(),
 		DisklessSync: r.cfg.Bool("repl-diskless-sync"), DisklessDelay: ms("repl-diskless-sync-delay"),
 		DisklessMax: int(r.cfg.Int("repl-diskless-sync-max-replicas")),
 		PingPeriod:  ms("repl-ping-replica-period"), Timeout: ms("repl-timeout"), BacklogTTL: ms("repl-backlog-ttl"),

@@ -118,7 +118,7 @@ func (r *Node) adviseLogin() {
 	}
 	r.advised = true
 	r.cfgMu.RLock()
-	lacks := r.cfg.Bool("appendonly") && r.cfg.String("requirepass") != "" && r.cfg.String("masterauth") == ""
+	lacks := r.cfg.Bool("appendonly") && r.cfg.String("requirepass") != "" && r.cfg.String("masterauth") == "" && r.groupPassword() == ""
 	r.cfgMu.RUnlock()
 	if lacks {
 		r.log.Noticef("This master has no masterauth. If its machine fails, it gets back what its log has lost only from replicas that want no password. " +

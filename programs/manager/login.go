@@ -22,6 +22,15 @@ func (n *node) setting(name string) string {
 	return string(v.Elems[1].Str)
 }
 
+// lacksMasterauth reports whether a replica has no password for its master. With min-sync-replicas it uses its own requirepass.
+func (n *node) lacksMasterauth() bool {
+	if n.setting("masterauth") != "" {
+		return false
+	}
+	k := n.setting("min-sync-replicas")
+	return k == "" || k == "0" || n.setting("requirepass") == "" || n.setting("masteruser") != ""
+}
+
 // noLogin are in the replies of a server to somebody who has not logged in, or has done so with a wrong password.
 var noLogin = []string{"NOAUTH", "WRONGPASS", "NOPERM", "unauthenticated", "invalid password", "Failed to AUTH"}
 
@@ -56,7 +65,7 @@ func (s *session) standing(n *node) (now standing, err error) {
 	}
 	now.why = info["master_sync_last_error"] // only kvorum tells the reason
 	if master := s.byID(n.MasterID); master != nil {
-		if now.why == "" && n.setting("masterauth") == "" && master.setting("requirepass") != "" {
+		if now.why == "" && n.lacksMasterauth() && master.setting("requirepass") != "" {
 			now.why = "NOAUTH"
 		}
 		why := n.whyRefused(master, now.why)
@@ -117,7 +126,7 @@ func (s *session) awaitReplicas() error {
 func (s *session) warnOfLogin() {
 	var missing []*node
 	for _, n := range s.nodes {
-		if n.setting("requirepass") != "" && n.setting("masterauth") == "" {
+		if n.setting("requirepass") != "" && n.lacksMasterauth() {
 			missing = append(missing, n)
 		}
 	}

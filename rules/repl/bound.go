@@ -102,3 +102,21 @@ func (m *Machine) askToLead(host string, port int) {
 	m.failover = failover{state: FailoverInProgress, host: host, port: port, deadline: m.now + electMs}
 	m.do(AskToLead{host, port})
 }
+
+// AuthAfter returns the AUTH request for a server that has answered PING with a line, nil if none is needed. Every member of a
+// group must be able to authenticate at the others, also a first master that nobody has given masterauth. Such a member sends its
+// own password, but only to a server that asks for one.
+func (c *Config) AuthAfter(pingReply string) []string {
+	if c.GroupPassword != "" && strings.HasPrefix(pingReply, "-NOAUTH") {
+		return []string{"AUTH", c.GroupPassword}
+	}
+	return c.Auth()
+}
+
+// groupPasswordNote returns what is added to the reason of a failed AUTH.
+func (c *Config) groupPasswordNote() string {
+	if c.GroupPassword == "" {
+		return ""
+	}
+	return " (this server has sent its own requirepass: set masterauth, and masteruser for an ACL user)"
+}

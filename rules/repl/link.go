@@ -225,7 +225,7 @@ func (m *Machine) pingReply(line string) {
 	m.link.state = LinkHandshake
 	m.link.steps = m.link.steps[:0]
 	c := &m.cfg
-	if auth := c.Auth(); auth != nil {
+	if auth := c.AuthAfter(line); auth != nil {
 		m.handshake(stepAuth, auth...)
 	}
 	m.handshake(stepPort, "REPLCONF", "listening-port", strconv.Itoa(c.Port))
@@ -251,7 +251,7 @@ func (m *Machine) handshakeReply(line string) {
 		switch s {
 		case stepAuth:
 			m.warn("Unable to AUTH to MASTER: %s", line)
-			m.fail("AUTH: " + line)
+			m.fail("AUTH: " + line + m.cfg.groupPasswordNote())
 			return
 		case stepPort:
 			m.notice("(Non critical) Master does not understand REPLCONF listening-port: %s", line)

@@ -23,14 +23,15 @@ type Config struct {
 	AnnounceIP    string // address that this server announces; "": the master uses the address of the connection
 	MasterUser    string
 	MasterAuth    string
-	DisklessSync  bool  // send snapshots while they are being made
-	DisklessDelay int64 // wait so long for more replicas before a snapshot begins
-	DisklessMax   int   // so many waiting replicas end this wait, 0: no number does
-	PingPeriod    int64 // between PINGs in the stream
-	Timeout       int64 // a silent master or replica is given up
-	BacklogTTL    int64 // keep the stream so long after the last replica has left, 0: for ever
-	KeepOverEmpty bool  // a master that comes back without data does not empty this replica
-	DisklessLoad  bool  // only changes log lines
+	GroupPassword string // sent to a server that answers NOAUTH if MasterAuth is empty; "": none
+	DisklessSync  bool   // send snapshots while they are being made
+	DisklessDelay int64  // wait so long for more replicas before a snapshot begins
+	DisklessMax   int    // so many waiting replicas end this wait, 0: no number does
+	PingPeriod    int64  // between PINGs in the stream
+	Timeout       int64  // a silent master or replica is given up
+	BacklogTTL    int64  // keep the stream so long after the last replica has left, 0: for ever
+	KeepOverEmpty bool   // a master that comes back without data does not empty this replica
+	DisklessLoad  bool   // only changes log lines
 }
 
 // Auth returns the request that logs this server in at its master, nil if none is needed.

@@ -1,0 +1,56 @@
+package repl
+
+import (
+	"context"
+	"time"
+
+	"kvorum/client"
+)
+
+// How the members of a group get connections to each other.
+
+// Connect connects to another server and authenticates there as a replica does. A refused AUTH shows in the reply to the next
+// request: a server that wants no password refuses AUTH, too.
+func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.Duration) (*client.Conn, error) {
+	conn, err := r.Dial(ctx, host, port, timeout)
+	if err != nil {
+		return nil, err
+	}
+	other := client.New(conn, timeout)
+	if err := r.authenticate(other); err != nil {
+		other.Close()
+		return nil, err
+	}
+	return other, nil
+}
+
+// authenticate sends AUTH if this server has credentials for the other one. It returns errors of the connection only.
+func (r *Node) authenticate(other *client.Conn) error {
+	r.cfgMu.RLock()
+	cfg := r.replConfig()
+	r.cfgMu.RUnlock()
+	auth := cfg.Auth()
+	if cfg.GroupPassword != "" {
+		reply, err := other.Do("PING")
+		if err != nil {
+			return err
+		}
+		auth = cfg.AuthAfter(reply.Text())
+	}
+	if auth == nil {
+		return nil
+	}
+	_, err := other.Do(auth...)
+	return err
+}
+
+// groupPassword returns requirepass if it stands in for masterauth, else "". The configuration is locked, or the server does not
+// run yet.
+//
+// COMPAT: min-sync-replicas: Redis never sends requirepass to another server.
+func (r *Node) groupPassword() string {
+	if r.cfg.Int("min-sync-replicas") == 0 || r.cfg.String("masterauth") != "" || r.cfg.String("masteruser") != "" {
+		return ""
+	}
+	return r.cfg.String("requirepass")
+}
