@@ -126,14 +126,14 @@ func (w *workload) summary() string {
 	return fmt.Sprintf("%d operations, %d of them with an unknown outcome", operations, unknowns)
 }
 
-// runClients starts one client for each list of endpoints, and returns a function that ends them. The first client only reads: it
-// has no unconfirmed write that would keep it from an old master.
-func (w *workload) runClients(pause time.Duration, endpoints ...func() []endpoint) (end func()) {
+// runClients starts one client for each list of endpoints, and returns a function that ends them. The first readOnly clients only
+// read: they have no unconfirmed write that would keep them from an old master.
+func (w *workload) runClients(pause time.Duration, readOnly int, endpoints ...func() []endpoint) (end func()) {
 	var all sync.WaitGroup
 	var over atomic.Bool
 	for number := range endpoints {
 		mix := w.mix
-		if number == 0 {
+		if number < readOnly {
 			mix = slices.DeleteFunc(slices.Clone(mix), func(k kind) bool { return !k.reads() })
 		}
 		all.Go(func() {

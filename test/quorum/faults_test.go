@@ -34,6 +34,12 @@ type fault struct {
 type event struct {
 	after time.Duration // since the event before
 	do    func()
+	early func() bool // reports whether the event comes before its time; may be nil
+}
+
+// due reports whether the time of an event has come. since is that of the event before.
+func (e *event) due(since time.Time) bool {
+	return time.Since(since) >= e.after || e.early != nil && e.early()
 }
 
 var faultKinds = []fault{
@@ -68,7 +74,7 @@ func (o *operator) schedule(events []event) {
 
 // advanceFault carries out the events that are due.
 func (o *operator) advanceFault() {
-	for len(o.events) > 0 && time.Since(o.eventAt) >= o.events[0].after {
+	for len(o.events) > 0 && o.events[0].due(o.eventAt) {
 		e := o.events[0]
 		o.events = o.events[1:]
 		e.do()
@@ -88,7 +94,7 @@ func (o *operator) cut(what string, block func()) []event {
 		o.partitioned = noMachine
 		o.note("fault: the network works again")
 	}
-	return []event{{0, func() { block(); o.note("fault: %s", what) }}, {o.outage(), heal}}
+	return []event{{do: func() { block(); o.note("fault: %s", what) }}, {after: o.outage(), do: heal}}
 }
 
 // partition lets no other host hear that of a server. deaf says that it hears nothing either.
@@ -125,7 +131,7 @@ func (o *operator) pause(nodes ...*node) []event {
 		}
 		o.note("fault: %s resumed", nodes)
 	}
-	return []event{{0, stop}, {o.outage(), resume}}
+	return []event{{do: stop}, {after: o.outage(), do: resume}}
 }
 
 // crash kills servers one after the other, and starts them again in any order after an outage. It spares those that the operator has
@@ -134,13 +140,13 @@ func (o *operator) crash(outage time.Duration, nodes ...*node) []event {
 	var kills, starts []event
 	for _, n := range nodes {
 		killed := false
-		kills = append(kills, event{o.moment(), func() {
+		kills = append(kills, event{after: o.moment(), do: func() {
 			if n.reachable() {
 				o.kill(n)
 				killed = true
 			}
 		}})
-		starts = slices.Insert(starts, o.random.IntN(len(starts)+1), event{o.moment(), func() {
+		starts = slices.Insert(starts, o.random.IntN(len(starts)+1), event{after: o.moment(), do: func() {
 			if killed {
 				o.start(n)
 			}
@@ -157,23 +163,35 @@ func (o *operator) crashWithDisk(_ *shard, n *node) []event {
 		n.loseDisk()
 		n.fresh = true
 	}
-	return []event{{0, lose}, {o.outage(), func() { o.start(n) }}}
+	return []event{{do: lose}, {after: o.outage(), do: func() { o.start(n) }}}
 }
 
 func (o *operator) crashTwo(sh *shard, n *node) []event {
 	return o.crash(o.outage(), n, pick(o.random, sh.without(n)))
 }
 
-// crashAll kills all servers of a group, the victim first. Half of the time that happens again while they recover.
+// crashAll kills all servers of a group. The victim comes first, and misses the last writes of the others. Most of the time all are
+// killed once more while they recover: at any moment, or when one of them has just won the election.
 func (o *operator) crashAll(sh *shard, n *node) []event {
 	nodes := append([]*node{n}, sh.without(n)...)
 	events := o.crash(0, nodes...)
-	if o.random.IntN(2) == 0 {
-		again := o.crash(0, nodes...)
+	events[1].after += 5 * operatorPace
+	again := o.crash(0, nodes...)
+	switch o.random.IntN(3) {
+	case 0:
+		return events
+	case 1:
 		again[0].after = 2 * o.moment()
-		events = append(events, again...)
+	case 2:
+		for i := range nodes {
+			again[i].after = 0
+		}
+		again[0].after = 2 * nodeTimeoutMs * time.Millisecond
+		again[0].early = func() bool {
+			return slices.ContainsFunc(nodes, func(n *node) bool { return n.info()["sync_safe_offset"] != "" })
+		}
 	}
-	return events
+	return append(events, again...)
 }
 
 // kill ends a server by SIGKILL.

@@ -122,7 +122,7 @@ func (d *deployment) endpoints() (all []endpoint) {
 
 // startClients starts clients, and returns a function that ends them.
 func (d *deployment) startClients() (end func()) {
-	return d.runClients(pace, slices.Repeat([]func() []endpoint{d.endpoints}, clients)...)
+	return d.runClients(pace, 1, slices.Repeat([]func() []endpoint{d.endpoints}, clients)...)
 }
 
 // awaitWrites waits until more writes are confirmed.

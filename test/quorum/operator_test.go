@@ -90,7 +90,7 @@ func newOperator(t *testing.T, seed uint64, kind topology) *operator {
 			"maxclients": strconv.Itoa(clientsMax), "shutdown-timeout": "2", "io-threads": "1",
 			"shutdown-on-sigterm": pick(random, []string{"default", "failover"}),
 			"repl-backlog-size":   pick(random, []string{"16kb", "1mb"}), // the small one makes full resyncs common
-			"rdb-key-save-delay":  pick(random, []string{"0", "1000"}),   // the delay stands for a large data set
+			"rdb-key-save-delay":  pick(random, []string{"0", "5000"}),   // the delay stands for a large data set
 		},
 	}
 	if s.persistence != noAOF {
@@ -139,7 +139,8 @@ func (o *operator) round() {
 	o.note("round %d: step %s, fault %s, overlapping: %v; servers %s, min-sync-replicas %d", o.object.Load(), st.name, f.name, overlaps, sh.nodes, o.needed())
 
 	o.chooseMix(st)
-	endClients := o.runClients(operatorPace, append([]func() []endpoint{o.serverEndpoints, o.serverEndpoints}, o.entrances()...)...)
+	entrances := o.entrances() // each has a client that only reads, and one that also writes
+	endClients := o.runClients(operatorPace, len(entrances), slices.Concat(entrances, entrances, entrances[:1])...)
 	o.awaitAcknowledged(5)
 	if overlaps {
 		o.overlap(st, f, sh)

@@ -33,6 +33,7 @@ var steps = []step{
 	{name: "switchover", take: func(o *operator, sh *shard) { o.switchOver(sh, o.awaitMaster(sh)) }},
 	{name: "restart", harm: losesMemory, take: func(o *operator, sh *shard) { o.restart(o.chooseVictim(sh)) }},
 	{name: "stale-replicaof", harm: losesMemory, possible: notClustered, take: (*operator).restartWithStaleMaster},
+	{name: "restart-without-setting", harm: losesMemory, take: (*operator).restartWithoutSetting},
 	{name: "restart-all", harm: losesMemory, possible: persistent, take: func(o *operator, _ *shard) { o.restart(o.nodes()...) }},
 	{name: "remove-group-file", harm: losesDisk, take: (*operator).removeGroupFile},
 	{name: "off-and-on", alone: true, take: (*operator).turnOffAndOn},
@@ -138,21 +139,36 @@ func (o *operator) restart(nodes ...*node) {
 	}
 }
 
-var replicaOfLine = regexp.MustCompile(`(?m)^replicaof .*\n`)
+// editConfig replaces the lines of a directive in the configuration file of a server by one line, which may be empty.
+func (o *operator) editConfig(n *node, directive, line string) {
+	o.note("the configuration of %s has %q for %s", n, line, directive)
+	config, err := os.ReadFile(n.config)
+	n.must(err)
+	config = regexp.MustCompile(`(?m)^`+directive+` .*\n`).ReplaceAll(config, nil)
+	n.must(os.WriteFile(n.config, append(config, line+"\n"...), 0o600))
+}
 
 // restartWithStaleMaster restarts a server with a configuration from a time when any member was the master.
 func (o *operator) restartWithStaleMaster(sh *shard) {
 	n := o.chooseVictim(sh)
 	o.stop(n)
-	config, err := os.ReadFile(n.config)
-	n.must(err)
 	line := ""
 	if former := pick(o.random, sh.nodes); former != n {
 		line = former.replicaOf()
 	}
-	o.note("the configuration of %s says %q", n, line)
-	n.must(os.WriteFile(n.config, append(replicaOfLine.ReplaceAll(config, nil), line+"\n"...), 0o600))
+	o.editConfig(n, "replicaof", line)
 	o.start(n)
+}
+
+// restartWithoutSetting restarts a server that has got min-sync-replicas by CONFIG SET only, and sets it again a moment later.
+func (o *operator) restartWithoutSetting(sh *shard) {
+	n := o.chooseVictim(sh)
+	o.stop(n)
+	o.editConfig(n, "min-sync-replicas", "")
+	o.start(n)
+	goal := o.tries.Load() + 30
+	o.until("the clients go on", func() string { return unless(o.tries.Load() >= goal, "they hang") })
+	o.set(n, "min-sync-replicas", o.settings["min-sync-replicas"])
 }
 
 // removeGroupFile does what a server with a damaged group file asks for.
