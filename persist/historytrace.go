@@ -6,14 +6,18 @@ import (
 	"kvorum/data/aof"
 )
 
-// historyTrace follows the replication history of the newest log file while the file is loaded: it
-// computes which offset of which history the data have reached, and puts the stream that it reads
-// into the backlog, so that replicas which are behind can continue.
+// historyTrace follows the replication history of the log while it is loaded: it computes which offset of which history the
+// data have reached, and puts the stream that it reads into the backlog, so that replicas which are behind can continue.
+//
+// It has two sources, which agree where both speak. The history file covers the newest incr file, and checks its content. The
+// annotations of a member of a group (aof.Position) are also there when a power loss has left the history file behind.
 type historyTrace struct {
 	s      *Store
-	past   *aof.FileHistory // what the history file says
-	next   int              // index of the next mark in past
-	begun  bool             // the first mark has been reached
+	past   *aof.FileHistory // what the history file says; nil: nothing
+	marks  []aof.Mark       // marks of past in the present file that are not reached yet
+	marked bool             // a mark of past has been reached
+	kind   aof.PositionKind // what is known about the next commands
+	begun  bool             // the backlog has been begun
 	place                   // reached so far
 	stream []byte           // bytes of the stream that are not in the backlog yet
 	flushs int              // how often bytes were put into the backlog
@@ -30,6 +34,7 @@ type historyTrace struct {
 type place struct {
 	id     string // replication id, "" if the history is unknown
 	offset int64
+	db     int // database that the stream has selected
 }
 
 // traceAheadMax is how many bytes of the stream may wait for the disk before the loading waits.
@@ -41,35 +46,59 @@ const traceFlushBytes = 64 << 10
 // traceWaitMax is how long one wait for the disk may take.
 const traceWaitMax = time.Second
 
-// newHistoryTrace returns a trace according to the history file, nil if this says nothing about the
-// log.
+// newHistoryTrace returns the trace of a log, nil if its history cannot be known.
 func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
 	past, err := s.Log.dir.ReadHistory(m)
 	if err != nil {
 		_ = s.Log.logged(err) // the data can be loaded without their history
 	}
-	if past == nil {
+	if past == nil && s.Log.dir.Altered(m) {
+		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is not known.")
 		return nil
 	}
 	return &historyTrace{s: s, past: past}
 }
 
-// pass applies the marks up to position pos in the file.
-func (t *historyTrace) pass(pos int64) {
-	for t.next < len(t.past.Marks) && t.past.Marks[t.next].Pos <= pos {
-		m := &t.past.Marks[t.next]
-		t.next++
-		if !t.begun {
-			t.begun, t.offset = true, m.Offset
-			t.s.beginHistoryTrace(m.Offset)
-		}
-		if m.Offset < t.offset {
-			t.next, t.id = len(t.past.Marks), "" // cannot happen in a valid history file
-			return
-		}
-		t.gap(m.Offset - t.offset)
-		t.id, t.offset = m.ID, m.Offset
+// beginFile is called before the commands of a file.
+func (t *historyTrace) beginFile(name string) {
+	t.marks, t.marked, t.kind = nil, false, aof.PositionEnd
+	if t.past != nil && t.past.File == name {
+		t.marks = t.past.Marks
 	}
+}
+
+// pass applies the marks up to position pos in the file, where the file has selected database db.
+func (t *historyTrace) pass(pos int64, db int) {
+	for len(t.marks) > 0 && t.marks[0].Pos <= pos {
+		t.reach(place{t.marks[0].ID, t.marks[0].Offset, db})
+		t.marks, t.marked = t.marks[1:], true
+	}
+}
+
+// annotation takes an annotation that begins at position pos in the file.
+func (t *historyTrace) annotation(p aof.Position, pos int64, db int) {
+	t.pass(pos, db)
+	switch {
+	case p.Kind == aof.PositionAt:
+		t.reach(place{p.ID, p.Offset, db})
+	case t.marked: // the history file vouches for all commands behind its first mark
+	case p.Kind == aof.PositionVoid:
+		t.id, t.kind = "", p.Kind
+	default:
+		t.kind = p.Kind
+	}
+}
+
+// reach says that the data are at a place, and that the stream continues from there.
+func (t *historyTrace) reach(to place) {
+	if t.id == "" || to.offset < t.offset {
+		t.stream = t.stream[:0]
+		t.flushs++
+		t.s.beginHistoryTrace(to.offset)
+	} else {
+		t.gap(to.offset - t.offset)
+	}
+	t.place, t.begun, t.kind = to, true, aof.PositionAt
 }
 
 // gap fills the backlog for size bytes of the stream that the log does not have. It uses empty
@@ -97,10 +126,13 @@ func (t *historyTrace) gap(size int64) {
 }
 
 // command takes a command of the file. end is where it ends in the file. within says that it is
-// inside a transaction.
-func (t *historyTrace) command(raw []byte, end int64, within bool) {
-	t.pass(end - int64(len(raw)))
-	if t.id == "" {
+// inside a transaction; db is the database that is selected before it.
+func (t *historyTrace) command(raw []byte, end int64, within bool, db int) {
+	t.pass(end-int64(len(raw)), db)
+	if t.kind == aof.PositionEnd {
+		t.id = ""
+	}
+	if !t.follows() {
 		return
 	}
 	if !within && len(t.stream) >= traceFlushBytes {
@@ -110,10 +142,20 @@ func (t *historyTrace) command(raw []byte, end int64, within bool) {
 	t.offset += int64(len(raw))
 }
 
+// follows reports whether the next commands are the stream of a known history.
+func (t *historyTrace) follows() bool { return t.id != "" && t.kind == aof.PositionAt }
+
+// executed says which database is selected behind the last command.
+func (t *historyTrace) executed(db int) {
+	if t.follows() {
+		t.db = db
+	}
+}
+
 // hold remembers the state before multi, the MULTI command that was taken last.
 func (t *historyTrace) hold(multi []byte) {
-	t.open.place, t.open.stream, t.open.flushs = t.place, 0, t.flushs
-	if t.id != "" {
+	t.open.place, t.open.stream, t.open.flushs = t.place, len(t.stream), t.flushs
+	if t.follows() {
 		t.open.stream = len(t.stream) - len(multi)
 		t.open.offset -= int64(len(multi))
 	}
@@ -149,28 +191,45 @@ func (t *historyTrace) flush() {
 
 // beginHistoryTrace begins the backlog at an offset of the stream.
 func (s *Store) beginHistoryTrace(offset int64) {
+	s.repl.KeepOnDisk(false)
 	s.eng.Exclusive(func() { s.eng.Feed.Reset(offset) })
 	memory, _ := s.repl.Backlog()
 	s.eng.Feed.SetWindow(memory)
 	s.repl.KeepOnDisk(true)
 }
 
+// end reports whether the loaded data are a known state of a history. It is called when everything is loaded.
+func (t *historyTrace) end(failed bool) (known bool) {
+	if t == nil || !t.begun {
+		return false
+	}
+	t.flush()
+	if t.id == "" || failed || t.s.eng.Feed.Offset() != t.offset {
+		t.s.repl.KeepOnDisk(false)
+		return false
+	}
+	return true
+}
+
 // endHistoryTrace continues the history when everything is loaded. It returns what the history file
 // says if the writer can continue that file, else nil.
 func (s *Store) endHistoryTrace(p *replay) *aof.FileHistory {
 	t := p.trace
-	if t == nil || !t.begun {
+	s.Log.tail = p.tail
+	if !t.end(p.failed()) {
+		if p.annotated {
+			s.Log.tail = aof.PositionVoid // else a later start, without the history file, would believe the annotations
+		}
 		return nil
 	}
-	t.flush()
-	if t.id == "" || p.failed() || s.eng.Feed.Offset() != t.offset {
-		s.repl.KeepOnDisk(false)
-		return nil
-	}
-	if at := s.ks.DB(p.selected); at != nil {
+	if at := s.ks.DB(t.db); at != nil {
 		s.repl.SelectDB(at)
 	}
 	s.eng.Exclusive(func() { s.Record(ForReplicas, true) })
-	s.Log.history.Store(&streamHistory{s.repl.Restore(t.id, t.offset, t.past.Replicas), t.offset})
+	var replicas []string
+	if t.past != nil {
+		replicas = t.past.Replicas
+	}
+	s.Log.resetHistory(s.repl.Restore(t.id, t.offset, replicas), t.offset)
 	return t.past
 }

@@ -59,22 +59,26 @@ type Log struct {
 	// it has ended.
 	claim     logClaim // any goroutine may use it
 	manifest  *aof.Manifest
-	rewriting *rewriteJob   // running rewrite, or nil
-	retryAt   time.Time     // no automatic rewrite before this time
-	retryWait time.Duration // last delay of an automatic rewrite
-	slowSyncs int64         // how often the running sync has been counted as slow
+	tail      aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
+	rewriting *rewriteJob      // running rewrite, or nil
+	retryAt   time.Time        // no automatic rewrite before this time
+	retryWait time.Duration    // last delay of an automatic rewrite
+	slowSyncs int64            // how often the running sync has been counted as slow
 
-	policy          atomic.Int32              // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
-	holdMax         atomic.Int64              // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
-	incomplete      atomic.Bool               // the log lacks changes, because the disk did not take them, and has to be written anew
-	timestamps      atomic.Bool               // aof-timestamp-enabled
-	noSyncOnRewrite atomic.Bool               // no-appendfsync-on-rewrite
-	flushSleepUs    atomic.Int64              // DEBUG: sleep before writing, in microseconds
-	writer          atomic.Pointer[logWriter] // nil while the log is off
-	state           atomic.Int32              // logState
-	history         atomic.Pointer[streamHistory]
-	replicas        atomic.Pointer[[]string] // names of the connected replicas, nil before the first NoteReplicas
-	wanted          atomic.Bool              // appendonly: the log is or shall be turned on
+	policy          atomic.Int32                    // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
+	holdMax         atomic.Int64                    // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
+	incomplete      atomic.Bool                     // the log lacks changes, because the disk did not take them, and has to be written anew
+	timestamps      atomic.Bool                     // aof-timestamp-enabled
+	noSyncOnRewrite atomic.Bool                     // no-appendfsync-on-rewrite
+	flushSleepUs    atomic.Int64                    // DEBUG: sleep before writing, in microseconds
+	writer          atomic.Pointer[logWriter]       // nil while the log is off
+	state           atomic.Int32                    // logState
+	histories       atomic.Pointer[[]streamHistory] // the last replication ids of the stream, the oldest first
+	positioned      atomic.Bool                     // the incr file gets annotations with its position (logposition.go)
+	leastPosition   atomic.Int64                    // see RequirePosition
+	outdated        atomic.Bool                     // the files have other data than the server, until a rewrite has replaced them
+	replicas        atomic.Pointer[[]string]        // names of the connected replicas, nil before the first NoteReplicas
+	wanted          atomic.Bool                     // appendonly: the log is or shall be turned on
 	work            rewriteWork
 	rest            logRest
 	sizes           logSizes
@@ -107,7 +111,7 @@ func newLog(c *common) *Log {
 	a.counters.lastRewriteSec = -1
 	a.claim.common = c
 	a.manifest = &aof.Manifest{}
-	a.history.Store(&streamHistory{})
+	a.resetHistory("", 0)
 	return a
 }
 
@@ -119,11 +123,10 @@ func (a *Log) hookAOF() {
 	a.cfg.OnChange(func() error {
 		policy := map[string]int32{"no": fsyncNo, "everysec": fsyncEverySec, "always": fsyncAlways}[a.cfg.Enum("appendfsync")]
 		a.policy.Store(policy)
-		if w := a.writer.Load(); w != nil {
-			w.nudge()
-		}
+		a.nudgeWriter()
 		return nil
 	})
+	a.cfg.OnChange(a.applyPositioned)
 	a.cfg.OnChange(func() error { a.timestamps.Store(a.cfg.Bool("aof-timestamp-enabled")); return nil })
 	a.cfg.OnChange(func() error { a.noSyncOnRewrite.Store(a.cfg.Bool("no-appendfsync-on-rewrite")); return nil })
 	a.cfg.OnChange(func() error { a.rest.stir(); return nil }, "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size")
@@ -241,6 +244,7 @@ func (a *Log) tick() {
 	if a.incomplete.Load() && logState(a.state.Load()) == logOn {
 		a.log.Warningf("The disk has not taken all changes, so the append-only log is written anew.")
 		a.work.Add(enablingOne)
+		a.outdated.Store(true)
 		a.turnOff()
 		a.enable()
 		return
@@ -461,6 +465,8 @@ func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size 
 		return err
 	}
 	w.history.resume(w, past, offset, size)
+	w.positions.last, w.positions.due = aof.Position{Kind: a.tail}, a.tail != aof.PositionEnd
+	a.tail = aof.PositionEnd
 	a.writer.Store(w)
 	a.replies.HoldReplies(a.replyHeld)
 	go a.guard(w.run)
@@ -503,6 +509,7 @@ func (a *Log) enable() {
 // disable turns the log off and unlocks it for other servers. Only the keeper calls it.
 func (a *Log) disable() {
 	a.turnOff()
+	a.outdated.Store(false)
 	a.releaseUnlessUsed()
 }
 
@@ -525,10 +532,12 @@ func (a *Log) turnOff() {
 // a new log with the new data if the configuration wants one. Not to be called by an event loop.
 func (a *Log) restart(fn func()) {
 	a.ask(func() {
+		a.outdated.Store(a.wanted.Load())
 		if logState(a.state.Load()) != logOff {
 			a.turnOff()
 		}
 	})
+	a.resetHistory("", 0)
 	fn()
 	a.work.Add(enablingOne)
 	a.ask(func() {
@@ -542,9 +551,10 @@ func (a *Log) restart(fn func()) {
 	})
 }
 
-// synced returns the offset up to which the stream is on disk, -1 if there is no log.
+// synced returns the offset up to which the stream is on disk, -1 if there is no log. The stream is of no use to a start
+// before the first base file is there.
 func (a *Log) synced() int64 {
-	if w := a.writer.Load(); w != nil {
+	if w := a.writer.Load(); w != nil && logState(a.state.Load()) == logOn {
 		return w.syncedTo.Load()
 	}
 	return -1

@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -39,10 +40,35 @@ type streamHistory struct {
 	from int64  // offset from which on the id is valid
 }
 
+// historiesMax is how many changes of the replication id are kept for a writer that is behind.
+const historiesMax = 64
+
 // MarkHistory sets the id of the stream's history from the present offset on, "" if the history is
-// unknown. Any goroutine.
+// unknown. One goroutine at a time.
 func (a *Log) MarkHistory(id string) {
-	a.history.Store(&streamHistory{id, a.eng.Feed.Offset()})
+	old := *a.histories.Load()
+	list := append(slices.Clone(old[max(len(old)+1-historiesMax, 0):]), streamHistory{id, a.eng.Feed.Offset()})
+	a.histories.Store(&list)
+	a.nudgeWriter()
+}
+
+// resetHistory says that the stream begins anew, with a history that is valid from an offset on.
+func (a *Log) resetHistory(id string, from int64) { a.histories.Store(&[]streamHistory{{id, from}}) }
+
+// historyAt returns the history of the stream from an offset on, and the offset at which the next one begins.
+func (a *Log) historyAt(offset int64) (mark streamHistory, until int64) {
+	until = math.MaxInt64
+	for _, h := range slices.Backward(*a.histories.Load()) {
+		if h.from <= offset {
+			return h, until
+		}
+		until = h.from
+	}
+	return streamHistory{from: -1}, until
+}
+
+// nudgeWriter makes the writer look at the stream, if there is a writer.
+func (a *Log) nudgeWriter() {
 	if w := a.writer.Load(); w != nil {
 		w.nudge()
 	}
@@ -55,9 +81,7 @@ func (a *Log) NoteReplicas(names []string) {
 		return
 	}
 	a.replicas.Store(&names)
-	if w := a.writer.Load(); w != nil {
-		w.nudge()
-	}
+	a.nudgeWriter()
 }
 
 const (
@@ -94,11 +118,25 @@ func (p *logHistory) resume(w *logWriter, past *aof.FileHistory, offset, size in
 		var err error
 		if p.file, err = p.dir.ContinueHistory(past, size); err == nil {
 			p.at = offset
+			p.settle()
 			return
 		}
 	}
 	if err := p.dir.DropHistory(); err != nil {
 		_ = p.log.logged(err) // the old history file does not match this log, so nobody will believe it
+	}
+	p.settle()
+}
+
+// settle makes sure that no power loss brings an older history file back, after the end of the incr file may have been cut off.
+// Its checksums would make the annotations of a member look wrong. After an error they are only not believed.
+func (p *logHistory) settle() {
+	switch {
+	case !p.log.positioned.Load():
+	case p.file != nil:
+		_ = p.file.Sync()
+	default:
+		_ = p.dir.FS.SyncDir(p.dir.Path(""))
 	}
 }
 
@@ -109,14 +147,10 @@ func (p *logHistory) before(w *logWriter) {
 		return // in the middle of a command
 	}
 	p.nameReplicas() // a busy writer does not rest
-	mark := p.log.history.Load()
+	mark, _ := p.log.historyAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()
-	case offset < mark.from:
-		if p.file != nil && offset != p.at {
-			p.mark(w, p.file.Last().ID, offset)
-		}
 	case p.file == nil:
 		if !time.Now().Before(p.quietUntil) {
 			p.begin(w.size, mark.id, offset)
@@ -136,12 +170,13 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 		}
 	}
 	p.nameReplicas()
-	offset, mark := w.cursor.Offset(), p.log.history.Load()
+	offset := w.cursor.Offset()
+	mark, _ := p.log.historyAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()
 		return 0
-	case offset != w.wholeUpTo || w.damaged || len(w.opening) > 0 || offset < mark.from:
+	case offset != w.wholeUpTo || w.damaged || len(w.opening) > 0:
 		return 0
 	case p.file == nil:
 		if left := time.Until(p.quietUntil); left > 0 && !now {
@@ -151,7 +186,7 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 		return 0
 	}
 	least := pastEvery
-	if offset == p.at {
+	if offset == p.at && mark.id == p.file.Last().ID {
 		if p.file.Last().Pos == w.size {
 			return 0
 		}

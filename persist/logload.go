@@ -153,8 +153,7 @@ func (s *Store) loadOne(p *replay, name string, oldStyle bool) (truncated bool, 
 		return false, err
 	}
 	r := aof.NewReader(io.NewSectionReader(f, at, 1<<62), at)
-	p.traced = p.trace != nil && p.trace.past.File == name
-	p.name = name
+	p.beginFile(name, r)
 	err = p.file(r)
 	if err == nil && p.openSince >= 0 {
 		s.log.Warningf("Revert incomplete MULTI/EXEC transaction in AOF file %s", name)
@@ -308,10 +307,10 @@ type replay struct {
 	progress *rdbfile.Progress
 	before   int64 // bytes of the files before the present one
 
-	trace    *historyTrace // reads the replication history; nil: it is unknown
-	traced   bool          // the present file is the one that trace follows
-	name     string        // name of the present file, for messages
-	selected int           // database at the end of the last file with commands
+	trace     *historyTrace    // reads the replication history; nil: it is unknown
+	tail      aof.PositionKind // newest annotation about the position in the present file
+	annotated bool             // a file has had such an annotation
+	name      string           // name of the present file, for messages
 
 	db        int              // database that the file has selected
 	openSince int64            // offset of the MULTI whose EXEC has not been read yet, -1 outside a transaction
@@ -410,6 +409,20 @@ func (p *replay) failed() bool {
 	return slices.ContainsFunc(p.workers, func(l *replayWorker) bool { return l.failed > 0 })
 }
 
+// beginFile is called before the commands of a file are read from r.
+func (p *replay) beginFile(name string, r *aof.Reader) {
+	p.name, p.tail = name, aof.PositionEnd
+	if p.trace != nil {
+		p.trace.beginFile(name)
+	}
+	r.OnPosition = func(pos aof.Position, at int64) {
+		p.tail, p.annotated = pos.Kind, true
+		if p.trace != nil {
+			p.trace.annotation(pos, at, p.db)
+		}
+	}
+}
+
 // file executes the commands of one file. If it returns no error but openSince is not negative, the
 // file ends in the middle of a transaction.
 func (p *replay) file(r *aof.Reader) error {
@@ -429,8 +442,8 @@ func (p *replay) file(r *aof.Reader) error {
 		}
 		args, raw, err := r.Next()
 		if err != nil {
-			if p.traced && p.openSince < 0 {
-				p.trace.pass(r.Offset())
+			if p.trace != nil && p.openSince < 0 {
+				p.trace.pass(r.Offset(), p.db)
 			}
 			if errors.Is(err, io.EOF) {
 				return nil
@@ -446,19 +459,22 @@ func (p *replay) file(r *aof.Reader) error {
 				return rdbfile.MissingDBError{Number: db}
 			}
 		}
-		if p.traced {
-			p.trace.command(raw, r.Offset(), p.openSince >= 0)
+		if p.trace != nil {
+			p.trace.command(raw, r.Offset(), p.openSince >= 0, p.db)
 		}
 		switch {
 		case p.openSince >= 0:
 			p.inTransaction(args, raw, r.Offset())
 		case bytes.EqualFold(args[0], multiWord):
 			p.openSince = from
-			if p.traced {
+			if p.trace != nil {
 				p.trace.hold(raw)
 			}
 		default:
 			p.dispatch(spec, args, raw)
+		}
+		if p.trace != nil {
+			p.trace.executed(p.db)
 		}
 	}
 }
@@ -476,7 +492,7 @@ func (s *Store) logged(args [][]byte) *command.Spec {
 func (p *replay) revert(end int64) {
 	p.s.log.Warningf("The AOF file %s has no EXEC for the MULTI at offset %d: the %d bytes of commands from there on are not loaded", p.name, p.openSince, end-p.openSince)
 	p.queue = p.queue[:0]
-	if p.traced {
+	if p.trace != nil {
 		p.trace.revert()
 	}
 }
@@ -520,7 +536,6 @@ func (p *replay) transaction() (opened int) {
 
 // dispatch hands a command to its worker.
 func (p *replay) dispatch(spec *command.Spec, args [][]byte, raw []byte) {
-	p.selected = p.db
 	if spec.Flags&command.Write == 0 && p.ofConnection(spec, args) {
 		return
 	}
@@ -554,13 +569,13 @@ func (p *replay) ofConnection(spec *command.Spec, args [][]byte) bool {
 	}
 	switch {
 	case bytes.EqualFold(args[0], resetWord):
-		p.db, p.selected = 0, 0
+		p.db = 0
 	case bytes.EqualFold(args[0], selectWord):
 		db, ok := num.ParseInt64(args[len(args)-1])
 		if !ok || len(args) != 2 || db < 0 || db >= int64(p.s.ks.DBCount()) {
 			return false
 		}
-		p.db, p.selected = int(db), int(db)
+		p.db = int(db)
 	}
 	return true
 }

@@ -268,6 +268,9 @@ const sigUser1 = 10
 
 // install adds the new base file to the log and removes the files that it replaces.
 func (a *Log) install(job *rewriteJob) error {
+	if w := a.writer.Load(); w != nil && a.positioned.Load() {
+		w.flush() // O3; after an error the rewrite goes on, as it may be what makes room on the disk
+	}
 	start := time.Now()
 	base, incr, err := a.dir.Install(a.manifest, a.dir.Path(a.tempBase()), job.rdb, job.lastCovered, job.pendingIncr)
 	if err != nil {
@@ -279,6 +282,8 @@ func (a *Log) install(job *rewriteJob) error {
 		a.log.Noticef("Successfully renamed the temporary AOF incr file %s into %s", job.pendingIncr, incr.Name)
 		a.state.Store(int32(logOn))
 		a.incomplete.Store(false)
+		a.outdated.Store(false)
+		a.repl.AcksChanged()
 	}
 	if w := a.writer.Load(); w != nil {
 		ident := a.dir.Identify(a.manifest, a.manifest.Incr[len(a.manifest.Incr)-1].Name)

@@ -120,6 +120,7 @@ type logWriter struct {
 	stamped     int64 // Unix time in seconds of the last timestamp annotation
 	wholeUpTo   int64 // newest known offset in the stream at which a command ends
 	history     logHistory
+	positions   logPositions
 	own         []feed.Own // changes that a replica made by itself and that are not written, or not synced yet
 	ownDone     int        // how many of them are written
 	opening     []byte     // bytes that must be written at the beginning of the file, before the stream; then empty
@@ -217,11 +218,11 @@ func (w *logWriter) run() {
 		w.loops.wokenBy.Store(wokenByEffects)
 		w.takeTurn()
 		if flushed != nil {
-			w.writeRest()
+			w.writeRest(false)
 			close(flushed)
 		}
 		if ending {
-			w.writeRest()
+			w.writeRest(true)
 			w.close()
 			return
 		}
@@ -275,6 +276,9 @@ func (w *logWriter) round() (again time.Duration) {
 		w.log.release(number)
 		w.loops.short = w.log.clock.MonoNs()-w.roundBegan < int64(loopWriteMax)
 	}
+	if err == nil {
+		err = w.positions.rest(w)
+	}
 	rest := w.history.rest(w, false)
 	if err == nil {
 		err = w.sync(number)
@@ -310,13 +314,14 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 	}
 	w.own = w.feed.TakeOwn(w.own)
 	for {
-		if len(w.opening) > 0 {
-			if err := w.put(w.opening); err != nil {
-				return wrote, err
-			}
-			w.opening = nil
+		if err := w.writeOpening(); err != nil {
+			return wrote, err
 		}
-		limit := end
+		mark, until := w.log.historyAt(w.cursor.Offset())
+		if mark.from == w.cursor.Offset() {
+			w.wholeUpTo = mark.from
+		}
+		limit := min(end, until) // the stream of the next history must not pass for that of this one
 		r := w.rotations.first()
 		if r != nil && !r.ownComplete {
 			// The replica may have changed data after the last TakeOwn and before the rotation. These changes belong to the
@@ -352,7 +357,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 			w.wholeUpTo = w.cursor.Offset()
 		}
 		left := limit - w.cursor.Offset()
-		if left <= 0 && limit < end { // the cursor has skipped commands, up to the next change in own or rotation
+		if left <= 0 && limit < end { // the cursor has skipped commands, up to the next change in own, rotation or history
 			continue
 		}
 		if len(b) == 0 || left <= 0 {
@@ -372,6 +377,26 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 	}
 }
 
+// writeOpening writes what a file must begin with, unless that is done.
+func (w *logWriter) writeOpening() error {
+	if len(w.opening) == 0 {
+		return nil
+	}
+	if err := w.putLocal(w.opening); err != nil {
+		return err
+	}
+	w.opening = nil
+	return nil
+}
+
+// putLocal appends commands that are in no stream.
+func (w *logWriter) putLocal(b []byte) error {
+	if err := w.positions.local(w); err != nil {
+		return err
+	}
+	return w.put(b)
+}
+
 // writeOwn writes a change that a replica made by itself. Such a change is in no stream, so the
 // history file must be interrupted.
 func (w *logWriter) writeOwn(own *feed.Own) error {
@@ -379,7 +404,7 @@ func (w *logWriter) writeOwn(own *feed.Own) error {
 	if err := w.stamp(); err != nil {
 		return err
 	}
-	if err := w.put(own.Data); err != nil {
+	if err := w.putLocal(own.Data); err != nil {
 		return err
 	}
 	w.wholeUpTo = w.cursor.Offset()
@@ -423,8 +448,14 @@ func (w *logWriter) write(b []byte, first bool) error {
 		}
 	}
 	began := w.log.clock.MonoNs()
+	if err := w.positions.before(w); err != nil {
+		return err
+	}
 	w.history.before(w)
 	err := w.put(b)
+	if err == nil {
+		w.positions.wrote(len(b))
+	}
 	w.history.at += int64(len(b))
 	w.log.noteWrite(time.Duration(w.log.clock.MonoNs()-began), w.syncer.busy.Load())
 	return err
@@ -511,6 +542,9 @@ func (w *logWriter) syncNow(number uint64) error {
 			return err
 		}
 	}
+	if w.positions.synced(w) {
+		w.log.repl.AcksChanged()
+	}
 	w.tellSynced(w.cursor.Offset())
 	w.log.release(number)
 	if synced {
@@ -564,6 +598,8 @@ func (w *logWriter) rewind() {
 	w.wholeUpTo = w.anchor.Offset()
 	w.fileSize.Store(w.size)
 	w.history.drop()
+	w.history.settle()
+	w.positions.restart(w, true)
 	if w.size == 0 {
 		w.opening = w.openingCopy
 	}
@@ -602,7 +638,9 @@ func (w *logWriter) rotate(r *rotation) error {
 	}
 	w.syncer.finish(w.file)
 	w.file, w.fileSize, w.size, w.syncSize = r.file, r.size, 0, 0
+	w.wholeUpTo = w.cursor.Offset()
 	w.history.rotate(r.ident)
+	w.positions.restart(w, false)
 	w.openWith(r.db)
 	w.unsynced, w.syncedAt = false, w.log.clock.MonoNs()
 	w.rotations.drop()
@@ -624,11 +662,17 @@ func (w *logWriter) failed(err error) {
 	w.log.setError(err)
 }
 
-// writeRest writes and syncs the whole stream. It records errors and does not try again.
-func (w *logWriter) writeRest() {
+// writeRest writes and syncs the whole stream. It records errors and does not try again. last says that the writer ends.
+func (w *logWriter) writeRest(last bool) {
 	w.feed.Merge()
 	number, end := w.feed.Merged()
 	_, err := w.writeUpTo(end)
+	if err == nil {
+		err = w.positions.rest(w)
+	}
+	if err == nil && last {
+		err = w.positions.end(w)
+	}
 	if err == nil {
 		w.history.rest(w, true)
 	}

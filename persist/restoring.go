@@ -83,5 +83,5 @@ func (t *restoring) end(damaged bool) {
 	if db := t.s.ks.DB(t.history.DB); db != nil {
 		t.s.repl.SelectDB(db)
 	}
-	t.s.Log.history.Store(&streamHistory{t.s.repl.Restore(t.history.ID, t.history.Offset, nil), t.history.Offset})
+	t.s.Log.resetHistory(t.s.repl.Restore(t.history.ID, t.history.Offset, nil), t.history.Offset)
 }

@@ -272,6 +272,23 @@ func (d *Dir) sumOf(name string, from, to int64) (uint32, error) {
 	return sum.Sum32(), errors.Join(err, f.Close())
 }
 
+// Altered reports whether the last incr file with data contradicts a checksum of the history file, however old that is: the
+// incr file is damaged then, or has been edited.
+func (d *Dir) Altered(m *Manifest) bool {
+	data, err := vfs.ReadFile(d.FS, d.Path(d.HistoryName()))
+	r, ok := parseHistory(data)
+	if err != nil || !ok {
+		return false
+	}
+	p := &FileHistory{Marks: r.marks}
+	p.File, p.size, err = d.lastData(m, r.ident.File)
+	if err != nil || p.File != r.ident.File || p.size < r.marks[0].Pos {
+		return false
+	}
+	_, err = d.verify(p, r)
+	return err == nil && len(p.Marks) == 0
+}
+
 // ReadHistory returns what the history file says about the last incr file with data, or nil if it
 // says nothing reliable. The error comes from reading files.
 func (d *Dir) ReadHistory(m *Manifest) (*FileHistory, error) {

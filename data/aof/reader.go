@@ -40,6 +40,9 @@ type Reader struct {
 	// Timestamp is the Unix time in seconds of the newest annotation read, or 0 before the first
 	// one.
 	Timestamp int64
+	// OnPosition, unless it is nil, is called with each annotation about the replication position, and with the offset in the
+	// file at which this line begins.
+	OnPosition func(p Position, at int64)
 }
 
 // NewReader returns a Reader of r, whose next byte is at offset in its file.
@@ -88,6 +91,8 @@ func (r *Reader) annotate(line []byte) {
 		if ts, ok := number(bytes.TrimRight(rest, "\r\n")); ok {
 			r.Timestamp = ts
 		}
+	} else if p, ok := parsePosition(line); ok && r.OnPosition != nil {
+		r.OnPosition(p, r.off-int64(len(line)))
 	}
 }
 

@@ -1,0 +1,178 @@
+package persist
+
+import (
+	"math"
+	"sync/atomic"
+
+	"kvorum/data/aof"
+	"kvorum/rules/repl"
+)
+
+// The AOF of a member of a group says which position of the replication stream it has reached (aof.Position). The writer adds
+// an annotation before commands that do not continue the last one: at the beginning of a file, after a gap, and when the
+// replication ID changes.
+//
+//	stream   SET a 1 | SET b 2 | PING | SET c 3 | GETACK
+//	AOF      #REPL:id:100 | SET a 1 | SET b 2 | #REPL:id:168 | SET c 3
+//
+// A gap at the end needs none, so an idle server writes nothing: the AOF then claims an earlier offset with the same data. The
+// exception is the offset at which a term of the group begins, since the data count for the term's epoch only from there on.
+//
+// O1: the position that a prefix of the AOF claims is true, so a crash may cut the file anywhere. O2: Durable returns no offset
+// under a replication ID before the disk has an annotation with this ID. O3: a new base file replaces the old files only when
+// the incr file behind it has its first annotation on disk.
+
+// logPositions writes the annotations for a writer. Only who has the writer's turn uses the fields that are not atomic.
+type logPositions struct {
+	last aof.Position // newest annotation in the file; Offset moves on with the stream that is written behind it
+	due  bool         // last is not reliable: the next commands need an annotation in any case
+	buf  []byte
+
+	storedID atomic.Pointer[string] // replication ID that the disk claims
+	storedAt atomic.Int64           // offset that the disk claims
+}
+
+// before is called before the stream is written from the cursor on.
+func (p *logPositions) before(w *logWriter) error {
+	offset := w.cursor.Offset()
+	if offset != w.wholeUpTo {
+		return nil // in the middle of a command
+	}
+	want := w.log.positionAt(offset)
+	if want == p.last && !p.due {
+		return nil
+	}
+	return p.write(w, want)
+}
+
+// rest is called when everything is written.
+func (p *logPositions) rest(w *logWriter) error {
+	want, least := w.log.positionAt(w.cursor.Offset()), w.log.leastPosition.Load()
+	passesLeast := p.last.Offset < least && want.Offset >= least
+	if want.Kind == p.last.Kind && want.ID == p.last.ID && !passesLeast && !p.due {
+		return nil
+	}
+	return p.before(w)
+}
+
+// local is called before commands are written that are in no stream.
+func (p *logPositions) local(w *logWriter) error {
+	if p.last.Kind == aof.PositionLocal && !p.due || p.last.Kind == aof.PositionEnd && !w.log.positioned.Load() && !p.due {
+		return nil
+	}
+	return p.write(w, aof.Position{Kind: aof.PositionLocal})
+}
+
+// end is called when the writer ends, so that commands that another server appends do not pass for the stream.
+func (p *logPositions) end(w *logWriter) error {
+	if p.last.Kind == aof.PositionEnd && !p.due {
+		return nil
+	}
+	return p.write(w, aof.Position{Kind: aof.PositionEnd})
+}
+
+func (p *logPositions) write(w *logWriter, pos aof.Position) error {
+	if p.last.Kind == aof.PositionVoid { // the loader has found that the older annotations are wrong
+		p.buf = pos.Append(p.last.Append(p.buf[:0]))
+	} else {
+		p.buf = pos.Append(p.buf[:0])
+	}
+	if err := w.put(p.buf); err != nil {
+		return err
+	}
+	p.last, p.due = pos, false
+	return nil
+}
+
+// wrote says that bytes of the stream were written.
+func (p *logPositions) wrote(size int) {
+	if p.last.Kind == aof.PositionAt {
+		p.last.Offset += int64(size)
+	}
+}
+
+// restart says that the writer continues at the beginning of a file, or, with cut, where the last fsync has ended.
+func (p *logPositions) restart(w *logWriter, cut bool) {
+	p.due = cut && (p.due || p.last.Kind != aof.PositionEnd || w.log.positioned.Load())
+	p.last = aof.Position{}
+}
+
+// synced says that the disk has all that is written. It reports whether Durable may have changed beyond the synced offset.
+func (p *logPositions) synced(w *logWriter) (news bool) {
+	if p.last.Kind != aof.PositionAt {
+		return false
+	}
+	least := w.log.leastPosition.Load()
+	news = p.storedAt.Swap(p.last.Offset) < least && p.last.Offset >= least
+	if id := p.storedID.Load(); id == nil || *id != p.last.ID {
+		p.storedID.Store(new(p.last.ID))
+		news = true
+	}
+	return news
+}
+
+// positionAt returns the annotation that belongs before the stream from an offset on.
+func (a *Log) positionAt(offset int64) aof.Position {
+	if !a.positioned.Load() {
+		return aof.Position{}
+	}
+	if mark, _ := a.historyAt(offset); len(mark.id) == repl.IDLen {
+		return aof.Position{Kind: aof.PositionAt, ID: mark.id, Offset: offset}
+	}
+	return aof.Position{}
+}
+
+// applyPositioned is a hook of the configuration.
+func (a *Log) applyPositioned() error {
+	a.positioned.Store(a.cfg.Int("min-sync-replicas") > 0)
+	a.nudgeWriter()
+	return nil
+}
+
+// RequirePosition makes the AOF claim at least an offset as soon as the stream has reached it, even if no data lie there.
+// Durable returns nothing until then. Any goroutine.
+func (a *Log) RequirePosition(offset int64) {
+	a.leastPosition.Store(offset)
+	a.nudgeWriter()
+}
+
+// Durable returns the offset of a replication history up to which a member may acknowledge the stream: a start after a power
+// loss finds these data, and knows them for what they are. It returns -1 if there is no such offset, and the largest number
+// if the settings promise nothing of that kind. Any goroutine.
+func (a *Log) Durable(id string) int64 {
+	switch {
+	case !a.wanted.Load() || a.policy.Load() != fsyncAlways:
+		return math.MaxInt64
+	case a.outdated.Load():
+		return -1
+	case logState(a.state.Load()) != logOn || a.noFsyncNow():
+		return math.MaxInt64 // an operator is turning the AOF on, or has asked for no fsync during a rewrite
+	}
+	w := a.writer.Load()
+	if w == nil {
+		return -1
+	}
+	stored := w.positions.storedID.Load()
+	if stored == nil || *stored != id || w.positions.storedAt.Load() < a.leastPosition.Load() {
+		return -1
+	}
+	return w.syncedTo.Load()
+}
+
+// Undurable says why Durable does not follow the stream; "" if it does, or will in a moment. Any goroutine.
+func (a *Log) Undurable() (reason string) {
+	if !a.wanted.Load() || a.policy.Load() != fsyncAlways {
+		return ""
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.writeErrText != "":
+		return "its AOF cannot be written (" + a.writeErrText + ")"
+	case a.outdated.Load() && a.counters.rewriteFailed:
+		return "its AOF lacks the present data, and the rewrite has failed"
+	case a.outdated.Load():
+		return "its AOF lacks the present data until the rewrite has ended"
+	}
+	return ""
+}
