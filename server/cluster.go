@@ -293,13 +293,14 @@ func (c *clustering) act(a cluster.DataAction) {
 		c.s.repl.ChangeMaster(a.IP, a.Port, a.Same)
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now
-		if a.Alone && c.s.group.On() {
-			c.s.group.Leave()
-		}
 		c.s.repl.ChangeMaster("", 0, false)
 		c.moves.SetReplica(c.s.eng.IsReplica())
 	case cluster.LeadGroup:
 		c.s.group.Elect()
+	case cluster.LeaveGroup:
+		c.s.group.LeaveShard()
+	case cluster.DismissNode:
+		c.s.group.Dismiss(a.Node.String())
 	case cluster.PauseWrites:
 		c.pause(time.Duration(a.Ms) * time.Millisecond)
 	case cluster.ResumeWrites:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	groupnode "kvorum/nodes/quorum"
 	"kvorum/rules/cluster"
@@ -16,8 +17,16 @@ import (
 func (s *Server) newGroup() *groupnode.Group {
 	return groupnode.New(groupnode.Options{
 		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
-		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.movesTrouble,
+		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.movesTrouble, Node: s.nodeID,
 	})
+}
+
+// nodeID returns the ID of the server in its cluster, "" if it is no node of one.
+func (s *Server) nodeID() string {
+	if s.cluster == nil {
+		return ""
+	}
+	return s.cluster.Self().ID.String()
 }
 
 // movesTrouble says why a node refuses writes to some of its slots; "": it does not.
@@ -72,7 +81,7 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 // groupSight returns what a node must know of its group.
 func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
-	g.On, g.Yields = status.Group.Name != "", status.Yields
+	g.On, g.Name, g.Yields = status.Group.Name != "", status.Group.Name, status.Yields
 	g.Epoch, g.Taken = c.moves.Opening()
 	g.Followers = len(status.Group.Members) - 1 + status.Joining
 	if status.Deserted {
@@ -82,26 +91,39 @@ func (c *clustering) groupSight() (g cluster.GroupSight) {
 	return g
 }
 
-// promiseLines calls line with the rows of INFO and CLUSTER INFO that say whether the promise of min-sync-replicas holds.
-func promiseLines(p *groupnode.Promise, line func(name string, value any)) {
+// promiseLines calls line with the rows of INFO and CLUSTER INFO that say whether the promise of min-sync-replicas holds, and
+// whether it would through a failover.
+func (s *Server) promiseLines(p *groupnode.Promise, status *quorum.Status, line func(name string, value any)) {
 	if p.Trouble == "" {
 		line("sync_promise", "holds")
-		return
+	} else {
+		line("sync_promise", "broken")
+		line("sync_promise_reason", p.Trouble)
 	}
-	line("sync_promise", "broken")
-	line("sync_promise_reason", p.Trouble)
+	line("sync_failover_possible", oneIf(!status.Outlook.NoFailover))
+	var warnings []string
+	if s.cluster != nil && s.cluster.hasStranger() {
+		warnings = append(warnings, cluster.StrangerWarning)
+	}
+	if status.Outlook.Warning != "" {
+		warnings = append(warnings, status.Outlook.Warning)
+	}
+	if len(warnings) > 0 {
+		line("sync_warning", strings.Join(warnings, ". Also, "))
+	}
+}
+
+// hasStranger reports whether a replica outside of this master's group may replace it.
+func (c *clustering) hasStranger() (has bool) {
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { has = m.HasStranger() })
+	return has
 }
 
 // Promise implements command.ClusterHost.
 func (c *clustering) Promise(line func(name string, value any)) {
 	if c.s.group.On() {
-		p, _ := c.s.group.Promise()
-		promiseLines(&p, line)
-		c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
-			if m.HasStranger() {
-				line("sync_warning", cluster.StrangerWarning)
-			}
-		})
+		p, status := c.s.group.Promise()
+		c.s.promiseLines(&p, status, line)
 	}
 }
 
@@ -111,7 +133,7 @@ func (r *report) groupLines() {
 		return
 	}
 	p, status := r.s.group.Promise()
-	promiseLines(&p, r.line)
+	r.s.promiseLines(&p, status, r.line)
 	r.line("sync_id", status.ID)
 	r.line("sync_epoch", status.Epoch)
 	if lists := status.Group.Lists; len(lists) > 0 {

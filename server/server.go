@@ -203,10 +203,10 @@ func (s *Server) Run() error {
 		return err
 	}
 	s.cfgMu.Lock()
-	name, err := s.cfg.RunHooks()
+	err := s.applyConfig()
 	s.cfgMu.Unlock()
 	if err != nil {
-		return fmt.Errorf("server: %s: %w", name, err)
+		return err
 	}
 	if err := s.front.Sockets.Listen(); err != nil {
 		return err
@@ -238,11 +238,9 @@ func (s *Server) Run() error {
 		return s.end()
 	}
 	s.warnOfFolder()
-	if err = s.group.Prepare(); err == nil {
-		s.repl.RefreshRole()
-		err = s.files.Load(s.beginServing)
-	}
-	if err != nil {
+	s.group.Prepare()
+	s.repl.RefreshRole()
+	if err := s.files.Load(s.beginServing); err != nil {
 		s.Stop()
 		return errors.Join(err, s.end())
 	}
@@ -261,6 +259,17 @@ func (s *Server) Run() error {
 	}
 	<-s.stop
 	return s.end()
+}
+
+// applyConfig puts the configuration in force at the start, together with what the group file adds to it. The caller holds cfgMu.
+func (s *Server) applyConfig() error {
+	if name, err := s.cfg.RunHooks(); err != nil {
+		return fmt.Errorf("server: %s: %w", name, err)
+	}
+	if s.watches() {
+		return nil
+	}
+	return s.group.ReadFile()
 }
 
 // beginServing lets clients and Prometheus in.

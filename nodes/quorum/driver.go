@@ -16,7 +16,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -50,6 +49,8 @@ type Options struct {
 	Demoting, Changed func()
 	// Trouble returns why a master refuses some writes although its group works; "": it does not. It must not wait.
 	Trouble func() string
+	// Node returns the ID of the server in its cluster, "" if it is no node of one. It must not wait.
+	Node func() string
 }
 
 // Group is a server as a member of its group. It implements command.GroupHost and repl.Group.
@@ -57,6 +58,7 @@ type Group struct {
 	Options
 	gate
 	file     stateFile
+	loaded   rules.State // what ReadFile has found
 	peers    peers
 	settings atomic.Pointer[settings]
 	status   atomic.Pointer[rules.Status]
@@ -81,7 +83,7 @@ type settings struct {
 	timeout time.Duration // min-sync-timeout
 }
 
-// New returns the Group of a server. HookConfig, Prepare and Run must be called, in this order.
+// New returns the Group of a server. HookConfig, ReadFile, Prepare and Run must be called, in this order.
 func New(o Options) *Group {
 	g := &Group{Options: o, waiting: make(map[rules.Call]chan rules.Action), wake: make(chan struct{}, 1)}
 	g.status.Store(&rules.Status{Standing: rules.Off})
@@ -105,7 +107,6 @@ func (g *Group) configure() error {
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
 	}
-	g.Repl.ConfirmFromDisk(cfg.Bool("appendonly") && cfg.Enum("appendfsync") == "always")
 	if set.K > 0 && port == 0 {
 		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one")
 	}
@@ -129,20 +130,10 @@ func (g *Group) configuredMaster() (master rules.Address) {
 	return master
 }
 
-// Prepare reads the state of the group. It is called before the data are loaded: a member starts as a replica, so that its data
-// stay as they were until an election has compared them.
-func (g *Group) Prepare() error {
-	set, master := g.settings.Load(), g.configuredMaster()
-	port := cmp.Or(g.Config.Int("port"), g.Config.Int("tls-port")) // several servers may share a folder
-	g.file = stateFile{g.Files.FS(), g.Files.Dir(), cmp.Or(g.Config.String("min-sync-file"), fmt.Sprintf("syncgroup-%d.json", port))}
-	state, err := g.file.read()
-	switch {
-	case err != nil && set.K > 0:
-		return err
-	case err != nil:
-		g.Log.Warningf("%v. Without min-sync-replicas the server does not need it.", err)
-		state = rules.State{}
-	}
+// Prepare is called before the data are loaded: a member starts as a replica, so that its data stay as they were until an election
+// has compared them.
+func (g *Group) Prepare() {
+	set, master, state := g.settings.Load(), g.configuredMaster(), g.loaded
 	if set.K > 0 && state.Group.Name != "" {
 		from := cmp.Or(master, rules.Address{Host: "127.0.0.1", Port: set.At.Port})
 		g.Repl.StartBound(from.Host, from.Port)
@@ -154,7 +145,6 @@ func (g *Group) Prepare() error {
 	g.core = driver.New[rules.View, rules.Event, rules.Action](g.machine, world{g}, false)
 	g.post(rules.Started{Master: master})
 	g.prepared.Store(true)
-	return nil
 }
 
 // On implements repl.Group.
@@ -174,8 +164,12 @@ func (w world) Sight() rules.View {
 	if !w.On() {
 		return rules.View{}
 	}
-	v := rules.View{History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1}
-	if !w.started || len(w.Status().Group.Members) == 1 { // Empty matters only at the start, and to a master that is alone
+	p := w.Repl.Progress()
+	v := rules.View{
+		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Node: w.Node(),
+		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable,
+	}
+	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })
 	}
 	return v
@@ -292,7 +286,8 @@ func (g *Group) showStatus() {
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
 		g.Repl.NoteMaster(now.Master.Host, now.Master.Port)
 	}
-	if now.Standing != before.Standing || now.Established != before.Established || now.Epoch != before.Epoch || now.Yields != before.Yields || now.Deserted != before.Deserted {
+	if now.Standing != before.Standing || now.Established != before.Established || now.Epoch != before.Epoch || now.Yields != before.Yields || now.Deserted != before.Deserted ||
+		now.Group.Name != before.Group.Name {
 		g.safety.Want()
 		g.Changed()
 	}
@@ -321,7 +316,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 	case rules.Name:
 		g.Repl.NameData()
 	case rules.Promote:
-		g.Repl.Rise(a.Alone)
+		g.Repl.Rise(a.History, a.Alone)
 	case rules.Serve:
 		g.serve(a.Rule)
 	}

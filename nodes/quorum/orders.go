@@ -37,7 +37,7 @@ func (g *Group) ChangeMaster(host string, port int, by *command.Session, foreign
 		if host == "" {
 			return rules.Lead{Call: call, Stays: by == nil}
 		}
-		return rules.Follow{Call: call, Master: rules.Address{Host: host, Port: port}, Foreign: foreign}
+		return rules.Follow{Call: call, Master: rules.Address{Host: host, Port: port}, Foreign: foreign, Vet: by != nil && !by.IsSentinel()}
 	})
 	if reason == reasonLate && most == sentinelWait {
 		return ""
@@ -70,6 +70,17 @@ func (g *Group) Forget(member string) (reason string) {
 func (g *Group) Leave() (reason string) {
 	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call} })
 }
+
+// LeaveShard makes a node that leaves its shard the master of a new group. It waits.
+func (g *Group) LeaveShard() {
+	g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call, Alone: true} })
+}
+
+// Dismiss says that the cluster has forgotten a node, and does not wait. Any goroutine.
+func (g *Group) Dismiss(node string) { g.post(rules.Dismiss{Node: node}) }
+
+// Name implements slotmove.Group.
+func (g *Group) Name() string { return g.Status().Group.Name }
 
 // Salvage implements command.GroupHost.
 func (g *Group) Salvage(accepted bool) (reason string) {

@@ -32,6 +32,9 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	if !g.tracker.Commits() {
 		p.Trouble = g.tracker.Trouble(status)
 	}
+	if reason := g.Files.Undurable(); reason != "" {
+		p.Trouble = "this master acknowledges nothing: " + reason
+	}
 	if p.Trouble == "" {
 		p.Trouble = g.Trouble()
 	}
@@ -48,12 +51,32 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 type promiseLog struct {
 	holds, warned bool
 	since         int64 // when the trouble began; 0: there is none
+
+	noFailoverSince int64 // since when no election could succeed without this master; 0: one could
+	noFailoverTold  bool
+}
+
+// lookAtFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
+func (l *promiseLog) lookAtFailover(g *Group, status *rules.Status, now int64) {
+	switch {
+	case status.Standing != rules.Leads || !status.Outlook.NoFailover:
+		if l.noFailoverTold && status.Standing == rules.Leads {
+			g.Log.Noticef("A failover is possible again.")
+		}
+		l.noFailoverSince, l.noFailoverTold = 0, false
+	case l.noFailoverSince == 0:
+		l.noFailoverSince = now
+	case !l.noFailoverTold && l.holds && now-l.noFailoverSince > int64(g.settings.Load().timeout):
+		l.noFailoverTold = true
+		g.Log.Warningf("No failover is possible: %s.", status.Outlook.Warning)
+	}
 }
 
 // look logs a change. A trouble that is over within min-sync-timeout has refused nobody, and is not logged.
 func (l *promiseLog) look(g *Group) {
 	p, status := g.Promise()
 	now := g.Clock.MonoNs()
+	l.lookAtFailover(g, status, now)
 	switch {
 	case !g.On():
 		*l = promiseLog{}
@@ -61,7 +84,7 @@ func (l *promiseLog) look(g *Group) {
 		if !l.holds {
 			g.Log.Noticef("The promise of min-sync-replicas holds: %s.", describe(status))
 		}
-		*l = promiseLog{holds: true}
+		l.holds, l.warned, l.since = true, false, 0
 	case l.since == 0:
 		l.since = now
 	case !l.warned && now-l.since > int64(g.settings.Load().timeout):

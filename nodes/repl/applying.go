@@ -138,7 +138,8 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.files.Record(persist.ForReplicas, true)
 			f.node.eng.Feed.Reset(offset)
 			f.node.history.Store(&id)
-			f.node.group.Replacing() // again: whoever has asked the master meanwhile has named the old offset
+			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on
+			f.node.group.Replacing()     // again: whoever has asked the master meanwhile has named the old offset
 			f.node.onDisk.clear()
 			// If the master is a replica itself, its stream may continue without a SELECT. The
 			// snapshot then names the selected database.

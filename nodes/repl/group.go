@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -54,8 +53,8 @@ type Binding struct {
 
 // confirmer tells a master how much of its stream this member has.
 type confirmer struct {
-	fromDisk  atomic.Bool  // only what the log has on disk is confirmed
 	on        atomic.Bool  // to.Epoch is not 0
+	last      atomic.Int64 // offset of the last confirmation to the master of to, -1 if there was none
 	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
 
 	mu      sync.Mutex // guards the following fields
@@ -84,14 +83,12 @@ func (r *Node) confirm() {
 	if link != c.link {
 		c.link, c.conn, c.told = link, client.New(link.conn, confirmTimeout), -1
 	}
-	end := r.eng.Feed.Offset()
-	if c.fromDisk.Load() {
-		end = min(end, r.syncedTo())
-	}
+	end := min(r.eng.Feed.Offset(), r.files.Durable(c.to.History))
 	if end <= c.told {
 		return
 	}
 	c.told = end
+	c.last.Store(end)
 	c.grantedAt.Store(r.NowMs())
 	c.request = resp.AppendCommandStrings(c.request[:0], "REPLCONF", "HAVE", strconv.FormatInt(end, 10), c.to.ID, strconv.FormatUint(c.to.Epoch, 10))
 	if c.conn.Send(c.request) != nil {
@@ -105,19 +102,45 @@ func (r *Node) confirmTo(b Binding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.to, c.link = b, nil
+	c.last.Store(-1)
 	c.on.Store(b.Epoch != 0)
 }
 
-// ConfirmFromDisk says whether a member confirms only what its log has on disk. Any goroutine.
-func (r *Node) ConfirmFromDisk(on bool) { r.confirmer.fromDisk.Store(on) }
-
-// OnDisk returns the offset up to which the log has the stream on disk if that counts for the group, else the largest number. Any
+// OnDisk returns the offset up to which the AOF has the stream on disk if that counts for the group, else the largest number. Any
 // goroutine.
-func (r *Node) OnDisk() int64 {
-	if synced := r.syncedTo(); synced >= 0 && r.confirmer.fromDisk.Load() {
-		return synced
+func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
+
+// Progress is how a member stands with the master of its last Binding.
+type Progress struct {
+	Acknowledged int64  // offset of the last confirmation, -1 if there was none
+	Hindrance    string // why the server confirms nothing; "" if no reason is known
+	Unable       bool   // the server has failed to apply or to load what the master has sent
+	Dropped      bool   // the data were dropped to make room for those of the master, which have not come yet
+	Before       string // replication ID before the present one, "" if there was none
+}
+
+// Progress returns how this member stands with its master. Any goroutine.
+func (r *Node) Progress() Progress {
+	var link rules.MasterLink
+	p := Progress{Acknowledged: r.confirmer.last.Load()}
+	r.driver.Ask(func(m *rules.Machine) {
+		link = m.Link()
+		if _, before, _ := m.History(); before != rules.NoID {
+			p.Before = before
+		}
+	})
+	p.Dropped, p.Unable = link.Dropped, link.Stopped && link.State == rules.LinkConnect
+	switch {
+	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
+		p.Hindrance = "its full resync has not ended"
+	case link.State != rules.LinkConnected && link.Reason != "":
+		p.Hindrance = "its replication link is down: " + link.Reason
+	case link.State != rules.LinkConnected:
+		p.Hindrance = "its replication link is down"
+	default:
+		p.Hindrance = r.files.Undurable()
 	}
-	return math.MaxInt64
+	return p
 }
 
 // GrantedAt returns the monotonic time in milliseconds at which this member has last confirmed something. Any goroutine.
@@ -135,14 +158,17 @@ func (r *Node) StartBound(host string, port int) {
 func (r *Node) Bind(b Binding) {
 	r.confirmTo(Binding{})
 	r.driver.Call(rules.Bind{Host: b.Host, Port: b.Port, History: b.History, Least: b.Least, Any: b.Any})
+	r.files.RequirePosition(b.Least)
 	r.confirmTo(b)
 	r.confirm()
 }
 
-// Rise makes the server a master, and returns when it is one. alone says that it belongs to no group any more.
-func (r *Node) Rise(alone bool) {
+// Rise makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
+// alone says that it belongs to no group any more.
+func (r *Node) Rise(history string, alone bool) {
 	r.confirmTo(Binding{})
-	r.driver.Call(rules.Rise{Alone: alone})
+	r.files.RequirePosition(0)
+	r.driver.Call(rules.Rise{History: history, Alone: alone})
 	r.eng.Feed.DropMessages(false)
 }
 

@@ -18,6 +18,8 @@ type Group interface {
 	Note(epoch uint64, text string) (reason string)
 	Protects() bool
 	AwaitShown() bool
+	// Name returns the name of the group. The epochs of another group count from 1 again.
+	Name() string
 	// Open says that the node may serve its slots in an epoch, or with epoch 0, why it may not yet.
 	Open(epoch uint64, reason string)
 }
@@ -45,6 +47,7 @@ type ledger struct {
 
 // opening says that the ledger of an epoch is in order.
 type opening struct {
+	group string
 	epoch uint64
 	taken *slot.Set // slots that the node claims when it takes over
 }
@@ -68,7 +71,7 @@ func (m *Mover) GroupChanged() { m.ledger.kick() }
 // the group has taken. Any goroutine.
 func (m *Mover) Opening() (epoch uint64, taken *slot.Set) {
 	if o := m.ledger.open.Load(); o != nil {
-		if _, epoch, _ := m.Group.Term(); epoch == o.epoch {
+		if _, epoch, _ := m.Group.Term(); epoch == o.epoch && m.Group.Name() == o.group {
 			return epoch, o.taken
 		}
 	}
@@ -93,6 +96,7 @@ func (l *ledger) run() {
 
 // look does what the ledger needs, and reports whether it is in order.
 func (l *ledger) look() bool {
+	group := l.Name()
 	on, epoch, note := l.Term()
 	if epoch == 0 {
 		l.m.doubts.keep(nil)
@@ -107,7 +111,8 @@ func (l *ledger) look() bool {
 		if epoch > 1 { // the first epoch is that of a founder, which has no predecessor
 			l.m.doubts.add(l.Standing().Leaving.Slots())
 		}
-		l.open.Store(&opening{epoch, taken})
+		l.swept = 0
+		l.open.Store(&opening{group, epoch, taken})
 		l.Open(epoch, "")
 	}
 	swept := l.sweep(epoch)

@@ -97,7 +97,15 @@ func (m *Machine) readBans(sender *Node) {
 		if left <= 0 || gone == nil || gone == m.self || gone == m.self.master || gone == sender || m.bans.isPardoned(f.ID, m.now+left) {
 			continue
 		}
-		m.bans.add(f.ID, m.now+left)
-		m.remove(gone)
+		m.banish(gone, left)
 	}
+}
+
+// banish removes a node from the cluster and from this node's group, and keeps it from coming back for some milliseconds.
+func (m *Machine) banish(n *Node, ms int64) {
+	if m.sight.Group.On {
+		m.act(DataAction{Kind: DismissNode, Node: n.ID})
+	}
+	m.bans.add(n.ID, m.now+ms)
+	m.remove(n)
 }

@@ -23,6 +23,7 @@ const (
 // GroupSight is what a node must know of its group.
 type GroupSight struct {
 	On     bool      // the node belongs to a group
+	Name   string    // name of the group; the epochs of another one count from 1 again
 	Epoch  uint64    // epoch in which the node leads its group and may serve its slots; 0 if there is none
 	Taken  *slot.Set // with Epoch: slots that the group has taken from others, of which this node may not have heard
 	Yields bool      // another member holds an election, or has won one
@@ -35,6 +36,7 @@ type GroupSight struct {
 // grouping is what a node remembers of its group.
 type grouping struct {
 	servedIn   uint64 // epoch of the group in which this node has last been a master of the cluster
+	served     string // name of that group
 	askedAt    int64  // time of the last LeadGroup
 	desertedAt int64  // time since which too few members follow this master; 0: enough do
 	toldAt     int64  // time at which this master last called itself down
@@ -48,7 +50,7 @@ func (m *Machine) GroupChanged() { m.todo |= doElection }
 // leadsGroup reports whether this replica has won an election of its group. The first epoch is that of a founder.
 func (m *Machine) leadsGroup() bool {
 	epoch := m.sight.Group.Epoch
-	return epoch > 1 && epoch != m.group.servedIn
+	return epoch > 1 && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
 }
 
 // followGroup begins a forced failover on a replica that leads its group.

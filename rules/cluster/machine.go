@@ -77,7 +77,7 @@ func (m *Machine) look(now int64, s Sight) {
 		m.data.filled, m.dirty = filled, true // the View has replicas with data only
 	}
 	if m.now, m.sight = now, s; s.Group.Epoch != 0 && m.self.master == nil {
-		m.group.servedIn = s.Group.Epoch
+		m.group.servedIn, m.group.served = s.Group.Epoch, s.Group.Name
 	}
 	m.noteAge()
 	m.noteCaughtUp()

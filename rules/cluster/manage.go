@@ -231,8 +231,7 @@ func (m *Machine) Forget(id []byte) error {
 	case m.self.master == n:
 		return errors.New("Can't forget my master!")
 	}
-	m.bans.add(n.ID, m.now+banMs)
-	m.remove(n)
+	m.banish(n, banMs)
 	return nil
 }
 
@@ -294,9 +293,12 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	if m.self.is(bus.Master) && hasKeys {
 		return errors.New("CLUSTER RESET can't be called with master nodes containing keys")
 	}
+	if m.sight.Group.On {
+		m.act(DataAction{Kind: LeaveGroup})
+	}
 	if m.self.is(bus.Replica) {
 		m.setMaster(m.self)
-		m.act(DataAction{Kind: BecomeMaster, Alone: true})
+		m.act(DataAction{Kind: BecomeMaster})
 		m.act(DataAction{Kind: Flush})
 	}
 	m.slots.endMoves()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
 )
 
@@ -37,12 +38,12 @@ type Lease struct{ Until int64 }
 
 // DataAction changes the data of this server, or who may change them.
 type DataAction struct {
-	Kind  ActionKind
-	IP    string // FollowMaster: address of the master
-	Port  int
-	Same  bool  // FollowMaster: this node already has the data of the master's shard
-	Alone bool  // BecomeMaster: the node leaves its shard
-	Ms    int64 // PauseWrites: for how long at most
+	Kind ActionKind
+	IP   string // FollowMaster: address of the master
+	Port int
+	Same bool   // FollowMaster: this node already has the data of the master's shard
+	Node bus.ID // DismissNode: the node that the cluster has forgotten
+	Ms   int64  // PauseWrites: for how long at most
 	// Slots are those of DeleteLost: other nodes have claimed them. Nobody changes the set.
 	Slots *slot.Set
 }
@@ -113,9 +114,11 @@ const (
 	BecomeMaster
 	PauseWrites // until ResumeWrites: clients cannot change data
 	ResumeWrites
-	DeleteLost // delete the keys of lost slots that their new owners have
-	Flush      // delete all data
-	LeadGroup  // hold an election in the group of min-sync-replicas
+	DeleteLost  // delete the keys of lost slots that their new owners have
+	Flush       // delete all data
+	LeadGroup   // hold an election in the group of min-sync-replicas
+	LeaveGroup  // leave this group, and be the master of a new one
+	DismissNode // remove a node from this group, if it is a member
 )
 
 // Message is a message for the subscribers of a channel.

@@ -6,9 +6,16 @@ import "kvorum/base/logx"
 type View struct {
 	History   string // replication ID of the history whose state the data are; "": that is not known
 	End       int64  // end of the stream
-	Empty     bool   // there are no keys
+	Before    string // replication ID that the data had before History; "": none
+	Empty     bool   // there are no keys; only needed in the first View, and while Status.NeedsEmpty is set
+	Dropped   bool   // the data were dropped to make room for a full resync, which has not ended
 	Logged    bool   // the server has an append-only log
 	GrantedAt int64  // when this server has last told a master that it has more of the stream, which grants a lease
+	// Acknowledged is the offset that this replica has last told the master of the last Copy, -1 if it has told it none.
+	Acknowledged int64
+	Hindrance    string // why this replica acknowledges nothing; "" if no reason is known
+	Unable       bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
+	Node         string // ID of the server in its cluster; "" if it is no node of one
 }
 
 // Config holds the settings that the machine needs.
@@ -54,11 +61,12 @@ type (
 // Orders of operators, of Sentinels and of the cluster. Outcome follows for each one whose Call is not 0.
 type (
 	// Follow wants this server to follow a master. Foreign says that the master's data are to replace those of this server
-	// even if the master belongs to another group.
+	// even if the master belongs to another group. With Vet a master first asks the other server whether members may follow it.
 	Follow struct {
 		Call    Call
 		Master  Address
 		Foreign bool
+		Vet     bool
 	}
 	// Lead wants this server to be the master. With Stays it tries again whenever the group has no master, until Follow.
 	Lead struct {
@@ -78,8 +86,13 @@ type (
 		Call Call
 		Name string
 	}
-	// Leave wants this server to leave its group.
-	Leave struct{ Call Call }
+	// Dismiss says that the cluster has forgotten a node. If that is a member, the master removes it as soon as it is away.
+	Dismiss struct{ Node string }
+	// Leave wants this server to leave its group. With Alone it leaves its master, too.
+	Leave struct {
+		Call  Call
+		Alone bool
+	}
 	// Note wants the master to give the group a note. Outcome follows when all later masters will know it.
 	Note struct {
 		Call  Call
@@ -98,6 +111,7 @@ func (Lead) isEvent()       {}
 func (Salvage) isEvent()    {}
 func (HandOver) isEvent()   {}
 func (Forget) isEvent()     {}
+func (Dismiss) isEvent()    {}
 func (Leave) isEvent()      {}
 func (Note) isEvent()       {}
 
@@ -132,8 +146,12 @@ type (
 	}
 	// Name gives data whose history is not known a new one, so that another server can copy them.
 	Name struct{}
-	// Promote makes the server a master. If it is one already, it keeps its history. Alone says that there is no group any more.
-	Promote struct{ Alone bool }
+	// Promote makes the server a master, whose stream gets the replication ID History unless that is "". If it is a master already,
+	// it keeps its history. Alone says that there is no group any more.
+	Promote struct {
+		History string
+		Alone   bool
+	}
 	// Serve says what clients may be shown from now on.
 	Serve struct{ Rule Rule }
 )
@@ -189,7 +207,7 @@ type Rule struct {
 	Mode Mode
 	// Awaited says that clients take this Replica for the master, so that it must not answer them.
 	Awaited bool
-	// Lonely says that this Master has just started without a group. It refuses writes at once, so that it stays empty.
+	// Lonely says that this Master has just started without a group. It refuses writes at once: it may belong to a group that it has forgotten.
 	Lonely bool
 	Self   string // ID of the Master
 	Term   Term   // term of the Master

@@ -13,6 +13,9 @@
 //	message.go  what members tell each other  elect.go    elections, on both sides
 //	action.go   events and actions            lead.go     the master changes the list of members
 //	status.go   what INFO shows               tally.go    the master counts what the members have
+//	start.go    what a start concludes        exclude.go  the master goes on without members that are gone
+//	rank.go     how new loaded data are       leave.go    a server leaves its group
+//	probe.go    whether members reach each other
 //	commit.go   what is committed             release.go  when a held reply may leave
 //
 // # Invariants
@@ -27,6 +30,7 @@
 //	Q7  A master answers reads only during a lease of k members, and a new master waits for the end of the leases.
 //	Q8  A server that has started is incomplete until it has caught up with a master. A server without its file has a new ID.
 //	Q9  A note that is settled is known to all later masters. Slots that move rely on it: the Ledger of package rules/slotmove.
+//	Q10 Whatever a crash leaves on a member's disk, the member knows which epoch and offset these data have reached.
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is

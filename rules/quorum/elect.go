@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,18 +29,20 @@ const (
 
 // campaign is an election in which this server is the candidate.
 type campaign struct {
-	polite   bool   // the server gives way to a master or a candidate that others hear
-	salvage  bool   // the members that answer suffice, however few they are
-	accepted bool   // the operator has accepted what the salvage may lose
-	orders   []Call // orders that wait for the outcome
+	polite    bool       // the server gives way to a master or a candidate that others hear
+	salvage   bool       // the members that answer suffice, however few they are
+	accepted  bool       // the operator has accepted what the salvage may lose
+	exclusion *exclusion // not nil: the master goes on with the members that answer (exclude.go)
+	orders    []Call     // orders that wait for the outcome
 
-	stage   stage
-	beganAt int64 // when the stage began
-	epoch   Epoch
-	group   Group // newest version among the answers
-	voters  []voter
-	source  *voter // member whose data are being fetched
-	told    bool   // the log says that too few members answer
+	stage    stage
+	beganAt  int64 // when the stage began
+	epoch    Epoch
+	group    Group // newest version among the answers
+	voters   []voter
+	source   *voter // member whose data are being fetched
+	wayUntil int64  // see givesWay
+	told     bool   // the log says that too few members answer
 }
 
 // voter is another member as a candidate sees it.
@@ -92,6 +95,7 @@ func (m *Machine) orderSalvage(e Salvage) {
 // beginCampaign begins an election with its survey.
 func (m *Machine) beginCampaign(c campaign) {
 	c.beganAt, c.group = m.now, m.state.Group
+	c.polite = c.polite && !m.state.Restored
 	m.campaign = &c
 }
 
@@ -124,6 +128,8 @@ func (m *Machine) lose(reason string) {
 	m.stop(nothing)
 }
 
+const reasonOtherServer = "another server has its address"
+
 // take notes an answer, or that there is none.
 func (c *campaign) take(m *Machine, e *Answered) {
 	i := slices.IndexFunc(c.voters, func(v voter) bool { return v.call == e.Call })
@@ -135,7 +141,10 @@ func (c *campaign) take(m *Machine, e *Answered) {
 	switch {
 	case e.Reason != "":
 	case a.ID != v.id || a.Group.Name != c.group.Name:
-		v.reason = "another server has its address"
+		v.reason = reasonOtherServer
+	case a.Twin || a.Promise.By == m.state.ID && a.Promise.compare(m.state.Promise) > 0: // this server has never asked for that
+		m.yieldID()
+		return
 	case c.stage != surveying && a.Promise.compare(c.epoch) > 0:
 		m.lose(fmt.Sprintf("%s has promised the newer epoch %d", v.at, a.Promise.Number))
 		return
@@ -271,6 +280,12 @@ func (m *Machine) elect() {
 	if c.salvage && v == tooFew && c.allTried() {
 		v = doubtful
 	}
+	if c.exclusion != nil {
+		v = tooFew
+		if c.excludes(m, c.exclusion, &own) {
+			v = certain
+		}
+	}
 	switch {
 	case c.stage == surveying:
 		m.surveyed(v, &own)
@@ -303,7 +318,11 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 	}
 	switch {
-	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members will come back to it
+	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members may come back to it
+		if x := m.exclusion(); m.isStuck() && c.excludes(m, x, own) {
+			m.beginExclusion(x, number)
+		}
+	case c.polite && !m.following.heir && v != tooFew && c.givesWay(m):
 	case c.salvage && !c.accepted:
 		if c.allTried() {
 			m.endCampaign(c.salvageRisk(m, own))
@@ -314,34 +333,46 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 		m.beginFence(Epoch{number + 1, m.state.ID})
 	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
-	case !c.polite || !m.following.heir:
+	case !m.mayCampaign() || !c.polite && (!m.state.Restored || len(c.orders) > 0):
 		m.endCampaign(c.lacking(m))
 	case !c.told:
 		c.told = true
-		m.warn("The group has no master: %s. If members are gone for good, SYNCGROUP SALVAGE says how to go on.", c.lacking(m))
+		m.warn("The group has no master: %s%s.", c.lacking(m), salvageStep)
 	}
+}
+
+// givesWay reports whether a volunteer waits for a member that follows nobody, which stands for election, too. Clients may know only
+// that member as the master. If it has not asked for promises soon, it probably cannot.
+func (c *campaign) givesWay(m *Machine) bool {
+	if !slices.ContainsFunc(c.voters, func(v voter) bool { return v.answer != nil && v.answer.Master == Address{} }) {
+		return false
+	}
+	c.wayUntil = cmp.Or(c.wayUntil, m.now+silenceMs)
+	return m.now < c.wayUntil
 }
 
 // salvageRisk says what a salvage may lose.
 func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	var absent []string
-	newest := own.Data
+	newest := own
 	for i := range c.voters {
 		if v := &c.voters[i]; v.answer == nil {
 			absent = append(absent, v.at.String())
-		} else if compareData(&v.answer.Data, &newest) > 0 {
-			newest = v.answer.Data
+		} else if m.isNewer(v.answer, newest) {
+			newest = v.answer
 		}
 	}
 	const goOn = "SYNCGROUP SALVAGE ACCEPT-LOSS makes this server the master of the members that answer"
 	switch {
 	case len(absent) == 0:
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
+	case m.state.Restored:
+		return fmt.Sprintf("%s will be removed from the group, which goes on with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain:
 		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
 	}
 	return fmt.Sprintf("%s will be removed from the group. The newest data that are left end at offset %d of epoch %d. Writes that were confirmed after that are lost, "+
-		"and if the missing members still work somewhere, they may go on with another master. %s", strings.Join(absent, " and "), newest.Start, newest.Epoch.Number, goOn)
+		"and if the missing members still work somewhere, they may go on with another master. %s", strings.Join(absent, " and "), newest.Data.Start, newest.Data.Epoch.Number, goOn)
 }
 
 // beginFence promises the epoch of this server's election, and then asks the others to.
@@ -370,7 +401,7 @@ func (m *Machine) promise(epoch Epoch, saved, failed func()) {
 
 // name gives the data a history if theirs is not known, so that a candidate can copy them, and calls next.
 func (m *Machine) name(next func()) {
-	if m.view.History != "" {
+	if m.view.History != "" || m.view.Dropped {
 		next()
 		return
 	}
@@ -386,6 +417,10 @@ func (m *Machine) fenced(e Asked) {
 	switch order := a.Promise.compare(m.state.Promise); {
 	case order < 0 || a.Promise.By != a.ID || a.ID == m.state.ID:
 		answer()
+	case order == 0 && m.promisedTo != "" && m.promisedTo != a.Run: // no server asks for an epoch in two of its runs
+		refusal := m.message("")
+		refusal.Twin = true
+		m.do(Answer{e.Call, refusal})
 	case order == 0:
 		m.name(answer) // this server may have started again since it promised
 	default:
@@ -395,7 +430,7 @@ func (m *Machine) fenced(e Asked) {
 		f.heir = f.heir || m.leading != nil
 		f.turnTo(a.At, m.now)
 		f.heard = true
-		m.promise(a.Promise, answer, answer)
+		m.promise(a.Promise, func() { m.promisedTo = a.Run; answer() }, answer)
 	}
 }
 
@@ -428,13 +463,18 @@ func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
 // choose finds the newest data among the answers, and has them copied (Q4).
 func (m *Machine) choose(v verdict, own *Message) {
 	c := m.campaign
+	if m.state.Restored {
+		m.warn("The data of this server were restored from a backup. They replace those of all members.")
+		m.win()
+		return
+	}
 	var best *Message
 	if own.Complete || v == doubtful {
 		best = own
 	}
 	for i := range c.voters {
 		a := c.voters[i].answer
-		if a != nil && (a.Complete || v == doubtful) && (best == nil || m.isNewer(&a.Data, &best.Data)) {
+		if a != nil && (a.Complete || v == doubtful) && (best == nil || m.isNewer(a, best)) {
 			best, c.source = a, &c.voters[i]
 		}
 	}
@@ -447,16 +487,14 @@ func (m *Machine) choose(v verdict, own *Message) {
 		return
 	}
 	m.notice("%s has the newest data, up to offset %d. This server copies them before it becomes the master.", c.source.at, best.Data.Start)
-	c.stage, m.data.accepted = fetching, best.Data
-	m.then(Copy{From: c.source.at, History: best.Data.History, Least: best.Data.Start}, nothing)
-}
-
-// isNewer reports whether the data a are newer than b.
-func (m *Machine) isNewer(a, b *Term) bool {
-	if !m.keeps(compareEpochs) {
-		return a.Start > b.Start
-	}
-	return compareData(a, b) > 0
+	c.stage = fetching
+	s := m.state
+	s.remember(m.continued(best.Data.History))
+	s.remember(best.Data)
+	m.save(s, func() {
+		m.data.accepted = best.Data
+		m.then(Copy{From: c.source.at, History: best.Data.History, Least: best.Data.Start}, nothing)
+	}, func() { m.lose("it cannot save the state of its group") })
 }
 
 // fetch waits for the newest data.
@@ -465,6 +503,8 @@ func (m *Machine) fetch() {
 	switch {
 	case m.view.History == want.History && m.view.End >= want.Start:
 		m.win()
+	case m.view.Unable && m.now-c.beganAt > fenceMs:
+		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot take them (%s)", c.source.at, m.view.Hindrance))
 	case m.now-c.source.heardAt > fenceMs:
 		m.lose(fmt.Sprintf("%s has the newest data, and has ceased to answer", c.source.at))
 	}
@@ -474,19 +514,19 @@ func (m *Machine) fetch() {
 func (m *Machine) win() {
 	c := m.campaign
 	g := c.group
-	if c.salvage {
+	if c.salvage || c.exclusion != nil {
 		own := m.message("")
 		l := List{K: m.cfg.K, IDs: []string{own.ID}}
-		g.Members = []Member{{own.ID, m.ownAddress()}}
+		g.Members = []Member{{own.ID, m.ownAddress(), own.Node}}
 		for i := range c.voters {
 			if v := &c.voters[i]; v.answer != nil {
-				l.IDs, g.Members = append(l.IDs, v.id), append(g.Members, Member{v.id, v.at})
+				l.IDs, g.Members = append(l.IDs, v.id), append(g.Members, Member{v.id, v.at, v.answer.Node})
 			}
 		}
 		g.Lists = []List{l}
 	}
 	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
-		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress()})
+		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress(), m.view.Node})
 	}
 	m.beginTerm(c.epoch, g, false, func() { m.endCampaign("") }, func() { m.lose("it cannot save its term") })
 }

@@ -21,10 +21,14 @@ type following struct {
 	redirected bool    // the group has named this master, and no order
 	foreign    bool    // the server leaves its group if the master does not belong to it
 	heir       bool    // the server holds an election when it hears no master
+	volunteers bool    // the server does so, too, until it has joined a term
 	joined     bool    // the master has answered with its term, and the server may take its history
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
+	outlook    Outlook // what the master has last said about a failover
+	debt       debt
+	hindered   bool // the last poll has said that this server acknowledges nothing
 
 	poll     Call     // poll that is under way; 0: none
 	pollAt   int64    // time of the next poll
@@ -32,6 +36,13 @@ type following struct {
 	searches []search // requests of the last search that are under way
 	searchAt int64    // time of the next search
 	electAt  int64    // time before which an heir holds no election
+}
+
+// debt is a part of the master's stream that this server has heard of.
+type debt struct {
+	end          int64 // end of the master's stream at that time
+	acknowledged int64 // what this server had acknowledged then
+	since        int64
 }
 
 // search is a request to a member for the master.
@@ -45,12 +56,17 @@ func (f *following) hurry() { f.poll, f.pollAt, f.waits = 0, 0, false }
 
 // turnTo names another master.
 func (f *following) turnTo(master Address, nowMs int64) {
-	*f = following{master: master, heir: f.heir, redirected: true, heardAt: nowMs, electAt: f.electAt}
+	*f = following{master: master, heir: f.heir, volunteers: f.volunteers, redirected: true, heardAt: nowMs, electAt: f.electAt}
 }
 
 // hearsMaster reports whether a master, or a candidate that this server has promised, has answered lately.
 func (m *Machine) hearsMaster() bool {
 	return m.following.heard && m.now-m.following.heardAt <= silenceMs
+}
+
+// mayCampaign reports whether this server holds an election when it hears no master.
+func (m *Machine) mayCampaign() bool {
+	return m.state.Restored || (m.following.heir || m.following.volunteers) && !m.view.Unable
 }
 
 // stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
@@ -90,8 +106,10 @@ func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
 	done := func() { m.outcome(e.Call, "") }
 	switch {
+	case e.Vet && m.leading != nil && len(m.state.Group.Members) > 1:
+		m.vetting = vetting{m.ask(e.Master, m.message(Survey)), e}
 	case f.master == e.Master && m.leading == nil && m.campaign == nil:
-		f.heir, f.redirected, f.foreign = false, false, e.Foreign
+		f.heir, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
 		done()
 	default:
 		m.endCampaign("this server was told to follow " + e.Master.String())
@@ -106,6 +124,10 @@ func (m *Machine) follow() {
 	if m.campaign != nil && m.campaign.stage != surveying {
 		return
 	}
+	if hindered := m.hindrance() != ""; f.joined && hindered != f.hindered {
+		f.hindered = hindered
+		f.hurry()
+	}
 	if f.master != (Address{}) && f.poll == 0 && m.now >= f.pollAt {
 		msg := m.message(Poll)
 		msg.Waits, msg.Again = f.waits, f.master == m.state.Followed
@@ -113,7 +135,7 @@ func (m *Machine) follow() {
 	}
 	switch {
 	case !m.bound() || m.campaign != nil || m.now-f.heardAt <= silenceMs:
-	case f.heir && m.now >= f.electAt:
+	case m.mayCampaign() && m.now >= f.electAt:
 		m.beginCampaign(campaign{polite: true})
 		m.elect()
 	case m.now >= f.searchAt:
@@ -166,12 +188,13 @@ func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
 	switch {
-	case f.foreign && m.bound() && (e.Refused || e.Reason == "" && a.Group.Name != m.state.Group.Name && a.Standing != Idle):
+	case m.mustLeaveFor(e):
+		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
 		m.renew()
 	case e.Refused:
-		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)", f.master, e.Reason)
+		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)%s", f.master, e.Reason, m.leaveStepAfter(e.Reason))
 	case e.Reason != "":
-		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)", f.master, e.Reason)
+		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)%s", f.master, e.Reason, m.electStep())
 	case a.Run == m.run:
 		f.heir = true
 		m.cannotJoin(searchMs, "%s is the address of this server", f.master)
@@ -179,7 +202,9 @@ func (m *Machine) pollAnswered(e *Answered) {
 		m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
 		m.renew()
 	case a.Standing == Off:
-		m.cannotJoin(0, "%s has no min-sync-replicas", f.master)
+		m.cannotJoin(0, "%s has no min-sync-replicas%s", f.master, m.leaveStep())
+	case m.state.Restored:
+		f.pollAt = m.now + searchMs
 	case a.Standing == Leads || a.Standing == Follows && a.Group.member(m.state.ID) == nil:
 		m.join(a)
 	case a.Standing == Elects && a.Promise == m.state.Promise:
@@ -188,7 +213,10 @@ func (m *Machine) pollAnswered(e *Answered) {
 		if master, ok := m.masterOf(a, f.master); ok && master != f.master {
 			m.redirect(master)
 		} else {
-			f.trouble = f.master.String() + " is not the master of the group"
+			f.trouble = f.master.String() + " is not the master of the group" + m.electStep()
+			// Servers that follow each other would wait for ever, and no Sentinel sees a failure. One that others follow stands.
+			inCircle := a.Standing == Idle && m.now-f.heardAt > 2*silenceMs && m.polledAt > 0 && m.now-m.polledAt <= silenceMs
+			f.volunteers = f.volunteers || inCircle
 		}
 	}
 }
@@ -225,7 +253,13 @@ func (m *Machine) join(a *Message) {
 		m.endCampaign("the group has a master")
 	}
 	f.heard, f.heardAt, f.trouble, f.foreign = true, m.now, "", false
-	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0
+	f.outlook = a.Outlook
+	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0
+	if s.Promise != a.Term.Epoch {
+		m.promisedTo = ""
+	}
+	s.remember(m.continued(a.Term.History))
+	s.remember(a.Term)
 	s.Promise, s.Term, s.Followed = a.Term.Epoch, a.Term, f.master
 	if a.Group.compare(&s.Group) > 0 {
 		s.Group = a.Group
@@ -243,7 +277,11 @@ func (m *Machine) join(a *Message) {
 // that the master itself has told it.
 func (m *Machine) accept(end int64, direct bool) {
 	f, d, term := &m.following, &m.data, m.state.Term
-	if f.heir = f.heir && m.cfg.Cluster; direct && (d.catchUp < 0 || d.accepted != term) {
+	f.heir, f.volunteers = f.heir && m.cfg.Cluster, false
+	if acked := m.view.Acknowledged; !f.joined || acked >= f.debt.end || acked != f.debt.acknowledged {
+		f.debt = debt{end, acked, m.now}
+	}
+	if direct && (d.catchUp < 0 || d.accepted != term) {
 		d.catchUp = end // all that this server has ever confirmed is in the stream up to there (Q8)
 	}
 	if f.joined && d.accepted == term {

@@ -25,11 +25,13 @@ type leading struct {
 	settled     bool  // the present version of the group is settled
 	established bool  // a version has been settled in this term
 	overtaken   bool  // a server has promised a newer epoch, and cannot follow this term any more
+	ordered     bool  // an order has founded the group in this term, and no start
 	pupils      []pupil
-	self        Address  // address at which others have reached this server
-	forgets     []Forget // orders to remove members; Name is an ID
-	notes       []Note   // orders to change the note, the oldest first
-	retryAt     int64    // time before which the group is not changed
+	departures  []Departure // members that have left
+	self        Address     // address at which others have reached this server
+	forgets     []Forget    // orders to remove members; Name is an ID
+	notes       []Note      // orders to change the note, the oldest first
+	retryAt     int64       // time before which the group is not changed
 }
 
 // pupil is a server that polls this master.
@@ -41,11 +43,16 @@ type pupil struct {
 	twin      string // Run of a server that has taken the ID of another one
 }
 
-// found makes this server the master of a new group, of which it is the only member. call is an order that waits for it.
-func (m *Machine) found(call Call, lonely bool) {
+// found makes this server the master of a new group, of which it is the only member. call is an order that waits for it. atStart
+// says that the server has just started.
+func (m *Machine) found(call Call, atStart bool) {
 	id := m.state.ID
-	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At}}}
-	m.beginTerm(Epoch{1, id}, g, lonely, func() { m.outcome(call, "") }, func() {
+	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}}
+	m.startedWith = Address{}
+	m.beginTerm(Epoch{1, id}, g, atStart, func() {
+		m.leading.ordered = !atStart
+		m.outcome(call, "")
+	}, func() {
 		m.outcome(call, "it cannot save the state of its group")
 		m.state.Group = g
 		m.following = following{heir: true}
@@ -55,9 +62,9 @@ func (m *Machine) found(call Call, lonely bool) {
 
 // beginTerm makes this server the master of an epoch, and calls began or failed.
 func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed func()) {
-	save := func() {
+	saveTerm := func() {
 		s := m.state
-		s.Promise, s.Followed, s.Group = epoch, Address{}, g
+		s.Promise, s.Followed, s.Group, s.Restored = epoch, Address{}, g, false
 		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
 		m.data.accepted = Term{}
@@ -67,12 +74,21 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 			if lonely {
 				m.leading.retryAt = m.now + lonelyMs
 			}
-			m.following = following{heir: m.following.heir && m.cfg.Cluster}
+			m.following, m.probes = following{heir: m.following.heir && m.cfg.Cluster}, nil
 			m.notice("This server is the master of epoch %d of its group, from offset %d on.", epoch.Number, s.Term.Start)
 			m.count(g.Lists, lonely, began)
 		}, failed)
 	}
-	m.serve(Rule{Mode: Closed}, func() { m.then(Promote{}, save) })
+	promote := func(history string) {
+		m.serve(Rule{Mode: Closed}, func() { m.then(Promote{History: history}, saveTerm) })
+	}
+	if m.data.reached.Epoch == (Epoch{}) { // the data have no rank that a crash could lose
+		promote("")
+		return
+	}
+	s, history := m.state, m.newHistory()
+	s.remember(m.continued(history))
+	m.save(s, func() { promote(history) }, failed) // Q10
 }
 
 // count has the master count what the members of lists have, and calls next.
@@ -113,7 +129,7 @@ func (l *leading) pupil(id string) *pupil {
 func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	l, a, g := m.leading, &e.Message, &m.state.Group
 	switch {
-	case a.Group.Name != g.Name && a.Group.Name != "" && a.Again && len(g.Members) == 1 && len(a.Group.Members) > 1 && m.view.Empty:
+	case m.hasLostItsFile(a):
 		m.answer(e.Call)
 		m.rejoin(a)
 		return true
@@ -147,17 +163,6 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	return false
 }
 
-// rejoin gives up the group that this empty server has founded. A replica knows that the master of another group was at this
-// address: so this server has lost its files, and asks that group for its data.
-func (m *Machine) rejoin(a *Message) {
-	m.warn("This server has started without files, and %s still belongs to the group whose master it was. It asks this group for the data.", a.At)
-	m.following, m.hints = following{heir: true}, []Member{{a.ID, a.At}}
-	m.stop(func() {
-		m.data = data{catchUp: -1}
-		m.save(State{ID: m.newID(), Group: a.Group}, nothing, nothing)
-	})
-}
-
 // isSettled reports whether the present version of the group is settled.
 func (l *leading) isSettled(m *Machine) bool {
 	g := &m.state.Group
@@ -173,7 +178,7 @@ func (l *leading) isSettled(m *Machine) bool {
 // isThere reports whether a server has polled this master lately.
 func (l *leading) isThere(id string, nowMs int64) bool {
 	p := l.pupil(id)
-	return p != nil && nowMs-p.heardAt <= silenceMs
+	return p != nil && nowMs-p.heardAt <= silenceMs && l.departure(id) == nil
 }
 
 // isDeserted reports whether too few members have polled this master for a while, although the group has enough.
@@ -193,7 +198,7 @@ func (m *Machine) lead() {
 		return
 	}
 	l.pupils = slices.DeleteFunc(l.pupils, func(p pupil) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
-	switch doubts := l.overtaken || m.isDeserted(); { // the survey finds out whether another master has been chosen
+	switch doubts := l.overtaken || m.isDeserted() || m.isStuck(); { // the survey finds out whether another master has been chosen
 	case doubts && m.campaign == nil:
 		m.beginCampaign(campaign{polite: true})
 	case !doubts && m.campaign != nil && m.campaign.polite:
@@ -257,26 +262,32 @@ func (m *Machine) change(g Group) {
 	}, failed)
 }
 
-// wantedList returns the list that the group should have now.
-func (m *Machine) wantedList() List {
+// attending returns the IDs of this master, of its members that are there, and of the servers that may become members.
+func (m *Machine) attending() []string {
 	l, g := m.leading, &m.state.Group
 	ids := []string{m.state.ID}
 	for i := range l.pupils {
-		p := &l.pupils[i]
-		if l.isThere(p.last.ID, m.now) && (g.member(p.last.ID) != nil || p.last.Complete && p.last.Data.Epoch == g.Epoch) {
-			ids = append(ids, p.last.ID)
+		a := &l.pupils[i].last
+		caughtUp := a.Complete && a.Data.Epoch == g.Epoch && a.Hindrance == ""
+		if l.isThere(a.ID, m.now) && (g.member(a.ID) != nil || caughtUp) {
+			ids = append(ids, a.ID)
 		}
 	}
+	return ids
+}
+
+// wantedList returns the list that the group should have now.
+func (m *Machine) wantedList() List {
+	l, g := m.leading, &m.state.Group
+	ids := m.attending()
 	there := len(ids)
 	for _, mb := range g.Members {
 		away := m.now - l.beganAt
 		if p := l.pupil(mb.ID); p != nil {
 			away = m.now - p.heardAt
 		}
-		replaced := slices.ContainsFunc(ids[:there], func(id string) bool { return m.placeOf(id) == mb.At })
 		switch {
-		case slices.Contains(ids, mb.ID), replaced:
-		case slices.ContainsFunc(l.forgets, func(e Forget) bool { return e.Name == mb.ID }):
+		case slices.Contains(ids, mb.ID), m.isGone(&mb):
 		case away > m.cfg.RemoveMs && there > m.cfg.K+1: // the others go on even after one more failure
 		default:
 			ids = append(ids, mb.ID)
@@ -307,6 +318,19 @@ func (m *Machine) placeOf(id string) Address {
 	return Address{}
 }
 
+// nodeOf returns the ID that a server has in its cluster, as this master knows it.
+func (m *Machine) nodeOf(id string) string {
+	switch p, mb := m.leading.pupil(id), m.state.Group.member(id); {
+	case id == m.state.ID:
+		return m.view.Node
+	case p != nil:
+		return p.last.Node
+	case mb != nil:
+		return mb.Node
+	}
+	return ""
+}
+
 // isKnownAs reports whether a server that is there reaches this master at an address. Different servers may use different ones.
 func (l *leading) isKnownAs(at Address, nowMs int64) bool {
 	return slices.ContainsFunc(l.pupils, func(p pupil) bool { return p.last.You == at && nowMs-p.heardAt <= silenceMs })
@@ -317,7 +341,7 @@ func (m *Machine) members(lists []List) (all []Member) {
 	for _, l := range append(slices.Clone(lists), List{IDs: []string{m.state.ID}}) {
 		for _, id := range l.IDs {
 			if !slices.ContainsFunc(all, func(mb Member) bool { return mb.ID == id }) {
-				all = append(all, Member{id, m.placeOf(id)})
+				all = append(all, Member{id, m.placeOf(id), m.nodeOf(id)})
 			}
 		}
 	}
@@ -325,26 +349,6 @@ func (m *Machine) members(lists []List) (all []Member) {
 }
 
 const reasonNotMaster = "this server is not the master of a group"
-
-// orderForget handles Forget.
-func (m *Machine) orderForget(e Forget) {
-	members := m.state.Group.Members
-	i := slices.IndexFunc(members, func(mb Member) bool { return mb.ID == e.Name || mb.At.String() == e.Name })
-	switch {
-	case m.leading == nil:
-		m.outcome(e.Call, reasonNotMaster)
-	case i < 0:
-		m.outcome(e.Call, "no member has this ID or address")
-	case members[i].ID == m.state.ID:
-		m.outcome(e.Call, "the master cannot remove itself: let another server take over first")
-	case m.leading.isThere(members[i].ID, m.now):
-		m.outcome(e.Call, "this member still follows the master, and would be added again: stop it first")
-	case !m.canSettle(m.state.Group.newest()):
-		m.outcome(e.Call, "too few members are there to agree on a change. SYNCGROUP SALVAGE says how to go on")
-	default:
-		m.leading.forgets = append(m.leading.forgets, Forget{e.Call, members[i].ID})
-	}
-}
 
 // orderNote handles Note.
 func (m *Machine) orderNote(e Note) {

@@ -35,13 +35,20 @@ type Machine struct {
 	next   func(Done) // what follows the action that is being carried out; nil: there is none
 	calls  Call       // number of the last Ask
 
-	state     State // state that the disk has
-	startedAt int64
-	data      data
-	rule      Rule
-	hints     []Member // addresses from which members have last been heard
-	held      []heldPoll
-	failed    string // why the last Save has failed; "": it has not
+	state       State // state that the disk has
+	startedAt   int64
+	startedWith Address // master that the configuration named at the start
+	selfSurvey  Call    // request to this server's own address, for whose end all else waits; 0: none
+	promisedTo  string  // Run of the candidate that has got the present promise; "": it is not known
+	polledAt    int64   // when another server last took this one for its master
+	probes      []probe
+	vetting     vetting
+	dismissed   []dismissal
+	data        data
+	rule        Rule
+	hints       []Member // addresses from which members have last been heard
+	held        []heldPoll
+	failed      string // why the last Save has failed; "": it has not
 
 	following following
 	campaign  *campaign // nil: the server holds no election
@@ -62,6 +69,7 @@ const (
 	awaitLeases                     // rule Q7
 	doubtRestart                    // rule Q8
 	settleNotes                     // rule Q9
+	rankFirst                       // rule Q10
 )
 
 // keeps reports whether a rule is in force.
@@ -84,6 +92,9 @@ func New(cfg Config, state State, seed uint64) *Machine {
 }
 
 func (m *Machine) newID() string { return fmt.Sprintf("%016x", m.random.Uint64()) }
+
+// newHistory returns a new replication ID.
+func (m *Machine) newHistory() string { return m.newID() + m.newID() + m.newID()[:8] }
 
 // on reports whether the server has the setting.
 func (m *Machine) on() bool { return m.cfg.K > 0 }
@@ -112,6 +123,8 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 		m.answered(&e)
 	case HandOver:
 		m.ask(e.To, m.message(TakeOver))
+	case Dismiss:
+		m.dismiss(e)
 	case order:
 		m.ordered(e)
 	}
@@ -123,6 +136,13 @@ func (m *Machine) ordered(e order) {
 	if !m.on() {
 		m.outcome(e.call(), "min-sync-replicas is 0")
 		return
+	}
+	if earlier := m.vetting; earlier.call != 0 {
+		switch e.(type) {
+		case Follow, Lead, Leave:
+			m.vetting = vetting{}
+			m.outcome(earlier.order.Call, "it has been given another order")
+		}
 	}
 	switch e := e.(type) {
 	case Follow:
@@ -156,7 +176,7 @@ func (m *Machine) Due() int64 {
 		return m.ticked + hurryMs
 	case m.on() && m.leading == nil && m.following.master != Address{} && m.following.poll == 0:
 		return min(m.ticked+restMs, max(m.following.pollAt, m.ticked+hurryMs))
-	case m.data.catchUp >= 0 && !m.data.complete:
+	case m.data.catchUp >= 0 && (!m.data.complete || m.view.Acknowledged < m.state.Term.Start):
 		return m.ticked + 2*hurryMs
 	}
 	return m.ticked + restMs
@@ -177,11 +197,14 @@ func (m *Machine) advance() {
 	if m.next == nil && m.leading != nil {
 		m.lead()
 	}
-	if m.next == nil && m.campaign != nil {
+	if m.next == nil && m.selfSurvey == 0 && m.campaign != nil {
 		m.elect()
 	}
-	if m.next == nil && m.on() && m.leading == nil {
+	if m.next == nil && m.selfSurvey == 0 && m.on() && m.leading == nil {
 		m.follow()
+	}
+	if m.next == nil && (m.leading != nil || m.following.joined && m.state.Group.member(m.state.ID) != nil) {
+		m.sendProbes()
 	}
 	if m.next == nil {
 		m.answerPolls()
@@ -193,7 +216,7 @@ func (m *Machine) look(nowMs int64, view View) {
 	m.now, m.view = nowMs, view
 	d := &m.data
 	switch {
-	case view.History == "" && m.startedAt != 0 && (d.complete || d.catchUp >= 0): // the data were dropped, or are being replaced
+	case view.History == "" && m.startedAt != 0 && (d.complete || d.catchUp >= 0 || d.reached.History != ""): // the data were dropped, or are being replaced
 		d.complete, d.catchUp, d.reached = false, -1, Term{}
 		m.following.hurry()
 	case view.History != "" && view.History == d.accepted.History && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
@@ -215,7 +238,11 @@ func (m *Machine) then(a Action, next func()) {
 
 // save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
 func (m *Machine) save(s State, saved, failed func()) {
-	s.Format, s.Reached = format, m.data.reached
+	s.Format, s.Reached, s.StartedWith = format, m.data.reached, m.startedWith
+	if len(s.Ranks) > 0 || m.view.History != "" { // else a second start must come to the same conclusion as loadedWithoutPosition
+		s.remember(s.Reached)
+		s.remember(s.Term)
+	}
 	m.do(Save{s})
 	m.next = func(e Done) {
 		before := m.failed
@@ -267,50 +294,9 @@ func (m *Machine) ask(to Address, msg Message) Call {
 	return m.calls
 }
 
-// start begins the work of a server that has loaded its data.
-func (m *Machine) start(master Address) {
-	m.startedAt, m.ticked = m.now, m.now
-	switch {
-	case !m.on() && m.state.ID != "":
-		m.warn("This server was in a group with min-sync-replicas, and has started without the setting. It leaves the group.")
-		m.save(State{}, nothing, nothing)
-	case !m.on():
-	case !m.bound():
-		m.begin(master, true)
-	default:
-		m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
-		m.following = following{master: master, heir: master == Address{}, heardAt: m.now}
-		m.stop(func() {
-			if m.following.heir {
-				m.beginCampaign(campaign{polite: true})
-			}
-		})
-	}
-}
-
-// loaded returns the term that the loaded data have reached.
-func (m *Machine) loaded() Term {
-	s, v := &m.state, &m.view
-	switch {
-	case v.History == "" && v.Logged && !v.Empty: // the log has lost its place in the stream, and is as new as the state
-		t := s.Reached
-		if s.Term.Epoch.By == s.ID && s.Term.Epoch.compare(t.Epoch) > 0 {
-			t = s.Term
-		}
-		t.Whole = t.Whole || t.Epoch.By == s.ID
-		return t
-	case v.History == "":
-	case v.History == s.Term.History && v.End >= s.Term.Start:
-		return s.Term
-	case (v.History == s.Term.History || v.History == s.Reached.History) && v.End >= s.Reached.Start:
-		return s.Reached
-	}
-	return Term{}
-}
-
 // begin lets a server without a group found one, or look for that of its master. atStart says that the server has just started.
 func (m *Machine) begin(master Address, atStart bool) {
-	m.state = State{ID: m.newID()}
+	m.state = State{ID: m.newID(), Left: m.state.Left}
 	m.data, m.hints = data{catchUp: -1}, nil
 	m.following = following{master: master, heardAt: m.now}
 	if master == (Address{}) {
@@ -339,35 +325,6 @@ func (m *Machine) configured(e Configured) {
 	}
 }
 
-// quit leaves the group, and calls next with the server's master; zero: the server is a master, or wants to be one.
-func (m *Machine) quit(next func(master Address)) {
-	master := m.following.master
-	if m.leading != nil {
-		master = Address{}
-	}
-	const reason = "this server has left its group"
-	m.endCampaign(reason)
-	m.endLead(reason)
-	m.data, m.following = data{catchUp: -1}, following{}
-	gone := func() {
-		m.state = State{}
-		next(master)
-	}
-	m.save(State{}, gone, gone)
-}
-
-// renew leaves the group, and goes on as a new server.
-func (m *Machine) renew() { m.quit(func(master Address) { m.begin(master, false) }) }
-
-// orderLeave handles Leave.
-func (m *Machine) orderLeave(e Leave) {
-	m.notice("This server leaves its group.")
-	m.quit(func(master Address) {
-		m.outcome(e.Call, "")
-		m.begin(master, false)
-	})
-}
-
 // asked handles the request of another server.
 func (m *Machine) asked(e Asked) {
 	msg := &e.Message
@@ -375,8 +332,10 @@ func (m *Machine) asked(e Asked) {
 	if ours && msg.ID != m.state.ID {
 		m.hint(msg.ID, msg.At)
 	}
+	m.noteDeparture(msg)
 	switch {
 	case msg.Kind == Poll:
+		m.polledAt = m.now
 		m.polled(e)
 	case msg.Kind == Fence && ours:
 		m.fenced(e)
@@ -393,7 +352,13 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 
 // answered hands an answer to the part that has asked.
 func (m *Machine) answered(e *Answered) {
+	m.noteDeparture(&e.Message)
 	switch f := &m.following; {
+	case e.Call == m.selfSurvey:
+		m.selfAnswered(e)
+	case e.Call == m.vetting.call:
+		m.vetted(e)
+	case m.probeAnswered(e):
 	case e.Call == f.poll:
 		f.poll = 0
 		m.pollAnswered(e)
@@ -410,7 +375,7 @@ const hintsMax = 64
 // hint notes where a server of the group is now.
 func (m *Machine) hint(id string, at Address) {
 	m.hints = slices.DeleteFunc(m.hints, func(h Member) bool { return h.ID == id })
-	m.hints = append(m.hints[max(len(m.hints)+1-hintsMax, 0):], Member{id, at})
+	m.hints = append(m.hints[max(len(m.hints)+1-hintsMax, 0):], Member{ID: id, At: at})
 }
 
 // addressOf returns where a member was last heard from.

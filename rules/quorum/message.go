@@ -44,6 +44,13 @@ type Message struct {
 	Data        Term  `json:"data"`
 	Complete    bool  `json:"complete,omitempty"` // the sender has all that it has ever confirmed
 	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
+	Empty       bool  `json:"empty,omitempty"` // the data have reached no epoch, and have no keys
+
+	Node      string            `json:"node,omitempty"`      // ID of the sender in its cluster
+	Left      Departure         `json:"left,omitzero"`       // last group that the sender has left
+	Hindrance string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
+	Unreached map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
+	Outlook   Outlook           `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
 
 	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for news
 	Again bool `json:"again,omitempty"` // in a Poll: the sender has found the master of its Term at this address
@@ -77,7 +84,7 @@ func compareData(a, b *Term) int {
 
 // message returns what this server says about itself.
 func (m *Machine) message(kind Kind) Message {
-	msg := Message{Kind: kind, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}}
+	msg := Message{Kind: kind, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left}
 	if !m.on() {
 		return msg
 	}
@@ -86,6 +93,8 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
+	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
+	msg.Node, msg.Hindrance, msg.Unreached, msg.Outlook = m.view.Node, m.hindrance(), m.unreached(), m.outlook()
 	return msg
 }
 

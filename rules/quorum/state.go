@@ -37,8 +37,9 @@ func (a Address) String() string {
 
 // Member is a server of a group.
 type Member struct {
-	ID string  `json:"id"`
-	At Address `json:"at"`
+	ID   string  `json:"id"`
+	At   Address `json:"at"`
+	Node string  `json:"node,omitempty"` // ID of the server in its cluster
 }
 
 // List names the members that count, and how many of them a master needs beside itself.
@@ -113,8 +114,8 @@ type Term struct {
 	History string `json:"history,omitempty"` // replication ID of the master's stream
 	Start   int64  `json:"start"`             // offset at which the master has all that it has inherited
 	LeaseMs int64  `json:"lease,omitempty"`   // length of the master's leases
-	// Whole says that the data are those of this term's master from its log, and that their offset is not known. No replica
-	// has more confirmed writes then, if the log was synced always.
+	// Whole says that the data are those of this term's master from an AOF without positions, and that their offset is not
+	// known. No replica has more confirmed writes then, if the AOF was synced always.
 	Whole bool `json:"whole,omitempty"`
 }
 
@@ -127,6 +128,12 @@ type State struct {
 	Reached  Term    `json:"reached"`  // newest term whose Start the data had reached when the state was saved
 	Followed Address `json:"followed"` // address at which the server has found the master of Term
 	Group    Group   `json:"group"`
+
+	// Versions of kvorum that do not know the following fields pass over them, and drop them when they write the file.
+	Ranks       []Term    `json:"ranks,omitempty"`      // which epoch the data of a replication ID have reached: see rank.go
+	StartedWith Address   `json:"startedWith,omitzero"` // master that the configuration named at the start of the server
+	Left        Departure `json:"left,omitzero"`        // last group that the server has left
+	Restored    bool      `json:"restored,omitempty"`   // the data are a backup, which is to replace those of all members
 }
 
 // format is the number of the present form of a State.

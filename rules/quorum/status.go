@@ -1,7 +1,9 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -20,12 +22,21 @@ type Status struct {
 	Joining     int      // on a master: servers that poll it and are no members yet
 	Deserted    bool     // on a master: too few members have polled it for a while, although the group has enough
 	Trouble     string   // why the server can confirm nothing, or does not count; "" if all is well
+	Outlook     Outlook
+	NeedsEmpty  bool // the machine needs View.Empty
+}
+
+// Outlook says whether the group could replace its master.
+type Outlook struct {
+	NoFailover bool   `json:"noFailover,omitempty"` // no election could succeed without the master
+	Warning    string `json:"warning,omitempty"`    // why not, or what else would go wrong in an election; "": nothing is known
 }
 
 // Status returns what this server tells about its group.
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
-	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete}
+	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
+	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.bound() && m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
 	case l != nil:
@@ -36,7 +47,7 @@ func (m *Machine) Status() Status {
 	case c != nil && c.hurries(m.now):
 		st.Trouble = "this server holds an election"
 	case c != nil:
-		st.Trouble = "the group has no master: " + c.lacking(m)
+		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
 	default:
 		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
 	}
@@ -52,40 +63,186 @@ func (m *Machine) followerTrouble() string {
 	case f.trouble != "":
 		return f.trouble
 	case f.master == Address{}:
-		return "the group has no master"
+		return "the group has no master" + m.electStep()
 	case !f.joined || !m.hearsMaster():
-		return f.master.String() + " has not answered"
+		return f.master.String() + " has not answered" + m.electStep()
+	case m.view.Unable:
+		return "this server acknowledges nothing: " + m.hindrance()
 	case !m.data.complete || m.data.reached != m.state.Term:
 		return "this server has not caught up with the master yet"
+	case m.hindrance() != "":
+		return "this server acknowledges nothing: " + m.hindrance()
 	case m.state.Group.member(m.state.ID) == nil:
 		return "this server is no member of the group yet"
 	}
 	return ""
 }
 
+// hindrance says why a replica that has joined a term acknowledges nothing; "": it does, or it is no such replica.
+func (m *Machine) hindrance() string {
+	switch f, v := &m.following, &m.view; {
+	case !f.joined:
+		return ""
+	case v.Hindrance != "":
+		return v.Hindrance
+	case v.Acknowledged < m.state.Term.Start:
+		return "it has not caught up with the master yet"
+	case v.Acknowledged == f.debt.acknowledged && v.Acknowledged < f.debt.end && m.now-f.debt.since > stallMs:
+		return "its replication stands still"
+	}
+	return ""
+}
+
+// stallMs is for how long a replica may acknowledge nothing of a stream that has grown.
+const stallMs = 2000
+
+// Steps that a reason names. Each is a command for the server that gives the reason.
+const (
+	salvageStep = ". If members are gone for good, SYNCGROUP SALVAGE says how to go on"
+	leaveStep   = ". To take its data in place of those of the group, say SYNCGROUP LEAVE here"
+)
+
+// electStep names the step that helps a member without a master.
+func (m *Machine) electStep() string {
+	switch {
+	case !m.bound() || m.mayCampaign():
+		return ""
+	case m.cfg.Cluster:
+		return ". If no failover follows, say CLUSTER FAILOVER FORCE here"
+	}
+	return ". If no failover follows, say REPLICAOF NO ONE here"
+}
+
+// leaveStep names the step that lets a member follow a master outside of its group.
+func (m *Machine) leaveStep() string {
+	if !m.bound() {
+		return ""
+	}
+	return leaveStep
+}
+
+// leaveStepAfter is leaveStep for a master that has replied with an error. It names no step if the error is about the password.
+func (m *Machine) leaveStepAfter(refusal string) string {
+	if !strings.HasPrefix(refusal, "ERR Unrecognized") {
+		return ""
+	}
+	return m.leaveStep()
+}
+
+// forgetStep names the step that lets a master go on without the members that are away.
+func (m *Machine) forgetStep(away []Member) string {
+	switch {
+	case len(away) == 0:
+		return ""
+	case m.isStuck() && !m.mayExcludeWithout(away[0].ID):
+		return salvageStep
+	}
+	return fmt.Sprintf(". If %s is gone for good, say SYNCGROUP FORGET %[1]s on the master", away[0].At)
+}
+
+// away returns the members that have not polled this master lately.
+func (m *Machine) away() []Member {
+	return slices.DeleteFunc(slices.Clone(m.state.Group.Members), func(mb Member) bool { return mb.ID == m.state.ID || m.leading.isThere(mb.ID, m.now) })
+}
+
 // describeMembers tells which members a master has.
 func (m *Machine) describeMembers(st *Status) {
 	l, g := m.leading, &m.state.Group
-	var away []string
+	var away, faults []string
 	for _, mb := range g.Members {
-		if mb.ID == m.state.ID || l.isThere(mb.ID, m.now) {
-			st.There = append(st.There, mb.ID)
-		} else {
+		if mb.ID != m.state.ID && !l.isThere(mb.ID, m.now) {
 			away = append(away, mb.At.String())
+			continue
 		}
+		st.There = append(st.There, mb.ID)
+	}
+	if len(away) > 0 {
+		faults = append(faults, "these members are away: "+strings.Join(away, ", "))
 	}
 	for i := range l.pupils {
-		if g.member(l.pupils[i].last.ID) == nil {
+		a := &l.pupils[i].last
+		if g.member(a.ID) == nil {
 			st.Joining++
 		}
-	}
-	for i := range g.Lists {
-		list := &g.Lists[i]
-		switch there := list.count(func(id string) bool { return id == m.state.ID || l.isThere(id, m.now) }); {
-		case len(list.IDs) <= list.K:
-			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and the master has %d replicas of kvorum that have the setting and have caught up", list.K, len(list.IDs)-1)
-		case there <= list.K:
-			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and these members are away: %s", list.K, strings.Join(away, ", "))
+		if a.Hindrance != "" && l.isThere(a.ID, m.now) {
+			faults = append(faults, fmt.Sprintf("%s acknowledges nothing (%s)", a.At, a.Hindrance))
 		}
 	}
+	counts := func(id string) bool {
+		return id == m.state.ID || l.isThere(id, m.now) && l.pupil(id).last.Hindrance == ""
+	}
+	for i := range g.Lists {
+		list, why := &g.Lists[i], faults
+		if len(list.IDs) <= list.K {
+			why = append([]string{fmt.Sprintf("the master has %d replicas of kvorum that have the setting and have caught up", len(list.IDs)-1)}, faults...)
+		}
+		if list.count(counts) <= list.K {
+			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and %s%s", list.K, strings.Join(why, ", and "), m.forgetStep(m.away()))
+		}
+	}
+}
+
+// outlook returns whether the group could replace its master. A replica repeats what its master has said last.
+func (m *Machine) outlook() Outlook {
+	if m.leading == nil {
+		if m.following.heard {
+			return m.following.outlook
+		}
+		return Outlook{}
+	}
+	l, g := m.leading, &m.state.Group
+	var faults []string
+	possible := false
+	for _, mb := range g.Members {
+		switch {
+		case mb.ID == m.state.ID:
+			continue
+		case !l.isThere(mb.ID, m.now):
+			faults = append(faults, mb.At.String()+" is away")
+			continue
+		}
+		a := &l.pupil(mb.ID).last
+		possible = possible || m.couldWin(a)
+		if !a.Complete {
+			faults = append(faults, mb.At.String()+" has not caught up since its start")
+		}
+		faults = append(faults, m.describeUnreached(mb.At.String(), a.Unreached)...)
+	}
+	if !possible {
+		list, why := g.newest(), cmp.Or(strings.Join(faults, ", "), "the master has no replicas that are members")
+		return Outlook{true, fmt.Sprintf("no election could succeed without the master: it needs %d of the %d members with all their data, and %s%s",
+			list.voters(), len(list.IDs), why, m.removalStep())}
+	}
+	if own := m.describeUnreached("the master", m.unreached()); len(own) > 0 {
+		return Outlook{Warning: "after a restart or a failover the master may not find its group: " + strings.Join(own, ", ")}
+	}
+	return Outlook{}
+}
+
+// couldWin reports whether the sender of a poll would get enough answers in an election without this master.
+func (m *Machine) couldWin(candidate *Message) bool {
+	l := m.leading
+	answers := func(id string) bool {
+		return l.isThere(id, m.now) && l.pupil(id).last.Complete && candidate.Unreached[id] == ""
+	}
+	return !slices.ContainsFunc(m.state.Group.Lists, func(list List) bool { return list.count(answers) < list.voters() })
+}
+
+// describeUnreached says which of the members that are there a server does not reach.
+func (m *Machine) describeUnreached(who string, reasons map[string]string) (faults []string) {
+	for _, mb := range m.state.Group.Members {
+		if reason := reasons[mb.ID]; reason != "" && m.leading.isThere(mb.ID, m.now) {
+			faults = append(faults, fmt.Sprintf("%s does not reach %s (%s)", who, mb.At, reason))
+		}
+	}
+	return faults
+}
+
+// removalStep names the step that makes an election possible again, if members are away.
+func (m *Machine) removalStep() string {
+	away := m.away()
+	if len(away) > 0 && len(m.state.Group.Members)-len(away) <= m.cfg.K {
+		return ". Start the missing members, or add replicas"
+	}
+	return m.forgetStep(away)
 }

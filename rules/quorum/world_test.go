@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"math"
@@ -172,17 +173,19 @@ type server struct {
 	asked  map[Call]func(Message)
 	notes  map[Call]string
 
-	stream    []uint64
-	base      int64 // offset of the beginning of stream
-	history   string
-	isReplica bool
-	copy      Copy
-	link      *link
-	outlinks  []*link
-	grantedAt int64
-	tracker   CommitTracker
-	position  uint64 // number of the newest change that the server has made as a master
-	replies   []reply
+	stream       []uint64
+	base         int64 // offset of the beginning of stream
+	history      string
+	isReplica    bool
+	copy         Copy
+	link         *link
+	outlinks     []*link
+	grantedAt    int64
+	acknowledged int64   // offset of the last confirmation
+	outdated     *stored // what the AOF has, if that is not the present data
+	tracker      CommitTracker
+	position     uint64 // number of the newest change that the server has made as a master
+	replies      []reply
 }
 
 func (s *server) String() string {
@@ -243,18 +246,57 @@ func (s *server) crash(losesDisk bool) {
 	switch {
 	case losesDisk:
 		s.disk, s.stream, s.base, s.history = State{}, nil, 0, ""
-	case w.always && w.oneIn(2):
-		s.base, s.history = -int64(len(s.stream)), ""
+	case w.always && s.outdated != nil:
+		s.stream, s.base, s.history = s.outdated.stream, s.outdated.base, s.outdated.history
 	case w.always:
 	case w.oneIn(2) || s.history == "":
 		s.stream, s.base, s.history = nil, 0, ""
 	default:
 		s.stream = slices.Clone(s.stream[:max(len(s.stream)-w.random.Intn(30), 0)])
 	}
+	s.outdated = nil
 }
 
 func (s *server) view() View {
-	return View{History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt}
+	return View{
+		History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
+		Acknowledged: s.acknowledged,
+	}
+}
+
+// stored is what an AOF has.
+type stored struct {
+	stream  []uint64
+	base    int64
+	history string
+}
+
+// rewrite is called before a full resync replaces the data. The AOF keeps the old ones until its rewrite has ended.
+func (s *server) rewrite() {
+	if !s.w.always {
+		return
+	}
+	old := &stored{s.stream, s.base, s.history}
+	if s.outdated != nil {
+		*old = *s.outdated
+	}
+	s.outdated = old
+	s.later(s.w.delay()+s.w.upTo(400), func() {
+		if s.outdated == old {
+			s.outdated = nil
+			s.confirm()
+			s.tracker.Synced(s.onDisk())
+			s.release()
+		}
+	})
+}
+
+// onDisk returns up to which offset the disk counts as having the stream.
+func (s *server) onDisk() int64 {
+	if s.outdated != nil {
+		return -1
+	}
+	return math.MaxInt64
 }
 
 // isWrite tells writes from the entries by which a master asks for a lease.
@@ -357,20 +399,22 @@ func (s *server) change(a Action) {
 		if l := s.link; l != nil && (l.from.address() != a.From || !a.Any && l.history != a.History) {
 			s.hangUp()
 		}
-		s.isReplica, s.copy = true, a
+		s.isReplica, s.copy, s.acknowledged = true, a, -1
 		s.confirm()
 	case Name:
 		s.rename()
 	case Promote:
-		if s.hangUp(); s.isReplica || s.history == "" {
+		s.hangUp()
+		if s.isReplica || s.history == "" {
 			s.rename()
+			s.history = cmp.Or(a.History, s.history)
 		}
 		s.isReplica = false
 	case Serve:
 		if s.tracker.NeedsPosition(a.Rule) {
 			s.position++
 		}
-		s.tracker.SetRule(s.clockNs(), a.Rule, ServerState{Position: s.position, End: s.end(), OnDisk: math.MaxInt64})
+		s.tracker.SetRule(s.clockNs(), a.Rule, ServerState{Position: s.position, End: s.end(), OnDisk: s.onDisk()})
 		s.tickTracker(true)
 	}
 }
@@ -451,6 +495,7 @@ func (s *server) connect() {
 	all, base := slices.Clone(from.stream), from.base
 	l.sent = len(all)
 	l.deliver(w.delay()+w.upTo(100), func() {
+		s.rewrite()
 		s.stream, s.base = all, base
 		s.dropReplicas()
 		s.take(l)
@@ -511,10 +556,10 @@ func (s *server) pump() {
 // confirm tells the master how much of the stream this server has.
 func (s *server) confirm() {
 	l, c, end := s.link, s.copy, s.end()
-	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life {
+	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life || s.outdated != nil {
 		return
 	}
-	s.grantedAt = s.clock()
+	s.grantedAt, s.acknowledged = s.clock(), end
 	if s.w.cut[[2]int{s.number, l.from.number}] {
 		s.hangUp()
 	}

@@ -62,13 +62,23 @@ func (m *Machine) rise(e Rise) {
 	m.leave(func() {
 		m.cancelRecovery()
 		if m.IsReplica() {
-			m.becomeMaster()
+			m.becomeMasterOf(e.History)
 		}
 		if !m.kept && !e.Alone {
 			m.freshID()
 			m.master.keep()
 		}
 	})
+}
+
+// becomeMasterOf is becomeMaster with a replication ID that the group has chosen; "": with a random one.
+func (m *Machine) becomeMasterOf(id string) {
+	random := m.newID
+	if id != "" {
+		m.newID = func() string { return id }
+	}
+	m.becomeMaster()
+	m.newID = random
 }
 
 // nameData handles NameData.

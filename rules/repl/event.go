@@ -173,7 +173,11 @@ type (
 		Any     bool
 	}
 	// Rise makes the server a master that records its stream. Alone says that it belongs to no group any more.
-	Rise struct{ Alone bool }
+	// A replica that rises gets the replication ID History, unless that is "".
+	Rise struct {
+		History string
+		Alone   bool
+	}
 	// NameData gives the data of a replica without a link a new history.
 	NameData struct{}
 )

@@ -1,0 +1,97 @@
+package quorum
+
+import "strings"
+
+// A server leaves its group when an operator says so: by min-sync-replicas 0, SYNCGROUP LEAVE, CLUSTER RESET, or a master outside of
+// the group. It never uses its ID again, and keeps a Departure in its file and in its messages. So the others can tell it from a
+// server that has lost its file:
+//
+//	a replica leaves    the master removes it at once, and needs its answer for nothing
+//	the master leaves   its replicas leave, too, and go on following it
+
+// Departure says that a server has left a group.
+type Departure struct {
+	Group   string `json:"group"`
+	ID      string `json:"id"`            // ID that the server had there
+	Promise Epoch  `json:"promise"`       // its last promise
+	Led     bool   `json:"led,omitempty"` // it was the master of that epoch, and had all its data
+}
+
+// quit leaves the group, and calls next with the server's master; zero: the server is a master, or wants to be one.
+func (m *Machine) quit(next func(master Address)) {
+	old, master := m.state, m.following.master
+	if m.leading != nil {
+		master = Address{}
+	}
+	s := State{Left: old.Left}
+	if len(old.Group.Members) > 1 {
+		s.Left = Departure{old.Group.Name, old.ID, old.Promise, old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete}
+	}
+	if s.Left != (Departure{}) {
+		s.ID = m.newID()
+	}
+	const reason = "this server has left its group"
+	m.endCampaign(reason)
+	m.endLead(reason)
+	m.data, m.following, m.probes, m.startedWith = data{catchUp: -1}, following{}, nil, Address{}
+	gone := func() {
+		m.state = s
+		if old.Followed != (Address{}) {
+			m.ask(old.Followed, m.message(Survey))
+		}
+		next(master)
+	}
+	m.save(s, gone, gone)
+}
+
+// renew leaves the group, and goes on as a new server.
+func (m *Machine) renew() { m.quit(func(master Address) { m.begin(master, false) }) }
+
+// orderLeave handles Leave.
+func (m *Machine) orderLeave(e Leave) {
+	m.notice("This server leaves its group.")
+	m.quit(func(master Address) {
+		if e.Alone {
+			master = Address{}
+		}
+		m.outcome(e.Call, "")
+		m.begin(master, false)
+	})
+}
+
+// mustLeaveFor reports whether the answer of its master makes this server leave its group.
+func (m *Machine) mustLeaveFor(e *Answered) bool {
+	s, a := &m.state, &e.Message
+	if !m.bound() || e.Reason != "" && !e.Refused || s.Restored {
+		return false
+	}
+	if a.Left.Group == s.Group.Name && a.Left.Led && a.Left.Promise.compare(s.Promise) >= 0 {
+		return true
+	}
+	outside := e.Refused || a.Group.Name != s.Group.Name && a.Standing != Idle
+	return outside && (m.following.foreign || len(s.Group.Members) == 1) // nobody relies on a group of one server
+}
+
+// vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the
+// group without a master for one that no member may follow.
+type vetting struct {
+	call  Call // request to the other server; 0: there is no such order
+	order Follow
+}
+
+// vetted carries the order out, or refuses it. A group without keys has nothing to lose, and goes with its master.
+func (m *Machine) vetted(e *Answered) {
+	order := m.vetting.order
+	m.vetting, order.Vet = vetting{}, false
+	hasNoGroups := e.Reason == "" && e.Message.Standing == Off || e.Refused && strings.HasPrefix(e.Reason, "ERR")
+	switch {
+	case m.leading == nil:
+	case hasNoGroups && m.view.Empty:
+		order.Foreign = true
+	case hasNoGroups:
+		m.outcome(order.Call, order.Master.String()+" has no min-sync-replicas, and its data would replace acknowledged writes. "+
+			"If that is wanted, say CONFIG SET min-sync-replicas 0 here first")
+		return
+	}
+	m.orderFollow(order)
+}
