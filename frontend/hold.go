@@ -258,7 +258,9 @@ func (cl *Client) release(before int64) bool {
 		w := &cl.held.more().wait
 		send, aborted := cl.state.f.releasable(cl.held.number, w)
 		if aborted || !send && w.Overdue(before) {
-			cl.refuseHeld()
+			if !cl.retryHeld() {
+				cl.refuseHeld()
+			}
 			return true
 		}
 		if !send {

@@ -1,8 +1,10 @@
 package frontend
 
 import (
+	"bytes"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"kvorum/acl"
@@ -166,11 +168,28 @@ func (cl *Client) ran(run route.Run, count int, requests []byte, from int) (held
 	state, l := cl.state, cl.state.loop
 	cl.guest.Ran(run, count)
 	if count == run.Requests || !cl.guest.Recover(requests, l.Out[from:]) {
+		if state.f.safety.on() && cl.Task == nil {
+			cl.guest.Keep(run, requests)
+		}
 		return false
 	}
 	w := cl.shows()
 	state.addHeld(cl, l.Out[from:], false, state.worker.LastLogged(), &w)
 	l.Out = l.Out[:from]
+	return true
+}
+
+// retryHeld is called for held replies that will never be committed. If the client is one of the plain port and has changed nothing,
+// its Guest sends the requests again, to whichever node is the master then, and retryHeld returns true. On the client's loop.
+func (cl *Client) retryHeld() bool {
+	h := cl.held.more()
+	if cl.guest == nil || h.wait.Wrote || h.next != nil || !cl.guest.Retry() {
+		return false
+	}
+	count := countReplies(slices.Concat(cl.held.replies, slices.Concat(h.long...)))
+	refusals := bytes.Repeat([]byte(h.wait.Refusal()), count)
+	cl.held = held{}
+	cl.sendHeld(&held{replies: refusals, size: len(refusals)})
 	return true
 }
 

@@ -23,7 +23,8 @@
 //
 //  1. A request that may change data is sent again only if its server has certainly not executed it.
 //  2. Between two connections to a server no reply is carried over.
-//  3. Requests are sent only after the server has accepted the password and the database.
+//  3. Requests are sent only after the server has accepted the password and the database, and has not said that it is a replica
+//     where Sentinels name it as the master (role.go).
 //  4. The requests of a client that name the same key are executed in their order, also when some of them are sent again.
 //  5. A request that waits at a server, or changes its connection, has a link for itself.
 //

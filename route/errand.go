@@ -15,6 +15,7 @@ type errand struct {
 	request []byte
 	count   int    // requests in request; the reply to the last one is the result
 	reads   bool   // the requests change nothing
+	message bool   // a request publishes a message, which a withheld reply does not take back
 	script  []byte // name of the script that the request runs, or nil
 	before  []byte // further requests whose replies do not matter; they go first
 	extra   int    // requests in before
@@ -221,13 +222,16 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 	j.served = k
 	o := j.branch.layout.options
 	if e.count == 1 && e.extra == 0 && !e.asking {
-		return q.Reply, refusalOf(q.Reply, o)
+		return q.Reply, e.refusalOf(q.Reply, o)
 	}
 	all := cutReplies(q.Reply)
 	all = all[len(all)-e.count:]
 	last := all[len(all)-1]
 	if e.count == 1 || last[0] != '-' {
-		return last, refusalOf(last, o)
+		return last, e.refusalOf(last, o)
+	}
+	if isWithheld(last) && (all[0][0] != '-' || isWithheld(all[0])) { // the error stands for the whole transaction
+		return last, e.refusalOf(last, o)
 	}
 	if all[0][0] == '-' { // MULTI was refused, so the server may have executed the commands one by one
 		return all[0], notRefused
@@ -243,6 +247,14 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 		}
 	}
 	return last, notRefused
+}
+
+// refusalOf returns what the reply to an errand's last request means.
+func (e *errand) refusalOf(reply []byte, o *PoolOptions) refusal {
+	if e.message && isWithheld(reply) {
+		return notRefused
+	}
+	return refusalOf(reply, o)
 }
 
 // cutReplies returns the replies that lie one behind the other in b.

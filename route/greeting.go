@@ -62,6 +62,9 @@ func (k *link) greeting() (steps []step) {
 	if o.Move != nil && !s.inCluster { // checkSide needs the run_id
 		steps = append(steps, step{whoRuns, anyError})
 	}
+	if k.needsMaster() {
+		steps = append(steps, k.roleSteps()...)
+	}
 	switch {
 	case k.kind.use == private:
 		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
@@ -95,8 +98,12 @@ func (k *link) beginGreeting() (requests []byte) {
 	return requests
 }
 
-// greeted sends the requests that have waited for the end of the greeting.
+// greeted sends the requests that have waited for the end of the greeting, unless the server has turned out to be a former master.
 func (k *link) greeted() {
+	if k.demoted {
+		k.fail("it is a replica, and the Sentinels name no other master yet")
+		return
+	}
 	a := &k.peer.away
 	k.state, k.readyAt = ready, k.peer.branch.loop.now()
 	a.reply, a.slow = nil, false
@@ -132,6 +139,9 @@ func (k *link) acceptGreeting(in []byte) (consumed int) {
 		}
 		if reply[0] == '$' || reply[0] == '=' {
 			k.runID = runIDIn(reply)
+		}
+		if k.needsMaster() && saysReplica(reply) {
+			k.demoted = true
 		}
 		consumed += n
 	}

@@ -15,7 +15,8 @@ import (
 // clients, and the client gets its replies in fewer writes.
 //
 // The node may lose a slot between Direct and the execution. Recover then puts the requests into the session's queue as if a link had
-// carried them, and the refused ones are sent again like any others.
+// carried them, and the refused ones are sent again like any others. Retry does the same for reads whose replies the server withholds later,
+// because it has ceased to be the master before they were committed (min-sync-replicas).
 
 // Host is the server's record of a client of the plain port. It is the Data of the client's connection.
 type Host interface {
@@ -33,6 +34,7 @@ type Host interface {
 type Guest struct {
 	session *session
 	late    *order.Link // not nil while the server owes replies to requests that Recover has taken
+	kept    []byte      // copy of the requests of the newest Run, if Keep has been called for it
 }
 
 // Welcome returns the Guest for a new connection, whose Data is its Host.
@@ -182,6 +184,7 @@ func (g *Guest) First(in []byte) Run {
 // Ran is told that the server has executed count requests of a Run.
 func (g *Guest) Ran(run Run, count int) {
 	s := g.session
+	g.kept = g.kept[:0]
 	s.requests, s.seen = s.requests+uint64(count), s.loop.net.Now
 	if !run.writes {
 		return
@@ -195,14 +198,36 @@ func (g *Guest) Ran(run Run, count int) {
 // the node has refused a request that may succeed later or elsewhere. The client must not get these replies then: they have to go to
 // Take, and so has the missing one.
 func (g *Guest) Recover(requests, replies []byte) bool {
-	s := g.session
-	lp, refused := s.loop, false
+	refused := false
 	for _, reply := range cutReplies(replies) {
 		refused = refused || g.Refuses(reply)
 	}
-	if !refused {
-		return false
+	if refused {
+		g.expect(requests)
 	}
+	return refused
+}
+
+// Keep copies the requests of a Run that only reads, for Retry. The server has executed them, and has made all their replies.
+func (g *Guest) Keep(run Run, requests []byte) {
+	if !run.writes && len(requests) <= runBytesMax {
+		g.kept = append(g.kept, requests...)
+	}
+}
+
+// Retry is told that the server withholds all replies to the newest Run, which has changed nothing. It reports whether the Guest has the
+// requests. The errors in place of the replies have to go to Take then, and the requests are sent again.
+func (g *Guest) Retry() bool {
+	if g.late == nil && len(g.kept) > 0 {
+		g.expect(g.kept)
+	}
+	return g.late != nil
+}
+
+// expect puts requests that the server has consumed into the session's queue. Their replies come through Take.
+func (g *Guest) expect(requests []byte) {
+	s := g.session
+	lp := s.loop
 	g.late = &order.Link{}
 	g.late.Init(&lp.calls, g)
 	var parser resp.Parser
@@ -212,13 +237,12 @@ func (g *Guest) Recover(requests, replies []byte) bool {
 		g.late.Expect(&s.Client, &order.Request{Bytes: requests[:n], Now: lp.net.Now, Command: r.id, Again: order.IfNotDone})
 		requests = requests[n:]
 	}
-	return true
 }
 
 // Recovers reports whether the server's replies have to go to Take.
 func (g *Guest) Recovers() bool { return g.late != nil }
 
-// Take gets replies, or a piece of one, after Recover.
+// Take gets replies, or a piece of one, after Recover or Retry.
 func (g *Guest) Take(replies []byte) {
 	if len(replies) == 0 {
 		return

@@ -60,6 +60,8 @@ type link struct {
 	kind     linkKind
 	state    linkState
 	refused  bool   // a reply of the current input has said that the server cannot serve
+	doomed   bool   // the server has withheld a reply, so it closes the connection and executes no further request
+	demoted  bool   // the server has said in the greeting that it is a replica, and the link is for a master
 	lost     bool   // the link has ended by a fault
 	greets   []step // steps of the greeting whose replies are still to come
 	id       []byte // number of a private link among the clients of the server; nil if the server does not tell it
@@ -163,7 +165,9 @@ func (k *link) unreachable(why string) {
 		p.counts.Errors++
 		a.reply, a.until, a.slow = reply, now+int64(awayFor), k.state == connecting && now-k.begun > int64(attemptSlow)
 		p.fails(k.begun)
-		p.server.failed(k.begun)
+		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
+			p.server.failed(k.begun)
+		}
 	}
 	k.end(reply)
 }
@@ -226,6 +230,9 @@ func (k *link) hangUp() {
 
 // closing reports whether the connection has ended, or is about to.
 func (k *link) closing() bool {
+	if k.doomed {
+		return true
+	}
 	if k.conn != nil {
 		return k.conn.Closing()
 	}
@@ -325,8 +332,10 @@ func (k *link) serve(in []byte) (consumed, need int) {
 	if k.refused || err != nil {
 		k.refused = false
 	} else {
-		p.away.since = 0
-		p.server.works()
+		p.works()
+	}
+	if k.doomed && k.Idle() {
+		k.hangUp() // a script may have returned the error, and then the server does not close the connection
 	}
 	return consumed + n, 0
 }
@@ -340,6 +349,10 @@ func (k *link) Refuses(reply []byte) bool {
 	if why == unable {
 		k.refused = true
 		p.fails(now)
+		p.away.servesReads = refusesOnlyWrites(reply)
+	}
+	if o.follows() && isWithheld(reply) {
+		k.doomed = true
 	}
 	if o.Eject && cannotWork(reply) {
 		k.refused = true

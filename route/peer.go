@@ -34,6 +34,8 @@ type away struct {
 
 	since int64 // when the server began to fail; 0 if it works
 	last  int64 // when it failed last
+
+	servesReads bool // the last refusal concerned only writes, so other replies do not show that the failure is over
 }
 
 const (
@@ -169,10 +171,18 @@ func without[T comparable](list []T, element T) []T {
 func (p *peer) fails(since int64) {
 	a, now := &p.away, p.branch.loop.now()
 	if a.since == 0 || since-a.last > int64(p.branch.layout.options.patience()) {
-		a.since = since
+		a.since, a.servesReads = since, false
 	}
 	a.last = now
 	p.branch.pool.hurry()
+}
+
+// works notes that the server has sent replies without a refusal among them.
+func (p *peer) works() {
+	if !p.away.servesReads {
+		p.away.since = 0
+	}
+	p.server.works()
 }
 
 // patientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that

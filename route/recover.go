@@ -105,10 +105,12 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	b := j.branch
 	key := j.loop.firstKey(r, args)
 	e := newErrand(key, r.reads, args...)
-	e.script = scriptName(r, args)
+	e.script, e.message = scriptName(r, args), r.way == published
 	why := refusalOf(refused, b.layout.options)
 	switch {
 	case len(refused) == 0:
+	case e.message && isWithheld(refused):
+		return refused
 	case why == moved || why == asked || why == noScript:
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {
 			return forClient(refused, b.layout.options)

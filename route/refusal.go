@@ -17,7 +17,7 @@ const (
 	moved              // another node serves the slot
 	asked              // the slot moves, and another node has the key
 	unsettled          // the slot moves, and both nodes have some of the keys
-	unable             // the server is away, is no master, loads its data, or finds its cluster down
+	unable             // the server is away, is no master, has too few replicas, loads its data, or finds its cluster down
 	noScript           // the server does not have the script
 	outdated           // the request was not sent: its slot of Codis has changed, or is locked
 )
@@ -36,10 +36,33 @@ var refusals = []struct {
 	{"CLUSTERDOWN Hash slot not served", unable, true},
 	{"READONLY You can't write against a read only", unable, false},
 	{"READONLY Can not run script with write flag on readonly", unable, false},
+	{demotedSince, unable, false},
+	{uncommittedRead, unable, false},
+	{"NOREPLICAS Not enough good replicas", unable, false},
 	{"LOADING Redis is loading", unable, false},
 	{"LOADING Valkey is loading", unable, false},
 	{"MASTERDOWN Link with MASTER is down", unable, false},
 	{"UNBLOCKED force unblock from blocking operation, instance state changed", unable, false},
+}
+
+// With min-sync-replicas a server withholds the replies that it cannot commit. It sends one of these errors in place of each, whatever
+// the request was, and closes the connection. The first two say that none of the requests has changed data.
+const (
+	demotedSince    = "READONLY This server has ceased to be the master"
+	uncommittedRead = "NOREPLICAS Too few replicas have confirmed the data"
+	unconfirmed     = "UNCONFIRMED The request was executed" // is no refusal: the request is never sent again
+)
+
+// isWithheld reports whether a reply is one of these three errors.
+func isWithheld(reply []byte) bool {
+	text, isError := bytes.CutPrefix(reply, []byte("-"))
+	return isError && (bytes.HasPrefix(text, []byte(demotedSince)) || bytes.HasPrefix(text, []byte(uncommittedRead)) ||
+		bytes.HasPrefix(text, []byte(unconfirmed)))
+}
+
+// refusesOnlyWrites reports whether a reply is the error of min-replicas-to-write, whose server goes on answering reads.
+func refusesOnlyWrites(reply []byte) bool {
+	return bytes.HasPrefix(errorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))
 }
 
 // execRefused begins the reply to an EXEC that is refused itself; the reason follows.
@@ -68,10 +91,10 @@ func refusalOf(reply []byte, o *PoolOptions) refusal {
 	return notRefused
 }
 
-// refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 7.0
-// wraps the error of a script; the script has changed nothing, because its first write is refused.
+// refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 5.0
+// says "slaves", and before 7.0 it wraps the error of a script; the script has changed nothing, because its first write is refused.
 func refusesForMove(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("NOREPLICAS Not enough good")) ||
+	return bytes.HasPrefix(text, []byte("NOREPLICAS Not enough good slaves")) ||
 		bytes.HasPrefix(text, []byte("ERR Error running script")) && bytes.Contains(text, []byte("-READONLY You can't write against a read only"))
 }
 

@@ -110,13 +110,14 @@ func (m *membership) send(requests []byte) {
 }
 
 // close ends the membership. The link is told later, as by the end of a connection. A fault of the server ends the connection for all links;
-// a refused greeting concerns only this one.
+// a greeting that is refused, or finds a replica, concerns only this one.
 func (m *membership) close() {
 	if m.closing {
 		return
 	}
 	k := m.link
-	if m.closing = true; k.problem != "" && k.refusal == nil {
+	m.closing = true
+	if k.problem != "" && k.refusal == nil && !k.demoted {
 		m.member.Break(errors.New(k.problem))
 	}
 	m.member.Leave()

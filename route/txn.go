@@ -167,6 +167,7 @@ func (j *job) execAtServer(t *transaction) []byte {
 			continue
 		}
 		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownLink
+		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = c.args[1]
 		}
