@@ -34,18 +34,22 @@ func (s *session) drain(words []string) error {
 	if len(others) == 0 {
 		return fmt.Errorf("[ERR] No other master serves slots.")
 	}
-	for _, from := range drained {
-		if err := s.carryTransfers(plan.Drain(&from.Node, others)); err != nil {
+	// All plans are made first: after a failover, the nodes of now do not stand for their shards any more.
+	plans := make([][]*transfer, len(drained))
+	for i, from := range drained {
+		plans[i] = s.chooseSlots(plan.Drain(&from.Node, others))
+		for _, t := range plans[i] { // the next plan begins with the slots that the others will have
+			for _, number := range t.slots {
+				t.to.Slots.Add(number)
+			}
+		}
+	}
+	for i, from := range drained {
+		if err := s.carryOrShow(plans[i]); err != nil {
 			return err
 		}
-		if s.dryRun {
-			continue
-		}
-		s.good("[OK] Node %s has no slots.\n", from.address())
-		for _, other := range others { // the next plan begins with the slots that the others have now
-			if _, err := s.byID(other.ID).load(); err != nil {
-				return err
-			}
+		if !s.dryRun {
+			s.good("[OK] Node %s has no slots.\n", from.address())
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func (s *session) finishMoves() error {
 	if err := s.open(s.nodes[0]); err != nil {
 		return err
 	}
-	return s.await(s.agree)
+	return s.awaitUndisturbed()
 }
 
 // measure returns what each slot costs: its keys, or its part of the memory or of the requests of its

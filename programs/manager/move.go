@@ -49,6 +49,7 @@ type pair struct {
 	from, to *node
 	keys     int // keys in the next MIGRATE
 	repair   bool
+	open     []int // the batch of slots that move was working on when it failed
 	held     []int // databases in which the source has keys
 	database int   // database whose keys are being moved
 }
@@ -113,6 +114,7 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 		if err := p.mustFit(batch); err != nil {
 			return err
 		}
+		p.open = batch
 		if err := p.to.setSlots(batch, "IMPORTING", p.from.ID); err != nil {
 			return err
 		}
@@ -151,6 +153,7 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 		if failure != nil {
 			return failure
 		}
+		p.open = nil
 	}
 	return nil
 }

@@ -54,6 +54,9 @@ func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
 func (n *node) view() ([]plan.Node, error) {
 	text, err := n.text("CLUSTER", "NODES")
 	if err != nil {
+		if !errors.As(err, new(*replyError)) {
+			n.close() // a late reply must not be taken for that to the next question
+		}
 		return nil, err
 	}
 	return plan.ParseNodes(text)

@@ -194,7 +194,7 @@ func (s *session) rebalance(words []string) error {
 			s.printf("%s balance is %d slots\n", m.Address(), m.Balance)
 		}
 	}
-	return s.carryTransfers(plan.Transfers(masters))
+	return s.carryOrShow(s.chooseSlots(plan.Transfers(masters)))
 }
 
 // weigh returns the masters that take part, with their weights.
@@ -229,20 +229,20 @@ func (s *session) weigh() (masters []*plan.Weighted, total float32, err error) {
 	return masters, total, nil
 }
 
-// carryTransfers carries out transfers of numbers of slots, or only shows them.
-func (s *session) carryTransfers(list []plan.Transfer) error {
-	var work []*transfer
+// chooseSlots turns transfers of numbers of slots into transfers of certain slots, which it takes from their sources' sets.
+func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 	for _, t := range list {
-		moved := &transfer{from: s.byID(t.From.ID), to: s.byID(t.To.ID)}
+		moved := s.newTransfer(t.From.ID, t.To.ID)
 		for _, m := range plan.Take([]*plan.Node{t.From}, t.To, t.Slots) {
 			moved.slots = append(moved.slots, m.Slot)
 			t.From.Slots.Remove(m.Slot)
 		}
 		work = append(work, moved)
 	}
-	return s.carryOrShow(work)
+	return work
 }
 
+// carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
 	if !s.simulate && !s.dryRun {
 		return s.carry(work, slotMarks)

@@ -18,9 +18,26 @@ import (
 type transfer struct {
 	from, to *node
 	slots    []int
-	whole    bool // the nodes move the slots by themselves
-	refused  bool // the nodes have refused to do so
-	begun    bool // the head line has been shown
+	shard    []string // IDs of the target and its replicas, one of which may take its place
+	open     []int    // slots that MIGRATE may have left half moved
+	done     int      // how many of the slots have moved
+	whole    bool     // the nodes move the slots by themselves
+	refused  bool     // the nodes have refused to do so
+	begun    bool     // the head line has been shown
+}
+
+// newTransfer returns a transfer without slots between two masters.
+func (s *session) newTransfer(fromID, toID string) *transfer {
+	to := s.byID(toID)
+	return &transfer{from: s.byID(fromID), to: to, shard: s.shardOf(to)}
+}
+
+// countSlots returns the number of slots in some transfers.
+func countSlots(list []*transfer) (count int) {
+	for _, t := range list {
+		count += len(t.slots)
+	}
+	return count
 }
 
 // transfers turns moves into one transfer per pair of masters, in the order of the moves.
@@ -30,7 +47,7 @@ func (s *session) transfers(moves []plan.Move) []*transfer {
 		at := slices.IndexFunc(list, func(t *transfer) bool { return t.from.ID == m.From.ID && t.to.ID == m.To.ID })
 		if at < 0 {
 			at = len(list)
-			list = append(list, &transfer{from: s.byID(m.From.ID), to: s.byID(m.To.ID)})
+			list = append(list, s.newTransfer(m.From.ID, m.To.ID))
 		}
 		list[at].slots = append(list[at].slots, m.Slot)
 	}
@@ -45,7 +62,7 @@ type style struct {
 }
 
 // carry carries out transfers. Different sources give their slots at the same time. Ctrl-C ends the work
-// after the slots that are under way.
+// after the slots that are under way. The work goes on after restarts and failovers (recover.go), which replace the nodes of the session.
 func (s *session) carry(list []*transfer, look style) error {
 	var interrupted atomic.Bool
 	signals := make(chan os.Signal, 1)
@@ -65,31 +82,78 @@ func (s *session) carry(list []*transfer, look style) error {
 		}
 	}()
 
-	s.chooseWays(list)
-	total := 0
-	for _, t := range list {
-		total += len(t.slots)
-	}
-	shown := s.newProgress(len(list), total)
-	defer shown.end()
-	// A node that moves slots by itself refuses SETSLOT meanwhile. So transfers with MIGRATE come afterwards.
-	errs := s.carryAll(list, true, look, shown, &interrupted)
-	errs = append(errs, s.carryAll(list, false, look, shown, &interrupted)...)
-	shown.end()
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	if interrupted.Load() && shown.slots.Load() < int64(total) {
-		return fmt.Errorf("*** Interrupted: %d of %d slots have moved, and the others are where they were.", shown.slots.Load(), total)
-	}
-	if slices.ContainsFunc(list, func(t *transfer) bool { return t.whole }) {
-		return s.await(s.agree) // the masters hear from each other who serves the slots
-	}
-	return nil
+	return s.persevere(list, look, interrupted.Load)
 }
 
+// persevere makes attempts at some transfers until all slots have moved, or an error has another cause than a restart or a failover.
+func (s *session) persevere(list []*transfer, look style, interrupted func() bool) error {
+	total := countSlots(list)
+	outdated := slices.ContainsFunc(list, func(t *transfer) bool { return s.byID(t.from.ID) != t.from })
+	recovers := outdated || s.disturbed() // the user may have thought about the plan for long
+	for fruitless := 0; ; recovers = true {
+		var err error
+		if recovers {
+			if err := s.settle(list, interrupted); err != nil {
+				return err
+			}
+			before := countSlots(list)
+			list, err = s.replan(list)
+			if countSlots(list) < before {
+				fruitless = 0
+			}
+			fruitless++
+		}
+		left := countSlots(list)
+		if err == nil {
+			var moved int
+			moved, err = s.attempt(list, look, interrupted)
+			left -= moved
+		}
+
+		switch {
+		case err == nil && left > 0:
+			return fmt.Errorf("*** Interrupted: %d of %d slots have moved, and the others are where they were.", total-left, total)
+		case err == nil:
+			return nil
+		case interrupted(), errors.As(err, new(cancelled)), fruitless >= fruitlessMax:
+			return err
+		case !s.disturbedSoon(interrupted) && !recovers: // after a disturbance nodes refuse for a while, for many reasons
+			return err
+		}
+		if !errors.Is(err, errDisturbed) {
+			s.warn("\n%s\n", err)
+		}
+		s.warn("*** A node has restarted, failed over or stopped answering. The command goes on when the cluster has recovered.\n")
+	}
+}
+
+// attempt carries out transfers until one of them fails, and returns how many slots have moved.
+func (s *session) attempt(list []*transfer, look style, interrupted func() bool) (moved int, err error) {
+	s.chooseWays(list)
+	total := countSlots(list)
+	shown := s.newProgress(len(list), total)
+	stop := &brake{interrupted: interrupted}
+	// A node that moves slots by itself refuses SETSLOT meanwhile. So transfers with MIGRATE come afterwards.
+	errs := s.carryAll(list, true, look, shown, stop)
+	errs = append(errs, s.carryAll(list, false, look, shown, stop)...)
+	shown.end()
+	moved, err = int(shown.slots.Load()), errors.Join(errs...)
+	if err == nil && moved == total && slices.ContainsFunc(list, func(t *transfer) bool { return t.whole }) {
+		err = s.awaitUndisturbed() // the masters hear from each other who serves the slots
+	}
+	return moved, err
+}
+
+// brake ends the transfers of an attempt in order, after Ctrl-C or after the failure of one of them.
+type brake struct {
+	interrupted func() bool
+	failed      atomic.Bool
+}
+
+func (b *brake) pulled() bool { return b.failed.Load() || b.interrupted() }
+
 // carryAll carries out the transfers that the nodes do by themselves, or the others.
-func (s *session) carryAll(list []*transfer, whole bool, look style, shown *progress, interrupted *atomic.Bool) []error {
+func (s *session) carryAll(list []*transfer, whole bool, look style, shown *progress, stop *brake) []error {
 	bySource := map[*node][]int{}
 	for i, t := range list {
 		if t.whole == whole {
@@ -101,12 +165,12 @@ func (s *session) carryAll(list []*transfer, whole bool, look style, shown *prog
 	for _, numbers := range bySource {
 		wg.Go(func() {
 			for _, i := range numbers {
-				errs[i] = s.carryOne(list[i], look, shown, i, interrupted)
+				errs[i] = s.carryOne(list[i], look, shown, i, stop)
 				if list[i].whole == whole { // else MIGRATE goes on with the transfer
 					shown.close(i)
 				}
 				if errs[i] != nil {
-					interrupted.Store(true) // other transfers end in order
+					stop.failed.Store(true)
 					return
 				}
 			}
@@ -116,15 +180,15 @@ func (s *session) carryAll(list []*transfer, whole bool, look style, shown *prog
 	return errs
 }
 
-// carryOne carries out a transfer. If the nodes refuse to do it by themselves, the transfer is left with the slots
-// that have not moved, to be carried out with MIGRATE.
-func (s *session) carryOne(t *transfer, look style, shown *progress, number int, interrupted *atomic.Bool) error {
+// carryOne carries out a transfer. If the nodes refuse to do it by themselves, the slots that have not moved
+// are left to MIGRATE.
+func (s *session) carryOne(t *transfer, look style, shown *progress, number int, stop *brake) error {
 	p, err := s.newPair(t.from, t.to)
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	if interrupted.Load() {
+	if stop.pulled() {
 		return nil
 	}
 	if t.refused {
@@ -136,18 +200,19 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 		shown.print(number, look.head(t))
 	}
 	t.begun = true
-	carry, done := p.move, 0
+	carry := p.move
 	if t.whole {
 		carry = p.moveWhole
 	}
-	err = carry(t.slots, interrupted.Load, func(slot, keys int) {
-		done++
+	err = carry(t.slots[t.done:], stop.pulled, func(slot, keys int) {
+		t.done++
 		shown.moved(keys)
 		shown.print(number, look.slot(t, slot, keys))
 	})
+	t.open = p.open
 	var why refused
 	if t.whole && errors.As(err, &why) {
-		t.slots, t.whole, t.refused = t.slots[done:], false, true
+		t.whole, t.refused = false, true
 		shown.note(number, fmt.Sprintf("*** The nodes do not move the slots by themselves, so MIGRATE moves them: %s\n", why))
 		return nil
 	}

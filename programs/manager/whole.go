@@ -36,6 +36,13 @@ type refused string
 
 func (r refused) Error() string { return string(r) }
 
+// cancelled says that somebody has cancelled a move, so the manager must not begin it again.
+type cancelled struct{ what string }
+
+func (c cancelled) Error() string {
+	return fmt.Sprintf("*** %s was cancelled. The slots are where they were.", c.what)
+}
+
 // mover returns the kind of program with whose nodes a node exchanges whole slots, "" if it does not do this.
 func (n *node) mover() string {
 	version, err := n.info("kvorum_version")
@@ -165,6 +172,11 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		if jobs[at].ended() {
 			return p.failure(jobs[at], what)
 		}
+		if pause == lookMost { // at the last step the source waits for the target, however long that is down
+			if _, err := p.to.jobs(); err != nil && !errors.As(err, &reply) {
+				return fmt.Errorf("*** %s may still go on. %s\n%w", what, tells, err)
+			}
+		}
 		if stop() {
 			if patience.IsZero() {
 				patience = time.Now().Add(endMost)
@@ -189,7 +201,7 @@ func (p *pair) failure(j job, what string) error {
 	case j["state"] == slotmove.Success.String():
 		return nil
 	case j["state"] == slotmove.Cancelled.String():
-		return fmt.Errorf("*** %s was cancelled. The slots are where they were.", what)
+		return cancelled{what}
 	case slices.ContainsFunc(beforeKeys, func(s string) bool { return strings.HasPrefix(message, s) }):
 		return refused(p.from.whyRefused(p.to, message))
 	case strings.HasPrefix(message, unsure):
