@@ -8,7 +8,7 @@ import (
 
 // Replies to clients that are not let in.
 const (
-	errMaxClients = "-ERR max number of clients reached\r\n"
+	errMaxClients = ErrMaxClients + "\r\n"
 
 	errProtected = "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. " +
 		"In this mode connections are only accepted from the loopback interface. " +
@@ -30,11 +30,16 @@ func (f *Frontend) admit(c *netloop.Conn) string {
 		f.clients.Add(-1)
 		return errMaxClients
 	}
-	if f.protected.Load() && f.eng.Users.NeedsNoPassword() && !c.Unix() && !c.RemoteIP().IsLoopback() {
+	if f.isProtectedFrom(c) {
 		f.clients.Add(-1)
 		return errProtected
 	}
 	return ""
+}
+
+// isProtectedFrom reports whether protected mode keeps a connection out.
+func (f *Frontend) isProtectedFrom(c *netloop.Conn) bool {
+	return f.protected.Load() && f.eng.Users.NeedsNoPassword() && !c.Unix() && !c.RemoteIP().IsLoopback()
 }
 
 // logAccepted logs that a client has connected.

@@ -191,7 +191,7 @@ func (s *Sockets) Certificates() []certs.End {
 func (f *Frontend) listenerTLS() *netloop.TLS {
 	return &netloop.TLS{
 		Config: func() *tls.Config { return f.Sockets.encryption.Load().Server }, Timeout: handshakeMax,
-		Admit: f.admitHandshake, Failed: f.handshakeFailed,
+		Admit: f.admitHandshake, Patience: f.Reserve.handshakePatience, Failed: f.handshakeFailed,
 	}
 }
 
@@ -268,7 +268,11 @@ func (f *Frontend) hearOther(cl *Client, in []byte) int {
 // admitHandshake reports whether maxclients leaves room for a client that is about to begin its
 // handshake. handshakes is the number of those in progress with this one.
 func (f *Frontend) admitHandshake(handshakes int) bool {
-	if f.clients.Load()+int64(handshakes) <= f.maxClients.Load() {
+	room := f.maxClients.Load() - f.clients.Load()
+	if f.Reserve.Greeting() != nil { // only after its handshake can a member say that it is one
+		room = max(room, 0) + reserveHandshakes
+	}
+	if int64(handshakes) <= room {
 		return true
 	}
 	f.stats.rejected.Add(1)

@@ -99,6 +99,7 @@ type Frontend struct {
 	Sockets Sockets
 	Memory  ClientMemory
 	Rest    Rest
+	Reserve Reserve
 	// Slowlog is the log of slow commands.
 	Slowlog Slowlog
 	// LargeRequests and LargeReplies are the logs large-request and large-reply of COMMANDLOG.
@@ -137,6 +138,7 @@ type loopState struct {
 	sessions    map[uint64]*Client
 	roster      roster
 	postponed   []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
+	probations  []*probation  // connections above maxclients that may be those of members, the oldest first
 	inbox       *pubsub.Inbox // messages for the clients of the loop
 	deadlines   deadlines     // clients that wait for keys until a certain time
 	suspended   *Client       // client whose script runs for long
@@ -158,6 +160,7 @@ type Client struct {
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool
+	reserved       bool        // the connection is a member's, and counts in Reserve
 	gone           atomic.Bool // the connection has ended; read by the goroutine of a long command
 
 	rosterIndex     int32 // index in roster.list

@@ -26,13 +26,25 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	if f.Log.Enabled(logx.LevelVerbose) {
 		f.logAccepted(c)
 	}
-	if text := f.admit(c); text != "" {
+	state := l.User.(*loopState)
+	refusal := f.admit(c)
+	l.Out = append(l.Out, refusal...)
+	switch {
+	case refusal == "":
+		state.openSession(c)
+	case refusal == errMaxClients && f.mayBeMember(c):
+		state.beginProbation(c)
+	default:
 		f.stats.rejected.Add(1)
-		l.Out = append(l.Out, text...)
 		return false
 	}
+	return true
+}
+
+// openSession makes the Client of a connection that is counted already. On the loop.
+func (state *loopState) openSession(c *netloop.Conn) *Client {
+	f := state.f
 	f.stats.accepted.Add(1)
-	state := l.User.(*loopState)
 	cl := &Client{Session: f.eng.NewSession(c), Conn: c, state: state, waitUsec: -1}
 	_, plain := c.Data.(plainPort)
 	if c.Data = cl; plain {
@@ -46,7 +58,7 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	state.sessions[cl.ID] = cl
 	state.roster.add(cl)
 	state.noteMemory(cl, cl.Memory())
-	return true
+	return cl
 }
 
 // Closed releases what the Frontend knows of a connection that has ended.
@@ -85,6 +97,9 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	}
 	cl.dropHeld()
 	h.f.clients.Add(-1)
+	if cl.reserved {
+		h.f.Reserve.sessions.Add(-1)
+	}
 	if cl != state.suspended { // the end of its script ends the session
 		state.worker.EndSession(cl.Session)
 	}
@@ -112,6 +127,9 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	}
 	if len(state.deadlines) > 0 {
 		wait = state.expireWaits(wait)
+	}
+	if len(state.probations) > 0 {
+		wait = state.expireProbations(nowMono, wait)
 	}
 	if h.f.links != nil {
 		wait = h.f.tickLinks(l, nowMono, wait)

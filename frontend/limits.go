@@ -83,9 +83,8 @@ func (f *Frontend) reservedFiles() int64 {
 }
 
 // roomForClients raises the limit of open files for n clients and returns how many clients it is
-// enough for. It returns an error if not even one client can be served.
-func (f *Frontend) roomForClients(n int64) (int64, error) {
-	reserved := f.reservedFiles()
+// enough for, if reserved files are not for clients. It returns an error if not even one client can be served.
+func (f *Frontend) roomForClients(n, reserved int64) (int64, error) {
 	want := n + reserved
 	files, err := raiseFileLimit(want)
 	switch {
@@ -112,7 +111,11 @@ func (f *Frontend) roomForClients(n int64) (int64, error) {
 // allow it, maxclients is lowered. It must be called before FollowConfig.
 func (f *Frontend) MakeRoom() error {
 	n := f.Config.Int("maxclients")
-	room, err := f.roomForClients(n)
+	reserved := f.reservedFiles()
+	if f.Config.Int("min-sync-replicas") > 0 {
+		reserved += reserveFiles // at the start only: CONFIG SET must not fail for it
+	}
+	room, err := f.roomForClients(n, reserved)
 	if err != nil || room == n {
 		return err
 	}
@@ -124,7 +127,7 @@ func (f *Frontend) MakeRoom() error {
 // applyMaxClients is the hook of maxclients.
 func (f *Frontend) applyMaxClients() error {
 	n := f.Config.Int("maxclients")
-	room, err := f.roomForClients(n)
+	room, err := f.roomForClients(n, f.reservedFiles())
 	if err != nil {
 		return err
 	}

@@ -143,9 +143,9 @@ type Server struct {
 	mu        sync.Mutex // guards the fields below
 	started   bool
 	stopped   bool
-	listeners []*Listener           // index is the listener's id; never shrinks, closed ones are nil
-	inherited []int                 // listening sockets of another process that no listener uses yet
-	shaking   map[net.Conn]struct{} // sockets of the handshakes in progress
+	listeners []*Listener        // index is the listener's id; never shrinks, closed ones are nil
+	inherited []int              // listening sockets of another process that no listener uses yet
+	shaking   map[net.Conn]int64 // sockets of the handshakes in progress, and Mono at their beginning
 }
 
 // New makes a server with cfg.Loops loops, which do not run before Start. It fails when the

@@ -21,6 +21,10 @@ type TLS struct {
 	// it returns false the connection is closed without a word. nil admits every connection.
 	Admit func(handshakes int) bool
 
+	// Patience, if not nil, is asked when Admit has returned false. If a handshake has been in progress for longer than the
+	// answer, that one fails, and the new connection takes its place. 0: no handshake gives way.
+	Patience func() time.Duration
+
 	// Preface, if not nil, reads what comes in plain text before the handshake, and not a byte more.
 	// Its result takes the place of ListenOptions.Data. Its time and its error count as those of
 	// the handshake.
@@ -74,12 +78,13 @@ func (s *Server) FailedHandshakes() int64 { return s.failedHandshakes.Load() }
 // handshake the connection goes to a loop.
 func (s *Server) encrypt(in incoming, o *TLS) {
 	now := int(s.handshakes.Add(1))
-	if o.Admit != nil && !o.Admit(now) {
+	if o.Admit != nil && !o.Admit(now) && !s.endStalledHandshake(o) {
 		s.handshakes.Add(-1)
 		in.discard()
 		return
 	}
 	waiting := in.waiting(s.turns)
+	_ = waiting.SetDeadline(time.Now().Add(o.Timeout)) // fails only for a broken socket, whose handshake fails too
 	if !s.addHandshake(waiting) {
 		s.handshakes.Add(-1)
 		_ = waiting.Close() // the server has ended
@@ -93,7 +98,6 @@ func (s *Server) encrypt(in incoming, o *TLS) {
 
 // handshake does the handshake of an accepted connection, whose socket is waiting.
 func (s *Server) handshake(in incoming, waiting net.Conn, o *TLS) {
-	_ = waiting.SetDeadline(time.Now().Add(o.Timeout)) // fails if Shutdown has closed the socket, and then the handshake fails too
 	var err error
 	if o.Preface != nil {
 		in.data, err = s.turns.readPreface(o, waiting)
@@ -136,11 +140,40 @@ func (s *Server) addHandshake(waiting net.Conn) bool {
 		return false
 	}
 	if s.shaking == nil {
-		s.shaking = make(map[net.Conn]struct{})
+		s.shaking = make(map[net.Conn]int64)
 	}
-	s.shaking[waiting] = struct{}{}
+	s.shaking[waiting] = s.Mono()
 	s.running.Add(1)
 	return true
+}
+
+// stalledLook is how many handshakes endStalledHandshake looks at: thousands may be in progress.
+const stalledLook = 32
+
+// endStalledHandshake lets a handshake fail that has taken longer than TLS.Patience, and reports whether it has found one.
+func (s *Server) endStalledHandshake(o *TLS) bool {
+	if o.Patience == nil {
+		return false
+	}
+	patience := o.Patience()
+	if patience == 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	looked, now := 0, s.Mono()
+	for waiting, began := range s.shaking {
+		if now-began > int64(patience) {
+			delete(s.shaking, waiting)          // it gives way only once
+			_ = waiting.SetDeadline(time.Now()) // fails if the handshake has just ended
+			return true
+		}
+		looked++
+		if looked == stalledLook {
+			break
+		}
+	}
+	return false
 }
 
 // removeHandshake forgets the socket of a handshake that is over. It reports whether Shutdown has

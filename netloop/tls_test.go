@@ -312,6 +312,22 @@ func TestHandshakesAreBounded(t *testing.T) {
 	expect(t, client, frame(nil))
 }
 
+// With Patience, silent clients cannot keep others from their handshake.
+func TestStalledHandshakeGivesWay(t *testing.T) {
+	o := testTLS()
+	o.Timeout = time.Hour
+	o.Admit = func(n int) bool { return n <= 1 }
+	o.Patience = func() time.Duration { return time.Nanosecond }
+	s := start(t, Config{}, &script{})
+	ln := listenTLS(t, s, o)
+	silent := dialPlain(t, ln)
+	wait.For(t, "a handshake", func() bool { return s.handshakes.Load() == 1 })
+	client := dial(t, ln)
+	write(t, client, frame(nil))
+	expect(t, client, frame(nil))
+	expectEnd(t, silent)
+}
+
 // Shutdown does not wait for clients that are in the middle of their handshake, and does not report
 // them.
 func TestShutdownEndsHandshakes(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 const groupOrder = operators | command.NoMulti
 
-// COMPAT: min-sync-replicas: SYNCGROUP, and the options GROUP, HAVE and SAFE of REPLCONF, are kvorum's own.
+// COMPAT: min-sync-replicas: SYNCGROUP, and the options GROUP, HAVE, MEMBER and SAFE of REPLCONF, are kvorum's own.
 var syncgroupSpec = &command.Spec{
 	Name: "syncgroup", Since: "7.2.0", Group: "server", Complexity: "Depends on subcommand.",
 	Summary: "A container for commands about the group of a server with min-sync-replicas.",
@@ -103,6 +103,8 @@ func memberRequest(c *command.Ctx) bool {
 				}
 			})
 		}
+	case len(c.Args) == 3 && c.Is(1, "member"): // the request matters only to a server at maxclients, where the frontend answers it
+		c.W.OK()
 	case len(c.Args) == 3 && c.Is(1, "group"):
 		request := append([]byte(nil), c.Args[2]...)
 		from, _ := (&repl.Peer{Info: repl.PeerInfo{Addr: s.Peer.RemoteAddr()}}).Address()

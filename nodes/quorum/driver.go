@@ -283,6 +283,9 @@ func (g *Group) handle(decide func(nowMs int64)) {
 func (g *Group) showStatus() {
 	now := g.machine.Status()
 	before := g.status.Swap(&now)
+	if now.Group.Name != before.Group.Name {
+		g.Frontend.Reserve.SetGroup(now.Group.Name)
+	}
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
 		g.Repl.NoteMaster(now.Master.Host, now.Master.Port)
 	}

@@ -117,7 +117,7 @@ func (p *peers) exchange(a rules.Ask) rules.Answered {
 
 // Beginnings of error replies.
 var (
-	transientErrors = []string{"TRYAGAIN"}
+	transientErrors = []string{"TRYAGAIN", "LOADING", "BUSY", "ERR max number of clients"}
 	authErrors      = []string{"NOAUTH", "NOPERM"}
 )
 

@@ -1,10 +1,14 @@
 package repl
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"net"
 	"time"
 
 	"kvorum/client"
+	"kvorum/frontend"
 )
 
 // How the members of a group get connections to each other.
@@ -22,6 +26,32 @@ func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.
 		return nil, err
 	}
 	return other, nil
+}
+
+// greet begins a connection of a member with the request that takes it past the other server's maxclients (frontend/reserve.go).
+// A server that has room executes the request like any other, and its reply does not matter.
+func (r *Node) greet(ctx context.Context, conn net.Conn, timeout time.Duration) error {
+	greeting := r.front.Reserve.Greeting()
+	if greeting == nil {
+		return nil
+	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	other := client.New(conn, timeout)
+	if err := other.Send(greeting); err != nil {
+		return err
+	}
+	reply, err := other.Line()
+	switch {
+	case err != nil:
+		return err
+	case bytes.HasPrefix(reply, []byte("-DENIED")): // protected mode: the connection ends, and the next request would not tell why
+		return errors.New(string(reply))
+	case bytes.HasPrefix(reply, []byte(frontend.ErrMaxClients)):
+		if _, err := other.Line(); err != nil { // only a member of the same group goes on, with OK
+			return errors.New(frontend.ErrMaxClients)
+		}
+	}
+	return conn.SetDeadline(time.Time{})
 }
 
 // authenticate sends AUTH if this server has credentials for the other one. It returns errors of the connection only.

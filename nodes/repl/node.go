@@ -237,7 +237,15 @@ func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Dur
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return r.front.Sockets.EncryptLink(ctx, conn, host)
+	conn, err = r.front.Sockets.EncryptLink(ctx, conn, host)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.greet(ctx, conn, timeout); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // NowMs implements driver.Node.

@@ -1,12 +1,23 @@
 package quorum
 
 import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"kvorum/certs/certstest"
 	"kvorum/client"
 	"kvorum/internal/wait"
+	"kvorum/resp"
+	"kvorum/rules/quorum"
+	"kvorum/test/peer"
 )
 
 // Members must reach each other whatever keeps clients out.
@@ -81,4 +92,131 @@ func TestRefusedPasswordNamesMasterauth(t *testing.T) {
 	replica.awaitInfo("master_sync_last_error", "set masterauth")
 	replica.want("CONFIG SET masteruser repl masterauth word", "OK")
 	replica.awaitInfo("master_link_status", "up")
+}
+
+const errMaxClients = "-ERR max number of clients reached"
+
+// do sends a request, and returns the reply as text.
+func (c conn) do(request string) string {
+	v, err := c.Do(strings.Fields(request)...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return text(v)
+}
+
+// await repeats a request until its reply contains a text.
+func (c conn) await(request, part string, explain func()) {
+	c.t.Helper()
+	wait.For(c.t, request+" gives "+part, func() bool { return strings.Contains(c.do(request), part) }, explain)
+}
+
+// fill leaves a server no room for clients, and closes all its connections but the one that it returns.
+func (m *member) fill() conn {
+	admin := m.send("CONFIG SET maxclients 1").want("OK")
+	admin.do("CLIENT KILL TYPE normal")
+	return admin
+}
+
+// connect returns a TCP connection that has sent nothing.
+func (m *member) connect() net.Conn {
+	c, err := net.Dial("tcp", m.address())
+	m.must(err)
+	m.t.Cleanup(func() { c.Close() })
+	m.must(c.SetDeadline(time.Now().Add(time.Minute)))
+	return c
+}
+
+// The replicas are at maxclients, and silent clients keep coming. The master restarts without data: it needs votes and a copy.
+// Then a replica takes over, which all others must be able to follow.
+func TestElectionsWorkAtMaxclients(t *testing.T) {
+	t.Parallel()
+	for _, secure := range []bool{false, true} {
+		t.Run(fmt.Sprint("tls=", secure), func(t *testing.T) {
+			t.Parallel()
+			var g group
+			ca := certstest.New(t)
+			for range 3 {
+				port := peer.ReservePort(t)
+				args := slices.Concat(patient, []string{"--requirepass", "secret", "--masterauth", "secret", "--port", strconv.Itoa(port)})
+				if secure {
+					args = append(args, peer.SecureArgs(ca, port)...)
+				}
+				if len(g) > 0 {
+					args = append(args, g[0].asMaster()...)
+				}
+				m := startMember(t, nil, "127.0.0.1", true, args...)
+				m.port = port
+				g = append(g, m)
+			}
+			master := g.awaitWhole()
+			master.want("SET k 1", "OK")
+			master.must(master.Kill())
+			heir, other := g[1].fill(), g[2].fill()
+			for range 50 {
+				g[1].connect()
+				g[2].connect()
+			}
+
+			master.must(master.StartAgain())
+			master.await("GET k", "1")
+			heir.await("INFO replication", "sync_promise:holds", g.explain)
+			other.await("INFO replication", "sync_promise:holds", g.explain)
+
+			former := master.fill()
+			heir.await("REPLICAOF NO ONE", "OK", g.explain)
+			heir.await("SET k 2", "OK", g.explain)
+			other.await("GET k", "2", g.explain)
+			former.await("INFO replication", "master_link_status:up", g.explain)
+		})
+	}
+}
+
+func TestOnlyMembersPassMaxclients(t *testing.T) {
+	t.Parallel()
+	m := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--requirepass", "secret"})...)
+	m.awaitInfo("sync_members", "1")
+	file, err := os.ReadFile(filepath.Join(m.dir, fmt.Sprintf("syncgroup-%d.json", m.port)))
+	m.must(err)
+	state, err := quorum.ParseState(file)
+	m.must(err)
+	greeting := func(name string) []byte { return resp.AppendCommandStrings(nil, "REPLCONF", "MEMBER", name) }
+	admin := m.fill()
+
+	others := [][]byte{nil, []byte("AUTH secret\r\nPING\r\n"), greeting(strings.Repeat("x", len(state.Group.Name))), greeting(state.Group.Name)[:20]}
+	for _, input := range others {
+		c := m.connect()
+		_, _ = c.Write(input)        // on a slow machine the server may have closed the connection already
+		output, err := io.ReadAll(c) // ends with EOF or with a reset
+		if string(output) != errMaxClients+"\r\n" || os.IsTimeout(err) {
+			t.Errorf("after %q a client has got %q, and then %v", input, output, err)
+		}
+	}
+	admin.await("INFO stats", fmt.Sprintf("rejected_connections:%d\r", len(others)), m.explain)
+
+	// enter returns the connection of a member, nil if it was refused.
+	enter := func() *client.Conn {
+		c := client.New(m.connect(), time.Minute)
+		_ = c.Send(greeting(state.Group.Name)) // as above
+		if line, _ := c.Line(); string(line) != errMaxClients {
+			t.Fatalf("the first reply is %q", line)
+		}
+		if line, _ := c.Line(); string(line) != "+OK" {
+			return nil
+		}
+		return c
+	}
+	var last *client.Conn
+	entered := func() bool { last = enter(); return last != nil }
+	for range 32 {
+		wait.For(t, "a member enters", entered, m.explain)
+	}
+	if reply, err := last.Do("PING"); !strings.HasPrefix(text(reply), "-NOAUTH") {
+		t.Errorf("without AUTH a member has got %q, %v", text(reply), err)
+	}
+	if enter() != nil {
+		t.Error("the reserve has no bound")
+	}
+	last.Close()
+	wait.For(t, "a closed connection makes room", entered, m.explain)
 }
