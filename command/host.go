@@ -337,6 +337,8 @@ type ReplicationHost interface {
 type GroupHost interface {
 	// On reports whether min-sync-replicas is set. Anywhere.
 	On() bool
+	// LacksReplicas reports whether the server is a master that has too few replicas to acknowledge writes. Anywhere.
+	LacksReplicas() bool
 	// Have notes that a member has the stream of an epoch up to an offset. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
 	// IsSafe reports whether a history is safe up to an offset, or becomes so soon. In a Task only.

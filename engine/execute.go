@@ -37,8 +37,14 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if w.route.View != nil && w.route.misrouted(s, spec, flags, args, keys) {
 		return
 	}
-	if (w.unusual != 0 || s.Flags&command.Replica != 0) && w.admission.forbids(s, spec, flags) {
-		return
+	counted := ^command.Flags(0) // flags that go into s.Ran, and so let the reply wait for replicas
+	if w.unusual != 0 || s.Flags&command.Replica != 0 {
+		if w.admission.forbids(s, spec, flags) {
+			return
+		}
+		if w.admission.promisesNothing(s, spec) {
+			counted = 0
+		}
 	}
 	if w.keeper.Limited() && w.lacksMemory(s, spec, flags, args) {
 		w.admission.refuse(s, spec, errOOM)
@@ -55,13 +61,13 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		return
 	}
 	failed, ran := false, true
-	s.Ran |= flags
+	s.Ran |= flags & counted
 	switch spec.Mode {
 	case command.Exclusive:
 		if w.admission.guarded(s, spec) {
 			return
 		}
-		s.Ran |= dataFlags(s, spec, flags)
+		s.Ran |= dataFlags(s, spec, flags) & counted
 		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
 			failed, ran = w.scripting.runConfined(s, spec, args, keys)
 		} else {

@@ -26,6 +26,27 @@ func (e *Engine) SetStandby(s Standby) {
 	e.unusual.And(^(standby &^ bits))
 }
 
+// SetSoleMember says whether the server is a master that is the only member of its group. Anywhere.
+func (e *Engine) SetSoleMember(on bool) {
+	if on {
+		e.unusual.Or(soleMember)
+		return
+	}
+	e.unusual.And(^soleMember)
+}
+
+// promisesNothing reports whether a request is exempt from min-sync-replicas: it neither waits nor is refused. A cluster master
+// without slots and without other members has no successor that could lose anything, and tools load functions into such a node
+// before it gets replicas. Requests with keys do not come here, because the node redirects them. Scripts and transactions are
+// not exempt: the node may get slots while they run.
+func (ad *admission) promisesNothing(s *command.Session, spec *command.Spec) bool {
+	v := ad.route.View
+	if ad.unusual&soleMember == 0 || v == nil || spec.RunsScripts || s.Txn != nil {
+		return false
+	}
+	return !v.Replica && len(v.Importing) == 0 && !v.HasSlots()
+}
+
 // dataFlags returns whether a request may change data (Write) or show some (ReadOnly, Shows). flags are those of the request.
 func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) command.Flags {
 	mayWrite := spec.RunsScripts && flags&command.ReadOnly == 0
@@ -40,7 +61,7 @@ func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) comm
 
 // standsBy refuses or postpones a request because of the Standby, and reports whether it did.
 func (ad *admission) standsBy(s *command.Session, spec *command.Spec, flags command.Flags) bool {
-	if v := ad.route.View; v != nil && v.Replica || ad.unusual&loading != 0 {
+	if v := ad.route.View; v != nil && v.Replica || ad.unusual&loading != 0 || ad.promisesNothing(s, spec) {
 		return false
 	}
 	if dataFlags(s, spec, flags) == 0 && (ad.unusual&deserted == 0 || spec.Name != "ping" || !s.IsSentinel()) {

@@ -28,6 +28,7 @@ const (
 	undecided                       // commands with data are postponed: see Standby
 	unconfirmed                     // commands with data are refused
 	deserted                        // the PING of a Sentinel is refused
+	soleMember                      // the master is the only member of its group: see promisesNothing
 
 	standby = undecided | unconfirmed | deserted
 	paused  = pausedWrites | pausedAll

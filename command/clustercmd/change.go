@@ -169,7 +169,9 @@ func setslot(c *command.Ctx) {
 			changeOK(c, migrate)
 		}
 	case withNode && c.Is(3, "importing"):
-		changeNoted(c, func(m *cluster.Machine) error { return m.Import(s, id) })
+		if !refusesSlots(c) {
+			changeNoted(c, func(m *cluster.Machine) error { return m.Import(s, id) })
+		}
 	case len(c.Args) == 4 && c.Is(3, "stable"):
 		warnOfReturn(c, s)
 		changeNoted(c, func(m *cluster.Machine) error { return m.Settle(s) })

@@ -76,6 +76,9 @@ func syncslots(c *command.Ctx) {
 	}
 	moves := c.Host.Cluster.Moves()
 	if len(c.Args) > 2 && c.Is(2, "establish") {
+		if refusesSlots(c) {
+			return
+		}
 		var offer slotmove.Offer
 		var err error
 		read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { offer, err = slotmove.ParseOffer(m, c.Args[3:]) })

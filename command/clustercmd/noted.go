@@ -6,6 +6,7 @@ import (
 	"kvorum/command"
 	"kvorum/resp"
 	"kvorum/rules/cluster"
+	"kvorum/rules/slotmove"
 )
 
 // With min-sync-replicas CLUSTER SETSLOT is answered when all later masters of the shard will know what it has said. A slot begins to
@@ -20,6 +21,15 @@ const (
 // their changes a moment later.
 func waitsForGroup(c *command.Ctx) bool {
 	return c.Host.InGroup() && c.Sess.Flags&(command.InExec|command.InScript) == 0
+}
+
+// refusesSlots replies an error if this master could not acknowledge writes to slots that move to it, and reports whether it did.
+func refusesSlots(c *command.Ctx) bool {
+	if !c.Host.InGroup() || !c.Host.Group.LacksReplicas() {
+		return false
+	}
+	c.Err("-NOREPLICAS " + slotmove.ReasonUnprotected)
+	return true
 }
 
 // mayMigrate reports whether a slot can move to the node with an ID.

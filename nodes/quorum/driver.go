@@ -321,6 +321,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 	case rules.Promote:
 		g.Repl.Rise(a.History, a.Alone)
 	case rules.Serve:
+		g.Engine.SetSoleMember(isSoleMember(&a.Rule))
 		g.serve(a.Rule)
 	}
 	return &rules.Done{}

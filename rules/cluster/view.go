@@ -73,6 +73,18 @@ func (v *View) Owner(s int) *Place {
 	return nil
 }
 
+// HasSlots reports whether the node that made the View is the master of any slot, even while the cluster is down.
+func (v *View) HasSlots() bool {
+	for _, part := range v.parts {
+		for i := range part {
+			if part[i].Master == v.Self {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Served returns all slots that somebody serves, as the fewest ranges, in ascending order.
 func (v *View) Served() (list []Served) {
 	for _, part := range v.parts {

@@ -43,7 +43,11 @@ type Keeper struct{ Member Member }
 // ErrDoubt says that the group may or may not have taken slots: its next master knows.
 var ErrDoubt = errors.New("The master has been replaced before its replicas knew of the slots")
 
-var errUnprotected = errors.New("The target has too few replicas (min-sync-replicas)")
+// ReasonUnprotected says why a master takes no slots, and what helps.
+const ReasonUnprotected = "The target has too few replicas (min-sync-replicas). Start its replicas, or add one with 'kvorum cluster add-node --replica', " +
+	"and wait until it has caught up"
+
+var errUnprotected = errors.New(ReasonUnprotected)
 
 const reasonNoLease = "too few members confirm that this node is the master still"
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -219,4 +220,67 @@ func TestOnlyMembersPassMaxclients(t *testing.T) {
 	}
 	last.Close()
 	wait.For(t, "a closed connection makes room", entered, m.explain)
+}
+
+// tryToManage runs kvorum cluster, which must fail and say a text.
+func tryToManage(t *testing.T, said string, args ...string) {
+	t.Helper()
+	out, err := exec.Command(peer.Binary(t), append([]string{"cluster"}, args...)...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), said) {
+		t.Fatalf("kvorum cluster %s must fail with %q, and ends with %v:\n%s", args[0], said, err, out)
+	}
+}
+
+const loadLibrary = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+
+// A new master gets the cluster's functions without replicas, and slots only with them.
+func TestAddedMasterGetsSlotsOnlyWithReplicas(t *testing.T) {
+	t.Parallel()
+	old, added := startNodes(t, 2), startNodes(t, 2)
+	formCluster(old)
+	from, to := old.awaitWhole(), added[0]
+	if reply := ask(from.Server, "FUNCTION", "LOAD", loadLibrary); reply != "lib" {
+		t.Fatal(reply)
+	}
+	from.want("SET {b}x 1", "OK")
+
+	manage(t, "add-node", to.address(), from.address())
+	to.want("FUNCTION LIST", "library_name lib")
+	to.want("DBSIZE", "0")
+	to.want("GET {b}x", "-MOVED")
+	to.want("FCALL one 0", "-NOREPLICAS")
+
+	const step = "kvorum cluster add-node --replica"
+	if reply := to.ask("CLUSTER SETSLOT " + movedSlot + " IMPORTING " + from.id()); !strings.HasPrefix(reply, "-NOREPLICAS") || !strings.Contains(reply, step) {
+		t.Fatal(reply)
+	}
+	reshard := []string{"reshard", from.address(), "--cluster-from", from.id(), "--cluster-to", to.id(), "--cluster-slots", "4000", "--cluster-yes"}
+	tryToManage(t, step, reshard...)
+	if moves := to.ask("CLUSTER GETSLOTMIGRATIONS"); moves != "" {
+		t.Errorf("the target has begun to import: %s", moves)
+	}
+
+	manage(t, "add-node", added[1].address(), from.address(), "--cluster-slave", "--cluster-master-id", to.id())
+	added.awaitWhole()
+	manage(t, reshard...)
+	to.await("FCALL one 1 {b}x", "1")
+	to.want("GET {b}x", "1")
+}
+
+func TestKeylessCommandsNeedReplicasOnceThereAreSlotsOrMembers(t *testing.T) {
+	t.Parallel()
+	alone := startNodes(t, 1)[0]
+	alone.want("CONFIG SET min-sync-timeout 100", "OK")
+	alone.await("FUNCTION FLUSH", "OK")
+	alone.send("FLUSHALL", "CLUSTER ADDSLOTS 0", "FLUSHALL").want("OK", "OK", "-NOREPLICAS")
+
+	g := startNodes(t, 2)
+	g[1].want("CLUSTER MEET 127.0.0.1 "+strconv.Itoa(g[0].port)+" "+g[0].Args[slices.Index(g[0].Args, "--cluster-port")+1], "OK")
+	g[1].await("CLUSTER REPLICATE "+g[0].id(), "OK")
+	master := g.awaitWhole()
+	master.must(g[1].Kill())
+	master.want("CONFIG SET min-sync-timeout 100", "OK")
+	if reply := master.ask("FUNCTION FLUSH"); !strings.HasPrefix(reply, "-UNCONFIRMED") && !strings.HasPrefix(reply, "-NOREPLICAS") {
+		t.Errorf("a master without its replica replies %q", reply)
+	}
 }
