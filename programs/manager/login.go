@@ -55,7 +55,7 @@ type standing struct {
 
 // standing asks a replica whether it has the data of its master.
 func (s *session) standing(n *node) (now standing, err error) {
-	text, err := n.text("INFO", "replication")
+	text, err := n.text("INFO") // master_sync_last_error is not in the section replication
 	if err != nil {
 		return now, err
 	}

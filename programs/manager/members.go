@@ -92,6 +92,7 @@ func (s *session) addNode(words []string) error {
 			s.warn("*** New node added, without the data of its master.\n")
 			return nil
 		}
+		s.awaitMember(added, master)
 	}
 	s.good("[OK] New node added correctly.\n")
 	return nil
@@ -158,11 +159,20 @@ func (s *session) delNode(words []string) error {
 	case gone.Slots.Len() > 0:
 		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
 	}
+	membership := s.membershipOf(gone)
+	if membership != nil {
+		if err := membership.checkCanLeave(gone); err != nil {
+			return err
+		}
+	}
 	if s.dryRun {
 		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
 		return nil
 	}
-	return s.remove(gone)
+	if err := s.remove(gone); err != nil || membership == nil {
+		return err
+	}
+	return membership.awaitLeft(gone)
 }
 
 // unknownNode is the reply of a node that has not heard of the one that it is to forget.

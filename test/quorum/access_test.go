@@ -284,3 +284,64 @@ func TestKeylessCommandsNeedReplicasOnceThereAreSlotsOrMembers(t *testing.T) {
 		t.Errorf("a master without its replica replies %q", reply)
 	}
 }
+
+// The only replica of a shard is replaced: first the new one comes, then the old one may go.
+func TestReplicaIsDeletedOnlyIfItsShardCanSpareIt(t *testing.T) {
+	t.Parallel()
+	g, spare := startNodes(t, 2), startNodes(t, 2)
+	formCluster(g)
+	master, old := g.awaitWhole(), g[1]
+	master.want("SET k 1", "OK")
+	tryToManage(t, "First add a replica", "del-node", master.address(), old.id())
+	master.want("SET k 2", "OK")
+
+	for _, m := range spare {
+		manage(t, "add-node", m.address(), master.address(), "--replica", "--master-id", master.id())
+	}
+	slices.Concat(g, spare).awaitWhole()
+	manage(t, "del-node", master.address(), old.id())
+	if members := master.info()["sync_members"]; members != "3" {
+		t.Fatalf("after del-node the group has %s members", members)
+	}
+
+	// A member that is away is no substitute for one that works, and can be deleted itself.
+	downID := spare[1].id()
+	master.must(spare[1].Kill())
+	wait.For(t, "the member is away", func() bool { return strings.Contains(master.ask("INFO replication"), "state=away") }, master.explain)
+	tryToManage(t, "First add a replica", "del-node", master.address(), spare[0].id())
+	manage(t, "del-node", master.address(), downID)
+	if members := master.info()["sync_members"]; members != "2" {
+		t.Fatalf("after del-node of a node that is down the group has %s members", members)
+	}
+	master.want("SET k 3", "OK")
+}
+
+// The replicas of a drained master leave its group, and count for the master that they get.
+func TestReplicasOfADeletedMasterJoinAnotherGroup(t *testing.T) {
+	t.Parallel()
+	for _, migration := range []string{"no", "yes"} { // with yes a master that loses its last slot becomes a replica by itself
+		t.Run("replica-migration="+migration, func(t *testing.T) {
+			t.Parallel()
+			drained, kept := startNodes(t, 3), startNodes(t, 2)
+			all := slices.Concat(drained, kept)
+			for _, m := range all {
+				m.want("CONFIG SET cluster-allow-replica-migration "+migration, "OK")
+			}
+			formCluster(drained, kept)
+			gone, master := drained.awaitWhole(), kept.awaitWhole()
+			gone.want("SET {b}x 1", "OK")
+			manage(t, "drain", master.address(), gone.id())
+			all.awaitAgreement()
+			manage(t, "del-node", master.address(), gone.id())
+
+			rest := all.without(gone)
+			if rest.awaitWhole() != master {
+				t.Fatal("the master has changed")
+			}
+			master.want("SET {b}y 2", "OK")
+			master.must(master.Kill())
+			drained[1].takeOver()
+			drained[1].await("MGET {b}x {b}y", "1 2")
+		})
+	}
+}
