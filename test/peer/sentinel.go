@@ -62,6 +62,9 @@ func (s *Server) Stacks() string {
 // Pause stops the process for as long as the test wants, as if its machine stood still.
 func (s *Server) Pause() error { return child.Pause(s.proc.Pid()) }
 
+// Pid returns the ID of the server's process.
+func (s *Server) Pid() int { return s.proc.Pid() }
+
 // Resume lets a process go on after Pause.
 func (s *Server) Resume() error { return s.proc.Signal(syscall.SIGCONT) }
 

@@ -1,0 +1,146 @@
+package quorum
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvorum/internal/wait"
+)
+
+// Steps of operators that change who belongs to a group.
+
+func (m *member) follow(master *member) string {
+	return m.ask(fmt.Sprint("REPLICAOF ", master.host, " ", master.port))
+}
+
+// In a group of two each change of the members needs both, so the master has to go on without the lost one.
+func TestOnlyReplicaIsLost(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	g[0].want("SET x acknowledged", "OK")
+	g[1].must(g[1].Kill())
+	g[1].must(os.Remove(g[1].stateFile()))
+	g[1].must(g[1].StartAgain())
+	g.awaitWhole().want("SET y 1", "OK")
+
+	// At another address the new replica is no proof that the old one is gone.
+	g[1].must(g[1].Kill())
+	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	step := "SYNCGROUP FORGET " + g[1].address()
+	g[0].awaitInfo("sync_promise_reason", step)
+	g[0].await(step, "OK")
+	group{g[0], next}.awaitWhole().want("MGET x y", "acknowledged 1")
+}
+
+func TestSettingIsLoweredWhileAMemberIsDown(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--min-sync-replicas", "2")
+	g[0].want("SET x acknowledged", "OK")
+	g[2].must(g[2].Kill())
+	g[0].awaitInfo("sync_promise_reason", "away")
+	for _, m := range []*member{g[1], g[0]} {
+		m.want("CONFIG SET min-sync-replicas 1", "OK")
+	}
+	g[:2].awaitWhole().want("SET y 1", "OK")
+	g[2].must(g[2].StartAgain())
+	g.awaitWhole().want("MGET x y", "acknowledged 1")
+}
+
+// The setting is turned off and on again, in each order, with and without a cluster.
+func TestSettingIsTurnedOffAndOn(t *testing.T) {
+	for _, kind := range []string{"replication", "cluster"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			var g group
+			if kind == "cluster" {
+				g = startNodes(t, 3)
+				formCluster(g)
+			} else {
+				g = startGroup(t, 3)
+			}
+			masterFirst, masterLast := []int{0, 1, 2}, []int{2, 1, 0}
+			for round, order := range [][2][]int{{masterFirst, masterLast}, {masterLast, masterFirst}, {{0}, {0}}, {{1, 2}, {1, 2}}} {
+				g.awaitWhole().await("INCR x", fmt.Sprint(round+1))
+				for k, servers := range order {
+					for _, i := range servers {
+						g[i].want(fmt.Sprint("CONFIG SET min-sync-replicas ", k), "OK")
+					}
+				}
+				// The old group may look whole for a moment more.
+				wait.For(t, "the master acknowledges writes", func() bool { return g.whole() == g[0] && g[0].ask("SET y 1") == "OK" }, g.explain)
+			}
+			g[0].await("GET x", "4")
+		})
+	}
+}
+
+// Writes that the master has taken while the setting was off stay, although a replica has missed that time.
+func TestReplicaMissesTheTimeWithoutTheSetting(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes")
+	g[1].must(g[1].Kill())
+	g[0].want("CONFIG SET min-sync-replicas 0", "OK")
+	g[0].await("SET x alone", "OK")
+	g[0].must(g[0].Restart())
+	g[1].must(g[1].StartAgain())
+	g.awaitWhole().want("GET x", "alone")
+}
+
+// CLUSTER FORGET and CLUSTER RESET, which all managers use to delete a node, remove it from its group.
+func TestNodesLeaveTheirGroupWithTheCluster(t *testing.T) {
+	t.Parallel()
+	g := startNodes(t, 4)
+	formCluster(g)
+	g.awaitWhole()
+	dead := g[3].id()
+	g[3].must(g[3].Kill())
+	g[0].want("CLUSTER FORGET "+dead, "OK")
+	g[:3].awaitWhole()
+
+	g[2].want("CLUSTER RESET", "OK")
+	g[:2].awaitWhole()
+
+	g = g[:3]
+	for _, m := range g {
+		m.want("CLUSTER RESET HARD", "OK")
+	}
+	formCluster(g)
+	g.awaitWhole().await("SET x 1", "OK")
+}
+
+// A migration begins with new servers that follow Redis. Once they have acknowledged writes, that is refused with the step that helps.
+func TestGroupFollowsRedis(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			redis := startMember(t, nil, "127.0.0.1", false)
+			redis.want("SET x redis", "OK")
+			g := group{startMember(t, nil, "127.0.0.1", true, patient...)}
+			if size > 1 {
+				g = startGroup(t, size)
+			}
+			if reply := g[0].follow(redis); reply != "OK" {
+				t.Fatal(reply)
+			}
+			for _, m := range g {
+				wait.For(t, "the link is up", func() bool { return m.info()["master_link_status"] == "up" && m.info()["sync_members"] == "0" }, m.explain)
+				m.await("GET x", "redis")
+			}
+			if size == 1 {
+				return
+			}
+			g[0].lead()
+			g.awaitWhole().want("SET x ours", "OK")
+			if reply := g[0].follow(redis); !strings.Contains(reply, "CONFIG SET min-sync-replicas 0") {
+				t.Fatalf("the master of a group with data is told to follow Redis: %q", reply)
+			}
+			g[0].want("GET x", "ours")
+			g[0].want("CONFIG SET min-sync-replicas 0", "OK")
+			wait.For(t, "the order is taken", func() bool { return strings.HasPrefix(g[0].follow(redis), "OK") })
+			g[2].await("GET x", "redis")
+		})
+	}
+}

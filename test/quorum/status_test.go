@@ -1,0 +1,75 @@
+package quorum
+
+import (
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// What INFO says while writes are still acknowledged, and the next failure would stop them.
+
+// Replicas are replaced one by one at new addresses. The old ones stay members, and an election would need their answers.
+func TestWarningWhenNoElectionCouldSucceed(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	g[0].awaitInfo("sync_failover_possible", "1")
+	for range 2 {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+	}
+	g.awaitWhole()
+	g[1].must(g[1].Kill())
+	g[2].must(g[2].Kill())
+	left := group{g[0], g[3], g[4]}
+	for _, m := range left {
+		m.awaitInfo("sync_failover_possible", "0")
+		m.awaitInfo("sync_warning", "SYNCGROUP FORGET")
+	}
+	g[0].want("SET x 1", "OK")
+	for _, gone := range g[1:3] {
+		g[0].await("SYNCGROUP FORGET "+gone.address(), "OK")
+	}
+	left.awaitWhole().awaitInfo("sync_failover_possible", "1")
+	g[3].lead()
+}
+
+// The replicas reach their master, and not each other.
+func TestWarningWhenReplicasDoNotReachEachOther(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	for _, m := range g[1:] {
+		m.want("CONFIG SET replica-announce-port 1", "OK") // nobody listens there
+	}
+	g[0].awaitInfo("sync_warning", "no election could succeed")
+	g[0].awaitInfo("sync_warning", "does not reach 127.0.0.1:1 ")
+	for _, m := range g[1:] {
+		m.want("CONFIG SET replica-announce-port 0", "OK")
+	}
+	g[0].awaitInfo("sync_failover_possible", "1")
+}
+
+// A replica that acknowledges nothing says so, and so does a master that has no other one.
+func TestReplicaThatAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes", "--appendfsync", "always")
+	g[1].leaveBehind()
+	writer := g[0].send("SET x 1")
+	for _, m := range g {
+		m.awaitInfo("sync_promise_reason", "its replication stands still")
+	}
+	g[1].want("CLIENT UNPAUSE", "OK")
+	writer.want("OK")
+	g.awaitWhole()
+
+	limitFiles := func(bytes uint64) {
+		g[1].must(unix.Prlimit(g[1].Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil))
+	}
+	limitFiles(1)
+	writer.send("SET x 2")
+	for _, m := range g {
+		m.awaitInfo("sync_promise_reason", "its AOF cannot be written")
+	}
+	limitFiles(unix.RLIM_INFINITY)
+	writer.want("OK")
+	g.awaitWhole()
+}
