@@ -40,7 +40,11 @@ func newTimeline(t *testing.T, number uint64, omitted rules, wrong mistake) *tim
 
 // form starts the servers of a group and their clients, and reports whether the group becomes whole.
 func (w *world) form() bool {
-	shape := [][2]int{{3, 1}, {3, 1}, {3, 1}, {4, 1}, {4, 2}, {5, 2}}[w.random.Intn(6)]
+	shapes := [][2]int{{3, 1}, {3, 1}, {3, 1}, {4, 1}, {4, 2}, {5, 2}}
+	if w.cluster == nil { // in these groups each change needs every member, or an exclusion
+		shapes = append(shapes, [2]int{2, 1}, [2]int{3, 2})
+	}
+	shape := shapes[w.random.Intn(len(shapes))]
 	w.k, w.always, w.cut = shape[1], w.oneIn(4), make(map[[2]int]bool)
 	for range shape[0] {
 		w.addServer(0)
@@ -126,6 +130,11 @@ func (w *world) mayLoseData() bool {
 	return lost < k
 }
 
+// allComplete reports whether all servers run and have all that they have acknowledged.
+func (w *world) allComplete() bool {
+	return !slices.ContainsFunc(w.servers, func(s *server) bool { return !s.up || !s.m.data.complete })
+}
+
 // order gives a server an order, which may come late.
 func (w *world) order(s *server, e Event) {
 	s.later(w.delay(), func() {
@@ -198,22 +207,32 @@ func (w *world) restart(s *server) {
 	if !s.up || !w.always && !w.mayLoseData() {
 		return
 	}
-	s.crash(!w.always && w.isWhole() && w.oneIn(3))
+	losesFile := !w.always && w.isWhole() && w.oneIn(3)
+	s.crash(losesFile && (s.node != nil || w.oneIn(2)))
+	if losesFile {
+		s.disk = State{}
+	}
 	w.after(w.upTo([]int{20, 3000}[w.random.Intn(2)]), s.start)
 }
 
-// changeGroup adds a server, changes k, or removes a member.
+// changeGroup adds a server, changes k, removes a member, or has one leave.
 func (w *world) changeGroup(s *server) {
 	l := w.leader()
 	switch {
 	case l == nil || l.m.state.Group.Name != w.group: // two servers without files cannot know of a group that they do not reach
 	case w.oneIn(2) && len(w.servers) < 6:
 		w.addServer(l.number)
-	case w.oneIn(2) && len(w.servers) > 3 && w.isWhole():
+	case w.oneIn(2) && (len(w.servers) > 3 && w.isWhole() || w.k == 2 && w.cluster == nil && w.allComplete()):
 		w.k = 3 - w.k
 		for _, o := range w.servers {
-			o.post(Configured{Config: o.config()})
+			if o.up {
+				o.post(Configured{Config: o.config()})
+			}
 		}
+	case w.oneIn(3) && s != l && s.node == nil && !w.always && w.isWhole() && s.master == l.address():
+		s.post(Leave{})
+	case s.node == nil && s.up && l.m.isStuck() && w.allComplete():
+		w.order(l, Forget{Name: s.m.state.ID}) // by mistake: the member is only out of reach
 	case s.up && len(l.m.state.Group.Members) > 2*w.k+1 && len(l.m.leading.forgets) == 0: // a smaller group stops when a disk is lost
 		w.order(l, Forget{Name: s.m.state.ID})
 	}

@@ -176,6 +176,7 @@ type server struct {
 	stream       []uint64
 	base         int64 // offset of the beginning of stream
 	history      string
+	before       string // history that the server has loaded, if it has started as a master
 	isReplica    bool
 	copy         Copy
 	link         *link
@@ -226,6 +227,11 @@ func (s *server) start() {
 	s.asked, s.notes = make(map[Call]func(Message)), make(map[Call]string)
 	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Copy{}, CommitTracker{}, nil, 0
 	s.tracker.Configure(CommitSettings{Lease: leaseMs * time.Millisecond, Timeout: time.Second})
+	s.before = ""
+	if !s.isReplica && s.disk.Group.Name == "" && s.history != "" { // a master continues its data under a new ID
+		s.before = s.history
+		s.rename()
+	}
 	s.m = New(s.config(), s.disk, s.w.random.Uint64())
 	s.m.omitted = s.w.omitted
 	if s.node != nil {
@@ -260,7 +266,7 @@ func (s *server) crash(losesDisk bool) {
 func (s *server) view() View {
 	return View{
 		History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
-		Acknowledged: s.acknowledged,
+		Acknowledged: s.acknowledged, Before: s.before,
 	}
 }
 
