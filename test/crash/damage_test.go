@@ -19,14 +19,26 @@ type damage struct {
 	edit   func(b []byte, random *rand.Rand) []byte // returns the new content; nil removes the file
 }
 
+const changedValue = "changed-value"
+
 var damages = []damage{
 	{"last-command-missing", ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return b[:bytes.LastIndex(b, []byte("\n*"))+1] }},
 	{"truncated", ".incr.aof", func(b []byte, random *rand.Rand) []byte { return b[:random.IntN(len(b))] }},
 	{"emptied", ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return b[:0] }},
 	{"zeroed-tail", ".incr.aof", func(b []byte, random *rand.Rand) []byte { clear(b[random.IntN(len(b)):]); return b }},
-	{"changed-value", ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return bytes.ReplaceAll(b, []byte("\nv"), []byte("\nw")) }},
+	{changedValue, ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return bytes.ReplaceAll(b, []byte("\nv"), []byte("\nw")) }},
 	{"history-removed", ".history", func([]byte, *rand.Rand) []byte { return nil }},
 	{"all-removed", "", func([]byte, *rand.Rand) []byte { return nil }},
+}
+
+// isTested reports whether the damage is tested after a failure. sampled says that a short run includes the failure.
+func (d damage) isTested(how failure, sampled bool) bool {
+	if d.name == changedValue {
+		// Only the checksums in the history file reveal it. The server leaves that file to the kernel's writeback, which
+		// vfs.Mem does not have.
+		return how == kill
+	}
+	return sampled || exhaustive()
 }
 
 // damageAOF changes the files of a machine that is down.
@@ -51,16 +63,6 @@ func (g *group) damageAOF(m *machine, d damage) {
 	g.must(m.disk.SyncDir(dir))
 }
 
-// awaitFsyncs waits until all three machines have fsynced all writes so far.
-func (g *group) awaitFsyncs() {
-	g.t.Helper()
-	g.await("all members have fsynced", func() bool {
-		g.write(1) // WAITAOF waits for the writes of its own connection
-		reply, err := g.conn.Do("WAITAOF", "1", "2", "3000")
-		return err == nil && len(reply.Elems) == 2 && reply.Elems[0].Int == 1 && reply.Elems[1].Int == 2
-	})
-}
-
 // All three members have all writes and crash, and the AOF of one is damaged. Its data do not replace those of the other two,
 // whether it was the master or a replica. A server may refuse to load the AOF: the operator then removes it.
 func TestDamagedAOFDoesNotReplaceSoundOnes(t *testing.T) {
@@ -71,7 +73,7 @@ func TestDamagedAOFDoesNotReplaceSoundOnes(t *testing.T) {
 	for i, d := range damages {
 		for victim, role := range []string{"master", "replica"} {
 			for k, how := range []failure{powerLoss, kill} {
-				if k != victim && !exhaustive() {
+				if !d.isTested(how, k == victim) {
 					continue
 				}
 				seed := *firstSeed<<32 | uint64(i<<16|victim<<8|k)

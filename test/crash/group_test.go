@@ -247,6 +247,16 @@ func (g *group) awaitEqualData() {
 	})
 }
 
+// awaitFsyncs waits until all three machines have fsynced all writes so far.
+func (g *group) awaitFsyncs() {
+	g.t.Helper()
+	g.await("all members have fsynced", func() bool {
+		g.write(1) // WAITAOF waits for the writes of its own connection
+		reply, err := g.conn.Do("WAITAOF", "1", "2", "3000")
+		return err == nil && len(reply.Elems) == 2 && reply.Elems[0].Int == 1 && reply.Elems[1].Int == 2
+	})
+}
+
 // promote makes a machine the master, as a Sentinel or an operator does.
 func (g *group) promote(m *machine) {
 	g.t.Helper()
@@ -271,6 +281,29 @@ func (g *group) checkRecovery() {
 	g.awaitEqualData() // before the next writes, which could overwrite a difference
 	g.write(2)
 	g.awaitEqualData()
+}
+
+// checkDisks checks that a power loss would leave each of some machines with the present data. The other members would hide
+// it from the client if one did not, until they fail, too.
+func (g *group) checkDisks(machines []*machine) {
+	g.t.Helper()
+	g.awaitFsyncs()
+	for _, m := range machines {
+		var want resp.Value
+		g.await(m.name+" shows its data", func() bool {
+			want = g.ask(m, "DEBUG", "DIGEST")
+			return !want.IsError()
+		})
+		alone := boot(g.t, m.disk.Crash(nil), m.dir, "appendonly yes", "databases 2")
+		if alone == nil {
+			g.t.Fatalf("no start: %s does not load its AOF after a power loss", m.name)
+		}
+		have := servertest.NewConn(g.t, mustDial(g.t, alone.sock)).Str("DEBUG", "DIGEST")
+		alone.end()
+		if have != string(want.Str) {
+			g.t.Fatalf("lost write: %s has reported an fsync, but a power loss leaves it with other data:\n%s", m.name, alone.log.String())
+		}
+	}
 }
 
 // runner runs subtests side by side, more of them than t.Parallel would.

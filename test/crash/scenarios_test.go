@@ -115,7 +115,9 @@ func (p crashPlan) run(t *testing.T) (reached bool) {
 		return victims
 	}
 	victims := draw(p.victims)
-	failover, again := random.IntN(3) == 0, random.IntN(2) == 0
+	// During a first start some machines are no members yet: promoting one of these would found a second group.
+	failover := random.IntN(3) == 0 && p.name != firstStart
+	again := random.IntN(2) == 0
 	g.logf("%s, crash of %d before operation %d", p.name, p.victims, p.at)
 
 	p.prepare(g)
@@ -125,8 +127,8 @@ func (p crashPlan) run(t *testing.T) (reached bool) {
 	g.pending = 0
 	g.heal()
 
-	// Any two disks have all acknowledged writes between them, once all three machines are members.
-	if failover && len(victims) == len(g.all) && p.name != firstStart {
+	// Any two disks have all acknowledged writes between them.
+	if failover && len(victims) == len(g.all) {
 		survivors := draw(2)
 		g.salvage(survivors[0], survivors[1])
 		again = false // another crash would find the group short of a member
@@ -148,6 +150,9 @@ func (p crashPlan) run(t *testing.T) (reached bool) {
 	}
 	g.start(g.all...)
 	g.checkRecovery()
+	if p.persistence != noAOF {
+		g.checkDisks(victims)
+	}
 	return reached
 }
 
