@@ -21,7 +21,7 @@ type scenario struct {
 	prepare    func(g *group)
 	act        func(g *group)
 	operations int  // about how many file operations act takes with appendfsync always
-	restarts   bool // all members restart, which only appendfsync always survives without loss
+	restarts   bool // prepare crashes members, too, which only appendfsync always survives without loss
 	// The names of the machines of which one serves a full resync during act, and of those that serve none.
 	full, notFull string
 }
@@ -30,12 +30,14 @@ const firstStart = "first-start"
 
 var scenarios = []scenario{
 	{name: firstStart, prepare: func(*group) {}, act: startAll, operations: 240, full: "a"},
-	{name: "election-partial-resync", prepare: leaveBehind(false), act: electLaggard, operations: 150, notFull: "b"},
-	{name: "election-full-resync", prepare: leaveBehind(true), act: electLaggard, operations: 170, full: "b"},
+	{name: "election-partial-resync", prepare: leaveBehind(false), act: promoteC, operations: 150, notFull: "b"},
+	{name: "election-full-resync", prepare: leaveBehind(true), act: promoteC, operations: 170, full: "b"},
 	{name: "full-resync", prepare: leaveBehind(true), act: (*group).heal, operations: 90, full: "a"},
 	{name: "rewrite", prepare: (*group).form, act: rewriteAll, operations: 160, notFull: "abc"},
 	{name: "restart", prepare: crashWithLaggard, act: startAll, operations: 160, restarts: true},
 	{name: "restart-full-resync", prepare: crashAfterFailover, act: startAll, operations: 190, restarts: true, full: "bc"},
+	{name: "switchover", prepare: (*group).form, act: promoteC, operations: 150},
+	{name: "failover", prepare: crashMaster, act: replaceMaster, operations: 170, restarts: true},
 }
 
 func startAll(g *group) { g.start(g.all...) }
@@ -53,10 +55,24 @@ func leaveBehind(beyondBacklog bool) func(g *group) {
 	}
 }
 
-// electLaggard makes c the master, which has to copy the data of b first.
-func electLaggard(g *group) {
+// promoteC makes c the master. If it is behind, it has to copy the data of b first.
+func promoteC(g *group) {
 	g.promote(g.c)
 	g.heal()
+}
+
+// crashMaster crashes a while c lacks acknowledged writes.
+func crashMaster(g *group) {
+	leaveBehind(g.random.IntN(2) == 0)(g)
+	g.crash(pick(g.random, failures...), g.a)
+	g.heal()
+}
+
+// replaceMaster promotes c while a is down, and starts a when c has data that a lacks.
+func replaceMaster(g *group) {
+	g.promote(g.c)
+	g.write(1)
+	g.start(g.a)
 }
 
 func rewriteAll(g *group) {
