@@ -74,7 +74,7 @@ func (g *group) startOne(m *machine) {
 	lines := append([]string{
 		"port " + m.port, "bind " + in.ip, "bind-source-addr " + in.ip, "replica-announce-ip 127.0.0.1",
 		`save ""`, "io-threads 1", "databases 2", "enable-debug-command yes", "repl-diskless-sync-delay 0",
-		"repl-backlog-size " + strconv.Itoa(backlogBytes), "min-sync-replicas 1", "min-sync-lease 20", "min-sync-timeout 500",
+		"repl-backlog-size " + strconv.Itoa(backlogBytes), "min-sync-replicas 1", "min-sync-lease 20",
 	}, g.directives...)
 	if m.master != nil {
 		lines = append(lines, "replicaof 127.0.0.1 "+m.master.port)
