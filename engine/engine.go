@@ -98,9 +98,12 @@ type Hooks struct {
 	Hasten func()
 	// OnEvent, for tests, is told of the keyspace events in place of the subscribers.
 	OnEvent func(class uint32, event string, key []byte, db int)
-	// OnDivergence is told of an error that a command of the master's stream ended with:
-	// the data here are not what they are there. Under the command's locks, borrowed.
-	OnDivergence func(args [][]byte, reply []byte)
+	// OnStreamError is told of each error that a command of the master's stream ended with, also of a harmless one.
+	// Under no locks of keys.
+	OnStreamError func(StreamError)
+	// OnFailedWrite is told that the master's stream ends in front of a write that has failed. It is called in the batch
+	// of this write, perhaps under its locks.
+	OnFailedWrite func(FailedWrite)
 	// OnScriptLog takes the lines that scripts log; level is 0 (debug) to 3 (warning).
 	OnScriptLog func(level int, text string)
 	// HeapBytes returns the size of Go's heap, garbage included. It is called by executing

@@ -121,7 +121,7 @@ func (ad *admission) guarded(s *command.Session, spec *command.Spec) bool {
 
 // refuse replies the error of a command that is not executed.
 func (ad *admission) refuse(s *command.Session, spec *command.Spec, text string) {
-	// COMPAT: repl-unknown: the master has executed the other commands of its transaction.
+	// COMPAT: repl-unknown: a writable replica executes the other commands of its master's transaction.
 	if s.Txn != nil && s.Flags&command.MasterLink == 0 {
 		s.Txn.Failed = true
 	}

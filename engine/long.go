@@ -122,8 +122,9 @@ type offLoop struct {
 	near      command.Near // carries the Task; nil: a goroutine does
 	abandoned atomic.Bool
 
-	raw        []byte // the request in a master's stream, which goes to this server's
-	pinned     bool   // keys are pinned
+	raw        []byte        // the request in a master's stream, which goes to this server's
+	stream     *masterStream // where raw comes from; its goroutine runs the Task
+	pinned     bool          // keys are pinned
 	keys       []keyspace.Key
 	held       []keyspace.Key // keys whose shards are locked during a slice
 	sliceEnd   int64          // ticks
@@ -163,7 +164,7 @@ func (w *Worker) goOff(near command.Near) bool {
 		w.left = &command.Unfinished{Spec: o.spec, Args: o.args, Near: near}
 		o.sess.Unfinished = w.left
 	}
-	o.raw = w.master.takeRaw()
+	o.raw, o.stream = w.master.takeRaw(), &w.master
 	c.Sess.Task, c.Sess.Abandon = o.run, abandon
 	return true
 }
@@ -250,14 +251,14 @@ func (o *offLoop) run(to *resp.Writer) {
 	w.tracker.beginLong(&o.sess)
 	o.observe()
 	o.sliceEnd = w.time.in(longSliceNs)
-	counted := w.totals.Stats
+	counted, dirty := w.totals.Stats, w.totals.Dirty
 	w.recorder.Begin() // the feed may be turned on between two slices, and then gets one unit, too
 	w.call(&o.sess, o.spec, o.args, o.keys)
 	w.recorder.End()
 	// The handler's first call has counted these, and Finish counts errors.
 	w.totals.Hits, w.totals.Misses, w.totals.Errors = counted.Hits, counted.Misses, counted.Errors
-	if o.raw != nil { // before others change these keys, and before anybody makes a cut
-		w.e.Feed.AppendRaw(o.raw, o.sess.DB.Index())
+	if o.raw != nil && !o.stream.requestFailed(w.out.B, w.totals.Dirty != dirty) {
+		w.e.Feed.AppendRaw(o.raw, o.sess.DB.Index()) // before others change these keys, and before anybody makes a cut
 	}
 	if o.repeats() {
 		return

@@ -58,7 +58,7 @@ func (e *Engine) IsReplica() bool { return e.unusual.Load()&replica != 0 }
 // beginning of an incomplete request again; need is how many bytes that request has up to
 // the end of the argument that is arriving, 0 if that is unknown. Requests of a transaction
 // reach the stream with its EXEC: until then Forget takes them back. A pause of clients ends
-// the call early. The error is one of protocol, ErrMasterScript, or a MissingDBError.
+// the call early. The error is one of protocol, ErrMasterScript, ErrScriptEnded, ErrFailedWrite, or a MissingDBError.
 func (w *Worker) Replicate(s *command.Session, in []byte) (used, need int, err error) {
 	w.out.begin(nil, s.Proto)
 	w.relays = true
@@ -79,6 +79,7 @@ type masterStream struct {
 	e       *Engine
 	raw     []byte // bytes of the running request, until they are in this server's stream
 	heldRaw []byte // bytes of a transaction that has begun and not ended yet
+	outcome requestOutcome
 
 	// The running request, or one in the running transaction, is a script. The log of this server gets
 	// what the script changes.
@@ -109,6 +110,9 @@ func (ms *masterStream) executeAll(s *command.Session, in []byte) (used, need in
 			if ms.ended {
 				ms.ended = false
 				return used, 0, ErrScriptEnded
+			}
+			if ms.outcome.stopped {
+				return used, 0, ErrFailedWrite
 			}
 			used += req.Size
 			size -= req.Size
@@ -227,6 +231,8 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 		ms.e.hooks.OnUnsaved()
 	}
 	ms.raw = raw
+	db := s.DB
+	ms.beginOutcome(spec, args)
 	ms.beginScripted(s, spec)
 	defer ms.endScripted()
 	seq := ms.e.KS.Pins.Seq()
@@ -250,21 +256,15 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 	if s.Task != nil {
 		ms.finishTask(s)
 	}
-	if spec == nil && s.Txn == nil && ms.raw != nil && ms.e.Table.FromServers(args) == nil {
-		ms.e.Feed.AppendControl(ms.raw) // for replicas only: a log with an unknown command does not load
-		ms.raw = nil
-	}
 	ms.passOn(s, args)
-	if len(ms.w.out.B) > 0 && ms.w.out.B[0] == '-' && !ms.ended {
-		ms.w.totals.UnexpectedReplies++
-		if ms.e.hooks.OnDivergence != nil {
-			ms.e.hooks.OnDivergence(args, ms.w.out.B)
-		}
+	if ms.outcome.stopped {
+		s.DB = db // the stream ends in front of a SELECT in the failed transaction, too
 	}
+	ms.reportErrors()
 }
 
 // passOn adds the running request of a master's stream to this server's stream, unless that
-// is done. While what it has changed is locked, so that a change of a client to the same
+// is done or the request has failed. While what it has changed is locked, so that a change of a client to the same
 // keys comes behind it in the log, too.
 func (ms *masterStream) passOn(s *command.Session, args [][]byte) {
 	raw, feed := ms.takeRaw(), ms.e.Feed
@@ -272,8 +272,15 @@ func (ms *masterStream) passOn(s *command.Session, args [][]byte) {
 	case raw == nil:
 	case ms.ended:
 		ms.heldRaw = ms.heldRaw[:0]
+	case ms.requestFailed(ms.w.out.B, false):
+		if ms.outcome.failed.Partial && !ms.scripted { // the log has the effects of a script already
+			feed.AppendOwn(append(ms.heldRaw, raw...), s.DB.Index())
+		}
+		ms.heldRaw = ms.heldRaw[:0]
 	case s.Txn != nil:
 		ms.heldRaw = append(ms.heldRaw, raw...)
+	case ms.outcome.spec == nil && ms.e.Table.FromServers(args) == nil:
+		feed.AppendControl(raw) // for replicas only: a log with an unknown command does not load
 	case ms.scripted:
 		feed.AppendUnlogged(append(ms.heldRaw, raw...), s.DB.Index())
 		ms.heldRaw = ms.heldRaw[:0]
@@ -308,6 +315,11 @@ func (ms *masterStream) finishTask(s *command.Session) {
 	ms.w.Finish(s, ms.e.clock.MonoNs()-start, pieces)
 	ms.w.out.B = append(ms.w.out.B[:0], pieces[0]...)
 	ms.w.begin()
+	if isError(ms.w.out.B) && len(ms.outcome.errors) == 0 {
+		// The Task has failed after its request went into the stream. An offset includes the request, so no history may.
+		ms.outcome.checked = false
+		ms.requestFailed(ms.w.out.B, ms.raw == nil)
+	}
 }
 
 // blanks returns the size of the empty lines before a request, by which a master shows

@@ -209,6 +209,9 @@ func (sc *scripting) Call(args [][]byte, proto uint8) (reply []byte) {
 	}
 	if text != "" {
 		w.admission.reply(spec, text)
+		if w.relays && spec == nil {
+			w.master.unknownInScript(args, w.out.B[start:])
+		}
 	} else {
 		dirty := w.totals.Dirty
 		sc.calledWrite = sc.calledWrite || spec.Flags&command.Write != 0

@@ -206,8 +206,12 @@ func (tx *transaction) runCommand(s *command.Session, q *command.Queued, keys []
 		tx.w.admission.reply(nil, text)
 		return nil
 	}
-	tx.w.reporter.queuedAt = len(tx.w.out.B)
+	start := len(tx.w.out.B)
+	tx.w.reporter.queuedAt = start
 	failed := tx.w.call(s, q.Spec, q.Args, keys)
+	if tx.w.relays {
+		tx.w.master.checkReply(q.Spec, q.Args, tx.w.out.B[min(start, len(tx.w.out.B)):])
+	}
 	if q.Spec.Flags&command.Admin != 0 {
 		tx.w.adoptNew() // CONFIG SET holds for the next command of the transaction
 		if s.User.Gone() {

@@ -1,6 +1,8 @@
 package feed
 
 import (
+	"bytes"
+
 	"kvorum/internal/invariants"
 )
 
@@ -99,6 +101,20 @@ func (f *Feed) AppendUnlogged(data []byte, selected int) {
 	if selected != f.own.db && f.diverts.Load() {
 		f.addOwn(appendSelect(nil, selected))
 	}
+	f.streamDB, f.lastDB, f.own.db = noDB, noDB, selected
+	f.win.wake(unnumbered)
+	f.unlock()
+}
+
+// AppendOwn gives the log of a replica whole commands of its master that have changed data, and that the stream must not
+// have. selected is the database that they leave selected.
+func (f *Feed) AppendOwn(data []byte, selected int) {
+	if !f.diverts.Load() {
+		return
+	}
+	f.settleOwn()
+	f.mu.Lock()
+	f.addOwn(bytes.Clone(data))
 	f.streamDB, f.lastDB, f.own.db = noDB, noDB, selected
 	f.win.wake(unnumbered)
 	f.unlock()

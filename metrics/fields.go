@@ -160,6 +160,8 @@ var plainFields = map[string]plain{
 	"total_net_repl_input_bytes":         {kind: Counter, name: "kvorum_replication_input_bytes_total", help: "Bytes that came from a master."},
 	"total_net_repl_output_bytes":        {kind: Counter, name: "kvorum_replication_output_bytes_total", help: "Bytes that went to replicas."},
 	"sync_full_failed":                   {kind: Counter, name: "kvorum_full_syncs_failed_total", help: "Full synchronizations of replicas that have failed."},
+	"replica_diverged":                   {kind: Gauge, name: "kvorum_replica_diverged", help: "1 while a replica lacks a write that it could not apply."},
+	"aof_load_skipped_writes":            {kind: Gauge, name: "kvorum_aof_load_skipped_writes", help: "Commands that failed when the AOF was last loaded."},
 	"min_slaves_good_slaves":             {kind: Gauge, name: "kvorum_good_replicas", help: "Replicas that count for min-replicas-to-write."},
 	"goroutines":                         {kind: Gauge, name: "kvorum_goroutines", help: "Goroutines of the process."},
 	"go_heap_bytes":                      {kind: Gauge, name: "kvorum_go_heap_bytes", help: "Memory that Go's garbage collector manages; the data are not in it."},

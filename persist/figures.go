@@ -21,6 +21,7 @@ type Figures struct {
 	LastPreserved   int64   // Preserved of the last background save
 	KeysLoaded      int64   // by the last load
 	KeysExpired     int64
+	SkippedWrites   int64 // commands that failed when the AOF was last loaded
 	Log             LogFigures
 }
 
@@ -74,7 +75,7 @@ func (s *Store) Figures() Figures {
 	f := Figures{
 		SavingSec: -1, ChangesSaved: p.savedChanges.Load(), LastSaveSec: p.lastSave.Load(), LastSaveFailed: p.failed.Load(),
 		LastSaveTookSec: p.lastTook.Load(), Saves: p.saves.Load(), LastPreserved: p.lastPreserved.Load(),
-		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), Log: s.Log.read(now),
+		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), SkippedWrites: s.skippedWrites.Load(), Log: s.Log.read(now),
 	}
 	if load := s.dumps.Loading.Load(); load != nil {
 		f.Load = LoadFigures{Running: true, StartMs: load.StartMs, Total: load.Total, Done: load.Done.Load(), UsedMem: load.UsedMem.Load()}

@@ -20,6 +20,7 @@ import (
 	"kvorum/engine"
 	"kvorum/persist/rdbfile"
 	"kvorum/process"
+	"kvorum/resp"
 	"kvorum/tracking"
 )
 
@@ -60,6 +61,7 @@ var (
 // loadAOF loads all files of the log into the empty databases. It logs its error.
 func (s *Store) loadAOF(p *replay) error {
 	a := s.Log
+	s.skippedWrites.Store(0)
 	if err := a.locate(); err != nil {
 		return err
 	}
@@ -115,6 +117,9 @@ func (s *Store) loadAOF(p *replay) error {
 		p.before = p.progress.Done.Load()
 	}
 	a.counters.baseBytes = base
+	if skipped := s.skippedWrites.Load(); skipped > 0 {
+		s.log.Warningf("%d commands of the AOF have failed and were skipped: the data lack their writes (aof_load_skipped_writes in INFO)", skipped)
+	}
 	if all > 0 {
 		s.log.Noticef("DB loaded from append only file: %.3f seconds", time.Since(start).Seconds())
 	}
@@ -375,8 +380,8 @@ func (p *replay) run(l *replayWorker) {
 			if n == 0 {
 				break // cannot happen: buffers contain whole commands
 			}
+			p.report(l, in[:n], out)
 			in = in[n:]
-			p.report(l, out)
 			if l.sess.Task != nil {
 				l.sess.Task, l.sess.Unfinished = nil, nil // nobody reads the reply of a task
 			}
@@ -387,20 +392,30 @@ func (p *replay) run(l *replayWorker) {
 	}
 }
 
-// report logs the error that a command of the log returned. The data are then not what they were
-// when the log was written.
-func (p *replay) report(l *replayWorker, out []byte) {
+// report logs and counts the commands that have failed among those in served, whose replies are out. The data then lack their
+// writes.
+func (p *replay) report(l *replayWorker, served, out []byte) {
 	failed := l.worker.Failures()
 	if failed == l.failed {
 		return
 	}
 	l.failed = failed
-	at := bytes.Index(append([]byte("\r\n"), out...), []byte("\r\n-"))
-	if at < 0 {
-		return
+	var commands aof.Reader
+	var replies resp.ReplyCutter
+	commands.Reset(served)
+	for len(out) > 0 {
+		args, _, err := commands.Next()
+		size, ended, replyErr := replies.Next(out)
+		if err != nil || replyErr != nil || !ended {
+			return // the last command has left its reply to a Task
+		}
+		if out[0] == '-' {
+			p.s.skippedWrites.Add(1)
+			p.s.log.Warningf("== CRITICAL == This server is sending an error to its AOF-loading-client: '%s' after processing the command '%s'",
+				bytes.TrimSpace(out[:size]), args[0])
+		}
+		out = out[size:]
 	}
-	text, _, _ := bytes.Cut(out[at:], []byte("\r\n"))
-	p.s.log.Warningf("== CRITICAL == This server is sending an error to its AOF-loading-client: '%s'", text)
 }
 
 // failed reports whether any command returned an error, so that the data are not what they were. It

@@ -123,6 +123,8 @@ type common struct {
 // Store holds the data of a server on disk.
 type Store struct {
 	*common
+	skippedWrites atomic.Int64 // commands that failed when the AOF was last loaded
+
 	*Saves
 	*Log
 }

@@ -124,11 +124,11 @@ func TestSlowScriptOfTheMaster(t *testing.T) {
 	c.Want(":2", "EXISTS", "a", "own")
 }
 
-// The master sends a command that the replica does not know, such as one of a module. The other
+// The master sends a command that a writable replica does not know, such as one of a module. The other
 // commands of the same transaction are executed. Outside of transactions the command is not
 // written to the log, because the log could not be loaded then.
 func TestUnknownCommandOfTheMasterCostsNothingElse(t *testing.T) {
-	s := servertest.Start(t, "appendonly yes")
+	s := servertest.Start(t, "appendonly yes", "replica-read-only no")
 	c, m := s.Dial(), newScripted(t)
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)

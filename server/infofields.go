@@ -416,12 +416,14 @@ var kvorumFields = []field{
 		return evicted
 	}},
 	{"client_output_buffer_limit_disconnections", func(r *report) any { return r.s.front.Figures().Slow }},
+	{"aof_load_skipped_writes", func(r *report) any { return r.files().SkippedWrites }},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
 	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.
 	linkField("master_current_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Attempts }),
 	linkField("master_total_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Dialed }),
 	linkField("master_sync_last_error", func(l repl.MasterLink, _ int64) any { return l.Reason }),
 	linkField("master_sync_last_full_reason", func(l repl.MasterLink, _ int64) any { return l.Why }),
+	linkField("replica_diverged", func(l repl.MasterLink, _ int64) any { return oneIf(l.Diverged != "") }),
 	linkField("master_link_up_since_seconds", func(l repl.MasterLink, now int64) any { return l.UpMs(now) / clock.MsPerSec }),
 	linkField("total_disconnect_time_sec", func(l repl.MasterLink, now int64) any { return l.DownMs(now) / clock.MsPerSec }),
 	troubleField("sync_partial_last_err", func(t repl.Trouble) any { return t.Refused.Why }),

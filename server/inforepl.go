@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 
 	"kvorum/base/clock"
@@ -58,9 +59,12 @@ func (r *report) replication() {
 		if m.IsReplica() {
 			r.line("role", "slave")
 			r.masterLines(link, now, st)
-			r.line("slave_priority", priority)
+			r.line("slave_priority", priorityOf(link, priority))
 			r.line("slave_read_only", oneIf(readOnly))
 			r.line("replica_announced", announced)
+			if link.Diverged != "" {
+				r.line("replica_diverged_reason", link.Diverged)
+			}
 		} else {
 			r.line("role", "master")
 		}
@@ -93,6 +97,17 @@ func (r *report) replication() {
 		r.line("repl_backlog_histlen", length)
 	})
 	r.groupLines()
+}
+
+// priorityOf returns the priority that a replica shows to Sentinels. One that has diverged shows the worst, so that Redis's
+// Sentinels, too, promote it only if there is no other replica. 0 remains 0: never.
+//
+// COMPAT: repl-failed-write: in Redis the field is always replica-priority.
+func priorityOf(link repl.MasterLink, configured any) any {
+	if link.Diverged != "" && configured != int64(0) {
+		return math.MaxInt32
+	}
+	return configured
 }
 
 // syncs returns one of three counts, by i: how many replicas were given all data (0), were given

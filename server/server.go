@@ -153,7 +153,9 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	parts := &command.Host{Server: host{&s.shutdown, s}, Clients: s.front, Config: s, Report: &s.reports, Slowlog: &s.front.Slowlog, Targets: s.targets, Hellos: s, Debugger: s, Users: s}
 	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
 	s.parts = parts
-	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnDivergence: func(args [][]byte, reply []byte) { s.repl.Diverged(args, reply) }, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, HeapBytes: goHeapBytes, Hurry: s.targets.Hurry}
+	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, HeapBytes: goHeapBytes, Hurry: s.targets.Hurry}
+	hooks.OnStreamError = func(e engine.StreamError) { s.repl.StreamError(e) }
+	hooks.OnFailedWrite = func(w engine.FailedWrite) { s.repl.WriteFailed(w) }
 	s.front.Hook(&hooks)
 	guard := func(run func()) { s.guard(nil, run) }
 	s.eng = engine.New(s.ks, table, s.clock, hooks)

@@ -16,6 +16,10 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	if !link.Known {
 		s.Offset = 0 // a replica that has not reached its master yet has no data
 	}
+	s.Diverged = link.Diverged != ""
+	if s.Diverged {
+		s.Offset = 0 // all nodes, also those of Redis, rank it behind every replica with data
+	}
 	since := link.DownSince
 	if s.Linked = link.State == repl.LinkConnected; s.Linked {
 		since = link.HeardMs

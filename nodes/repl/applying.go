@@ -31,7 +31,8 @@ type follower struct {
 	apply    *applier                   // executes the master's stream; only the link's goroutine uses it
 	link     atomic.Pointer[masterConn] // link to the master while the stream is executed, else nil
 	received transferred
-	held     atomic.Int64 // bytes of the stream that are read but must wait before they are executed
+	held     atomic.Int64                      // bytes of the stream that are read but must wait before they are executed
+	failed   atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
 
 	// The following fields are about the master's newest payload.
 	history   rdbfile.History // replication history of the data
@@ -75,11 +76,7 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 			old += f.node.ks.DB(i).Len()
 		}
 	})
-	loaded, err := f.node.files.Dumps().LoadPayload(&countedReader{in, &f.received}, fresh, alive, func(usedMem int64) {
-		if old > 0 && !f.fits(usedMem) {
-			f.dropOld(ctx, alive)
-		}
-	})
+	loaded, err := f.loadPayload(ctx, &countedReader{in, &f.received}, fresh, old > 0, alive)
 	e.Dropped = f.dropped
 	if err != nil {
 		f.endDrop()
@@ -108,6 +105,29 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 		}
 	}
 	return e, nil
+}
+
+// loadPayload loads a payload into the databases fresh. hasOld says that this server has keys, which may have to make room.
+func (f *follower) loadPayload(ctx context.Context, in io.Reader, fresh []*keyspace.DB, hasOld bool, alive func()) (rdbfile.Payload, error) {
+	mustDrop := func(usedMem int64) bool { return hasOld && !f.fits(usedMem) }
+	if hasOld && f.mustStage() {
+		var staged staging
+		checked, err := f.stage(&staged, in, alive)
+		if staged.file != nil {
+			defer f.node.closeAside(staged.file)
+		}
+		if err != nil {
+			f.node.log.Warningf("Can't load the payload of the full resync, keeping the old data: %s", err)
+			return rdbfile.Payload{}, err
+		}
+		in = checked
+		mustDrop = func(int64) bool { return staged.file != nil }
+	}
+	return f.node.files.Dumps().LoadPayload(in, fresh, alive, func(usedMem int64) {
+		if mustDrop(usedMem) {
+			f.dropOld(ctx, alive)
+		}
+	})
 }
 
 // countedReader counts the bytes of a payload.
@@ -189,12 +209,16 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 	link.note(s, f.node.clock.NowMs())
 	var missing engine.MissingDBError
 	switch {
+	case errors.Is(err, engine.ErrFailedWrite): // WriteFailed has recorded it
+		err = driver.ErrFailed
 	case errors.Is(err, engine.ErrMasterScript):
+		f.diverge("the master runs a script that this replica does not have", false)
 		f.node.log.Warningf("The master's stream names a script (EVALSHA) whose text this server does not have. The replica stops in front of it, " +
 			"since its data would no longer be those of its master. The master sends the text with all data. " +
 			"Redis 5 and 6 send what their scripts change after CONFIG SET lua-replicate-commands yes, Redis 7 always does.")
 		err = fmt.Errorf("an unknown script in the stream: %w", driver.ErrUnable)
 	case errors.As(err, &missing):
+		f.diverge(fmt.Sprintf("the master uses database %d, which this replica does not have", missing.Number), false)
 		f.node.tellDatabases(missing.Number)
 		err = fmt.Errorf("the master uses database %d, and the directive %s is %d: %w",
 			missing.Number, rdbfile.DatabasesDirective(f.node.ks), f.node.ks.DBCount(), driver.ErrHere)
@@ -257,15 +281,6 @@ func (f *follower) Transfer() (total, read int64) {
 // HeldBack returns how many bytes of the master's stream have been read but wait to be executed.
 // Any goroutine.
 func (f *follower) HeldBack() int64 { return f.held.Load() }
-
-// Diverged is called by the engine when a command of the master's stream fails on this server.
-func (f *follower) Diverged(args [][]byte, reply []byte) {
-	name := f.canonicalName(args)
-	f.node.logSentError("replica", "master", reply, name)
-	if f.node.settings.Load().panics {
-		panic(fmt.Sprintf("This replica panicked sending an error to its master after processing the command '%s'", name))
-	}
-}
 
 // logSentError logs an error reply to another server, which expects no errors.
 func (r *Node) logSentError(from, to string, reply []byte, command string) {

@@ -3,7 +3,7 @@
 //
 //	replicas ◄─ stream, snapshots ─┐                    replicas.go, snapshot.go, spool.go
 //	                               ├─ rules.Machine      decides; nodes/repl/driver calls it
-//	master ─► payload, stream ─────┘                    applying.go
+//	master ─► payload, stream ─────┘                    applying.go, failedwrite.go
 //	feed ─► files, for replicas that are behind         streamfile.go, streamaway.go
 //
 // Callers: New, Attach, HookConfig and Run are called in this order. The docs of
@@ -254,7 +254,7 @@ func (r *Node) NowMs() int64 { return r.clock.MonoNs() / clock.NsPerMs }
 // View implements driver.Node.
 func (r *Node) View() rules.View {
 	st := r.eng.Feed.Stats()
-	return rules.View{Start: r.Reach(&st), End: st.End, Synced: r.syncedTo(), Watch: r.onDisk.anyAway()}
+	return rules.View{Start: r.Reach(&st), End: st.End, Synced: r.syncedTo(), Watch: r.onDisk.anyAway(), Failed: r.lastFailed()}
 }
 
 // Refresh implements driver.Node.
@@ -313,7 +313,13 @@ func (r *Node) KeepStream() {
 
 // MarkHistory implements driver.Node.
 func (r *Node) MarkHistory(id string) {
-	r.history.Store(&id)
+	// A member that showed no history would not count in an election until it has heard its master again. After a write
+	// that all replicas have failed, this would be all of them at once.
+	advancing := false
+	r.driver.Ask(func(m *rules.Machine) { advancing = m.Advancing() })
+	if !advancing {
+		r.history.Store(&id)
+	}
 	r.files.MarkHistory(id)
 }
 

@@ -192,6 +192,9 @@ func (n Note) ready() (remark string, err error) {
 			return "", errors.New("the cluster is down")
 		}
 	}
+	if reason := info["replica_diverged_reason"]; reason != "" {
+		return "", errors.New("the replica has diverged from its master, and needs a full resync: " + reason)
+	}
 	if info["role"] == "slave" && info["master_link_status"] != "up" {
 		return n.readyWithoutLink(info)
 	}

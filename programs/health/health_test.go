@@ -81,6 +81,7 @@ func TestServersLiveThatAreNotReady(t *testing.T) {
 		{map[string]string{"INFO": "cluster_enabled:1", "CLUSTER": "cluster_state:fail"}, 1, "cluster is down"},
 		{map[string]string{"INFO": replicaOf(master.Addr().(*net.TCPAddr).Port)}, 1, "not in step"},
 		{map[string]string{"INFO": replicaOf(away)}, 0, "is away"},
+		{map[string]string{"INFO": replicaOf(away) + "\r\nreplica_diverged_reason:INCR failed"}, 1, "needs a full resync: INCR failed"},
 	} {
 		socket := fake(t, row.replies)
 		want(t, 0, "live", "live", "-s", socket, "-a", "pw")

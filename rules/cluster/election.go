@@ -63,6 +63,10 @@ func (m *Machine) elect() {
 		m.explain(reason)
 		return
 	}
+	if !isManual && !grouped && m.sight.Diverged && m.hasSoundSibling() {
+		m.explain("This replica has diverged from its master, and another replica has not.")
+		return
+	}
 	if !grouped && !m.inheritsAny() {
 		m.explain("This node lacks the keys of all slots that the master has.")
 		return
@@ -134,6 +138,16 @@ func (m *Machine) rank() int {
 		}
 	}
 	return rank
+}
+
+// hasSoundSibling reports whether another replica of the master has its data and could replace it.
+func (m *Machine) hasSoundSibling() bool {
+	for _, r := range m.self.master.replicas {
+		if r != m.self && r.Offset != 0 && !r.is(bus.NoFailover|bus.Down) {
+			return true
+		}
+	}
+	return false
 }
 
 // shardRank returns how many other masters have failed whose shard comes before this one, so that

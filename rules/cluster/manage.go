@@ -263,6 +263,8 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("I'm a replica but my master is unknown to me")
 	case !force && !takeover && (master.is(bus.Down) || master.out == nil || !master.out.open):
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
+	case !force && !takeover && m.sight.Diverged:
+		return errors.New("This replica has diverged from its master, and needs a full resync first")
 	}
 	m.endManual()
 	m.election = election{}

@@ -93,6 +93,8 @@ type Sight struct {
 	// Stopped says that the master of a replica has data in databases that the replica does not have, so that the replica
 	// lacks everything from there on.
 	Stopped bool
+	// Diverged says that a replica could not apply a write of its master, and waits for a full resync. Its Offset is 0.
+	Diverged bool
 	// Dropped says that a replica has deleted its data to make room for those of its master, which have not come yet.
 	Dropped bool
 	// Source is the address of the master that has sent this replica its data, or the stream behind them. Port is

@@ -9,6 +9,8 @@ type View struct {
 	Synced int64
 	// Watch asks for a Tick ten times a second, because a stream is kept for a replica that is away.
 	Watch bool
+	// Failed is the last write of a master that this server could not apply.
+	Failed FailedWrite
 }
 
 // PeerID identifies a connection on which a replica has asked for the stream.
@@ -99,12 +101,14 @@ type (
 	// LinkDown: the connection has ended, or could not be made. Corrupt: the master sent something
 	// invalid, so the offset cannot be trusted. Unable: the stream has a command that this server
 	// cannot execute, and probably more of them. Here: the settings of this server do not allow it to execute
-	// the next command, until somebody changes them.
+	// the next command, until somebody changes them. Failed: a write of the stream has failed. With each of
+	// these three, View.Failed describes the command.
 	LinkDown struct {
 		Reason  string
 		Corrupt bool
 		Unable  bool
 		Here    bool
+		Failed  bool
 	}
 	// LinkEnded: EndLink has been carried out, so the stream of this server ends where the View says. Payload
 	// describes the last payload. If Payload.OK is set it is completely loaded and not in use yet.
@@ -122,6 +126,8 @@ type (
 		// Later: the payload is a later state of the present data, since the master has had all of this server's stream.
 		Later bool
 		Here  bool // loading failed because of this server's settings
+		// Unable: loading failed because of what the payload contains, and not because of the connection.
+		Unable bool
 	}
 	// Adopted: the loaded data have replaced the old ones, as Adopt wanted.
 	Adopted struct{}

@@ -47,13 +47,6 @@ const (
 	//
 	// COMPAT: repl-retry: the time is the same whatever made the last attempt fail.
 	retryMs = 1000
-	// After a command that this replica cannot execute, it waits for unableMinMs before it asks the
-	// master again. If the link lasted less than unableRare times the last
-	// wait, the next wait is twice as long, up to unableMaxMs. So a master that often sends such
-	// commands does not spend all its time on snapshots.
-	unableMinMs = 10_000
-	unableMaxMs = 3_600_000
-	unableRare  = 10
 	// emptyRetryMs is the time between two requests to a master that has lost its data.
 	emptyRetryMs = 10_000
 	// ackMs is the time between two acknowledgements. Others that answer REPLCONF GETACK may come between them.
@@ -86,6 +79,8 @@ type masterLink struct {
 	// cached: the data are the state of their history (Machine.id) at the end of the stream, so a
 	// master may continue the stream there.
 	cached bool
+	// advancing: the data are being replaced by a later state of their own history.
+	advancing bool
 	// ownData: the data are from the time when this server was a master.
 	ownData bool
 	// synced: the present master has sent data or stream before.
@@ -104,7 +99,7 @@ type masterLink struct {
 	downSince int64  // when the link was last lost, 0 if it never was up
 	upSince   int64  // when the link last became LinkConnected
 	delayMs   int64  // least wait before the next attempt, if longer than retryMs
-	unableMs  int64  // last wait because of a command that could not be executed, 0 before the first one
+	backoffMs int64  // last wait of backOff, 0 before the first one
 	downMs    int64  // total time without link before downSince
 	attempts  int    // attempts to connect since the link was last lost
 	dialed    int    // attempts to connect to the present master
@@ -180,7 +175,10 @@ func (m *Machine) goOn() {
 }
 
 // lost records that a working link has ended.
-func (l *masterLink) lost(nowMs int64) { l.downSince, l.attempts = nowMs, 0 }
+func (l *masterLink) lost(nowMs int64) {
+	l.downSince, l.attempts = nowMs, 0
+	l.endBackoff(nowMs)
+}
 
 // fail ends an attempt to synchronize. Tick begins the next one later.
 func (m *Machine) fail(reason string) {
@@ -272,10 +270,13 @@ func (m *Machine) askStream() {
 	if m.link.ownData && m.link.cached {
 		m.resumeID()
 	}
-	if m.link.cached {
+	switch {
+	case m.hasDiverged():
+		m.notice("Partial resynchronization not possible (this replica has diverged)")
+	case m.link.cached:
 		id, offset = m.id, m.view.End+1
 		m.notice("Trying a partial resynchronization (request %s:%d).", id, offset)
-	} else {
+	default:
 		m.notice("Partial resynchronization not possible (no cached master)")
 	}
 	args := []string{"PSYNC", id, strconv.FormatInt(offset, 10)}
@@ -417,8 +418,9 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 	}
 	if !e.OK {
 		m.fail(e.Reason) // the old data are still in use
-		if l.stopped = e.Here; e.Here {
-			m.waitUnable("")
+		l.stopped = e.Here
+		if e.Here || e.Unable {
+			m.backOff("")
 		}
 		return false
 	}
@@ -431,6 +433,7 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 		l.delayMs = emptyRetryMs
 		return false
 	}
+	l.advancing = l.cached && l.id == m.id && l.offset >= m.view.End
 	m.uncache()
 	m.master.dropPeers()
 	m.notice("MASTER <-> REPLICA sync: Flushing old data")
@@ -446,11 +449,11 @@ func (m *Machine) adopted() {
 	if l.id == "" {
 		m.id = m.newID() // a master without PSYNC has no history that others could continue
 	}
-	m.kept, m.dropped = true, false
+	m.kept, m.dropped, m.diverged = true, false, FailedWrite{}
 	m.do(KeepStream{})
 	m.notice("MASTER <-> REPLICA sync: Finished with success")
 	m.connected()
-	l.cached = l.id != ""
+	l.cached, l.advancing = l.id != "", false
 	if l.ended {
 		m.goOn()
 		return
@@ -498,6 +501,9 @@ func (m *Machine) connected() {
 // sendAck tells the master how much of the stream is applied, and how much is on disk.
 func (m *Machine) sendAck() {
 	m.link.acked = m.now
+	if m.hasDiverged() { // LinkDown is on its way
+		return
+	}
 	args := []string{"REPLCONF", "ACK", strconv.FormatInt(m.view.End, 10)}
 	if m.view.Synced >= 0 {
 		args = append(args, "FACK", strconv.FormatInt(m.view.Synced, 10))
@@ -531,14 +537,17 @@ func (m *Machine) linkDown(e LinkDown) {
 	l.lost(m.now)
 	m.notice("Connection with master lost.")
 	switch {
+	case e.Failed:
+		m.resyncAfterFailedWrite()
+		return
 	case e.Unable:
 		m.uncache()
-		m.waitUnable(" for all data")
+		m.backOff(" for all data")
 		return
 	case e.Here:
 		l.stopped = true
 		m.notice("Caching the disconnected master state.")
-		m.waitUnable("")
+		m.backOff(" for all data")
 		return
 	}
 	if e.Corrupt {
@@ -547,21 +556,6 @@ func (m *Machine) linkDown(e LinkDown) {
 		m.notice("Caching the disconnected master state.")
 	}
 	m.reconnect()
-}
-
-// waitUnable delays the next attempt after a command that this server cannot execute. what says what it then
-// asks for.
-//
-// COMPAT: repl-script: an unknown script in the stream ends the link.
-func (m *Machine) waitUnable(what string) {
-	l := &m.link
-	if m.now-l.upSince < unableRare*l.unableMs {
-		l.unableMs = min(2*l.unableMs, unableMaxMs)
-	} else {
-		l.unableMs = unableMinMs
-	}
-	l.delayMs = l.unableMs
-	m.warn("The data of this replica stay as they are. It asks its master %s:%d%s again in %d seconds.", l.host, l.port, what, l.delayMs/clock.MsPerSec)
 }
 
 // lostText returns the log line for a connection that was lost before the stream began.

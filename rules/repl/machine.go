@@ -65,6 +65,8 @@ type Machine struct {
 	marked   string // ID of the last MarkHistory
 	dropped  bool   // the data of this replica were deleted to make room for those of its master, which have not come yet
 
+	diverged FailedWrite // the write that the data of this replica lack; the zero value if they lack none
+
 	master   masterSide
 	link     masterLink // link to the master; link.host is "" if there is none
 	next     func()     // what the server does when EndLink has closed the link; nil unless EndLink is under way
@@ -110,7 +112,7 @@ func (m *Machine) Restore(nowMs int64, id string, offset int64, replicas []strin
 
 // Step handles an event. nowMs is a monotonic time in milliseconds.
 func (m *Machine) Step(nowMs int64, view View, e Event) {
-	m.now, m.view = nowMs, view
+	m.see(nowMs, view)
 	m.expectEnd(e)
 	switch e := e.(type) {
 	case Psync:
@@ -217,7 +219,8 @@ func (m *Machine) expectEnd(e Event) {
 
 // Tick does what has become due. It is called at the time that Due returns.
 func (m *Machine) Tick(nowMs int64, view View) {
-	m.now, m.ticked, m.view = nowMs, nowMs, view
+	m.see(nowMs, view)
+	m.ticked = nowMs
 	m.expectEnd(nil)
 	if m.tickRecovery(); m.next != nil {
 		return // the link ends first
@@ -370,12 +373,20 @@ func (m *Machine) becomeMaster() {
 	m.hangup()
 	m.do(RoleChanged{Replica: false})
 	m.noteLeft(left)
+	if m.hasDiverged() {
+		m.warn("This server becomes a master although it has diverged from its old master: %s. It lacks the writes from there on.", m.diverged.Reason)
+	}
+	partial := m.diverged.Partial && !m.link.cached // NameData may have given such data a history of their own
 	m.uncache()
-	if m.link = (masterLink{}); m.dropped {
+	m.link, m.diverged = masterLink{}, FailedWrite{}
+	switch {
+	case m.dropped:
 		m.dropped = false
 		m.freshID()
 		m.warn("The data of this server were deleted to make room for those of its master, which have not come. So it begins a new history without data.")
-	} else {
+	case partial:
+		m.freshID() // no other server has these data at any offset
+	default:
 		m.shiftID()
 	}
 	m.master.dropPeers()

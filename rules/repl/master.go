@@ -98,6 +98,7 @@ const (
 	errFailoverToMaster = "-ERR PSYNC FAILOVER can't be sent to a master."
 	errFailoverID       = "-ERR PSYNC FAILOVER replid must match my replid."
 	errFailoverBound    = "-ERR PSYNC FAILOVER can't be sent to a member of a group with min-sync-replicas."
+	errFailoverDiverged = "-ERR PSYNC FAILOVER can't be sent to a replica that has diverged."
 	errFailingOver      = "-NOMASTERLINK Can't SYNC while failing over"
 	errNoMasterLink     = "-NOMASTERLINK Can't SYNC while not connected with my master"
 	errSnapshot         = "-ERR BGSAVE failed, replication can't continue"
@@ -122,6 +123,8 @@ func (side *masterSide) psync(e Psync) {
 		side.refuse(e, errFailoverToMaster)
 	case e.ID != side.m.id:
 		side.refuse(e, errFailoverID)
+	case side.m.hasDiverged():
+		side.refuse(e, errFailoverDiverged)
 	case side.m.bound.on:
 		side.refuse(e, errFailoverBound)
 	default:

@@ -26,6 +26,10 @@ func (m *Machine) Saved() string {
 	return m.id
 }
 
+// Advancing reports whether a full resync is replacing the data by a later state of their own history. Saved is "" meanwhile
+// because of the files, but the data in memory have at every moment all that they had before.
+func (m *Machine) Advancing() bool { return m.link.advancing }
+
 // Kept reports whether the stream is recorded for replicas.
 func (m *Machine) Kept() bool { return m.kept }
 
@@ -60,6 +64,7 @@ type MasterLink struct {
 	Known     bool   // the data are a state of a known history
 	Synced    bool   // the present master has sent data or stream
 	Stopped   bool   // the master has data that this replica cannot have, because of its settings
+	Diverged  string // which write of a master the data lack until a full resync; "" if they lack none
 	Dropped   bool   // the data were deleted to make room for those of the master, which have not come yet
 	upSince   int64  // monotonic time when the link became connected
 	downMs    int64  // total time without link before DownSince
@@ -74,7 +79,7 @@ func (m *Machine) Link() MasterLink {
 	return MasterLink{
 		Host: l.host, Port: l.port, State: l.state, HeardMs: l.heard, DownSince: l.downSince, Reason: l.reason, Offset: l.offset,
 		Known: l.ownData || l.cached || l.state == LinkConnected, upSince: l.upSince, downMs: l.downMs, Attempts: l.attempts, Dialed: l.dialed,
-		Why: l.why, Synced: l.synced, Stopped: l.stopped, Dropped: m.dropped,
+		Why: l.why, Synced: l.synced, Stopped: l.stopped, Dropped: m.dropped, Diverged: m.diverged.Reason,
 	}
 }
 

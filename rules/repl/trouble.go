@@ -7,10 +7,11 @@ import "fmt"
 
 // Reasons why a server that wanted the rest of a stream needs all data instead.
 const (
-	WhyNew     = "no_history"    // the server has no known history to continue
-	WhyHistory = "other_history" // the master's data have another history
-	WhyAhead   = "ahead"         // the server has more of the stream than the master has, or had at its promotion
-	WhyBacklog = "backlog"       // the master no longer has the part of the stream that the server needs
+	WhyNew      = "no_history"    // the server has no known history to continue
+	WhyHistory  = "other_history" // the master's data have another history
+	WhyAhead    = "ahead"         // the server has more of the stream than the master has, or had at its promotion
+	WhyBacklog  = "backlog"       // the master no longer has the part of the stream that the server needs
+	WhyDiverged = "diverged"      // the server could not apply a write of its master
 )
 
 // Refusal describes the last replica that asked for the rest of the stream and could not get it.
@@ -77,6 +78,8 @@ func (side *masterSide) explainFull() {
 	l := &side.m.link
 	lacks := l.offset - side.m.view.End
 	switch {
+	case side.m.hasDiverged() && (!l.cached || l.id == side.m.id && lacks >= 0):
+		l.why = WhyDiverged
 	case !l.cached:
 		l.why = WhyNew
 	case l.id != side.m.id:

@@ -155,21 +155,25 @@ func TestReplicaThatIsUnableWaits(t *testing.T) {
 	}
 }
 
-// A replica whose settings do not allow the next command keeps its place in the stream, and asks for the rest
+// A replica whose settings do not allow the next command keeps its place in the stream, and asks again
 // less and less often. The same holds for a master whose data it cannot load.
 func TestReplicaThatIsSetWronglyKeepsItsPlace(t *testing.T) {
 	b := newBench(t, config())
 	b.connected(5)
+	b.failWrite(false)
 	b.step(repl.LinkDown{Reason: "databases", Here: true})
 	b.pass(9900)
 	b.pass(100, "Dial{Host:m Port:1}")
 	if !b.m.Link().Stopped {
 		t.Error("the replica does not say that its master has more data")
 	}
-	b.shakeHands(masterID, 101)
+	b.shakeHands("?", -1)
 	b.step(line("+FULLRESYNC " + otherID + " 100"))
 	b.step(line("$EOF:"+otherID), "Receive{Size:0 Mark:"+otherID+"}")
 	b.step(repl.Loaded{Reason: "databases", Here: true}, "Hangup{}")
+	if b.id != masterID {
+		t.Errorf("the history of the data is %q: a restart with more databases could not continue it", b.id)
+	}
 	b.pass(19_900)
 	b.pass(100, "Dial{Host:m Port:1}")
 }

@@ -145,6 +145,9 @@ func (n *Node) inferiority() string {
 			continue
 		}
 		switch mine, better := n.dataGrade(), other.dataGrade(); {
+		case n.diverged && !other.diverged && better >= mine:
+			return "it has diverged from its master, and another replica has not"
+		case other.diverged && !n.diverged && mine >= better: // the other replica is no reason to wait
 		case mine == 0 && better > 0:
 			return "it has no data, and another replica has"
 		case mine < better:

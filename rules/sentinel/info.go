@@ -71,6 +71,8 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 			r.loading = value == "1"
 		case "slave_priority":
 			r.priority, _ = strconv.Atoi(value)
+		case "replica_diverged_reason":
+			r.diverged = true
 		case "replica_announced":
 			r.unannounced = value == "0"
 		case "slave_repl_offset":

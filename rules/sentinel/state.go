@@ -159,6 +159,7 @@ type report struct {
 	masterDownFor int64  // ms, master_link_down_since_seconds; negative: the link was never up
 	syncing       bool   // master_sync_in_progress:1
 	loading       bool   // loading:1
+	diverged      bool   // replica_diverged_reason is there
 	hasKeys       bool   // a database has keys
 	priority      int    // slave_priority
 	unannounced   bool   // replica_announced:0

@@ -118,7 +118,10 @@ func newLink(d *Driver, to repl.Dial) *masterConn {
 		defer close(l.ended)
 		if err := l.run(to); err != nil {
 			var corrupt corruptError
-			l.post(repl.LinkDown{Reason: reason(err), Corrupt: errors.As(err, &corrupt), Unable: errors.Is(err, ErrUnable), Here: errors.Is(err, ErrHere)})
+			l.post(repl.LinkDown{
+				Reason: reason(err), Corrupt: errors.As(err, &corrupt),
+				Unable: errors.Is(err, ErrUnable), Here: errors.Is(err, ErrHere), Failed: errors.Is(err, ErrFailed),
+			})
 		}
 		l.close()
 	}()
@@ -241,9 +244,10 @@ func (l *masterConn) receive(a repl.Receive) {
 	if a.Mark != "" {
 		body, size = client.UntilMark(l.in, []byte(a.Mark)), 0
 	}
-	loaded, err := l.d.node.Load(l.ctx, &heardReader{body, l}, size, l.alive)
+	in := &payloadReader{in: body, l: l, left: size}
+	loaded, err := l.d.node.Load(l.ctx, in, size, l.alive)
 	if err != nil {
-		loaded = repl.Loaded{Reason: err.Error(), Here: errors.Is(err, ErrHere), Dropped: loaded.Dropped}
+		loaded = repl.Loaded{Reason: err.Error(), Here: errors.Is(err, ErrHere), Unable: !in.broken.Load(), Dropped: loaded.Dropped}
 	}
 	loaded.OK = err == nil
 	l.loaded = &loaded
@@ -259,16 +263,22 @@ func (l *masterConn) alive() {
 	}
 }
 
-// heardReader tells the machine when bytes come.
-type heardReader struct {
-	in io.Reader
-	l  *masterConn
+// payloadReader reads a payload, and tells the machine when bytes come.
+type payloadReader struct {
+	in     io.Reader
+	l      *masterConn
+	left   int64       // bytes that are still to come; not positive if the payload ends with a mark
+	broken atomic.Bool // the connection has ended before the payload
 }
 
-func (r *heardReader) Read(p []byte) (int, error) {
+func (r *payloadReader) Read(p []byte) (int, error) {
 	n, err := r.in.Read(p)
 	if n > 0 {
 		r.l.heard()
+	}
+	r.left -= int64(n)
+	if err != nil && (!errors.Is(err, io.EOF) || r.left > 0) {
+		r.broken.Store(true)
 	}
 	return n, err
 }
@@ -280,6 +290,9 @@ var ErrUnable = errors.New("a command of the master cannot be executed")
 // ErrHere is wrapped in the error of Node.Apply or Node.Load, in place of ErrUnable, when the settings of
 // this server are the reason. The data are still the state of the stream up to there.
 var ErrHere = errors.New("the settings of this replica do not allow to follow its master")
+
+// ErrFailed is the error of Node.Apply when a write of the stream has failed on this server.
+var ErrFailed = errors.New("a write of the master has failed on this replica")
 
 // corruptError means that the master sent something that is not a valid stream.
 type corruptError struct{ error }
@@ -305,7 +318,7 @@ func (l *masterConn) apply() error {
 			continue
 		}
 		used, wants, asked, err := l.d.node.Apply(in.waiting())
-		if errors.Is(err, ErrUnable) || errors.Is(err, ErrHere) {
+		if errors.Is(err, ErrUnable) || errors.Is(err, ErrHere) || errors.Is(err, ErrFailed) {
 			return err
 		}
 		if err != nil {

@@ -1,0 +1,110 @@
+package repl
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+
+	"kvorum/data/rdb"
+	"kvorum/persist/rdbfile"
+	rules "kvorum/rules/repl"
+)
+
+// The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
+// module. So the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
+// the payload is first staged in a file without a name, and checked on its way there.
+
+// aliveEvery is how many items of a payload are staged between two signs of life.
+const aliveEvery = 1024
+
+// staging keeps the bytes of a payload that have been checked: its head in memory, and from the first key on all in a file.
+type staging struct {
+	head bytes.Buffer
+	file *os.File // nil while it is not known that the old data must go
+	err  error    // of a write to file
+}
+
+// Write implements io.Writer.
+func (s *staging) Write(p []byte) (n int, err error) {
+	if s.file == nil {
+		return s.head.Write(p)
+	}
+	n, s.err = s.file.Write(p)
+	return n, s.err
+}
+
+// mustStage reports whether the old data may go only for a payload that has been checked.
+func (f *follower) mustStage() (must bool) {
+	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" })
+	return must
+}
+
+// stage returns a reader of the whole payload in. If the old data will have to make room for it, the payload has arrived
+// completely, and has only databases and types that this server has. The caller closes s.file if there is one.
+func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, error) {
+	copied := io.TeeReader(in, s)
+	scan := rdb.NewScanner(copied, true)
+	usedMem, it, err := firstKey(scan)
+	if err != nil {
+		return nil, err
+	}
+	if it.Kind == rdb.KindEnd || f.fits(usedMem) {
+		return io.MultiReader(&s.head, in), nil
+	}
+	s.file, err = f.node.files.SpoolFile()
+	if err == nil {
+		_, err = s.head.WriteTo(s.file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the payload cannot be staged on disk: %w", err)
+	}
+	err = f.checkItems(scan, it, alive)
+	if err == nil {
+		_, err = io.Copy(io.Discard, copied) // the payload is complete only when its last byte has come
+	}
+	if s.err != nil {
+		return nil, fmt.Errorf("the payload cannot be staged on disk: %w", s.err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.file.Seek(0, io.SeekStart)
+	return s.file, err
+}
+
+// firstKey reads up to the first key of a payload, or to its end. usedMem is the memory that the master uses, 0 if it does not say.
+func firstKey(scan *rdb.Scanner) (usedMem int64, it *rdb.Item, err error) {
+	for {
+		it, err = scan.Next()
+		if err != nil || it.Kind == rdb.KindKey || it.Kind == rdb.KindEnd {
+			return usedMem, it, err
+		}
+		if it.Kind == rdb.KindAux && string(it.Name) == "used-mem" {
+			usedMem, _ = strconv.ParseInt(string(it.Text), 10, 64) // a text that is not a number counts as 0
+		}
+	}
+}
+
+// checkItems reads a payload from the item it to its end, and returns why this server could not load it.
+func (f *follower) checkItems(scan *rdb.Scanner, it *rdb.Item, alive func()) (err error) {
+	for n := 0; err == nil && it.Kind != rdb.KindEnd; n++ {
+		if n%aliveEvery == 0 {
+			alive()
+		}
+		if it.Kind == rdb.KindKey {
+			if it.DB >= f.node.ks.DBCount() {
+				return rdbfile.MissingDBError{Number: it.DB}
+			}
+			if err := it.Lacks(); err != nil {
+				return err
+			}
+			if err := scan.PassLarge(it); err != nil {
+				return err
+			}
+		}
+		it, err = scan.Next()
+	}
+	return err
+}
