@@ -109,6 +109,8 @@ func (n *Node) exclusion() string {
 		return "it is still loading its data"
 	case n.priority == 0:
 		return "its priority is 0"
+	case n.diverged && w.master.health.downSince == 0: // a planned failover would lose writes that the master still has
+		return "it has diverged from its master, which still works"
 	case w.master.promises && !n.promises:
 		return "the master has min-sync-replicas, and this replica has not"
 	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
