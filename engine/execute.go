@@ -37,14 +37,12 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if w.route.View != nil && w.route.misrouted(s, spec, flags, args, keys) {
 		return
 	}
-	counted := ^command.Flags(0) // flags that go into s.Ran, and so let the reply wait for replicas
+	counted := ^command.Flags(0) // flags that go into s.Ran
 	if w.unusual != 0 || s.Flags&command.Replica != 0 {
 		if w.admission.forbids(s, spec, flags) {
 			return
 		}
-		if w.admission.promisesNothing(s, spec) {
-			counted = 0
-		}
+		counted = w.admission.countedFlags(s, spec)
 	}
 	if w.keeper.Limited() && w.lacksMemory(s, spec, flags, args) {
 		w.admission.refuse(s, spec, errOOM)

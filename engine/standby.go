@@ -47,6 +47,14 @@ func (ad *admission) promisesNothing(s *command.Session, spec *command.Spec) boo
 	return !v.Replica && len(v.Importing) == 0 && !v.HasSlots()
 }
 
+// countedFlags returns which flags of a request may let its reply wait for replicas: all, or none.
+func (ad *admission) countedFlags(s *command.Session, spec *command.Spec) command.Flags {
+	if ad.promisesNothing(s, spec) {
+		return 0
+	}
+	return ^command.Flags(0)
+}
+
 // dataFlags returns whether a request may change data (Write) or show some (ReadOnly, Shows). flags are those of the request.
 func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) command.Flags {
 	mayWrite := spec.RunsScripts && flags&command.ReadOnly == 0
