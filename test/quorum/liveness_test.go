@@ -129,7 +129,10 @@ func (o *operator) readAdvice() {
 	standing := make(map[advice]time.Time)
 	for _, n := range o.connected() {
 		info := n.info()
-		status := info["sync_promise_reason"] + " " + info["sync_warning"]
+		status := info["sync_promise_reason"]
+		if status == "" && info["role"] == "master" && len(o.connected()) == len(o.nodes()) { // else a warning is no news
+			status = info["sync_warning"]
+		}
 		a := advice{n, remedies.FindString(status)}
 		if a.command == "" {
 			continue
