@@ -153,11 +153,12 @@ func (o *operator) readAdvice() {
 // follow sends the command that a status names, and reports whether the operator was willing to.
 func (o *operator) follow(a advice, status string) bool {
 	command := a.command
+	if !o.areGone(command) {
+		return false
+	}
 	if command == "SYNCGROUP SALVAGE" {
-		// The manual demands that the missing servers stay down. One that has lost its files is another server.
 		risk := a.at.ask(command)
-		returns := func(n *node) bool { return !n.fresh && strings.Contains(risk, n.address()) }
-		if !strings.Contains(risk, "ACCEPT-LOSS") || slices.ContainsFunc(o.nodes(), returns) {
+		if !strings.Contains(risk, "ACCEPT-LOSS") || !o.areGone(risk) {
 			o.note("%s says %q, but SYNCGROUP SALVAGE says %q", a.at, status, risk)
 			return false
 		}
@@ -169,6 +170,12 @@ func (o *operator) follow(a advice, status string) bool {
 		o.followed = append(o.followed, a)
 	}
 	return true
+}
+
+// areGone reports whether the servers that a text names are gone for good, as the manual demands for FORGET and SALVAGE. One that has
+// lost its files is another server.
+func (o *operator) areGone(text string) bool {
+	return !slices.ContainsFunc(o.nodes(), func(n *node) bool { return !n.fresh && strings.Contains(text, n.address()) })
 }
 
 // connected returns the servers that no fault affects.

@@ -24,7 +24,7 @@ import (
 
 const (
 	siteHosts  = 5 // a group has four servers at most, each on a host of its own, and one host is free for a replacement
-	clientsMax = 200
+	clientsMax = 150
 	// Times of failure detection in milliseconds.
 	downAfterMs   = 1000
 	nodeTimeoutMs = 1500
@@ -55,6 +55,9 @@ type node struct {
 	config    string // path of the configuration file, which a lost disk spares
 	binary    string // path of a link to the binary, which an upgrade changes
 	plainPort int
+
+	idle  []*client.Conn // connections that keep the server at maxclients
+	admin *client.Conn   // the one of them that the operator uses meanwhile
 
 	down   bool // the process has been ended, or is about to end
 	paused bool
@@ -172,17 +175,36 @@ func (n *node) do(words ...string) string {
 	if !n.reachable() {
 		return "-down or paused"
 	}
-	socket, err := net.Dial("unix", n.Sock())
-	if err != nil {
-		return "-" + err.Error()
+	c := n.admin
+	if c == nil {
+		var err error
+		if c, err = n.connect(); err != nil {
+			return "-" + err.Error()
+		}
+		defer c.Close()
 	}
-	c := client.New(socket, 2*replyTimeout) // an election is tried for 3 seconds
-	defer c.Close()
 	v, err := c.Do(words...)
 	if err != nil {
+		n.release() // the operator needs room for another connection
 		return "-" + err.Error()
 	}
 	return text(v)
+}
+
+// release closes the connections that keep a server at maxclients.
+func (n *node) release() {
+	for _, c := range n.idle {
+		c.Close()
+	}
+	n.idle, n.admin = nil, nil
+}
+
+func (n *node) connect() (*client.Conn, error) {
+	socket, err := net.Dial("unix", n.Sock())
+	if err != nil {
+		return nil, err
+	}
+	return client.New(socket, 2*replyTimeout), nil // an election is tried for 3 seconds
 }
 
 func (n *node) ask(request string) string { return n.do(strings.Fields(request)...) }

@@ -2,14 +2,12 @@ package quorum
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"kvorum/client"
 	"kvorum/test/peer"
 )
 
@@ -41,7 +39,7 @@ var steps = []step{
 	{name: "lower", possible: isRaised, take: func(o *operator, _ *shard) { o.configure("min-sync-replicas", "1") }},
 	{name: "lower-while-down", alone: true, possible: isRaised, take: (*operator).lowerWhileDown},
 	{name: "stale-data", take: (*operator).toggleStaleData},
-	{name: "maxclients", take: (*operator).exhaustClients},
+	{name: "maxclients", harm: losesMemory, take: (*operator).exhaustClients},
 	{name: "rewrite", possible: persistent, take: (*operator).rewrite},
 	{name: "flushall", empties: true, take: (*operator).flush},
 	{name: "function-load", take: (*operator).loadFunctions},
@@ -267,35 +265,29 @@ func (o *operator) toggleStaleData(*shard) {
 	o.configure("replica-serve-stale-data", value)
 }
 
-// exhaustClients keeps a replica at maxclients while its link is broken, and has to be made anew.
+// exhaustClients keeps a replica at maxclients while the master restarts, whose election needs the answer of each replica.
 func (o *operator) exhaustClients(sh *shard) {
 	master := o.awaitMaster(sh)
 	n := pick(o.random, sh.without(master))
-	var idle []net.Conn
-	defer func() {
-		for _, c := range idle {
-			c.Close()
-		}
-	}()
+	defer n.release()
 	o.until(fmt.Sprint(n, " is at maxclients"), func() string {
 		for n.reachable() {
-			socket, err := net.Dial("unix", n.Sock())
+			c, err := n.connect()
 			if err != nil {
 				return err.Error()
 			}
-			idle = append(idle, socket)
-			if v, err := client.New(socket, replyTimeout).Do("PING"); err != nil || strings.Contains(text(v), "max number of clients") {
+			n.idle = append(n.idle, c)
+			if v, err := c.Do("PING"); err != nil || strings.Contains(text(v), "max number of clients") {
 				return ""
 			}
+			n.admin = c
 		}
 		return "it is down or paused"
 	})
 	o.note("%s is at maxclients", n)
-	master.ask("CLIENT KILL TYPE replica")
-	if others := where(sh.without(master), func(other *node) bool { return other != n }); len(others) > 0 {
-		o.orderFailover(master, pick(o.random, others)) // it may be refused
-	}
+	o.restart(master)
 	o.awaitFaultEnd()
+	o.awaitWrites()
 }
 
 // rewrite lets all servers of a group rewrite their AOF at once.
