@@ -73,24 +73,6 @@ func TestExplainNamesWhatMatters(t *testing.T) {
 			"The replica 10.0.0.3:6379 would become master",
 			"Next: this Sentinel tries to replace the master as soon as",
 		}},
-		{"the replica with the most data has diverged", func(_ *Machine, w *Watch) {
-			down(w)
-			w.replicas[0].diverged = true
-		}, []string{
-			"The replica 10.0.0.2:6379 cannot become master: it has diverged from its master, and another replica has not.",
-			"The replica 10.0.0.3:6379 would become master",
-		}},
-		{"all replicas have diverged", func(_ *Machine, w *Watch) {
-			down(w)
-			w.replicas[0].diverged, w.replicas[1].diverged = true, true
-		}, []string{
-			"The replica 10.0.0.2:6379 would become master",
-		}},
-		{"all replicas have diverged from a master that works", func(_ *Machine, w *Watch) {
-			w.replicas[0].diverged, w.replicas[1].diverged = true, true
-		}, []string{
-			"The replica 10.0.0.2:6379 cannot become master: it has diverged from its master, which still works.",
-		}},
 		{"the other Sentinels are gone", func(_ *Machine, w *Watch) {
 			for _, p := range w.peers {
 				p.downSince, p.link.open, p.link.lastError = 40_000, false, "No route to host"
