@@ -113,7 +113,7 @@ func (e *explanation) promise() {
 	}
 	switch warning, noElection := e.w.groupWarning(); {
 	case noElection:
-		e.say("A failed master CANNOT be replaced now, because no election among the members could succeed: %s.", warning)
+		e.say("A failed master CANNOT be replaced now by the group of min-sync-replicas: %s.", warning)
 	case warning != "":
 		e.say("Warning about min-sync-replicas: %s.", warning)
 	}

@@ -1,25 +1,26 @@
 package sentinel
 
+import "fmt"
+
 // What the servers with min-sync-replicas say about their group, as of their last INFO. No decision of a Sentinel depends on this file.
 
-// groupWarning returns the sync_warning of the master's group, and whether no election could succeed without the master. The master
-// knows that best. While it is down its last INFO is outdated, and an election is possible if a replica that answers says so.
+// groupWarning returns the sync_warning of the master's group, and whether no election could succeed without the master. While the
+// master is down its last INFO is outdated, and so is what replicas repeat of it. Then the Sentinel counts the replicas that answer.
 func (w *Watch) groupWarning() (warning string, noElection bool) {
 	master := w.master
 	if !master.promises || master.health.downSince == 0 {
 		return master.syncWarning, master.noElection
 	}
-	warning = "no replica with min-sync-replicas answers"
+	answering := 0
 	for _, n := range w.replicas {
-		if !n.promises || n.health.downSince != 0 {
-			continue
+		if n.promises && n.health.downSince == 0 {
+			answering++
 		}
-		if !n.noElection {
-			return n.syncWarning, false
-		}
-		warning = n.syncWarning
 	}
-	return warning, true
+	if voters := master.members - master.needed; answering < voters {
+		return fmt.Sprintf("an election needs %d of the %d members, and this Sentinel reaches %d. Start the missing members", voters, master.members, answering), true
+	}
+	return "", false
 }
 
 // groupRemarks returns the sentences that CKQUORUM adds about the master's group, and whether the group rules a failover out.
@@ -29,7 +30,7 @@ func (w *Watch) groupRemarks() (remarks []string, noElection bool) {
 	warning, noElection := w.groupWarning()
 	switch {
 	case noElection:
-		remarks = append(remarks, "No election among the members of min-sync-replicas could succeed without the master: "+warning)
+		remarks = append(remarks, "The group of min-sync-replicas could not replace its master: "+warning)
 	case warning != "":
 		remarks = append(remarks, "Warning about min-sync-replicas: "+warning)
 	}

@@ -9,11 +9,12 @@ import (
 func TestGroupIsShown(t *testing.T) {
 	const (
 		ok       = "OK 3 usable Sentinels. Quorum and failover authorization can be reached"
-		refused  = "NOQUORUM 3 usable Sentinels. No election among the members of min-sync-replicas could succeed without the master: "
+		refused  = "NOQUORUM 3 usable Sentinels. The group of min-sync-replicas could not replace its master: "
 		broken   = ". The promise of min-sync-replicas does not hold: "
-		cannot   = "CANNOT be replaced now, because no election among the members could succeed: "
-		healthy  = "sync_promise:holds;sync_failover_possible:1"
+		cannot   = "CANNOT be replaced now by the group of min-sync-replicas: "
+		healthy  = "sync_promise:holds;sync_failover_possible:1;sync_members:3;sync_replicas_needed:1"
 		tooSmall = "sync_promise:holds;sync_failover_possible:0;sync_warning:add a replica"
+		missing  = "an election needs 2 of the 3 members, and this Sentinel reaches 1. Start the missing members"
 		down     = "down;" // the server is down, and the fields are those of its last INFO
 	)
 	for _, row := range []struct {
@@ -26,9 +27,8 @@ func TestGroupIsShown(t *testing.T) {
 		{[3]string{healthy + ";sync_warning:w"}, ok + ". Warning about min-sync-replicas: w", "Warning about min-sync-replicas: w."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:1"}, ok + broken + "r", "ago): r."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:0;sync_warning:w"}, refused + "w" + broken + "r", cannot + "w."},
-		{[3]string{down + tooSmall, tooSmall, healthy}, ok + broken + "the master is down", "Nothing is confirmed"},
-		{[3]string{down + healthy, tooSmall, down + healthy}, refused + "add a replica" + broken + "the master is down", cannot + "add a replica."},
-		{[3]string{down + healthy, down + healthy}, refused + "no replica with min-sync-replicas answers" + broken + "the master is down", cannot},
+		{[3]string{down + healthy, healthy, healthy}, ok + broken + "the master is down", "Nothing is confirmed"},
+		{[3]string{down + healthy, healthy, down + healthy}, refused + missing + broken + "the master is down", cannot + missing},
 	} {
 		var ckquorum string
 		explain := explained(t, func(m *Machine, w *Watch) {

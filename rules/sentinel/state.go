@@ -147,10 +147,11 @@ type Node struct {
 
 // report holds the fields of an INFO reply that a Sentinel uses.
 type report struct {
-	promises       bool   // the server has min-sync-replicas
-	promiseTrouble string // why the server confirms nothing, or does not count; "" if all is well
-	syncWarning    string // sync_warning
-	noElection     bool   // sync_failover_possible:0: no election could succeed without the master
+	promises        bool   // the server has min-sync-replicas
+	promiseTrouble  string // why the server confirms nothing, or does not count; "" if all is well
+	syncWarning     string // sync_warning
+	members, needed int    // sync_members, sync_replicas_needed
+	noElection      bool   // sync_failover_possible:0: no election could succeed without the master
 
 	saysReplica   bool   // role:slave
 	masterHost    string // master_host
