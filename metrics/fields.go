@@ -139,6 +139,7 @@ var plainFields = map[string]plain{
 	"expire_lag_ms":                {kind: Gauge, name: "kvorum_expire_lag_seconds", divisor: perMs, help: "How long the oldest key that is due has waited for its removal."},
 	"expired_subkeys":              {kind: Counter, name: "kvorum_expired_fields_total", help: "Fields of hashes that have expired."},
 	"sync_promise":                 {kind: Gauge, name: "kvorum_sync_promise_holds", help: "1 while a master with min-sync-replicas confirms writes, or a replica counts."},
+	"sync_failover_possible":       {kind: Gauge, name: "kvorum_sync_failover_possible", help: "0 while no election among the members of min-sync-replicas could succeed without the master."},
 	"sync_members":                 {kind: Gauge, name: "kvorum_sync_members", help: "Members of the group of min-sync-replicas."},
 	"sync_waiting_ms":              {kind: Gauge, name: "kvorum_sync_waiting_seconds", divisor: perMs, help: "How long the oldest change that is not safe has waited for replicas."},
 	"evicted_clients":              {kind: Counter, name: "kvorum_evicted_clients_total", help: "Clients that were closed because of maxmemory-clients."},

@@ -107,6 +107,29 @@ groups:
           summary: "{{ $labels.instance }} sends all its data to replicas again and again"
           description: "The fields sync_partial_last_err and sync_full_last_err of INFO have the reasons."
 
+      # Only servers with min-sync-replicas have these metrics. A member that waits for an election reports the role of a replica.
+      - alert: KvorumSyncMasterBroken
+        expr: kvorum_sync_promise_holds == 0 and on (job, instance) redis_instance_info{role="master"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The master {{ $labels.instance }} cannot commit writes"
+          description: "The field sync_promise_reason of INFO has the reason."
+      - alert: KvorumSyncReplicaBroken
+        expr: kvorum_sync_promise_holds == 0 unless on (job, instance) redis_instance_info{role="master"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not count for min-sync-replicas"
+          description: "It is not in sync, or its group has no master. The field sync_promise_reason of INFO has the reason."
+      - alert: KvorumSyncNoFailover
+        expr: kvorum_sync_failover_possible == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group of {{ $labels.instance }} could not elect a new master"
+          description: "If the master fails, writes stop. The field sync_warning of INFO has the reason, and the step that helps."
+
       - alert: KvorumSentinelMasterDown
         expr: max by (job, instance, master_name) (redis_sentinel_master_status) == 0
         for: 1m
@@ -119,7 +142,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Too few Sentinels answer to replace the master {{ $labels.master_name }}"
+          summary: "Too few Sentinels, or members of its group, answer to replace the master {{ $labels.master_name }}"
           description: "SENTINEL EXPLAIN {{ $labels.master_name }} at {{ $labels.instance }} says which are missing."
       - alert: KvorumSentinelNoReplica
         expr: max by (job, instance, master_name) (redis_sentinel_master_ok_slaves) == 0

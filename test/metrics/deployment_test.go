@@ -64,6 +64,23 @@ func startDeployment(t *testing.T, extra ...string) *deployment {
 	return d
 }
 
+// startGroup returns a master and its replicas when all are members of a group with min-sync-replicas 1.
+func startGroup(t *testing.T, size int) []*program {
+	port, args := freePort(t), []string{"--min-sync-replicas", "1", "--min-sync-timeout", "600000", "--repl-diskless-sync-delay", "0"}
+	group := []*program{startServer(t, port, args...)}
+	for len(group) < size {
+		group = append(group, startServer(t, freePort(t), append(args, "--replicaof", "127.0.0.1", port)...))
+	}
+	for _, member := range group {
+		member.await(t, "INFO replication", "sync_members:"+strconv.Itoa(size))
+		member.await(t, "INFO replication", "sync_promise:holds")
+		if size > 2 {
+			member.await(t, "INFO replication", "sync_failover_possible:1")
+		}
+	}
+	return group
+}
+
 // work sends the master some commands, among them a miss and an error.
 func (d *deployment) work(t *testing.T) {
 	for _, line := range []string{"SET a 1", "SET b 2 EX 100000", "GET a", "GET none", "LPUSH a x"} {

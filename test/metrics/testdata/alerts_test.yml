@@ -138,6 +138,38 @@ tests:
       - {series: 'redis_connected_slaves{job="cache", instance="a"}', values: 1x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumFullSyncsRepeat"}', value: 1}]}
+  - name: a group is healthy
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_promise_holds{job="cache", instance="a"}', values: 1x40}
+      - {series: 'kvorum_sync_failover_possible{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", role="master"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a master cannot commit
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_promise_holds{job="cache", instance="a"}', values: 0x40}
+      - {series: 'kvorum_sync_failover_possible{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", role="master"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncMasterBroken"}', value: 1}]}
+  - name: a replica does not count
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_promise_holds{job="cache", instance="a"}', values: 0x40}
+      - {series: 'kvorum_sync_failover_possible{job="cache", instance="a"}', values: 1x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", role="slave"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncReplicaBroken"}', value: 1}]}
+  - name: a group could not elect a master
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_promise_holds{job="cache", instance="a"}', values: 1x40}
+      - {series: 'kvorum_sync_failover_possible{job="cache", instance="a"}', values: 0x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", role="master"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncNoFailover"}', value: 1}]}
   - name: a master is not replaced
     interval: 1m
     input_series:
