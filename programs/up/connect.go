@@ -52,6 +52,13 @@ func (d *deployment) connect() string {
 
 // describe says in one line what the deployment consists of.
 func (d *deployment) describe() string {
+	if d.Sync {
+		return d.describeNodes() + ", with synchronous replication"
+	}
+	return d.describeNodes()
+}
+
+func (d *deployment) describeNodes() string {
 	switch d.Kind {
 	case single:
 		return fmt.Sprintf("one server on port %d", d.Port)

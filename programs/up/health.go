@@ -14,6 +14,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/programs/manager/plan"
+	"kvorum/resp"
 )
 
 // answerMost is how long a node may take to answer before it counts as silent.
@@ -34,6 +35,12 @@ func (l *healthConn) close() {
 
 // ask returns the text of a reply. After an error the next call connects again.
 func (l *healthConn) ask(port int, words ...string) (string, error) {
+	v, err := l.do(port, words...)
+	return string(v.Str), err
+}
+
+// do returns a reply that is no error.
+func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 	if l.conn == nil {
 		d := net.Dialer{Timeout: answerMost}
 		c, err := client.Dial(context.Background(), d, "", client.Address(host, port), nil)
@@ -43,19 +50,19 @@ func (l *healthConn) ask(port int, words ...string) (string, error) {
 			c, err = client.Encrypt(ctx, c, l.trust, host)
 		}
 		if err != nil {
-			return "", err
+			return resp.Value{}, err
 		}
 		l.conn = client.New(c, answerMost)
 	}
 	v, err := l.conn.Do(words...)
 	if err != nil {
 		l.close()
-		return "", err
+		return resp.Value{}, err
 	}
 	if v.IsError() {
-		return "", fmt.Errorf("%s", v.Str)
+		return resp.Value{}, fmt.Errorf("%s", v.Str)
 	}
-	return string(v.Str), nil
+	return v, nil
 }
 
 // state is what a node says about itself.
@@ -66,6 +73,11 @@ type state struct {
 	keys    int64
 	memory  string      // used memory, for people
 	cluster []plan.Node // CLUSTER NODES
+
+	warning  string // what the user should know about a master, although waiting may not change it
+	readOnly bool   // min-replicas-to-write wants more replicas than the deployment has; warning says so
+	tooFew   int    // min-sync-replicas of a master whose group will never have that many replicas; else 0
+	broken   bool   // sync_promise is broken; trouble says why
 }
 
 // look asks a node how it is.
@@ -96,6 +108,10 @@ func (n *node) look(d *deployment) state {
 	}
 	if d.isCluster() {
 		n.lookAtCluster(&s)
+	}
+	if f["loading"] != "1" && !silent(&s) {
+		s.judgeGroup(d, f)
+		n.lookAtGoodReplicas(d, f, &s)
 	}
 	return s
 }

@@ -74,6 +74,7 @@ func (r *request) choose(dir string) (*deployment, error) {
 	differs := r.kind != "" && had.Kind != r.want.Kind
 	for name, same := range map[string]bool{
 		"masters": had.Masters == r.want.Masters, "replicas": had.Replicas == r.want.Replicas, "port": had.Port == r.want.Port, "tls": had.TLS == r.want.TLS,
+		"sync": had.Sync == r.want.Sync,
 	} {
 		differs = differs || r.given[name] && !same
 	}
@@ -113,6 +114,9 @@ func (r *request) command(action string) string {
 // start returns the command line that starts another deployment in the way of this request.
 func (r *request) start(d *deployment, dir string) string {
 	usual, words := defaults[d.Kind], []string{d.Kind}
+	if d.Sync {
+		usual.Replicas, words = syncReplicas, append(words, "--sync")
+	}
 	for _, o := range []struct {
 		name        string
 		have, usual int

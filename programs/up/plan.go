@@ -28,6 +28,7 @@ const (
 	sentinelOffset = 20000 // port of the first Sentinel minus port of the master
 	sentinelCount  = 3
 	masterName     = "mymaster" // what Sentinels call the master
+	syncReplicas   = 2          // replicas that a master with min-sync-replicas 1 needs to survive the failure of any one server
 	mostNodes      = 100
 	portMax        = 65535
 )
@@ -36,9 +37,10 @@ const (
 type deployment struct {
 	Kind     string `json:"kind"`
 	Masters  int    `json:"masters"`
-	Replicas int    `json:"replicas"`      // replicas of each master
-	Port     int    `json:"port"`          // port of the proxy, or else of the first node; the other nodes have the ports after it
-	TLS      bool   `json:"tls,omitempty"` // all connections are encrypted
+	Replicas int    `json:"replicas"`       // replicas of each master
+	Port     int    `json:"port"`           // port of the proxy, or else of the first node; the other nodes have the ports after it
+	TLS      bool   `json:"tls,omitempty"`  // all connections are encrypted
+	Sync     bool   `json:"sync,omitempty"` // the servers begin with min-sync-replicas 1
 }
 
 // role is what a node is when the deployment is new.
@@ -91,6 +93,10 @@ func (d *deployment) check() error {
 		return fmt.Errorf("a deployment has at least one master, and no negative number of replicas")
 	case !d.isCluster() && d.Masters != 1:
 		return fmt.Errorf("%s has one master; several masters share the keys in a cluster: up cluster --masters %d", d.Kind, d.Masters)
+	case d.Sync && d.Kind == single:
+		return fmt.Errorf("--sync needs replicas, and a single server has none: up sentinel --sync")
+	case d.Sync && d.Replicas < syncReplicas:
+		return fmt.Errorf("--sync needs at least %d replicas of each master, or one failure would stop all writes: leave out --replicas %d", syncReplicas, d.Replicas)
 	case d.Kind == single && d.Replicas != 0:
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
 	case (d.Kind == replication || d.Kind == sentinel) && d.Replicas == 0:
@@ -157,6 +163,9 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	lines := []string{
 		writtenOnce,
 		"bind " + host, "port " + s.name(), "appendonly yes", "repl-diskless-sync-delay 0",
+	}
+	if d.Sync {
+		lines = append(lines, "min-sync-replicas 1")
 	}
 	if !d.isCluster() {
 		if s.role == isReplica {

@@ -108,24 +108,29 @@ func (r *run) begin(args []string) (bool, error) {
 		}
 		r.nodes = append(r.nodes, n)
 	}
+	return r.awaitHealthy()
+}
+
+// awaitHealthy waits until all nodes are healthy, and says so. It returns false if a signal came before.
+func (r *run) awaitHealthy() (bool, error) {
 	began := time.Now()
-	next := began.Add(patience)
+	next, troubleAt := began.Add(patience), began
 	for {
 		r.look()
-		trouble := ""
-		for _, n := range r.nodes {
-			if n.ended() {
-				return false, fmt.Errorf("node %d %s. The end of its log, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
-			}
-			if n.seen.trouble != "" && trouble == "" {
-				trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
-			}
+		trouble, err := r.startTrouble()
+		if err != nil {
+			return false, err
 		}
-		if trouble == "" {
-			r.say("Healthy after %.1f s.", time.Since(began).Seconds())
+		if trouble != "" {
+			troubleAt = time.Now()
+		}
+		// A group that is just forming takes writes a moment before it could fail over.
+		forming := r.d.Sync && time.Since(troubleAt) < patience && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
+		if trouble == "" && !forming {
+			r.sayStarted(time.Since(began))
 			return true, nil
 		}
-		if time.Now().After(next) {
+		if trouble != "" && time.Now().After(next) {
 			r.event("still waiting: %s", trouble)
 			next = time.Now().Add(patience)
 		}
@@ -133,6 +138,41 @@ func (r *run) begin(args []string) (bool, error) {
 		case <-r.signals:
 			return false, nil
 		case <-time.After(lookEvery):
+		}
+	}
+}
+
+// startTrouble returns the first reason why the deployment is not healthy yet, or an error if it never will be.
+func (r *run) startTrouble() (trouble string, err error) {
+	isMaster := func(port int) bool {
+		return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.port == port && n.seen.master == 0 })
+	}
+	for _, n := range r.nodes {
+		switch {
+		case n.ended():
+			return "", fmt.Errorf("node %d %s. The end of its log, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
+		case n.seen.tooFew != 0:
+			return "", fmt.Errorf("node %d: %w", n.port, r.d.tooFewReplicas(n.seen.tooFew))
+		case trouble != "":
+		case n.seen.trouble != "":
+			trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
+		case n.role == isSentinel && r.d.Sync && !isMaster(n.seen.master): // an election may have gone to another member
+			trouble = fmt.Sprintf("%d sends clients to %d, which is not the master", n.port, n.seen.master)
+		}
+	}
+	return trouble, nil
+}
+
+// sayStarted tells that the start is over, and what the masters warn of.
+func (r *run) sayStarted(took time.Duration) {
+	word := "Healthy"
+	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
+		word = "Running, but not taking writes,"
+	}
+	r.say("%s after %.1f s.", word, took.Seconds())
+	for _, n := range r.nodes {
+		if n.seen.warning != "" {
+			r.say("Warning: %d %s", n.port, n.seen.warning)
 		}
 	}
 }

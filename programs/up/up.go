@@ -25,7 +25,9 @@ Each node of a cluster has a second port, 250 above its own, on which every
 program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
 
   --masters N    masters of a cluster (3)
-  --replicas N   replicas of each master (1 in a cluster, else 2)
+  --replicas N   replicas of each master (2; in a cluster without --sync 1)
+  --sync         synchronous replication: min-sync-replicas 1 in groups of three,
+                 so that a failover loses no acknowledged write
   --port N       port of the proxy or the first node; the others follow (6379)
   --tls          encrypt all connections, with certificates made for this
   --dir DIR      folder for data (~/.local/share/kvorum/KIND; KIND-PORT for
@@ -37,6 +39,7 @@ examples:
   kvorum up                                 3 masters, each with a replica
   kvorum up proxy                           the same behind a proxy on port 6379
   kvorum up sentinel --port 7000            a master that is replaced if it fails
+  kvorum up cluster --sync                  3 groups of three that lose no write
   kvorum up single -- --maxmemory 1gb       directives for every server
   kvorum up down                            end what runs in the background
 `
@@ -76,7 +79,7 @@ func parse(args []string) (*request, error) {
 	set.StringVar(&r.dir, "dir", "", "")
 	set.BoolVar(&r.detach, "detach", false, "")
 	set.StringVar(&r.page, "dashboard", "", "")
-	encrypted := set.Bool("tls", false, "")
+	encrypted, synchronous := set.Bool("tls", false, ""), set.Bool("sync", false, "")
 	for rest := args; len(rest) > 0; {
 		if err := set.Parse(rest); err != nil {
 			if errors.Is(err, flag.ErrHelp) {
@@ -109,6 +112,10 @@ func parse(args []string) (*request, error) {
 	r.want = defaults[clustered]
 	if r.kind != "" {
 		r.want = defaults[r.kind]
+	}
+	r.want.Sync = *synchronous
+	if r.want.Sync && r.want.Kind != single {
+		r.want.Replicas = syncReplicas
 	}
 	for name, to := range map[string]struct{ from, to *int }{
 		"masters": {masters, &r.want.Masters}, "replicas": {replicas, &r.want.Replicas}, "port": {port, &r.want.Port},
@@ -159,6 +166,9 @@ func (r *request) up(out io.Writer) (err error) {
 	}
 	d, err := r.choose(dir)
 	if err != nil {
+		return err
+	}
+	if err := d.checkDirectives(r.args); err != nil {
 		return err
 	}
 	if err := checkIdle(dir); err != nil {
@@ -266,6 +276,7 @@ func (r *request) status(out io.Writer) (int, error) {
 // showNodes prints a line for each node, and returns whether all are healthy.
 func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool {
 	healthy := true
+	var warnings []string
 	for _, s := range d.nodes() {
 		n := node{spec: s, health: healthConn{trust: trust}}
 		seen := n.look(d)
@@ -278,6 +289,8 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 			what = "proxy"
 		case s.role == isSentinel:
 			what = fmt.Sprintf("Sentinel, master is %d", seen.master)
+		case seen.master == s.port:
+			what = "candidate"
 		case seen.master != 0:
 			what = fmt.Sprintf("replica of %d", seen.master)
 		}
@@ -298,6 +311,12 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 			healthy = false
 		}
 		fmt.Fprintln(out, strings.TrimRight(line, " "))
+		if seen.warning != "" {
+			warnings = append(warnings, fmt.Sprintf("  Warning: %d %s", s.port, seen.warning))
+		}
+	}
+	for _, line := range warnings {
+		fmt.Fprintln(out, line)
 	}
 	return healthy
 }

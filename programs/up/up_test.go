@@ -529,19 +529,21 @@ func TestStartBesideAnother(t *testing.T) {
 
 func TestWrongArguments(t *testing.T) {
 	for args, want := range map[string]string{
-		"clutser":                   `what is "clutser"? The kinds are single, replication, sentinel, cluster`,
-		"single --replicas 1":       "a single server has no replicas: up replication --replicas 1",
-		"sentinel --masters 2":      "sentinel has one master",
-		"replication --replicas 0":  "replication needs at least one replica",
-		"cluster --masters 0":       "at least one master",
-		"cluster --masters 200":     "more than 100 nodes",
-		"cluster --port 60000":      "port 60000 is too high",
-		"cluster --port x":          "invalid value",
-		"status --masters 2":        "up status has only the option --dir",
-		"down --detach":             "up down has only the option --dir",
-		"cluster single":            `what is "single"?`,
-		"cluster --unknown":         "not defined: -unknown",
-		"cluster --masters 3 extra": `what is "extra"?`,
+		"clutser":                     `what is "clutser"? The kinds are single, replication, sentinel, cluster`,
+		"single --replicas 1":         "a single server has no replicas: up replication --replicas 1",
+		"sentinel --masters 2":        "sentinel has one master",
+		"replication --replicas 0":    "replication needs at least one replica",
+		"single --sync":               "--sync needs replicas, and a single server has none",
+		"cluster --sync --replicas 1": "--sync needs at least 2 replicas",
+		"cluster --masters 0":         "at least one master",
+		"cluster --masters 200":       "more than 100 nodes",
+		"cluster --port 60000":        "port 60000 is too high",
+		"cluster --port x":            "invalid value",
+		"status --masters 2":          "up status has only the option --dir",
+		"down --detach":               "up down has only the option --dir",
+		"cluster single":              `what is "single"?`,
+		"cluster --unknown":           "not defined: -unknown",
+		"cluster --masters 3 extra":   `what is "extra"?`,
 	} {
 		var out, errOut bytes.Buffer
 		if status := up.Main(strings.Fields(args), &out, &errOut); status != 1 || !strings.Contains(errOut.String(), want) || out.Len() > 0 {

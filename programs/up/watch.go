@@ -57,6 +57,11 @@ func (w *watcher) compare(r *run) {
 			}
 			continue
 		}
+		compareGroup(r, n, old)
+		if now.broken && now.master != 0 {
+			now.master = old.master // a candidate reports a master that it only copies from, or itself
+			continue
+		}
 		switch {
 		case old.master == now.master:
 		case now.master == 0:
@@ -76,6 +81,17 @@ func (w *watcher) compare(r *run) {
 		r.event("%s are healthy again, after %.1f s", all, time.Since(w.since).Seconds())
 	}
 	w.trouble = trouble
+}
+
+// compareGroup tells when a server begins to refuse writes or ceases to count for min-sync-replicas, and when a master has a new warning.
+func compareGroup(r *run, n *node, old *state) {
+	now := &n.seen
+	if now.broken && !old.broken {
+		r.event("%d %s", n.port, now.trouble)
+	}
+	if now.warning != "" && now.warning != old.warning {
+		r.event("%d %s", n.port, now.warning)
+	}
 }
 
 func silent(s *state) bool { return s.trouble == "does not answer" || s.trouble == "does not run" }

@@ -1,0 +1,85 @@
+package up
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+)
+
+// A master whose replicas are connected may still refuse writes: because of min-sync-replicas, or of min-replicas-to-write.
+
+// checkDirectives returns an error if the user's directives for the servers contradict the deployment.
+func (d *deployment) checkDirectives(args []string) error {
+	needed := -1 // as in a server, the last value counts
+	for i := 0; i+1 < len(args); i++ {
+		if !strings.EqualFold(args[i], "--min-sync-replicas") {
+			continue
+		}
+		if n, err := strconv.Atoi(args[i+1]); err == nil { // the server reports what is no number
+			needed = n
+		}
+	}
+	switch {
+	case d.Sync && needed == 0:
+		return fmt.Errorf("the deployment has --sync, and --min-sync-replicas 0 turns that off: leave out one of them")
+	case needed > d.Replicas:
+		return d.tooFewReplicas(needed)
+	}
+	return nil
+}
+
+// tooFewReplicas returns the error for a value of min-sync-replicas that the deployment cannot meet.
+func (d *deployment) tooFewReplicas(needed int) error {
+	kind := d.Kind
+	if kind == single {
+		kind = replication
+	}
+	return fmt.Errorf("min-sync-replicas is %d, and a master has %s, so it would never take a write: lower the setting, or use up %s --replicas %d",
+		needed, count(d.Replicas, "replica"), kind, 2*needed)
+}
+
+// judgeGroup adds what the INFO of a server says about min-sync-replicas.
+func (s *state) judgeGroup(d *deployment, f client.Info) {
+	isMaster := f["role"] == "master"
+	s.broken = f["sync_promise"] == "broken"
+	switch {
+	case s.broken && isMaster:
+		s.trouble = "cannot commit writes: " + f["sync_promise_reason"]
+		// Servers from outside the deployment may be members, too.
+		if needed := int(f.Number("sync_replicas_needed")); needed > d.Replicas && int(f.Number("sync_members")) <= needed {
+			s.tooFew = needed
+		}
+	case s.broken:
+		s.trouble = "does not count for min-sync-replicas: " + f["sync_promise_reason"]
+	}
+	switch {
+	case !isMaster || f["sync_warning"] == "": // the master speaks for its group
+	case f["sync_failover_possible"] == "0":
+		s.warning = "could not be replaced if it failed: " + f["sync_warning"]
+	default:
+		s.warning = "says: " + f["sync_warning"]
+	}
+}
+
+// lookAtGoodReplicas adds whether a master has the replicas that min-replicas-to-write wants.
+func (n *node) lookAtGoodReplicas(d *deployment, f client.Info, s *state) {
+	if f["role"] != "master" || f["min_slaves_good_slaves"] == "" { // INFO has the field only with the setting
+		return
+	}
+	v, err := n.health.do(n.port, "CONFIG", "GET", "min-replicas-to-write")
+	if err != nil || len(v.Elems) < 2 {
+		return // CONFIG may be disabled
+	}
+	needed, _ := strconv.Atoi(string(v.Elems[1].Str)) // always a number
+	good := int(f.Number("min_slaves_good_slaves"))
+	text := fmt.Sprintf("refuses writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
+	switch {
+	case good >= needed:
+	case needed > d.Replicas:
+		s.warning, s.readOnly = text, true
+	case s.trouble == "":
+		s.trouble = text
+	}
+}
