@@ -157,6 +157,10 @@ func (v *View) ReplicaOf() (host string, port int, ok bool) {
 	return w[0], int(number(w[1])), true
 }
 
+// RestoreGuard returns the name of the file in dir that exists while kvorum restore exchanges the files of the server whose RDB file is
+// called dbfilename. These files do not belong together meanwhile, so the server does not start.
+func RestoreGuard(dbfilename string) string { return dbfilename + ".restore-in-progress" }
+
 // A SavePoint asks for a snapshot when Changes writes happened in Seconds.
 type SavePoint struct {
 	Seconds int64

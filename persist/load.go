@@ -2,8 +2,10 @@ package persist
 
 import (
 	"errors"
+	"path/filepath"
 	"time"
 
+	"kvorum/config"
 	"kvorum/persist/rdbfile"
 )
 
@@ -30,6 +32,9 @@ func (s *Store) Load(serve func()) error {
 
 // loadAtStart loads the data. If they cannot be read, nothing is ever saved in their place.
 func (s *Store) loadAtStart() error {
+	if err := s.checkRestoreGuard(); err != nil {
+		return err
+	}
 	var err error
 	s.sweepTemps()
 	if s.Log.wanted.Load() {
@@ -48,6 +53,18 @@ func (s *Store) loadAtStart() error {
 	case errors.Is(err, rdbfile.ErrStopped):
 		return nil
 	}
+	return s.log.Logged("Fatal error loading the DB, check server logs. Exiting.")
+}
+
+// checkRestoreGuard returns an error if kvorum restore is exchanging the server's files, or was interrupted while it did.
+func (s *Store) checkRestoreGuard() error {
+	path := filepath.Join(s.Dir(), config.RestoreGuard(s.dumps.Settings.Load().File))
+	f, err := s.FS().Open(path)
+	if err != nil {
+		return nil // the load reports a directory that cannot be read
+	}
+	_ = f.Close() // nothing was written
+	s.log.Warningf("kvorum restore has not finished, so the data files may be incomplete: %s exists. Run kvorum restore again.", path)
 	return s.log.Logged("Fatal error loading the DB, check server logs. Exiting.")
 }
 

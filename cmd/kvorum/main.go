@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kvorum/nodes/quorum"
 	"kvorum/process"
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
@@ -106,7 +107,7 @@ func run(name, program string, args []string) int {
 	case "proxy":
 		return proxy.Main(name, args, server.Version, os.Stdout, os.Stderr)
 	case "restore":
-		return restore.Main(args, server.ReadConfig, os.Stdout, os.Stderr)
+		return restore.Main(args, restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, MarkRestored: quorum.MarkRestored}, os.Stdout, os.Stderr)
 	case "health":
 		return health.Main(args, os.Stdout)
 	case "version", "-v", "--version":

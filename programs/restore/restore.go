@@ -1,10 +1,14 @@
-// Package restore is the program kvorum restore, which gives a server the data of a backup.
+// Package restore is the program kvorum restore, which gives a server the data of a backup, and with min-sync-replicas its whole group.
 //
-//	check the backup ─► copy it into the data folder ─► stop the server ─► old data aside, copy in place ─► start
+//	check the backup ─► copy it into the data folder ─► stop the server ─► old data aside, copy in place ─► start ─► await the group
+//
+//	restore.go  the steps              data.go   the exchange of the files, and its rollback
+//	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
 // and the server starts with them. I1: the old data are never deleted. I2: files in the data folder belong to the owner
-// of this folder, so that the server can use them.
+// of this folder, so that the server can use them; a group file keeps its owner. I3: after a crash at any moment a server starts with
+// its old data and its old group file, or with the backup and the marked group file, or not at all.
 //
 // The package must not know how a server reads its data: it asks for the configuration and moves files.
 package restore
@@ -14,6 +18,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -30,8 +35,12 @@ Gives a server the data of a backup: checks the RDB file, stops the server, puts
 the file in place and starts the server. The data that the server had are kept
 in a folder beside the new ones.
 
+With min-sync-replicas, run it on one member of the group, master or replica.
+That member becomes the master, and the backup replaces the data of all members.
+
   --config FILE    configuration of the server (/etc/kvorum/kvorum.conf)
   --service NAME   its service in systemd (kvorum)
+  --timeout N      seconds to wait for members of the group that do not answer (20)
 
 examples:
   sudo kvorum restore /backup/dump.rdb
@@ -41,6 +50,18 @@ examples:
 // request is a command line.
 type request struct {
 	backup, config, service string
+	timeout                 time.Duration
+}
+
+// Server is what the program needs of the server's code, which programs may not import.
+type Server struct {
+	// ReadConfig returns the configuration that the arguments of a server name.
+	ReadConfig func(args []string) (*config.Config, error)
+	// GroupFile returns the name of the server's group file in its data folder.
+	GroupFile func(cfg *config.Config) string
+	// MarkRestored durably marks a group file, so that its server makes its own data those of the group at its next start. member is
+	// false, and nothing is changed, if the file is not that of a member.
+	MarkRestored func(dir, name string) (member bool, err error)
 }
 
 var errHelp = errors.New("help")
@@ -51,6 +72,7 @@ func parse(args []string) (*request, error) {
 	set.SetOutput(io.Discard)
 	set.StringVar(&r.config, "config", "/etc/kvorum/kvorum.conf", "")
 	set.StringVar(&r.service, "service", "kvorum", "")
+	seconds := set.Uint("timeout", 20, "")
 	for rest := args; ; { // options may stand anywhere
 		if err := set.Parse(rest); errors.Is(err, flag.ErrHelp) {
 			return nil, errHelp
@@ -68,6 +90,7 @@ func parse(args []string) (*request, error) {
 	if r.backup == "" {
 		return nil, errors.New("which file? See kvorum restore --help")
 	}
+	r.timeout = time.Duration(min(*seconds, math.MaxInt32)) * time.Second
 	var err error
 	if r.backup, err = filepath.Abs(r.backup); err != nil {
 		return nil, err
@@ -76,15 +99,15 @@ func parse(args []string) (*request, error) {
 	return r, err
 }
 
-// Main is the program. read returns the configuration that the arguments of a server name. The result is the exit status.
-func Main(args []string, read func(args []string) (*config.Config, error), out, errOut io.Writer) int {
+// Main is the program. The result is the exit status.
+func Main(args []string, server Server, out, errOut io.Writer) int {
 	r, err := parse(args)
 	if errors.Is(err, errHelp) {
 		fmt.Fprint(out, Help)
 		return 0
 	}
 	if err == nil {
-		err = r.run(read, out)
+		err = r.run(server, out)
 	}
 	if err != nil {
 		fmt.Fprintln(errOut, "kvorum restore:", err)
@@ -93,18 +116,45 @@ func Main(args []string, read func(args []string) (*config.Config, error), out, 
 	return 0
 }
 
-func (r *request) run(read func(args []string) (*config.Config, error), out io.Writer) error {
+func (r *request) run(server Server, out io.Writer) error {
 	s := &service{name: r.service, config: r.config}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
-	cfg, err := read([]string{r.config})
+	cfg, err := server.ReadConfig([]string{r.config})
 	if err != nil {
 		return err
 	}
-	if host, port, ok := cfg.ReplicaOf(); ok {
+	d, err := newData(cfg)
+	if err != nil {
+		return err
+	}
+	if d.group, err = findGroupFile(server, cfg, d.folder); err != nil {
+		return err
+	}
+	if host, port, ok := cfg.ReplicaOf(); ok && d.group == nil {
 		return fmt.Errorf("this server follows %s:%d, whose data would replace those of the backup: restore there", host, port)
 	}
+	if err := r.checkBackup(cfg, out); err != nil {
+		return err
+	}
+	if err := d.take(r.backup); err != nil {
+		return err
+	}
+	defer d.dropCopy()
+	s.cfg, s.owner = cfg, d.owner
+	if err := replace(s, d, out); err != nil {
+		return err
+	}
+	if d.group != nil || cfg.Int("min-sync-replicas") > 0 {
+		return r.awaitGroup(cfg, d.group != nil, out)
+	}
+	fmt.Fprintln(out, "The server runs with the data of the backup.")
+	return nil
+}
+
+// checkBackup returns an error if the server could not load the backup.
+func (r *request) checkBackup(cfg *config.Config, out io.Writer) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a folder; an RDB file can be restored, such as dump.rdb", r.backup)
 	}
@@ -118,139 +168,37 @@ func (r *request) run(read func(args []string) (*config.Config, error), out io.W
 		return fmt.Errorf("%d of %d keys have types that kvorum does not have; nothing was changed. To leave these keys out, set rdb-skip-unreadable-keys yes in %s", lacking, keys, r.config)
 	}
 	fmt.Fprintf(out, "%s is sound: %d keys.\n", r.backup, keys)
-	d, err := newData(cfg)
-	if err != nil {
-		return err
-	}
-	if err := d.take(r.backup); err != nil {
-		return err
-	}
-	defer d.dropCopy()
-	s.cfg, s.owner = cfg, d.owner
+	return nil
+}
+
+// replace stops the server, and starts it with the backup, or after an error with its old data.
+func replace(s *service, d *data, out io.Writer) error {
 	if err := s.stop(); err != nil {
 		return err
 	}
 	if err := d.exchange(time.Now()); err != nil {
-		return errors.Join(err, s.start())
+		return errors.Join(err, rollBack(s, d))
 	}
 	if d.aside != "" {
 		fmt.Fprintf(out, "The data that the server had are in %s.\n", d.aside)
 	}
-	if err := s.start(); err != nil {
-		return fmt.Errorf("the server does not start with the backup, and gets its old data back: %w", errors.Join(err, s.stop(), d.back(), s.start()))
-	}
-	fmt.Fprintln(out, "The server runs with the data of the backup.")
-	return nil
-}
-
-// data are the files of a server.
-type data struct {
-	folder string   // absolute path
-	names  []string // RDB file, folder of the append-only log, and the one file that the log was before Redis 7
-	owner  owner    // owner of the folder, who also gets the new files
-	copied string   // path of the copied backup; "" once it is in place
-	placed bool     // the backup is in place, so all old data are in the folder aside
-	aside  string   // folder with the old data; "" if there were none
-}
-
-func newData(cfg *config.Config) (*data, error) {
-	folder, err := filepath.Abs(cfg.String("dir"))
-	if err != nil {
-		return nil, err
-	}
-	d := &data{folder: folder, names: []string{cfg.String("dbfilename"), cfg.String("appenddirname"), cfg.String("appendfilename")}}
-	info, err := os.Stat(folder)
-	if err != nil {
-		return nil, err
-	}
-	d.owner = ownerOf(info)
-	return d, nil
-}
-
-// take copies the backup into the data folder, under a name of its own.
-func (d *data) take(backup string) (err error) {
-	from, err := os.Open(backup)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	to, err := os.CreateTemp(d.folder, "restore-*.rdb") // readable for its owner only
-	if err != nil {
-		return err
-	}
-	d.copied = to.Name()
-	_, err = io.Copy(to, from)
+	err := s.start()
 	if err == nil {
-		err = d.owner.own(to)
+		return nil
 	}
-	if err == nil {
-		err = to.Sync()
+	if errStop := s.stop(); errStop != nil {
+		return fmt.Errorf("the start with the backup has failed, and the old data cannot come back: %w", errors.Join(err, errStop))
 	}
-	if err = errors.Join(err, to.Close()); err != nil {
-		d.dropCopy()
+	if d.group.hasChanged() { // the old file would make the server forget its votes, and other members may have the backup already
+		return fmt.Errorf("the server has failed after it had begun an election with the backup, so it keeps the backup. Remove the cause, and start it: %w", err)
 	}
-	return err
+	return fmt.Errorf("the server does not start with the backup, and gets its old data back: %w", errors.Join(err, rollBack(s, d)))
 }
 
-// dropCopy removes the copy of the backup unless it is in place.
-func (d *data) dropCopy() {
-	if d.copied != "" {
-		_ = os.Remove(d.copied) // a copy that stays has a name that says what it is
-		d.copied = ""
+// rollBack starts a stopped server with its old data.
+func rollBack(s *service, d *data) error {
+	if err := d.back(); err != nil {
+		return fmt.Errorf("%w. The server stays down. Run kvorum restore again; the old data are in %s/before-restore-*", err, d.folder)
 	}
-}
-
-// exchange moves the old data into a folder beside them, and puts the backup in place.
-func (d *data) exchange(now time.Time) error {
-	first := filepath.Join(d.folder, "before-restore-"+now.Format("20060102-150405"))
-	aside := first
-	for _, name := range d.names {
-		old := filepath.Join(d.folder, name)
-		if _, err := os.Lstat(old); err != nil {
-			continue // the server had no such file
-		}
-		if d.aside == "" {
-			err := os.Mkdir(aside, 0o700)
-			for n := 2; errors.Is(err, os.ErrExist); n++ { // another backup was restored in the same second
-				aside = fmt.Sprintf("%s-%d", first, n)
-				err = os.Mkdir(aside, 0o700)
-			}
-			if err != nil {
-				return err
-			}
-			d.aside = aside
-			if err := d.owner.ownPath(aside); err != nil {
-				return err
-			}
-		}
-		if err := os.Rename(old, filepath.Join(aside, name)); err != nil {
-			return errors.Join(err, d.back())
-		}
-	}
-	if err := os.Rename(d.copied, filepath.Join(d.folder, d.names[0])); err != nil {
-		return errors.Join(err, d.back())
-	}
-	d.copied, d.placed = "", true
-	return nil
-}
-
-// back gives the server its old data again. The backup, and a log that a server has begun with it, are removed.
-func (d *data) back() error {
-	var problem error
-	for _, name := range d.names {
-		path := filepath.Join(d.folder, name)
-		if d.placed {
-			problem = errors.Join(problem, os.RemoveAll(path))
-		}
-		if d.aside == "" {
-			continue
-		}
-		if err := os.Rename(filepath.Join(d.aside, name), path); err != nil && !errors.Is(err, os.ErrNotExist) {
-			problem = errors.Join(problem, err)
-		}
-	}
-	if problem == nil && d.aside != "" {
-		problem = os.Remove(d.aside)
-	}
-	return problem
+	return s.start()
 }

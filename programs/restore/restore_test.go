@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/nodes/quorum"
 	"kvorum/programs/restore"
 	"kvorum/server"
 	"kvorum/server/servertest"
@@ -23,6 +23,8 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(m.Run())
 }
+
+var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, MarkRestored: quorum.MarkRestored}
 
 // box is a server's folder with its configuration.
 type box struct {
@@ -47,17 +49,17 @@ func newBox(t *testing.T, more string) *box {
 }
 
 // restore runs the program. The service has a name that no machine has, so the server runs in the background.
-func (b *box) restore(file string) (status int, text string) {
+func (b *box) restore(file string, options ...string) (status int, text string) {
 	b.t.Helper()
 	b.t.Chdir(b.dir)
 	var out strings.Builder
-	status = restore.Main([]string{file, "--config", b.conf, "--service", "no-such-service"}, server.ReadConfig, &out, &out)
+	status = restore.Main(append([]string{file, "--config", b.conf, "--service", "no-such-service"}, options...), parts, &out, &out)
 	return status, out.String()
 }
 
-func (b *box) want(file string, status int, pattern string) {
+func (b *box) want(file string, status int, pattern string, options ...string) {
 	b.t.Helper()
-	if have, text := b.restore(file); have != status || !regexp.MustCompile(pattern).MatchString(text) {
+	if have, text := b.restore(file, options...); have != status || !regexp.MustCompile(pattern).MatchString(text) {
 		b.t.Fatalf("status %d\n%s", have, text)
 	}
 }
@@ -146,7 +148,7 @@ func TestOldDataComeBack(t *testing.T) {
 	if err := os.RemoveAll(b.dir + "/s"); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(os.Args[0], "server", b.conf, "--daemonize", "yes").CombinedOutput(); err != nil {
+	if out, err := b.start(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	b.dial().Want(`"old"`, "GET", "a")

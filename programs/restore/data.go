@@ -1,0 +1,234 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvorum/config"
+)
+
+// The RDB file, the AOF and the group file cannot be replaced in one step, and every mixture of them is wrong: with the mark, old or
+// missing data would replace those of the group, and without it the backup would pass for the history that the group file names. So a
+// guard file keeps the server from starting meanwhile (I3):
+//
+//	create the guard ─► fsync ─► old data aside, backup in place, mark ─► fsync ─► remove the guard ─► fsync
+//
+// The rollback has the same frame. A restore that finds a guard replaces whatever the interrupted one has left, and cannot be rolled back.
+
+// data are the files of a server.
+type data struct {
+	folder string     // absolute path
+	names  []string   // RDB file, folder of the append-only log, and the one file that the log was before Redis 7
+	owner  owner      // owner of the folder, who also gets the new files
+	group  *groupFile // nil: the server is no member of a group
+	copied string     // path of the copied backup; "" once it is in place
+	placed bool       // the backup is in place, so all old data are in the folder aside
+	aside  string     // folder with the old data; "" if there were none
+
+	resumed bool   // an earlier restore was interrupted, so the old data may be incomplete
+	stepped func() // called after each step that changes what a server would start with; tests crash there
+}
+
+func newData(cfg *config.Config) (*data, error) {
+	folder, err := filepath.Abs(cfg.String("dir"))
+	if err != nil {
+		return nil, err
+	}
+	d := &data{folder: folder, names: []string{cfg.String("dbfilename"), cfg.String("appenddirname"), cfg.String("appendfilename")}}
+	info, err := os.Stat(folder)
+	if err != nil {
+		return nil, err
+	}
+	d.owner = ownerOf(info)
+	_, err = os.Lstat(d.guard())
+	d.resumed = err == nil
+	return d, nil
+}
+
+// guard returns the path of the guard file.
+func (d *data) guard() string { return filepath.Join(d.folder, config.RestoreGuard(d.names[0])) }
+
+// take copies the backup into the data folder, under a name of its own.
+func (d *data) take(backup string) (err error) {
+	from, err := os.Open(backup)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	d.copied, err = writeTemp(d.folder, "restore-*.rdb", from, d.owner)
+	return err
+}
+
+// writeTemp makes a new file that is readable for its owner only, fsyncs it, and returns its path. After an error there is no file.
+func writeTemp(folder, pattern string, from io.Reader, o owner) (path string, err error) {
+	to, err := os.CreateTemp(folder, pattern)
+	if err != nil {
+		return "", err
+	}
+	_, err = io.Copy(to, from)
+	if err == nil {
+		err = o.own(to)
+	}
+	if err == nil {
+		err = to.Sync()
+	}
+	if err = errors.Join(err, to.Close()); err != nil {
+		_ = os.Remove(to.Name()) // a file that stays has a name that says what it is
+		return "", err
+	}
+	return to.Name(), nil
+}
+
+// dropCopy removes the copy of the backup unless it is in place.
+func (d *data) dropCopy() {
+	if d.copied != "" {
+		_ = os.Remove(d.copied) // a copy that stays has a name that says what it is
+		d.copied = ""
+	}
+}
+
+// exchange moves the old data into a folder beside them, puts the backup in place, and marks the group file. After an error, call back.
+func (d *data) exchange(now time.Time) error {
+	return d.guarded(func() error {
+		for _, name := range d.names {
+			old := filepath.Join(d.folder, name)
+			if _, err := os.Lstat(old); err != nil {
+				continue // the server had no such file
+			}
+			if err := d.makeAside(now); err != nil {
+				return err
+			}
+			if err := d.step(os.Rename(old, filepath.Join(d.aside, name))); err != nil {
+				return err
+			}
+		}
+		if err := d.step(os.Rename(d.copied, filepath.Join(d.folder, d.names[0]))); err != nil {
+			return err
+		}
+		d.copied, d.placed = "", true
+		if d.group == nil {
+			return nil
+		}
+		return d.step(d.group.mark())
+	})
+}
+
+// makeAside makes the folder for the old data, unless it exists.
+func (d *data) makeAside(now time.Time) error {
+	if d.aside != "" {
+		return nil
+	}
+	first := filepath.Join(d.folder, "before-restore-"+now.Format("20060102-150405"))
+	aside := first
+	err := os.Mkdir(aside, 0o700)
+	for n := 2; errors.Is(err, os.ErrExist); n++ { // another backup was restored in the same second
+		aside = fmt.Sprintf("%s-%d", first, n)
+		err = os.Mkdir(aside, 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	d.aside = aside
+	return errors.Join(d.owner.ownPath(aside), syncPath(d.folder))
+}
+
+// back gives the server its old data and its old group file again. The backup, and a log that a server has begun with it, are removed.
+func (d *data) back() error {
+	if d.resumed {
+		return errors.Join(errors.New("an earlier restore was interrupted, so there are no complete old data to go back to"), d.raiseGuard())
+	}
+	if !d.placed && d.aside == "" { // nothing was moved, perhaps because not even the guard can be made
+		return d.dropGuard()
+	}
+	err := d.guarded(func() error {
+		for _, name := range d.names {
+			path := filepath.Join(d.folder, name)
+			if d.placed {
+				if err := d.step(os.RemoveAll(path)); err != nil {
+					return err
+				}
+			}
+			if d.aside == "" {
+				continue
+			}
+			if err := d.step(os.Rename(filepath.Join(d.aside, name), path)); err != nil && !errors.Is(err, os.ErrNotExist) {
+				return err
+			}
+		}
+		if d.group == nil {
+			return nil
+		}
+		return d.step(d.group.unmark())
+	})
+	if err == nil && d.aside != "" {
+		_ = os.Remove(d.aside) // an empty folder that stays does no harm
+	}
+	return err
+}
+
+// guarded changes the server's files while the guard exists. If that fails, the guard stays.
+func (d *data) guarded(change func() error) error {
+	if err := d.step(d.raiseGuard()); err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		return err
+	}
+	if d.aside != "" {
+		if err := syncPath(d.aside); err != nil {
+			return err
+		}
+	}
+	if err := syncPath(d.folder); err != nil {
+		return err
+	}
+	return d.step(d.dropGuard())
+}
+
+// raiseGuard durably creates the guard.
+func (d *data) raiseGuard() error {
+	temp, err := writeTemp(d.folder, "restore-*.guard", strings.NewReader(""), d.owner)
+	if err != nil {
+		return err
+	}
+	return errors.Join(renameOrDrop(temp, d.guard()), syncPath(d.folder))
+}
+
+// dropGuard durably removes the guard, if there is one.
+func (d *data) dropGuard() error {
+	if err := os.Remove(d.guard()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return syncPath(d.folder)
+}
+
+// step returns the error of a step that has just been made.
+func (d *data) step(err error) error {
+	if d.stepped != nil {
+		d.stepped()
+	}
+	return err
+}
+
+// renameOrDrop gives a temporary file its name, or removes it.
+func renameOrDrop(temp, path string) error {
+	err := os.Rename(temp, path)
+	if err != nil {
+		_ = os.Remove(temp) // the first error is the one to report
+	}
+	return err
+}
+
+// syncPath fsyncs a file or a directory.
+func syncPath(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

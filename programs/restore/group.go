@@ -1,0 +1,213 @@
+package restore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"kvorum/client"
+	"kvorum/config"
+	"kvorum/programs/health"
+	"kvorum/programs/manager/wire"
+	"kvorum/rules/quorum"
+)
+
+// A member of a group with min-sync-replicas that starts with older data gets the newest ones back from the others, which would undo the
+// restore. With a mark in its group file it wins an election with its own data instead, and all members resync from it.
+
+// groupFile is the group file of a member.
+type groupFile struct {
+	path         string
+	markRestored func(dir, name string) (member bool, err error)
+
+	// mark sets the following fields.
+	owner          owner
+	mode           os.FileMode
+	before, marked []byte // contents of the file; marked is nil until the marked file is in place
+}
+
+// findGroupFile returns the group file of the server, or nil if the server is no member of a group.
+func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile, error) {
+	path := filepath.Join(folder, server.GroupFile(cfg))
+	text, err := os.ReadFile(path)
+	var state quorum.State
+	if err == nil {
+		state, err = quorum.ParseState(text)
+	}
+	// A member whose configuration does not name min-sync-replicas gets the value of its group.
+	off := cfg.Int("min-sync-replicas") == 0
+	switch {
+	case errors.Is(err, os.ErrNotExist), err != nil && off:
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("the group file %s cannot be used (%w); nothing was changed. Restore on another member", path, err)
+	case state.Setting() == 0:
+		return nil, nil
+	case off && cfg.IsSet("min-sync-replicas"):
+		return nil, fmt.Errorf("%s says that the server belongs to a group, and its configuration has min-sync-replicas 0; nothing was changed. "+
+			"Correct the configuration, or remove this file if the server is to leave the group", path)
+	case !slices.ContainsFunc(state.Group.Members, func(m quorum.Member) bool { return m.ID == state.ID }):
+		return nil, errors.New("this server is no member of its group, whose data would replace those of the backup: restore on the master")
+	}
+	return &groupFile{path: path, markRestored: server.MarkRestored}, nil
+}
+
+// mark replaces the file of the stopped server by a marked one. A copy is marked, so that the file has its owner at every moment.
+func (g *groupFile) mark() error {
+	info, err := os.Stat(g.path)
+	if err != nil {
+		return err
+	}
+	g.owner, g.mode = ownerOf(info), info.Mode().Perm()
+	if g.before, err = os.ReadFile(g.path); err != nil {
+		return err
+	}
+	temp, err := g.writeTemp(g.before)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp)
+	member, err := g.markRestored(filepath.Split(temp))
+	if err != nil {
+		return err
+	}
+	if !member {
+		return errors.New("the server is no longer a member of its group: restore on a member")
+	}
+	marked, err := os.ReadFile(temp)
+	if err != nil {
+		return err
+	}
+	if err := g.replace(marked); err != nil {
+		return err
+	}
+	g.marked = marked
+	return nil
+}
+
+// unmark undoes mark. The server must not have changed the file since.
+func (g *groupFile) unmark() error {
+	if g.marked == nil {
+		return nil
+	}
+	return g.replace(g.before)
+}
+
+// hasChanged reports whether the server may have written the file since mark. g may be nil.
+func (g *groupFile) hasChanged() bool {
+	if g == nil {
+		return false
+	}
+	text, err := os.ReadFile(g.path)
+	return err != nil || !bytes.Equal(text, g.marked)
+}
+
+// replace gives the file other contents in one step. The caller fsyncs the folder.
+func (g *groupFile) replace(text []byte) error {
+	temp, err := g.writeTemp(text)
+	if err != nil {
+		return err
+	}
+	return renameOrDrop(temp, g.path)
+}
+
+// writeTemp makes a file beside the group file, with its owner and its mode.
+func (g *groupFile) writeTemp(text []byte) (path string, err error) {
+	path, err = writeTemp(filepath.Dir(g.path), "restore-*.json", bytes.NewReader(text), g.owner)
+	if err == nil {
+		_ = os.Chmod(path, g.mode) // otherwise only the owner can read the file, which is enough for the server
+	}
+	return path, err
+}
+
+const (
+	lookEvery  = 50 * time.Millisecond // between two questions to the server
+	tellEvery  = 5 * time.Second       // between two lines about a wait
+	resyncMost = time.Hour             // longest wait for a load and a full resync that are under way
+)
+
+// awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. marked says that
+// the server was a member; otherwise it founds a new group.
+func (r *request) awaitGroup(cfg *config.Config, marked bool, out io.Writer) error {
+	began := time.Now()
+	progressAt, toldAt := began, began
+	for ; ; time.Sleep(lookEvery) {
+		info, err := askInfo(cfg)
+		reason := info["sync_promise_reason"]
+		isMaster, holds := info["role"] == "master", info["sync_promise"] == "holds"
+		resyncs := isMaster && info.Number("connected_slaves") >= info.Number("sync_replicas_needed")
+		switch {
+		case err != nil:
+			reason = err.Error()
+		case info["loading"] == "1":
+			reason, progressAt = "the server loads the backup", time.Now()
+		case isMaster && holds:
+			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
+			return nil
+		case holds:
+			return fmt.Errorf("the server follows %s:%s now, and may have got the data from before the restore back. Look at the data, and if so, restore on that server",
+				info["master_host"], info["master_port"])
+		case resyncs:
+			progressAt = time.Now()
+		}
+		if time.Since(progressAt) > r.timeout || time.Since(began) > max(resyncMost, r.timeout) {
+			return fmt.Errorf("the backup is in place, but the group does not serve it yet: %s.\n%s", reason, nextStep(info, marked))
+		}
+		if time.Since(toldAt) > tellEvery {
+			fmt.Fprintf(out, "Waiting: %s.\n", reason)
+			toldAt = time.Now()
+		}
+	}
+}
+
+// nextStep says what makes the group serve the backup. info is nil if the server does not tell how it is.
+func nextStep(info client.Info, marked bool) string {
+	const then = " The restore is complete when INFO replication says role:master and sync_promise:holds here."
+	switch {
+	case info == nil:
+		return "See in its log whether the server runs. If it refuses the password, give one in REDISCLI_AUTH next time." + then
+	case !marked:
+		return "This server was no member, so it has founded a new group. Start its replicas, and say REPLICAOF with its address and then SYNCGROUP LEAVE on those that belong to an old group." + then
+	case info["role"] == "master":
+		return "Start the other members: they resync from this server." + then
+	}
+	return "Start the members that are down: the backup replaces the data of the group as soon as enough of them answer. If they are gone for good, see SYNCGROUP SALVAGE." + then
+}
+
+// askInfo returns INFO of the server. It tries the password of clients, that with which members reach each other, and REDISCLI_AUTH.
+func askInfo(cfg *config.Config) (info client.Info, err error) {
+	own := health.NoteOf(cfg)
+	if own.TLS != nil {
+		own.TLS.Insecure = true // the server is the one that was just started, whatever name its certificate has
+	}
+	logins := [][2]string{{"", own.Password}, {cfg.String("masteruser"), cfg.String("masterauth")}, {"", os.Getenv("REDISCLI_AUTH")}}
+	for i, login := range logins {
+		if i > 0 && login[1] == "" {
+			continue
+		}
+		own.User, own.Password = login[0], login[1]
+		info, err = infoOf(own)
+		if !errors.As(err, new(*wire.ReplyError)) {
+			break
+		}
+	}
+	return info, err
+}
+
+func infoOf(own health.Note) (client.Info, error) {
+	c, err := own.Dial(own.Host)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	text, err := c.Text("INFO", "default")
+	if err != nil {
+		return nil, err
+	}
+	return client.ParseInfo(text), nil
+}
