@@ -69,7 +69,7 @@ func (m *Machine) orderLead(e Lead) {
 	case m.leading != nil:
 		m.outcome(e.Call, "")
 	case !m.bound():
-		m.found(e.Call, false)
+		m.found(e.Call, false, false)
 	case e.Stays: // the cluster has made this server a master because it has led the group; another member has won since
 		m.outcome(e.Call, "another server has won an election since")
 	case c != nil:
@@ -334,7 +334,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		m.beginFence(Epoch{number + 1, m.state.ID})
 	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
 	case !m.mayCampaign() || !c.polite && (!m.state.Restored || len(c.orders) > 0):
-		m.endCampaign(c.lacking(m))
+		m.endCampaign(c.lacking(m) + salvageStep)
 	case !c.told:
 		c.told = true
 		m.warn("The group has no master: %s%s.", c.lacking(m), salvageStep)

@@ -194,7 +194,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 	case e.Refused:
 		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)%s", f.master, e.Reason, m.leaveStepAfter(e.Reason))
 	case e.Reason != "":
-		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)%s", f.master, e.Reason, m.electStep())
+		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)%s", f.master, e.Reason, m.silentStep())
 	case a.Run == m.run:
 		f.heir = true
 		m.cannotJoin(searchMs, "%s is the address of this server", f.master)

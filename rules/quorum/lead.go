@@ -25,7 +25,7 @@ type leading struct {
 	settled     bool  // the present version of the group is settled
 	established bool  // a version has been settled in this term
 	overtaken   bool  // a server has promised a newer epoch, and cannot follow this term any more
-	ordered     bool  // an order has founded the group in this term, and no start
+	served      bool  // see found
 	pupils      []pupil
 	departures  []Departure // members that have left
 	self        Address     // address at which others have reached this server
@@ -44,13 +44,13 @@ type pupil struct {
 }
 
 // found makes this server the master of a new group, of which it is the only member. call is an order that waits for it. atStart
-// says that the server has just started.
-func (m *Machine) found(call Call, atStart bool) {
+// says that the server has just started; served, that it has been a master without the setting or in another group until now.
+func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
 	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}}
 	m.startedWith = Address{}
 	m.beginTerm(Epoch{1, id}, g, atStart, func() {
-		m.leading.ordered = !atStart
+		m.leading.served = served
 		m.outcome(call, "")
 	}, func() {
 		m.outcome(call, "it cannot save the state of its group")

@@ -203,7 +203,7 @@ func (m *Machine) advance() {
 	if m.next == nil && m.selfSurvey == 0 && m.on() && m.leading == nil {
 		m.follow()
 	}
-	if m.next == nil && (m.leading != nil || m.following.joined && m.state.Group.member(m.state.ID) != nil) {
+	if m.next == nil && m.selfSurvey == 0 && m.state.Group.member(m.state.ID) != nil {
 		m.sendProbes()
 	}
 	if m.next == nil {
@@ -300,7 +300,7 @@ func (m *Machine) begin(master Address, atStart bool) {
 	m.data, m.hints = data{catchUp: -1}, nil
 	m.following = following{master: master, heardAt: m.now}
 	if master == (Address{}) {
-		m.found(0, atStart)
+		m.found(0, atStart, !atStart)
 		return
 	}
 	m.stop(nothing)

@@ -8,16 +8,17 @@ import "slices"
 
 const (
 	probeMs      = 2000 // time between two probes of a member
-	probeAgainMs = 400  // the same after a probe without an answer
+	probeAgainMs = 400  // the same while the member would not count in an election
 )
 
 // probe is another member as this one reaches it.
 type probe struct {
-	id     string
-	call   Call   // request that is under way; 0: none
-	askAt  int64  // time of the next request
-	missed bool   // the last request had no answer
-	reason string // why the last two requests had no answer; "": one of them had
+	id         string
+	call       Call   // request that is under way; 0: none
+	askAt      int64  // time of the next request
+	incomplete bool   // the member has answered that it has not caught up since its start
+	missed     bool   // the last request had no answer
+	reason     string // why the last two requests had no answer; "": one of them had
 }
 
 // sendProbes sends the probes that are due. A replica need not probe its master.
@@ -52,13 +53,28 @@ func (m *Machine) probeAnswered(e *Answered) bool {
 	}
 	switch {
 	case reason == "":
-		*p = probe{id: p.id, askAt: m.now + probeMs}
+		*p = probe{id: p.id, askAt: m.now + probeMs, incomplete: !e.Message.Complete}
+		if p.incomplete {
+			p.askAt = m.now + probeAgainMs
+		}
 	case p.missed:
 		*p = probe{id: p.id, askAt: m.now + probeAgainMs, missed: true, reason: reason}
 	default:
 		*p = probe{id: p.id, askAt: m.now + probeAgainMs, missed: true}
 	}
 	return true
+}
+
+// seesQuorum reports whether this replica knows of no reason why it could not win an election without its master.
+func (m *Machine) seesQuorum() bool {
+	s := &m.state
+	counts := func(id string) bool {
+		if id == s.ID {
+			return m.data.complete
+		}
+		return id != s.Term.Epoch.By && !slices.ContainsFunc(m.probes, func(p probe) bool { return p.id == id && (p.incomplete || p.reason != "") })
+	}
+	return !slices.ContainsFunc(s.Group.Lists, func(list List) bool { return list.count(counts) < list.voters() })
 }
 
 // unreached returns why members do not answer this server, by their IDs; nil if all do.

@@ -88,7 +88,7 @@ func (m *Machine) hasLostItsFile(a *Message) bool {
 		return false
 	case a.Group.Name == s.Left.Group || a.Data.History == v.History: // an operator has made it leave that group
 		return false
-	case m.leading.ordered && !v.Empty: // it has served without the setting
+	case m.leading.served && !v.Empty: // its keys may be newer than those of that group
 		return false
 	}
 	return a.Again || v.Before != "" && v.Before == a.Term.History

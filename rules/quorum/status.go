@@ -65,7 +65,7 @@ func (m *Machine) followerTrouble() string {
 	case f.master == Address{}:
 		return "the group has no master" + m.electStep()
 	case !f.joined || !m.hearsMaster():
-		return f.master.String() + " has not answered" + m.electStep()
+		return f.master.String() + " has not answered" + m.silentStep()
 	case m.view.Unable:
 		return "this server acknowledges nothing: " + m.hindrance()
 	case !m.data.complete || m.data.reached != m.state.Term:
@@ -111,6 +111,14 @@ func (m *Machine) electStep() string {
 		return ". If no failover follows, say CLUSTER FAILOVER FORCE here"
 	}
 	return ". If no failover follows, say REPLICAOF NO ONE here"
+}
+
+// silentStep names the step that helps a member whose master does not answer.
+func (m *Machine) silentStep() string {
+	if m.bound() && !m.seesQuorum() {
+		return salvageStep
+	}
+	return m.electStep()
 }
 
 // leaveStep names the step that lets a member follow a master outside of its group.
@@ -182,14 +190,23 @@ func (m *Machine) describeMembers(st *Status) {
 	}
 }
 
-// outlook returns whether the group could replace its master. A replica repeats what its master has said last.
+// outlook returns whether the group could replace its master. A replica repeats what its master says, as long as it hears one.
 func (m *Machine) outlook() Outlook {
-	if m.leading == nil {
-		if m.following.heard {
-			return m.following.outlook
-		}
+	switch {
+	case m.leading != nil:
+		return m.masterOutlook()
+	case !m.bound():
 		return Outlook{}
+	case m.hearsMaster():
+		return m.following.outlook
+	case !m.seesQuorum():
+		return Outlook{true, "no election could succeed without the last master: too few members that have caught up since their start answer this server"}
 	}
+	return Outlook{}
+}
+
+// masterOutlook returns the Outlook of a master.
+func (m *Machine) masterOutlook() Outlook {
 	l, g := m.leading, &m.state.Group
 	var faults []string
 	possible := false
