@@ -44,11 +44,13 @@ type streamHistory struct {
 const historiesMax = 64
 
 // MarkHistory sets the id of the stream's history from the present offset on, "" if the history is
-// unknown. One goroutine at a time.
+// unknown. Any goroutine.
 func (a *Log) MarkHistory(id string) {
-	old := *a.histories.Load()
-	list := append(slices.Clone(old[max(len(old)+1-historiesMax, 0):]), streamHistory{id, a.eng.Feed.Offset()})
-	a.histories.Store(&list)
+	for done := false; !done; {
+		old := a.histories.Load()
+		list := append(slices.Clone((*old)[max(len(*old)+1-historiesMax, 0):]), streamHistory{id, a.eng.Feed.Offset()})
+		done = a.histories.CompareAndSwap(old, &list)
+	}
 	a.nudgeWriter()
 }
 

@@ -60,8 +60,8 @@ func TestOldDataMakeRoom(t *testing.T) {
 	}
 
 	// A replica that becomes the master without data does not continue the history that it had: replicas of this history
-	// would keep data that their master does not have.
-	conn, m := servertest.Start(t, "repl-diskless-load flush-before-load").Dial(), newScripted(t)
+	// would keep data that their master does not have. Nor does it continue its AOF, which has the old data.
+	conn, m := servertest.Start(t, "repl-diskless-load flush-before-load", "appendonly yes").Dial(), newScripted(t)
 	conn.Want("+OK", "SET", "old", "1")
 	follow(conn, m)
 	await(t, func() bool { return conn.Do("GET", "old") == loading })
@@ -71,4 +71,11 @@ func TestOldDataMakeRoom(t *testing.T) {
 	if id := conn.Info("master_replid2"); id != strings.Repeat("0", 40) {
 		t.Errorf("a master without data continues the history %s", id)
 	}
+	conn.Want("+OK", "SET", "new", "1")
+	await(t, func() bool {
+		return conn.Info("aof_rewrite_in_progress") == "0" && conn.Info("aof_rewrite_scheduled") == "0"
+	})
+	conn.Want("+OK", "DEBUG", "LOADAOF")
+	conn.Want(":0", "EXISTS", "old")
+	conn.Want(":1", "EXISTS", "new")
 }

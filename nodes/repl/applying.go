@@ -41,6 +41,7 @@ type follower struct {
 	hidden    slot.Set        // slots of dbs whose keys clients do not see
 	lost      lostChanges     // changes that get lost when dbs come into use
 	dropped   bool            // the old data were dropped, and clients are told that the server is loading
+	unlogged  atomic.Bool     // the data have changed in a way that is in no stream, so the AOF does not have them
 	adopted   atomic.Bool     // the data have replaced the old ones, and the master's stream has not begun yet
 }
 
@@ -158,6 +159,7 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.files.Record(persist.ForReplicas, true)
 			f.node.eng.Feed.Reset(offset)
 			f.node.history.Store(&id)
+			f.unlogged.Store(false)
 			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on
 			f.node.group.Replacing()     // again: whoever has asked the master meanwhile has named the old offset
 			f.node.onDisk.clear()

@@ -32,6 +32,7 @@ func (f *follower) diverge(reason string, partial bool) {
 	r := f.node
 	if partial { // at once: the machine learns of it later, and files must not name the history meanwhile
 		r.MarkHistory("")
+		f.unlogged.Store(true)
 	}
 	f.failed.Store(&rules.FailedWrite{Count: f.lastFailed().Count + 1, Reason: reason, Partial: partial})
 	r.log.Warningf("This replica has diverged from its master after offset %d: %s. It applies and acknowledges nothing more until a full resync has replaced its data.",

@@ -129,8 +129,10 @@ func (r *Node) Progress() Progress {
 			p.Before = before
 		}
 	})
-	p.Dropped, p.Unable = link.Dropped, link.Stopped && link.State == rules.LinkConnect
+	p.Dropped, p.Unable = link.Dropped, link.BacksOff
 	switch {
+	case link.Diverged != "":
+		p.Hindrance = "it has diverged from its master: " + link.Diverged
 	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
 		p.Hindrance = "its full resync has not ended"
 	case link.State != rules.LinkConnected && link.Reason != "":

@@ -320,7 +320,18 @@ func (r *Node) MarkHistory(id string) {
 	if !advancing {
 		r.history.Store(&id)
 	}
+	if id != "" {
+		r.replaceOutdatedAOF(id)
+	}
 	r.files.MarkHistory(id)
+}
+
+// replaceOutdatedAOF begins a new AOF if the old one does not have the present data. It is called when these data get a history of
+// their own or a master's role: the changes from then on must not continue the old AOF.
+func (r *Node) replaceOutdatedAOF(history string) {
+	if r.unlogged.Swap(false) {
+		r.files.RestartLog(func() { r.files.MarkHistory(history) })
+	}
 }
 
 // Restore implements persist.Replication.
@@ -382,6 +393,9 @@ func (r *Node) ResumeWrites() { r.opts.ResumeWrites() }
 
 // RoleChanged implements driver.Node.
 func (r *Node) RoleChanged(isReplica bool) {
+	if !isReplica {
+		r.replaceOutdatedAOF(r.History())
+	}
 	r.RefreshRole()
 	role := logx.RoleMaster
 	if isReplica {

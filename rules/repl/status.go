@@ -65,6 +65,7 @@ type MasterLink struct {
 	Synced    bool   // the present master has sent data or stream
 	Stopped   bool   // the master has data that this replica cannot have, because of its settings
 	Diverged  string // which write of a master the data lack until a full resync; "" if they lack none
+	BacksOff  bool   // the server waits before it asks for a full resync that may be in vain
 	Dropped   bool   // the data were deleted to make room for those of the master, which have not come yet
 	upSince   int64  // monotonic time when the link became connected
 	downMs    int64  // total time without link before DownSince
@@ -80,6 +81,7 @@ func (m *Machine) Link() MasterLink {
 		Host: l.host, Port: l.port, State: l.state, HeardMs: l.heard, DownSince: l.downSince, Reason: l.reason, Offset: l.offset,
 		Known: l.ownData || l.cached || l.state == LinkConnected, upSince: l.upSince, downMs: l.downMs, Attempts: l.attempts, Dialed: l.dialed,
 		Why: l.why, Synced: l.synced, Stopped: l.stopped, Dropped: m.dropped, Diverged: m.diverged.Reason,
+		BacksOff: l.state == LinkConnect && l.delayMs >= backoffMinMs,
 	}
 }
 
