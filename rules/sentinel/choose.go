@@ -44,13 +44,17 @@ func (w *Watch) choose(byHand bool) (best *Node) {
 
 // isFit reports whether a replica that was chosen may still be promoted.
 func (n *Node) isFit(byHand bool) bool {
-	c := candidate{n, cmp.Or(n.exclusion(), n.inferiority(), n.emptiness())}
+	c := candidate{n, cmp.Or(n.exclusion(), n.inferiority(), n.emptiness(), n.staleness())}
+	if c.excluded == excludedRestarted && n.foundAt > n.watch.failover.startedAt {
+		return false // whoever asked for the failover did not know of this restart
+	}
 	return c.excluded == "" || byHand && c.isLastResort()
 }
 
 // isLastResort reports whether an operator can promote a replica that is otherwise excluded.
 func (c *candidate) isLastResort() bool {
-	return c.excluded == excludedLost || c.excluded == excludedEmpty && c.node.watch.master.health.downSince != 0
+	awaitsMaster := c.excluded == excludedEmpty || c.excluded == excludedRestarted
+	return c.excluded == excludedLost || awaitsMaster && c.node.watch.master.health.downSince != 0
 }
 
 func (n *Node) hasMoreThan(other *Node) bool {
@@ -66,7 +70,7 @@ func (m *Machine) candidates(w *Watch) []candidate {
 	}
 	for i := range all {
 		if all[i].excluded == "" {
-			all[i].excluded = cmp.Or(all[i].node.inferiority(), all[i].node.emptiness())
+			all[i].excluded = cmp.Or(all[i].node.inferiority(), all[i].node.emptiness(), all[i].node.staleness())
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int {

@@ -25,6 +25,7 @@
 //	S3  No failover begins by itself without the quorum and a majority.
 //	S4  Sentinels that can reach each other name one master in the end.
 //	S5  A replica without data, or with older data, is not promoted while a better one can be.
+//	S6  A replica that has not replicated since its start is promoted only after the master has had time to come back.
 //
 // The package must not open sockets or files, read a clock, start goroutines, or resolve names.
 // All times are monotonic, in milliseconds.

@@ -237,6 +237,9 @@ func (e *explanation) replicas() {
 			e.say("A replica without data replaces the master in %s, unless a server with data comes back.",
 				span(down+emptyAfterTimeouts*e.w.FailoverTimeout-e.now))
 		}
+		if at, ok := e.w.restartWaitEnd(all); ok {
+			e.say("A replica that has restarted replaces the master in %s, unless the master comes back.", span(at-e.now))
+		}
 		if n := e.w.choose(true); n != nil {
 			e.say("SENTINEL FAILOVER %s makes %s the master nevertheless, with the data that it has.", e.w.Name, e.at(n.Addr))
 		}

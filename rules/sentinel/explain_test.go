@@ -26,6 +26,7 @@ func explained(t *testing.T, fault func(m *Machine, w *Watch)) string {
 		n.commands.open, n.messages.open = true, true
 		n.health = health{lastValid: now - 200, lastReply: now - 200, lastPing: now - 200}
 		n.infoAt, n.offset, n.masterUp = now-500, int64(1000-i), i > 0
+		n.replicated = true
 	}
 	for _, p := range w.peers {
 		p.link.open = true

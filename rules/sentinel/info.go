@@ -156,6 +156,7 @@ func (n *Node) readInfo(info string) {
 	if runID != "" && runID != n.RunID {
 		n.identify(runID, &before)
 	}
+	n.noteReplicated()
 	if n == w.master {
 		for _, a := range replicas {
 			w.addReplica(a)
@@ -193,7 +194,7 @@ func (n *Node) identify(runID string, before *report) {
 		}
 		n.stray = n != w.master && !n.saysReplica
 	}
-	n.RunID = runID
+	n.RunID, n.foundAt, n.replicated = runID, m.now, false
 }
 
 // judgeRestart decides whether the master has restarted with less data than its replicas have. It counts as down then:

@@ -264,14 +264,19 @@ func TestMasterThatFailedUnwatchedIsReplaced(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		first, next string // what the two replicas say
+		withinMs    int64
 		want        string
 	}{
-		{"both lost it hours ago", lost(9000, 70), lost(9003, 90), "10.0.0.3"},
-		{"both have restarted since", lost(-1, 90), lost(-1, 70), "10.0.0.2"},
-		{"one lost it long before the other", lost(9000, 70), lost(90_000, 90), "10.0.0.2"},
+		{"both lost it hours ago", lost(9000, 70), lost(9003, 90), 60_000, "10.0.0.3"},
+		{"both have restarted since, and it may come back", lost(-1, 90), lost(-1, 70), 180_000, ""},
+		{"both have restarted since, and the failover-timeout is over", lost(-1, 90), lost(-1, 70), 240_000, "10.0.0.2"},
+		{"the one with more data has restarted", lost(-1, 90), lost(9, 70), 60_000, "10.0.0.2"},
+		{"the one with the better priority and less data has restarted", lost(-1, 70) + "slave_priority:1\r\n", lost(9, 90), 60_000, "10.0.0.3"},
+		{"a former master has started, and the other follows it", lost(-1, 70) + "role:master\r\n", "master_host:10.0.0.2\r\ndb0:keys=1\r\n", 180_000, ""},
+		{"one lost it long before the other", lost(9000, 70), lost(90_000, 90), 60_000, "10.0.0.2"},
 	} {
 		s := watchServers(t, map[string]*puppetServer{"10.0.0.2": {runID: "b", says: test.first}, "10.0.0.3": {runID: "c", says: test.next}}, known...)
-		s.run(60_000)
+		s.run(test.withinMs)
 		if have := chosen(s); have != test.want {
 			t.Errorf("%s: %q is promoted, not %s\n%s", test.name, have, test.want, strings.Join(s.seen, "\n"))
 		}

@@ -135,6 +135,8 @@ type Node struct {
 	stray         bool  // says it is master, but no Sentinel can have promoted it: the last master, or a server that has restarted as master
 	rebooting     bool  // has restarted and has not answered a PING with PONG since; masters only
 	rebootedAt    int64
+	foundAt       int64  // time at which INFO first showed the present run ID
+	replicated    bool   // has had the current data since its start; see restart.go
 	lostData      bool   // has restarted with less data than its replicas have; masters only
 	lostHistory   string // replication ID of the data before the restart; "" if the last restart has been judged
 	scriptKilled  bool   // SCRIPT KILL was sent for this failure
