@@ -238,7 +238,7 @@ func (c *clustering) Endpoint(p *cluster.Place) string {
 func (c *clustering) sight() (s cluster.Sight) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
 	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
-	s.Group = c.groupSight()
+	s.Group, s.Ending = c.groupSight(), c.s.ending.Load()
 	return s
 }
 

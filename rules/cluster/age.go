@@ -34,6 +34,7 @@ type ownData struct {
 	completeTo int64 // Unix time in ms up to which the data are complete; 0: unknown
 	lacks      lacks
 	hearsay    hearsay
+	catchUp    catchUp
 }
 
 // validMs returns for how long a replica may have been without its master; 0: for any time.

@@ -19,6 +19,7 @@
 //	lease.go      for how long a master takes writes
 //	promise.go    for how long this node has let others do so
 //	age.go        how old a replica's data are
+//	restart.go    a replica that has restarted waits for its master
 //	lacks.go      slots whose keys a replica lacks
 //	orphans.go    a replica moves to a master without one
 //	loss.go       a master that has lost its data

@@ -67,6 +67,14 @@ func (m *Machine) elect() {
 		m.explain("This replica has diverged from its master, and another replica has not.")
 		return
 	}
+	if !isManual && m.sight.Ending {
+		m.explain("This node is shutting down.")
+		return
+	}
+	if !isManual && !grouped && m.awaitsMaster() {
+		m.explain("This replica has not caught up since its start, and the master may come back with newer data. CLUSTER FAILOVER FORCE ends the wait.")
+		return
+	}
 	if !grouped && !m.inheritsAny() {
 		m.explain("This node lacks the keys of all slots that the master has.")
 		return

@@ -81,6 +81,7 @@ func (m *Machine) look(now int64, s Sight) {
 	}
 	m.noteAge()
 	m.noteCaughtUp()
+	m.noteCatchUp()
 }
 
 // Step gives the machine an event.

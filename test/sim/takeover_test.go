@@ -97,6 +97,7 @@ func TestOnlyOwnDataCount(t *testing.T) {
 
 // A replica that has started and not reached its master yet takes its place if its data were complete not long before
 // somebody last heard the master, whatever has happened to the other nodes, and whatever time their hosts believe it is.
+// Before that, it gives the master as long to come back as data are valid.
 func TestAgeOfLoadedData(t *testing.T) {
 	const longer = 10*clusterTimeout + 10_000 + 5000 // for how long data are valid, and some more
 	for name, c := range map[string]struct {
@@ -153,6 +154,10 @@ func TestAgeOfLoadedData(t *testing.T) {
 			}
 			replica.start()
 			r.run(6 * clusterTimeout)
+			if !replica.view.Replica {
+				r.fail("%s: the replica has not waited for its master", name)
+			}
+			r.run(longer)
 			if replica.view.Replica == c.takes {
 				r.fail("%s: the replica takes over: %t", name, !replica.view.Replica)
 			}
