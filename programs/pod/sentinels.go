@@ -136,10 +136,14 @@ type choice struct {
 
 // choose decides how a data server among Sentinels starts.
 func (s *sight) choose() choice {
-	if len(s.opinions) > 0 && s.opinions[0].master != s.own {
+	// A Sentinel of another pod may have stopped before the failover that made this server the master. The Sentinel of this pod
+	// has outlived the server, and knows.
+	majority := s.pods/2 + 1
+	informed := !s.hasData || len(s.opinions) >= majority || slices.ContainsFunc(s.opinions, func(o opinion) bool { return o.host == s.own })
+	if informed && len(s.opinions) > 0 && s.opinions[0].master != s.own {
 		return choice{follow: &s.opinions[0]}
 	}
-	if majority := s.pods/2 + 1; len(s.opinions) < majority {
+	if len(s.opinions) < majority {
 		return choice{wait: fmt.Sprintf("%d of %d Sentinels must say who the master is, and %d answer", majority, s.pods, len(s.opinions)), needsPods: true}
 	}
 	if s.waited < failoverWait && (slices.ContainsFunc(s.opinions, func(o opinion) bool { return o.failingOver }) ||
