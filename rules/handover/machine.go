@@ -52,6 +52,7 @@ type leader struct {
 	link LinkID
 	ours bool // the Sentinel is one of kvorum's: its failover of a master that works loses no write
 
+	gone     bool   // the connection has broken after the Sentinel agreed
 	asks     bool   // the Sentinel is being asked who the master is
 	named    Follow // other master that the Sentinel has named
 	againAt  int64  // time at which the Sentinel is asked once more to replace this master; 0: it has agreed
@@ -325,6 +326,7 @@ func (m *Machine) fail(reason string) {
 	case m.stage == checking:
 		m.checked(false)
 	case m.stage == replacing && m.best.ours && m.best.againAt == 0: // the Sentinel has agreed, and will have this master hand over
+		m.best.gone = true
 	case m.stage == asking || m.stage == replacing:
 		m.end(fmt.Sprintf("Sentinel %s: %s", &m.best.Sentinel, reason))
 	}
@@ -353,6 +355,9 @@ func (m *Machine) look() {
 		m.askLeader()
 	case m.stage == replacing && s.IsReplica:
 		m.learn()
+	case m.stage == replacing && m.best.gone && !s.HasReplicas && !s.FailingOver:
+		// All servers are probably shutting down. A longer wait would only add writes that no replica has.
+		m.end("the Sentinel and all replicas are gone")
 	case m.stage == learning && m.behind(s.Sentinels) == nil:
 		m.end("")
 	}
