@@ -164,6 +164,8 @@ type ServerHost interface {
 	// AbortShutdown cancels a shutdown that waits for replicas, and reports whether there was one.
 	// Anywhere.
 	AbortShutdown() bool
+	// RefusesPromotion reports whether the server is a replica that is shutting down. Anywhere.
+	RefusesPromotion() bool
 	// Segfault makes an invalid memory access. It does not return. Anywhere.
 	Segfault()
 }

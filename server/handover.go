@@ -12,10 +12,10 @@ import (
 	"kvorum/rules/repl"
 )
 
-// handOver lets a replica take over before the server ends, for at most shutdown-timeout. It returns
+// handOver lets a replica take over before the server ends, until deadline at most. It returns
 // false if the server must continue: the shutdown was aborted, or nobody takes over and the server
 // may not end alone.
-func (sh *shutdown) handOver(alone bool) bool {
+func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 	if sh.s.eng.IsReplica() {
 		return true
 	}
@@ -25,7 +25,6 @@ func (sh *shutdown) handOver(alone bool) bool {
 		User: sh.s.cfg.String("masteruser"), Password: sh.s.cfg.String("masterauth"),
 		Encrypt: sh.s.front.Sockets.EncryptLink,
 	}
-	wait := time.Duration(sh.s.cfg.Int("shutdown-timeout")) * time.Second
 	sh.s.cfgMu.RUnlock()
 	if c := sh.s.cluster; c != nil {
 		if v := c.View(); !slices.ContainsFunc(v.Served(), func(part cluster.Served) bool { return part.Master == v.Self }) {
@@ -35,7 +34,7 @@ func (sh *shutdown) handOver(alone bool) bool {
 	}
 	var err error
 	aborted := sh.abortable(func(cancel <-chan struct{}) {
-		ctx, end := context.WithTimeout(context.Background(), wait)
+		ctx, end := context.WithDeadline(context.Background(), deadline)
 		defer end()
 		go func() {
 			select {

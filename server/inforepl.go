@@ -51,6 +51,9 @@ func (r *report) replication() {
 	// Read the configuration before Ask: a goroutine that changes the configuration holds its
 	// lock and waits for the goroutine that runs Ask.
 	priority := r.setting(func(c *config.Config) any { return c.Int("replica-priority") })
+	if r.s.shutdown.RefusesPromotion() {
+		priority = 0 // Sentinels, also those of Redis, never choose such a replica
+	}
 	announced := r.setting(func(c *config.Config) any { return oneIf(c.Bool("replica-announced")) })
 	backlog := r.setting(func(c *config.Config) any { return c.Memory("repl-backlog-size") })
 	least, lagMost, readOnly := node.Limits()

@@ -44,6 +44,10 @@ func (sh *shutdown) tellSynchronized(full bool) {
 // shutdownLook is the time between two checks whether the replicas have the stream, or the log its first base file.
 const shutdownLook = 20 * time.Millisecond
 
+// catchUpShare says that a handover leaves the last tenth of shutdown-timeout unused. Clients write during a handover that fails,
+// and the replicas need time to get these writes.
+const catchUpShare = 10
+
 // shutdown is the state of a shutdown, if one has begun.
 type shutdown struct {
 	s          *Server
@@ -98,12 +102,16 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	}
 	sh.s.log.Noticef("User requested shutdown...")
 	sh.s.process.Stopping()
+	sh.s.cfgMu.RLock()
+	timeout := time.Duration(sh.s.cfg.Int("shutdown-timeout")) * time.Second
+	sh.s.cfgMu.RUnlock()
+	deadline := time.Now().Add(timeout) // of all waits together
 	// There is nothing to save while data are loaded, and nothing whole if a script has to be cut off.
-	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags) {
+	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, timeout) {
 		sh.s.Stop()
 		return true
 	}
-	if flags&config.ShutdownFailover != 0 && !sh.handOver(alone) {
+	if flags&config.ShutdownFailover != 0 && !sh.handOver(alone, deadline.Add(-timeout/catchUpShare)) {
 		sh.callOff()
 		return false
 	}
@@ -111,7 +119,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	// lost.
 	sh.s.freeze(frozenForEnd)
 	sh.s.repl.BeginEnd(true, flags&config.ShutdownNow == 0)
-	if !sh.awaitReplicas(flags) || !sh.finish(flags) {
+	if !sh.awaitReplicas(flags, time.Until(deadline)) || !sh.finish(flags) {
 		sh.callOff()
 		return false
 	}
@@ -145,17 +153,14 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 	return false
 }
 
-// awaitScript waits until no script runs, at most for shutdown-timeout. Scripts that have changed no data
+// awaitScript waits until no script runs, at most for patience. Scripts that have changed no data
 // are ended. It returns false if a script still runs.
 //
 // COMPAT: script-shutdown: Redis waits for a script for ever.
-func (sh *shutdown) awaitScript(flags int64) bool {
+func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
 	if flags&config.ShutdownNoSave != 0 && sh.s.eng.ScriptIsSlow() {
 		return false
 	}
-	sh.s.cfgMu.RLock()
-	patience := time.Duration(sh.s.cfg.Int("shutdown-timeout")) * time.Second
-	sh.s.cfgMu.RUnlock()
 	sh.s.eng.EndScripts(engine.EndReaders)
 	over := make(chan struct{})
 	go sh.s.guard(nil, func() {
@@ -196,16 +201,19 @@ func (sh *shutdown) AbortShutdown() bool {
 	return true
 }
 
-// awaitReplicas waits until the replicas have the whole stream, at most for shutdown-timeout. It
+// RefusesPromotion implements command.ServerHost. A replica closes its link when its shutdown begins, and misses what its master
+// acknowledges from then on. If a Sentinel promoted it before it exits, it would start again as the master, without these writes.
+//
+// COMPAT: shutdown-no-promotion: a replica of Redis can be promoted until it exits.
+func (sh *shutdown) RefusesPromotion() bool { return sh.s.ending.Load() && sh.s.eng.IsReplica() }
+
+// awaitReplicas waits until the replicas have the whole stream, at most for patience. It
 // returns false if the shutdown was aborted meanwhile.
-func (sh *shutdown) awaitReplicas(flags int64) bool {
-	sh.s.cfgMu.RLock()
-	seconds := sh.s.cfg.Int("shutdown-timeout")
-	sh.s.cfgMu.RUnlock()
-	if flags&config.ShutdownNow != 0 || seconds == 0 || sh.replicasInStep() {
+func (sh *shutdown) awaitReplicas(flags int64, patience time.Duration) bool {
+	if flags&config.ShutdownNow != 0 || patience <= 0 || sh.replicasInStep() {
 		return true
 	}
-	sh.deadlineMs.Store(sh.s.clock.NowMs() + seconds*clock.MsPerSec)
+	sh.deadlineMs.Store(sh.s.clock.NowMs() + patience.Milliseconds())
 	defer sh.deadlineMs.Store(0)
 	return !sh.abortable(func(cancel <-chan struct{}) {
 		sh.s.log.Noticef("Waiting for replicas before shutting down.")

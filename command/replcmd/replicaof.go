@@ -65,6 +65,10 @@ func replicaof(c *command.Ctx) {
 func changeRole(c *command.Ctx, host string, port int) {
 	s, h := c.Sess, c.Host
 	s.Task = func(w *resp.Writer) {
+		if host == "" && h.Server.RefusesPromotion() {
+			w.Err("-ERR This replica is shutting down and cannot be promoted")
+			return
+		}
 		if text := h.Repl.ReplicaOf(host, port, s); text[0] == '-' {
 			w.Err(text)
 		} else {
