@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // shutDown sends SIGTERM to all nodes at once, and waits until they have exited.
@@ -22,7 +23,7 @@ func (c *Cluster) shutDown(nodes ...*Node) {
 }
 
 // A replica stops before its master, and is back long before it. It must not replace the master, which has newer data, until
-// the master has had its time.
+// the master has had its time (TestAgeOfLoadedData in test/sim), or an operator says so.
 func TestRestartOfAllNodesWaitsForTheMaster(t *testing.T) {
 	t.Parallel()
 	for name, comesBack := range map[string]bool{"the master comes back": true, "the master is gone": false} {
@@ -47,8 +48,14 @@ func TestRestartOfAllNodesWaitsForTheMaster(t *testing.T) {
 				return strings.Contains(replica.Log(), "has not caught up since its start")
 			})
 			if !comesBack {
-				replica.Must("CONFIG", "SET", "cluster-replica-validity-factor", "0")
-				c.Until("that the replica is promoted", replica.IsMaster)
+				var asked time.Time
+				c.Until("that an operator can end the wait", func() bool {
+					if time.Since(asked) > 6*time.Second { // each request begins the election anew
+						replica.Ask("CLUSTER", "FAILOVER", "FORCE")
+						asked = time.Now()
+					}
+					return replica.IsMaster()
+				})
 				return
 			}
 			if err := master.StartAgain(); err != nil {
