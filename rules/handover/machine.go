@@ -42,6 +42,8 @@ type Machine struct {
 	sentinels []Sentinel // Sentinels: the first one is asked, the others later
 	best      *leader    // Sentinel that leads the handover, nil if none has answered yet
 
+	replicaAt int64 // time since which the master has been waiting for the Sentinel without any replica
+
 	lastLink    LinkID
 	outs, taken []machine.Output[Action]
 }
@@ -52,7 +54,6 @@ type leader struct {
 	link LinkID
 	ours bool // the Sentinel is one of kvorum's: its failover of a master that works loses no write
 
-	gone     bool   // the connection has broken after the Sentinel agreed
 	asks     bool   // the Sentinel is being asked who the master is
 	named    Follow // other master that the Sentinel has named
 	againAt  int64  // time at which the Sentinel is asked once more to replace this master; 0: it has agreed
@@ -81,6 +82,7 @@ const (
 const (
 	lookMs     = 10   // time between two looks at the server
 	takeoverMs = 5000 // longest wait for one replica of a cluster. A replica gives up after five seconds, too
+	aloneMs    = 2000 // longest wait for a Sentinel that has agreed, while no replica is connected. Replicas reconnect every second
 	learnMs    = 5000 // longest wait for Sentinels to tell that they know the new master. Each one tells every two seconds
 
 	againMs     = 100 // time between two requests to a Sentinel that is not ready for a failover
@@ -326,7 +328,6 @@ func (m *Machine) fail(reason string) {
 	case m.stage == checking:
 		m.checked(false)
 	case m.stage == replacing && m.best.ours && m.best.againAt == 0: // the Sentinel has agreed, and will have this master hand over
-		m.best.gone = true
 	case m.stage == asking || m.stage == replacing:
 		m.end(fmt.Sprintf("Sentinel %s: %s", &m.best.Sentinel, reason))
 	}
@@ -335,6 +336,9 @@ func (m *Machine) fail(reason string) {
 // look goes on when the server has come to what the present stage waits for.
 func (m *Machine) look() {
 	s := &m.sight
+	if s.HasReplicas || m.stage != replacing {
+		m.replicaAt = m.now
+	}
 	switch {
 	case m.stage == awaiting && s.IsReplica:
 		m.do(HangUp{m.lastLink})
@@ -355,9 +359,9 @@ func (m *Machine) look() {
 		m.askLeader()
 	case m.stage == replacing && s.IsReplica:
 		m.learn()
-	case m.stage == replacing && m.best.gone && !s.HasReplicas && !s.FailingOver:
+	case m.stage == replacing && m.best.againAt == 0 && !s.FailingOver && m.now-m.replicaAt >= aloneMs:
 		// All servers are probably shutting down. A longer wait would only add writes that no replica has.
-		m.end("the Sentinel and all replicas are gone")
+		m.end("all replicas are gone")
 	case m.stage == learning && m.behind(s.Sentinels) == nil:
 		m.end("")
 	}

@@ -152,14 +152,14 @@ func TestSilenceOfOurSentinelDoesNotEndItsFailover(t *testing.T) {
 	k.after(lookMs, "HangUp{1} Done{}")
 }
 
-func TestHandoverEndsWhenTheSentinelAndAllReplicasAreGone(t *testing.T) {
+func TestHandoverEndsWhenAllReplicasAreGone(t *testing.T) {
 	k := watched(t, thisServer)
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
 	k.after(lookMs, askMaster)
-	k.step(Broken{"closed"}, "")
 	k.sight.HasReplicas = false
-	k.after(lookMs, "HangUp{1} Done{the Sentinel and all replicas are gone}")
+	k.after(aloneMs-lookMs, "")
+	k.after(lookMs, "HangUp{1} Done{all replicas are gone}")
 }
 
 // A failover in progress may be one that replaces this server. A second one would replace the new master.
