@@ -18,6 +18,7 @@ func (s *session) check(words []string) error {
 		return err
 	}
 	if err := s.showKeys(); err != nil {
+		_ = s.checkGroups() // a master that commits nothing refuses to count its keys; the check fails either way
 		return err
 	}
 	err := s.inspect(true)
