@@ -2,6 +2,7 @@ package clock
 
 import (
 	"math"
+	"sync"
 	"time"
 )
 
@@ -35,6 +36,9 @@ func (r rate) sensible() bool {
 
 func (r rate) nanosPerTick() uint64 { return uint64(math.Round(r.nanos / r.ticks * fractionUnit)) }
 func (r rate) ticksPerNano() uint64 { return uint64(math.Round(r.ticks / r.nanos * fractionUnit)) }
+
+// calibrated is calibrate for all clocks of the process: it keeps a CPU busy for a moment.
+var calibrated = sync.OnceValues(calibrate)
 
 // calibrate returns the rate of the counter. ok is false if the counter does not behave like a
 // clock.

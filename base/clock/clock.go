@@ -42,7 +42,7 @@ func New() Clock {
 	c := nanosecondClock()
 	c.start, c.missed, c.shiftMs = time.Now(), new(missed), new(atomic.Int64)
 	if counterUsable() {
-		if r, ok := calibrate(); ok {
+		if r, ok := calibrated(); ok {
 			c.counter, c.nanosPerTick, c.ticksPerNano = true, r.nanosPerTick(), r.ticksPerNano()
 		}
 	}
