@@ -217,7 +217,8 @@ histories: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
 histories: export KVORUM_RELEASED ?= $(CURDIR)/bin/kvorum-$(RELEASED)
 histories: deps build $(if $(KVORUM_RELEASED),,bin/kvorum-$(RELEASED))
 	$(GO) test -count=1 -timeout 0 -v -run Histories -skip Operator ./test/quorum -faults 500
-	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel 8 ./test/quorum -deployments 50 -faults 20 -recovery 10s
+	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./test/quorum \
+		-deployments 50 -faults 20 -recovery 10s
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop

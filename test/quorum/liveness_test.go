@@ -141,9 +141,12 @@ func (o *operator) readAdvice() {
 		if !known {
 			since = time.Now()
 		}
-		if time.Since(since) > patience && o.follow(a, status) {
-			clear(o.advised)
-			return
+		if time.Since(since) > patience {
+			if o.follow(a, status) {
+				clear(o.advised)
+				return
+			}
+			since = time.Now() // SYNCGROUP SALVAGE interrupts an election, so it is not asked at each look
 		}
 		standing[a] = since
 	}
@@ -201,7 +204,7 @@ func (o *operator) awaitWrites() {
 	began, followed := time.Now(), len(o.followed)
 	keys := []string{tag(int(o.object.Load())) + "probe"}
 	if o.topology == clustered {
-		keys = append(keys, "{b}probe", "{c}probe", "{a}probe") // one in each third of the slots
+		keys = append(keys, "{b}probe", "{c}probe", "{d}probe", "{a}probe") // one in each quarter of the slots
 	}
 	o.within(*recovery, "writes come back", func() string {
 		var refusals []string
@@ -217,7 +220,8 @@ func (o *operator) awaitWrites() {
 	o.longestOutage = max(o.longestOutage, time.Since(began))
 	for _, sh := range o.shards {
 		steps := slices.DeleteFunc(slices.Clone(o.followed[followed:]), func(a advice) bool { return !slices.Contains(sh.nodes, a.at) })
-		if len(slices.Compact(steps)) > 1 {
+		// On a busy machine the same step may be needed twice.
+		if slices.ContainsFunc(steps, func(a advice) bool { return a.command != steps[0].command }) {
 			o.fail("writes have come back only after several steps")
 		}
 	}

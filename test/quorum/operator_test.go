@@ -27,7 +27,7 @@ import (
 
 var (
 	deployments = flag.Int("deployments", 3, "deployments with an operator; each has the next seed, and -faults faults")
-	onlyStep    = flag.String("step", "", "the only step of the operator")
+	onlyStep    = flag.String("step", "", "the only steps of the operator, with commas between them")
 	onlyFault   = flag.String("with", "", "the only fault that the operator meets")
 	// The default only ends tests that hang: on a busy machine no bound holds.
 	recovery = flag.Duration("recovery", 2*time.Minute, "time within which writes must come back")
@@ -205,7 +205,7 @@ func (o *operator) chooseStep(sh *shard) step {
 		return upgrade
 	}
 	possible := slices.DeleteFunc(slices.Clone(steps), func(st step) bool {
-		return st.possible != nil && !st.possible(o, sh) || *onlyStep != "" && st.name != *onlyStep
+		return st.possible != nil && !st.possible(o, sh) || *onlyStep != "" && !slices.Contains(strings.Split(*onlyStep, ","), st.name)
 	})
 	if len(possible) == 0 {
 		return step{name: "none", take: func(*operator, *shard) {}}

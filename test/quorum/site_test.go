@@ -251,10 +251,10 @@ func (s *site) build() {
 	s.startProxy("redis: true", `hash_tag: "{}"`, "sentinels: "+strings.Join(addresses, " "), "servers:", " - "+first.address()+":1 main")
 }
 
-// buildCluster starts a cluster whose masters are on different hosts.
+// buildCluster starts a cluster of three or four shards, whose masters are on different hosts.
 func (s *site) buildCluster() {
 	var groups []group
-	for first := range shards {
+	for first := range shards + s.random.IntN(2) {
 		sh, g := &shard{}, group{}
 		for i := range 3 {
 			n := s.startNode((first + i) % siteHosts)
