@@ -1,6 +1,10 @@
 package persist
 
-import "sync"
+import (
+	"cmp"
+	"strings"
+	"sync"
+)
 
 // Reasons to refuse write commands: something that could not be brought to the disk. If several
 // reasons hold, clients are told the first one.
@@ -15,6 +19,14 @@ const (
 type denials struct {
 	mu    sync.Mutex
 	texts [denyReasons]string
+}
+
+// Refusal returns the error with which write commands are refused because of the disk, "" if they are not. Any goroutine.
+func (s *Store) Refusal() string {
+	d := &s.denials
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return strings.TrimSuffix(strings.TrimPrefix(cmp.Or(d.texts[:]...), "-"), ".")
 }
 
 // denyWrites makes write commands fail with the error text. With "" the reason holds no more.

@@ -57,8 +57,10 @@ type Options struct {
 type Group struct {
 	Options
 	gate
-	file     stateFile
+	files    stateFiles
 	loaded   rules.State // what ReadFile has found
+	obsolete []stateFile // files that the server has written under other ports
+	aofName  string
 	peers    peers
 	settings atomic.Pointer[settings]
 	status   atomic.Pointer[rules.Status]
@@ -94,7 +96,10 @@ func New(o Options) *Group {
 }
 
 // HookConfig connects the directives.
-func (g *Group) HookConfig() { g.Config.OnChange(g.configure) }
+func (g *Group) HookConfig() {
+	g.Config.OnChange(g.moveFile)
+	g.Config.OnChange(g.configure)
+}
 
 // configure is a hook of the configuration.
 func (g *Group) configure() error {
@@ -106,6 +111,13 @@ func (g *Group) configure() error {
 			At: rules.Address{Host: cmp.Or(host, cfg.String("cluster-announce-ip")), Port: port}, Cluster: cfg.Bool("cluster-enabled"),
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
+	}
+	evicts := !cfg.Bool("replica-ignore-maxmemory") && cfg.Memory("maxmemory") > 0
+	switch writable := !cfg.Bool("replica-read-only"); {
+	case writable:
+		set.Alters = "replica-read-only no"
+	case evicts:
+		set.Alters = "replica-ignore-maxmemory no"
 	}
 	if set.K > 0 && port == 0 {
 		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one")
@@ -234,6 +246,7 @@ func (g *Group) Run() {
 	defer g.peers.close()
 	defer cancel()
 	g.peers.ctx = ctx
+	g.dropObsoleteFiles()
 	g.peers.spawn(g.keep)
 	g.peers.spawn(g.askMaster)
 	timer := time.NewTimer(math.MaxInt64)
@@ -309,7 +322,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 		g.end(a.Call, a)
 		return nil
 	case rules.Save:
-		if err := g.file.write(&a.State); err != nil {
+		if err := g.save(a.State); err != nil {
 			return &rules.Done{Reason: logx.Reason(err)}
 		}
 	case rules.Copy:

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"sync"
 
 	"kvorum/base/vfs"
 	"kvorum/config"
@@ -25,8 +28,13 @@ func FileName(cfg *config.Config) string {
 // alone, and without it a restarted master would serve whatever data it has found. Only a 0 that somebody has written means 0.
 func (g *Group) ReadFile() (err error) {
 	const setting = "min-sync-replicas"
-	g.file = stateFile{g.Files.FS(), g.Files.Dir(), FileName(g.Config)}
-	g.loaded, err = g.file.read()
+	file := stateFile{g.Files.FS(), g.Files.Dir(), FileName(g.Config)}
+	g.loaded, err = file.read()
+	g.aofName = path.Join(g.Config.String("appenddirname"), g.Config.String("appendfilename"))
+	if err == nil && g.Config.String("min-sync-file") == "" {
+		g.findFilesOfOtherPorts(file)
+	}
+	g.files.begin(file, g.loaded)
 	given, k := g.Config.IsSet(setting), g.loaded.Setting
 	switch {
 	case err != nil && given && g.Config.Int(setting) == 0:
@@ -37,12 +45,56 @@ func (g *Group) ReadFile() (err error) {
 		return err
 	}
 	g.Log.Warningf("The configuration has no min-sync-replicas, but %s says that this server is a member of a group with min-sync-replicas %d. "+
-		"It goes on with that value. To leave the group, set min-sync-replicas 0.", g.file.path(), k())
+		"It goes on with that value. To leave the group, set min-sync-replicas 0.", file.path(), k())
 	return g.Config.Set([][2]string{{setting, strconv.Itoa(k())}}, config.SetContext{})
 }
 
+// findFilesOfOtherPorts looks for group files that this server has written while it had another port, and takes the state from there
+// if own does not exist. Several servers may share a directory, but not an AOF. So a file is this server's if it names its AOF.
+func (g *Group) findFilesOfOtherPorts(own stateFile) {
+	names, _ := own.fs.List(own.dir) // the load reports a directory that cannot be read
+	for _, name := range names {
+		if matches, _ := path.Match("syncgroup-*.json", name); !matches || name == own.name {
+			continue
+		}
+		other := stateFile{own.fs, own.dir, name}
+		state, err := other.read()
+		switch {
+		case err != nil:
+		case state.AOF == g.aofName && g.Files.LogWanted():
+			g.obsolete = append(g.obsolete, other)
+			if g.loaded.ID == "" {
+				g.Log.Noticef("%s is the group file of this server from when it had another port.", other.path())
+				g.loaded = state
+			}
+		case state.AOF == "" && state.Setting() > 0 && g.loaded.ID == "":
+			g.Log.Noticef("This server has no group file. If %s is its file from when it had another port, stop it and rename the file to %s.", other.path(), own.name)
+		}
+	}
+}
+
+// dropObsoleteFiles removes the files of other ports. It is called when the data are loaded: the lock of the AOF then shows that no
+// running server owns them.
+func (g *Group) dropObsoleteFiles() {
+	if len(g.obsolete) == 0 || !g.Files.Loaded() || g.files.write(&g.loaded) != nil {
+		return
+	}
+	for _, f := range g.obsolete {
+		_ = f.write(&rules.State{}) // a file that stays is found again at the next start
+	}
+}
+
+// save carries out the action Save.
+func (g *Group) save(s rules.State) error {
+	s.AOF = ""
+	if g.Files.LogWanted() {
+		s.AOF = g.aofName
+	}
+	return g.files.write(&s)
+}
+
 // MarkRestored notes in the group file of a stopped server that its data are a backup, and reports whether the server is a member of
-// a group. At its next start it holds an election, wins with these data, and gives them to all members.
+// a group. After its next start it holds an election, wins with these data, and gives them to all members.
 func MarkRestored(dir, name string) (member bool, err error) {
 	f := stateFile{vfs.OS{}, dir, name}
 	s, err := f.read()
@@ -51,6 +103,68 @@ func MarkRestored(dir, name string) (member bool, err error) {
 	}
 	s.Restored = true
 	return true, f.write(&s)
+}
+
+// stateFiles are the places at which the next start may look for the group file. CONFIG SET dir and CONFIG SET port add one, and
+// nobody knows whether CONFIG REWRITE will follow. So each place gets each state, or loses its file: an old one would be worse than none.
+type stateFiles struct {
+	mu     sync.Mutex  // guards the following fields, and is held while the files are written
+	places []stateFile // the place that the configuration names is the last one
+	state  rules.State // what the files have
+}
+
+func (f *stateFiles) begin(place stateFile, loaded rules.State) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.places, f.state = []stateFile{place}, loaded
+}
+
+// write returns when the disk has a state at the configured place.
+func (f *stateFiles) write(s *rules.State) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	last := len(f.places) - 1
+	for _, former := range f.places[:last] {
+		if former.write(s) != nil {
+			_ = former.write(&rules.State{}) // the operator has probably left this directory because it fails
+		}
+	}
+	if err := f.places[last].write(s); err != nil {
+		return err
+	}
+	f.state = *s
+	return nil
+}
+
+// move names another place, and writes the file there. It does nothing before begin.
+func (f *stateFiles) move(dir, name string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.places) == 0 {
+		return nil
+	}
+	place := stateFile{f.places[0].fs, dir, name}
+	if place == f.places[len(f.places)-1] {
+		return nil
+	}
+	if f.state.ID != "" {
+		if other, _ := place.read(); other.ID != "" && other.ID != f.state.ID && !slices.Contains(f.places, place) { // a damaged file is replaced
+			return fmt.Errorf("%s is the group file of another server", place.path())
+		}
+		if err := place.write(&f.state); err != nil {
+			return fmt.Errorf("the group file cannot be written to %s: %w", place.path(), err)
+		}
+	} else {
+		f.places = nil // there is nothing at the former places
+	}
+	f.places = append(slices.DeleteFunc(f.places, func(p stateFile) bool { return p == place }), place)
+	return nil
+}
+
+// moveFile is a hook of the configuration.
+func (g *Group) moveFile() error {
+	dir, _ := g.Config.Text("dir")
+	return g.files.move(cmp.Or(dir, "."), FileName(g.Config))
 }
 
 // stateFile is the file that min-sync-file names.

@@ -75,18 +75,27 @@ func (p *peers) keep(to rules.Address, conn *client.Conn) {
 // request sends a request and returns its reply. If a connection that was kept turns out to be closed, as Sentinels do with all
 // clients, it tries a new one.
 func (p *peers) request(to rules.Address, words ...string) (reply resp.Value, err error) {
+	return p.send(to, true, words)
+}
+
+// send is request. Without reuse it makes a connection for this request alone, and fails where a new replication link would.
+func (p *peers) send(to rules.Address, reuse bool, words []string) (reply resp.Value, err error) {
 	for {
-		conn := p.take(to)
+		var conn *client.Conn
+		if reuse {
+			conn = p.take(to)
+		}
 		kept := conn != nil
 		if !kept {
-			if conn, err = p.g.Repl.Connect(p.ctx, to.Host, to.Port, dialTimeout); err != nil {
+			if conn, err = p.g.Repl.Connect(p.ctx, to.Host, to.Port, dialTimeout, !reuse); err != nil {
 				return reply, err
 			}
 			conn.SetTimeout(askTimeout)
 		}
 		stop := context.AfterFunc(p.ctx, func() { conn.Close() })
 		reply, err = conn.Do(words...)
-		if stop(); err == nil && !reply.IsError() {
+		stop()
+		if reuse && err == nil && !reply.IsError() {
 			p.keep(to, conn)
 			return reply, nil
 		}
@@ -101,7 +110,7 @@ func (p *peers) request(to rules.Address, words ...string) (reply resp.Value, er
 // exchange carries out Ask.
 func (p *peers) exchange(a rules.Ask) rules.Answered {
 	e := rules.Answered{Call: a.Call}
-	reply, err := p.request(a.To, "REPLCONF", "GROUP", a.Message.Text())
+	reply, err := p.send(a.To, !a.Fresh, []string{"REPLCONF", "GROUP", a.Message.Text()})
 	switch {
 	case err != nil:
 		e.Reason = logx.Reason(err)

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 
 	"kvorum/base/clock"
@@ -32,8 +33,8 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	if !g.tracker.Commits() {
 		p.Trouble = g.tracker.Trouble(status)
 	}
-	if reason := g.Files.Undurable(); reason != "" {
-		p.Trouble = "this master acknowledges nothing: " + reason
+	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
+		p.Trouble = "this master acknowledges nothing: " + reason + ". If that lasts, make a replica the master"
 	}
 	if p.Trouble == "" {
 		p.Trouble = g.Trouble()

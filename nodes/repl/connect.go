@@ -14,14 +14,14 @@ import (
 // How the members of a group get connections to each other.
 
 // Connect connects to another server and authenticates there as a replica does. A refused AUTH shows in the reply to the next
-// request: a server that wants no password refuses AUTH, too.
-func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.Duration) (*client.Conn, error) {
+// request: a server that wants no password refuses AUTH, too. With strict a wrong password is an error, as it is for the replication link.
+func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.Duration, strict bool) (*client.Conn, error) {
 	conn, err := r.Dial(ctx, host, port, timeout)
 	if err != nil {
 		return nil, err
 	}
 	other := client.New(conn, timeout)
-	if err := r.authenticate(other); err != nil {
+	if err := r.authenticate(other, strict); err != nil {
 		other.Close()
 		return nil, err
 	}
@@ -54,8 +54,8 @@ func (r *Node) greet(ctx context.Context, conn net.Conn, timeout time.Duration) 
 	return conn.SetDeadline(time.Time{})
 }
 
-// authenticate sends AUTH if this server has credentials for the other one. It returns errors of the connection only.
-func (r *Node) authenticate(other *client.Conn) error {
+// authenticate sends AUTH if this server has credentials for the other one. Without strict it returns errors of the connection only.
+func (r *Node) authenticate(other *client.Conn, strict bool) error {
 	r.cfgMu.RLock()
 	cfg := r.replConfig()
 	r.cfgMu.RUnlock()
@@ -70,7 +70,10 @@ func (r *Node) authenticate(other *client.Conn) error {
 	if auth == nil {
 		return nil
 	}
-	_, err := other.Do(auth...)
+	reply, err := other.Do(auth...)
+	if err == nil && strict && bytes.HasPrefix(reply.Str, []byte("WRONGPASS")) {
+		return errors.New("WRONGPASS: check masterauth and masteruser")
+	}
 	return err
 }
 

@@ -146,6 +146,12 @@ func (r *request) awaitGroup(cfg *config.Config, marked bool, out io.Writer) err
 			reason = err.Error()
 		case info["loading"] == "1":
 			reason, progressAt = "the server loads the backup", time.Now()
+		case marked && isMaster && info.Number("sync_epoch") == 1:
+			return errors.New("the server was no longer a member of its group, or is a copy of one. It has founded a new group with the backup, " +
+				"and the old group is unchanged. To replace the data of that group, restore on one of its members")
+		case !marked && info.Number("sync_members") > 1 && info.Number("sync_epoch") != 1: // a founder has the first epoch
+			return errors.New("the server had no group file, so it has joined its former group as a new member, whose data replace those of the backup. " +
+				"Run kvorum restore once more when it says sync_promise:holds")
 		case isMaster && holds:
 			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
 			return nil

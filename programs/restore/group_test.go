@@ -167,6 +167,30 @@ func TestRestoreNeedsTheOtherMembers(t *testing.T) {
 	g.await(g[0], "old")
 }
 
+// A restore that was given up must not strike at a later start.
+func TestRestartCallsARestoreOff(t *testing.T) {
+	g, backup := startGroup(t, "appendonly yes\nappendfsync always\n")
+	for _, m := range g {
+		m.stop()
+	}
+	g[0].want(backup, 1, "the group does not serve it yet", "--timeout", "0")
+	wait.For(t, "INFO tells of the restore", func() bool { return strings.Contains(g[0].info()["sync_promise_reason"], "the data of a backup") })
+	g[0].stop()
+	for _, m := range g {
+		m.mustStart()
+	}
+	g.await(g[0], "new")
+}
+
+// The backup on a spare machine, which was a member once, does not replace the data of the group.
+func TestRestoreOnARemovedMember(t *testing.T) {
+	g, backup := startGroup(t, "")
+	g[2].stop()
+	wait.For(t, "the member is removed", func() bool { return g[0].ask("SYNCGROUP", "FORGET", fmt.Sprint("127.0.0.1:", g[2].port)) == "OK" })
+	g[2].want(backup, 1, "the old group is unchanged", patient...)
+	g[0].dial().Want(`"new"`, "GET", "a")
+}
+
 // After a rollback the member has no mark, by which its outdated data would replace those of the group.
 func TestRollbackTakesTheMarkAway(t *testing.T) {
 	g, backup := startGroup(t, "appendonly yes\n")

@@ -24,7 +24,10 @@ type Config struct {
 	LeaseMs  int64   // min-sync-lease
 	RemoveMs int64   // a master removes a member that has been away for so long, if enough others are there
 	At       Address // where this server listens; Host is "" unless the server announces one
-	Cluster  bool    // the server is a node of a cluster
+	// Alters names a setting by which the server changes its data as a replica, so that it may lack writes that it has acknowledged;
+	// "": it has none.
+	Alters  string
+	Cluster bool // the server is a node of a cluster
 }
 
 // Call numbers a request, so that its answer can name it.
@@ -158,11 +161,12 @@ type (
 
 // Other actions.
 type (
-	// Ask sends a request to another server. Answered follows, within a few seconds.
+	// Ask sends a request to another server. Answered follows, within a few seconds. Fresh wants a new connection for it.
 	Ask struct {
 		Call    Call
 		To      Address
 		Message Message
+		Fresh   bool
 	}
 	// Answer answers the event Asked.
 	Answer struct {

@@ -95,7 +95,7 @@ func (m *Machine) orderSalvage(e Salvage) {
 // beginCampaign begins an election with its survey.
 func (m *Machine) beginCampaign(c campaign) {
 	c.beganAt, c.group = m.now, m.state.Group
-	c.polite = c.polite && !m.state.Restored
+	c.polite = c.polite && !m.restored
 	m.campaign = &c
 }
 
@@ -145,6 +145,8 @@ func (c *campaign) take(m *Machine, e *Answered) {
 	case a.Twin || a.Promise.By == m.state.ID && a.Promise.compare(m.state.Promise) > 0: // this server has never asked for that
 		m.yieldID()
 		return
+	case c.stage == surveying && a.Unsaved != "":
+		v.reason = "it cannot save its promise: " + a.Unsaved
 	case c.stage != surveying && a.Promise.compare(c.epoch) > 0:
 		m.lose(fmt.Sprintf("%s has promised the newer epoch %d", v.at, a.Promise.Number))
 		return
@@ -318,6 +320,8 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 	}
 	switch {
+	case m.restored && c.group.member(own.ID) == nil:
+		m.restoreAlone()
 	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members may come back to it
 		if x := m.exclusion(); m.isStuck() && c.excludes(m, x, own) {
 			m.beginExclusion(x, number)
@@ -333,7 +337,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 		m.beginFence(Epoch{number + 1, m.state.ID})
 	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
-	case !m.mayCampaign() || !c.polite && (!m.state.Restored || len(c.orders) > 0):
+	case !m.mayCampaign() || !c.polite && (!m.restored || len(c.orders) > 0):
 		m.endCampaign(c.lacking(m) + salvageStep)
 	case !c.told:
 		c.told = true
@@ -366,7 +370,7 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	switch {
 	case len(absent) == 0:
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
-	case m.state.Restored:
+	case m.restored:
 		return fmt.Sprintf("%s will be removed from the group, which goes on with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain:
 		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
@@ -463,7 +467,7 @@ func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
 // choose finds the newest data among the answers, and has them copied (Q4).
 func (m *Machine) choose(v verdict, own *Message) {
 	c := m.campaign
-	if m.state.Restored {
+	if m.restored {
 		m.warn("The data of this server were restored from a backup. They replace those of all members.")
 		m.win()
 		return

@@ -27,7 +27,17 @@ func (m *Machine) dismiss(e Dismiss) {
 	m.dismissed = append(m.dismissed, dismissal{e.Node, m.now + dismissMs})
 }
 
-// noteDeparture lets a master note that the sender of a message was a member, and has left.
+// isPupil reports whether a process has polled this master under an ID.
+func (m *Machine) isPupil(id, run string) bool {
+	if m.leading == nil {
+		return false
+	}
+	p := m.leading.pupil(id)
+	return p != nil && p.last.Run == run
+}
+
+// noteDeparture lets a master note that the sender of a message was a member, and has left. The sender must be the process that it
+// knows as this member, or be at a member's address: a copy of a member's files leaves, too, if it starts without the setting.
 func (m *Machine) noteDeparture(a *Message) {
 	l, g := m.leading, &m.state.Group
 	if l != nil && a.Left.Group == g.Name && g.member(a.Left.ID) != nil && l.departure(a.Left.ID) == nil {

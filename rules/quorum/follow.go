@@ -26,6 +26,8 @@ type following struct {
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
+	chained    bool    // the master is a replica itself
+	through    Address // with chained: the master of that replica
 	outlook    Outlook // what the master has last said about a failover
 	debt       debt
 	hindered   bool // the last poll has said that this server acknowledges nothing
@@ -66,7 +68,7 @@ func (m *Machine) hearsMaster() bool {
 
 // mayCampaign reports whether this server holds an election when it hears no master.
 func (m *Machine) mayCampaign() bool {
-	return m.state.Restored || (m.following.heir || m.following.volunteers) && !m.view.Unable
+	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable
 }
 
 // stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
@@ -106,7 +108,7 @@ func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
 	done := func() { m.outcome(e.Call, "") }
 	switch {
-	case e.Vet && m.leading != nil && len(m.state.Group.Members) > 1:
+	case e.Vet && m.leading != nil && !m.state.isLone():
 		m.vetting = vetting{m.ask(e.Master, m.message(Survey)), e}
 	case f.master == e.Master && m.leading == nil && m.campaign == nil:
 		f.heir, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
@@ -203,7 +205,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 		m.renew()
 	case a.Standing == Off:
 		m.cannotJoin(0, "%s has no min-sync-replicas%s", f.master, m.leaveStep())
-	case m.state.Restored:
+	case m.restored:
 		f.pollAt = m.now + searchMs
 	case a.Standing == Leads || a.Standing == Follows && a.Group.member(m.state.ID) == nil:
 		m.join(a)
@@ -213,7 +215,11 @@ func (m *Machine) pollAnswered(e *Answered) {
 		if master, ok := m.masterOf(a, f.master); ok && master != f.master {
 			m.redirect(master)
 		} else {
-			f.trouble = f.master.String() + " is not the master of the group" + m.electStep()
+			step := m.silentStep()
+			if m.state.Group.member(a.ID) != nil { // it would answer in an election
+				step = m.electStep()
+			}
+			f.trouble = f.master.String() + " is not the master of the group" + step
 			// Servers that follow each other would wait for ever, and no Sentinel sees a failure. One that others follow stands.
 			inCircle := a.Standing == Idle && m.now-f.heardAt > 2*silenceMs && m.polledAt > 0 && m.now-m.polledAt <= silenceMs
 			f.volunteers = f.volunteers || inCircle
@@ -238,9 +244,12 @@ func (m *Machine) join(a *Message) {
 	case a.Group.Name == "" || a.Term.History == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
 		return
-	case foreign && (len(s.Group.Members) == 1 || a.Term.History == m.view.History):
-		// Nobody relies on a group of one server. A master that goes on with this server's history has founded its group anew.
+	case foreign && (s.isLone() || a.Term.History == m.view.History):
+		// A master that goes on with this server's history has founded its group anew.
 		m.renew()
+		return
+	case foreign && len(a.Group.Members) == 1 && a.Left.Group != s.Group.Name:
+		m.cannotJoin(searchMs, "%s is alone in another group, so it has probably lost its files%s%s", f.master, m.silentStep(), leaveStep)
 		return
 	case foreign:
 		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes. If that is wanted, say SYNCGROUP LEAVE here", f.master)
@@ -265,6 +274,7 @@ func (m *Machine) join(a *Message) {
 		s.Group = a.Group
 	}
 	end, direct := a.Data.Start, a.Standing == Leads
+	f.chained, f.through = !direct, a.Master
 	if changed {
 		f.waits = false // the master waits to hear that the disk has the group
 		m.save(s, func() { m.accept(end, direct) }, func() { f.pollAt = m.now + searchMs })

@@ -48,7 +48,7 @@ type pupil struct {
 func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
 	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}}
-	m.startedWith = Address{}
+	m.state.Lone = true
 	m.beginTerm(Epoch{1, id}, g, atStart, func() {
 		m.leading.served = served
 		m.outcome(call, "")
@@ -64,12 +64,13 @@ func (m *Machine) found(call Call, atStart, served bool) {
 func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed func()) {
 	saveTerm := func() {
 		s := m.state
-		s.Promise, s.Followed, s.Group, s.Restored = epoch, Address{}, g, false
+		s.Promise, s.Followed, s.Group = epoch, Address{}, g
 		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
 		m.data.accepted = Term{}
 		m.save(s, func() {
 			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
+			m.restored = false
 			m.leading = &leading{beganAt: m.now, changedEnd: s.Term.Start}
 			if lonely {
 				m.leading.retryAt = m.now + lonelyMs
@@ -125,6 +126,16 @@ func (l *leading) pupil(id string) *pupil {
 	return nil
 }
 
+// displace counts the server that has polled from an address as away, because a new one polls from there. So one change of the group
+// replaces the old server by the new one, and no list has both. If the old one lives, its next poll brings it back.
+func (l *leading) displace(at Address, nowMs int64) {
+	for i := range l.pupils {
+		if p := &l.pupils[i]; p.last.At == at {
+			p.heardAt = min(p.heardAt, nowMs-silenceMs-1)
+		}
+	}
+}
+
 // polledAsMaster notes what a poll tells. It reports whether the poll is answered already.
 func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	l, a, g := m.leading, &e.Message, &m.state.Group
@@ -132,6 +143,10 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	case m.hasLostItsFile(a):
 		m.answer(e.Call)
 		m.rejoin(a)
+		return true
+	case m.state.Lone && a.Group.Name == g.Name && len(a.Group.Members) > 1: // its disk has gone back to before the others joined
+		m.rejoin(a)
+		m.answer(e.Call) // no longer as a master, or the sender would take its data
 		return true
 	case a.Group.Name != g.Name || a.ID == m.state.ID:
 		m.answer(e.Call)
@@ -141,6 +156,9 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	}
 	p := l.pupil(a.ID)
 	if p == nil {
+		if g.member(a.ID) == nil {
+			l.displace(a.At, m.now)
+		}
 		l.pupils = append(l.pupils, pupil{last: *a})
 		p = &l.pupils[len(l.pupils)-1]
 	}

@@ -30,10 +30,11 @@ func (m *Machine) quit(next func(master Address)) {
 	if s.Left != (Departure{}) {
 		s.ID = m.newID()
 	}
+	m.restored = false
 	const reason = "this server has left its group"
 	m.endCampaign(reason)
 	m.endLead(reason)
-	m.data, m.following, m.probes, m.startedWith = data{catchUp: -1}, following{}, nil, Address{}
+	m.data, m.following, m.probes = data{catchUp: -1}, following{}, nil
 	gone := func() {
 		m.state = s
 		if old.Followed != (Address{}) {
@@ -62,14 +63,14 @@ func (m *Machine) orderLeave(e Leave) {
 // mustLeaveFor reports whether the answer of its master makes this server leave its group.
 func (m *Machine) mustLeaveFor(e *Answered) bool {
 	s, a := &m.state, &e.Message
-	if !m.bound() || e.Reason != "" && !e.Refused || s.Restored {
+	if !m.bound() || e.Reason != "" && !e.Refused || m.restored {
 		return false
 	}
 	if a.Left.Group == s.Group.Name && a.Left.Led && a.Left.Promise.compare(s.Promise) >= 0 {
 		return true
 	}
 	outside := e.Refused || a.Group.Name != s.Group.Name && a.Standing != Idle
-	return outside && (m.following.foreign || len(s.Group.Members) == 1) // nobody relies on a group of one server
+	return outside && (m.following.foreign || s.isLone())
 }
 
 // vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the
@@ -91,6 +92,9 @@ func (m *Machine) vetted(e *Answered) {
 	case hasNoGroups:
 		m.outcome(order.Call, order.Master.String()+" has no min-sync-replicas, and its data would replace acknowledged writes. "+
 			"If that is wanted, say CONFIG SET min-sync-replicas 0 here first")
+		return
+	case e.Refused:
+		m.outcome(order.Call, order.Master.String()+" refuses the requests of a group ("+e.Reason+")")
 		return
 	}
 	m.orderFollow(order)

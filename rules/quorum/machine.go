@@ -35,20 +35,21 @@ type Machine struct {
 	next   func(Done) // what follows the action that is being carried out; nil: there is none
 	calls  Call       // number of the last Ask
 
-	state       State // state that the disk has
-	startedAt   int64
-	startedWith Address // master that the configuration named at the start
-	selfSurvey  Call    // request to this server's own address, for whose end all else waits; 0: none
-	promisedTo  string  // Run of the candidate that has got the present promise; "": it is not known
-	polledAt    int64   // when another server last took this one for its master
-	probes      []probe
-	vetting     vetting
-	dismissed   []dismissal
-	data        data
-	rule        Rule
-	hints       []Member // addresses from which members have last been heard
-	held        []heldPoll
-	failed      string // why the last Save has failed; "": it has not
+	state      State // state that the disk has
+	startedAt  int64
+	restored   bool   // the data are a backup, which is to replace those of all members
+	selfSurvey Call   // request to this server's own address, for whose end all else waits; 0: none
+	promisedTo string // Run of the candidate that has got the present promise; "": it is not known
+	polledAt   int64  // when another server last took this one for its master
+	probes     []probe
+	vetting    vetting
+	dismissed  []dismissal
+	data       data
+	rule       Rule
+	hints      []Member // addresses from which members have last been heard
+	held       []heldPoll
+	failed     string // why the last Save has failed; "": it has not
+	savedAt    int64  // when the last Save has ended
 
 	following following
 	campaign  *campaign // nil: the server holds no election
@@ -206,6 +207,9 @@ func (m *Machine) advance() {
 	if m.next == nil && m.selfSurvey == 0 && m.state.Group.member(m.state.ID) != nil {
 		m.sendProbes()
 	}
+	if m.next == nil && m.failed != "" && m.bound() && m.now-m.savedAt >= probeMs { // finds out when the disk works again
+		m.save(m.state, nothing, nothing)
+	}
 	if m.next == nil {
 		m.answerPolls()
 	}
@@ -238,15 +242,17 @@ func (m *Machine) then(a Action, next func()) {
 
 // save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
 func (m *Machine) save(s State, saved, failed func()) {
-	s.Format, s.Reached, s.StartedWith = format, m.data.reached, m.startedWith
-	if len(s.Ranks) > 0 || m.view.History != "" { // else a second start must come to the same conclusion as loadedWithoutPosition
+	s.Format, s.Reached = format, m.data.reached
+	s.Restored, s.Lone = false, s.Lone && len(s.Group.Members) == 1
+	if len(s.Ranks) > 0 || m.view.History != "" || m.restored { // else a second start must come to the same conclusion as loadedWithoutPosition
 		s.remember(s.Reached)
 		s.remember(s.Term)
 	}
 	m.do(Save{s})
 	m.next = func(e Done) {
 		before := m.failed
-		if m.failed = e.Reason; e.Reason == "" {
+		m.failed, m.savedAt = e.Reason, m.now
+		if e.Reason == "" {
 			m.state = s
 			saved()
 			return
@@ -287,17 +293,20 @@ func (m *Machine) outcome(call Call, reason string) {
 }
 
 // ask sends a request, and returns its number.
-func (m *Machine) ask(to Address, msg Message) Call {
+func (m *Machine) ask(to Address, msg Message) Call { return m.send(to, msg, false) }
+
+// send is ask, with fresh on a new connection.
+func (m *Machine) send(to Address, msg Message, fresh bool) Call {
 	m.calls++
 	msg.You = to
-	m.do(Ask{m.calls, to, msg})
+	m.do(Ask{m.calls, to, msg, fresh})
 	return m.calls
 }
 
 // begin lets a server without a group found one, or look for that of its master. atStart says that the server has just started.
 func (m *Machine) begin(master Address, atStart bool) {
 	m.state = State{ID: m.newID(), Left: m.state.Left}
-	m.data, m.hints = data{catchUp: -1}, nil
+	m.data, m.hints, m.restored = data{catchUp: -1}, nil, false
 	m.following = following{master: master, heardAt: m.now}
 	if master == (Address{}) {
 		m.found(0, atStart, !atStart)
@@ -332,13 +341,18 @@ func (m *Machine) asked(e Asked) {
 	if ours && msg.ID != m.state.ID {
 		m.hint(msg.ID, msg.At)
 	}
-	m.noteDeparture(msg)
+	if m.isPupil(msg.Left.ID, msg.Run) {
+		m.noteDeparture(msg)
+	}
 	switch {
 	case msg.Kind == Poll:
 		m.polledAt = m.now
 		m.polled(e)
 	case msg.Kind == Fence && ours:
 		m.fenced(e)
+	case msg.Kind == Survey && m.standsIn(msg):
+		m.answer(e.Call)
+		m.takePlace(msg)
 	case msg.Kind == TakeOver && ours:
 		m.orderLead(Lead{})
 		fallthrough
@@ -352,13 +366,13 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 
 // answered hands an answer to the part that has asked.
 func (m *Machine) answered(e *Answered) {
-	m.noteDeparture(&e.Message)
 	switch f := &m.following; {
 	case e.Call == m.selfSurvey:
 		m.selfAnswered(e)
 	case e.Call == m.vetting.call:
 		m.vetted(e)
 	case m.probeAnswered(e):
+		m.noteDeparture(&e.Message)
 	case e.Call == f.poll:
 		f.poll = 0
 		m.pollAnswered(e)

@@ -49,6 +49,8 @@ type Message struct {
 	Node      string            `json:"node,omitempty"`      // ID of the sender in its cluster
 	Left      Departure         `json:"left,omitzero"`       // last group that the sender has left
 	Hindrance string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
+	Unsaved   string            `json:"unsaved,omitempty"`   // why the sender cannot save its state, and so promises nothing
+	Alters    string            `json:"alters,omitempty"`    // see Config
 	Unreached map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
 	Outlook   Outlook           `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
 
@@ -71,6 +73,9 @@ func ParseMessage(text []byte) (msg Message, err error) {
 	return msg, msg.Group.check()
 }
 
+// mayVote reports whether the sender would count as a complete answer in an election.
+func (msg *Message) mayVote() bool { return msg.Complete && msg.Unsaved == "" }
+
 // compareData orders two values of Message.Data as cmp.Compare does: the newer data are greater.
 func compareData(a, b *Term) int {
 	whole := 0
@@ -84,16 +89,17 @@ func compareData(a, b *Term) int {
 
 // message returns what this server says about itself.
 func (m *Machine) message(kind Kind) Message {
-	msg := Message{Kind: kind, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left}
+	msg := Message{Kind: kind, Run: m.run, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left}
 	if !m.on() {
 		return msg
 	}
 	s := &m.state
-	msg.ID, msg.Run, msg.At, msg.Master = s.ID, m.run, m.cfg.At, m.following.master
+	msg.ID, msg.At, msg.Master = s.ID, m.cfg.At, m.following.master
 	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
+	msg.Unsaved, msg.Alters = m.failed, m.cfg.Alters
 	msg.Node, msg.Hindrance, msg.Unreached, msg.Outlook = m.view.Node, m.hindrance(), m.unreached(), m.outlook()
 	return msg
 }

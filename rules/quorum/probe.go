@@ -7,18 +7,20 @@ import "slices"
 // election would, and tells the master which ones do not answer.
 
 const (
-	probeMs      = 2000 // time between two probes of a member
-	probeAgainMs = 400  // the same while the member would not count in an election
+	probeMs      = 2000   // time between two probes of a member
+	probeAgainMs = 400    // the same while the member would not count in an election
+	probeFreshMs = 10_000 // time between two probes on a new connection: an old one outlasts a change of the password
 )
 
 // probe is another member as this one reaches it.
 type probe struct {
-	id         string
-	call       Call   // request that is under way; 0: none
-	askAt      int64  // time of the next request
-	incomplete bool   // the member has answered that it has not caught up since its start
-	missed     bool   // the last request had no answer
-	reason     string // why the last two requests had no answer; "": one of them had
+	id      string
+	call    Call   // request that is under way; 0: none
+	freshAt int64  // time from which on the next request needs a new connection
+	askAt   int64  // time of the next request
+	unfit   bool   // the member has answered, and would not count in an election
+	missed  bool   // the last request had no answer
+	reason  string // why the last two requests had no answer; "": one of them had
 }
 
 // sendProbes sends the probes that are due. A replica need not probe its master.
@@ -36,7 +38,11 @@ func (m *Machine) sendProbes() {
 			at, m.probes = len(m.probes), append(m.probes, probe{id: mb.ID})
 		}
 		if p := &m.probes[at]; p.call == 0 && m.now >= p.askAt {
-			p.call = m.ask(mb.At, m.message(Survey))
+			fresh := p.missed || m.now >= p.freshAt
+			if fresh {
+				p.freshAt = m.now + probeFreshMs
+			}
+			p.call = m.send(mb.At, m.message(Survey), fresh)
 		}
 	}
 }
@@ -51,16 +57,13 @@ func (m *Machine) probeAnswered(e *Answered) bool {
 	if reason == "" && e.Message.ID != p.id {
 		reason = reasonOtherServer
 	}
-	switch {
-	case reason == "":
-		*p = probe{id: p.id, askAt: m.now + probeMs, incomplete: !e.Message.Complete}
-		if p.incomplete {
-			p.askAt = m.now + probeAgainMs
-		}
-	case p.missed:
-		*p = probe{id: p.id, askAt: m.now + probeAgainMs, missed: true, reason: reason}
-	default:
-		*p = probe{id: p.id, askAt: m.now + probeAgainMs, missed: true}
+	p.call, p.askAt, p.reason = 0, m.now+probeAgainMs, ""
+	if p.missed {
+		p.reason = reason
+	}
+	p.missed, p.unfit = reason != "", reason == "" && !e.Message.mayVote()
+	if !p.missed && !p.unfit {
+		p.askAt = m.now + probeMs
 	}
 	return true
 }
@@ -70,9 +73,9 @@ func (m *Machine) seesQuorum() bool {
 	s := &m.state
 	counts := func(id string) bool {
 		if id == s.ID {
-			return m.data.complete
+			return m.data.complete && m.failed == ""
 		}
-		return id != s.Term.Epoch.By && !slices.ContainsFunc(m.probes, func(p probe) bool { return p.id == id && (p.incomplete || p.reason != "") })
+		return id != s.Term.Epoch.By && !slices.ContainsFunc(m.probes, func(p probe) bool { return p.id == id && (p.unfit || p.reason != "") })
 	}
 	return !slices.ContainsFunc(s.Group.Lists, func(list List) bool { return list.count(counts) < list.voters() })
 }

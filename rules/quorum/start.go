@@ -1,5 +1,7 @@
 package quorum
 
+import "slices"
+
 // What a server concludes from its files and its configuration at a start. The group file counts more than the configuration,
 // which may be as old as the first start.
 //
@@ -18,9 +20,15 @@ func (s *State) Setting() int {
 	return s.Group.newest().K
 }
 
+// isLone reports whether the server is the founder of a group that has never had another member. Nothing was acknowledged there, so it
+// may leave for any master. A file without the field Lone shows that by a group that has changed at elections only.
+func (s *State) isLone() bool {
+	return len(s.Group.Members) == 1 && (s.Lone || s.Group.Version == s.Term.Epoch.Number)
+}
+
 // start begins the work of a server that has loaded its data.
 func (m *Machine) start(master Address) {
-	m.startedAt, m.ticked, m.startedWith = m.now, m.now, master
+	m.startedAt, m.ticked = m.now, m.now
 	switch {
 	case !m.on() && m.bound():
 		m.warn("This server was in a group with min-sync-replicas, and has started with min-sync-replicas 0. It leaves the group.")
@@ -28,9 +36,19 @@ func (m *Machine) start(master Address) {
 	case !m.on():
 	case !m.bound():
 		m.begin(master, true)
+	case m.state.Group.member(m.state.ID) != nil && m.isAnotherNode(&m.state.Group):
+		m.warn("This server was a member of its group as another node of the cluster, so it has probably lost its nodes.conf. It starts without a group.")
+		m.state = State{}
+		m.begin(master, true)
 	default:
 		m.resume(master)
 	}
+}
+
+// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them. The cluster would
+// never give it the slots, so it must not win an election there.
+func (m *Machine) isAnotherNode(g *Group) bool {
+	return m.view.Node != "" && !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
 }
 
 // resume begins the work of a member.
@@ -38,16 +56,24 @@ func (m *Machine) resume(master Address) {
 	s := &m.state
 	m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
 	wasMaster, alone := s.Term.Epoch.By == s.ID, len(s.Group.Members) == 1
-	if s.Restored || wasMaster && alone && master == s.StartedWith && !m.cfg.Cluster {
-		master = Address{} // the line is from before the restore, or from before this server took over
+	if s.Restored || wasMaster && alone && !s.isLone() && !m.cfg.Cluster {
+		master = Address{} // the line is from before the restore, or from before the salvage that has left it the only copy
 	}
 	m.following = following{master: master, heir: master == Address{}, volunteers: wasMaster && !alone, heardAt: m.now}
 	if own := s.Group.member(s.ID); own != nil && own.At.Host != "" && !alone {
 		m.selfSurvey = m.ask(own.At, m.message(Survey))
 	}
-	m.stop(func() {
+	campaigns := func() {
 		if m.mayCampaign() {
 			m.beginCampaign(campaign{polite: true})
+		}
+	}
+	m.restored = s.Restored
+	m.stop(func() {
+		if m.restored { // The mark holds for one start. Otherwise a restore that was given up would strike at any later reboot.
+			m.save(m.state, campaigns, campaigns)
+		} else {
+			campaigns()
 		}
 	})
 }
@@ -64,8 +90,21 @@ func (m *Machine) selfAnswered(e *Answered) {
 // yieldID lets this server go on as a new one, because another process acts under its ID.
 func (m *Machine) yieldID() {
 	m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
+	if m.restored {
+		m.restoreAlone()
+		return
+	}
 	m.endCampaign("another server has its ID")
 	m.enlist(m.state.Group)
+}
+
+// restoreAlone founds a new group with restored data. The server is no member of the old one, whose data it must not replace: it is
+// a spare machine, or somebody rehearses a restore on a copy.
+func (m *Machine) restoreAlone() {
+	m.warn("The data of this server were restored from a backup, but it is no member of the group that its file names. It founds a new group.")
+	m.endCampaign("it is no member of the group")
+	m.state = State{Left: Departure{Group: m.state.Group.Name}}
+	m.begin(Address{}, false)
 }
 
 // enlist makes this server a newcomer to an existing group. Its data count for nothing there. It looks for the master, and holds an
@@ -74,29 +113,56 @@ func (m *Machine) enlist(g Group) {
 	m.following = following{volunteers: true}
 	m.stop(func() {
 		m.data = data{catchUp: -1}
-		m.state = State{ID: m.newID(), Group: g, Restored: m.state.Restored}
+		m.state = State{ID: m.newID(), Group: g}
 		m.save(m.state, nothing, nothing)
 	})
 }
 
-// hasLostItsFile reports whether a poll shows that this master, which is alone in the group that it has founded, was the master of the
-// sender's group before. The sender has found its master at this address, or has the history that this server has loaded.
-func (m *Machine) hasLostItsFile(a *Message) bool {
+// mayHaveForgotten reports whether this master, which is alone in its group, may give that up for the group of a message's sender.
+func (m *Machine) mayHaveForgotten(a *Message) bool {
 	s, v := &m.state, &m.view
 	switch {
-	case a.Group.Name == "" || a.Group.Name == s.Group.Name || len(s.Group.Members) > 1 || len(a.Group.Members) < 2:
+	case m.leading == nil || len(s.Group.Members) > 1 || a.Group.Name == s.Group.Name || len(a.Group.Members) < 2:
 		return false
 	case a.Group.Name == s.Left.Group || a.Data.History == v.History: // an operator has made it leave that group
 		return false
-	case m.leading.served && !v.Empty: // its keys may be newer than those of that group
+	case m.isAnotherNode(&a.Group):
 		return false
 	}
-	return a.Again || v.Before != "" && v.Before == a.Term.History
+	return v.Empty || s.isLone() && !m.leading.served // else it has keys that it has acknowledged, with or without the setting
+}
+
+// hasLostItsFile reports whether a poll shows that this server was the master of the sender's group before. The sender has found
+// its master at this address, or has the history that this server has loaded.
+func (m *Machine) hasLostItsFile(a *Message) bool {
+	return m.mayHaveForgotten(a) && (a.Again || m.view.Before != "" && m.view.Before == a.Term.History)
+}
+
+// standsIn reports whether a request is a master's probe for a member whose place this server should take. That member has lost its
+// disk, and its configuration is from before a failover: it names a master that is a replica now, or none.
+func (m *Machine) standsIn(a *Message) bool {
+	listed := slices.ContainsFunc(a.Group.Members, func(mb Member) bool { return mb.At == a.You })
+	switch {
+	case a.Standing != Leads || !listed || a.Group.member(m.state.ID) != nil:
+		return false
+	case m.leading != nil:
+		return m.mayHaveForgotten(a) && (m.view.Empty || m.view.Before == a.Term.History)
+	}
+	return m.following.chained && a.Group.Name == m.state.Group.Name
+}
+
+// takePlace follows the master that has sent such a probe.
+func (m *Machine) takePlace(a *Message) {
+	if m.leading != nil {
+		m.rejoin(a)
+	} else {
+		m.redirect(a.At)
+	}
 }
 
 // rejoin gives up the group that this server has founded, in which nothing was acknowledged, for the one that it has forgotten.
 func (m *Machine) rejoin(a *Message) {
-	m.warn("This server has started without its group file, and %s still belongs to the group whose master it was. It asks this group for the data.", a.At)
+	m.warn("This server has started without its group file, or with an old one, and %s belongs to the group that it was in. It asks this group for the data.", a.At)
 	m.endCampaign("it belongs to another group")
 	m.hints = []Member{{ID: a.ID, At: a.At}}
 	m.enlist(a.Group)

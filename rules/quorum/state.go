@@ -130,10 +130,11 @@ type State struct {
 	Group    Group   `json:"group"`
 
 	// Versions of kvorum that do not know the following fields pass over them, and drop them when they write the file.
-	Ranks       []Term    `json:"ranks,omitempty"`      // which epoch the data of a replication ID have reached: see rank.go
-	StartedWith Address   `json:"startedWith,omitzero"` // master that the configuration named at the start of the server
-	Left        Departure `json:"left,omitzero"`        // last group that the server has left
-	Restored    bool      `json:"restored,omitempty"`   // the data are a backup, which is to replace those of all members
+	Ranks    []Term    `json:"ranks,omitempty"`    // which epoch the data of a replication ID have reached: see rank.go
+	Left     Departure `json:"left,omitzero"`      // last group that the server has left
+	Restored bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
+	Lone     bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
+	AOF      string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
 }
 
 // format is the number of the present form of a State.

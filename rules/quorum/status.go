@@ -44,12 +44,15 @@ func (m *Machine) Status() Status {
 		m.describeMembers(&st)
 	case c != nil && c.stage == fetching:
 		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s", c.source.at)
-	case c != nil && c.hurries(m.now):
+	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):
 		st.Trouble = "this server holds an election"
 	case c != nil:
 		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
 	default:
 		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
+	}
+	if m.restored {
+		st.Trouble = "this server has the data of a backup, which replace those of its group unless it is restarted first, and " + st.Trouble
 	}
 	if st.Trouble != "" && m.failed != "" {
 		st.Trouble = "this server cannot save the state of its group (" + m.failed + "), and " + st.Trouble
@@ -66,13 +69,15 @@ func (m *Machine) followerTrouble() string {
 		return "the group has no master" + m.electStep()
 	case !f.joined || !m.hearsMaster():
 		return f.master.String() + " has not answered" + m.silentStep()
+	case f.chained:
+		return fmt.Sprintf("this server follows the replica %s, so it is no member. To make it one, say REPLICAOF %s %d here", f.master, f.through.Host, f.through.Port)
 	case m.view.Unable:
 		return "this server acknowledges nothing: " + m.hindrance()
 	case !m.data.complete || m.data.reached != m.state.Term:
 		return "this server has not caught up with the master yet"
 	case m.hindrance() != "":
 		return "this server acknowledges nothing: " + m.hindrance()
-	case m.state.Group.member(m.state.ID) == nil:
+	case !slices.Contains(m.state.Group.Lists[0].IDs, m.state.ID): // the older list, if the group changes
 		return "this server is no member of the group yet"
 	}
 	return ""
@@ -195,12 +200,14 @@ func (m *Machine) outlook() Outlook {
 	switch {
 	case m.leading != nil:
 		return m.masterOutlook()
-	case !m.bound():
+	case !m.on():
 		return Outlook{}
+	case !m.bound():
+		return Outlook{true, "this server belongs to no group yet"}
 	case m.hearsMaster():
 		return m.following.outlook
 	case !m.seesQuorum():
-		return Outlook{true, "no election could succeed without the last master: too few members that have caught up since their start answer this server"}
+		return Outlook{true, "no election could succeed without the last master: too few members answer this server, have caught up since their start, and can write their group files"}
 	}
 	return Outlook{}
 }
@@ -223,12 +230,20 @@ func (m *Machine) masterOutlook() Outlook {
 		if !a.Complete {
 			faults = append(faults, mb.At.String()+" has not caught up since its start")
 		}
+		if a.Unsaved != "" {
+			faults = append(faults, fmt.Sprintf("%s cannot write its group file (%s)", mb.At, a.Unsaved))
+		}
 		faults = append(faults, m.describeUnreached(mb.At.String(), a.Unreached)...)
 	}
 	if !possible {
 		list, why := g.newest(), cmp.Or(strings.Join(faults, ", "), "the master has no replicas that are members")
 		return Outlook{true, fmt.Sprintf("no election could succeed without the master: it needs %d of the %d members with all their data, and %s%s",
 			list.voters(), len(list.IDs), why, m.removalStep())}
+	}
+	for _, mb := range g.Members {
+		if p := l.pupil(mb.ID); p != nil && p.last.Alters != "" {
+			return Outlook{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
+		}
 	}
 	if own := m.describeUnreached("the master", m.unreached()); len(own) > 0 {
 		return Outlook{Warning: "after a restart or a failover the master may not find its group: " + strings.Join(own, ", ")}
@@ -240,7 +255,7 @@ func (m *Machine) masterOutlook() Outlook {
 func (m *Machine) couldWin(candidate *Message) bool {
 	l := m.leading
 	answers := func(id string) bool {
-		return l.isThere(id, m.now) && l.pupil(id).last.Complete && candidate.Unreached[id] == ""
+		return l.isThere(id, m.now) && l.pupil(id).last.mayVote() && candidate.Unreached[id] == ""
 	}
 	return !slices.ContainsFunc(m.state.Group.Lists, func(list List) bool { return list.count(answers) < list.voters() })
 }

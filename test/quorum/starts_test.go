@@ -5,7 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
+	"time"
+
+	"kvorum/internal/wait"
+	"kvorum/test/peer"
 )
 
 // What a member concludes from its files and its configuration at a start. Crashes between files are in test/crash.
@@ -83,4 +88,146 @@ func TestCopyOfAMembersDisk(t *testing.T) {
 		}
 	}
 	g[3].await("GET x", "acknowledged")
+}
+
+// stop ends servers in order.
+func (g group) stop() {
+	for _, m := range g {
+		m.must(m.Terminate())
+		m.must(m.AwaitEnd(time.Minute))
+	}
+}
+
+// leaveFirstBehind makes the second server the master, and has it acknowledge a write that the first one lacks. All are stopped then.
+func (g group) leaveFirstBehind() {
+	g[1].lead()
+	g.awaitWhole()
+	g[:1].stop()
+	g[1].want("SET x acknowledged", "OK")
+	g[1:].stop()
+}
+
+// Without their group files the servers would found a new group with the older data of the first one.
+func TestGroupFileFollowsThePort(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	g.leaveFirstBehind()
+	for i, m := range g {
+		former := m.stateFile()
+		m.port = peer.ReservePort(t)
+		args := []string{"--port", strconv.Itoa(m.port)}
+		if i > 0 {
+			args = append(args, g[0].asMaster()...)
+		}
+		m.must(m.StartAgainWith(args...))
+		wait.For(t, "the file of the former port is gone", func() bool { _, err := os.Stat(former); return err != nil })
+	}
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+func TestGroupFileFollowsConfigSetDir(t *testing.T) {
+	t.Parallel()
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()} // made first, so that they outlast the servers
+	g := startGroup(t, 3, "--enable-protected-configs", "yes", "--save", "3600 1")
+	for i, m := range g {
+		m.want("CONFIG SET dir "+dirs[i], "OK")
+	}
+	g.leaveFirstBehind()
+	for i, m := range g {
+		m.must(m.StartAgainWith("--dir", dirs[i]))
+	}
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+// The configuration of a server that has lost its disk is from before a failover.
+func TestMemberLosesItsDiskAfterAFailover(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	g[1].lead()
+	g.awaitWhole().want("SET x acknowledged", "OK")
+	for _, m := range []*member{g[2], g[0]} {
+		m.must(m.Kill())
+		m.loseDisk()
+		m.must(m.StartAgain())
+		m.awaitInfo("sync_promise", "holds")
+		if members := m.info()["sync_members"]; members != "3" {
+			t.Errorf("the server counts while the group has %s members", members)
+		}
+		g.awaitWhole()
+		m.await("GET x", "acknowledged")
+	}
+}
+
+// A master that has lost nodes.conf is a stranger to its cluster. If it won the group's election, nobody would serve the slots.
+func TestClusterMasterStartsAsAnotherNode(t *testing.T) {
+	for name, losesAll := range map[string]bool{"nodes.conf": false, "disk": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := startNodes(t, 3)
+			formCluster(g)
+			g.awaitWhole().await("SET x acknowledged", "OK")
+			g[0].must(g[0].Kill())
+			if losesAll {
+				g[0].loseDisk()
+			}
+			g[0].must(os.Remove(filepath.Join(g[0].dir, "nodes.conf")))
+			g[0].must(g[0].StartAgain())
+			g[1].awaitInfo("sync_promise_reason", "is alone in another group")
+			g[1].want("CLUSTER FAILOVER TAKEOVER", "OK") // the cluster has no other master that could vote
+			g[1].await("GET x", "acknowledged")
+			if info := g[0].info(); info["sync_members"] != "1" {
+				t.Errorf("the stranger belongs to the group: %v", info)
+			}
+		})
+	}
+}
+
+// Somebody starts a copy of a member's disk without the setting, to look at the data. The original stays a member.
+func TestCopyLeavesWithoutItsOriginal(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	text, err := os.ReadFile(g[1].stateFile())
+	g[1].must(err)
+	dir := t.TempDir()
+	g[1].must(os.WriteFile(filepath.Join(dir, "copy.json"), text, 0o644))
+	startMember(t, nil, "127.0.0.1", true, "--dir", dir, "--min-sync-file", "copy.json", "--min-sync-replicas", "0").awaitLog("It leaves the group")
+	g[1].lead()
+	if master := g.awaitWhole(); master.info()["sync_epoch"] != "2" {
+		t.Errorf("the master has excluded the original:\n%s", g[0].Log())
+	}
+}
+
+// After a salvage one server has the only copy. Its configuration names the former master, which comes back with an empty disk.
+func TestSalvagedServerKeepsItsData(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes")
+	g[0].want("SET x acknowledged", "OK")
+	g[0].must(g[0].Kill())
+	g[1].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	g[0].loseDisk()
+	g[0].must(g[0].StartAgain())
+	g[1:].stop()
+	g[1].must(g[1].StartAgainWith("--replicaof", "localhost", strconv.Itoa(g[0].port)))
+	g[1].await("ROLE", "master")
+	if reply := g[0].follow(g[1]); reply != "OK" {
+		t.Fatal(reply)
+	}
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+// The master's machine goes back to a snapshot in which it was alone, and so wins an election by itself.
+func TestMasterGoesBackToBeforeItsReplicas(t *testing.T) {
+	t.Parallel()
+	g := group{startMember(t, nil, "127.0.0.1", true, patient...)}
+	g[0].awaitLog("is the master of epoch 1")
+	old, err := os.ReadFile(g[0].stateFile())
+	g[0].must(err)
+	for range 2 {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+	}
+	g.awaitWhole().want("SET x acknowledged", "OK")
+	g[0].must(g[0].Kill())
+	g[0].must(os.WriteFile(g[0].stateFile(), old, 0o644))
+	g[0].must(g[0].StartAgain())
+	g.awaitWhole().want("GET x", "acknowledged")
 }

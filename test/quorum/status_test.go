@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"os"
 	"slices"
 	"testing"
 
@@ -72,4 +73,43 @@ func TestReplicaThatAcknowledgesNothing(t *testing.T) {
 	limitFiles(unix.RLIM_INFINITY)
 	writer.want("OK")
 	g.awaitWhole()
+}
+
+// The password of replication is changed, and masterauth is forgotten. Links and connections that exist go on.
+func TestWarningWhenMasterauthIsOutdated(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--user", "replication", "on", ">old", "+@all", "--masteruser", "replication", "--masterauth", "old")
+	for _, m := range g {
+		m.want("ACL SETUSER replication resetpass >new", "OK")
+	}
+	g[0].awaitInfo("sync_failover_possible", "0")
+	g[0].awaitInfo("sync_warning", "check masterauth")
+}
+
+// A replica that cannot save a promise fails an election. From then on the master knows, until the disk works again.
+func TestWarningWhenAReplicaCannotWriteItsGroupFile(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	obstacle := g[2].stateFile() + ".new"
+	g[2].must(os.Mkdir(obstacle, 0o755))
+	g[1].lead()
+	g[1].awaitInfo("sync_warning", "cannot write its group file")
+	g[2].must(os.Remove(obstacle))
+	g.awaitWhole().awaitInfo("sync_failover_possible", "1")
+}
+
+// With appendfsync everysec, too, a master whose AOF takes nothing acknowledges nothing.
+func TestMasterThatRefusesWritesBecauseOfItsDisk(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes")
+	g[0].must(unix.Prlimit(g[0].Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 1, Max: unix.RLIM_INFINITY}, nil))
+	g[0].send("SET x 1")
+	g[0].awaitInfo("sync_promise_reason", "MISCONF")
+}
+
+func TestWarningOfAWritableMember(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	g[1].want("CONFIG SET replica-read-only no", "OK")
+	g[0].awaitInfo("sync_warning", g[1].address()+" has replica-read-only no")
 }
