@@ -81,21 +81,22 @@ func (s *Session) Answered() {
 // Session is what the server knows of one client. Only the goroutine that executes the client's
 // commands may use it, and one that runs exclusively.
 type Session struct {
-	ID       uint64
-	DB       *keyspace.DB
-	Parser   resp.Parser
-	Proto    uint8 // 2 or 3
-	Flags    SessionFlags
-	Ran      Flags // flags of all commands that have run since the frontend began to serve the client's newest input
-	Name     string
-	LibName  string
-	LibVer   string
-	User     *acl.User // user whose rights the client has; nil for sessions of the server itself
-	LastCmd  *Spec
-	Created  int64 // Unix ms
-	LastSeen int64 // Unix ms of the last request
-	NetIn    uint64
-	NetOut   uint64
+	ID          uint64
+	DB          *keyspace.DB
+	Parser      resp.Parser
+	Proto       uint8 // 2 or 3
+	Misdirected bool  // a write has got READONLY; the frontend clears it
+	Flags       SessionFlags
+	Ran         Flags // flags of all commands that have run since the frontend began to serve the client's newest input
+	Name        string
+	LibName     string
+	LibVer      string
+	User        *acl.User // user whose rights the client has; nil for sessions of the server itself
+	LastCmd     *Spec
+	Created     int64 // Unix ms
+	LastSeen    int64 // Unix ms of the last request
+	NetIn       uint64
+	NetOut      uint64
 	// ReplyPeak and ReplyRoom are sizes in bytes for CLIENT LIST: the most that was sent as replies
 	// at once, and the buffer that such replies would need.
 	ReplyPeak, ReplyRoom int32

@@ -60,7 +60,7 @@ func (ad *admission) denied(s *command.Session, spec *command.Spec, flags comman
 	if text == "" {
 		return false
 	}
-	s.LastCmd = spec
+	s.LastCmd, s.Misdirected = spec, s.Misdirected || text == errReadOnly
 	ad.refuse(s, spec, text)
 	return true
 }

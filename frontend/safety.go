@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"kvorum/command"
 	"kvorum/resp"
@@ -25,6 +26,7 @@ type Safety struct {
 	renewAt     atomic.Int64
 	formerBelow atomic.Uint64
 
+	formerSince  atomic.Int64  // monotonic nanoseconds at which formerBelow has last changed
 	added        atomic.Uint64 // positions that are no effects of the feed
 	lastSequence atomic.Uint64 // newest sequence number that output has got
 	wanted       chan struct{}
@@ -40,6 +42,9 @@ func (s *Safety) on() bool { return s.mode.Load() != uint32(quorum.Plain) }
 func (s *Safety) Publish(m *quorum.Watermark) {
 	// quorum.Watermark prescribes the order of the stores. The first three fields seldom change, and a store costs more than a load.
 	if s.generation.Load() != m.Generation || s.formerBelow.Load() != m.FormerBelow || s.mode.Load() != uint32(m.Mode) {
+		if s.formerBelow.Load() != m.FormerBelow {
+			s.formerSince.Store(s.f.Clock.MonoNs())
+		}
 		s.generation.Store(m.Generation)
 		s.formerBelow.Store(m.FormerBelow)
 		s.mode.Store(uint32(m.Mode))
@@ -67,6 +72,16 @@ func (s *Safety) load(m *quorum.Watermark) {
 	m.Sequence = s.sequence.Load()
 	m.LeaseUntil = s.leaseUntil.Load()
 	m.Generation = s.generation.Load() // last: what is committed in a later generation does not count
+}
+
+// dismissAfter is for how long the writes of a former master's clients only get READONLY. Those that were on their way at the
+// failover thus learn that they have changed nothing, which the end of the connection would hide from the later ones.
+const dismissAfter = int64(time.Second)
+
+// dismisses reports whether a client that has written to this replica is to lose its connection, as it does for a read. Clients
+// of Sentinels look for the new master only then, and no Sentinel disconnects them from a master that has stepped down by itself.
+func (s *Safety) dismisses(cl *Client) bool {
+	return cl.ID < s.formerBelow.Load() && s.f.Clock.MonoNs()-s.formerSince.Load() > dismissAfter
 }
 
 // Generation returns the generation of the published Watermark.
@@ -119,6 +134,12 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 	}
 	if messages {
 		w = s.nextSequence(cl.generation)
+	}
+	if cl.Misdirected {
+		cl.Misdirected = false
+		if s.dismisses(cl) {
+			ran |= command.Shows
+		}
 	}
 	if ran&(command.Write|command.ReadOnly|command.Shows) == 0 {
 		return w

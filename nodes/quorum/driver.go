@@ -60,7 +60,7 @@ type Group struct {
 	files    stateFiles
 	loaded   rules.State // what ReadFile has found
 	obsolete []stateFile // files that the server has written under other ports
-	aofName  string
+	outdated bool        // loaded names another AOF than the configuration
 	peers    peers
 	settings atomic.Pointer[settings]
 	status   atomic.Pointer[rules.Status]
@@ -97,7 +97,7 @@ func New(o Options) *Group {
 
 // HookConfig connects the directives.
 func (g *Group) HookConfig() {
-	g.Config.OnChange(g.moveFile)
+	g.Config.OnChange(g.configureFile)
 	g.Config.OnChange(g.configure)
 }
 
@@ -246,7 +246,7 @@ func (g *Group) Run() {
 	defer g.peers.close()
 	defer cancel()
 	g.peers.ctx = ctx
-	g.dropObsoleteFiles()
+	g.updateFiles()
 	g.peers.spawn(g.keep)
 	g.peers.spawn(g.askMaster)
 	timer := time.NewTimer(math.MaxInt64)
@@ -322,7 +322,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 		g.end(a.Call, a)
 		return nil
 	case rules.Save:
-		if err := g.save(a.State); err != nil {
+		if err := g.files.write(a.State); err != nil {
 			return &rules.Done{Reason: logx.Reason(err)}
 		}
 	case rules.Copy:

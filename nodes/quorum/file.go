@@ -30,11 +30,11 @@ func (g *Group) ReadFile() (err error) {
 	const setting = "min-sync-replicas"
 	file := stateFile{g.Files.FS(), g.Files.Dir(), FileName(g.Config)}
 	g.loaded, err = file.read()
-	g.aofName = path.Join(g.Config.String("appenddirname"), g.Config.String("appendfilename"))
-	if err == nil && g.Config.String("min-sync-file") == "" {
+	if err == nil && g.Config.String("min-sync-file") == "" && g.Config.Int(setting) > 0 { // without the setting it may be a copy to look at
 		g.findFilesOfOtherPorts(file)
 	}
-	g.files.begin(file, g.loaded)
+	g.outdated = g.loaded.AOF != aofName(g.Config)
+	g.files.begin(file, g.loaded, aofName(g.Config))
 	given, k := g.Config.IsSet(setting), g.loaded.Setting
 	switch {
 	case err != nil && given && g.Config.Int(setting) == 0:
@@ -61,11 +61,11 @@ func (g *Group) findFilesOfOtherPorts(own stateFile) {
 		state, err := other.read()
 		switch {
 		case err != nil:
-		case state.AOF == g.aofName && g.Files.LogWanted():
+		case state.AOF != "" && state.AOF == aofName(g.Config):
 			g.obsolete = append(g.obsolete, other)
 			if g.loaded.ID == "" {
 				g.Log.Noticef("%s is the group file of this server from when it had another port.", other.path())
-				g.loaded = state
+				g.loaded, g.loaded.Moved = state, true
 			}
 		case state.AOF == "" && state.Setting() > 0 && g.loaded.ID == "":
 			g.Log.Noticef("This server has no group file. If %s is its file from when it had another port, stop it and rename the file to %s.", other.path(), own.name)
@@ -73,24 +73,15 @@ func (g *Group) findFilesOfOtherPorts(own stateFile) {
 	}
 }
 
-// dropObsoleteFiles removes the files of other ports. It is called when the data are loaded: the lock of the AOF then shows that no
-// running server owns them.
-func (g *Group) dropObsoleteFiles() {
-	if len(g.obsolete) == 0 || !g.Files.Loaded() || g.files.write(&g.loaded) != nil {
+// updateFiles brings the file up to date with the configuration, and removes those of other ports. It is called when the data are
+// loaded: the lock of the AOF then shows that no running server owns them.
+func (g *Group) updateFiles() {
+	if g.loaded.ID == "" || !g.Files.Loaded() || !g.outdated && len(g.obsolete) == 0 || g.files.write(g.loaded) != nil {
 		return
 	}
 	for _, f := range g.obsolete {
 		_ = f.write(&rules.State{}) // a file that stays is found again at the next start
 	}
-}
-
-// save carries out the action Save.
-func (g *Group) save(s rules.State) error {
-	s.AOF = ""
-	if g.Files.LogWanted() {
-		s.AOF = g.aofName
-	}
-	return g.files.write(&s)
 }
 
 // MarkRestored notes in the group file of a stopped server that its data are a backup, and reports whether the server is a member of
@@ -111,18 +102,34 @@ type stateFiles struct {
 	mu     sync.Mutex  // guards the following fields, and is held while the files are written
 	places []stateFile // the place that the configuration names is the last one
 	state  rules.State // what the files have
+	aof    string      // what State.AOF is to be
 }
 
-func (f *stateFiles) begin(place stateFile, loaded rules.State) {
+func (f *stateFiles) begin(place stateFile, loaded rules.State, aof string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.places, f.state = []stateFile{place}, loaded
+	f.places, f.state, f.aof = []stateFile{place}, loaded, aof
 }
 
 // write returns when the disk has a state at the configured place.
-func (f *stateFiles) write(s *rules.State) error {
+func (f *stateFiles) write(s rules.State) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.writeLocked(&s)
+}
+
+// nameAOF lets the files name another AOF. After an error the next write does.
+func (f *stateFiles) nameAOF(aof string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.aof = aof
+	if s := f.state; s.ID != "" && s.AOF != aof {
+		_ = f.writeLocked(&s)
+	}
+}
+
+func (f *stateFiles) writeLocked(s *rules.State) error {
+	s.AOF = f.aof
 	last := len(f.places) - 1
 	for _, former := range f.places[:last] {
 		if former.write(s) != nil {
@@ -161,10 +168,22 @@ func (f *stateFiles) move(dir, name string) error {
 	return nil
 }
 
-// moveFile is a hook of the configuration.
-func (g *Group) moveFile() error {
+// configureFile is a hook of the configuration.
+func (g *Group) configureFile() error {
 	dir, _ := g.Config.Text("dir")
-	return g.files.move(cmp.Or(dir, "."), FileName(g.Config))
+	if err := g.files.move(cmp.Or(dir, "."), FileName(g.Config)); err != nil {
+		return err
+	}
+	g.files.nameAOF(aofName(g.Config))
+	return nil
+}
+
+// aofName returns the name of the server's AOF within its dir, "" if the AOF is off.
+func aofName(cfg *config.Config) string {
+	if !cfg.Bool("appendonly") {
+		return ""
+	}
+	return path.Join(cfg.String("appenddirname"), cfg.String("appendfilename"))
 }
 
 // stateFile is the file that min-sync-file names.

@@ -26,6 +26,7 @@ type following struct {
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
+	port       int     // port that the master has last announced
 	chained    bool    // the master is a replica itself
 	through    Address // with chained: the master of that replica
 	outlook    Outlook // what the master has last said about a failover
@@ -207,6 +208,8 @@ func (m *Machine) pollAnswered(e *Answered) {
 		m.cannotJoin(0, "%s has no min-sync-replicas%s", f.master, m.leaveStep())
 	case m.restored:
 		f.pollAt = m.now + searchMs
+	case a.Standing == Leads && f.port == f.master.Port && a.At.Port != f.port: // CONFIG SET port: only old connections still work
+		m.redirect(Address{f.master.Host, a.At.Port})
 	case a.Standing == Leads || a.Standing == Follows && a.Group.member(m.state.ID) == nil:
 		m.join(a)
 	case a.Standing == Elects && a.Promise == m.state.Promise:
@@ -251,6 +254,9 @@ func (m *Machine) join(a *Message) {
 	case foreign && len(a.Group.Members) == 1 && a.Left.Group != s.Group.Name:
 		m.cannotJoin(searchMs, "%s is alone in another group, so it has probably lost its files%s%s", f.master, m.silentStep(), leaveStep)
 		return
+	case foreign && a.Left.Group != s.Group.Name && !m.seesQuorum():
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes%s%s", f.master, salvageStep, leaveStep)
+		return
 	case foreign:
 		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes. If that is wanted, say SYNCGROUP LEAVE here", f.master)
 		return
@@ -274,7 +280,7 @@ func (m *Machine) join(a *Message) {
 		s.Group = a.Group
 	}
 	end, direct := a.Data.Start, a.Standing == Leads
-	f.chained, f.through = !direct, a.Master
+	f.chained, f.through, f.port = !direct, a.Master, a.At.Port
 	if changed {
 		f.waits = false // the master waits to hear that the disk has the group
 		m.save(s, func() { m.accept(end, direct) }, func() { f.pollAt = m.now + searchMs })

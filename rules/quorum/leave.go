@@ -24,7 +24,7 @@ func (m *Machine) quit(next func(master Address)) {
 		master = Address{}
 	}
 	s := State{Left: old.Left}
-	if len(old.Group.Members) > 1 {
+	if m.bound() && !old.isLone() {
 		s.Left = Departure{old.Group.Name, old.ID, old.Promise, old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete}
 	}
 	if s.Left != (Departure{}) {

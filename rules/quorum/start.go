@@ -37,7 +37,7 @@ func (m *Machine) start(master Address) {
 	case !m.bound():
 		m.begin(master, true)
 	case m.state.Group.member(m.state.ID) != nil && m.isAnotherNode(&m.state.Group):
-		m.warn("This server was a member of its group as another node of the cluster, so it has probably lost its nodes.conf. It starts without a group.")
+		m.warn("This server was a member of its group as another node of a cluster: it has lost its nodes.conf, or cluster-enabled. It starts without a group.")
 		m.state = State{}
 		m.begin(master, true)
 	default:
@@ -45,10 +45,10 @@ func (m *Machine) start(master Address) {
 	}
 }
 
-// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them. The cluster would
+// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them, or no node. The cluster would
 // never give it the slots, so it must not win an election there.
 func (m *Machine) isAnotherNode(g *Group) bool {
-	return m.view.Node != "" && !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
+	return !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
 }
 
 // resume begins the work of a member.
@@ -90,18 +90,18 @@ func (m *Machine) selfAnswered(e *Answered) {
 // yieldID lets this server go on as a new one, because another process acts under its ID.
 func (m *Machine) yieldID() {
 	m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
-	if m.restored {
-		m.restoreAlone()
+	if m.restored || m.state.Moved && m.following.heir {
+		m.foundAlone()
 		return
 	}
 	m.endCampaign("another server has its ID")
 	m.enlist(m.state.Group)
 }
 
-// restoreAlone founds a new group with restored data. The server is no member of the old one, whose data it must not replace: it is
-// a spare machine, or somebody rehearses a restore on a copy.
-func (m *Machine) restoreAlone() {
-	m.warn("The data of this server were restored from a backup, but it is no member of the group that its file names. It founds a new group.")
+// foundAlone founds a new group with data that were restored or copied. The server is no member of the old group, and neither must
+// replace the data of the other: it is a spare machine, or somebody rehearses a restore or looks into a backup.
+func (m *Machine) foundAlone() {
+	m.warn("The data of this server were restored or copied, and it is no member of the group that its file names. It founds a new group.")
 	m.endCampaign("it is no member of the group")
 	m.state = State{Left: Departure{Group: m.state.Group.Name}}
 	m.begin(Address{}, false)
@@ -138,20 +138,20 @@ func (m *Machine) hasLostItsFile(a *Message) bool {
 	return m.mayHaveForgotten(a) && (a.Again || m.view.Before != "" && m.view.Before == a.Term.History)
 }
 
-// standsIn reports whether a request is a master's probe for a member whose place this server should take. That member has lost its
+// standsIn reports whether a request is a probe for a member whose place this server should take. That member has lost its
 // disk, and its configuration is from before a failover: it names a master that is a replica now, or none.
 func (m *Machine) standsIn(a *Message) bool {
 	listed := slices.ContainsFunc(a.Group.Members, func(mb Member) bool { return mb.At == a.You })
 	switch {
-	case a.Standing != Leads || !listed || a.Group.member(m.state.ID) != nil:
+	case !listed || a.Group.member(m.state.ID) != nil:
 		return false
 	case m.leading != nil:
 		return m.mayHaveForgotten(a) && (m.view.Empty || m.view.Before == a.Term.History)
 	}
-	return m.following.chained && a.Group.Name == m.state.Group.Name
+	return a.Standing == Leads && m.following.chained && a.Group.Name == m.state.Group.Name
 }
 
-// takePlace follows the master that has sent such a probe.
+// takePlace joins the group from which such a probe has come.
 func (m *Machine) takePlace(a *Message) {
 	if m.leading != nil {
 		m.rejoin(a)

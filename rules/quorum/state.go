@@ -135,6 +135,8 @@ type State struct {
 	Restored bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
 	Lone     bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
 	AOF      string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
+
+	Moved bool `json:"-"` // the state was found in the file of another port
 }
 
 // format is the number of the present form of a State.

@@ -199,7 +199,12 @@ func (m *Machine) describeMembers(st *Status) {
 func (m *Machine) outlook() Outlook {
 	switch {
 	case m.leading != nil:
-		return m.masterOutlook()
+		o := m.masterOutlook()
+		if list := m.state.Group.newest(); list.K < m.cfg.K && !m.canSettle(&List{m.cfg.K, list.IDs}) {
+			notInForce := fmt.Sprintf("min-sync-replicas %d is not in force, because too few members are there: writes are acknowledged with %d", m.cfg.K, list.K)
+			o.Warning = strings.TrimSuffix(notInForce+". Also, "+o.Warning, ". Also, ")
+		}
+		return o
 	case !m.on():
 		return Outlook{}
 	case !m.bound():

@@ -47,6 +47,7 @@ func TestReplacedMasterAnswersNobody(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
 	writer, reader, idle := g[0].send("SET x old").want("OK"), g[0].send("GET x").want("old"), g[0].send("PING").want("PONG")
+	lateWriter := g[0].send("PING").want("PONG")
 	g[0].must(g[0].Pause())
 	g[1].lead()
 	g[1].want("SET x new", "OK")
@@ -57,6 +58,14 @@ func TestReplacedMasterAnswersNobody(t *testing.T) {
 	reader.want("-")
 	g.awaitWhole()
 	idle.send("GET x").want("-READONLY ", "EOF")
+	wait.For(t, "a client that only writes loses its connection, too", func() bool {
+		v, err := lateWriter.Do("SET", "x", "stale")
+		if !strings.HasPrefix(text(v), "-READONLY ") {
+			t.Fatalf("%q, %v", text(v), err)
+		}
+		return strings.Contains(text(v), "has ceased to be the master")
+	})
+	lateWriter.want("EOF")
 	g[0].want("GET x", "new")
 }
 

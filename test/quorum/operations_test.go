@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/test/peer"
 )
 
 // Steps of operators that change who belongs to a group.
@@ -143,4 +145,16 @@ func TestGroupFollowsRedis(t *testing.T) {
 			g[2].await("GET x", "redis")
 		})
 	}
+}
+
+// Connections outlast CONFIG SET port. The replicas must turn to the new port before they need a new connection.
+func TestMasterChangesItsPort(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	port := strconv.Itoa(peer.ReservePort(t))
+	g[0].want("CONFIG SET port "+port, "OK")
+	for _, m := range g[1:] {
+		m.awaitInfo("master_port", port)
+	}
+	g.awaitWhole().want("SET x 1", "OK")
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -125,6 +126,38 @@ func TestGroupFileFollowsThePort(t *testing.T) {
 	g.awaitWhole().want("GET x", "acknowledged")
 }
 
+// The file must name an AOF that is turned on later, or the server does not know it under another port.
+func TestGroupFileNamesTheAOFAtOnce(t *testing.T) {
+	t.Parallel()
+	m := startGroup(t, 2)[1]
+	m.want("CONFIG SET appendonly yes", "OK")
+	if text, err := os.ReadFile(m.stateFile()); err != nil || !bytes.Contains(text, []byte("appendonly.aof")) {
+		t.Errorf("%s, %v", text, err)
+	}
+	m.awaitInfo("aof_rewrite_in_progress", "0")
+}
+
+// Somebody serves a copy of a member's directory on another port, to fetch keys from it. The group and the copy leave each other alone.
+func TestCopyOnAnotherPort(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes")
+	g[0].want("SET x copied", "OK")
+	dirs := []string{t.TempDir(), t.TempDir()}
+	for _, dir := range dirs {
+		text, err := os.ReadFile(g[0].stateFile())
+		g[0].must(err)
+		g[0].must(os.WriteFile(filepath.Join(dir, filepath.Base(g[0].stateFile())), text, 0o644))
+		g[0].must(os.CopyFS(filepath.Join(dir, "appendonlydir"), os.DirFS(filepath.Join(g[0].dir, "appendonlydir"))))
+	}
+	g[0].want("FLUSHALL", "OK")
+	startMember(t, nil, "127.0.0.1", true, "--dir", dirs[0], "--appendonly", "yes").await("GET x", "copied")
+	withSetting := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dirs[1], "--appendonly", "yes"})...)
+	withSetting.awaitLog("It founds a new group")
+	withSetting.want("CONFIG SET min-sync-replicas 0", "OK")
+	withSetting.await("GET x", "copied")
+	g.awaitWhole()
+}
+
 func TestGroupFileFollowsConfigSetDir(t *testing.T) {
 	t.Parallel()
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()} // made first, so that they outlast the servers
@@ -160,18 +193,18 @@ func TestMemberLosesItsDiskAfterAFailover(t *testing.T) {
 
 // A master that has lost nodes.conf is a stranger to its cluster. If it won the group's election, nobody would serve the slots.
 func TestClusterMasterStartsAsAnotherNode(t *testing.T) {
-	for name, losesAll := range map[string]bool{"nodes.conf": false, "disk": true} {
-		t.Run(name, func(t *testing.T) {
+	for _, lacks := range []string{"nodes.conf", "disk", "cluster-enabled"} {
+		t.Run(lacks, func(t *testing.T) {
 			t.Parallel()
 			g := startNodes(t, 3)
 			formCluster(g)
 			g.awaitWhole().await("SET x acknowledged", "OK")
 			g[0].must(g[0].Kill())
-			if losesAll {
+			if lacks == "disk" {
 				g[0].loseDisk()
 			}
 			g[0].must(os.Remove(filepath.Join(g[0].dir, "nodes.conf")))
-			g[0].must(g[0].StartAgain())
+			g[0].must(g[0].StartAgainWith("--cluster-enabled", map[bool]string{true: "no", false: "yes"}[lacks == "cluster-enabled"]))
 			g[1].awaitInfo("sync_promise_reason", "is alone in another group")
 			g[1].want("CLUSTER FAILOVER TAKEOVER", "OK") // the cluster has no other master that could vote
 			g[1].await("GET x", "acknowledged")

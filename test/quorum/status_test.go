@@ -107,6 +107,15 @@ func TestMasterThatRefusesWritesBecauseOfItsDisk(t *testing.T) {
 	g[0].awaitInfo("sync_promise_reason", "MISCONF")
 }
 
+func TestWarningWhileAHigherSettingIsNotInForce(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	g[2].must(g[2].Kill())
+	g[0].awaitInfo("sync_warning", "is away")
+	g[0].want("CONFIG SET min-sync-replicas 2", "OK")
+	g[0].awaitInfo("sync_warning", "min-sync-replicas 2 is not in force")
+}
+
 func TestWarningOfAWritableMember(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2)

@@ -46,6 +46,7 @@ func TestDriverRestsWhileTheStreamDoes(t *testing.T) {
 		looks := func(everyMs func()) int32 {
 			before := n.looks.Load()
 			for range 1000 {
+				synctest.Wait() // a Tick of the same moment comes first: while it runs, each move of the stream is an event
 				everyMs()
 				time.Sleep(time.Millisecond)
 			}
