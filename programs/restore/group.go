@@ -23,6 +23,7 @@ import (
 // groupFile is the group file of a member.
 type groupFile struct {
 	path         string
+	id           string // ID of the member
 	markRestored func(dir, name string) (member bool, err error)
 
 	// mark sets the following fields.
@@ -54,7 +55,7 @@ func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile
 	case !slices.ContainsFunc(state.Group.Members, func(m quorum.Member) bool { return m.ID == state.ID }):
 		return nil, errors.New("this server is no member of its group, whose data would replace those of the backup: restore on the master")
 	}
-	return &groupFile{path: path, markRestored: server.MarkRestored}, nil
+	return &groupFile{path: path, id: state.ID, markRestored: server.MarkRestored}, nil
 }
 
 // mark replaces the file of the stopped server by a marked one. A copy is marked, so that the file has its owner at every moment.
@@ -131,10 +132,10 @@ const (
 	resyncMost = time.Hour             // longest wait for a load and a full resync that are under way
 )
 
-// awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. marked says that
-// the server was a member; otherwise it founds a new group.
-func (r *request) awaitGroup(cfg *config.Config, marked bool, out io.Writer) error {
-	began := time.Now()
+// awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. file is nil
+// if the server was no member: then it founds a new group.
+func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer) error {
+	began, marked := time.Now(), file != nil
 	progressAt, toldAt := began, began
 	for ; ; time.Sleep(lookEvery) {
 		info, err := askInfo(cfg)
@@ -146,7 +147,7 @@ func (r *request) awaitGroup(cfg *config.Config, marked bool, out io.Writer) err
 			reason = err.Error()
 		case info["loading"] == "1":
 			reason, progressAt = "the server loads the backup", time.Now()
-		case marked && isMaster && info.Number("sync_epoch") == 1:
+		case marked && info["sync_id"] != "" && info["sync_id"] != file.id:
 			return errors.New("the server was no longer a member of its group, or is a copy of one. It has founded a new group with the backup, " +
 				"and the old group is unchanged. To replace the data of that group, restore on one of its members")
 		case !marked && info.Number("sync_members") > 1 && info.Number("sync_epoch") != 1: // a founder has the first epoch

@@ -147,7 +147,7 @@ func (r *request) run(server Server, out io.Writer) error {
 		return err
 	}
 	if d.group != nil || cfg.Int("min-sync-replicas") > 0 {
-		return r.awaitGroup(cfg, d.group != nil, out)
+		return r.awaitGroup(cfg, d.group, out)
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
 	return nil

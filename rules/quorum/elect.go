@@ -321,7 +321,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 	}
 	switch {
 	case m.restored && c.group.member(own.ID) == nil:
-		m.foundAlone()
+		m.detach()
 	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members may come back to it
 		if x := m.exclusion(); m.isStuck() && c.excludes(m, x, own) {
 			m.beginExclusion(x, number)

@@ -90,21 +90,25 @@ func (m *Machine) selfAnswered(e *Answered) {
 // yieldID lets this server go on as a new one, because another process acts under its ID.
 func (m *Machine) yieldID() {
 	m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
-	if m.restored || m.state.Moved && m.following.heir {
-		m.foundAlone()
+	if m.restored || m.state.Moved {
+		m.detach()
 		return
 	}
 	m.endCampaign("another server has its ID")
 	m.enlist(m.state.Group)
 }
 
-// foundAlone founds a new group with data that were restored or copied. The server is no member of the old group, and neither must
+// detach makes a new server of one with data that were restored or copied. The server is no member of the old group, and neither must
 // replace the data of the other: it is a spare machine, or somebody rehearses a restore or looks into a backup.
-func (m *Machine) foundAlone() {
-	m.warn("The data of this server were restored or copied, and it is no member of the group that its file names. It founds a new group.")
+func (m *Machine) detach() {
+	m.warn("The data of this server were restored or copied, and it is no member of the group that its file names. It starts without a group.")
 	m.endCampaign("it is no member of the group")
+	master := m.following.master
+	if m.restored || m.following.redirected {
+		master = Address{}
+	}
 	m.state = State{Left: Departure{Group: m.state.Group.Name}}
-	m.begin(Address{}, false)
+	m.begin(master, false)
 }
 
 // enlist makes this server a newcomer to an existing group. Its data count for nothing there. It looks for the master, and holds an

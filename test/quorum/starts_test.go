@@ -142,7 +142,7 @@ func TestCopyOnAnotherPort(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2, "--appendonly", "yes")
 	g[0].want("SET x copied", "OK")
-	dirs := []string{t.TempDir(), t.TempDir()}
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	for _, dir := range dirs {
 		text, err := os.ReadFile(g[0].stateFile())
 		g[0].must(err)
@@ -152,9 +152,9 @@ func TestCopyOnAnotherPort(t *testing.T) {
 	g[0].want("FLUSHALL", "OK")
 	startMember(t, nil, "127.0.0.1", true, "--dir", dirs[0], "--appendonly", "yes").await("GET x", "copied")
 	withSetting := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dirs[1], "--appendonly", "yes"})...)
-	withSetting.awaitLog("It founds a new group")
-	withSetting.want("CONFIG SET min-sync-replicas 0", "OK")
-	withSetting.await("GET x", "copied")
+	withSetting.awaitLog("is the master of epoch 1")
+	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dirs[2], "--appendonly", "yes"}, withSetting.asMaster())...)
+	group{withSetting, replica}.awaitWhole().want("GET x", "copied")
 	g.awaitWhole()
 }
 
