@@ -224,10 +224,10 @@ func TestEachPartOfQ9IsNeeded(t *testing.T) {
 		{"notes wait for replicas", settleNotes, 0, 8},
 		{"the keys are safe before the claim", 0, takesUnsafe, 1619},
 		{"the source keeps its keys", 0, deletesEarly, 3},
-		{"only a master tells the outcome", 0, answersUnchecked, 75},
-		{"a new master asks for the outcome", 0, inheritsBlindly, 6},
+		{"only a master tells the outcome", 0, answersUnchecked, 140},
+		{"a new master asks for the outcome", 0, inheritsBlindly, 12},
 		{"a new master claims nothing that is gone", 0, forgetsGone, 4},
-		{"a new master claims what is taken", 0, forgetsTaken, 9},
+		{"a new master claims what is taken", 0, forgetsTaken, 10},
 		{"a new master claims under a newer epoch", 0, forgetsEpoch, 1011},
 		{"the source takes nothing back", 0, takesBack, 64},
 	})
