@@ -222,6 +222,7 @@ func (s *Store) endHistoryTrace(p *replay) *aof.FileHistory {
 		}
 		return nil
 	}
+	s.Log.tailDB = p.db
 	if at := s.ks.DB(t.db); at != nil {
 		s.repl.SelectDB(at)
 	}

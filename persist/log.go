@@ -60,6 +60,7 @@ type Log struct {
 	claim     logClaim // any goroutine may use it
 	manifest  *aof.Manifest
 	tail      aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
+	tailDB    int              // database that the last file of the loaded log has selected at its end, if its history is known; else -1
 	rewriting *rewriteJob      // running rewrite, or nil
 	retryAt   time.Time        // no automatic rewrite before this time
 	retryWait time.Duration    // last delay of an automatic rewrite
@@ -108,7 +109,7 @@ func newLog(c *common) *Log {
 	a := &Log{common: c, retry: logRetry, lagMax: logLagMax}
 	a.requests, a.quit, a.ended = make(chan func(), keeperQueue), make(chan struct{}), make(chan struct{})
 	a.rest.over = make(chan struct{}, 1)
-	a.counters.lastRewriteSec = -1
+	a.counters.lastRewriteSec, a.tailDB = -1, -1
 	a.claim.common = c
 	a.manifest = &aof.Manifest{}
 	a.resetHistory("", 0)
@@ -464,9 +465,12 @@ func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size 
 	if err != nil {
 		return err
 	}
+	if db := a.repl.StreamDB(); size > 0 && a.eng.IsReplica() && a.tailDB >= 0 && a.tailDB != db {
+		w.reopenWith(db) // a crash has cut the file before the SELECT of its opening, or amid the replica's own changes
+	}
 	w.history.resume(w, past, offset, size)
 	w.positions.last, w.positions.due = aof.Position{Kind: a.tail}, a.tail != aof.PositionEnd
-	a.tail = aof.PositionEnd
+	a.tail, a.tailDB = aof.PositionEnd, -1
 	a.writer.Store(w)
 	a.replies.HoldReplies(a.replyHeld)
 	go a.guard(w.run)

@@ -125,6 +125,7 @@ type logWriter struct {
 	ownDone     int        // how many of them are written
 	opening     []byte     // bytes that must be written at the beginning of the file, before the stream; then empty
 	openingCopy []byte     // copy of opening, in case the beginning of the file must be written again
+	openingAt   int64      // size of the file before opening
 	errorLogged time.Time  // when an error was last logged
 	failing     bool       // the last round failed
 	roundNumber uint64     // newest effect in the stream when the last round began
@@ -167,10 +168,16 @@ func newLogWriter(log *Log, offset int64, file vfs.File, ident aof.Identity, siz
 // openWith makes the file begin with a SELECT of database db. A master's stream continues without a
 // SELECT, but whoever reads the file begins in database 0.
 func (w *logWriter) openWith(db int) {
-	w.openingCopy = nil
+	w.openingCopy, w.openingAt = nil, 0
 	if db > 0 {
 		w.openingCopy = aof.AppendSelect(nil, db)
 	}
+	w.opening = w.openingCopy
+}
+
+// reopenWith makes a file that has another database selected at its end continue with a SELECT of database db.
+func (w *logWriter) reopenWith(db int) {
+	w.openingCopy, w.openingAt = aof.AppendSelect(nil, db), w.size
 	w.opening = w.openingCopy
 }
 
@@ -600,7 +607,7 @@ func (w *logWriter) rewind() {
 	w.history.drop()
 	w.history.settle()
 	w.positions.restart(w, true)
-	if w.size == 0 {
+	if w.size == w.openingAt {
 		w.opening = w.openingCopy
 	}
 }

@@ -34,3 +34,21 @@ func TestRedisUsesTheAOFOfAMember(t *testing.T) {
 	g[0].must(g[0].StartAgain())
 	g.awaitWhole().want("GET x", "3")
 }
+
+// A crash leaves a new incr file with its first annotation, and without the SELECT behind it. The stream goes on without a SELECT.
+func TestMemberCrashesBeforeTheSelectOfANewFile(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2, "--appendonly", "yes", "--appendfsync", "always")
+	writer, m := g[0].send("SELECT 3", "SET x 1").want("OK", "OK"), g[1]
+	m.must(m.Kill())
+	dir := filepath.Join(m.dir, "appendonlydir")
+	manifest, err := os.ReadFile(filepath.Join(dir, "appendonly.aof.manifest"))
+	m.must(err)
+	m.must(os.WriteFile(filepath.Join(dir, "appendonly.aof.manifest"), append(manifest, "file appendonly.aof.9.incr.aof seq 9 type i\n"...), 0o644))
+	m.must(os.WriteFile(filepath.Join(dir, "appendonly.aof.9.incr.aof"), []byte("#REPL:local\r\n"), 0o644))
+	m.must(os.Remove(filepath.Join(dir, "appendonly.aof.history")))
+	m.must(m.StartAgain())
+	writer.send("SET x 2").want("OK")
+	m.must(m.Kill())
+	startMember(t, nil, "127.0.0.1", true, "--dir", m.dir, "--appendonly", "yes").send("SELECT 3", "GET x").want("OK", "2")
+}
