@@ -152,7 +152,7 @@ func (c *campaign) take(m *Machine, e *Answered) {
 		return
 	case c.stage != surveying && a.Promise != c.epoch:
 		v.reason = "it cannot save its promise"
-	case c.stage == fetching && v == c.source && a.Data.History != v.answer.Data.History:
+	case c.stage == fetching && v == c.source && (a.Run != v.answer.Run || a.Data.History != v.answer.Data.History):
 		m.lose(fmt.Sprintf("%s has started again while its data were copied", v.at))
 		return
 	case c.stage == fetching:
