@@ -227,13 +227,15 @@ const (
 
 // judge returns what the answers so far allow.
 func (c *campaign) judge(m *Machine, own *Message) verdict {
-	v, lists := certain, c.group.Lists
+	v, lists, jumped := certain, c.group.Lists, c.hasMissedAJump(own)
 	if !m.keeps(keepBothLists) {
 		lists = lists[len(lists)-1:]
 	}
 	for i := range lists {
 		l := &lists[i]
 		switch {
+		case jumped && l.count(func(id string) bool { return c.answerOf(id, own) != nil }) <= l.others():
+			v = tooFew
 		case l.count(func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }) >= l.voters():
 		case !slices.ContainsFunc(c.group.Members, func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }):
 			v = min(v, doubtful)
@@ -267,6 +269,9 @@ func (c *campaign) lacking(m *Machine) string {
 		}
 	}
 	l := c.group.newest()
+	if c.hasMissedAJump(&own) {
+		return fmt.Sprintf("members may have been excluded, so an election needs an answer of %d of the %d members, and %s", max(l.voters(), l.others()+1), len(l.IDs), strings.Join(faults, ", "))
+	}
 	return fmt.Sprintf("an election needs %d of the %d members with all their data, or an answer of each one, and %s", l.voters(), len(l.IDs), strings.Join(faults, ", "))
 }
 
@@ -526,6 +531,9 @@ func (m *Machine) win() {
 			if v := &c.voters[i]; v.answer != nil {
 				l.IDs, g.Members = append(l.IDs, v.id), append(g.Members, Member{v.id, v.at, v.answer.Node})
 			}
+		}
+		if c.exclusion != nil { // nothing is committed before all of them know the new list; an ordinary change follows
+			l.K = max(l.K, len(l.IDs)-1)
 		}
 		g.Lists = []List{l}
 	}

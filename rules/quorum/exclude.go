@@ -9,6 +9,8 @@ import "slices"
 //     ones are too few to acknowledge another.
 //   - They must be a majority of the members that are not known to be gone. So two sides of a partition cannot both do this.
 //   - The epoch jumps, as in a salvage. An absent member may have won an election by itself, which must not outrank the new term.
+//   - An absent member may hear of the new epoch without the new list, and would then outrank it with its next election. So whoever
+//     knows of a jump and not of its outcome needs a write quorum of answers, which includes one of those that have gone on.
 //
 // A member is known to be gone if it has said so, if an operator has, or if another server has caught up at its address.
 
@@ -149,6 +151,17 @@ func (m *Machine) mayExcludeWithout(id string) bool {
 // excludes reports whether the answers to a campaign allow an exclusion.
 func (c *campaign) excludes(m *Machine, x *exclusion, own *Message) bool {
 	return c.allTried() && x.allows(&c.group, m.cfg.K, func(id string) *Message { return c.answerOf(id, own) })
+}
+
+// hasMissedAJump reports whether somebody has promised an epoch far beyond that of the newest list that this candidate knows.
+func (c *campaign) hasMissedAJump(own *Message) bool {
+	number := own.Promise.Number
+	for i := range c.voters {
+		if a := c.voters[i].answer; a != nil {
+			number = max(number, a.Promise.Number)
+		}
+	}
+	return !c.salvage && number > c.group.Epoch.Number+salvageJump/2
 }
 
 // beginExclusion turns the survey of a master into an election among the members that have answered. number is the newest epoch

@@ -70,7 +70,6 @@ const (
 	awaitLeases                     // rule Q7
 	doubtRestart                    // rule Q8
 	settleNotes                     // rule Q9
-	rankFirst                       // rule Q10
 )
 
 // keeps reports whether a rule is in force.

@@ -30,9 +30,7 @@ func (s *State) remember(t Term) {
 // continued returns the row for this server's data once they have another replication ID.
 func (m *Machine) continued(history string) Term {
 	t := m.data.reached
-	if m.keeps(rankFirst) {
-		t.History = history
-	}
+	t.History = history
 	return t
 }
 

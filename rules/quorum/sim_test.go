@@ -275,6 +275,15 @@ type simulation func(t *testing.T, number uint64, omitted rules, wrong mistake) 
 
 func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) { runSeeds(t, simulate) }
 
+// In these worlds an excluded member has heard of the new epoch without the new list, and has won an election by itself.
+func TestExcludedMemberDoesNotOutrankItsGroup(t *testing.T) {
+	for _, number := range []uint64{2049, 7110, 8164} {
+		if fault := simulate(t, number, 0, 0); fault != "" {
+			t.Errorf("-seed %d: %s", number, fault)
+		}
+	}
+}
+
 // runSeeds runs a simulation with the seeds that the flags name.
 func runSeeds(t *testing.T, simulate simulation) {
 	t.Parallel()
@@ -317,7 +326,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 	findViolations(t, simulate, []omission{
 		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 9}, {"Q3", keepPromise, 0, 1025}, {"Q4 epochs", compareEpochs, 0, 285},
 		{"Q4 start", awaitStart, 0, 3979}, {"Q5", 0, dropsTail, 44}, {"Q6", keepBothLists, 0, 162}, {"Q7", awaitLeases, 0, 2427},
-		{"Q8", doubtRestart, 0, 76}, {"Q9", settleNotes, 0, 122}, {"Q10", rankFirst, 0, 2049},
+		{"Q8", doubtRestart, 0, 76}, {"Q9", settleNotes, 0, 122},
 	})
 }
 
