@@ -247,6 +247,7 @@ func (w *world) heal() {
 		w.fail("a master that was replaced does not find that out by itself")
 	}
 	for range 10 {
+		w.finishExclusion()
 		before, master := w.writes, w.leader()
 		if master == nil || len(master.m.state.Group.Members) == 1 {
 			master = w.anyServer()
@@ -268,6 +269,16 @@ func (w *world) heal() {
 		}
 	}
 	w.fail("the group does not work again")
+}
+
+// finishExclusion takes the step that the status names after an exclusion was interrupted. The salvage must lose nothing.
+func (w *world) finishExclusion() {
+	for _, s := range w.servers {
+		if w.leader() == nil && s.up && s.m.state.Group.member(s.m.state.ID) != nil && strings.Contains(s.m.Status().Trouble, "members may have been excluded") {
+			w.order(s, Salvage{Accepted: true})
+			w.runUntil(5000, func() bool { return w.leader() != nil })
+		}
+	}
 }
 
 // simulation runs the world of a seed, and returns the first violated invariant; "": there is none.
