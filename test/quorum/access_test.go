@@ -31,8 +31,8 @@ func TestCandidateCopiesFromStaleReplicas(t *testing.T) {
 	master.want("SET k 1", "OK")
 	master.must(master.Kill())
 	for _, replica := range g[1:] {
-		replica.await("GET k", "-MASTERDOWN")
-		replica.want("PING", "-MASTERDOWN")
+		replica.await("PING", "-MASTERDOWN") // first: a GET before the link is down would wait for the dead master to commit it
+		replica.want("GET k", "-MASTERDOWN")
 		replica.want("PSYNC ? -1", "-MASTERDOWN")
 	}
 
