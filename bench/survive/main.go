@@ -4,6 +4,8 @@
 // redis-server with WAIT, and beside etcd with three members. Both sides of a line run at the same time and get short bursts in turn.
 //
 //	go run ./bench/survive -run 'P=16|etcd'
+//
+// With -earlier BINARY the other side of each line is that build of kvorum, also with the setting.
 package main
 
 import (
@@ -47,6 +49,7 @@ type bench struct {
 	ctx        context.Context
 	ours, peer launch.Program
 	etcd       string
+	earlier    string // binary of the build to compare with; "": none
 	bursts     int
 	selected   *regexp.Regexp
 	started    []*launch.Server
@@ -58,6 +61,7 @@ func main() {
 	flag.StringVar(&b.ours.Binary, "ours", "bin/kvorum", "our binary")
 	flag.StringVar(&b.peer.Binary, "peer", "redis-server", "the binary of Redis")
 	flag.StringVar(&b.etcd, "etcd", "etcd", "the binary of etcd")
+	flag.StringVar(&b.earlier, "earlier", "", "an earlier binary of ours, to measure beside it instead")
 	flag.IntVar(&b.bursts, "bursts", 9, "bursts, or killed masters, of each side for a line")
 	run := flag.String("run", "", "regexp of the lines to measure")
 	flag.Parse()
@@ -82,9 +86,8 @@ type line struct {
 	start       func() (ours, other measure, err error)
 }
 
-func (b *bench) all() error {
-	fmt.Println("| what | with the setting | the other side | ratio | must |\n|---|---|---|---|---|")
-	for _, l := range []line{
+func (b *bench) lines() []line {
+	return []line{
 		{"SET, P=16, requests/s, beside no setting", "≥ 0.8", b.besidePlain(16, set)},
 		{"SET and GET at the same time, P=16, requests/s, beside no setting", "≥ 0.8", b.besidePlain(16, set, get)},
 		{"GET, P=16, requests/s, beside no setting", "≥ 0.95", b.besidePlain(16, get)},
@@ -94,14 +97,36 @@ func (b *bench) all() error {
 		{"SET, P=1, requests/s, beside etcd in memory", "≥ 10", b.besideEtcd(false)},
 		{"SET, P=1, requests/s, beside etcd, both synced to disk", "≥ 5", b.besideEtcd(true)},
 		{"killed master until the next confirmed write, ms, beside no setting", "≤ 1.1", b.failovers},
-	} {
-		if b.selected.MatchString(l.title) {
-			if err := errors.Join(b.print(l), b.stopAll()); err != nil {
-				return fmt.Errorf("%s: %w", l.title, err)
-			}
+	}
+}
+
+func (b *bench) all() error {
+	fmt.Println("| what | with the setting | the other side | ratio | must |\n|---|---|---|---|---|")
+	earlier := *b // has servers of its own
+	earlier.ours.Binary = b.earlier
+	for i, l := range b.lines() {
+		if !b.selected.MatchString(l.title) {
+			continue
+		}
+		if b.earlier != "" {
+			l = l.beside(earlier.lines()[i])
+		}
+		if err := errors.Join(b.print(l), b.stopAll(), earlier.stopAll()); err != nil {
+			return fmt.Errorf("%s: %w", l.title, err)
 		}
 	}
 	return nil
+}
+
+// beside returns a line that compares our side of l with our side of the same line of an earlier build.
+func (l line) beside(earlier line) line {
+	return line{"now and earlier: " + l.title, "within 5 %", func() (ours, other measure, err error) {
+		ours, _, err = l.start()
+		if err == nil {
+			other, _, err = earlier.start()
+		}
+		return ours, other, err
+	}}
 }
 
 func (b *bench) print(l line) error {
