@@ -216,6 +216,20 @@ func (c *campaign) answerOf(id string, own *Message) *Message {
 	return nil
 }
 
+// newestPromise returns the number of the newest epoch that a server is known to have promised. That server need not be a member.
+func (c *campaign) newestPromise(m *Machine, own *Message) uint64 {
+	number := own.Promise.Number
+	if m.leading != nil {
+		number = max(number, m.leading.overtakenBy.Number)
+	}
+	for i := range c.voters {
+		if a := c.voters[i].answer; a != nil {
+			number = max(number, a.Promise.Number)
+		}
+	}
+	return number
+}
+
 // verdict says what the answers so far allow.
 type verdict uint8
 
@@ -227,7 +241,7 @@ const (
 
 // judge returns what the answers so far allow.
 func (c *campaign) judge(m *Machine, own *Message) verdict {
-	v, lists, jumped := certain, c.group.Lists, c.hasMissedAJump(own)
+	v, lists, jumped := certain, c.group.Lists, c.hasMissedAJump(m, own)
 	if !m.keeps(keepBothLists) {
 		lists = lists[len(lists)-1:]
 	}
@@ -269,7 +283,7 @@ func (c *campaign) lacking(m *Machine) string {
 		}
 	}
 	l := c.group.newest()
-	if c.hasMissedAJump(&own) {
+	if c.hasMissedAJump(m, &own) {
 		return fmt.Sprintf("members may have been excluded, so an election needs an answer of %d of the %d members, and %s", max(l.voters(), l.others()+1), len(l.IDs), strings.Join(faults, ", "))
 	}
 	return fmt.Sprintf("an election needs %d of the %d members with all their data, or an answer of each one, and %s", l.voters(), len(l.IDs), strings.Join(faults, ", "))
@@ -308,13 +322,13 @@ func (m *Machine) elect() {
 // surveyed asks for promises if enough members have answered the survey.
 func (m *Machine) surveyed(v verdict, own *Message) {
 	c := m.campaign
-	number, newer := own.Promise.Number, m.leading != nil && m.leading.overtaken
+	number, newer := c.newestPromise(m, own), m.isOvertaken()
 	for i := range c.voters {
 		a := c.voters[i].answer
 		if a == nil {
 			continue
 		}
-		number, newer = max(number, a.Promise.Number), newer || a.Promise.compare(own.Promise) > 0
+		newer = newer || a.Promise.compare(own.Promise) > 0
 		master, ok := m.masterOf(a, c.voters[i].at)
 		if a.Standing == Elects {
 			master, ok = c.voters[i].at, true

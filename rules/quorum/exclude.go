@@ -135,6 +135,9 @@ func (x *exclusion) allows(g *Group, k int, answerOf func(id string) *Message) b
 
 // mayExcludeWithout reports whether this master could exclude its absent members if it knew one more of them to be gone.
 func (m *Machine) mayExcludeWithout(id string) bool {
+	if m.isOvertaken() { // another master may have excluded this one
+		return false
+	}
 	l, x := m.leading, m.exclusion()
 	x.gone = append(x.gone, id)
 	return x.allows(&m.state.Group, m.cfg.K, func(id string) *Message {
@@ -154,14 +157,8 @@ func (c *campaign) excludes(m *Machine, x *exclusion, own *Message) bool {
 }
 
 // hasMissedAJump reports whether somebody has promised an epoch far beyond that of the newest list that this candidate knows.
-func (c *campaign) hasMissedAJump(own *Message) bool {
-	number := own.Promise.Number
-	for i := range c.voters {
-		if a := c.voters[i].answer; a != nil {
-			number = max(number, a.Promise.Number)
-		}
-	}
-	return !c.salvage && number > c.group.Epoch.Number+salvageJump/2
+func (c *campaign) hasMissedAJump(m *Machine, own *Message) bool {
+	return !c.salvage && c.newestPromise(m, own) > c.group.Epoch.Number+salvageJump/2
 }
 
 // beginExclusion turns the survey of a master into an election among the members that have answered. number is the newest epoch

@@ -24,7 +24,7 @@ type leading struct {
 	changedEnd  int64 // end of the stream when the present version of the group came into force
 	settled     bool  // the present version of the group is settled
 	established bool  // a version has been settled in this term
-	overtaken   bool  // a server has promised a newer epoch, and cannot follow this term any more
+	overtakenBy Epoch // newest epoch after this term that a server has promised, which so cannot follow it any more; zero: none
 	served      bool  // see found
 	pupils      []pupil
 	departures  []Departure // members that have left
@@ -151,8 +151,8 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	case a.Group.Name != g.Name || a.ID == m.state.ID:
 		m.answer(e.Call)
 		return true
-	case a.Promise.compare(m.state.Promise) > 0:
-		l.overtaken = true
+	case a.Promise.compare(m.state.Promise) > 0 && a.Promise.compare(l.overtakenBy) > 0:
+		l.overtakenBy = a.Promise
 	}
 	p := l.pupil(a.ID)
 	if p == nil {
@@ -199,6 +199,11 @@ func (l *leading) isThere(id string, nowMs int64) bool {
 	return p != nil && nowMs-p.heardAt <= silenceMs && l.departure(id) == nil
 }
 
+// isOvertaken reports whether this server is a master, and a server with the promise of a newer epoch has polled it.
+func (m *Machine) isOvertaken() bool {
+	return m.leading != nil && m.leading.overtakenBy != Epoch{}
+}
+
 // isDeserted reports whether too few members have polled this master for a while, although the group has enough.
 func (m *Machine) isDeserted() bool {
 	l := m.leading
@@ -216,7 +221,7 @@ func (m *Machine) lead() {
 		return
 	}
 	l.pupils = slices.DeleteFunc(l.pupils, func(p pupil) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
-	switch doubts := l.overtaken || m.isDeserted() || m.isStuck(); { // the survey finds out whether another master has been chosen
+	switch doubts := m.isOvertaken() || m.isDeserted() || m.isStuck(); { // the survey finds out whether another master has been chosen
 	case doubts && m.campaign == nil:
 		m.beginCampaign(campaign{polite: true})
 	case !doubts && m.campaign != nil && m.campaign.polite:

@@ -274,9 +274,13 @@ func (w *world) heal() {
 // finishExclusion takes the step that the status names after an exclusion was interrupted. The salvage must lose nothing.
 func (w *world) finishExclusion() {
 	for _, s := range w.servers {
-		if w.leader() == nil && s.up && s.m.state.Group.member(s.m.state.ID) != nil && strings.Contains(s.m.Status().Trouble, "members may have been excluded") {
+		if !s.up || s.m.state.Group.member(s.m.state.ID) == nil {
+			continue
+		}
+		trouble := s.m.Status().Trouble
+		if w.leader() == nil && strings.Contains(trouble, "members may have been excluded") || s.m.isOvertaken() && strings.Contains(trouble, salvageStep) {
 			w.order(s, Salvage{Accepted: true})
-			w.runUntil(5000, func() bool { return w.leader() != nil })
+			w.runUntil(5000, func() bool { return w.leader() != nil && !w.leader().m.isOvertaken() })
 		}
 	}
 }
@@ -289,6 +293,15 @@ func TestConfirmedWritesSurviveAndReadsAreFresh(t *testing.T) { runSeeds(t, simu
 // In these worlds an excluded member has heard of the new epoch without the new list, and has won an election by itself.
 func TestExcludedMemberDoesNotOutrankItsGroup(t *testing.T) {
 	for _, number := range []uint64{2049, 7110, 8164} {
+		if fault := simulate(t, number, 0, 0); fault != "" {
+			t.Errorf("-seed %d: %s", number, fault)
+		}
+	}
+}
+
+// In these worlds a master lacks a member, and cannot exclude it, because another server has begun an exclusion.
+func TestOvertakenMasterNamesAStepThatWorks(t *testing.T) {
+	for _, number := range []uint64{6009, 7058} {
 		if fault := simulate(t, number, 0, 0); fault != "" {
 			t.Errorf("-seed %d: %s", number, fault)
 		}
