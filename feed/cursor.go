@@ -125,6 +125,13 @@ func (c *Cursor) Offset() int64 { return c.off + int64(c.advance) }
 // Lag returns how many bytes the cursor is behind the end.
 func (c *Cursor) Lag() int64 { return c.f.Offset() - c.Offset() }
 
+// Gone reports whether the cursor has lost its place, so that Next would return ErrGone.
+func (c *Cursor) Gone() bool {
+	c.f.mu.Lock()
+	defer c.f.unlock()
+	return c.gone || c.Offset() < c.f.win.start
+}
+
 // Release ends a Hold: from now on the window moves on without the cursor.
 func (c *Cursor) Release() {
 	c.f.mu.Lock()

@@ -281,8 +281,10 @@ func (a *Log) install(job *rewriteJob) error {
 	if job.pendingIncr != "" {
 		a.log.Noticef("Successfully renamed the temporary AOF incr file %s into %s", job.pendingIncr, incr.Name)
 		a.state.Store(int32(logOn))
-		a.incomplete.Store(false)
-		a.outdated.Store(false)
+		w := a.writer.Load()
+		lost := w != nil && w.lost.Load() // the disk has fallen behind again during this rewrite, so another one follows
+		a.incomplete.Store(lost)
+		a.outdated.Store(lost)
 		a.repl.AcksChanged()
 	}
 	if w := a.writer.Load(); w != nil {

@@ -140,6 +140,7 @@ type logWriter struct {
 	rotations     rotations
 	flushRequests chan chan struct{} // requests to write and sync everything, and then to close the sent channel
 
+	lost     atomic.Bool   // the feed has dropped bytes that were not written
 	written  atomic.Int64  // offset up to which the stream is written
 	syncedTo atomic.Int64  // offset up to which the stream is on disk
 	fileSize *atomic.Int64 // size of the file in bytes; Log.sizes has it, too
@@ -657,7 +658,8 @@ func (w *logWriter) rotate(r *rotation) error {
 // failed records an error of a write or a sync.
 func (w *logWriter) failed(err error) {
 	w.failing = true
-	if errors.Is(err, feed.ErrGone) {
+	if errors.Is(err, feed.ErrGone) || w.cursor.Gone() { // a round that fails to truncate or to rotate never gets to the cursor
+		w.lost.Store(true)
 		w.log.incomplete.Store(true)
 		w.log.rest.stir()
 		return // the error that has led to this is recorded

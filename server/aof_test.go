@@ -31,7 +31,9 @@ type slowDisk struct {
 func newSlowDisk() *slowDisk {
 	d := &slowDisk{FS: errfs.New(vfs.OS{})}
 	d.Fail(func(op errfs.Op) error {
-		if !strings.Contains(op.Path, ".incr.") {
+		// An incr file that a rewrite has made keeps its temporary name while it is open.
+		renamed := strings.HasSuffix(op.Path, ".incr") && slices.Contains([]string{"write", "sync", "truncate"}, op.Name)
+		if !renamed && !strings.Contains(op.Path, ".incr.") {
 			return nil
 		}
 		if d.fails.Load() {

@@ -55,6 +55,9 @@ func TestReplicaWithAFullDisk(t *testing.T) {
 		set := string(resp.AppendCommandStrings(nil, "SET", "k"+strconv.Itoa(i), strings.Repeat("v", 20_000)))
 		fmt.Fprint(m.conn, set)
 		sent += len(set)
+		if i == 0 {
+			awaitInfo(t, c, "aof_last_write_status", "err")
+		}
 	}
 	awaitInfo(t, c, "slave_repl_offset", strconv.Itoa(sent))
 	await(t, func() bool { return strings.Contains(s.Log.String(), "so the append-only log is written anew") })
