@@ -87,7 +87,8 @@ func (p *peers) send(to rules.Address, reuse bool, words []string) (reply resp.V
 		}
 		kept := conn != nil
 		if !kept {
-			if conn, err = p.g.Repl.Connect(p.ctx, to.Host, to.Port, dialTimeout, !reuse); err != nil {
+			conn, err = p.g.Repl.Connect(p.ctx, to.Host, to.Port, dialTimeout, !reuse)
+			if err != nil {
 				return reply, err
 			}
 			conn.SetTimeout(askTimeout)

@@ -77,7 +77,8 @@ func writeTemp(folder, pattern string, from io.Reader, o owner) (path string, er
 	if err == nil {
 		err = to.Sync()
 	}
-	if err = errors.Join(err, to.Close()); err != nil {
+	err = errors.Join(err, to.Close())
+	if err != nil {
 		_ = os.Remove(to.Name()) // a file that stays has a name that says what it is
 		return "", err
 	}

@@ -65,7 +65,8 @@ func (g *groupFile) mark() error {
 		return err
 	}
 	g.owner, g.mode = ownerOf(info), info.Mode().Perm()
-	if g.before, err = os.ReadFile(g.path); err != nil {
+	g.before, err = os.ReadFile(g.path)
+	if err != nil {
 		return err
 	}
 	temp, err := g.writeTemp(g.before)

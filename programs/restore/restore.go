@@ -129,7 +129,8 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if d.group, err = findGroupFile(server, cfg, d.folder); err != nil {
+	d.group, err = findGroupFile(server, cfg, d.folder)
+	if err != nil {
 		return err
 	}
 	if host, port, ok := cfg.ReplicaOf(); ok && d.group == nil {
