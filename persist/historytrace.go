@@ -48,6 +48,10 @@ const traceWaitMax = time.Second
 
 // newHistoryTrace returns the trace of a log, nil if its history cannot be known.
 func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
+	if err := s.Log.dir.CheckEarlierFiles(m); err != nil {
+		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is not known.", err)
+		return nil
+	}
 	past, err := s.Log.dir.ReadHistory(m)
 	if err != nil {
 		_ = s.Log.logged(err) // the data can be loaded without their history

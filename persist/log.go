@@ -461,11 +461,14 @@ func (a *Log) logged(err error) error {
 
 // startWriter starts a writer at an offset of the stream. No command runs meanwhile.
 func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size int64, past *aof.FileHistory) error {
-	w, err := newLogWriter(a, offset, file, ident, size, a.repl.StreamDB())
+	w, err := newLogWriter(a, offset, file, ident, size)
 	if err != nil {
 		return err
 	}
-	if db := a.repl.StreamDB(); size > 0 && a.eng.IsReplica() && a.tailDB >= 0 && a.tailDB != db {
+	switch db := a.repl.StreamDB(); {
+	case size == 0:
+		w.openWith(db, a.dir.SizeBefore(a.manifest, ident.File))
+	case a.eng.IsReplica() && a.tailDB >= 0 && a.tailDB != db:
 		w.reopenWith(db) // a crash has cut the file before the SELECT of its opening, or amid the replica's own changes
 	}
 	w.history.resume(w, past, offset, size)

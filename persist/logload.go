@@ -101,12 +101,7 @@ func (s *Store) loadAOF(p *replay) error {
 	}
 	for i, f := range files {
 		began := time.Now()
-		truncated, err := s.loadOne(p, f.Name, f.Name == a.dir.Filename)
-		if err == nil && truncated && i < last {
-			s.log.Warningf("Fatal error: the truncated file is not the last file")
-			err = errAOFLoad
-		}
-		if err != nil {
+		if err := s.loadOne(p, f.Name, f.Name == a.dir.Filename, i >= last); err != nil {
 			return err
 		}
 		kind := "incr"
@@ -141,21 +136,21 @@ func (a *Log) lastWritten(files []aof.File) int {
 	return last
 }
 
-// loadOne loads one file and reports whether its incomplete end was cut off. It logs its error.
-func (s *Store) loadOne(p *replay, name string, oldStyle bool) (truncated bool, err error) {
+// loadOne loads one file; last says that no later file has data. It logs its error.
+func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
 	f, err := s.Log.dir.FS.Open(s.Log.dir.Path(name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		s.log.Warningf("The append log file %s doesn't exist: %s", name, logx.Reason(err))
-		return false, errAOFLoad
+		return errAOFLoad
 	case err != nil:
 		s.log.Warningf("Fatal error: can't open the append log file %s for reading: %s", name, logx.Reason(err))
-		return false, errAOFLoad
+		return errAOFLoad
 	}
 	defer func() { _ = f.Close() }() // a file that was only read has nothing to lose
 	at, err := s.loadPreamble(p, f, name, oldStyle)
 	if err != nil {
-		return false, err
+		return err
 	}
 	r := aof.NewReader(io.NewSectionReader(f, at, 1<<62), at)
 	p.beginFile(name, r)
@@ -163,15 +158,15 @@ func (s *Store) loadOne(p *replay, name string, oldStyle bool) (truncated bool, 
 	if err == nil && p.openSince >= 0 {
 		s.log.Warningf("Revert incomplete MULTI/EXEC transaction in AOF file %s", name)
 		p.revert(r.Offset())
-		return s.cutAOF(name, p.openSince)
+		return s.cutAOF(name, p.openSince, last)
 	}
 	var unknown *unknownCommandError
 	var missing rdbfile.MissingDBError
 	switch {
 	case err == nil:
-		return false, nil
+		return nil
 	case errors.Is(err, rdbfile.ErrStopped):
-		return false, err
+		return err
 	case errors.As(err, &unknown):
 		s.log.Warningf("Unknown command '%s' reading the append only file %s", unknown.name, name)
 	case errors.As(err, &missing):
@@ -185,13 +180,13 @@ func (s *Store) loadOne(p *replay, name string, oldStyle bool) (truncated bool, 
 			offset = p.openSince
 			p.revert(r.Offset())
 		}
-		return s.cutAOF(name, offset)
+		return s.cutAOF(name, offset, last)
 	case errors.Is(err, aof.ErrFormat):
 		s.log.Warningf("Bad file format reading the append only file %s at offset %d: make a backup of your AOF file, then use %s --fix <filename.manifest>", name, r.Offset(), process.ToolCommand("check-aof"))
 	default:
 		s.log.Warningf("Unrecoverable error reading the append only file %s: %s", name, logx.Reason(err))
 	}
-	return false, errAOFLoad
+	return errAOFLoad
 }
 
 // loadPreamble loads the RDB data at the beginning of a file, if there are any, and returns where
@@ -230,22 +225,26 @@ func (s *Store) loadPreamble(p *replay, f vfs.File, name string, oldStyle bool) 
 }
 
 // cutAOF handles a file with an incomplete end: it cuts the file at offset if aof-load-truncated
-// allows it.
-func (s *Store) cutAOF(name string, offset int64) (truncated bool, err error) {
+// allows it. Any file but the last one is left as it is, or the next start would not notice the gap.
+func (s *Store) cutAOF(name string, offset int64, last bool) error {
 	if s.settingBool("aof-load-truncated") {
+		if !last {
+			s.log.Warningf("Fatal error: the truncated file is not the last file: %s", name)
+			return errAOFLoad
+		}
 		s.log.Warningf("!!! Warning: short read while loading the AOF file %s!!!", name)
 		s.log.Warningf("!!! Truncating the AOF %s at offset %d !!!", name, offset)
 		err := s.truncate(s.Log.dir.Path(name), offset)
 		if err == nil {
 			s.log.Warningf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
-			return true, nil
+			return nil
 		}
 		s.log.Warningf("Error truncating the AOF file %s: %s", name, logx.Reason(err))
 	}
 	s.log.Warningf("Unexpected end of file reading the append only file %s. You can: "+
 		"1) Make a backup of your AOF file, then use %s --fix <filename.manifest>. "+
 		"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server.", name, process.ToolCommand("check-aof"))
-	return false, errAOFLoad
+	return errAOFLoad
 }
 
 func (s *Store) truncate(name string, size int64) error {

@@ -40,9 +40,10 @@ var errRewriteKilled = errors.New("killed")
 
 // rewriteJob is a running rewrite.
 type rewriteJob struct {
-	lastCovered int64  // the new base file covers the incr files up to this number
-	rdb         bool   // the base file is in the RDB format
-	pendingIncr string // temporary incr file with the effects since the cut, while the log has no base file yet; else ""
+	lastCovered int64    // the new base file covers the incr files up to this number
+	rdb         bool     // the base file is in the RDB format
+	pendingIncr string   // temporary incr file with the effects since the cut, while the log has no base file yet; else ""
+	seal        aof.Seal // of the finished base file, if the server is a member of a group
 	source      baseSource
 	killed      atomic.Bool
 	done        chan struct{} // closed when the goroutine has ended
@@ -187,6 +188,9 @@ func (a *Log) writeBase(job *rewriteJob, source baseSource) error {
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
 	}
+	if err == nil && a.positioned.Load() {
+		job.seal, err = a.dir.SealOf(a.dir.Path(a.tempBase()), job.rdb)
+	}
 	if err == nil {
 		a.log.Noticef("Successfully created the temporary AOF base file %s", a.tempBase())
 	} else if !errors.Is(err, errRewriteKilled) {
@@ -272,7 +276,7 @@ func (a *Log) install(job *rewriteJob) error {
 		w.flush() // O3; after an error the rewrite goes on, as it may be what makes room on the disk
 	}
 	start := time.Now()
-	base, incr, err := a.dir.Install(a.manifest, a.dir.Path(a.tempBase()), job.rdb, job.lastCovered, job.pendingIncr)
+	base, incr, err := a.dir.Install(a.manifest, a.dir.Path(a.tempBase()), job.rdb, job.seal, job.lastCovered, job.pendingIncr)
 	if err != nil {
 		return a.logged(err)
 	}
@@ -372,6 +376,7 @@ func (a *Log) firstBase() error {
 	}
 	next := a.manifest.Clone()
 	base := next.ReplaceBase(a.dir.Filename, job.rdb, 0)
+	next.Base.Seal = job.seal
 	if err := a.dir.FS.Rename(a.dir.Path(a.tempBase()), a.dir.Path(base.Name)); err != nil {
 		a.log.Warningf("Error moving temp append only file on the final destination: %s", logx.Reason(err))
 		return err

@@ -149,7 +149,7 @@ type logWriter struct {
 
 // newLogWriter returns a writer that writes the stream from offset on to file. The feed must still
 // contain this offset: no command runs meanwhile, or none has run yet.
-func newLogWriter(log *Log, offset int64, file vfs.File, ident aof.Identity, size int64, db int) (*logWriter, error) {
+func newLogWriter(log *Log, offset int64, file vfs.File, ident aof.Identity, size int64) (*logWriter, error) {
 	w := &logWriter{
 		log: log, feed: log.eng.Feed, file: file, size: size, syncSize: size, wholeUpTo: offset,
 		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
@@ -160,18 +160,19 @@ func newLogWriter(log *Log, offset int64, file vfs.File, ident aof.Identity, siz
 	w.fileSize.Store(size)
 	w.syncer.init(log, w.nudge, w.tellSynced)
 	w.history.init(log, ident)
-	if size == 0 {
-		w.openWith(db)
-	}
 	return w, w.place(offset)
 }
 
 // openWith makes the file begin with a SELECT of database db. A master's stream continues without a
-// SELECT, but whoever reads the file begins in database 0.
-func (w *logWriter) openWith(db int) {
+// SELECT, but whoever reads the file begins in database 0. A member of a group also notes the size of
+// the incr file before this one; previous is -1 if there is none.
+func (w *logWriter) openWith(db int, previous int64) {
 	w.openingCopy, w.openingAt = nil, 0
+	if previous >= 0 && w.log.positioned.Load() {
+		w.openingCopy = aof.AppendPrevious(nil, previous)
+	}
 	if db > 0 {
-		w.openingCopy = aof.AppendSelect(nil, db)
+		w.openingCopy = aof.AppendSelect(w.openingCopy, db)
 	}
 	w.opening = w.openingCopy
 }
@@ -645,11 +646,11 @@ func (w *logWriter) rotate(r *rotation) error {
 		}
 	}
 	w.syncer.finish(w.file)
+	w.openWith(r.db, w.size)
 	w.file, w.fileSize, w.size, w.syncSize = r.file, r.size, 0, 0
 	w.wholeUpTo = w.cursor.Offset()
 	w.history.rotate(r.ident)
 	w.positions.restart(w, false)
-	w.openWith(r.db)
 	w.unsynced, w.syncedAt = false, w.log.clock.MonoNs()
 	w.rotations.drop()
 	return nil

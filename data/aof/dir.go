@@ -169,7 +169,7 @@ func (d *Dir) Rotate(m *Manifest) (vfs.File, File, error) {
 // path of the finished file, which is synced already. The incr files up to number lastCovered
 // become history. pending, unless it is "", is the temporary incr file with the effects since the
 // cut: it gets its final name now. After an error m is unchanged.
-func (d *Dir) Install(m *Manifest, temp string, rdb bool, lastCovered int64, pending string) (base, incr File, err error) {
+func (d *Dir) Install(m *Manifest, temp string, rdb bool, seal Seal, lastCovered int64, pending string) (base, incr File, err error) {
 	next := m.Clone()
 	base = next.ReplaceBase(d.Filename, rdb, lastCovered)
 	if err := d.FS.Rename(temp, d.Path(base.Name)); err != nil {
@@ -182,6 +182,10 @@ func (d *Dir) Install(m *Manifest, temp string, rdb bool, lastCovered int64, pen
 			return base, incr, failed("Error trying to rename the temporary AOF incr file", pending, err)
 		}
 	}
+	if seal.known && len(next.Incr) > 0 {
+		seal.nextIncr = next.Incr[0].Seq
+	}
+	next.Base.Seal = seal
 	if err := d.Save(next); err != nil {
 		// After an error the manifest on the disk may still be the new one: the files that it names
 		// stay.

@@ -149,7 +149,7 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 	}
 	if pos != p.size {
 		var err error
-		if p.sum, err = d.sumOf(p.File, p.Marks[0].Pos, pos); err != nil {
+		if p.sum, err = sumOf(d.FS, d.Path(p.File), p.Marks[0].Pos, pos); err != nil {
 			return nil, err
 		}
 	}
@@ -261,9 +261,9 @@ func (h *HistoryLog) Sync() error { return h.f.Sync() }
 // Close closes the history file.
 func (h *HistoryLog) Close() error { return h.f.Close() }
 
-// sumOf returns the checksum of the bytes [from, to) of a log file.
-func (d *Dir) sumOf(name string, from, to int64) (uint32, error) {
-	f, err := d.FS.Open(d.Path(name))
+// sumOf returns the checksum of the bytes [from, to) of a file.
+func sumOf(disk vfs.FS, path string, from, to int64) (uint32, error) {
+	f, err := disk.Open(path)
 	if err != nil {
 		return 0, err
 	}

@@ -41,6 +41,7 @@ type File struct {
 	Name string // without a folder
 	Seq  int64
 	Type Type
+	Seal Seal // only of a base file
 }
 
 // Manifest is the list of the files of a log. The zero value describes a log that does not exist.
@@ -148,6 +149,8 @@ func parseLine(text string) (f File, problem string) {
 			if value != "" {
 				f.Type = Type(value[0])
 			}
+		case "seal":
+			f.Seal = parseSeal(value)
 		}
 	}
 	if f.Name == "" || f.Seq == 0 || f.Type == 0 {
@@ -217,7 +220,11 @@ func (f *File) append(dst []byte) []byte {
 		dst = append(dst, f.Name...)
 	}
 	dst = strconv.AppendInt(append(dst, " seq "...), f.Seq, 10)
-	return append(dst, ' ', 't', 'y', 'p', 'e', ' ', byte(f.Type), '\n')
+	dst = append(append(dst, " type "...), byte(f.Type))
+	if f.Type == Base && f.Seal.known {
+		dst = append(append(dst, " seal "...), f.Seal.String()...)
+	}
+	return append(dst, '\n')
 }
 
 // needsQuotes reports whether a name has to be quoted so that it can be read back.

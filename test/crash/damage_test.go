@@ -27,6 +27,8 @@ var damages = []damage{
 	{"emptied", ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return b[:0] }},
 	{"zeroed-tail", ".incr.aof", func(b []byte, random *rand.Rand) []byte { clear(b[random.IntN(len(b)):]); return b }},
 	{changedValue, ".incr.aof", func(b []byte, _ *rand.Rand) []byte { return bytes.ReplaceAll(b, []byte("\nv"), []byte("\nw")) }},
+	{"base-emptied", ".base.rdb", func(b []byte, _ *rand.Rand) []byte { return b[:0] }},
+	{"base-not-listed", ".manifest", func(b []byte, _ *rand.Rand) []byte { return b[bytes.IndexByte(b, '\n')+1:] }},
 	{"history-removed", ".history", func([]byte, *rand.Rand) []byte { return nil }},
 	{"all-removed", "", func([]byte, *rand.Rand) []byte { return nil }},
 }
@@ -80,6 +82,8 @@ func TestDamagedAOFDoesNotReplaceSoundOnes(t *testing.T) {
 				r.run(fmt.Sprintf("%s,%s,%s", d.name, role, how), func(t *testing.T) {
 					g := newGroup(t, seed, always)
 					g.form()
+					rewriteAll(g) // so that the base file has keys
+					g.awaitRewrites()
 					g.write(4)
 					g.awaitFsyncs()
 					g.crash(how, g.all...)
