@@ -52,6 +52,9 @@ func (e *Engine) feeds() bool {
 // IsReplica reports whether the data are a master's.
 func (e *Engine) IsReplica() bool { return e.unusual.Load()&replica != 0 }
 
+// LacksGoodReplicas reports whether writes are refused because of min-replicas-to-write. Any goroutine.
+func (e *Engine) LacksGoodReplicas() bool { return e.unusual.Load()&fewReplicas != 0 }
+
 // Replicate executes the whole requests at the start of in, part of a master's stream,
 // in the name of session s, and adds them to this server's own stream. It returns the
 // bytes used. The next call goes on with the bytes behind them, and does not look at the

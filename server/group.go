@@ -17,7 +17,7 @@ import (
 func (s *Server) newGroup() *groupnode.Group {
 	return groupnode.New(groupnode.Options{
 		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
-		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.movesTrouble, Node: s.nodeID,
+		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.slotsTrouble, Node: s.nodeID,
 	})
 }
 
@@ -29,10 +29,14 @@ func (s *Server) nodeID() string {
 	return s.cluster.Self().ID.String()
 }
 
-// movesTrouble says why a node refuses writes to some of its slots; "": it does not.
-func (s *Server) movesTrouble() string {
+// slotsTrouble says why a node that is the master of its group refuses writes to some or all of its slots; "": it does not.
+func (s *Server) slotsTrouble() string {
 	if s.cluster == nil {
 		return ""
+	}
+	if v := s.cluster.latest.Load(); v != nil && v.Replica {
+		return "this node has won the election of its group, and waits for the votes of the cluster's masters. " +
+			"If most of them are down, say CLUSTER FAILOVER TAKEOVER here"
 	}
 	return s.cluster.moves.Trouble()
 }

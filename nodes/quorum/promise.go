@@ -36,6 +36,9 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
 		p.Trouble = "this master acknowledges nothing: " + reason + ". If that lasts, make a replica the master"
 	}
+	if p.Trouble == "" && g.Engine.LacksGoodReplicas() {
+		p.Trouble = "this master has fewer replicas than min-replicas-to-write wants. Start them, or say CONFIG SET min-replicas-to-write 0 here"
+	}
 	if p.Trouble == "" {
 		p.Trouble = g.Trouble()
 	}

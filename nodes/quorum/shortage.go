@@ -13,6 +13,12 @@ func isSoleMember(r *rules.Rule) bool {
 	return r.Mode == rules.Master && !slices.ContainsFunc(r.Lists, func(l rules.List) bool { return len(l.IDs) > 1 })
 }
 
+// IsSoleMember implements slotmove.Group.
+func (g *Group) IsSoleMember() bool {
+	status := g.Status()
+	return status.Standing == rules.Leads && len(status.Group.Members) == 1
+}
+
 // LacksReplicas implements command.GroupHost. Replicas that are still catching up count: they may be members by the time that
 // they are needed.
 func (g *Group) LacksReplicas() bool {

@@ -135,6 +135,8 @@ func (r *Node) Progress() Progress {
 		p.Hindrance = "it has diverged from its master: " + link.Diverged
 	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
 		p.Hindrance = "its full resync has not ended"
+	case link.State != rules.LinkConnected && link.Reason == rules.ReasonEmpty:
+		p.Hindrance = link.Reason + ". If the master has lost its data, say REPLICAOF NO ONE here"
 	case link.State != rules.LinkConnected && link.Reason != "":
 		p.Hindrance = "its replication link is down: " + link.Reason
 	case link.State != rules.LinkConnected:

@@ -13,7 +13,8 @@ import (
 )
 
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
-// module. So the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
+// module. And the old data of a member of a group may be all that is left if the master fails during the transfer. So on these
+// replicas the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
 // the payload is first staged in a file without a name, and checked on its way there.
 
 // aliveEvery is how many items of a payload are staged between two signs of life.
@@ -37,7 +38,7 @@ func (s *staging) Write(p []byte) (n int, err error) {
 
 // mustStage reports whether the old data may go only for a payload that has been checked.
 func (f *follower) mustStage() (must bool) {
-	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" })
+	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" || m.IsBound() })
 	return must
 }
 

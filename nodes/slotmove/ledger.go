@@ -13,10 +13,11 @@ import (
 
 // Group is the group of a node with min-sync-replicas. Any goroutine may call its methods.
 type Group interface {
-	// Term, Note, Protects and AwaitShown are those of rules.Member.
+	// Term, Note, Protects, IsSoleMember and AwaitShown are those of rules.Member.
 	Term() (on bool, epoch uint64, note string)
 	Note(epoch uint64, text string) (reason string)
 	Protects() bool
+	IsSoleMember() bool
 	AwaitShown() bool
 	// Name returns the name of the group. The epochs of another group count from 1 again.
 	Name() string

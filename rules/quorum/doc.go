@@ -29,7 +29,8 @@
 //	Q6  While the list of members or k changes, writes and elections need enough members of the old list and of the new one.
 //	Q7  A master answers reads only during a lease of k members, and a new master waits for the end of the leases.
 //	Q8  A server that has started is incomplete until it has caught up with a master. A server without its file has a new ID.
-//	Q9  A note that is settled is known to all later masters. Slots that move rely on it: the Ledger of package rules/slotmove.
+//	Q9  A note that is settled is known to all later masters, or a salvage drops it. Slots that move rely on it:
+//	    the Ledger of package rules/slotmove.
 //	Q10 Whatever a crash leaves on a member's disk, the member knows which epoch and offset these data have reached.
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //

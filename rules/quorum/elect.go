@@ -260,6 +260,12 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 	return v
 }
 
+// knowsSettledNotes reports whether enough members have answered that one of them has the newest note that was settled (Q9).
+func (c *campaign) knowsSettledNotes(own *Message) bool {
+	answers := func(id string) bool { return c.answerOf(id, own) != nil }
+	return !slices.ContainsFunc(c.group.Lists, func(l List) bool { return l.count(answers) < l.voters() })
+}
+
 // allTried reports whether each member has answered, or has failed to.
 func (c *campaign) allTried() bool {
 	return !slices.ContainsFunc(c.voters, func(v voter) bool { return v.answer == nil && v.reason == "" && c.group.member(v.id) != nil })
@@ -391,6 +397,9 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
 	case m.restored:
 		return fmt.Sprintf("%s will be removed from the group, which goes on with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
+	case newest.Data.History == "":
+		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all confirmed writes may be lost. "+
+			"If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain:
 		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
 	}
@@ -550,6 +559,9 @@ func (m *Machine) win() {
 			l.K = max(l.K, len(l.IDs)-1)
 		}
 		g.Lists = []List{l}
+		if c.salvage && !c.knowsSettledNotes(&own) { // an outdated note would claim slots that other shards have got since
+			g.Note = ""
+		}
 	}
 	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
 		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress(), m.view.Node})

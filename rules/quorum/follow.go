@@ -195,17 +195,17 @@ func (m *Machine) pollAnswered(e *Answered) {
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
 		m.renew()
 	case e.Refused:
-		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)%s", f.master, e.Reason, m.leaveStepAfter(e.Reason))
+		m.cannotJoin(refusedMs, "%s refuses the requests of a group (%s)%s", f.master, e.Reason, m.outsiderStepsAfter(e.Reason))
 	case e.Reason != "":
 		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)%s", f.master, e.Reason, m.silentStep())
 	case a.Run == m.run:
 		f.heir = true
 		m.cannotJoin(searchMs, "%s is the address of this server", f.master)
 	case a.Twin || a.ID == m.state.ID:
-		m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
+		m.warn(reasonTwin)
 		m.renew()
 	case a.Standing == Off:
-		m.cannotJoin(0, "%s has no min-sync-replicas%s", f.master, m.leaveStep())
+		m.cannotJoin(0, "%s has no min-sync-replicas%s", f.master, m.outsiderSteps())
 	case m.restored:
 		f.pollAt = m.now + searchMs
 	case a.Standing == Leads && f.port == f.master.Port && a.At.Port != f.port: // CONFIG SET port: only old connections still work
@@ -247,6 +247,14 @@ func (m *Machine) join(a *Message) {
 	case a.Group.Name == "" || a.Term.History == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
 		return
+	case !m.bound() && !m.view.Empty && m.view.History != a.Term.History:
+		// No group vouches for these keys, and none for the master's. So ordinary replication decides, which keeps a master that has
+		// lost its data from emptying its replicas.
+		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, "this server has not caught up with the master yet"
+		if m.view.Hindrance != "" {
+			f.trouble += ": " + m.view.Hindrance
+		}
+		return
 	case foreign && (s.isLone() || a.Term.History == m.view.History):
 		// A master that goes on with this server's history has founded its group anew.
 		m.renew()
@@ -258,7 +266,7 @@ func (m *Machine) join(a *Message) {
 		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes%s%s", f.master, salvageStep, leaveStep)
 		return
 	case foreign:
-		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes. If that is wanted, say SYNCGROUP LEAVE here", f.master)
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes%s", f.master, m.outsiderSteps())
 		return
 	case a.Term.Epoch.compare(s.Promise) < 0 && m.keeps(keepPromise):
 		f.pollAt, f.trouble = m.now+retryMs, fmt.Sprintf("%s is the master of epoch %d, which is over", f.master, a.Term.Epoch.Number)

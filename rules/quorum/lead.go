@@ -144,10 +144,6 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 		m.answer(e.Call)
 		m.rejoin(a)
 		return true
-	case m.state.Lone && a.Group.Name == g.Name && len(a.Group.Members) > 1: // its disk has gone back to before the others joined
-		m.rejoin(a)
-		m.answer(e.Call) // no longer as a master, or the sender would take its data
-		return true
 	case a.Group.Name != g.Name || a.ID == m.state.ID:
 		m.answer(e.Call)
 		return true

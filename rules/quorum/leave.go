@@ -25,7 +25,9 @@ func (m *Machine) quit(next func(master Address)) {
 	}
 	s := State{Left: old.Left}
 	if m.bound() && !old.isLone() {
-		s.Left = Departure{old.Group.Name, old.ID, old.Promise, old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete}
+		// A master that has stepped down leaves alone, unless its group was to go with it (vetted).
+		led := (m.leading != nil || m.following.foreign) && old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete
+		s.Left = Departure{old.Group.Name, old.ID, old.Promise, led}
 	}
 	if s.Left != (Departure{}) {
 		s.ID = m.newID()

@@ -344,6 +344,9 @@ func (m *Machine) asked(e Asked) {
 		m.noteDeparture(msg)
 	}
 	switch {
+	case ours && m.state.Lone && len(msg.Group.Members) > 1: // this server's disk has gone back to before the others joined
+		m.rejoin(msg)
+		m.answer(e.Call) // no longer as a master, or the sender would take its data
 	case msg.Kind == Poll:
 		m.polledAt = m.now
 		m.polled(e)

@@ -49,10 +49,14 @@ type Message struct {
 	Node      string            `json:"node,omitempty"`      // ID of the sender in its cluster
 	Left      Departure         `json:"left,omitzero"`       // last group that the sender has left
 	Hindrance string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
+	Unable    bool              `json:"unable,omitempty"`    // see View
+	K         int               `json:"k,omitempty"`         // min-sync-replicas of the sender; 0 from versions that do not tell it
 	Unsaved   string            `json:"unsaved,omitempty"`   // why the sender cannot save its state, and so promises nothing
 	Alters    string            `json:"alters,omitempty"`    // see Config
 	Unreached map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
 	Outlook   Outlook           `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
+
+	Histories []string `json:"histories,omitempty"` // in a probe that finds another server at a member's address: earlier replication IDs of the group
 
 	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for news
 	Again bool `json:"again,omitempty"` // in a Poll: the sender has found the master of its Term at this address
@@ -99,7 +103,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
-	msg.Unsaved, msg.Alters = m.failed, m.cfg.Alters
+	msg.Unsaved, msg.Alters, msg.Unable, msg.K = m.failed, m.cfg.Alters, m.view.Unable, m.cfg.K
 	msg.Node, msg.Hindrance, msg.Unreached, msg.Outlook = m.view.Node, m.hindrance(), m.unreached(), m.outlook()
 	return msg
 }

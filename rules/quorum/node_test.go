@@ -328,6 +328,10 @@ func (n *node) Note(epoch uint64, text string) (reason string) {
 
 func (n *node) Protects() bool { return n.status.Established && n.status.Trouble == "" }
 
+func (n *node) IsSoleMember() bool {
+	return n.status.Standing == Leads && len(n.status.Group.Members) == 1
+}
+
 // AwaitShown does what a read does.
 func (n *node) AwaitShown() (shown bool) {
 	if n.c.mistake == takesUnsafe {

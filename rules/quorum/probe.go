@@ -42,7 +42,11 @@ func (m *Machine) sendProbes() {
 			if fresh {
 				p.freshAt = m.now + probeFreshMs
 			}
-			p.call = m.send(mb.At, m.message(Survey), fresh)
+			msg := m.message(Survey)
+			if p.reason == reasonOtherServer { // it may be the member without its file (standsIn)
+				msg.Histories = s.histories()
+			}
+			p.call = m.send(mb.At, msg, fresh)
 		}
 	}
 }

@@ -27,6 +27,16 @@ func (s *State) remember(t Term) {
 	s.Ranks = append(slices.Clone(s.Ranks[max(len(s.Ranks)+1-ranksMax, 0):]), t)
 }
 
+// histories returns the replication IDs of the table.
+func (s *State) histories() (ids []string) {
+	for _, t := range s.Ranks {
+		if !slices.Contains(ids, t.History) {
+			ids = append(ids, t.History)
+		}
+	}
+	return ids
+}
+
 // continued returns the row for this server's data once they have another replication ID.
 func (m *Machine) continued(history string) Term {
 	t := m.data.reached

@@ -83,13 +83,16 @@ func (m *Machine) resume(master Address) {
 func (m *Machine) selfAnswered(e *Answered) {
 	m.selfSurvey = 0
 	if a := &e.Message; e.Reason == "" && a.ID == m.state.ID && a.Run != m.run {
-		m.yieldID()
+		m.warn(reasonTwin)
+		m.detach() // whether the copy is to be a member, its own configuration says
 	}
 }
 
-// yieldID lets this server go on as a new one, because another process acts under its ID.
+const reasonTwin = "Another server has the ID of this one, probably because its files were copied. This server takes a new ID."
+
+// yieldID lets this server go on as a new one, because another process acts under its ID. It is not known which of the two is the copy.
 func (m *Machine) yieldID() {
-	m.warn("Another server has the ID of this one, probably because its files were copied. This server takes a new ID.")
+	m.warn(reasonTwin)
 	if m.restored || m.state.Moved {
 		m.detach()
 		return
@@ -139,7 +142,12 @@ func (m *Machine) mayHaveForgotten(a *Message) bool {
 // hasLostItsFile reports whether a poll shows that this server was the master of the sender's group before. The sender has found
 // its master at this address, or has the history that this server has loaded.
 func (m *Machine) hasLostItsFile(a *Message) bool {
-	return m.mayHaveForgotten(a) && (a.Again || m.view.Before != "" && m.view.Before == a.Term.History)
+	return m.mayHaveForgotten(a) && (a.Again || m.descendsFrom(a))
+}
+
+// descendsFrom reports whether the data that this server has loaded are a state of the group of a message's sender.
+func (m *Machine) descendsFrom(a *Message) bool {
+	return m.view.Before != "" && (m.view.Before == a.Term.History || slices.Contains(a.Histories, m.view.Before))
 }
 
 // standsIn reports whether a request is a probe for a member whose place this server should take. That member has lost its
@@ -150,7 +158,7 @@ func (m *Machine) standsIn(a *Message) bool {
 	case !listed || a.Group.member(m.state.ID) != nil:
 		return false
 	case m.leading != nil:
-		return m.mayHaveForgotten(a) && (m.view.Empty || m.view.Before == a.Term.History)
+		return m.mayHaveForgotten(a) && (m.view.Empty || m.descendsFrom(a))
 	}
 	return a.Standing == Leads && m.following.chained && a.Group.Name == m.state.Group.Name
 }

@@ -36,7 +36,7 @@ type Outlook struct {
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
-	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.bound() && m.data.reached.Epoch == Epoch{})
+	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
 	case l != nil:
@@ -126,20 +126,23 @@ func (m *Machine) silentStep() string {
 	return m.electStep()
 }
 
-// leaveStep names the step that lets a member follow a master outside of its group.
-func (m *Machine) leaveStep() string {
-	if !m.bound() {
+// outsiderSteps names the steps that help a member whose master is outside of its group. The one that keeps the data comes first.
+func (m *Machine) outsiderSteps() string {
+	switch {
+	case !m.bound():
 		return ""
+	case m.seesQuorum():
+		return m.electStep() + leaveStep
 	}
 	return leaveStep
 }
 
-// leaveStepAfter is leaveStep for a master that has replied with an error. It names no step if the error is about the password.
-func (m *Machine) leaveStepAfter(refusal string) string {
+// outsiderStepsAfter is outsiderSteps for a master that has replied with an error. It names no step if the error is about the password.
+func (m *Machine) outsiderStepsAfter(refusal string) string {
 	if !strings.HasPrefix(refusal, "ERR Unrecognized") {
 		return ""
 	}
-	return m.leaveStep()
+	return m.outsiderSteps()
 }
 
 // forgetStep names the step that lets a master go on without the members that are away.
@@ -231,8 +234,11 @@ func (m *Machine) masterOutlook() Outlook {
 			continue
 		}
 		a := &l.pupil(mb.ID).last
-		possible = possible || m.couldWin(a)
-		if !a.Complete {
+		possible = possible || !a.Unable && m.couldWin(a)
+		switch {
+		case a.Unable:
+			faults = append(faults, fmt.Sprintf("%s cannot take the data (%s)", mb.At, a.Hindrance))
+		case !a.Complete:
 			faults = append(faults, mb.At.String()+" has not caught up since its start")
 		}
 		if a.Unsaved != "" {
@@ -246,8 +252,12 @@ func (m *Machine) masterOutlook() Outlook {
 			list.voters(), len(list.IDs), why, m.removalStep())}
 	}
 	for _, mb := range g.Members {
-		if p := l.pupil(mb.ID); p != nil && p.last.Alters != "" {
+		switch p := l.pupil(mb.ID); {
+		case p == nil:
+		case p.last.Alters != "":
 			return Outlook{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
+		case p.last.K != 0 && p.last.K < m.cfg.K:
+			return Outlook{Warning: fmt.Sprintf("%s has min-sync-replicas %d, which would count after a failover to it", mb.At, p.last.K)}
 		}
 	}
 	if own := m.describeUnreached("the master", m.unreached()); len(own) > 0 {

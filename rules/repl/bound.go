@@ -130,3 +130,6 @@ func (c *Config) groupPasswordNote() string {
 	}
 	return " (this server has sent its own requirepass: set masterauth, and masteruser for an ACL user)"
 }
+
+// IsBound reports whether the server belongs to a group.
+func (m *Machine) IsBound() bool { return m.bound.on }

@@ -16,6 +16,8 @@ type Member interface {
 	Note(epoch uint64, text string) (reason string)
 	// Protects reports whether the node is the master of a group that can confirm writes.
 	Protects() bool
+	// IsSoleMember reports whether the node is the master of a group that has no other member.
+	IsSoleMember() bool
 	// AwaitShown reports whether, within min-sync-timeout, all changes of the data so far are safe, and a lease shows that the node is
 	// the master still.
 	AwaitShown() bool
@@ -92,7 +94,8 @@ func (k Keeper) Inherit(epoch uint64) (taken *Slots, reason string) {
 	if Overlap(own, Set(book.Gone)) {
 		return nil, "this node has not heard yet who serves the slots that its group has given away"
 	}
-	if book.Text() != "" && !k.Member.AwaitShown() { // the waits above may have been long
+	// The waits above may have been long. A sole member, as after a salvage, has no lease, and no successor.
+	if book.Text() != "" && !k.Member.IsSoleMember() && !k.Member.AwaitShown() {
 		return nil, reasonNoLease
 	}
 	taken = without(Set(book.Taken), book.Leaving.arrived(k.Member.Serves))

@@ -18,6 +18,7 @@ type leader struct {
 func (l *leader) Term() (bool, uint64, string)      { return true, 1, l.note }
 func (l *leader) Note(_ uint64, text string) string { l.note = text; return "" }
 func (l *leader) Protects() bool                    { return !l.lonely }
+func (l *leader) IsSoleMember() bool                { return l.lonely }
 func (l *leader) Lock()                             {}
 func (l *leader) Unlock()                           {}
 func (l *leader) Standing() *Standing               { return &Standing{IsMaster: true} }

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -239,4 +240,72 @@ func TestSuccessorDeletesKeysThatHaveMoved(t *testing.T) {
 	from.must(from.Kill())
 	source[1].takeOver()
 	source[1].await("DBSIZE", "0")
+}
+
+// moveOneSlot moves movedSlot from this master to another one.
+func (m *member) moveOneSlot(to *member) {
+	m.t.Helper()
+	wait.For(m.t, "the slot has moved", func() bool {
+		m.ask("CLUSTER MIGRATESLOTS SLOTSRANGE " + movedSlot + " " + movedSlot + " NODE " + to.id()) // refused while a move is under way
+		return strings.HasPrefix(m.ask("GET b"), "-MOVED") && !strings.HasPrefix(to.ask("GET b"), "-")
+	}, m.explain, to.explain)
+}
+
+// The last node of a shard has missed that a slot was given back. It takes over, and leaves that slot alone.
+func TestSalvagedShardClaimsNoSlotOfAnother(t *testing.T) {
+	t.Parallel()
+	sound, lost := startNodes(t, 2), startNodes(t, 3)
+	formCluster(sound, lost)
+	sound.awaitWhole().want("SET b old", "OK")
+	sound[0].moveOneSlot(lost.awaitWhole())
+	lost[2].awaitNote(`"taken`)
+	lost[2:].stop()
+	lost[0].moveOneSlot(sound[0])
+	sound[0].want("SET b new", "OK")
+	lost[0].must(lost[0].Kill())
+	lost[1].must(lost[1].Kill())
+	lost[2].must(lost[2].StartAgain())
+	lost[2].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	wait.For(t, "the node has heard of the move", func() bool { return lost[2].roles() == sound[0].roles() }, lost[2].explain)
+	lost[2].takeOver()
+	wait.For(t, "the other shard has heard of the takeover", func() bool { return lost[2].roles() == sound[0].roles() }, lost[2].explain)
+	sound[0].want("GET b", "new")
+}
+
+// A sole member has no lease, and must get the slots all the same: nobody can add a replica before that.
+func TestSalvagedShardOfTwoKeepsTheSlotsThatItHasTaken(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formCluster(source, target)
+	source.awaitWhole().want("SET b moved", "OK")
+	source[0].moveOneSlot(target.awaitWhole())
+	target[0].must(target[0].Kill())
+	target[1].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	target[1].takeOver()
+	source[0].await("GET b", "-MOVED "+movedSlot+" "+target[1].address())
+}
+
+// awaitNote waits until the group file has a text.
+func (m *member) awaitNote(part string) {
+	m.t.Helper()
+	wait.For(m.t, "the group file has "+part, func() bool {
+		text, _ := os.ReadFile(m.stateFile()) // empty after an error
+		return strings.Contains(string(text), part)
+	}, m.explain)
+}
+
+// The only master of a cluster is gone, so nobody can vote for the member that has won the election.
+func TestWinnerWithoutTheVotesOfTheCluster(t *testing.T) {
+	t.Parallel()
+	g := startNodes(t, 3)
+	formCluster(g)
+	g.awaitWhole().want("SET x acknowledged", "OK")
+	g[0].must(g[0].Kill())
+	wait.For(t, "the reason names the step", func() bool {
+		g[1].ask("CLUSTER FAILOVER FORCE")
+		return strings.Contains(g[1].info()["sync_promise_reason"], "CLUSTER FAILOVER TAKEOVER")
+	}, g[1].explain)
+	g[1].takeOver()
+	g[1].awaitInfo("sync_promise", "holds")
+	g[1].await("GET x", "acknowledged")
 }

@@ -36,7 +36,9 @@ func TestMemberStartsWithoutTheSetting(t *testing.T) {
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith("--min-sync-replicas", "0"))
 	g[0].want("SET x alone", "OK")
-	g[1].awaitInfo("sync_promise_reason", "has no min-sync-replicas")
+	g[1].awaitInfo("sync_promise_reason", "has no min-sync-replicas. If no failover follows, say REPLICAOF NO ONE here")
+	g[1].lead()
+	g[1].await("GET x", "acknowledged")
 }
 
 // A master with data and without its group file is a new member. Its AOF lacks the last write, which the group still has.
@@ -51,6 +53,40 @@ func TestMasterWithDataStartsWithoutItsGroupFile(t *testing.T) {
 	g[0].must(g[0].StartAgain())
 	g[0].awaitLog("has started without its group file")
 	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+// The data of the former master are from before two elections, so the members no longer have their replication ID.
+func TestFormerMasterStartsWithoutItsGroupFile(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	g[0].want("SET x old", "OK")
+	g[1].lead()
+	g.awaitWhole()
+	g[:1].stop()
+	g[2].lead()
+	g[2].await("SET x acknowledged", "OK")
+	g[0].must(os.Remove(g[0].stateFile()))
+	g[0].must(g[0].StartAgain())
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+// The replicas have the setting and no group yet, and the master starts with the setting and without its data.
+func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
+	t.Parallel()
+	g := group{startMember(t, nil, "127.0.0.1", true, "--save", "")}
+	for range 2 {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+	}
+	g[0].want("SET x kept", "OK")
+	g[1].await("GET x", "kept")
+	g[2].await("GET x", "kept")
+	g[0].must(g[0].Kill())
+	g[0].must(g[0].StartAgainWith(patient...))
+	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE here")
+	g[2].lead()
+	g[0].follow(g[2])
+	g[1].follow(g[2])
+	g.awaitWhole().want("GET x", "kept")
 }
 
 // A replica that has taken over still has replicaof in its configuration, and that server follows it.
@@ -73,7 +109,7 @@ func TestMembersThatFollowEachOtherElectAMaster(t *testing.T) {
 	g.awaitWhole().want("GET x", "acknowledged")
 }
 
-// A machine is cloned from the image of a member. It joins under an ID of its own, and nobody holds an election.
+// A machine is cloned from the image of a member. It takes an ID of its own, and nobody holds an election.
 func TestCopyOfAMembersDisk(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
@@ -83,9 +119,14 @@ func TestCopyOfAMembersDisk(t *testing.T) {
 		original.must(err)
 		dir := t.TempDir()
 		original.must(os.WriteFile(filepath.Join(dir, "copy.json"), text, 0o644))
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dir, "--min-sync-file", "copy.json"})...))
+		args := slices.Concat(patient, []string{"--dir", dir, "--min-sync-file", "copy.json"})
+		if original == g[0] { // without replicaof the copy is a server of its own, as in a staging system
+			startMember(t, nil, "127.0.0.1", true, args...).awaitLog("is the master of epoch 1")
+		} else {
+			g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(args, g[0].asMaster())...))
+		}
 		if master := g.awaitWhole(); master != g[0] || master.info()["sync_epoch"] != "1" {
-			t.Fatalf("the copy of %s has caused an election:\n%s", original.address(), g[len(g)-1].Log())
+			t.Fatalf("the copy of %s has caused an election:\n%s", original.address(), g[0].Log())
 		}
 	}
 	g[3].await("GET x", "acknowledged")
@@ -248,7 +289,8 @@ func TestSalvagedServerKeepsItsData(t *testing.T) {
 	g.awaitWhole().want("GET x", "acknowledged")
 }
 
-// The master's machine goes back to a snapshot in which it was alone, and so wins an election by itself.
+// The first master's machine goes back to a snapshot in which it was alone, and so wins an election by itself. After a failover
+// nobody polls it.
 func TestMasterGoesBackToBeforeItsReplicas(t *testing.T) {
 	t.Parallel()
 	g := group{startMember(t, nil, "127.0.0.1", true, patient...)}
@@ -259,8 +301,12 @@ func TestMasterGoesBackToBeforeItsReplicas(t *testing.T) {
 		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
 	}
 	g.awaitWhole().want("SET x acknowledged", "OK")
-	g[0].must(g[0].Kill())
-	g[0].must(os.WriteFile(g[0].stateFile(), old, 0o644))
-	g[0].must(g[0].StartAgain())
-	g.awaitWhole().want("GET x", "acknowledged")
+	for _, master := range g[:2] {
+		master.lead()
+		g.awaitWhole()
+		g[0].must(g[0].Kill())
+		g[0].must(os.WriteFile(g[0].stateFile(), old, 0o644))
+		g[0].must(g[0].StartAgain())
+		g.awaitWhole().want("GET x", "acknowledged")
+	}
 }

@@ -122,3 +122,27 @@ func TestWarningOfAWritableMember(t *testing.T) {
 	g[1].want("CONFIG SET replica-read-only no", "OK")
 	g[0].awaitInfo("sync_warning", g[1].address()+" has replica-read-only no")
 }
+
+func TestWarningOfAMemberWithALowerSetting(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	g[0].want("CONFIG SET min-sync-replicas 2", "OK")
+	g[0].awaitInfo("sync_warning", "has min-sync-replicas 1, which would count after a failover")
+}
+
+func TestMasterThatRefusesWritesBecauseOfMinReplicasToWrite(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	g[0].want("CONFIG SET min-replicas-to-write 2", "OK")
+	g[0].awaitInfo("sync_promise_reason", "min-replicas-to-write")
+}
+
+func TestNoFailoverToReplicasThatCannotTakeTheData(t *testing.T) {
+	t.Parallel()
+	g := group{startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--databases", "32"})...)}
+	for range 2 {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+	}
+	g.awaitWhole().send("SELECT 20", "SET x 1")
+	g[0].awaitInfo("sync_warning", "cannot take the data")
+}
