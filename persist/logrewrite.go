@@ -42,11 +42,17 @@ var errRewriteKilled = errors.New("killed")
 type rewriteJob struct {
 	lastCovered int64    // the new base file covers the incr files up to this number
 	rdb         bool     // the base file is in the RDB format
+	hasChecksum bool     // the base file ends with a checksum
 	pendingIncr string   // temporary incr file with the effects since the cut, while the log has no base file yet; else ""
 	seal        aof.Seal // of the finished base file, if the server is a member of a group
 	source      baseSource
 	killed      atomic.Bool
 	done        chan struct{} // closed when the goroutine has ended
+}
+
+func (a *Log) newRewriteJob() *rewriteJob {
+	rdb := a.baseInRDB()
+	return &rewriteJob{rdb: rdb, hasChecksum: rdb && a.settingBool("rdbchecksum"), done: make(chan struct{})}
 }
 
 // startRewrite begins a rewrite. It logs its error. Only the keeper calls it.
@@ -93,7 +99,7 @@ func (a *Log) beginRewrite() error {
 	if w := a.writer.Load(); w != nil {
 		w.syncBeforeRotation()
 	}
-	job := &rewriteJob{rdb: a.baseInRDB(), done: make(chan struct{})}
+	job := a.newRewriteJob()
 	file, name, err := a.nextIncr(job)
 	if err != nil {
 		a.work.And(^rewriteBusy)
@@ -189,7 +195,7 @@ func (a *Log) writeBase(job *rewriteJob, source baseSource) error {
 		err = closeErr
 	}
 	if err == nil && a.positioned.Load() {
-		job.seal, err = a.dir.SealOf(a.dir.Path(a.tempBase()), job.rdb)
+		job.seal, err = a.dir.SealOf(a.dir.Path(a.tempBase()), job.hasChecksum)
 	}
 	if err == nil {
 		a.log.Noticef("Successfully created the temporary AOF base file %s", a.tempBase())
@@ -368,7 +374,7 @@ func (a *Log) backingOff() bool {
 
 // firstBase writes the first base file of a log that begins when the server starts.
 func (a *Log) firstBase() error {
-	job := &rewriteJob{rdb: a.baseInRDB()}
+	job := a.newRewriteJob()
 	var err error
 	a.eng.Exclusive(func() { err = a.writeBase(job, a.newFirstBase(job.rdb)) })
 	if err != nil {

@@ -182,10 +182,8 @@ func (d *Dir) Install(m *Manifest, temp string, rdb bool, seal Seal, lastCovered
 			return base, incr, failed("Error trying to rename the temporary AOF incr file", pending, err)
 		}
 	}
-	if seal.known && len(next.Incr) > 0 {
-		seal.nextIncr = next.Incr[0].Seq
-	}
 	next.Base.Seal = seal
+	next.sealFirstIncr()
 	if err := d.Save(next); err != nil {
 		// After an error the manifest on the disk may still be the new one: the files that it names
 		// stay.

@@ -272,6 +272,7 @@ func (m *Manifest) AddIncr(filename string) File {
 	m.incrSeq++
 	f := File{Name: numbered(filename, m.incrSeq) + incrSuffix + aofSuffix, Seq: m.incrSeq, Type: Incr}
 	m.Incr = append(m.Incr, f)
+	m.sealFirstIncr()
 	return f
 }
 

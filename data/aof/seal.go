@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 
 	"kvorum/base/vfs"
 )
@@ -17,8 +16,7 @@ import (
 //	manifest    file appendonly.aof.2.base.aof seq 2 type b seal <size>:<CRC-32C>:<number of the next incr file>
 //	incr file   #PREV:<size of the incr file before it>        among the annotations with which it begins
 //
-// Other servers skip both. An RDB file has a checksum of its own, so its seal has 0 for it. The number is 0 if no incr file
-// followed the base file yet.
+// Other servers skip both. The CRC is 0 for an RDB file that has a checksum of its own. The number is 0 until an incr file follows.
 
 // Seal describes a base file as it was written. The zero value says that nothing is known.
 type Seal struct {
@@ -45,17 +43,24 @@ func parseSeal(text string) Seal {
 	return s
 }
 
-// SealOf returns the seal of the finished base file at a path. It reads the whole file unless that is in the RDB format.
-func (d *Dir) SealOf(path string, rdb bool) (Seal, error) {
+// SealOf returns the seal of the finished base file at a path. It reads the whole file unless that has a checksum of its own.
+func (d *Dir) SealOf(path string, hasChecksum bool) (Seal, error) {
 	info, err := d.FS.Stat(path)
 	if err != nil {
 		return Seal{}, err
 	}
 	s := Seal{known: true, size: info.Size}
-	if !rdb {
+	if !hasChecksum {
 		s.sum, err = sumOf(d.FS, path, 0, info.Size)
 	}
 	return s, err
+}
+
+// sealFirstIncr lets the seal of the base file name the incr file behind it, as soon as there is one.
+func (m *Manifest) sealFirstIncr() {
+	if m.Base != nil && m.Base.Seal.known && m.Base.Seal.nextIncr == 0 && len(m.Incr) > 0 {
+		m.Base.Seal.nextIncr = m.Incr[0].Seq
+	}
 }
 
 // AppendPrevious appends the annotation that tells the size of the incr file before the one that begins with it.
@@ -113,7 +118,7 @@ func (d *Dir) checkBase(m *Manifest) error {
 		}
 		want.size = r.ident.BaseSize
 	}
-	have, err := d.SealOf(d.Path(m.Base.Name), !want.known || strings.HasSuffix(m.Base.Name, rdbSuffix))
+	have, err := d.SealOf(d.Path(m.Base.Name), want.sum == 0)
 	switch {
 	case err != nil:
 		return err

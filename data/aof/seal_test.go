@@ -17,17 +17,18 @@ func sealedLog(t *testing.T) (*Dir, *Manifest) {
 	}
 	d, m := &Dir{FS: vfs.OS{}, Root: t.TempDir(), Name: "dir", Filename: "log"}, &Manifest{}
 	must(d.Make())
+	must(vfs.WriteFile(d.FS, d.Path("temp"), AppendSelect(nil, 2)))
+	seal, err := d.SealOf(d.Path("temp"), false)
+	must(err)
+	_, _, err = d.Install(m, d.Path("temp"), false, seal, 0, "") // before any incr file, as at a first start
+	must(err)
 	previous := 0
 	for range 3 {
 		text := AppendSelect(AppendPrevious(Position{Kind: PositionLocal}.Append(nil), int64(previous)), 1)
 		must(vfs.WriteFile(d.FS, d.Path(m.AddIncr(d.Filename).Name), text))
 		previous = len(text)
 	}
-	must(vfs.WriteFile(d.FS, d.Path("temp"), AppendSelect(nil, 2)))
-	seal, err := d.SealOf(d.Path("temp"), false)
-	must(err)
-	_, _, err = d.Install(m, d.Path("temp"), false, seal, 0, "")
-	must(err)
+	must(d.Save(m))
 	m, err = d.Load()
 	must(err)
 	return d, m
