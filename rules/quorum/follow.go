@@ -108,6 +108,9 @@ func (m *Machine) ownAddress() Address {
 func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
 	done := func() { m.outcome(e.Call, "") }
+	if e.Vet || e.Foreign {
+		m.chosen = e.Master
+	}
 	switch {
 	case e.Vet && m.leading != nil && !m.state.isLone():
 		m.vetting = vetting{m.ask(e.Master, m.message(Survey)), e}
@@ -190,6 +193,9 @@ func (m *Machine) redirect(master Address) {
 func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
+	if e.Reason == "" && a.Data.History != "" && a.Data.History == m.view.History {
+		m.chosen = Address{}
+	}
 	switch {
 	case m.mustLeaveFor(e):
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
@@ -247,9 +253,7 @@ func (m *Machine) join(a *Message) {
 	case a.Group.Name == "" || a.Term.History == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
 		return
-	case !m.bound() && !m.view.Empty && m.view.History != a.Term.History:
-		// No group vouches for these keys, and none for the master's. So ordinary replication decides, which keeps a master that has
-		// lost its data from emptying its replicas.
+	case m.mistrusts(a):
 		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, "this server has not caught up with the master yet"
 		if m.view.Hindrance != "" {
 			f.trouble += ": " + m.view.Hindrance
@@ -295,6 +299,13 @@ func (m *Machine) join(a *Message) {
 	} else {
 		m.accept(end, direct)
 	}
+}
+
+// mistrusts reports whether this server, which has keys and no group, does not join a master's group before ordinary replication has
+// taken the master's data. No group vouches for the data of a sole member, and ordinary replication keeps a master that has lost them
+// from emptying its replicas.
+func (m *Machine) mistrusts(a *Message) bool {
+	return !m.bound() && !m.view.Empty && len(a.Group.Members) == 1 && m.view.History != a.Term.History && m.chosen != m.following.master
 }
 
 // accept lets the server take the history of the term that it has joined. end is the end of the master's stream; direct says

@@ -58,6 +58,7 @@ func (m *Machine) orderLeave(e Leave) {
 			master = Address{}
 		}
 		m.outcome(e.Call, "")
+		m.chosen = master
 		m.begin(master, false)
 	})
 }

@@ -37,10 +37,11 @@ type Machine struct {
 
 	state      State // state that the disk has
 	startedAt  int64
-	restored   bool   // the data are a backup, which is to replace those of all members
-	selfSurvey Call   // request to this server's own address, for whose end all else waits; 0: none
-	promisedTo string // Run of the candidate that has got the present promise; "": it is not known
-	polledAt   int64  // when another server last took this one for its master
+	restored   bool    // the data are a backup, which is to replace those of all members
+	selfSurvey Call    // request to this server's own address, for whose end all else waits; 0: none
+	promisedTo string  // Run of the candidate that has got the present promise; "": it is not known
+	polledAt   int64   // when another server last took this one for its master
+	chosen     Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
 	probes     []probe
 	vetting    vetting
 	dismissed  []dismissal

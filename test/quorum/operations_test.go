@@ -173,6 +173,18 @@ func TestMasterMovesToAnotherGroup(t *testing.T) {
 	g[1].await("GET x", "acknowledged")
 }
 
+func TestReplicaMovesToAnotherGroup(t *testing.T) {
+	t.Parallel()
+	g, other := startGroup(t, 3), startGroup(t, 2)
+	g[0].want("SET x old", "OK")
+	g[2].await("GET x", "old")
+	g[2].want("CONFIG SET min-sync-replicas 0", "OK")
+	wait.For(t, "the replica has the data of the other group", func() bool { g[2].follow(other[0]); return g[2].ask("DBSIZE") == "0" }, g[2].explain)
+	g[2].want("CONFIG SET min-sync-replicas 1", "OK")
+	append(other, g[2]).awaitWhole()
+	g[:2].awaitWhole()
+}
+
 // Both replicas need a full resync and have no room for two data sets. The master dies during the transfer.
 func TestReplicasKeepTheirDataUntilThePayloadHasCome(t *testing.T) {
 	t.Parallel()

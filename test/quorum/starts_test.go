@@ -83,10 +83,10 @@ func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith(patient...))
 	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE here")
-	g[2].lead()
-	g[0].follow(g[2])
-	g[1].follow(g[2])
-	g.awaitWhole().want("GET x", "kept")
+	g[2].want("GET x", "kept")
+	g[1].follow(g[0]) // an operator accepts the empty data
+	g[:2].awaitWhole()
+	g[1].await("DBSIZE", "0")
 }
 
 // A replica that has taken over still has replicaof in its configuration, and that server follows it.
@@ -309,4 +309,22 @@ func TestMasterGoesBackToBeforeItsReplicas(t *testing.T) {
 		g[0].must(g[0].StartAgain())
 		g.awaitWhole().want("GET x", "acknowledged")
 	}
+}
+
+// A group that has acknowledged its FLUSHALL is right to be empty.
+func TestReplicaWithOldKeysJoinsAnEmptyGroup(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	g[0].want("SET x deleted", "OK")
+	g[2].await("GET x", "deleted")
+	g[2:].stop()
+	g[0].want("FLUSHALL", "OK")
+	for _, m := range []*member{g[1], g[0]} {
+		m.lead()
+		m.awaitInfo("sync_promise", "holds")
+	}
+	g[2].must(os.Remove(g[2].stateFile()))
+	g[2].must(g[2].StartAgain())
+	g.awaitWhole()
+	g[2].want("DBSIZE", "0")
 }
