@@ -32,6 +32,7 @@ const (
 	openingMax   = 128 // bytes at the beginning of an incr file in which previousMark stands
 )
 
+// String returns the seal as the manifest has it.
 func (s Seal) String() string { return fmt.Sprintf(sealFormat, s.size, s.sum, s.nextIncr) }
 
 // parseSeal reads what String has returned. No file matches a seal that cannot be read.

@@ -43,6 +43,8 @@ type follower struct {
 	dropped   bool            // the old data were dropped, and clients are told that the server is loading
 	unlogged  atomic.Bool     // the data have changed in a way that is in no stream, so the AOF does not have them
 	adopted   atomic.Bool     // the data have replaced the old ones, and the master's stream has not begun yet
+
+	stagingFailed bool // the disk has not taken the last payload (staging.go); only the link's goroutine uses it
 }
 
 // applier executes a master's stream.

@@ -36,9 +36,12 @@ func (s *staging) Write(p []byte) (n int, err error) {
 	return n, s.err
 }
 
-// mustStage reports whether the old data may go only for a payload that has been checked.
+// mustStage reports whether the old data may go only for a payload that has been checked. After the disk has failed to take one, a
+// member does without it once: otherwise its group would never get writes back.
 func (f *follower) mustStage() (must bool) {
-	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" || m.IsBound() })
+	diskFailed := f.stagingFailed
+	f.stagingFailed = false
+	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" || m.IsBound() && !diskFailed })
 	return must
 }
 
@@ -59,6 +62,7 @@ func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, err
 		_, err = s.head.WriteTo(s.file)
 	}
 	if err != nil {
+		f.stagingFailed = true
 		return nil, fmt.Errorf("the payload cannot be staged on disk: %w", err)
 	}
 	err = f.checkItems(scan, it, alive)
@@ -66,6 +70,7 @@ func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, err
 		_, err = io.Copy(io.Discard, copied) // the payload is complete only when its last byte has come
 	}
 	if s.err != nil {
+		f.stagingFailed = true
 		return nil, fmt.Errorf("the payload cannot be staged on disk: %w", s.err)
 	}
 	if err != nil {

@@ -260,9 +260,10 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 	return v
 }
 
-// knowsSettledNotes reports whether enough members have answered that one of them has the newest note that was settled (Q9).
+// knowsSettledNotes reports whether enough members have answered that one of them has the newest note that was settled (Q9). One
+// that has not caught up since its start does not count: it may have been excluded long ago.
 func (c *campaign) knowsSettledNotes(own *Message) bool {
-	answers := func(id string) bool { return c.answerOf(id, own) != nil }
+	answers := func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }
 	return !slices.ContainsFunc(c.group.Lists, func(l List) bool { return l.count(answers) < l.voters() })
 }
 
