@@ -149,7 +149,8 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 	}
 	if pos != p.size {
 		var err error
-		if p.sum, err = sumOf(d.FS, d.Path(p.File), p.Marks[0].Pos, pos); err != nil {
+		p.sum, err = sumOf(d.FS, d.Path(p.File), p.Marks[0].Pos, pos)
+		if err != nil {
 			return nil, err
 		}
 	}
