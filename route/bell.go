@@ -58,44 +58,51 @@ const (
 	lookOften  = 100 * time.Millisecond
 )
 
-// waitApart serves a request that waits for keys of several places.
-func (j *job) waitApart(r *rule, sources []source, t *timeout) []byte {
+// waitApart serves a request that waits for keys of several places. Keys whose master is unavailable are left out until it is back. It
+// returns nil if the client is disconnected instead.
+func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte {
 	if r.spec.Name == "xreadgroup" {
-		if problem := j.checkGroups(sources[1:]); problem != nil {
-			return problem
+		if reply := j.checkGroups(sources[1:], w, t); reply != nil {
+			return reply
 		}
 	}
-	if reply := j.take(r, sources, true); reply != nil {
+	var reply []byte
+	var unavailable *peer
+	takes := func(first bool) bool {
+		reply, unavailable = j.take(r, sources, t, first)
+		w.foundNothing = w.foundNothing || unavailable == nil
+		return reply != nil || j.final && t.blocks()
+	}
+	if takes(true) {
 		return reply
 	}
-	nothing := j.writer()
-	if nothing.NullArray(); t.at == 0 {
-		return nothing.B
+	if t.at == 0 {
+		return j.emptyReply(w)
 	}
-	w, bell := &waiter{group: r.spec.Group}, j.branch.bellOf(j.kind.db)
+
+	bell := j.branch.bellOf(j.kind.db)
 	j.beginWait(w)
 	bell.join(j, sources)
 	defer bell.leave(j, sources)
 	for {
 		w.rung = false
-		look := lookRarely
-		if !bell.arm(j, sources) {
-			look = lookOften
-		}
-		if reply := j.take(r, sources, false); reply != nil {
+		armed := bell.arm(j, sources)
+		if takes(false) {
 			return reply
 		}
-		j.await(min(t.until, j.loop.now()+int64(look)), func() bool { return w.rung || w.unblocked })
-		if w.asError {
-			return lineReply(errUnblocked)
+		until, look := t.until, lookRarely
+		if unavailable != nil {
+			until = w.deadline(t, unavailable)
 		}
-		if w.rung && !w.unblocked { // an element is taken before the bell is armed again
-			if reply := j.take(r, sources, false); reply != nil {
-				return reply
-			}
+		if unavailable != nil || !armed {
+			look = lookOften
 		}
-		if w.unblocked || j.gone || j.loop.now() >= t.until {
-			return nothing.B
+		j.await(min(until, j.loop.now()+int64(look)), func() bool { return w.rung || w.unblocked })
+		if w.rung && !w.unblocked && takes(false) { // an element is taken before the bell is armed again
+			return reply
+		}
+		if w.unblocked || j.gone || j.loop.now() >= until {
+			return j.emptyReply(w)
 		}
 	}
 }
@@ -103,57 +110,71 @@ func (j *job) waitApart(r *rule, sources []source, t *timeout) []byte {
 // streamID matches what XREADGROUP takes as an ID.
 var streamID = regexp.MustCompile(`^(>|[0-9]{1,19}(-[0-9]{1,19})?)$`)
 
-// checkGroups returns the error that XREADGROUP would get for one of the sources, or nil. A server hands out no entry of one stream if
-// it refuses the request for another one.
-func (j *job) checkGroups(sources []source) []byte {
+// checkGroups returns the error that XREADGROUP would get for one of the sources, or the reply for a wait that has ended meanwhile, or
+// nil. A server hands out no entry of one stream if it refuses the request for another one.
+func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 	for _, s := range sources {
 		at := slices.IndexFunc(s.take, func(a []byte) bool { return ascii.EqualFold(a, "group") })
 		if at < 0 || at+1 == len(s.take) {
 			return nil // the first source gets the error
 		}
 		pending := slices.Concat(words("XPENDING"), [][]byte{s.key, s.take[at+1]}, words("+", "+", "1"))
-		if streamID.Match(s.take[len(s.take)-1]) && !isError(j.run(newErrand(s.key, true, pending...))) {
-			continue
+		if streamID.Match(s.take[len(s.take)-1]) {
+			reply := j.runWhileWaiting(newErrand(s.key, true, pending...), w, t)
+			if reply == nil {
+				return j.emptyReply(w)
+			}
+			if !isError(reply) {
+				continue
+			}
 		}
 		probe := slices.Clone(s.take)
 		if id := &probe[len(probe)-1]; streamID.Match(*id) {
 			*id = []byte("18446744073709551615-0") // behind all entries
 		}
-		if reply := j.run(newErrand(s.key, true, probe...)); isError(reply) {
+		reply := j.runWhileWaiting(newErrand(s.key, true, probe...), w, t)
+		if reply == nil {
+			return j.emptyReply(w)
+		}
+		if isError(reply) {
 			return reply
 		}
 	}
 	return nil
 }
 
-// take looks at each source once, and returns the reply for the client; nil if no source has anything. first says that the client
-// has not waited yet: later a key of another type is no error.
-func (j *job) take(r *rule, sources []source, first bool) []byte {
+// take looks at each source once, and returns the reply for the client; nil if no source has anything. unavailable is a master whose
+// source it had to leave out. first says that the client has not waited yet: later a key of another type is no error.
+func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []byte, unavailable *peer) {
 	var streams [][]byte
 	j.since = j.loop.now()
 	for _, s := range sources {
 		if j.gone {
-			return errGone
+			return errGone, nil
 		}
-		reply := j.run(newErrand(s.key, r.reads, s.take...))
+		reply := j.takeFrom(r, s, t)
+		if reply == nil {
+			unavailable = j.branch.masterOf(s.key)
+			continue
+		}
 		elements := elementsOf(reply)
 		switch {
 		case isError(reply) && !first && bytes.HasPrefix(reply, []byte("-WRONGTYPE")) && r.spec.Name != "xreadgroup":
 		case isError(reply) && (streams == nil || r.reads): // entries that a group has handed out must reach the client
-			return reply
+			return reply, nil
 		case isError(reply) || isNull(reply) || reply[0] == '*' && len(elements) == 0:
 		case r.spec.Group == "stream":
 			streams = append(streams, bytes.Join(elements, nil))
 		case len(s.take) > 2: // the reply names the key
-			return reply
+			return reply, nil
 		case elements == nil:
-			return append(resp.AppendBulk(resp.AppendArrayHead(nil, 2), s.key), reply...)
+			return append(resp.AppendBulk(resp.AppendArrayHead(nil, 2), s.key), reply...), nil
 		default:
-			return append(resp.AppendBulk(resp.AppendArrayHead(nil, 1+len(elements)), s.key), bytes.Join(elements, nil)...)
+			return append(resp.AppendBulk(resp.AppendArrayHead(nil, 1+len(elements)), s.key), bytes.Join(elements, nil)...), nil
 		}
 	}
 	if streams == nil {
-		return nil
+		return nil, unavailable
 	}
 	w := j.writer()
 	if j.kind.proto == 3 {
@@ -161,7 +182,27 @@ func (j *job) take(r *rule, sources []source, first bool) []byte {
 	} else {
 		w.Array(len(streams))
 	}
-	return append(w.B, bytes.Join(streams, nil)...)
+	return append(w.B, bytes.Join(streams, nil)...), nil
+}
+
+// takeFrom returns the reply of one source, or nil if the request is a blocking one and the source's master is unavailable. If a reply
+// is lost that the client has to know of (resume.go), the connection ends after this look at the sources.
+func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
+	e := newErrand(s.key, r.reads, s.take...)
+	if !t.blocks() {
+		return j.run(e)
+	}
+	if !j.responsive(j.branch.masterOf(s.key), j.kind, silenceLong) || j.gone {
+		return nil // a server that hangs would pop an element when it wakes up, for nobody
+	}
+	reply := j.runIfAvailable(e)
+	if r.reads || !e.replyLost() {
+		return reply
+	}
+	if e.asked.Cut || r.spec.Name == "xreadgroup" {
+		j.disconnect()
+	}
+	return nil
 }
 
 // bell wakes the clients of one database that wait for keys of several places.

@@ -74,7 +74,7 @@ func (s *session) movable() bool {
 func (s *session) pack(socket int, input []byte) *Carried {
 	now := s.loop.now()
 	c := &Carried{
-		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Memcached, Input: input,
+		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Memcached, Input: append(s.unserved, input...),
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
 		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,

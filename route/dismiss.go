@@ -6,7 +6,7 @@ import "kvorum/netloop"
 // when the requests that were served have their replies.
 type Parting struct {
 	Carry bool // clients whose state can be carried go to another process
-	End   bool // all other clients are disconnected; those that wait for keys or replicas get an error first
+	End   bool // all other clients are disconnected, also those that wait for keys or replicas
 }
 
 // An event loop gives a client without a request away only while it has given fewer than carriedMax clients in this turn. So a client
@@ -44,9 +44,7 @@ func (lp *loop) dismiss(how Parting) (carried []*Carried, remaining int) {
 		case !isClient:
 			remaining--
 		case s.waits() && how.End:
-			// The server decides whether the client has just got an element, so none is lost.
-			s.job.waiter.unblocked, s.job.waiter.asError = true, true
-			s.job.Wake()
+			s.job.endWait()
 		case s.job != nil || !s.Idle() || s.Ending(), s.memcached != nil && !s.memcached.silent.Idle():
 		case how.Carry && s.movable():
 			if s.spool != nil || c.InputBuffered() == 0 && len(carried) >= carriedMax {

@@ -21,7 +21,8 @@
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs
 // on the event loops. Bequest, Inherit, Dismiss and Receive let another process take over (carry.go).
 //
-//  1. A request that may change data is sent again only if its server has certainly not executed it.
+//  1. A request that may change data is sent again only if its server has certainly not executed it. Blocking commands
+//     have their own rule (resume.go).
 //  2. Between two connections to a server no reply is carried over.
 //  3. Requests are sent only after the server has accepted the password and the database, and has not said that it is a replica
 //     where Sentinels name it as the master (role.go).

@@ -60,10 +60,13 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	}
 	var least []int64
 	for _, p := range peers {
-		counts, problem := j.waitAt(p, args, &t)
+		counts, problem, failed := j.waitAt(p, args, &t)
 		if problem != nil {
 			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
 				return j.waitForReplicas(r, args)
+			}
+			if failed && !t.broken {
+				return noAcknowledgements(r)
 			}
 			return problem
 		}
@@ -90,15 +93,24 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	return reply
 }
 
-// waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply.
-func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, problem []byte) {
-	k, problem, _ := j.readyLink(p, j.kind, true)
+// noAcknowledgements returns the reply to WAIT or WAITAOF when a master has failed: its successor may not have the client's writes.
+func noAcknowledgements(r *rule) []byte {
+	if r.spec.Name == "waitaof" {
+		return []byte("*2\r\n:0\r\n:0\r\n")
+	}
+	return intReply(0)
+}
+
+// waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply. failed says that the reason for
+// the error is a master that is down or has been demoted.
+func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
+	k, problem, why := j.readyLink(p, j.kind, true)
 	if k == nil {
-		return nil, problem
+		return nil, problem, why == unable && !p.away.rejects
 	}
 	defer k.giveBack()
-	if problem := j.mark(k); problem != nil {
-		return nil, problem
+	if problem, failed := j.mark(k); problem != nil {
+		return nil, problem, failed
 	}
 	w := j.waiter
 	if w == nil {
@@ -113,9 +125,9 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 	e := newErrand(nil, false, args...)
 	q := j.send(k, e)
 	j.awaitWaiting(k, q, w, t, nil)
-	reply, _ := j.result(e, k, q)
+	reply, why := j.result(e, k, q)
 	if isError(reply) {
-		return nil, reply
+		return nil, reply, q.Lost || why == unable
 	}
 	numbers := elementsOf(reply)
 	if numbers == nil {
@@ -125,11 +137,11 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 		n, _ := num.ParseInt64(textOf(text)) // what is no number counts as no replica
 		counts = append(counts, n)
 	}
-	return counts, nil
+	return counts, nil, false
 }
 
-// mark makes a change through a private link, or returns an error reply.
-func (j *job) mark(k *link) (problem []byte) {
+// mark makes a change through a private link, or returns an error reply. failed is as for waitAt.
+func (j *job) mark(k *link) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
 	problem = errorReply("server " + k.peer.server.title + " is not the master any more")
 	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
@@ -145,13 +157,14 @@ func (j *job) mark(k *link) (problem []byte) {
 		j.awaitReply(k, q)
 		reply, why := j.result(e, k, q)
 		if !isError(reply) {
-			return nil
+			return nil, false
 		}
-		if problem = errorReply("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(errorText(reply))); why != moved && why != asked {
-			break
+		problem = errorReply("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(errorText(reply)))
+		if why != moved && why != asked {
+			return problem, q.Lost || why == unable
 		}
 	}
-	return problem
+	return problem, true
 }
 
 // isMark reports whether a key, or the channel or the text of a keyspace event, is about the change that WAIT makes.

@@ -35,6 +35,7 @@ type ear struct {
 	link      *link
 	pings     []func(complaint []byte, heard bool) // what is to be called when each PING is answered
 	complaint []byte                               // first error since the newest answer to PING
+	awaitedAt int64                                // since when pings have waited without any input from the server
 	works     bool                                 // the server has answered a PING
 	deaf      bool                                 // the server has refused to send messages
 	has       map[topic]bool                       // the subscriptions of the link
@@ -104,13 +105,23 @@ func (e *ear) send(args ...[]byte) { e.link.send(resp.AppendCommand(nil, args...
 // ping calls done when the server has executed all that was sent, or the link has ended. complaint is the first error that the server
 // has sent since the PING before.
 func (e *ear) ping(done func(complaint []byte, heard bool)) {
+	if len(e.pings) == 0 {
+		e.awaitedAt = e.ears.branch.loop.now()
+	}
 	e.send([]byte("PING"))
 	e.pings = append(e.pings, done)
 }
 
+// silentFor reports whether the server owes the answer to a PING, and has sent nothing at all for some time.
+func (e *ear) silentFor(limit time.Duration) bool {
+	return len(e.pings) > 0 && e.ears.branch.loop.now()-e.awaitedAt >= int64(limit)
+}
+
 // serve reads what the server has sent.
 func (e *ear) serve(in []byte) (consumed, need int) {
-	parser := e.ears.branch.loop.replies
+	lp := e.ears.branch.loop
+	parser := lp.replies
+	e.awaitedAt = lp.net.Now
 	for consumed < len(in) && !e.link.conn.Closing() {
 		v, n, wanted, err := parser.Next(in[consumed:])
 		if err != nil {
@@ -166,12 +177,16 @@ func (e *ear) ended() {
 }
 
 // catchUp waits until the servers have executed all that was sent through some links. It returns the first of their errors; whole
-// says that all have answered. It does not wait for servers that are away.
+// says that all have answered. It does not wait for servers that are down, and only for silenceLong for those that hang while another
+// one answers.
 func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
-	open, whole := 0, true
+	down := func(e *ear) bool {
+		return e.link.state == broken || e.link.state != ready && e.link.peer.away.reply != nil
+	}
+	someWork := slices.ContainsFunc(ears, func(e *ear) bool { return !down(e) && !e.silentFor(silenceLong) })
+	open, answered := 0, 0
 	for _, e := range ears {
-		if e.link.state == broken || e.link.state != ready && e.link.peer.away.reply != nil {
-			whole = false
+		if down(e) || someWork && e.silentFor(silenceLong) {
 			continue
 		}
 		open++
@@ -179,11 +194,15 @@ func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
 			if complaint == nil {
 				complaint = problem
 			}
-			open, whole = open-1, whole && heard
+			if heard {
+				answered++
+			}
+			open--
 			j.Wake()
 		})
 	}
-	limit := j.loop.now() + int64(max(j.branch.layout.options.patience(), timeoutDefault))
-	inTime := j.await(limit, func() bool { return open == 0 })
-	return complaint, whole && inTime
+	begun := j.loop.now()
+	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
+	j.await(begun+int64(j.branch.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
+	return complaint, answered == len(ears)
 }

@@ -25,6 +25,9 @@ type errand struct {
 
 	grown func(q *order.Question) // order.Question.Grown of each attempt
 
+	impatient bool            // run follows redirections, but does not wait for a master
+	asked     *order.Question // that of the newest attempt; nil if it has not been sent
+
 	kind *linkKind // not nil: the kind of link, instead of the client's
 
 	to     *peer // not nil: the node that a redirection has named
@@ -37,6 +40,9 @@ type errand struct {
 func newErrand(key []byte, reads bool, args ...[]byte) *errand {
 	return &errand{key: key, request: resp.AppendCommand(nil, args...), count: 1, reads: reads}
 }
+
+// replyLost reports whether the newest attempt may have been executed although its link has ended before the reply.
+func (e *errand) replyLost() bool { return e.asked != nil && e.asked.Lost && !e.asked.Unsent }
 
 // words returns texts as the arguments of a request.
 func words(texts ...string) [][]byte {
@@ -52,6 +58,12 @@ const hopsAtOnce = 3
 
 // run carries an errand out and returns its result, or an error reply.
 func (j *job) run(e *errand) []byte {
+	reply, _ := j.runOrGiveUp(e)
+	return reply
+}
+
+// runOrGiveUp does what run does. If it gives up on an errand that has not been executed, it also returns the last refusal.
+func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
 	for try := 0; ; try++ {
 		tried, p := j.branch.layout, e.to
 		var reply []byte
@@ -67,10 +79,10 @@ func (j *job) run(e *errand) []byte {
 		}
 		if why == notRefused {
 			j.since = j.loop.now()
-			return reply
+			return reply, notRefused
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
-			return forClient(reply, tried.options)
+			return forClient(reply, tried.options), why
 		}
 	}
 }
@@ -103,7 +115,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 		e.to, e.asking = b.peerAt(address), why == asked
 		return true
 	}
-	if j.gone || j.loop.now() >= until {
+	if j.gone || e.impatient || j.loop.now() >= until {
 		return false
 	}
 	j.pause(try, until, tried)
@@ -112,6 +124,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 
 // attempt sends an errand to a server once.
 func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
+	e.asked = nil
 	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why
@@ -119,14 +132,13 @@ func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
 	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
 		return nil, outdated
 	}
-	var q *order.Question
 	if e.own != nil {
-		q = e.own(k)
+		e.asked = e.own(k)
 	} else {
-		q = j.send(k, e)
-		j.awaitReply(k, q)
+		e.asked = j.send(k, e)
+		j.awaitReply(k, e.asked)
 	}
-	return j.result(e, k, q)
+	return j.result(e, k, e.asked)
 }
 
 // errGone is the reply that a job has when its client is gone.
@@ -151,6 +163,8 @@ func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []by
 	until := p.patientUntil(begun)
 	if !j.branch.layout.options.follows() {
 		until = j.replyLimit()
+	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
+		until = j.branch.patientUntil(begun)
 	}
 	j.await(until, func() bool { return k.state >= ready })
 	j.delayed += j.loop.now() - begun

@@ -146,5 +146,5 @@ func (j *job) serveForeign(r *rule, args [][]byte) []byte {
 	if slices.ContainsFunc(keys, func(other []byte) bool { return l.placeOf(textOf(other)) != l.placeOf(key) }) && !j.toleratesApart(r) {
 		return errApart(l)
 	}
-	return j.waitAtServer(newErrand(key, r.reads, args...), args, &timeout{until: never})
+	return j.waitAtServer(r, key, args, &waiter{}, &timeout{until: never})
 }

@@ -106,7 +106,7 @@ func (k *link) greeted() {
 	}
 	a := &k.peer.away
 	k.state, k.readyAt = ready, k.peer.branch.loop.now()
-	a.reply, a.slow = nil, false
+	a.reply, a.slow, a.rejects = nil, false, false
 	k.send(k.waiting)
 	k.waiting = nil
 	k.wakeJobs()

@@ -56,6 +56,9 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 			return
 		}
 		j.record(r, args, since)
+		if j.dismisses(reply) {
+			reply, j.final = nil, j.final || s.unserved == nil
+		}
 		if r.confirms && !isError(reply) {
 			j.pushes = append(reply, j.pushes...)
 		} else {

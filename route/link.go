@@ -73,12 +73,13 @@ type link struct {
 
 	memcached *memcache.Cutter // not nil for a link to memcached
 
-	begun   int64 // netloop.Server.Mono when the link was made
-	readyAt int64
-	usedAt  int64
-	problem string // why the connection is being closed
-	refusal []byte // error by which the server has refused the greeting
-	ending  []byte // error for requests when the link is broken
+	begun     int64 // netloop.Server.Mono when the link was made
+	readyAt   int64
+	usedAt    int64
+	repliedAt int64  // when the server has last sent a reply after the greeting; 0 if never
+	problem   string // why the connection is being closed
+	refusal   []byte // error by which the server has refused the greeting
+	ending    []byte // error for requests when the link is broken
 }
 
 // newLink begins a connection. It becomes ready, or fails, later.
@@ -164,6 +165,7 @@ func (k *link) unreachable(why string) {
 		now := b.loop.now()
 		p.counts.Errors++
 		a.reply, a.until, a.slow = reply, now+int64(awayFor), k.state == connecting && now-k.begun > int64(attemptSlow)
+		a.rejects = k.refusal != nil
 		p.fails(k.begun)
 		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
 			p.server.failed(k.begun)
@@ -324,7 +326,7 @@ func (k *link) serve(in []byte) (consumed, need int) {
 	}
 	p.counts.Responses += k.Replies - before
 	p.counts.ResponseBytes += int64(n)
-	k.usedAt = p.branch.loop.net.Now
+	k.usedAt, k.repliedAt = p.branch.loop.net.Now, p.branch.loop.net.Now
 	if err != nil {
 		p.counts.Errors++
 		k.fail(err.Error())

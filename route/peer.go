@@ -32,6 +32,8 @@ type away struct {
 	until int64  // the next attempt to connect begins at this time or later
 	slow  bool   // the last attempt took long: requests do not wait for the next one
 
+	rejects bool // the server is up, and has answered the greeting of the last attempt with an error
+
 	since int64 // when the server began to fail; 0 if it works
 	last  int64 // when it failed last
 
@@ -219,7 +221,7 @@ func (p *peer) depose() {
 	lp := p.branch.loop
 	end := func(isLate func(k *link) bool) {
 		for _, k := range slices.Collect(maps.Keys(p.open)) {
-			if !k.Idle() && (k.state != ready || isLate(k)) {
+			if k.state != ready && (!k.Idle() || len(k.jobs) > 0) || !k.Idle() && isLate(k) {
 				k.fail("the pool does not use it any more")
 			}
 		}

@@ -149,9 +149,9 @@ func (b *branch) drain() {
 		remaining := 0
 		b.eachClient(func(s *session) {
 			switch remaining++; {
-			case s.waits(): // the server decides whether the client has just got an element, so none is lost
-				s.job.final, s.job.waiter.unblocked, s.job.waiter.asError = true, true, true
-				s.job.Wake()
+			case s.waits():
+				s.job.final = true
+				s.job.endWait()
 			case s.job != nil:
 				s.job.final = true
 			case !s.Ending():

@@ -40,6 +40,7 @@ type session struct {
 	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64  // 1 + number of the newest request about whose command a server was asked
 	wrote    []*link // links that have carried writes since the last WAIT that succeeded
+	unserved []byte  // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn      *transaction // not nil between MULTI and EXEC
 	watch    *watch       // not nil while the client watches keys

@@ -75,7 +75,7 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 		return
 	}
 	args = cloneArgs(args)
-	if keys := s.loop.keysOf(r, args); t.key == nil && r.keyed && len(keys) > 0 {
+	if keys := s.loop.keysOf(r, args); t.key == nil && s.branch.layout.pins(r) && len(keys) > 0 {
 		t.key = keys[0]
 	}
 	if r.byText {
@@ -85,6 +85,11 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 	}
 	t.queue = append(t.queue, queued{r, args})
 	s.Answer(queuedReply)
+}
+
+// pins reports whether a command ties its transaction to one place. In a cluster a shard channel has a slot, as a key has.
+func (l *layout) pins(r *rule) bool {
+	return r.keyed || r.spec.Name == "spublish" && l.options.Kind == Cluster
 }
 
 // unfitForTxn returns why a command cannot be a part of the client's transaction, "" if it can.
@@ -99,7 +104,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return errOneDatabase
 	case r.txn == oneServer && len(s.branch.all) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them"
-	case !r.keyed:
+	case !l.pins(r):
 		return ""
 	}
 	first := t.key

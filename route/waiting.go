@@ -1,6 +1,7 @@
 package route
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strconv"
@@ -14,13 +15,17 @@ import (
 )
 
 // A command that waits for keys of one place waits at their server, on a private link. One that waits for keys of several places
-// never waits at a server, because two servers could each give it an element: see bell.go.
+// never waits at a server, because two servers could each give it an element: see bell.go. Both outlast a failover: see resume.go.
 
 // waiter is the state of a client that waits for keys or replicas.
 type waiter struct {
 	unblocked bool // CLIENT UNBLOCK has ended the wait
 	asError   bool // with unblocked: the client gets an error instead of the reply for a timeout
+	dismissed bool // with asError: the proxy or the pool is about to end, and the client does not get the error
 	moved     bool // another server has got the key, so the wait was ended at the former one
+
+	foundNothing bool // the keys have been seen without an element
+	pauses       int  // how often the client has paused because a server was unavailable
 
 	rung  bool   // one of the keys may have changed
 	group string // group of the command: only clients of one group can take each other's elements
@@ -29,17 +34,32 @@ type waiter struct {
 // errUnblocked is the reply after CLIENT UNBLOCK with the option ERROR.
 const errUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
+// emptyReply returns the reply for a client whose wait has ended without an element.
+func (j *job) emptyReply(w *waiter) []byte {
+	if w.asError {
+		return lineReply(errUnblocked)
+	}
+	nothing := j.writer()
+	nothing.NullArray()
+	return nothing.B
+}
+
 // timeout is the argument of a request that says how long it may wait.
 type timeout struct {
 	at     int // number of the argument; 0 if the request does not wait
 	unit   time.Duration
+	since  int64 // beginning of the wait
 	until  int64 // end of the wait, or never
 	broken bool  // the argument is no valid timeout
+	whole  bool  // the server takes only whole seconds, as Redis before 6.0 does
 }
+
+// blocks reports whether the request has a valid timeout.
+func (t *timeout) blocks() bool { return t.at != 0 && !t.broken }
 
 // timeoutOf reads the timeout of a request.
 func (j *job) timeoutOf(r *rule, args [][]byte) timeout {
-	t := timeout{at: len(args) - 1, unit: time.Second, until: never}
+	t := timeout{at: len(args) - 1, unit: time.Second, since: j.since, until: never}
 	switch r.spec.Name {
 	case "blmpop", "bzmpop":
 		t.at = 1
@@ -70,6 +90,9 @@ func (t *timeout) rest(now int64) []byte {
 	if t.unit == time.Millisecond {
 		return strconv.AppendInt(nil, ms, 10)
 	}
+	if t.whole {
+		return strconv.AppendInt(nil, (ms+999)/1000, 10)
+	}
 	return strconv.AppendFloat(nil, float64(ms)/1000, 'f', -1, 64)
 }
 
@@ -93,43 +116,62 @@ func readsAtOnce(s *session, r *rule, args [][]byte) bool {
 
 // waitForKeys serves a command that may wait for keys.
 func (j *job) waitForKeys(r *rule, args [][]byte) []byte {
-	l, t, key := j.branch.layout, j.timeoutOf(r, args), j.loop.firstKey(r, args)
+	t := j.timeoutOf(r, args)
+	reply := j.waitUntil(r, args, &t)
+	if j.dismisses(reply) {
+		if t.until != never {
+			args[t.at] = t.rest(j.loop.now())
+		}
+		j.unserved = resp.AppendCommand(nil, args...)
+	}
+	return reply
+}
+
+// waitUntil does what waitForKeys does, with the timeout of the request.
+func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
+	l, key := j.branch.layout, j.loop.firstKey(r, args)
 	apart := j.loop.apart(l, r, args, l.placeOf(key))
 	if l.options.Move != nil && j.sourcesOf(r, args, t.at) == nil {
 		j.noteSlots("", r, args, key)
 	}
-	if r.spec.Name == "xread" && t.at != 0 && (apart || l.options.follows()) {
-		if problem := j.fixLastIDs(r, args); problem != nil {
-			return problem
+	w := &waiter{group: r.spec.Group}
+	if r.spec.Name == "xread" && t.at != 0 {
+		if reply := j.fixLastIDs(r, args, apart || l.options.follows(), w, t); reply != nil {
+			return reply
 		}
 	}
 	if apart {
 		if sources := j.sourcesOf(r, args, t.at); sources == nil && !j.toleratesApart(r) {
 			return errApart(l)
 		} else if sources != nil && !t.broken {
-			return j.waitApart(r, sources, &t)
+			return j.waitApart(r, sources, w, t)
 		} else if sources != nil {
 			args = sources[0].alone // the server says what is wrong with the timeout
 		}
 	}
-	return j.waitAtServer(newErrand(key, r.reads, args...), args, &t)
+	return j.waitAtServer(r, key, args, w, t)
 }
 
-// fixLastIDs replaces each $ of XREAD by the ID that it stands for now, so that a second attempt misses no entry. It returns an error
-// reply, or nil.
-func (j *job) fixLastIDs(r *rule, args [][]byte) []byte {
+// fixLastIDs replaces each $ of XREAD by the ID that it stands for now, so that a second attempt misses no entry. It returns the reply
+// for the client if the request ends here, or nil. Unless needed is set, a $ stays if the server does not tell the ID.
+func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *timeout) []byte {
 	keys := slices.Clone(j.loop.keysOf(r, args))
 	ids := args[len(args)-len(keys):]
 	for i, key := range keys {
 		if string(ids[i]) != "$" {
 			continue
 		}
-		reply := j.run(newErrand(key, true, slices.Insert(words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...))
-		if isError(reply) {
+		reply := j.runWhileWaiting(newErrand(key, true, slices.Insert(words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
+		switch {
+		case reply == nil:
+			return j.emptyReply(w)
+		case isError(reply) && (needed || j.gone):
 			return reply
-		}
-		if ids[i] = []byte("0-0"); len(elementsOf(reply)) > 0 {
+		case isError(reply):
+		case len(elementsOf(reply)) > 0:
 			ids[i] = textOf(elementsOf(elementsOf(reply)[0])[0])
+		default:
+			ids[i] = []byte("0-0")
 		}
 	}
 	return nil
@@ -150,12 +192,12 @@ func (j *job) beginWait(w *waiter) {
 	j.conn.Pause()
 }
 
-// waitAtServer carries out an errand whose last request, args, may wait at its server.
-func (j *job) waitAtServer(e *errand, args [][]byte, t *timeout) []byte {
-	w, attempts := &waiter{}, 0
+// waitAtServer serves a request that may wait at the server of a key. It returns nil if the client is disconnected instead.
+func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *timeout) []byte {
+	e, shortened := newErrand(key, r.reads, args...), false
 	e.own = func(k *link) *order.Question {
-		if attempts++; attempts > 1 && t.until != never {
-			args[t.at] = t.rest(j.loop.now())
+		if j.waiter != nil && t.until != never { // the client has waited already
+			args[t.at], shortened = t.rest(j.loop.now()), true
 			e.request = resp.AppendCommand(nil, args...)
 		}
 		q := j.send(k, e)
@@ -167,7 +209,22 @@ func (j *job) waitAtServer(e *errand, args [][]byte, t *timeout) []byte {
 	}
 	for {
 		w.moved = false
-		if reply := j.run(e); !w.moved || !isNull(reply) || w.unblocked || j.loop.now() >= t.until {
+		reply := j.runWhileWaiting(e, w, t)
+		switch {
+		case reply == nil:
+			return j.emptyReply(w)
+		case e.replyLost() && t.blocks():
+			if !j.mayResume(r, args, e, w, t) {
+				return j.disconnect()
+			}
+			if !j.awaitServer(key, w, t) {
+				return j.emptyReply(w)
+			}
+		case e.replyLost() && !r.reads && j.waiter != nil: // the proxy does not know the command, nor where its timeout is
+			return j.disconnect()
+		case shortened && !t.whole && bytes.HasPrefix(reply, []byte("-ERR timeout is not an integer")):
+			t.whole = true
+		case !w.moved || !isNull(reply) || w.unblocked || j.loop.now() >= t.until:
 			return reply
 		}
 	}
@@ -203,6 +260,9 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	if !q.Done && !j.gone {
 		k.fail("no reply after the timeout of the command")
 		j.await(never, done)
+	}
+	if q.Lost { // the server has kept the request instead of answering it
+		w.foundNothing = true
 	}
 }
 

@@ -28,8 +28,10 @@ type plainPort struct {
 // plainOutputMin is how many bytes of replies may at least wait for earlier ones; with much memory it is a quarter of the memory.
 const plainOutputMin = 256 << 20
 
-// A request of the plain port waits for as long as a replica needs to take over: cluster-node-timeout, and electionTime more.
+// A request of the plain port waits for as long as a failover may take. A master that falls silent gets its next ping up to half of
+// cluster-node-timeout later, and has the whole of it to answer. The rest is for the election, in which replicas wait by their rank.
 const (
+	failoverTimeouts  = 2
 	electionTime      = 2 * time.Second
 	plainTimeoutMaxMs = 3600_000 // a longer cluster-node-timeout counts as this one
 )
@@ -83,7 +85,7 @@ func (p *plainPort) configure() error {
 	defer p.mu.Unlock()
 	p.node.Configure(route.NodeSettings{
 		Access: access, Address: address, Source: cfg.String("bind-source-addr"), BulkMax: cfg.Int("proto-max-bulk-len"),
-		Timeout:    time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
+		Timeout:    failoverTimeouts*time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
 		SlowerThan: time.Duration(cfg.Int("slowlog-log-slower-than")) * time.Microsecond, SlowlogMax: int(cfg.Int("slowlog-max-len")),
 	})
 	if tls := access.TLS != nil; address != p.address || tls != p.tls {

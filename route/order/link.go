@@ -172,7 +172,7 @@ func (k *Link) Fail(reply []byte, unsent bool) {
 		}
 		c := k.remove()
 		if q := c.question; q != nil {
-			q.Reply, q.Lost, q.Unsent = q.Reply[:0], true, unsent
+			q.Reply, q.Lost, q.Unsent, q.Cut = q.Reply[:0], true, unsent, cut > 0
 			k.calls.deliver(c, reply, true)
 			continue
 		}

@@ -7,6 +7,7 @@ type Question struct {
 	Done   bool // Reply is whole
 	Lost   bool // the connection has ended before the last reply
 	Unsent bool // with Lost: the server has got none of the requests
+	Cut    bool // with Lost: the beginning of a reply had arrived
 	// Asker is told when Done is set. It must not send anything.
 	Asker interface{ Wake() }
 	// Grown, if it is not nil, is called when Reply has grown and is not whole yet. It may take bytes out of Reply.

@@ -21,6 +21,7 @@ type deployment struct {
 	log      *child.Log
 	masters  []*peer.Server
 	replicas bool // every master has a replica
+	cluster  bool
 }
 
 func fixedServers(t *testing.T) *deployment {
@@ -47,7 +48,7 @@ func behindSentinels(t *testing.T, r *ring.Ring, lines ...string) *deployment {
 
 // behindCluster starts a proxy for a cluster, with further directives.
 func behindCluster(t *testing.T, c *cluster.Cluster, lines ...string) *deployment {
-	d := &deployment{replicas: len(c.Replicas) > 0}
+	d := &deployment{replicas: len(c.Replicas) > 0, cluster: true}
 	for _, n := range c.Masters {
 		d.masters = append(d.masters, n.Server)
 	}

@@ -111,8 +111,8 @@ func (cs *counters) round(c *peer.Conn, client int, values []int64) bool {
 
 // bystanders are clients whose sessions have to outlive a failover.
 type bystanders struct {
-	c, subscriber, waiter, watcher, cache client
-	lost, kept                            string // keys of the master that fails, and of another one
+	c, subscriber, waiter, writer, watcher, cache client
+	lost, kept                                    string // keys of the master that fails, and of another one
 }
 
 func startBystanders(t *testing.T, d *deployment, failing, staying int) *bystanders {
@@ -121,6 +121,10 @@ func startBystanders(t *testing.T, d *deployment, failing, staying int) *bystand
 	b.subscriber.Want("SUBSCRIBE "+b.lost, "[subscribe "+b.lost+" 1]")
 	b.waiter.Say("BLPOP {" + b.lost + "}l {" + b.kept + "}l 0")
 	b.c.awaitWaiting(1)
+	b.writer = d.client(t)
+	b.writer.Want("SET {"+b.lost+"}written 1", "OK")
+	b.writer.Say("WAIT 5 0")
+	b.c.awaitWaiting(2)
 	b.watcher.Want("WATCH "+b.lost, "OK")
 	b.cache.Ask("HELLO 3")
 	b.cache.Want("CLIENT TRACKING on", "OK")
@@ -138,10 +142,8 @@ func (b *bystanders) check() {
 	b.c.AwaitIs("PUBLISH "+b.lost+" hello", "1")
 	b.subscriber.WantNext("[message " + b.lost + " hello]")
 	b.c.Want("RPUSH {"+b.lost+"}l a", "1")
-	// The waiting client looks at its lists now and then, and may have done so when the master failed.
-	if got := b.waiter.Next(); got != "[{"+b.lost+"}l a]" && !strings.Contains(got, "may have been executed") {
-		b.c.T.Errorf("BLPOP: %s", got)
-	}
+	b.waiter.WantNext("[{" + b.lost + "}l a]")
+	b.writer.WantNext("0")
 	b.watcher.Want("MULTI", "OK")
 	b.watcher.Want("SET "+b.lost+" wrong", "QUEUED")
 	b.watcher.Want("EXEC", "nil")

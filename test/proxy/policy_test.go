@@ -247,7 +247,6 @@ func TestPoolThatEndsAnswersFirst(t *testing.T) {
 	writer.Say("INCR n")
 	direct.Await("INFO clients", "blocked_clients:2")
 	r.reload(poolText("other", filepath.Join(shortDir(t), "other"), all), "Pool main has ended")
-	waiter.WantNext("-UNBLOCKED")
 	direct.Want("CLIENT UNPAUSE", "OK")
 	writer.WantNext("1")
 	for _, c := range []client{writer, waiter} {

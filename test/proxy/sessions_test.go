@@ -69,6 +69,21 @@ func transactions(t *testing.T, d *deployment) {
 	c.Want("EXEC", "-EXECABORT")
 	c.Want("MGET "+one+" "+other, "[2 nil]")
 	c.Want("RENAME "+one+" "+other, "-CROSSSLOT")
+
+	// Only in a cluster does a shard channel belong to one server.
+	c.Want("MULTI", "OK")
+	c.Want("PUBLISH "+one+" x", "QUEUED")
+	c.Want("SPUBLISH "+other+" x", "QUEUED")
+	if d.cluster {
+		c.Want("EXEC", "[0 0]")
+		c.Want("MULTI", "OK")
+		c.Want("INCR "+one, "QUEUED")
+		c.Want("SPUBLISH "+other+" x", "-CROSSSLOT")
+		c.Want("EXEC", "-EXECABORT")
+	} else {
+		c.Want("INCR "+one, "QUEUED")
+		c.Want("EXEC", "[0 0 3]")
+	}
 }
 
 func watchedKeys(t *testing.T, d *deployment) {

@@ -458,7 +458,10 @@ func TestClientsThatStayWithTheOldProcess(t *testing.T) {
 			secure.mustEnd(t)
 			inTransaction.mustEnd(t)
 			subscriber.mustEnd(t)
-			waiting.must(t, "", "-UNBLOCKED")
+			r.awaitRetired()
+			awaitWaiter(t, all) // the new process has got the client with its command
+			other.must(t, "RPUSH jobs late\r\n", ":1")
+			waiting.must(t, "", "late")
 		} else {
 			r.replace(r.first) // the clients of the first process go through the second one to the third
 			other.must(t, "PUBLISH news hello\r\nRPUSH jobs one\r\n", ":", ":1")
@@ -611,7 +614,6 @@ func TestEndWithRequestsUnderWay(t *testing.T) {
 		if s == syscall.SIGTERM {
 			expect(t, direct, "CLIENT UNPAUSE", "OK")
 			busy.must(t, "", ":1")
-			waiting.must(t, "", "-UNBLOCKED")
 		}
 		busy.mustEnd(t)
 		waiting.mustEnd(t)

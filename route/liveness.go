@@ -1,0 +1,78 @@
+package route
+
+import (
+	"time"
+
+	"kvorum/resp"
+)
+
+// A server that hangs looks like an idle one until somebody asks it. A request that changes something cannot be taken back once it is
+// sent, and its client has to wait for the pool's timeout or the failover. So a request that has a choice of servers, such as PUBLISH or
+// BLPOP on keys of several masters, first makes sure that its server is responsive: by a reply that has just come, or else by a PING.
+
+const (
+	// freshFor is how long a reply vouches for its server. An idle link costs one PING, a busy one none.
+	freshFor = 5 * time.Millisecond
+
+	// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
+	silenceShort = 250 * time.Millisecond
+	// After silenceLong it goes on without the server, where a false alarm can change what a client sees.
+	silenceLong = 2 * time.Second
+)
+
+var (
+	pingRequest  = resp.AppendCommandStrings(nil, "PING")
+	helloRequest = resp.AppendCommandStrings(nil, "HELLO")
+)
+
+// isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
+func (p *peer) isOwnNode() bool {
+	node := p.branch.loop.proxy.node
+	if node == nil {
+		return false
+	}
+	self := node.selfLink(p.branch)
+	return self != nil && self.peer == p
+}
+
+// fresh reports whether the server of a link is known to be responsive without a PING.
+func (k *link) fresh() bool {
+	lp := k.peer.branch.loop
+	return k.repliedAt != 0 && lp.net.Now-k.repliedAt < int64(freshFor) || k.peer.isOwnNode()
+}
+
+// responsive reports whether a server answers on the shared link of a kind. It waits until the server has been silent for limit, and
+// not at all for one that is known to be down. A server that rejects the link counts as responsive: the request is to get that error.
+func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
+	k, _ := p.link(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
+	if k == nil || k.state != ready && p.away.reply != nil {
+		return p.away.rejects
+	}
+	if k.fresh() {
+		return true
+	}
+
+	now := j.loop.now()
+	silentSince := now
+	if k.state != ready {
+		silentSince = k.begun
+	} else if !k.Idle() {
+		silentSince = max(k.Since(), k.repliedAt)
+	}
+	if now-silentSince >= int64(limit) {
+		return false
+	}
+
+	probe := &errand{request: pingRequest, count: 1}
+	if k.credentials().user != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
+		probe.request = helloRequest
+	}
+	q := j.send(k, probe)
+	if !j.await(silentSince+int64(limit), func() bool { return q.Done }) {
+		return false
+	}
+	if q.Lost {
+		return k.refusal != nil
+	}
+	return !cannotWork(q.Reply)
+}
