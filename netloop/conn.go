@@ -1,8 +1,10 @@
 package netloop
 
 import (
+	"errors"
 	"net/netip"
 	"os"
+	"syscall"
 )
 
 type connFlags uint16
@@ -23,7 +25,7 @@ const (
 	flagDelayed                          // a reply waits for the end of the round (round.go)
 	flagLater                            // kept requests wait until the client has taken its output (later.go)
 	flagKeepOpen                         // the end of the stream does not close c: see KeepOpen
-	flagFinish                           // the end of the stream closes c only when its output is written: set by KeepOpen
+	flagFinish                           // the end of the stream closes c only when its output is written: set by KeepOpen and ServeAll
 )
 
 // Conn is a connection. Except for Loop its methods may only be called on its loop; they do
@@ -160,6 +162,17 @@ func (c *Conn) KeepOpen(on bool) {
 	}
 }
 
+// ServeAll is for a handler that takes several rounds for requests that have arrived together. If the peer closes
+// without reading, c is not closed by the reset that its replies provoke: they are dropped, and the input is served to
+// its end, as if the peer had only shut down its sending side. KeepOpen(true) implies ServeAll.
+func (c *Conn) ServeAll() { c.flags |= flagFinish }
+
+// outlives reports whether an error of a read or a write says that the peer has closed, and c goes on because of ServeAll.
+// Such an error is final, so the peer never gets output behind a gap.
+func (c *Conn) outlives(err error) bool {
+	return c.flags&flagFinish != 0 && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET))
+}
+
 // Closing reports whether Close or CloseAfterWrite was called or the peer is gone.
 func (c *Conn) Closing() bool { return c.flags&(flagClosing|flagCloseAfter) != 0 }
 
@@ -177,7 +190,8 @@ func (c *Conn) Pause() {
 // Park stops reading and serving c until Resume, for a client whose request is being worked on
 // elsewhere. A client that hangs up meanwhile stays connected: it gets its reply if it only shut
 // down its sending side, as "printf ... | nc" does, and earlier requests of the client are served
-// after Resume. Only a broken connection without kept or unread input is closed at once.
+// after Resume. Only a broken connection without kept or unread input is closed at once, unless
+// KeepOpen holds.
 func (c *Conn) Park() {
 	c.flags |= flagPaused | flagParked
 	c.need = 0

@@ -426,7 +426,7 @@ func (l *Loop) dispatch(ev *syscall.EpollEvent) {
 		}
 	case c.flags&flagParked != 0:
 		c.flags |= flagUnread
-		if events&evErr != 0 && len(c.in) == 0 && !inputWaits(c.fd) {
+		if events&evErr != 0 && c.flags&flagKeepOpen == 0 && len(c.in) == 0 && !inputWaits(c.fd) {
 			c.Close()
 		}
 	case c.flags&flagReady != 0:
@@ -541,6 +541,9 @@ func (l *Loop) readable(c *Conn) {
 
 // readFailed handles a read that gave no bytes: n is 0 at the end of the stream, else -errno.
 func (c *Conn) readFailed(n int) {
+	if c.outlives(syscall.Errno(-n)) {
+		n = 0
+	}
 	if n == 0 && c.flags&flagLater != 0 {
 		c.flags |= flagEnded | flagUnread // the end is read again when the kept requests have been served
 		c.noLonger()
@@ -652,6 +655,9 @@ func (c *Conn) sysWrite(b []byte) int {
 	if e := syscall.Errno(-n); e == syscall.EAGAIN || e == syscall.EINTR {
 		return 0
 	}
+	if c.outlives(syscall.Errno(-n)) {
+		return len(b)
+	}
 	return -1
 }
 
@@ -685,11 +691,15 @@ func (c *Conn) sysFlush() {
 		clear(l.iov[:pieces])
 		clear(l.gather)
 		if n < 0 {
-			if e := syscall.Errno(-n); e != syscall.EAGAIN && e != syscall.EINTR {
+			switch e := syscall.Errno(-n); {
+			case e == syscall.EAGAIN || e == syscall.EINTR:
+				n = 0
+			case c.outlives(e):
+				n = total
+			default:
 				c.Close()
 				return
 			}
-			n = 0
 		}
 		c.wrote(n)
 		if c.out.size == 0 {

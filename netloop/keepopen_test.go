@@ -115,3 +115,33 @@ func TestAdoptedUnixConnection(t *testing.T) {
 	go far.Write(request) // expect finds out if it fails
 	expect(t, far, request)
 }
+
+// With ServeAll, requests that take several rounds are served although the client has closed and their replies cannot be written.
+func TestServeAllOutlastsTheClient(t *testing.T) {
+	for _, network := range []string{"tcp", "unix", "tls"} {
+		t.Run(network, func(t *testing.T) {
+			h := &script{serve: func(_ *Loop, c *Conn, _ []byte) (int, int) {
+				c.ServeAll()
+				c.Park()
+				return 1, 0
+			}}
+			s := start(t, Config{}, h)
+			client := dial(t, listen(t, s, network))
+			const requests = 8
+			write(t, client, pattern(1, requests))
+			c := theConn(t, s.Loops()[0])
+			awaitOn(t, c.Loop(), "the first request", func() bool { return h.served.Load() == 1 })
+			if err := client.Close(); err != nil {
+				t.Fatal(err)
+			}
+			for i := 1; i < requests; i++ {
+				on(t, c.Loop(), func() { []func([]byte){c.Send, c.SendNow, c.Reply}[i%3]([]byte("reply")) })
+				awaitOn(t, c.Loop(), "the write of the reply", func() bool { return c.PendingOut() == 0 })
+				on(t, c.Loop(), c.Resume)
+				awaitOn(t, c.Loop(), "the next request", func() bool { return int(h.served.Load()) == i+1 })
+			}
+			on(t, c.Loop(), c.Resume)
+			awaitOn(t, c.Loop(), "the end of the connection", c.Closing)
+		})
+	}
+}

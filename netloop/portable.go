@@ -198,7 +198,7 @@ func (c *Conn) receive(data []byte, err error) bool {
 	if err == nil {
 		return true
 	}
-	broken := !errors.Is(err, io.EOF)
+	broken := !errors.Is(err, io.EOF) && !c.outlives(err)
 	if !broken && c.flags&flagLater != 0 {
 		c.flags |= flagEnded
 		c.noLonger()
@@ -293,6 +293,9 @@ func (c *Conn) writeLoop() {
 		l.mu.Unlock()
 		n, err := pieces.WriteTo(c.nc)
 		l.mu.Lock()
+		if c.outlives(err) {
+			n, err = int64(c.inWrite), nil
+		}
 		c.inWrite = 0
 		l.Writes++
 		if c.out == nil || c.flags&flagClosing != 0 {

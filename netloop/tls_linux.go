@@ -145,7 +145,7 @@ func (t *transport) Read(b []byte) (int, error) {
 		case e == syscall.EAGAIN || e == syscall.EINTR:
 			return 0, errNothingYet
 		default:
-			return 0, errBroken
+			return 0, e
 		}
 	}
 	n := copy(b, t.in)
@@ -168,22 +168,23 @@ func (t *transport) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// push writes encrypted output once, and keeps what the socket does not take. It returns false if
-// the connection is broken.
-func (t *transport) push() bool {
+// push writes encrypted output once, and keeps what the socket does not take. If the connection is
+// broken it drops the output, and returns the error.
+func (t *transport) push() error {
 	shared := &t.loop.tls
 	b, own := t.out, len(t.out) > 0
 	if !own {
 		b = shared.out
 	}
 	if len(b) == 0 {
-		return true
+		return nil
 	}
 	shared.out = shared.out[:0]
 	t.loop.Writes++
 	n := sock.Send(t.fd, b)
 	if e := syscall.Errno(-n); n < 0 && e != syscall.EAGAIN && e != syscall.EINTR {
-		return false
+		t.out, t.plain = nil, 0
+		return e
 	}
 	switch rest := b[max(n, 0):]; {
 	case len(rest) == 0:
@@ -193,14 +194,14 @@ func (t *transport) push() bool {
 	default:
 		t.out = bytes.Clone(rest)
 	}
-	return true
+	return nil
 }
 
 // end tells the peer that the connection ends, if the socket takes it at once.
 func (t *transport) end() {
 	// the socket is closed now, whatever happens
 	_ = t.conn.CloseWrite()
-	t.push()
+	_ = t.push()
 }
 
 // Close closes the socket during the handshake.
@@ -262,7 +263,7 @@ func (c *Conn) receiveTLS(b []byte) (n int) {
 		}
 	case err == nil || n > 0:
 		c.readAgain() // crypto/tls repeats its error
-	case err == io.EOF:
+	case err == io.EOF, c.outlives(err):
 		c.readFailed(0)
 	default:
 		c.Close()
@@ -274,8 +275,8 @@ func (c *Conn) receiveTLS(b []byte) (n int) {
 // returns false if the connection is broken.
 func (c *Conn) pushTLS() bool {
 	t := c.medium.tls
-	if !t.push() {
-		return false
+	if err := t.push(); err != nil {
+		return c.outlives(err)
 	}
 	if len(t.out) > 0 {
 		if c.out == nil {
