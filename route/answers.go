@@ -69,7 +69,7 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 	case n != 0 && b.layout.options.DB != 0:
 		return lineReply(errOneDatabase)
 	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
-		if reply := j.runAlone(newErrand(b.anyKey(), true, args...)); isError(reply) {
+		if reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...)); isError(reply) {
 			return inPlainWords(reply)
 		}
 		b.databases = max(b.databases, int(n)+1)
@@ -87,7 +87,7 @@ func inPlainWords(reply []byte) []byte {
 }
 
 func (j *job) noTouch(_ *rule, args [][]byte) []byte {
-	reply := j.runAlone(newErrand(j.branch.anyKey(), true, args...))
+	reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...))
 	if !isError(reply) {
 		j.kind.noTouch = ascii.EqualFold(args[2], "on")
 	}

@@ -64,7 +64,7 @@ func (s *session) serveOther(r *rule, in []byte, from, to int) bool {
 	case r.way == refused:
 		s.say(r.why)
 	case r.way == published:
-		s.publish(r, in, from, to)
+		return s.publish(r, in, from, to)
 	case r.way == here && (!r.guarded || s.kind.login == nil):
 		if r.alone && !s.alone() {
 			return false

@@ -36,6 +36,7 @@ type ear struct {
 	pings     []func(complaint []byte, heard bool) // what is to be called when each PING is answered
 	complaint []byte                               // first error since the newest answer to PING
 	awaitedAt int64                                // since when pings have waited without any input from the server
+	wokeAt    int64                                // when the server has last ended a silence of silenceShort; 0 if never
 	works     bool                                 // the server has answered a PING
 	deaf      bool                                 // the server has refused to send messages
 	has       map[topic]bool                       // the subscriptions of the link
@@ -121,6 +122,9 @@ func (e *ear) silentFor(limit time.Duration) bool {
 func (e *ear) serve(in []byte) (consumed, need int) {
 	lp := e.ears.branch.loop
 	parser := lp.replies
+	if e.silentFor(silenceShort) {
+		e.wokeAt = lp.net.Now
+	}
 	e.awaitedAt = lp.net.Now
 	for consumed < len(in) && !e.link.conn.Closing() {
 		v, n, wanted, err := parser.Next(in[consumed:])

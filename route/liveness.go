@@ -1,6 +1,8 @@
 package route
 
 import (
+	"slices"
+	"strconv"
 	"time"
 
 	"kvorum/resp"
@@ -75,4 +77,66 @@ func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 		return k.refusal != nil
 	}
 	return !cannotWork(q.Reply)
+}
+
+// hasChoice reports whether a request that any master can serve has several to choose from.
+func (b *branch) hasChoice() bool {
+	return len(b.all) > 1 && !b.layout.held && b.layout.options.Kind != Codis
+}
+
+// liveKey returns a key whose master is responsive, for a request that any master can serve on a link of a kind. The result is preferred
+// if its master is, and also if no master is.
+func (j *job) liveKey(kind linkKind, preferred []byte) []byte {
+	b := j.branch
+	first := b.masterOf(preferred)
+	if !b.hasChoice() || j.responsive(first, kind, silenceShort) {
+		return preferred
+	}
+	if key := b.ownKey(); key != nil {
+		return key
+	}
+	masters := b.all
+	for i := range masters {
+		p := masters[(j.id+uint64(i))%uint64(len(masters))] // the clients spread over the masters that are left
+		if key := b.keyAt(p); key != nil && p != first && j.responsive(p, kind, silenceShort) {
+			return key
+		}
+	}
+	return preferred
+}
+
+// anyLiveKey does what branch.anyKey does, and also avoids a master that hangs.
+func (j *job) anyLiveKey() []byte {
+	if key := j.branch.ownKey(); key != nil {
+		return key
+	}
+	return j.liveKey(linkKind{proto: 2}, j.branch.anyKey())
+}
+
+// ownKey returns a key of the proxy's own node; nil if the proxy is not part of a master.
+func (b *branch) ownKey() []byte {
+	if node := b.loop.proxy.node; node != nil && node.selfLink(b) != nil {
+		return b.keyAt(node.selfLink(b).peer)
+	}
+	return nil
+}
+
+// keyAt returns a key of a master, or nil. Nobody may change the key.
+func (b *branch) keyAt(p *peer) []byte {
+	const triesMax = 1 << 17 // enough for a node with a single slot
+	if key := p.sampleKey; key != nil && b.masterOf(key) == p {
+		return key
+	}
+	if p.server == nil || !slices.Contains(b.masters, p) {
+		return nil
+	}
+	var key []byte
+	for i := range uint64(triesMax) {
+		key = strconv.AppendUint(key[:0], i*0x9e3779b97f4a7c15, 36) // some hash functions put similar keys on the same server
+		if b.masterOf(key) == p {
+			p.sampleKey = key
+			return key
+		}
+	}
+	return nil
 }

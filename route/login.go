@@ -178,7 +178,7 @@ func (j *job) askForRight(r *rule, args [][]byte) []byte {
 		args = words("SLOWLOG", "GET")
 	}
 	question := append(words("ACL", "DRYRUN", j.userName), args...)
-	switch reply := j.runAs(linkKind{proto: 2}, newErrand(j.branch.anyKey(), true, question...)); {
+	switch reply := j.runAs(linkKind{proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
 	case reply[0] == '+':
 		return nil
 	case isError(reply):

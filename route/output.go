@@ -81,6 +81,9 @@ func (p *Proxy) pending(l *netloop.Loop, c *netloop.Conn, bytes int) {
 // limitOutput counts what waits for the client. If all clients of the loop together leave too much waiting, the one with the most is
 // disconnected.
 func (s *session) limitOutput() {
+	if s.topics != nil {
+		s.branch.channels.limit.check(s)
+	}
 	lp, now := s.loop, s.backlog()
 	lp.waitingSum += int64(now - s.counted) // what clients have read since is taken out below
 	if s.counted = now; lp.waitingSum <= lp.proxy.outputMax {

@@ -13,9 +13,10 @@ import (
 
 // peer is what one event loop has of a server: its connections and its counters.
 type peer struct {
-	branch   *branch
-	server   *server // nil for branch.nobody
-	inLayout bool
+	branch    *branch
+	server    *server // nil for branch.nobody
+	inLayout  bool
+	sampleKey []byte // what branch.keyAt has found last
 
 	links []*link            // links that clients share, one of each kind
 	spare []*link            // private links that no client has at the moment

@@ -104,6 +104,9 @@ func (j *job) parseAgain(e order.Entry) *again {
 func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	b := j.branch
 	key := j.loop.firstKey(r, args)
+	if r.way == published {
+		key = j.liveOutletFor(r, key)
+	}
 	e := newErrand(key, r.reads, args...)
 	e.script, e.message = scriptName(r, args), r.way == published
 	why := refusalOf(refused, b.layout.options)

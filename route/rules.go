@@ -13,7 +13,7 @@ type way uint8
 const (
 	toKeys    way = iota // the server of the keys executes the request; any server does if it names none
 	inParts              // each server executes the request for its own keys
-	published            // the server of the channel gets the message
+	published            // one server gets the message: see publish.go
 	here                 // the proxy answers at once
 	inSteps              // a job serves the request
 	refused              // the command administers one server
@@ -70,6 +70,9 @@ func special() map[string]rule {
 	anyServer := rule{way: toKeys, txn: atServer, reads: true}
 	subscribe, unsubscribe := guarded(steps((*job).subscribe)), steps((*job).unsubscribe)
 	subscribe.confirms, unsubscribe.confirms = true, true
+	subscriptions := func(merge order.Merge) rule {
+		return rule{way: inSteps, steps: (*job).listSubscriptions, merge: merge, reads: true}
+	}
 	publish := rule{way: published, txn: atServer, first: 1}
 	read := rule{way: inSteps, txn: ownLink, steps: (*job).waitForKeys, direct: readsAtOnce}
 	wait := rule{way: inSteps, txn: ownLink, steps: (*job).waitForReplicas}
@@ -96,7 +99,7 @@ func special() map[string]rule {
 		"publish": publish, "spublish": publish,
 		"subscribe": subscribe, "psubscribe": subscribe, "ssubscribe": subscribe,
 		"unsubscribe": unsubscribe, "punsubscribe": unsubscribe, "sunsubscribe": unsubscribe,
-		"pubsub|channels": reading(all(union)), "pubsub|shardchannels": reading(all(union)), "pubsub|numpat": reading(all(largest)),
+		"pubsub|channels": subscriptions(union), "pubsub|shardchannels": reading(all(union)), "pubsub|numpat": subscriptions(largest),
 		"pubsub|numsub": steps((*job).countSubscribers), "pubsub|shardnumsub": steps((*job).countSubscribers),
 
 		"keys": allKeys(steps((*job).keys)), "dbsize": allKeys(all(order.Sum)), "randomkey": allKeys(all(anyOne)),

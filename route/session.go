@@ -40,6 +40,7 @@ type session struct {
 	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64  // 1 + number of the newest request about whose command a server was asked
 	wrote    []*link // links that have carried writes since the last WAIT that succeeded
+	outlet   []byte  // key of the master that gets the client's messages; nil before the first one
 	unserved []byte  // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn      *transaction // not nil between MULTI and EXEC
@@ -74,6 +75,7 @@ func newSession(b *branch, c *netloop.Conn) *session {
 	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: linkKind{proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
 	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
 	s.Init(&lp.calls, c, s)
+	c.ServeAll() // a server executes what a client has sent, also if the client closes without reading
 	lp.proxy.clients.Store(s.id, s)
 	lp.connections++
 	b.counts.ClientConnections++

@@ -12,12 +12,11 @@ import (
 	"kvorum/base/num"
 
 	"kvorum/resp"
-	"kvorum/route/order"
 )
 
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
-// wherever their keys are. A cluster brings each message to all its nodes, so there the loop listens to one of them, its voice; only
-// keyspace events stay on their node. PUBLISH goes to the server of its channel.
+// wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (dedup.go);
+// only keyspace events stay on their node. publish.go has the other direction.
 //
 // COMPAT: proxy-messages: messages and replies take different links.
 
@@ -60,13 +59,16 @@ type topics struct {
 type channels struct {
 	ears
 	listeners map[topic]map[*session]struct{}
-	voice     *ear // in a cluster: the link whose messages count
+	copies    dedup
+	limit     subscriberLimit
 	resync    timer
 }
 
 func (c *channels) init(b *branch) {
 	c.ears.init(b, linkKind{proto: 2}, c)
 	c.listeners, c.resync.fn = map[topic]map[*session]struct{}{}, c.tend
+	c.copies.init(c)
+	c.limit.init(b)
 }
 
 // belongs reports whether a link has to subscribe to a topic. In a cluster only one node has a shard channel.
@@ -85,6 +87,17 @@ func (c *channels) sync(t topic, e *ear) {
 		delete(e.has, t)
 		e.send(words(t.kind.prefix()+"unsubscribe", t.name)...)
 	}
+}
+
+// earsFor returns the links that subscribe to some channels or patterns.
+func (c *channels) earsFor(kind topicKind, names [][]byte) []*ear {
+	b, all := c.branch, c.list()
+	if kind != shardTopic || b.layout.options.Kind != Cluster {
+		return all
+	}
+	return slices.DeleteFunc(all, func(e *ear) bool {
+		return !slices.ContainsFunc(names, func(name []byte) bool { return b.masterOf(name) == e.link.peer })
+	})
 }
 
 // tend brings links and subscriptions in line with the layout.
@@ -185,7 +198,7 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 		}
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	complaint, _ := j.catchUp(c.list()) // a server that is away gets the subscriptions when it is back
+	complaint, _ := j.catchUp(c.earsFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
 	if complaint == nil || refusalOf(complaint, j.branch.layout.options) != notRefused {
 		return w.B
 	}
@@ -215,7 +228,7 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 		c.leave(j.session, topic{kind, string(name)})
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	j.catchUp(c.list()) // PUBLISH does not count the client any more
+	j.catchUp(c.earsFor(kind, names)) // PUBLISH does not count the client any more
 	return w.B
 }
 
@@ -229,11 +242,7 @@ func (c *channels) begun(e *ear) {
 }
 
 // ended implements hearer.
-func (c *channels) ended(e *ear) {
-	if c.voice == e {
-		c.voice = nil
-	}
-}
+func (c *channels) ended(e *ear) { c.copies.ended(e) }
 
 // heard implements hearer.
 func (c *channels) heard(e *ear, v *resp.Value) {
@@ -254,10 +263,9 @@ func (c *channels) heard(e *ear, v *resp.Value) {
 		c.shardChannelsMoved(e)
 	case !isMessage, event && (isMark(channel) || isMark(text)):
 	case c.branch.layout.options.Kind != Cluster || event || kind == shardTopic:
-		c.deliver(topic{kind, string(v.Elems[1].Str)}, v)
-	case c.voice == nil || c.voice == e:
-		c.voice = e
-		c.deliver(topic{kind, string(v.Elems[1].Str)}, v)
+		c.deliver(topic{kind, string(v.Elems[1].Str)}, v.AppendWire(nil))
+	default:
+		c.copies.heard(e, topic{kind, string(v.Elems[1].Str)}, v)
 	}
 }
 
@@ -268,9 +276,8 @@ func (c *channels) shardChannelsMoved(e *ear) {
 	c.branch.loop.soon(&c.resync, pauseMax)
 }
 
-// deliver sends a message to the clients of a topic.
-func (c *channels) deliver(t topic, v *resp.Value) {
-	message := v.AppendWire(nil)
+// deliver sends a message to the clients of a topic. It changes the message's first byte.
+func (c *channels) deliver(t topic, message []byte) {
 	for s := range c.listeners[t] {
 		if message[0] = '*'; s.kind.proto == 3 {
 			message[0] = '>'
@@ -317,21 +324,6 @@ func (a *audience) of(kind topicKind, channel []byte, withPatterns bool) int64 {
 	return n
 }
 
-// publish sends loop.request, which is PUBLISH or SPUBLISH and lies in in[from:to], to the server of its channel.
-func (s *session) publish(r *rule, in []byte, from, to int) {
-	args := s.loop.request.Args
-	kind, _ := kindOf(r.spec.Name, "publish")
-	place, more := s.layout.placeOf(args[1]), s.branch.pool.audience.of(kind, args[1], kind == channelTopic)
-	if more == 0 {
-		s.forward(r, place, in, from, to)
-		return
-	}
-	s.loop.flush(in)
-	whole := s.Split(order.Sum, 2)
-	s.sendPart(whole, r, place, resp.AppendCommand(nil, args...))
-	whole.AnswerPart(intReply(more))
-}
-
 // countSubscribers serves PUBSUB NUMSUB and PUBSUB SHARDNUMSUB.
 func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 	kind, w := channelTopic, j.writer()
@@ -340,7 +332,11 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 	}
 	w.Array(2 * len(args[2:]))
 	for _, channel := range args[2:] {
-		reply := j.run(newErrand(channel, true, args[0], args[1], channel))
+		key := channel
+		if kind != shardTopic || j.branch.layout.options.Kind != Cluster {
+			key = j.liveKey(j.kind, channel)
+		}
+		reply := j.run(newErrand(key, true, args[0], args[1], channel))
 		pair := elementsOf(reply)
 		if len(pair) != 2 {
 			return reply
@@ -350,4 +346,18 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 		w.Int(n + j.branch.pool.audience.of(kind, channel, false))
 	}
 	return w.B
+}
+
+// listSubscriptions serves PUBSUB CHANNELS and PUBSUB NUMPAT. Every master has the subscriptions of the proxies, so those that are down or
+// hang are left out.
+func (j *job) listSubscriptions(r *rule, args [][]byte) []byte {
+	b := j.branch
+	if b.hasChoice() {
+		live := slices.DeleteFunc(slices.Clone(b.all), func(p *peer) bool { return !j.responsive(p, j.kind, silenceLong) })
+		replies, why := j.askEach(live, newErrand(nil, true, args...))
+		if len(live) > 0 && !slices.Contains(why, unable) {
+			return r.merge(nil, replies, nil)
+		}
+	}
+	return j.everywhere(r, args)
 }

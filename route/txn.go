@@ -174,7 +174,7 @@ func (j *job) execAtServer(t *transaction) []byte {
 		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownLink
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
-			e.key = c.args[1]
+			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
 		if text := j.branch.pool.scripts.find(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
 			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
