@@ -82,6 +82,18 @@ func TestModesPrintWhatRedisCliPrints(t *testing.T) {
 	}
 }
 
+// Scripts read the last line of --pipe, also after a timeout.
+func TestPipeThatTimesOut(t *testing.T) {
+	t.Parallel()
+	s := peer.StartOracle(t)
+	c := call{name: "redis-cli", args: []string{"-s", s.Sock(), "--pipe", "--pipe-timeout", "1"}, stdin: "BLPOP q 0\r\n"}
+	want := c.run(t)
+	c.ours = true
+	if have := c.run(t); have != want {
+		t.Errorf("have %+v, want %+v", have, want)
+	}
+}
+
 // An RDB file has all data, and the file of an earlier transfer survives one that fails.
 func TestSnapshotsAreWholeOrAbsent(t *testing.T) {
 	t.Parallel()

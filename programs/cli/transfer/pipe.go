@@ -81,7 +81,11 @@ func Pipe(t *tool.Tool, in io.Reader, patience time.Duration) error {
 			t.Printf("Last reply received from server.\n")
 			return o.report(t)
 		case <-late:
-			return fmt.Errorf("No replies for %d seconds: exiting.", int(patience.Seconds()))
+			_ = n.Conn.Close() // ends count, whose figures are needed
+			o := <-done
+			fmt.Fprintf(t.Err, "No replies for %d seconds: exiting.\n", int(patience.Seconds()))
+			o.errors++ // as in redis-cli, the timeout counts as an error
+			return o.report(t)
 		}
 	}
 }
