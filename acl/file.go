@@ -60,34 +60,44 @@ func (us *Users) Declare(name string, words []string) error {
 	return nil
 }
 
+// mistakesBytesMax is the length from which on the error about an ACL file names no more mistakes.
+const mistakesBytesMax = 1 << 20
+
 // Load replaces all users by those of an ACL file, or changes nothing and returns an error that tells
 // all mistakes. If the file does not have the user default, other becomes the password of that user; ""
 // if clients need none. lost tells that users are gone or have lost channels, so that sessions may have
 // to be ended.
 func (us *Users) Load(file string, text []byte, other string) (lost bool, err error) {
 	all := us.allChannels.Load()
-	loaded, mistakes := make(map[string]*Rules), ""
-	for i, line := range strings.Split(string(text), "\n") {
+	loaded := make(map[string]*Rules)
+	var mistakes strings.Builder
+	number := 0
+	for line := range strings.SplitSeq(string(text), "\n") {
+		number++
 		line = strings.Trim(line, " \t\r\n")
 		if line == "" || line[0] == '#' {
 			continue
 		}
+		if mistakes.Len() > mistakesBytesMax {
+			fmt.Fprintf(&mistakes, "Too many errors: the file was not checked from line %d on. ", number)
+			break
+		}
 		words := fileWords(line)
 		switch {
 		case words[0] != "user" || len(words) < 2:
-			mistakes += fmt.Sprintf("%s:%d should start with user keyword followed by the username. ", file, i+1)
+			fmt.Fprintf(&mistakes, "%s:%d should start with user keyword followed by the username. ", file, number)
 		case hasBlank(words[1]):
-			mistakes += fmt.Sprintf("'%s:%d: username '%s' contains invalid characters. ", file, i+1, words[1])
+			fmt.Fprintf(&mistakes, "'%s:%d: username '%s' contains invalid characters. ", file, number, words[1])
 		case loaded[words[1]] != nil:
-			mistakes += fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d. ", words[1], i+1)
+			fmt.Fprintf(&mistakes, "WARNING: Duplicate user '%s' found on line %d. ", words[1], number)
 		default:
 			r := newRules(us.Commands, all)
-			mistakes += r.applyLine(us.Commands, words[2:], all, fmt.Sprintf("%s:%d: ", file, i+1))
+			r.applyLine(us.Commands, words[2:], all, fmt.Sprintf("%s:%d: ", file, number), &mistakes)
 			loaded[words[1]] = r
 		}
 	}
-	if mistakes != "" {
-		return false, errors.New(mistakes + "WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
+	if mistakes.Len() > 0 {
+		return false, errors.New(mistakes.String() + "WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
 	if loaded[DefaultName] == nil {
 		loaded[DefaultName] = defaultRules(us.Commands).clone()
@@ -112,26 +122,29 @@ func fileWords(line string) (words []string) {
 	return words
 }
 
-// applyLine applies the words of a line of an ACL file and returns its mistakes. place stands in front
+// applyLine applies the words of a line of an ACL file and adds what is wrong to mistakes. place stands in front
 // of each one. Unknown commands are all told; of the other mistakes only the first one, because others may
 // follow from it.
-func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place string) (mistakes string) {
+func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place string, mistakes *strings.Builder) {
 	words, open := joinSelectors(words)
 	if open != "" {
-		return place + "Unmatched parenthesis in selector definition. "
+		mistakes.WriteString(place + "Unmatched parenthesis in selector definition. ")
+		return
 	}
 	told := false
 	for _, word := range words {
+		if mistakes.Len() > mistakesBytesMax {
+			return
+		}
 		word = strings.Trim(word, "\r\n")
 		switch err := r.apply(cs, word, allChannels); {
 		case errors.Is(err, errUnknown):
-			mistakes += fmt.Sprintf("%sError in applying operation '%s': %s. ", place, word, err)
+			fmt.Fprintf(mistakes, "%sError in applying operation '%s': %s. ", place, word, err)
 		case err != nil && !told:
-			mistakes += place + err.Error() + ". "
+			mistakes.WriteString(place + err.Error() + ". ")
 			told = true
 		}
 	}
-	return mistakes
 }
 
 // replace puts other users in force.

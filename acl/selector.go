@@ -64,6 +64,31 @@ type selector struct {
 	allKeys     bool
 	allChannels bool
 	first       [256]uint8 // by first byte of a key: number of the first pattern that could match
+
+	keyAt, channelAt patternIndex // only while the selector is being changed
+}
+
+// patternIndex has the position of each pattern of a list, by its text.
+type patternIndex map[string]int
+
+// indexFrom is the length from which on a list of patterns is searched with an index.
+const indexFrom = 16
+
+// find returns the position of a pattern in list, or -1. Since the last call, list may only have grown at its end.
+func (x *patternIndex) find(list []pattern, text string) int {
+	if *x == nil {
+		if len(list) >= indexFrom {
+			*x = patternIndex{} // filled by the next call: a change that adds one pattern needs no index
+		}
+		return slices.IndexFunc(list, func(p pattern) bool { return p.text == text })
+	}
+	for i := len(*x); i < len(list); i++ {
+		(*x)[list[i].text] = i
+	}
+	if i, found := (*x)[text]; found {
+		return i
+	}
+	return -1
 }
 
 func newSelector(cs *Commands, allChannels bool) *selector {
@@ -91,13 +116,13 @@ func (s *selector) everything() bool {
 func (s *selector) apply(cs *Commands, word string) error {
 	switch ascii.Lower(word) {
 	case "allkeys", "~*":
-		s.allKeys, s.keys = true, nil
+		s.resetKeys(true)
 	case "resetkeys":
-		s.allKeys, s.keys = false, nil
+		s.resetKeys(false)
 	case "allchannels", "&*":
-		s.allChannels, s.channels = true, nil
+		s.resetChannels(true)
 	case "resetchannels":
-		s.allChannels, s.channels = false, nil
+		s.resetChannels(false)
 	case "allcommands", "+@all":
 		s.allCommands(true)
 	case "nocommands", "-@all":
@@ -110,6 +135,10 @@ func (s *selector) apply(cs *Commands, word string) error {
 	}
 	return nil
 }
+
+func (s *selector) resetKeys(all bool) { s.allKeys, s.keys, s.keyAt = all, nil, nil }
+
+func (s *selector) resetChannels(all bool) { s.allChannels, s.channels, s.channelAt = all, nil, nil }
 
 func (s *selector) allCommands(on bool) {
 	s.commands.fill(on)
@@ -161,7 +190,7 @@ func (s *selector) addKeys(text string, access Access) error {
 	if hasBlank(text) {
 		return errSyntax
 	}
-	i := slices.IndexFunc(s.keys, func(p pattern) bool { return p.text == text })
+	i := s.keyAt.find(s.keys, text)
 	if i < 0 {
 		i = len(s.keys)
 		s.keys = append(s.keys, newPattern(text, 0))
@@ -169,7 +198,7 @@ func (s *selector) addKeys(text string, access Access) error {
 	s.keys[i].access |= access
 	if text == "*" && s.keys[i].access == ReadWrite {
 		// COMPAT: acl-words: Redis keeps the other patterns and prints rules that it cannot load.
-		s.allKeys, s.keys = true, nil
+		s.resetKeys(true)
 	}
 	return nil
 }
@@ -180,7 +209,7 @@ func (s *selector) addChannels(text string) error {
 		return errAfterAllChannels
 	case hasBlank(text):
 		return errSyntax
-	case !slices.ContainsFunc(s.channels, func(p pattern) bool { return p.text == text }):
+	case s.channelAt.find(s.channels, text) < 0:
 		s.channels = append(s.channels, newPattern(text, 0))
 	}
 	return nil
@@ -270,6 +299,7 @@ func (s *selector) remember(name string, on bool) {
 
 // index prepares the selector for Passes. It is called before the selector is published.
 func (s *selector) index() {
+	s.keyAt, s.channelAt = nil, nil
 	none := uint8(min(len(s.keys), 255)) // the patterns from number 255 on are always looked at
 	for c := range s.first {
 		s.first[c] = none

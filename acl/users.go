@@ -26,9 +26,10 @@ const DefaultName = "default"
 
 // User is a name that clients can log in with.
 type User struct {
-	name   string
-	rules  atomic.Pointer[Rules]
-	limits atomic.Pointer[Rules] // nil while the rules allow everything
+	name     string
+	rules    atomic.Pointer[Rules]
+	limits   atomic.Pointer[Rules] // nil while the rules allow everything
+	sessions atomic.Int64          // see CountSession
 }
 
 // Name returns the name of the user; sessions of the server itself have no user, which Redis shows as
@@ -54,6 +55,12 @@ func (u *User) Limits() *Rules {
 
 // Gone reports whether the user was deleted.
 func (u *User) Gone() bool { return u != nil && u.Rules().gone }
+
+// CountSession notes that a session has authenticated as the user (change is 1), or is not this user any more (-1).
+func (u *User) CountSession(change int64) { u.sessions.Add(change) }
+
+// HasSessions reports whether any session has authenticated as the user, and still is this user.
+func (u *User) HasSessions() bool { return u.sessions.Load() > 0 }
 
 // publish puts rules in force.
 func (u *User) publish(r *Rules) {
@@ -192,12 +199,18 @@ func (r *Rules) hearsLike(old *Rules) bool {
 	if slices.ContainsFunc(r.selectors, func(s *selector) bool { return s.allChannels }) {
 		return true
 	}
+	kept := make(map[string]bool)
+	for _, s := range r.selectors {
+		for i := range s.channels {
+			kept[s.channels[i].text] = true
+		}
+	}
 	for _, s := range old.selectors {
 		if s.allChannels {
 			return false
 		}
 		for i := range s.channels {
-			if !r.Hears(s.channels[i].bytes, true) {
+			if !kept[s.channels[i].text] {
 				return false
 			}
 		}

@@ -93,8 +93,9 @@ type Session struct {
 	LibVer      string
 	User        *acl.User // user whose rights the client has; nil for sessions of the server itself
 	LastCmd     *Spec
-	Created     int64 // Unix ms
-	LastSeen    int64 // Unix ms of the last request
+	counted     *acl.User // user among whose sessions SetUser has counted this one; may be nil
+	Created     int64     // Unix ms
+	LastSeen    int64     // Unix ms of the last request
 	NetIn       uint64
 	NetOut      uint64
 	// ReplyPeak and ReplyRoom are sizes in bytes for CLIENT LIST: the most that was sent as replies
@@ -215,6 +216,21 @@ type Peer interface {
 	PendingChunks() int // number of chunks of the pending output
 	Unix() bool
 	Owner() any // the server's own record of the client
+}
+
+// SetUser gives the session another user, and counts it among the sessions of this user. ACL DELUSER relies on the count.
+func (s *Session) SetUser(u *acl.User) {
+	s.LeaveUser()
+	u.CountSession(1)
+	s.User, s.counted = u, u
+}
+
+// LeaveUser takes a session that ends out of the count of SetUser.
+func (s *Session) LeaveUser() {
+	if s.counted != nil {
+		s.counted.CountSession(-1)
+		s.counted = nil
+	}
 }
 
 // Bytes returns about the memory of what the session keeps: its transaction and

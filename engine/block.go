@@ -76,6 +76,9 @@ func (wq *waiterQueue) serveShard(shard int) (served bool) {
 			if e := b.Copy.DB.Find(ready.Key()); !b.Gone && (!e.OK() || e.Expired(wq.w.ctx.Now)) {
 				// Others have taken everything. The client may also wait for a key at which somebody has waited longer.
 				wait.Unserved()
+				if !ready.AnyGone() {
+					break // there is nothing for those behind it either
+				}
 				continue
 			}
 			ok, short := false, wq.pinnedFor(b)

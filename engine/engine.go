@@ -109,6 +109,9 @@ type Hooks struct {
 	// HeapBytes returns the size of Go's heap, garbage included. It is called by executing
 	// goroutines, again and again while a script runs.
 	HeapBytes func() int64
+	// HeapFull reports whether the process lacks the memory for so many more bytes of Go's heap. Executing goroutines call
+	// it while a script that takes much memory runs. It may run a garbage collection.
+	HeapFull func(more int64) bool
 	// OnUnsaved is told that the master's stream changes data while RefuseWrites is in
 	// force, before it does. Under no locks of keys.
 	OnUnsaved func()
@@ -202,6 +205,7 @@ func (e *Engine) NextSessionID() uint64 { return e.nextID.Load() + 1 }
 // EndSession releases what a session holds. By the worker's goroutine between
 // batches; it passes the gate, as who is exclusive walks all watches.
 func (w *Worker) EndSession(s *command.Session) {
+	s.LeaveUser()
 	if s.Abandon != nil {
 		s.Abandon()
 	}

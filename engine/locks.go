@@ -2,6 +2,7 @@ package engine
 
 import (
 	"math/bits"
+	"slices"
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -137,13 +138,13 @@ func (l *lockSet) lockFor(s *command.Session, writes bool, keys []keyspace.Key) 
 
 // lockMore is lockFor when the locks of the keys themselves have been taken.
 func (l *lockSet) lockMore(keys []keyspace.Key) []keyspace.Key {
-	all := keys
+	all := slices.Clip(keys) // appending must not write into the memory of the caller
 	for {
 		known := len(all)
 		for _, k := range all {
 			for _, more := range l.e.KS.AppendMore(nil, k) {
 				if !l.holds(keyspace.ShardOf(more.Hash)) {
-					all = append(all[:len(all):len(all)], more)
+					all = append(all, more)
 				}
 			}
 		}

@@ -106,7 +106,7 @@ func (cl *Client) LogIn(user, password string) (refusal string) {
 		users.Log.Add(acl.Entry{Reason: acl.DeniedLogin, Context: "toplevel", Object: "AUTH", User: user, Client: cl.Describe()}, f.Clock.NowMs())
 		return errWrongPass
 	}
-	cl.User = u
+	cl.SetUser(u)
 	cl.Flags |= command.Authenticated
 	return ""
 }
@@ -120,7 +120,8 @@ const (
 // LogOut implements route.Host.
 func (cl *Client) LogOut() (known bool) {
 	users := cl.state.f.eng.Users
-	cl.User, known = users.Default(), users.Open()
+	cl.SetUser(users.Default())
+	known = users.Open()
 	if cl.Flags &^= command.Authenticated; known {
 		cl.Flags |= command.Authenticated
 	}

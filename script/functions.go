@@ -2,6 +2,8 @@ package script
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -24,15 +26,18 @@ type Function struct {
 // variables of a library keep their values whoever calls. It may only be used by a goroutine that
 // runs alone.
 type Functions struct {
-	Libraries []*Library // all libraries, in the order in which they were first loaded
-	runner    *Runner
-	byName    map[string]*Function // functions by their names in lower case
-	loading   *Library             // library whose code registers functions now
-	full      *lua.Table           // globals of running functions
-	few       *lua.Table           // globals of a library that is being loaded
-	version   string
-	number    int
-	count     atomic.Int64 // number of functions, for Count
+	Libraries  []*Library   // all libraries, in the order in which they were first loaded
+	list       library.List // what Libraries are compiled from
+	runner     *Runner
+	byName     map[string]*Function // functions by their names in lower case
+	shadowed   bool                 // two libraries have a function of the same name, which only a file or a master can cause
+	registered map[string]bool      // names of the functions of loading, in lower case
+	loading    *Library             // library whose code registers functions now
+	full       *lua.Table           // globals of running functions
+	few        *lua.Table           // globals of a library that is being loaded
+	version    string
+	number     int
+	count      atomic.Int64 // number of functions, for Count
 }
 
 // Library is a compiled library.
@@ -44,7 +49,7 @@ type Library struct {
 // NewFunctions returns the functions of a server without libraries. version and number are those
 // that scripts read.
 func NewFunctions(version string, number int) *Functions {
-	return &Functions{version: version, number: number}
+	return &Functions{version: version, number: number, byName: make(map[string]*Function)}
 }
 
 // Count returns the number of functions. Any goroutine.
@@ -60,55 +65,123 @@ func (f *Functions) Use(list library.List, h Host, strict bool) error {
 	if f.Uses(list) {
 		return nil
 	}
-	libs, byName := make([]*Library, 0, len(list)), make(map[string]*Function)
-	for _, lib := range list {
-		compiled, err := f.compiled(lib, h)
-		if err != nil && strict {
+	// The libraries f.Libraries[from:oldEnd] give way to list[from:newEnd]: a command pays for those that it changes.
+	from, oldEnd, newEnd := f.difference(list)
+	removed := f.Libraries[from:oldEnd]
+	added, err := f.compileAll(list[from:newEnd], removed, h, strict)
+	if err != nil {
+		return err
+	}
+	if f.shadowed || !f.exchangeNames(removed, added) {
+		all := slices.Concat(f.Libraries[:from], added, f.Libraries[oldEnd:])
+		if err := f.indexNames(all, strict); err != nil {
 			return err
+		}
+	}
+	f.list, f.Libraries = list, slices.Replace(f.Libraries, from, oldEnd, added...)
+	f.count.Store(int64(len(f.byName)))
+	return nil
+}
+
+// difference returns how many libraries at the beginning of a list are in use, and where those at its end begin that are
+// in use: in f.list, and in list.
+func (f *Functions) difference(list library.List) (from, oldEnd, newEnd int) {
+	oldEnd, newEnd = len(f.list), len(list)
+	if list.Begins(f.list) {
+		return oldEnd, oldEnd, newEnd
+	}
+	for from < min(oldEnd, newEnd) && codeOf(f.list[from]) == codeOf(list[from]) {
+		from++
+	}
+	for from < min(oldEnd, newEnd) && codeOf(f.list[oldEnd-1]) == codeOf(list[newEnd-1]) {
+		oldEnd--
+		newEnd--
+	}
+	return from, oldEnd, newEnd
+}
+
+// codeOf identifies the command that has loaded a library: code never changes, and is never empty.
+func codeOf(lib library.Library) *byte { return &lib.Code[0] }
+
+// compileAll returns the compiled form of some libraries. It takes it from have if it is there.
+func (f *Functions) compileAll(list library.List, have []*Library, h Host, strict bool) ([]*Library, error) {
+	byCode := make(map[*byte]*Library, len(have))
+	for _, lib := range have {
+		byCode[codeOf(lib.Library)] = lib
+	}
+	all := make([]*Library, len(list))
+	for i, lib := range list {
+		if all[i] = byCode[codeOf(lib)]; all[i] != nil {
+			continue
+		}
+		compiled, err := f.compile(lib, h)
+		if err != nil && strict {
+			return nil, err
 		}
 		if err != nil {
 			h.Log(logWarning, "The functions of library "+lib.Name+" cannot be used: "+err.Error())
 			compiled = &Library{Library: lib}
 		}
-		for _, fn := range compiled.Functions {
-			if byName[ascii.Lower(fn.Name)] != nil && strict {
-				return Error("Function " + fn.Name + " already exists")
-			}
-			byName[ascii.Lower(fn.Name)] = fn
-		}
-		libs = append(libs, compiled)
+		all[i] = compiled
 	}
-	f.Libraries, f.byName = libs, byName
-	f.count.Store(int64(len(byName)))
+	return all, nil
+}
+
+// exchangeNames replaces the functions of some libraries by those of others in byName. If two functions would have the
+// same name it changes nothing, and returns false.
+func (f *Functions) exchangeNames(removed, added []*Library) bool {
+	gone, _ := namesOf(removed)
+	come, twice := namesOf(added)
+	if twice != nil {
+		return false
+	}
+	for name := range come {
+		if f.byName[name] != nil && gone[name] == nil {
+			return false
+		}
+	}
+	for name := range gone {
+		delete(f.byName, name)
+	}
+	maps.Copy(f.byName, come)
+	return true
+}
+
+// indexNames makes byName anew. If strict, two functions of one name are an error, and nothing changes.
+func (f *Functions) indexNames(all []*Library, strict bool) error {
+	byName, twice := namesOf(all)
+	if twice != nil && strict {
+		return Error("Function " + twice.Name + " already exists")
+	}
+	f.byName, f.shadowed = byName, twice != nil
 	return nil
+}
+
+// namesOf returns the functions of libraries by their names in lower case. Of several with one name the last one counts;
+// twice is the first function that has the name of an earlier one, or nil.
+func namesOf(libs []*Library) (byName map[string]*Function, twice *Function) {
+	byName = make(map[string]*Function)
+	for _, lib := range libs {
+		for _, fn := range lib.Functions {
+			name := ascii.Lower(fn.Name)
+			if byName[name] != nil && twice == nil {
+				twice = fn
+			}
+			byName[name] = fn
+		}
+	}
+	return byName, twice
 }
 
 const logWarning = 3 // level for Host.Log
 
-// Uses reports whether the functions are those of a list.
+// Uses reports whether Use was last called with this list, in constant time: every FCALL asks.
 func (f *Functions) Uses(list library.List) bool {
-	if len(list) != len(f.Libraries) {
-		return false
-	}
-	for i := range list {
-		if !same(f.Libraries[i].Library, list[i]) {
-			return false
-		}
-	}
-	return true
+	return len(list) == len(f.list) && list.Begins(f.list)
 }
 
-// same reports whether two libraries were loaded by the same command: code never changes.
-func same(a, b library.Library) bool {
-	return len(a.Code) == len(b.Code) && len(a.Code) > 0 && &a.Code[0] == &b.Code[0]
-}
-
-func (f *Functions) compiled(lib library.Library, h Host) (*Library, error) {
-	for _, have := range f.Libraries {
-		if same(have.Library, lib) {
-			return have, nil
-		}
-	}
+// compile runs the code of a library, which registers its functions.
+func (f *Functions) compile(lib library.Library, h Host) (*Library, error) {
 	if f.runner == nil {
 		f.open(h)
 	}
@@ -121,12 +194,12 @@ func (f *Functions) compiled(lib library.Library, h Host) (*Library, error) {
 	if err != nil {
 		return nil, Error("Error compiling function: " + err.Error())
 	}
-	f.loading = &Library{Library: lib}
+	f.loading, f.registered = &Library{Library: lib}, make(map[string]bool)
 	f.runner.m.Globals = f.few
 	_, err = f.runner.m.Call(code.Function())
 	f.runner.m.Globals = f.full
 	compiled := f.loading
-	f.loading = nil
+	f.loading, f.registered = nil, nil
 	if err != nil {
 		return nil, Error("Error registering functions: " + errorText(err))
 	}
@@ -260,11 +333,10 @@ func (f *Functions) register(t *lua.Thread, args []lua.Value) error {
 	if !library.ValidName(fn.Name) {
 		return refuse("Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
-	for _, have := range f.loading.Functions {
-		if ascii.EqualFold(have.Name, fn.Name) {
-			return refuse("Function already exists in the library")
-		}
+	if f.registered[ascii.Lower(fn.Name)] {
+		return refuse("Function already exists in the library")
 	}
+	f.registered[ascii.Lower(fn.Name)] = true
 	f.loading.Functions = append(f.loading.Functions, fn)
 	return t.Give()
 }

@@ -7,14 +7,24 @@ import (
 	"sync/atomic"
 )
 
-// Prefixes that clients listen to (BCAST). The set is replaced as a whole when a client comes or
-// goes, so that a goroutine that changes keys reads it without a lock. A key is looked up once for
-// each length that prefixes have, not once for each prefix.
+// Prefixes that clients listen to (BCAST). A key is looked up once for each length that prefixes have, not once for each
+// prefix.
+//
+// Goroutines that change keys read the set without a lock. Prefixes are added in place, which is safe because no command runs
+// then. A client may leave at any time, so its prefixes stay in the set without clients, until most of the set is unused and
+// a smaller copy replaces it. So each prefix costs O(1) to add and to remove, amortized.
 
-// prefixSet is all prefixes that clients listen to. A set that is in use is never changed.
+// prefixSet is all prefixes that clients listen to, and some unused ones.
 type prefixSet struct {
 	byName  map[string]*prefix
 	lengths []int // lengths of the prefixes, ascending, without duplicates
+}
+
+func (set *prefixSet) add(p *prefix) {
+	set.byName[p.name] = p
+	if at, found := slices.BinarySearch(set.lengths, len(p.name)); !found {
+		set.lengths = slices.Insert(set.lengths, at, len(p.name))
+	}
 }
 
 // prefix is one prefix with its clients.
@@ -35,55 +45,74 @@ const batchMax = 1 << 16
 // Empty reports whether the batch has no keys.
 func (b *Batch) Empty() bool { return b.count == 0 }
 
-// listen adds a client to prefixes. The caller holds mu.
+// listen adds a client to prefixes. The caller holds mu, and is exclusive.
 func (r *Registry) listen(c *Client, names []string) {
-	next := &prefixSet{byName: make(map[string]*prefix)}
-	if old := r.prefixes.Load(); old != nil {
-		maps.Copy(next.byName, old.byName)
+	set := r.prefixes.Load()
+	if set == nil {
+		set = &prefixSet{byName: make(map[string]*prefix)}
 	}
 	for _, name := range names {
-		p := next.byName[name]
+		p := set.byName[name]
 		if p == nil {
 			p = &prefix{name: name}
 			p.clients.Store(new([]*Client))
-			next.byName[name] = p
+			set.add(p)
 		}
 		list := *p.clients.Load()
-		at, found := slices.BinarySearchFunc(list, c.ID, func(c *Client, id uint64) int { return cmp.Compare(c.ID, id) })
-		if !found {
-			list = slices.Insert(slices.Clone(list), at, c)
-			p.clients.Store(&list)
+		at, found := position(list, c)
+		if found {
+			continue
 		}
-	}
-	r.publish(next)
-}
-
-// unlisten removes a client from prefixes. The caller holds mu.
-func (r *Registry) unlisten(c *Client, names []string) {
-	next := &prefixSet{byName: maps.Clone(r.prefixes.Load().byName)}
-	for _, name := range names {
-		p := next.byName[name]
-		list := slices.DeleteFunc(slices.Clone(*p.clients.Load()), func(have *Client) bool { return have == c })
-		p.clients.Store(&list)
 		if len(list) == 0 {
-			delete(next.byName, name)
+			r.listened.Add(1)
 		}
+		if at == len(list) {
+			list = append(list, c) // readers of the old list do not look behind its end
+		} else {
+			list = slices.Concat(list[:at], []*Client{c}, list[at:])
+		}
+		p.clients.Store(&list)
 	}
-	r.publish(next)
-}
-
-func (r *Registry) publish(set *prefixSet) {
-	if len(set.byName) == 0 {
-		r.prefixes.Store(nil)
-		return
-	}
-	for name := range set.byName {
-		set.lengths = append(set.lengths, len(name))
-	}
-	slices.Sort(set.lengths)
-	set.lengths = slices.Compact(set.lengths)
 	r.prefixes.Store(set)
 }
+
+// position returns where a client is in a list of prefix.clients, or where it belongs.
+func position(list []*Client, c *Client) (at int, found bool) {
+	return slices.BinarySearchFunc(list, c.ID, func(c *Client, id uint64) int { return cmp.Compare(c.ID, id) })
+}
+
+// unlisten removes a client from its prefixes. The caller holds mu.
+func (r *Registry) unlisten(c *Client, names []string) {
+	set := r.prefixes.Load()
+	for _, name := range names {
+		p := set.byName[name]
+		list := *p.clients.Load()
+		at, _ := position(list, c)
+		list = slices.Concat(list[:at], list[at+1:])
+		p.clients.Store(&list)
+		if len(list) == 0 {
+			r.listened.Add(-1)
+		}
+	}
+	switch used := int(r.listened.Load()); {
+	case used == 0:
+		r.prefixes.Store(nil)
+	case used < len(set.byName)/2:
+		r.prefixes.Store(set.withoutUnused())
+	}
+}
+
+func (set *prefixSet) withoutUnused() *prefixSet {
+	next := &prefixSet{byName: make(map[string]*prefix)}
+	for _, p := range set.byName {
+		if p.used() {
+			next.add(p)
+		}
+	}
+	return next
+}
+
+func (p *prefix) used() bool { return len(*p.clients.Load()) > 0 }
 
 // note adds a changed key to the batch, for each prefix that the key begins with.
 func (r *Registry) note(set *prefixSet, key []byte, a *Actor, asked bool) {
@@ -99,7 +128,7 @@ func (r *Registry) note(set *prefixSet, key []byte, a *Actor, asked bool) {
 		if size > len(key) {
 			break
 		}
-		if p := set.byName[string(key[:size])]; p != nil {
+		if p := set.byName[string(key[:size])]; p != nil && p.used() {
 			batch.add(p, key, by)
 		}
 	}

@@ -110,7 +110,8 @@ type Registry struct {
 
 	count    atomic.Int64 // length of on
 	prefixes atomic.Pointer[prefixSet]
-	began    bool // hooks.Begin was called; exclusive
+	listened atomic.Int64 // prefixes that have clients
+	began    bool         // hooks.Begin was called; exclusive
 }
 
 // New returns a registry without clients for the keys of ks.
@@ -155,21 +156,19 @@ func (r *Registry) TurnOn(c *Client, mode Mode) {
 			r.hooks.Begin()
 		}
 	}
-	if mode.Bcast {
-		if len(mode.Prefixes) == 0 {
-			mode.Prefixes = []string{""}
-		}
-		mode.Prefixes = slices.Clone(mode.Prefixes)
-		if old := c.Mode(); old != nil {
-			mode.Prefixes = append(mode.Prefixes, old.Prefixes...)
-		}
-		slices.Sort(mode.Prefixes)
-		mode.Prefixes = slices.Compact(mode.Prefixes)
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if mode.Bcast {
-		r.listen(c, mode.Prefixes)
+		added := mode.Prefixes
+		if len(added) == 0 {
+			added = []string{""}
+		}
+		r.listen(c, added)
+		var had []string
+		if old := c.Mode(); old != nil {
+			had = old.Prefixes
+		}
+		mode.Prefixes = union(had, added)
 	}
 	if r.on[c.ID] == nil {
 		r.on[c.ID] = c
@@ -177,6 +176,19 @@ func (r *Registry) TurnOn(c *Client, mode Mode) {
 	}
 	c.broken.Store(false)
 	c.mode.Store(&mode)
+}
+
+// union returns the strings of both lists, ascending and without duplicates. sorted is in this form already.
+func union(sorted, more []string) []string {
+	all := make([]string, 0, len(sorted)+len(more))
+	for _, s := range slices.Compact(slices.Sorted(slices.Values(more))) {
+		at, found := slices.BinarySearch(sorted, s)
+		if !found {
+			all = append(append(all, sorted[:at]...), s)
+			sorted = sorted[at:]
+		}
+	}
+	return append(all, sorted...)
 }
 
 // TurnOff ends a client's tracking. Keys stay remembered for the client, but it gets no message
@@ -224,11 +236,7 @@ type Counts struct {
 
 // Counts returns the figures about tracking in INFO.
 func (r *Registry) Counts() Counts {
-	c := Counts{Clients: r.count.Load(), Keys: r.table.keys.Load(), Items: r.table.items.Load()}
-	if set := r.prefixes.Load(); set != nil {
-		c.Prefixes = int64(len(set.byName))
-	}
-	return c
+	return Counts{Clients: r.count.Load(), Keys: r.table.keys.Load(), Items: r.table.items.Load(), Prefixes: r.listened.Load()}
 }
 
 // Bytes returns the memory of the remembered keys: their live blocks, and the spans that the blocks

@@ -205,3 +205,44 @@ func TestAClientLeavesDuringAFlush(t *testing.T) {
 		t.Errorf("messages: %q", [][]string{f.got[1], f.got[2]})
 	}
 }
+
+// Prefixes whose clients have left stay in the set for a while. They count for nothing, and can be used again.
+func TestPrefixesComeAndGo(t *testing.T) {
+	const count = 20
+	f := newFixture(t)
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	name := func(id uint64) string { return strings.Repeat("p", int(id/2)) + ":" } // two clients have each prefix
+	clients, on := map[uint64]*Client{}, map[uint64]bool{}
+	for id := range uint64(count) {
+		clients[id+2] = f.join(id + 2)
+	}
+	for range 1000 {
+		if id := 2 + random.Uint64N(count); random.IntN(4) == 0 {
+			f.TurnOn(clients[id], Mode{Bcast: true, Prefixes: []string{name(id)}})
+			on[id] = true
+		} else {
+			f.TurnOff(clients[id])
+			delete(on, id)
+		}
+		clear(f.got)
+		used := map[string]bool{}
+		for id := range clients {
+			if on[id] {
+				used[name(id)] = true
+			}
+			if id%2 == 0 {
+				f.under(name(id)+"key", func(k keyspace.Key) { f.Changed(k, &Actor{}, false) })
+			}
+		}
+		for id := range clients {
+			if (len(f.got[id]) == 1) != on[id] {
+				t.Fatalf("client %d listens: %v, and gets %q", id, on[id], f.got[id])
+			}
+		}
+		if have := f.Counts().Prefixes; have != int64(len(used)) {
+			t.Fatalf("%d prefixes, want %d", have, len(used))
+		}
+	}
+}

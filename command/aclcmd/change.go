@@ -1,6 +1,8 @@
 package aclcmd
 
 import (
+	"slices"
+
 	"kvorum/acl"
 	"kvorum/command"
 	"kvorum/pubsub"
@@ -62,10 +64,10 @@ func deluser(c *command.Ctx) {
 			return
 		}
 	}
-	count := len(c.Users.Delete(names))
-	if count == 0 {
-		c.W.Int(0)
+	gone := c.Users.Delete(names)
+	if !slices.ContainsFunc(gone, (*acl.User).HasSessions) { // no need to visit all clients on all event loops
+		c.W.Int(int64(len(gone)))
 		return
 	}
-	c.Sess.Task = endSessions(c, func(w *resp.Writer) { w.Int(int64(count)) })
+	c.Sess.Task = endSessions(c, func(w *resp.Writer) { w.Int(int64(len(gone))) })
 }

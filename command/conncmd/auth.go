@@ -58,6 +58,6 @@ func login(c *command.Ctx, user, password []byte) bool {
 		return false
 	}
 	c.Sess.Flags |= command.Authenticated
-	c.Sess.User = u
+	c.Sess.SetUser(u)
 	return true
 }

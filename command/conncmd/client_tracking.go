@@ -1,6 +1,7 @@
 package conncmd
 
 import (
+	"slices"
 	"strings"
 
 	"kvorum/base/ascii"
@@ -129,13 +130,13 @@ func RefuseMode(old, m *tracking.Mode) string {
 //
 // COMPAT: tracking-prefixes: a refused mode does not come into force.
 func refusePrefixes(old *tracking.Mode, prefixes []string) string {
+	clashing := overlapping(prefixes)
 	for i, p := range prefixes {
-		if old != nil {
-			for _, have := range old.Prefixes {
-				if overlap(p, have) {
-					return "-ERR Prefix '" + command.Text([]byte(p)) + "' overlaps with an existing prefix '" + command.Text([]byte(have)) + errOverlapEnd
-				}
-			}
+		if have, found := overlappingOld(old, p); found {
+			return "-ERR Prefix '" + command.Text([]byte(p)) + "' overlaps with an existing prefix '" + command.Text([]byte(have)) + errOverlapEnd
+		}
+		if !clashing[p] {
+			continue
 		}
 		for _, other := range prefixes[i+1:] {
 			if overlap(p, other) {
@@ -144,6 +145,36 @@ func refusePrefixes(old *tracking.Mode, prefixes []string) string {
 		}
 	}
 	return ""
+}
+
+// overlapping returns those of the prefixes that overlap with another one. In ascending order, all strings that begin with
+// a prefix follow it directly.
+func overlapping(prefixes []string) map[string]bool {
+	clashing := make(map[string]bool)
+	root := ""
+	for i, p := range slices.Sorted(slices.Values(prefixes)) {
+		if i > 0 && strings.HasPrefix(p, root) {
+			clashing[root], clashing[p] = true, true
+		} else {
+			root = p
+		}
+	}
+	return clashing
+}
+
+// overlappingOld returns the first of a client's prefixes that overlaps with p. They are ascending, and only the empty one
+// can overlap with others of them, so it is the empty one or a neighbour of p.
+func overlappingOld(old *tracking.Mode, p string) (have string, found bool) {
+	if old == nil {
+		return "", false
+	}
+	at, _ := slices.BinarySearch(old.Prefixes, p)
+	for _, i := range [...]int{0, at - 1, at} {
+		if i >= 0 && i < len(old.Prefixes) && overlap(p, old.Prefixes[i]) {
+			return old.Prefixes[i], true
+		}
+	}
+	return "", false
 }
 
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }

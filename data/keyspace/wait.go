@@ -40,8 +40,11 @@ type queue struct {
 	db         int
 	key        Key // with a copy of the bytes
 	head, tail *waitNode
-	ready      bool   // the queue is on the shard's ready list
-	other      *queue // next queue of the same hash: nearly always that of the same key in another database
+	first      *waitNode // all clients in front of this one are done, and have only not left yet
+	gone       int       // clients with Wait.Gone
+	more       keyCounts // Wait.More of all clients
+	ready      bool      // the queue is on the shard's ready list
+	other      *queue    // next queue of the same hash: nearly always that of the same key in another database
 }
 
 // Wait puts w into the queue of each of the keys. The caller holds the locks of
@@ -61,11 +64,56 @@ func (db *DB) Wait(w *Wait, keys []Key) {
 			q.head = n
 		}
 		q.tail = n
+		if q.first == nil {
+			q.first = n
+		}
+		q.count(w, 1)
 	}
 	db.ks.waits.Add(1)
 	if len(w.More) > 0 {
 		db.ks.needMore.Add(1)
 	}
+}
+
+// count adds a client to the sums of the queue (change is 1), or takes it out (-1).
+func (q *queue) count(w *Wait, change int) {
+	if w.Gone {
+		q.gone += change
+	}
+	for _, k := range w.More {
+		q.more.add(k, change)
+	}
+}
+
+// keyCounts is a multiset of keys. The workers of a job queue mostly move their jobs to the same list: however many
+// they are, a push has to look at one more key.
+type keyCounts struct {
+	keys   []Key // each key once
+	counts []int
+	at     map[string]int // index in keys and counts
+}
+
+// add changes how often the set has a key. The set keeps the bytes of k.
+func (c *keyCounts) add(k Key, change int) {
+	i, found := c.at[string(k.Bytes)]
+	if !found {
+		if c.at == nil {
+			c.at = make(map[string]int)
+		}
+		i = len(c.keys)
+		c.at[string(k.Bytes)] = i
+		c.keys, c.counts = append(c.keys, k), append(c.counts, 0)
+	}
+	c.counts[i] += change
+	if c.counts[i] > 0 {
+		return
+	}
+	last := len(c.keys) - 1
+	c.keys[i], c.counts[i] = c.keys[last], c.counts[last]
+	c.at[string(c.keys[i].Bytes)] = i
+	delete(c.at, string(k.Bytes))
+	c.keys[last] = Key{}
+	c.keys, c.counts = c.keys[:last], c.counts[:last]
 }
 
 // NeedsMoreKeys reports whether a command that writes must look at more than its own keys: a client waits
@@ -77,11 +125,8 @@ func (ks *Keyspace) NeedsMoreKeys() bool { return ks.needMore.Load() > 0 }
 // holds the lock of k's shard.
 func (ks *Keyspace) AppendMore(dst []Key, k Key) []Key {
 	for q := ks.queuesOf(k.Hash); q != nil; q = q.other {
-		if string(q.key.Bytes) != string(k.Bytes) {
-			continue
-		}
-		for n := q.head; n != nil; n = n.next {
-			dst = append(dst, n.w.More...)
+		if string(q.key.Bytes) == string(k.Bytes) {
+			dst = append(dst, q.more.keys...)
 		}
 	}
 	return dst
@@ -143,7 +188,10 @@ func (ks *Keyspace) Ready(shard int) (r Ready, ok bool) {
 		}
 		q.ready = false
 		if q.head != nil {
-			return Ready{q.head, q}, true
+			for q.first != nil && q.first.w.state.Load() == done {
+				q.first = q.first.next
+			}
+			return Ready{q.first, q}, true
 		}
 		ks.dropQueue(s, q)
 	}
@@ -159,6 +207,9 @@ type Ready struct {
 
 // Key returns the key that the clients wait for. Its bytes are borrowed while any client waits.
 func (r *Ready) Key() Key { return r.q.key }
+
+// AnyGone reports whether a client in the queue has Wait.Gone. If none has, nobody can be served while the key is absent.
+func (r *Ready) AnyGone() bool { return r.q.gone > 0 }
 
 // Next returns the next client that still waits, nil at the end. The caller alone may try to serve
 // the client: it must call Served or Unserved.
@@ -223,6 +274,10 @@ func (ks *Keyspace) Leave(w *Wait) {
 }
 
 func (n *waitNode) unlink() {
+	n.q.count(n.w, -1)
+	if n.q.first == n {
+		n.q.first = n.next
+	}
 	if n.prev != nil {
 		n.prev.next = n.next
 	} else {
@@ -279,22 +334,13 @@ func (ks *Keyspace) WaitedKeysGone() (n int) {
 	for i := range ks.shards {
 		for _, q := range ks.shards[i].queues() {
 			for ; q != nil; q = q.other {
-				if q.waitsGone() {
+				if q.gone > 0 {
 					n++
 				}
 			}
 		}
 	}
 	return n
-}
-
-func (q *queue) waitsGone() bool {
-	for n := q.head; n != nil; n = n.next {
-		if n.w.Gone {
-			return true
-		}
-	}
-	return false
 }
 
 // signalAll puts the queues of all keys of a database on the ready lists of their shards, after the

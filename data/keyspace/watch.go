@@ -1,6 +1,9 @@
 package keyspace
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
 // watchKey names a key and its database.
 type watchKey struct {
@@ -14,6 +17,7 @@ type Watcher struct {
 	dirty atomic.Bool
 	keys  []watchKey
 	hash  []uint64
+	bytes int // memory of all watches
 }
 
 // watch is one Watcher of a key, guarded by the lock of the key's shard.
@@ -29,12 +33,7 @@ func (w *Watcher) Dirty() bool { return w.dirty.Load() }
 func (w *Watcher) Len() int { return len(w.keys) }
 
 // Bytes returns about the memory that watching takes.
-func (w *Watcher) Bytes() (n int) {
-	for _, k := range w.keys {
-		n += 2*len(k.key) + watchBytes
-	}
-	return n
-}
+func (w *Watcher) Bytes() int { return w.bytes }
 
 // watchBytes is what a watched key takes besides its bytes, which are kept twice.
 const watchBytes = 128
@@ -43,12 +42,18 @@ const watchBytes = 128
 // Watching a key twice has no further effect.
 func (db *DB) Watch(k Key, w *Watcher, nowMs int64) {
 	wk := watchKey{db.index, string(k.Bytes)}
-	for _, have := range w.keys {
-		if have == wk {
-			return
-		}
+	if !w.watches(wk, db.ks.shards[ShardOf(k.Hash)].watchers[wk]) {
+		db.watch(k, wk, w, nowMs)
 	}
-	db.watch(k, wk, w, nowMs)
+}
+
+// watches reports whether w is among the watchers of a key. It searches the shorter list, the client's keys or the key's
+// watchers, so that neither many keys nor many clients cost quadratic time.
+func (w *Watcher) watches(wk watchKey, watchers []watch) bool {
+	if len(w.keys) < len(watchers) {
+		return slices.Contains(w.keys, wk)
+	}
+	return slices.ContainsFunc(watchers, func(have watch) bool { return have.w == w })
 }
 
 // watch is Watch of a key that w does not watch yet. wk names the key.
@@ -66,6 +71,7 @@ func (db *DB) watch(k Key, wk watchKey, w *Watcher, nowMs int64) {
 	s.watchers[wk] = append(s.watchers[wk], watch{w, db.stale(k, nowMs)})
 	w.keys = append(w.keys, wk)
 	w.hash = append(w.hash, k.Hash)
+	w.bytes += 2*len(wk.key) + watchBytes
 }
 
 // stale reports whether a key has expired but is still stored.
@@ -113,7 +119,7 @@ func (ks *Keyspace) Unwatch(w *Watcher) {
 		}
 		ks.Unlock(shard)
 	}
-	w.keys, w.hash = w.keys[:0], w.hash[:0]
+	w.keys, w.hash, w.bytes = w.keys[:0], w.hash[:0], 0
 	w.dirty.Store(false)
 }
 

@@ -3,7 +3,7 @@
 //
 // A List is a value. Its methods never change it but return another list, so a snapshot of the data
 // keeps the list of its moment without a copy, and any goroutine may read a list. The list of a
-// server is replaced only while no other command runs.
+// server is extended or replaced only while no other command runs.
 //
 // I1: the names in a list are distinct. I2: every library has a valid name, taken from the first
 // line of its code, so that a Redis server accepts the code when it receives it.
@@ -111,7 +111,7 @@ func (l List) index(name string) int {
 func (l List) Add(lib Library, replace bool) (List, error) {
 	at := l.index(lib.Name)
 	if at < 0 {
-		return append(slices.Clip(l), lib), nil
+		return l.extended(lib), nil
 	}
 	if !replace {
 		return l, Error(fmt.Sprintf("Library '%s' already exists", lib.Name))
@@ -121,16 +121,35 @@ func (l List) Add(lib Library, replace bool) (List, error) {
 	return l, nil
 }
 
+// extended returns the list with one more library at its end, in amortized constant time. It takes the free place behind
+// the list, at which no reader of l looks, unless another list has taken it.
+func (l List) extended(lib Library) List {
+	if len(l) < cap(l) && l[:len(l)+1][len(l)].Name != "" {
+		l = slices.Clip(l)
+	}
+	return append(l, lib)
+}
+
+// Begins reports in constant time whether l is head, or was made of head by adding libraries. It may be false for such a
+// list, but is never true for another one.
+func (l List) Begins(head List) bool {
+	return len(head) == 0 || len(head) <= len(l) && &head[0] == &l[0]
+}
+
 // Join returns the list with all libraries of the list more added. If both lists have a library of
 // one name, the library of more replaces the other one if replace is set; else Join returns an
 // error.
 func (l List) Join(more List, replace bool) (List, error) {
-	joined := l
+	joined := slices.Clone(l)
 	for _, lib := range more {
-		if at := l.index(lib.Name); at >= 0 && !replace {
+		switch at := l.index(lib.Name); {
+		case at < 0:
+			joined = append(joined, lib)
+		case replace:
+			joined[at] = lib
+		default:
 			return l, Error(fmt.Sprintf("Library %s already exists", lib.Name))
 		}
-		joined, _ = joined.Add(lib, true) // Add has no error when it may replace
 	}
 	return joined, nil
 }
