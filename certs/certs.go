@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 )
 
 // Auth says whether clients have to show a certificate. The numbers are those of the directive
@@ -214,9 +215,12 @@ func versions(text string) (oldest, newest uint16, err error) {
 	return oldest, newest, nil
 }
 
+// fileBytesMax is the size limit of a file with certificates or a key. A bundle of all public CAs has 200 KB.
+const fileBytesMax = 16 << 20
+
 // keyPair reads a certificate, with its chain, and its key.
 func keyPair(certFile, keyFile, pass string) (pair tls.Certificate, err error) {
-	chain, err := os.ReadFile(certFile)
+	chain, err := vfs.ReadLimited(certFile, fileBytesMax)
 	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(chain) {
 		err = errors.New("no certificate in PEM form")
 	}
@@ -235,7 +239,7 @@ func keyPair(certFile, keyFile, pass string) (pair tls.Certificate, err error) {
 
 // readKey returns the key of a file in PEM form, decrypted if it is encrypted.
 func readKey(file, pass string) ([]byte, error) {
-	text, err := os.ReadFile(file)
+	text, err := vfs.ReadLimited(file, fileBytesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +275,7 @@ var hashedName = regexp.MustCompile(`^[0-9a-f]{8}\.[0-9]+$`)
 func authorities(s *Settings) (pool *x509.CertPool, list []*x509.Certificate, err error) {
 	pool = x509.NewCertPool()
 	add := func(file string) (found int, err error) {
-		text, err := os.ReadFile(file)
+		text, err := vfs.ReadLimited(file, fileBytesMax)
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type != "CERTIFICATE" {
 				continue

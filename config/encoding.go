@@ -37,11 +37,11 @@ func Decode(file []byte) []byte {
 		return file
 	}
 	// Some programs write CR CR LF; others write CR alone.
-	lines := bytes.Split(file, []byte("\n"))
-	for i, line := range lines {
-		lines[i] = bytes.ReplaceAll(bytes.TrimRight(line, "\r"), []byte("\r"), []byte("\n"))
+	text := make([]byte, 0, len(file)+1)
+	for line := range bytes.SplitSeq(file, []byte("\n")) {
+		text = append(append(text, bytes.TrimRight(line, "\r")...), '\n')
 	}
-	return bytes.Join(lines, []byte("\n"))
+	return bytes.ReplaceAll(text[:len(text)-1], []byte("\r"), []byte("\n"))
 }
 
 // utf16Order returns the byte order of a file in UTF-16, nil for any other file.

@@ -57,6 +57,12 @@ type Loader struct {
 	Sentinel bool
 }
 
+// FileBytesMax is the size limit of a configuration file, of all its included files together, of an ACL file, and of the
+// state files of Sentinel and Cluster. It leaves room for half a million users.
+//
+// COMPAT: file-size: Redis reads a file of any size.
+const FileBytesMax = 128 << 20
+
 // includeDepthMax ends a circle of files that include each other.
 //
 // COMPAT: include-depth: Redis goes on until it has no memory left.
@@ -102,32 +108,34 @@ func (c *Config) checkLoaded() error {
 }
 
 func (c *Config) loadText(text string, l *Loader, depth int) error {
-	for i, line := range strings.Split(text, "\n") {
+	number := 0
+	for line := range strings.SplitSeq(text, "\n") {
+		number++
 		plain, problem := plainLine(line)
 		line = strings.Trim(plain, " \t\r\n")
 		if line == "" || line[0] == '#' {
 			continue
 		}
 		if problem != "" {
-			return &LoadError{Line: i + 1, Text: line, Problem: problem}
+			return &LoadError{Line: number, Text: line, Problem: problem}
 		}
-		problem, err := c.loadLine(Line{Number: i + 1, Text: line, Included: depth > 0}, l, depth)
+		problem, err := c.loadLine(Line{Number: number, Text: line, Included: depth > 0}, l, depth)
 		if directive, commented := cutComment(line); problem != "" && err == nil && commented {
 			if mayHoldPassword(directive) {
 				problem += commentHint
 			} else {
-				problem, err = c.loadLine(Line{Number: i + 1, Text: directive, Included: depth > 0}, l, depth)
+				problem, err = c.loadLine(Line{Number: number, Text: directive, Included: depth > 0}, l, depth)
 			}
 		}
 		if err != nil {
 			return err
 		}
 		if problem != "" {
-			return &LoadError{Line: i + 1, Text: line, Problem: problem}
+			return &LoadError{Line: number, Text: line, Problem: problem}
 		}
 		if doubt := doubtfulText(line); doubt != "" {
 			name, _, _ := strings.Cut(line, " ")
-			c.warn(fmt.Sprintf("Line %d of the configuration, %s, %s", i+1, name, doubt))
+			c.warn(fmt.Sprintf("Line %d of the configuration, %s, %s", number, name, doubt))
 		}
 	}
 	return nil

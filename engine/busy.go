@@ -125,10 +125,13 @@ func (e *Engine) KillScript(function bool) (refusal string) {
 func (e *Engine) AllowInScripts(all bool) { e.slow.all = all }
 
 // heapGrowthMax is by how many bytes Go's heap may grow while a script runs, besides the effects of the script. Up to
-// half of that is garbage.
+// half of that is garbage. Where the process has less memory, Hooks.HeapFull ends the script earlier.
 //
 // COMPAT: script-limit: Redis lets a script take all memory of the machine.
 const heapGrowthMax = 1 << 30
+
+// heapGrowthSafe is how many bytes a script may always take: when memory is short, a script that needs less is not the cause.
+const heapGrowthSafe = 8 << 20
 
 // heapLookNs is how long a script runs before its memory is looked at.
 const heapLookNs = 1_000_000
@@ -145,7 +148,18 @@ func (sc *scripting) outgrown() bool {
 	if sc.heapAt == 0 {
 		sc.heapAt = now
 	}
-	return now-sc.heapAt > sc.e.slow.heapGrowthMax
+	grown := now - sc.heapAt
+	return grown > sc.e.slow.heapGrowthMax || grown > heapGrowthSafe && sc.e.hooks.HeapFull != nil && sc.e.hooks.HeapFull(0)
+}
+
+// Reserve implements script.Host. It asks for twice the size, because a string is copied: when its buffer grows, into
+// the arguments of a command, or into the reply.
+func (sc *scripting) Reserve(size int) error {
+	need := 2 * int64(size)
+	if need > heapGrowthSafe && sc.e.hooks.HeapFull != nil && !sc.w.relays && sc.e.hooks.HeapFull(need) {
+		return errMemory
+	}
+	return nil
 }
 
 // Pause implements script.Host.

@@ -148,7 +148,7 @@ const (
 )
 
 // relieve closes clients if all clients together take far more than limit bytes. On the loop, when
-// output waits for one of its clients.
+// output waits for one of its clients, or a large request arrives.
 func (state *loopState) relieve(limit int64) {
 	m := &state.f.Memory
 	if m.Bytes() > limit {
@@ -181,6 +181,16 @@ func (cl *Client) evict() {
 	cl.state.noteMemory(cl, 0)
 }
 
+// inputLimit returns how many bytes of input one client may have: client-query-buffer-limit, or less if there is no memory
+// for such a request and for the copy of it that is stored.
+func (f *Frontend) inputLimit() int64 {
+	limit := f.maxInput.Load()
+	if share := f.Memory.Share.Load(); share != 0 {
+		return min(limit, share)
+	}
+	return limit
+}
+
 // kept is a hook of netloop: c keeps input that is not a complete request yet, or has none any more.
 func (f *Frontend) kept(l *netloop.Loop, c *netloop.Conn) {
 	cl, ok := c.Data.(*Client)
@@ -188,6 +198,11 @@ func (f *Frontend) kept(l *netloop.Loop, c *netloop.Conn) {
 	case !ok:
 	case f.Memory.limit.Load() != 0:
 		cl.overMemory()
+	case c.InputBuffered() >= urgentMin: // large requests arrive faster than cron looks
+		cl.state.noteMemory(cl, cl.Memory())
+		if share := f.Memory.Share.Load(); share != 0 {
+			cl.state.relieve(share)
+		}
 	case f.eng.Settings().Memory.Max > 0: // maxmemory counts the memory of clients too
 		cl.state.noteMemory(cl, cl.Memory())
 	}

@@ -114,6 +114,7 @@ type Frontend struct {
 
 	clients    atomic.Int64 // open connections, without refused ones
 	maxClients atomic.Int64
+	nodeLinks  atomic.Int64 // see NoteLinks
 	maxInput   atomic.Int64 // client-query-buffer-limit
 	keepAlive  atomic.Int64 // tcp-keepalive in seconds
 	protected  atomic.Bool  // protected-mode
@@ -203,16 +204,19 @@ func (f *Frontend) Hook(h *engine.Hooks) {
 // processors that this process may use.
 func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int) (err error) {
 	f.eng, f.replicas = eng, replicas
+	ring, _ := netloop.ParseIOUring(f.Config.Enum("io-uring")) // the directive accepts only these words
 	f.net, err = netloop.New(netloop.Config{
 		Loops:       loopCount(int(f.Config.Int("io-threads")), f.Config.IsSet("io-threads"), processors),
-		MaxInput:    f.maxInput.Load,
+		MaxInput:    f.inputLimit,
 		Overflow:    f.overflow,
 		Kept:        f.kept,
 		Pending:     f.pendingOut,
 		Flush:       func(l *netloop.Loop) { l.User.(*loopState).worker.Broadcast() },
 		KeepAlive:   func() int { return int(f.keepAlive.Load()) },
 		AcceptError: f.acceptFailed,
-		IOUring:     map[string]netloop.IOUring{"yes": netloop.IOUringYes, "auto": netloop.IOUringAuto}[f.Config.Enum("io-uring")],
+		IOUring:     ring,
+		FileReserve: f.fileReserve,
+		Refused:     func() { f.stats.rejected.Add(1) },
 		RingFailed:  f.ringFailed,
 		Guard:       f.Guard,
 	}, handler{f})

@@ -137,7 +137,7 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	return wait
 }
 
-// overflow logs a client that sent more input than client-query-buffer-limit allows.
+// overflow logs a client that sent more input than client-query-buffer-limit or the memory allows.
 func (f *Frontend) overflow(_ *netloop.Loop, c *netloop.Conn, input []byte) {
 	cl, ok := c.Data.(*Client)
 	if !ok {
@@ -146,6 +146,10 @@ func (f *Frontend) overflow(_ *netloop.Loop, c *netloop.Conn, input []byte) {
 	}
 	cl.closedByServer = true
 	f.stats.greedy.Add(1)
+	if int64(len(input)) <= f.maxInput.Load() {
+		f.Log.Warningf("Closing client whose request does not fit into the memory that the server has left: %s", cl.Describe())
+		return
+	}
 	start := quote.Append(nil, input[:min(len(input), overflowShown)])
 	f.Log.Warningf("Closing client that reached max query buffer length: %s (qbuf initial bytes: %s)", cl.Describe(), start)
 }

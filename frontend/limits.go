@@ -18,10 +18,12 @@ const (
 	// filesReserved is how many file descriptors are not for clients: they are for listeners, the
 	// log, event loops and files being written.
 	filesReserved = 32
-	// COMPAT: file-limit: filesReserved is enough for loopsReserved event loops; each further
-	// loop needs filesPerLoop more descriptors.
-	loopsReserved = 4
-	filesPerLoop  = 3
+	// COMPAT: file-limit: filesReserved is enough for one event loop. Each further one has two epoll sets, an eventfd
+	// and an io_uring.
+	filesPerLoop = 4
+	// filesKeptFree is the part of filesReserved that clients never get, whatever else is open: it is for a snapshot, an AOF
+	// rewrite, the log file and the configuration. Connections of the cluster bus and of the metrics leave half of it.
+	filesKeptFree = 12
 
 	filesStep    = 16   // if the wanted limit is refused, lower ones are tried in such steps
 	filesUnknown = 1024 // assumed limit if the system does not tell it
@@ -79,8 +81,15 @@ func filesEver() int64 {
 
 // reservedFiles returns how many file descriptors are not for clients.
 func (f *Frontend) reservedFiles() int64 {
-	return filesReserved + filesPerLoop*int64(max(len(f.loops)-loopsReserved, 0))
+	return filesReserved + filesPerLoop*int64(len(f.loops)-1)
 }
+
+// NoteLinks tells how many connections the cluster bus or a Sentinel has. Clients leave as many descriptors free again, for
+// nodes that connect later. Any goroutine.
+func (f *Frontend) NoteLinks(count int) { f.nodeLinks.Store(int64(count)) }
+
+// fileReserve implements netloop.Config.FileReserve.
+func (f *Frontend) fileReserve(int) int { return filesKeptFree + int(f.nodeLinks.Load()) }
 
 // roomForClients raises the limit of open files for n clients and returns how many clients it is
 // enough for, if reserved files are not for clients. It returns an error if not even one client can be served.

@@ -223,6 +223,7 @@ func (s *Sockets) listenAddr(bind string, port int, at *portSockets) (*netloop.L
 		return nil, err
 	}
 	return s.net.ListenWith(netloop.ListenOptions{
+		Refusal: errMaxClients,
 		Network: "tcp", Addr: netip.AddrPortFrom(ip, uint16(port)).String(),
 		Backlog: int(s.cfg.Int("tcp-backlog")), Mark: uint32(s.cfg.Int("socket-mark-id")), TLS: at.tls, Data: at.data,
 	})
@@ -248,7 +249,7 @@ func (s *Sockets) ListenAt(addresses []string, port int, kind string) (list []ne
 			}
 			var ln net.Listener
 			if ln, err = net.Listen(network, netip.AddrPortFrom(ip, uint16(port)).String()); err == nil {
-				list = append(list, ln)
+				list = append(list, netloop.KeepReserve(ln, filesKeptFree/2))
 				continue
 			}
 		}
@@ -308,6 +309,7 @@ func (s *Sockets) listenUnix() error {
 		return problem(fmt.Sprintf("unix socket path too long (%d), must be under %d", len(path), unixPathMax))
 	}
 	ln, err := s.net.ListenWith(netloop.ListenOptions{
+		Refusal: errMaxClients,
 		Network: "unix", Addr: path, Backlog: int(s.cfg.Int("tcp-backlog")), Mode: os.FileMode(s.cfg.Int("unixsocketperm")),
 	})
 	if err != nil {

@@ -98,11 +98,25 @@ func (c *Conn) inputGrew() {
 	}
 }
 
-// tellKept calls Config.Kept: c keeps input, or has served what was in a large buffer.
+// tellKept calls Config.Kept: c keeps input, or has served what was in a large buffer. It closes c instead
+// if the input cannot grow as it has to.
 func (c *Conn) tellKept() {
+	if cap(c.in) > bufferLarge && c.flags&flagClosing == 0 && !c.canGrow() {
+		c.loop.overflow(c, c.in)
+	}
 	if hook := c.loop.server.cfg.Kept; hook != nil && c.flags&flagClosing == 0 {
 		hook(c.loop, c)
 	}
+}
+
+// canGrow reports whether the address space has room for the next buffer of c, if it needs one soon. The question comes
+// before the allocation, because a failed allocation on Go's heap ends the process.
+func (c *Conn) canGrow() bool {
+	have := cap(c.in)
+	if have-len(c.in) >= readMax || c.need != 0 && c.need <= have {
+		return true
+	}
+	return region.Fits(target(have, c.need))
 }
 
 // store keeps rest, which is not empty, in a buffer of c.

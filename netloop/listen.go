@@ -42,6 +42,9 @@ type ListenOptions struct {
 	// connections among them. Linux only.
 	ReusePort bool
 
+	// Refusal is sent to a connection that is closed to keep Config.FileReserve, unless it is encrypted.
+	Refusal string
+
 	// Data is what Handler.Open finds in Conn.Data of the accepted connections.
 	Data any
 }

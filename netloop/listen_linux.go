@@ -21,13 +21,14 @@ import (
 
 // Listener is a listening socket. Its methods may be called from any goroutine.
 type Listener struct {
-	server *Server
-	id     int
-	addr   string // bound address, "ip:port"; the path of a Unix socket
-	file   socketFile
-	medium *medium // for connections of a Unix socket; else nil
-	tls    *TLS    // nil if connections are not encrypted
-	data   any     // for Conn.Data of accepted connections
+	server  *Server
+	id      int
+	addr    string // bound address, "ip:port"; the path of a Unix socket
+	file    socketFile
+	medium  *medium // for connections of a Unix socket; else nil
+	tls     *TLS    // nil if connections are not encrypted
+	data    any     // for Conn.Data of accepted connections
+	refusal []byte  // see ListenOptions.Refusal
 
 	mu      sync.Mutex // held while accepting, so that fd cannot be reused by another file
 	fd      int        // -1 when closed
@@ -43,7 +44,7 @@ type peerAddr struct {
 
 // listen makes, registers and returns a listener.
 func (s *Server) listen(o *ListenOptions) (*Listener, error) {
-	ln := &Listener{server: s, fd: -1, tls: o.TLS, data: o.Data}
+	ln := &Listener{server: s, fd: -1, tls: o.TLS, data: o.Data, refusal: o.refusal()}
 	if err := ln.bind(o); err != nil {
 		return nil, err
 	}
@@ -253,10 +254,14 @@ func (l *Loop) acceptBatch(ln *Listener) (n int, err error) {
 	if ln.fd < 0 {
 		return 0, nil
 	}
-	for n < len(l.accepts) {
+	for range l.accepts {
 		fd, e := accept(ln.fd, &l.peers[n])
 		switch e {
 		case 0:
+			if l.server.mustRefuse(fd, ln.refusal) {
+				closeFd(fd)
+				continue
+			}
 			l.accepts[n] = fd
 			n++
 		case syscall.EAGAIN:

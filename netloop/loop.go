@@ -267,11 +267,16 @@ func (l *Loop) enforceMaxInput(c *Conn, input []byte) bool {
 	if limit <= 0 || int64(len(input)) <= limit {
 		return true
 	}
-	if cfg.Overflow != nil {
-		cfg.Overflow(l, c, input)
+	l.overflow(c, input)
+	return false
+}
+
+// overflow closes c, which has sent more input than can be kept.
+func (l *Loop) overflow(c *Conn, input []byte) {
+	if hook := l.server.cfg.Overflow; hook != nil {
+		hook(l, c, input)
 	}
 	c.Close()
-	return false
 }
 
 // markReady has the kept input of c served in the next round.

@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -342,21 +341,22 @@ func (c *Conn) sysClose() {
 
 // Listener is a listening socket. Its methods may be called from any goroutine.
 type Listener struct {
-	server *Server
-	id     int
-	addr   string
-	file   socketFile
-	tls    *TLS // nil if connections are not encrypted
-	data   any  // for Conn.Data of accepted connections
-	alive  int  // ListenOptions.KeepAlive
-	nl     net.Listener
-	done   chan struct{} // closed by Close
-	once   sync.Once
+	server  *Server
+	id      int
+	addr    string
+	file    socketFile
+	tls     *TLS   // nil if connections are not encrypted
+	data    any    // for Conn.Data of accepted connections
+	refusal []byte // see ListenOptions.Refusal
+	alive   int    // ListenOptions.KeepAlive
+	nl      net.Listener
+	done    chan struct{} // closed by Close
+	once    sync.Once
 }
 
 // listen makes a listener and starts its goroutine.
 func (s *Server) listen(o *ListenOptions) (*Listener, error) {
-	ln := &Listener{server: s, tls: o.TLS, data: o.Data, alive: o.KeepAlive, done: make(chan struct{})}
+	ln := &Listener{server: s, tls: o.TLS, data: o.Data, alive: o.KeepAlive, refusal: o.refusal(), done: make(chan struct{})}
 	if err := ln.bind(o); err != nil {
 		return nil, err
 	}
@@ -447,6 +447,10 @@ func (ln *Listener) acceptLoop() {
 				return
 			}
 		}
+		if s.mustRefuse(descriptorOf(nc), ln.refusal) {
+			_ = nc.Close() // the client has its reply
+			continue
+		}
 		if tcp, ok := nc.(*net.TCPConn); ok {
 			if sec := max(s.keepAliveSec(), ln.alive); sec > 0 {
 				interval := time.Duration(max(sec/3, 1)) * time.Second
@@ -474,15 +478,7 @@ func (ln *Listener) acceptLoop() {
 }
 
 func (c *Conn) sysFD() int {
-	fd := -1
-	if nc, ok := c.socket.(syscall.Conn); ok {
-		if raw, err := nc.SyscallConn(); err == nil {
-			if err = raw.Control(func(p uintptr) { fd = int(p) }); err != nil {
-				return -1 // closed
-			}
-		}
-	}
-	return fd
+	return descriptorOf(c.socket)
 }
 
 func (c *Conn) sysNoDelay(on bool) {

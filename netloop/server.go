@@ -59,8 +59,8 @@ type Config struct {
 	// may keep (client-query-buffer-limit); <= 0 or nil: no limit.
 	MaxInput func() int64
 
-	// Overflow is told of a connection that exceeded MaxInput, before the connection is closed.
-	// input is all its unconsumed input, borrowed.
+	// Overflow is told of a connection that exceeded MaxInput, or whose input no longer fits into the address space
+	// of the process, before the connection is closed. input is all its unconsumed input, borrowed.
 	Overflow func(l *Loop, c *Conn, input []byte)
 
 	// Kept is told of each connection that keeps unconsumed input, each time more has arrived, and when input
@@ -94,6 +94,13 @@ type Config struct {
 	// pauses for acceptRetryMs, which limits how often AcceptError is called.
 	AcceptError func(err error)
 
+	// FileReserve returns how many file descriptors accepted connections must leave to the rest of the program, given the
+	// limit of open files (reserve.go). It must take no lock; nil: no reserve.
+	FileReserve func(limit int) int
+
+	// Refused is told of each connection that was closed to keep the reserve. It must take no lock.
+	Refused func()
+
 	// IOUring says whether a loop may read from and write to several connections with one system
 	// call, by Linux's io_uring.
 	IOUring IOUring
@@ -117,6 +124,12 @@ const (
 	IOUringAuto                // as IOUringYes, but a program that is built without io_uring does not call Config.RingFailed
 )
 
+// ParseIOUring reads no, yes or auto.
+func ParseIOUring(word string) (mode IOUring, ok bool) {
+	mode, ok = map[string]IOUring{"no": IOUringNo, "yes": IOUringYes, "auto": IOUringAuto}[word]
+	return mode, ok
+}
+
 // acceptRetryMs is the pause of a listener after a failed accept. The usual cause is that the
 // process has no free descriptors: without a pause the loop would only repeat the failure.
 const acceptRetryMs = 50
@@ -133,7 +146,8 @@ type Server struct {
 	base     int64          // value of clock.Ticks when Mono was 0
 	spareCPU bool           // there are more processors than loops
 	running  sync.WaitGroup // goroutines of loops and handshakes
-	rings    atomic.Int32   // loops that use io_uring
+	files    fileLimit
+	rings    atomic.Int32 // loops that use io_uring
 
 	turns            turnstile     // limits how many TLS handshakes compute at a time
 	handshakes       atomic.Int32  // TLS handshakes in progress
@@ -156,6 +170,7 @@ func New(cfg Config, handler Handler) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, handler: handler, clock: clock.New(), turns: newTurnstile(runtime.GOMAXPROCS(0))}
 	s.base = s.clock.Ticks()
+	s.files.read()
 	s.spareCPU = cfg.Loops < min(runtime.NumCPU(), runtime.GOMAXPROCS(0))
 	for i := range cfg.Loops {
 		l := &Loop{ID: i, server: s, handler: handler, Out: make([]byte, 0, outMin)}

@@ -12,6 +12,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/process"
 )
 
 // The append-only log. One goroutine, its keeper, owns the list of files and decides: it turns the
@@ -106,7 +107,7 @@ type logCounters struct {
 
 // newLog returns the log of a server. It opens no file yet.
 func newLog(c *common) *Log {
-	a := &Log{common: c, retry: logRetry, lagMax: logLagMax}
+	a := &Log{common: c, retry: logRetry, lagMax: process.BufferLimit(logLagMax, logLagShare)}
 	a.requests, a.quit, a.ended = make(chan func(), keeperQueue), make(chan struct{}), make(chan struct{})
 	a.rest.over = make(chan struct{}, 1)
 	a.counters.lastRewriteSec, a.tailDB = -1, -1

@@ -38,8 +38,10 @@ import (
 // error of a sync they are written again, because the system may have dropped them.
 
 const (
-	// logLagMax is how many bytes may wait for the disk before writes are refused.
-	logLagMax = 1 << 30
+	// logLagMax is how many bytes may wait for the disk before writes are refused, and 1/logLagShare is how much
+	// of the memory they may take.
+	logLagMax   = 1 << 30
+	logLagShare = 4
 	// logLinger is the pause between two looks at the stream while effects come for which no reply waits, as on a
 	// replica. Without it each of them would wake the writer's goroutine.
 	logLinger = time.Millisecond

@@ -4,8 +4,11 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
+
+	"kvorum/netloop/region"
 )
 
 // Memory limits of control groups, which containers and units of systemd have. The process is in one
@@ -110,6 +113,36 @@ func AvailableMemory() int64 {
 		return 0
 	}
 	return limit
+}
+
+// BufferMemory returns how many bytes a program can have for buffers: AvailableMemory, or less if ulimit -v leaves less
+// address space now; 0 if the system does not tell.
+func BufferMemory() int64 {
+	available, space := AvailableMemory(), region.FreeAddressSpace()
+	if space != math.MaxInt64 && (available == 0 || space < available) {
+		return max(space, 1)
+	}
+	return available
+}
+
+// BufferLimit returns the limit for one kind of buffer: usual bytes, but at most 1/share of BufferMemory.
+func BufferLimit(usual, share int64) int64 {
+	if memory := BufferMemory(); memory > 0 {
+		return max(min(usual, memory/share), 1)
+	}
+	return usual
+}
+
+// OutputLimit returns how many bytes of replies may wait in a proxy for slow clients: a quarter of BufferMemory, or up to
+// half of it where a quarter is less than 256 MiB.
+func OutputLimit() int64 { return max(BufferMemory()/4, BufferLimit(256<<20, 2)) }
+
+// LimitHeap makes the garbage collector keep Go's heap within BufferMemory, unless the environment sets GOMEMLIMIT. It is for
+// programs without data: a server adjusts the limit as its data grow.
+func LimitHeap() {
+	if memory := BufferMemory(); memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(memory / 4 * 3)
+	}
 }
 
 // FreeMemory returns how many bytes of memory can be taken without swapping, and how many this

@@ -18,6 +18,8 @@ type Options struct {
 	// OutputMax is how many bytes of replies may wait for clients that do not read them, in memory and in files. Beyond it the
 	// client with the most is disconnected.
 	OutputMax int64
+	InputMax  int64 // bytes of one request, of one transaction, and of a reply that is kept whole; 0: 1 GiB
+	IOUring   netloop.IOUring
 }
 
 // Kind says how a pool learns which server has a key.

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,8 +22,10 @@ type Proxy struct {
 	commands  *command.Table
 	rules     []rule // by command.Spec.ID
 	net       *netloop.Server
-	loops     []*loop       // by netloop.Loop.ID
-	outputMax int64         // per event loop
+	loops     []*loop // by netloop.Loop.ID
+	outputMax int64   // per event loop
+	inputMax  int64   // Options.InputMax
+	files     fileReserve
 	clientIDs atomic.Uint64 // newest number of a client
 	clients   sync.Map      // *session by its number
 	started   time.Time
@@ -49,13 +52,18 @@ func New(o Options) (*Proxy, error) {
 		return nil, err
 	}
 	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
+	p.inputMax = cmp.Or(o.InputMax, inputMax)
+	p.files.plan(o.Pools, o.Loops)
 	net, err := netloop.New(netloop.Config{
 		Loops:       o.Loops,
-		MaxInput:    func() int64 { return inputMax },
+		MaxInput:    func() int64 { return p.inputMax },
+		Overflow:    p.logOverflow,
+		FileReserve: p.files.size,
+		Refused:     p.logRefusal,
 		Pending:     p.pending,
 		AcceptError: func(err error) { p.log.Warningf("A client could not be accepted: %s", logx.Reason(err)) },
 		Relays:      true,
-		IOUring:     netloop.IOUringAuto,
+		IOUring:     o.IOUring,
 		RingFailed:  func(err error) { p.log.Warningf("The event loops do not use io_uring: %s", logx.Reason(err)) },
 	}, handler{p})
 	if err != nil {
@@ -77,7 +85,7 @@ func New(o Options) (*Proxy, error) {
 
 // newProxy returns a proxy without event loops and pools.
 func newProxy(log *logx.Logger, commands *command.Table, outputMax int64) *Proxy {
-	p := &Proxy{log: log, commands: commands, rules: rulesOf(commands), outputMax: outputMax, started: time.Now()}
+	p := &Proxy{log: log, commands: commands, rules: rulesOf(commands), outputMax: outputMax, inputMax: inputMax, started: time.Now()}
 	p.context, p.end = context.WithCancel(context.Background())
 	return p
 }

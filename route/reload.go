@@ -34,6 +34,7 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 			return err
 		}
 	}
+	p.files.plan(list, len(p.loops))
 	for i, pool := range pools {
 		if slices.Contains(before, pool) {
 			pool.become(setups[i], listeners[i])

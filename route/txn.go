@@ -70,7 +70,7 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 	for _, a := range args {
 		t.size += len(a)
 	}
-	if t.size > inputMax {
+	if int64(t.size) > s.loop.proxy.inputMax {
 		s.conn.Close()
 		return
 	}

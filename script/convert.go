@@ -130,6 +130,9 @@ func (r *Runner) reply(w *resp.Writer, v lua.Value, depth int) {
 	case r.replied%valuesPause == 0:
 		r.stopped = r.host.Pause()
 	}
+	if r.stopped == nil && v.Kind() == lua.KindString {
+		r.stopped = r.m.Room(w.Size() + len(v.Raw()))
+	}
 	if r.stopped != nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 type loneHost struct{ Host }
 
 func (loneHost) Call([][]byte, uint8) []byte { return []byte("+OK\r\n") }
+func (loneHost) Reserve(int) error           { return nil }
 func (loneHost) Pause() error                { return nil }
 func (loneHost) Replicate(int)               {}
 

@@ -22,6 +22,8 @@ type Host interface {
 	Call(args [][]byte, proto uint8) (reply []byte)
 	// Pause is called again and again while a script runs. An error ends the script.
 	Pause() error
+	// Reserve is called before a large string or reply of up to size bytes is made. An error ends the script.
+	Reserve(size int) error
 	// Await calls a function that waits for the client of a debugger. Other clients are served
 	// meanwhile.
 	Await(wait func())
@@ -58,6 +60,7 @@ type Runner struct {
 func NewRunner(h Host, version string, versionNumber int) *Runner {
 	r := &Runner{host: h, m: lua.NewMachine()}
 	r.m.Pause = func() error { return r.host.Pause() }
+	r.m.Reserve = func(size int) error { return r.host.Reserve(size) }
 	r.libs = lualib.Open(r.m)
 	r.openRedis(version, versionNumber)
 	r.wrapPcall()

@@ -52,6 +52,7 @@ type busSettings struct {
 	endpoint  string        // cluster-preferred-endpoint-type
 	source    string        // bind-source-addr
 	sendMax   int64         // cluster-link-sendbuf-limit
+	inputMax  int64         // client-query-buffer-limit
 	movesMax  int           // cluster-slot-migration-log-max-len
 	timeoutMs int64         // repl-timeout
 	syncsAll  bool          // appendfsync always
@@ -88,6 +89,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 		Encrypt: s.front.EncryptBus, EncryptAccepted: s.front.EncryptAccepted,
 		Source:        func() string { return c.settings.Load().source },
 		SendBufferMax: func() int64 { return c.settings.Load().sendMax },
+		RequestMax:    func() int64 { return c.settings.Load().inputMax },
 		KeepAlive:     func() time.Duration { return c.settings.Load().keepAlive },
 	})
 	v := c.machine.View() // the cluster is down in this View, so nobody is served before the node knows the present one
@@ -114,7 +116,7 @@ func (c *clustering) configure() {
 		endpoint: cfg.Enum("cluster-preferred-endpoint-type"), source: cfg.String("bind-source-addr"),
 		sendMax: int64(cfg.Memory("cluster-link-sendbuf-limit")), keepAlive: 2 * time.Duration(cfg.Int("cluster-node-timeout")) * time.Millisecond,
 		movesMax: int(cfg.Int("cluster-slot-migration-log-max-len")), timeoutMs: cfg.Int("repl-timeout") * clock.MsPerSec, syncsAll: cfg.Enum("appendfsync") == "always",
-		user: cfg.String("masteruser"), password: cfg.String("masterauth"),
+		user: cfg.String("masteruser"), password: cfg.String("masterauth"), inputMax: cfg.Int("client-query-buffer-limit"),
 	})
 }
 

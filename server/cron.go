@@ -60,6 +60,7 @@ func (s *Server) cron() {
 		if turns%cronPerSec < pace.step {
 			s.process.FollowLog()
 			s.repl.AskVersions()
+			s.front.NoteLinks(s.nodeLinks())
 		}
 		if turns%availableTicks < pace.step {
 			s.noteAvailable(process.AvailableMemory())
@@ -81,6 +82,17 @@ func (s *Server) cron() {
 		}
 		timer.Reset(pace.pause())
 	}
+}
+
+// nodeLinks returns how many connections the cluster bus or the Sentinel has.
+func (s *Server) nodeLinks() (count int) {
+	switch {
+	case s.cluster != nil:
+		count, _ = s.cluster.Links()
+	case s.watches():
+		count = s.sentinel.Links()
+	}
+	return count
 }
 
 // worked reports whether clients or a master have sent more than heartbeats since the last round of cron.

@@ -11,11 +11,12 @@ import (
 // extraLines collects the lines of a configuration that package config does not keep as values:
 // renamed commands, users and modules.
 type extraLines struct {
-	table    *command.Table // all commands, with the renamings so far
-	users    []config.Line
-	commands *acl.Commands // commands that rules of users can name; nil before the first user line
-	sentinel []config.Line
-	settings int // number of lines with settings of modules
+	table     *command.Table // all commands, with the renamings so far
+	users     []config.Line
+	userNames map[string]bool // names in users
+	commands  *acl.Commands   // commands that rules of users can name; nil before the first user line
+	sentinel  []config.Line
+	settings  int // number of lines with settings of modules
 }
 
 // errModules is the error that stops a start with a loadmodule line.
@@ -36,7 +37,10 @@ func (x *extraLines) take(line config.Line) error {
 		if err := x.checkUser(line); err != nil {
 			return err
 		}
-		x.users = append(x.users, line)
+		if x.userNames == nil {
+			x.userNames = make(map[string]bool)
+		}
+		x.users, x.userNames[line.Args[1]] = append(x.users, line), true
 	case "sentinel":
 		x.sentinel = append(x.sentinel, line)
 	case "loadmodule":

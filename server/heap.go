@@ -5,6 +5,9 @@ import (
 	"math/bits"
 	"os"
 	"runtime/debug"
+
+	"kvorum/data/mem"
+	"kvorum/netloop/region"
 )
 
 // The Go heap has the buffers of clients and little else: the data are not in it. cron keeps it
@@ -38,6 +41,11 @@ const (
 	// taken, or did not wait for, stays in memory until the next collection.
 	clientShare    = 2
 	clientShareMin = 16
+
+	// Under ulimit -v, the heap may take 1/spaceShare of the address space beside the data: it never gives any back, and
+	// large requests need the rest. heapSpaceMin is what the runtime has mapped for the heap at its start, and not used yet.
+	spaceShare   = 2
+	heapSpaceMin = 32 << 20
 )
 
 // noteAvailable takes the number of bytes of memory that this process can have, 0 if it is not known.
@@ -52,14 +60,55 @@ func (s *Server) noteAvailable(bytes int64) {
 func (s *Server) shareMemory(dataBytes int64) {
 	available := s.available.Load()
 	left := available - available/reserveShare - dataBytes
-	s.front.Memory.Share.Store(max(left/clientShare, available/clientShareMin))
+	share := max(left/clientShare, available/clientShareMin)
+	if space := s.heapSpace.Load(); space > 0 && (share == 0 || space/clientShare < share) {
+		share = space / clientShare
+	}
+	s.front.Memory.Share.Store(share)
+}
+
+// noteAddressSpace finds how much address space ulimit -v leaves to Go's heap. It is called once, at the start: the data have
+// a range of their own, and the heap reuses what it has mapped.
+func (s *Server) noteAddressSpace() {
+	mem.RangeBytes() // maps the range of the data, if nobody has yet
+	if free := region.FreeAddressSpace(); free != math.MaxInt64 {
+		s.heapSpace.Store(max(free, heapSpaceMin))
+	}
+}
+
+// heapRoom returns the size that Go's heap can have beside the data and the rest of the process; math.MaxInt64 if no limit is
+// known. Any goroutine may call it.
+func (s *Server) heapRoom() int64 {
+	room := int64(math.MaxInt64)
+	if available, sample := s.available.Load(), s.stats.sampled.Load(); available > 0 && sample != nil {
+		room = available - available/reserveShare - max(sample.residentBytes-sample.goHeap.heldBytes, 0)
+	}
+	if space := s.heapSpace.Load(); space > 0 {
+		room = min(room, space/spaceShare)
+	}
+	return room
+}
+
+// heapFull implements engine.Hooks.HeapFull. Garbage does not count, so it collects before it says yes. A heap that is nearly
+// full afterwards counts as full, because the next collection would follow at once.
+func (s *Server) heapFull(more int64) bool {
+	room := s.heapRoom()
+	if goHeapBytes()+more <= room-room/8 {
+		return false
+	}
+	debug.FreeOSMemory()
+	return goHeapBytes()+more > room-room/4
 }
 
 // heapCeiling returns the size that the Go heap should not exceed, and the size that it must not exceed
 // because there is no more memory.
 func (s *Server) heapCeiling(f goFigures) (want, most int64) {
 	others := max(s.stats.sampled.Load().residentBytes-f.heldBytes, 0)
-	return heapCeiling(f.liveBytes, s.eng.Settings().Memory.Max, s.available.Load(), others)
+	want, most = heapCeiling(f.liveBytes, s.eng.Settings().Memory.Max, s.available.Load(), others)
+	if space := s.heapSpace.Load(); space > 0 {
+		most = min(most, max(space/spaceShare, f.liveBytes+f.liveBytes/4+heapShareMin))
+	}
+	return want, most
 }
 
 // heapCeiling is Server.heapCeiling for a heap with live bytes in use. maxMemory is the limit of the data and

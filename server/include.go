@@ -1,15 +1,42 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path"
 	"sort"
 	"strings"
 
+	"kvorum/base/vfs"
 	"kvorum/config"
 )
 
-// include reads the files that an include directive names, relative to the present working
+// includeFilesMax is how many files a configuration may include. A few files that each include the next one twice
+// would otherwise be read without end.
+const includeFilesMax = 10_000
+
+// includes counts what the include directives of one configuration have read.
+type includes struct{ files, bytes int }
+
+// readFile returns the text of one included file.
+func (in *includes) readFile(name string) ([]byte, error) {
+	text, err := vfs.ReadLimited(name, config.FileBytesMax)
+	in.files++
+	in.bytes += len(text)
+	switch {
+	case err != nil:
+	case in.files > includeFilesMax:
+		err = fmt.Errorf("more than %d files are included", includeFilesMax)
+	case in.bytes > config.FileBytesMax:
+		err = fmt.Errorf("the included files together are larger than the limit of %d MiB", config.FileBytesMax>>20)
+	}
+	if err != nil {
+		return nil, cannotOpen(name, err)
+	}
+	return config.Decode(text), nil
+}
+
+// read reads the files that an include directive names, relative to the present working
 // directory. A pattern stands for all files that match it, in the order of their paths; it may
 // match none.
 //
@@ -18,27 +45,23 @@ import (
 //
 // COMPAT: config-directory: Redis reads a directory as an empty file; here only a directory that
 // matches a pattern is ignored.
-func include(pattern string) ([]byte, error) {
+func (in *includes) read(pattern string) ([]byte, error) {
 	if !strings.ContainsAny(pattern, "*?[") {
-		text, err := os.ReadFile(pattern)
-		if err != nil {
-			return nil, cannotOpen(pattern, err)
-		}
-		return config.Decode(text), nil
+		return in.readFile(pattern)
 	}
 	var text []byte
 	for _, name := range globPaths(pattern) {
 		if info, err := os.Stat(name); err == nil && info.IsDir() {
 			continue
 		}
-		b, err := os.ReadFile(name)
+		b, err := in.readFile(name)
 		if err != nil {
-			return nil, cannotOpen(name, err)
+			return nil, err
 		}
 		if len(text) > 0 && text[len(text)-1] != '\n' {
 			text = append(text, '\n')
 		}
-		text = append(text, config.Decode(b)...)
+		text = append(text, b...)
 	}
 	return text, nil
 }

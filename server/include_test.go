@@ -1,11 +1,14 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"kvorum/config"
 )
 
 // A pattern names the same files as with glob(3): otherwise the server would load an editor's
@@ -59,8 +62,42 @@ func TestIncludedFilesOfManyEditors(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"1.conf": "hz 1", "[!0].conf": "hz 1\nhz 2\nhz 3\nhz 4\nhz 5\n",
 	} {
-		if have, err := include(filepath.Join(dir, pattern)); err != nil || string(have) != want {
+		if have, err := new(includes).read(filepath.Join(dir, pattern)); err != nil || string(have) != want {
 			t.Errorf("%s: %q, %v; want %q", pattern, have, err, want)
 		}
+	}
+}
+
+// Files that each include the next one twice would be read 2^40 times.
+func TestIncludesHaveALimit(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for i := range 41 {
+		text := ""
+		if i < 40 {
+			text = strings.Repeat(fmt.Sprintf("include %d\n", i+1), 2)
+		}
+		if err := os.WriteFile(fmt.Sprint(i), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := config.New(config.Options{}).Load([]byte("include 0"), config.Loader{Include: new(includes).read})
+	if err == nil || !strings.Contains(err.Error(), "10000 files are included") {
+		t.Errorf("many files: %v", err)
+	}
+	nearlyFull := includes{bytes: config.FileBytesMax - 1}
+	if _, err := nearlyFull.read("0"); err == nil || !strings.Contains(err.Error(), "together are larger than the limit of 128 MiB") {
+		t.Errorf("many bytes: %v", err)
+	}
+}
+
+// The server does not replace a file by one that it would refuse at its next start.
+func TestNoFileIsWrittenThatCannotBeLoaded(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.acl")
+	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := new(Server).writeAnew(path, make([]byte, config.FileBytesMax+1))
+	if text, _ := os.ReadFile(path); err == nil || string(text) != "old" {
+		t.Errorf("the file has %d bytes, error %v", len(text), err)
 	}
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
@@ -245,7 +245,7 @@ func (b *boot) read(args []string) error {
 		if b.file, err = filepath.Abs(cl.File); err != nil {
 			return err
 		}
-		if text, err = os.ReadFile(b.file); err != nil {
+		if text, err = vfs.ReadLimited(b.file, config.FileBytesMax); err != nil {
 			return cannotOpen(b.file, err)
 		}
 	}
@@ -256,7 +256,7 @@ func (b *boot) read(args []string) error {
 		} else {
 			b.log.Noticef("Reading config from stdin")
 		}
-		if b.stdin, err = io.ReadAll(from); err != nil {
+		if b.stdin, err = vfs.ReadAllLimited(from, config.FileBytesMax); err != nil {
 			return fmt.Errorf("Fatal error, can't read standard input: %s", logx.Reason(err))
 		}
 	}
@@ -267,7 +267,7 @@ func (b *boot) read(args []string) error {
 	if b.extra.table, err = table(); err != nil {
 		return fmt.Errorf("server: %w", err)
 	}
-	loader := config.Loader{Include: include, Extra: b.extra.take, Sentinel: b.watches}
+	loader := config.Loader{Include: new(includes).read, Extra: b.extra.take, Sentinel: b.watches}
 	if err := b.cfg.Load(cl.Text(text, b.stdin), loader); err != nil {
 		return err
 	}

@@ -170,6 +170,7 @@ func (s *Server) noteMemory(f goFigures) {
 func (s *Server) settleHeap() {
 	runtime.GC()
 	s.noteAvailable(process.AvailableMemory())
+	s.noteAddressSpace()
 	s.noteMemory(readGo())
 	s.stats.startBytes = s.eng.UsedMemory()
 }

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"testing"
@@ -68,6 +69,27 @@ func TestSlowReadersHaveAShareOfTheMemory(t *testing.T) {
 	}
 	wait.For(t, "some readers are closed", func() bool { return atoi(t, c.Info("evicted_clients")) > 0 })
 	c.Want(":8000", "LLEN", "l")
+}
+
+// In a small container a request or a script that would take all memory fails, and the server goes on.
+func TestGuardsFollowTheAvailableMemory(t *testing.T) {
+	s := servertest.Start(t)
+	c := s.Dial()
+	s.Server.SetAvailable(16 << 20) // less than the process has already
+	wait.For(t, "a large request is refused", func() bool {
+		conn, err := net.Dial("unix", s.Socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_, _ = conn.Write(resp.AppendCommandStrings(nil, "EXISTS", strings.Repeat("x", 12<<20))) // the server may close before the end
+		_, err = servertest.NewConn(t, conn).TryRead()
+		return err != nil
+	})
+	if reply := c.Do("EVAL", "return #string.rep('x', 2e7)", "0"); !strings.Contains(reply, "not enough memory") {
+		t.Errorf("a large string: %s", reply)
+	}
+	c.Want(":100000", "EVAL", "return #string.rep('x', 1e5)", "0")
 }
 
 // Clients whose replies grow while the goroutine that closes clients is busy are closed by their event loop.

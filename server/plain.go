@@ -25,9 +25,6 @@ type plainPort struct {
 	tls     bool       // the connections to the nodes are encrypted
 }
 
-// plainOutputMin is how many bytes of replies may at least wait for earlier ones; with much memory it is a quarter of the memory.
-const plainOutputMin = 256 << 20
-
 // A request of the plain port waits for as long as a failover may take. A master that falls silent gets its next ping up to half of
 // cluster-node-timeout later, and has the whole of it to answer. The rest is for the election, in which replicas wait by their rank.
 const (
@@ -41,7 +38,7 @@ func (s *Server) newPlainPort() *plainPort {
 	if s.cfg.Int("cluster-plain-port") == 0 {
 		return nil
 	}
-	p := &plainPort{s: s, node: s.front.OpenPlainPort(max(process.AvailableMemory()/4, plainOutputMin)), changed: make(chan struct{}, 1)}
+	p := &plainPort{s: s, node: s.front.OpenPlainPort(process.OutputLimit()), changed: make(chan struct{}, 1)}
 	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
 		if !p.begun() {
 			return nil

@@ -124,7 +124,7 @@ const snapshotRetry = 100 * time.Millisecond
 func (s *Server) copyForDebugger() (*engine.Engine, error) {
 	parts := *s.parts
 	parts.Saves, parts.Report, parts.Hellos = copySaves{parts.Saves}, copyReports{parts.Report}, nil
-	eng := engine.New(keyspace.New(s.ks.DBCount()), s.table, s.clock, engine.Hooks{Host: &parts, OnScriptLog: s.logScript, HeapBytes: goHeapBytes})
+	eng := engine.New(keyspace.New(s.ks.DBCount()), s.table, s.clock, engine.Hooks{Host: &parts, OnScriptLog: s.logScript, HeapBytes: goHeapBytes, HeapFull: s.heapFull})
 	eng.Apply(*s.eng.Settings())
 	quiet := logx.New(logx.Options{Stdout: io.Discard, Level: logx.LevelNothing})
 	dumps := rdbfile.New(rdbfile.Options{Engine: eng, Clock: &s.clock, Log: quiet, Stop: s.stop, Guard: func(run func()) { s.guard(nil, run) }})

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/vfs"
 	sentinelnode "kvorum/nodes/sentinel"
 	"kvorum/process"
 
@@ -86,7 +87,7 @@ func newMachine(cfg *config.Config, lines []config.Line) (*sentinel.Machine, err
 	m := sentinel.New("", settings, uint64(time.Now().UnixNano()))
 	m.CheckScripts(func(path string) bool { return syscall.Access(path, mayExecute) == nil })
 	if path := sentinel.StateFile(lines); path != "" {
-		state, err := os.ReadFile(path)
+		state, err := vfs.ReadLimited(path, config.FileBytesMax)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}

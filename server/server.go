@@ -76,6 +76,7 @@ type Server struct {
 	goMem          goMemory     // used by cron only
 	ownResident    int64        // resident bytes of the process without data, when it was empty; used by cron only
 	available      atomic.Int64 // bytes of memory that this process can have; 0 if it is not known
+	heapSpace      atomic.Int64 // bytes of address space for Go's heap; 0 without ulimit -v
 	availableFixed atomic.Bool  // a test has set available
 	runID          string
 	executable     string // absolute path of the program
@@ -153,7 +154,8 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	parts := &command.Host{Server: host{&s.shutdown, s}, Clients: s.front, Config: s, Report: &s.reports, Slowlog: &s.front.Slowlog, Targets: s.targets, Hellos: s, Debugger: s, Users: s}
 	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
 	s.parts = parts
-	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, HeapBytes: goHeapBytes, Hurry: s.targets.Hurry}
+	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, Hurry: s.targets.Hurry}
+	hooks.HeapBytes, hooks.HeapFull = goHeapBytes, s.heapFull
 	hooks.OnStreamError = func(e engine.StreamError) { s.repl.StreamError(e) }
 	hooks.OnFailedWrite = func(w engine.FailedWrite) { s.repl.WriteFailed(w) }
 	s.front.Hook(&hooks)

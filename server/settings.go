@@ -94,7 +94,7 @@ func (s *Server) ConfigRewrite(all bool) error {
 
 // rewriteFile writes the configuration file anew. rewriteMu is held.
 func (s *Server) rewriteFile(o config.RewriteOptions) error {
-	old, err := os.ReadFile(s.file)
+	old, err := vfs.ReadLimited(s.file, config.FileBytesMax)
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
@@ -111,6 +111,9 @@ func (s *Server) rewriteFile(o config.RewriteOptions) error {
 
 // writeAnew replaces the text of a file, in one step if the file can be replaced.
 func (s *Server) writeAnew(path string, text []byte) error {
+	if len(text) > config.FileBytesMax { // the next start would refuse the file, so the old one stays
+		return &vfs.TooLargeError{Limit: config.FileBytesMax}
+	}
 	err := s.replaceFile(path, text)
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, os.ErrPermission) {
 		return overwriteFile(path, text)

@@ -3,10 +3,10 @@ package server
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"kvorum/acl"
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/config"
 )
 
@@ -19,10 +19,8 @@ const errTwoHomes = "Configuring Redis with users defined in redis.conf and at t
 // checkUser reads a user line.
 func (x *extraLines) checkUser(line config.Line) error {
 	name := line.Args[1]
-	for _, old := range x.users {
-		if old.Args[1] == name {
-			return fmt.Errorf("Error in user declaration '%s': %w", name, acl.ErrDuplicate)
-		}
+	if x.userNames[name] {
+		return fmt.Errorf("Error in user declaration '%s': %w", name, acl.ErrDuplicate)
 	}
 	if x.commands == nil {
 		x.commands = x.table.ForRules()
@@ -74,7 +72,7 @@ func (s *Server) LoadUsers() (lost bool, err error) {
 	s.cfgMu.RLock()
 	file, password := s.cfg.String("aclfile"), s.cfg.String("requirepass")
 	s.cfgMu.RUnlock()
-	text, err := os.ReadFile(file)
+	text, err := vfs.ReadLimited(file, config.FileBytesMax)
 	if err != nil {
 		return false, fmt.Errorf("Error loading ACLs, opening file '%s': %s", file, logx.Reason(err))
 	}

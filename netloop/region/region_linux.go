@@ -3,6 +3,7 @@
 package region
 
 import (
+	"runtime/metrics"
 	"slices"
 	"syscall"
 	"unsafe"
@@ -17,6 +18,28 @@ type Set struct {
 // keepMax is the size in bytes of the largest region that is kept for the next values.
 const keepMax = 16 << 20
 
+// The address space that regions leave to the runtime.
+const (
+	heapRoom  = 64 << 20 // the heap grows in steps of this size, and never shrinks
+	stackRoom = 8 << 20  // for what lies outside of the heap
+)
+
+// Fits reports whether a limit of the address space leaves room for a region of size bytes.
+func Fits(size int) bool {
+	free := FreeAddressSpace()
+	return int64(size)+heapRoom <= free || int64(size)+stackRoom <= free && idleHeap() >= heapRoom/2
+}
+
+// idleHeap returns how much address space Go's heap has mapped for garbage, or does not use.
+func idleHeap() int64 {
+	list := []metrics.Sample{
+		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"},
+	}
+	metrics.Read(list)
+	return int64(list[0].Value.Uint64()+list[1].Value.Uint64()+list[2].Value.Uint64()) - int64(list[3].Value.Uint64())
+}
+
 // Take returns an empty region with a capacity of at least size bytes, nil if the system gives
 // none.
 func (r *Set) Take(size int) []byte {
@@ -27,6 +50,9 @@ func (r *Set) Take(size int) []byte {
 			r.used = append(r.used, region)
 			return region[:0]
 		}
+	}
+	if !Fits(size) {
+		return nil
 	}
 	region, err := syscall.Mmap(-1, 0, wholePages(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
 	if err != nil {

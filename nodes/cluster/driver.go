@@ -57,6 +57,8 @@ type Options struct {
 	EncryptAccepted func(ctx context.Context, conn net.Conn) (net.Conn, error)
 	// Guard runs a goroutine of the program; nil runs it as it is.
 	Guard func(run func())
+	// RequestMax returns client-query-buffer-limit; nil stands for its default.
+	RequestMax func() int64
 	// KeepAlive is the period of TCP probes on connections that others have made; 0: none.
 	KeepAlive func() time.Duration
 	// SendBufferMax returns how many bytes may wait for one connection; 0: any number.

@@ -11,6 +11,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
+	"kvorum/config"
 )
 
 // pageBytes is the longest text that is written in place: a page changes at once or not at all, also if the process is
@@ -54,7 +55,7 @@ func OpenFile(path string) (*File, []byte, error) {
 		}
 		return nil, nil, fmt.Errorf("Impossible to lock %s: %s", path, logx.Reason(err))
 	}
-	text, err := os.ReadFile(path)
+	text, err := vfs.ReadLimited(path, config.FileBytesMax)
 	f := &File{path: path, file: file, size: len(text), sum: checksum(text), renamed: len(text) == 0, newest: newest{path: path + ".newest"}}
 	if err == nil {
 		f.text, err = f.newest.open(text)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"kvorum/base/logx"
@@ -140,24 +141,11 @@ func hostOf(a net.Addr) string {
 
 // read gives packets to the machine until the connection ends, and returns why it has.
 func (d *Driver) read(l *busConn) error {
-	var prefix [bus.PrefixLen]byte
 	var b []byte
 	received := rules.Received{Link: l.id}
 	for {
-		if _, err := io.ReadFull(l.conn, prefix[:]); err != nil {
-			return err
-		}
-		size, err := bus.Len(prefix[:])
-		if err != nil {
-			d.o.Log.Warningf("%s from %s", err, l.conn.RemoteAddr())
-			return err
-		}
-		if cap(b) < size || cap(b) > roomKept && size <= roomKept {
-			b = make([]byte, size)
-		}
-		b = b[:size]
-		copy(b, prefix[:])
-		if _, err := io.ReadFull(l.conn, b[len(prefix):]); err != nil {
+		var err error
+		if b, err = d.readPacket(l.conn, b); err != nil {
 			return err
 		}
 		received.Packet = b
@@ -169,6 +157,53 @@ func (d *Driver) read(l *busConn) error {
 		d.core.Step(d.o.NowMs(), &received)
 		d.mu.Unlock()
 	}
+}
+
+// readPacket reads the next packet, into the memory of the previous one if that has a useful size. The buffer grows with the
+// bytes that arrive, not with the length that the packet announces.
+func (d *Driver) readPacket(conn net.Conn, previous []byte) ([]byte, error) {
+	b, err := readUpTo(conn, previous[:0], bus.PrefixLen)
+	if err != nil {
+		return nil, err
+	}
+	size, refusal := bus.Len(b)
+	if cap(b) > roomKept && size <= roomKept {
+		b = slices.Clone(b)
+	}
+	for refusal == nil && len(b) < size {
+		if refusal = bus.CheckLen(b, d.messageMax()); refusal != nil {
+			break
+		}
+		next := min(size, max(2*len(b), roomKept))
+		if size > roomKept && len(b) < bus.HeaderLen {
+			next = bus.HeaderLen // the type decides before more is read
+		}
+		if b, err = readUpTo(conn, b, next); err != nil {
+			return nil, err
+		}
+	}
+	if refusal != nil {
+		d.o.Log.Warningf("%s from %s", refusal, conn.RemoteAddr())
+	}
+	return b, refusal
+}
+
+// readUpTo appends bytes of a connection to b until it has size bytes.
+func readUpTo(conn net.Conn, b []byte, size int) ([]byte, error) {
+	have := len(b)
+	b = slices.Grow(b, size-have)[:size]
+	_, err := io.ReadFull(conn, b[have:])
+	return b, err
+}
+
+// messageMax returns the size limit of a Pub/Sub message with its channel. It is never below the default size limit of a
+// request, because other nodes may have the default.
+func (d *Driver) messageMax() int64 {
+	const usual = 1 << 30
+	if d.o.RequestMax == nil {
+		return usual
+	}
+	return max(d.o.RequestMax(), usual)
 }
 
 // down tells the machine that a connection has ended, or could not be made.

@@ -174,6 +174,13 @@ func (d *Driver) ended(l *serverConn, reason string) {
 	d.core.Step(d.now(), rules.LinkDown{Link: l.id, Reason: reason})
 }
 
+// Links returns how many connections are open or being made.
+func (d *Driver) Links() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.links.open)
+}
+
 // handler is what the event loop calls.
 type handler struct{ *Driver }
 

@@ -2,11 +2,11 @@ package manager
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/certs"
 	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/wire"
@@ -58,7 +58,7 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 // readPool returns the pool of the file that is to move.
 func (s *session) readPool() (*pools.Pool, error) {
 	file := s.pool.file
-	text, err := os.ReadFile(file)
+	text, err := vfs.ReadLimited(file, pools.FileBytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("[ERR] %s cannot be read: %s", file, logx.Reason(err))
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/netloop"
 	"kvorum/programs/container"
 	"kvorum/programs/health"
 )
@@ -35,6 +36,8 @@ func (p *set) replica(s *container.Setup) error {
 	if err != nil {
 		return err
 	}
+	const reserve = 32 // file descriptors that the relay leaves to the server in this process
+	l = netloop.KeepReserve(l, reserve)
 	ending, release, err := awaitEnding()
 	if err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
+	"kvorum/config"
 
 	"kvorum/certs"
 	"kvorum/netloop"
@@ -24,7 +26,7 @@ func isTOML(file string) bool { return strings.EqualFold(filepath.Ext(file), ".t
 
 // readFile returns what a configuration says, by way of a function that reads its text.
 func readFile[T any](file string, read func(text []byte) (T, error)) (said T, err error) {
-	text, err := os.ReadFile(file)
+	text, err := vfs.ReadLimited(file, pools.FileBytesMax)
 	if err != nil {
 		return said, fmt.Errorf("configuration file '%s' cannot be read: %s", file, logx.Reason(err))
 	}
@@ -117,7 +119,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 // addFiles reads the users and the certificates of a pool.
 func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
 	if p.ACLFile != "" {
-		if o.Clients.Users, err = os.ReadFile(p.ACLFile); err != nil {
+		if o.Clients.Users, err = vfs.ReadLimited(p.ACLFile, config.FileBytesMax); err != nil {
 			return fmt.Errorf("aclfile %s cannot be read: %s", p.ACLFile, logx.Reason(err))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/metrics"
+	"kvorum/netloop"
 	"kvorum/process"
 	"kvorum/route"
 )
@@ -35,7 +36,7 @@ func (r *running) serveMetrics() {
 		}
 	})
 	r.metrics.Ready = func() bool { return !r.leaving.Load() }
-	r.metrics.Serve(r.metricsSocket)
+	r.metrics.Serve(netloop.KeepReserve(r.metricsSocket, sideReserve))
 }
 
 // stopAcceptingMetrics closes the port of --metrics-port. Requests that have come are still answered.

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
+	"kvorum/netloop"
 
 	"kvorum/programs/proxy/member"
 )
@@ -25,6 +26,7 @@ type options struct {
 	instead    string // not "": only tell what the configuration changes, compared with this one
 	statsPort  int64  // 0: there is no statistics port
 	statsAddr  string
+	ring       netloop.IOUring
 
 	metricsPort int64 // 0: there is no port for Prometheus
 	metricsAddr string
@@ -67,7 +69,7 @@ var page = usage.Page{
 // Page describes the program.
 func Page() *usage.Page { return usage.Describe(page, sections) }
 
-// sections are all options: those of nutcracker, --instead-of, --takeover-wait, --shutdown-delay, the two for metrics, and those for Codis.
+// sections are all options: those of nutcracker, --instead-of, --takeover-wait, --shutdown-delay, --io-uring, the two for metrics, and those for Codis.
 //
 // COMPAT: proxy-program: texts and two signals differ from those of nutcracker.
 var sections = []usage.Group[options]{
@@ -99,6 +101,15 @@ var sections = []usage.Group[options]{
 			Set: func(o *options, v string) (err error) {
 				o.shutdownDelay, err = numberIn(v, 0, math.MaxInt32)
 				return err
+			}},
+		{Option: usage.Option{Names: []string{"--io-uring"}, Value: "MODE", Help: "batch socket reads and writes with io_uring: yes, no or auto (auto)"},
+			Set: func(o *options, v string) error {
+				mode, ok := netloop.ParseIOUring(v)
+				if !ok {
+					return &usage.BadValue{Problem: v + " is none of yes, no and auto"}
+				}
+				o.ring = mode
+				return nil
 			}},
 		{Option: usage.Option{Names: []string{"-m", "--mbuf-size"}, Value: "BYTES", Help: "no effect: buffers grow and shrink by themselves"},
 			Set: func(_ *options, v string) error { _, err := numberIn(v, mbufMin, mbufMax); return err }},
@@ -145,7 +156,7 @@ func numberIn(text string, least, most int64) (int64, error) {
 // parse reads the command line. name is how the operator called the program: under the name nutcracker it has a statistics
 // port and Debian's files also if nothing is said about them.
 func parse(name string, args []string) (*options, error) {
-	o := &options{level: levelDefault, takeoverWait: takeoverWaitDefault}
+	o := &options{level: levelDefault, takeoverWait: takeoverWaitDefault, ring: netloop.IOUringAuto}
 	if isNutcracker(name) {
 		o.statsPort = statsDefault
 	}

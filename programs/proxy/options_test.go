@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/netloop"
 	"kvorum/route/pools"
 )
 
@@ -23,7 +24,7 @@ func TestOptionsOfNutcracker(t *testing.T) {
 		"-d -o a.log -p a.pid -m 512 f.yml":   {file: "f.yml", level: 5, background: true, log: "a.log", pidFile: "a.pid"},
 		"-c f.yml -s 22222 -a 0.0.0.0 -i 100": {file: "f.yml", level: 5, statsPort: 22222, statsAddr: "0.0.0.0"},
 	} {
-		want.takeoverWait = takeoverWaitDefault
+		want.takeoverWait, want.ring = takeoverWaitDefault, netloop.IOUringAuto
 		o, err := parse("kvorum proxy", strings.Fields(line))
 		if err != nil {
 			t.Errorf("%s: %v", line, err)

@@ -20,6 +20,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
+	"kvorum/netloop"
 
 	"kvorum/metrics"
 	"kvorum/process"
@@ -112,7 +113,11 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	logCrashes(log)
 	signal.Ignore(syscall.SIGPIPE)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTTIN, syscall.SIGTTOU)
-	p, err := route.New(route.Options{Pools: list, Log: log, Loops: loopCount(), OutputMax: outputMax()})
+	process.LimitHeap()
+	p, err := route.New(route.Options{
+		Pools: list, Log: log, Loops: loopCount(), IOUring: o.ring,
+		OutputMax: process.OutputLimit(), InputMax: process.BufferLimit(inputMax, inputShare),
+	})
 	if err != nil {
 		return err
 	}
@@ -180,7 +185,7 @@ func (r *running) start() (err error) {
 		r.member.Start()
 	}
 	if r.stats != nil {
-		r.statsServed.Go(func() { serveStats(r.stats, r.proxy) })
+		r.statsServed.Go(func() { serveStats(netloop.KeepReserve(r.stats, sideReserve), r.proxy) })
 	}
 	r.serveMetrics()
 	if r.lineage.Ready(); predecessor != nil {
@@ -256,11 +261,14 @@ func (r *running) retire(successor *process.Successor) error {
 // loopCount returns the number of event loops. Servers and clients on the same machine need processors, too.
 func loopCount() int { return max(runtime.GOMAXPROCS(0)/2, 1) }
 
-// outputMax returns how many bytes of replies may wait for slow clients: a quarter of the memory.
-func outputMax() int64 {
-	const least = 256 << 20
-	return max(process.AvailableMemory()/4, least)
-}
+// A request may have inputMax bytes, as in Redis, but only 1/inputShare of the memory: it is copied on its way to a server.
+const (
+	inputMax   = 1 << 30
+	inputShare = 4
+)
+
+// sideReserve is how many file descriptors the ports for statistics and metrics leave free.
+const sideReserve = 8
 
 // reload reads the configuration again. If it has a mistake, the proxy goes on as it is.
 func (r *running) reload() {

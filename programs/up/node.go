@@ -73,11 +73,17 @@ func (n *node) start(s child.Starter) error {
 func (n *node) commandLine() []string {
 	// The folder is an argument, so that a deployment still works after somebody has moved it.
 	own := []string{filepath.Join(n.dir, configFile), "--dir", n.dir}
+	var ring []string // io-uring is about the machine, so it holds for all programs
+	for i := 1; i < len(n.args); i++ {
+		if strings.EqualFold(n.args[i-1], "--io-uring") {
+			ring = []string{"--io-uring", strings.ToLower(n.args[i])}
+		}
+	}
 	switch n.role {
 	case isProxy:
-		return []string{"kvorum", "proxy", filepath.Join(n.dir, proxyFile)}
+		return append([]string{"kvorum", "proxy", filepath.Join(n.dir, proxyFile)}, ring...)
 	case isSentinel:
-		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.first)
+		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.first, ring)
 	}
 	return slices.Concat([]string{"kvorum", "server"}, own, n.first, n.args)
 }

@@ -161,6 +161,9 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("line %d: %s", e.Line, e.Problem)
 }
 
+// FileBytesMax is the size limit of a proxy's configuration file, in YAML or TOML. It leaves room for 100 000 servers.
+const FileBytesMax = 4 << 20
+
 // Read returns the pools of a file, in the order of the file. The file may be in UTF-8 or UTF-16,
 // with line ends of any kind. An error is an [*Error].
 func Read(file []byte) ([]Pool, error) {

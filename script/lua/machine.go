@@ -37,15 +37,18 @@ type Machine struct {
 	Globals *Table
 	// Pause is called every stepsPause steps. An error ends the program, and no pcall can catch it.
 	Pause func() error
+	// Reserve is asked before a string of reserveMin bytes or more is made. An error ends the program like one of Pause.
+	Reserve func(size int) error
 	// Trace is told of each instruction of programs that are compiled for a debugger, before it is
 	// executed. begins says that a line begins: the program comes from another line, has just entered
 	// the function, or jumps back. An error ends the program.
 	Trace func(t *Thread, line int, begins bool) error
 
-	steps   int
-	stopped error  // result of Pause that ends the program
-	strings *Table // metatable of strings
-	main    *Thread
+	steps    int
+	reserved int    // strings up to this size need no call of Reserve before the next Pause
+	stopped  error  // result of Pause or Reserve that ends the program
+	strings  *Table // metatable of strings
+	main     *Thread
 }
 
 // Thread is a stack of calls: that of the program, or a coroutine.
@@ -136,7 +139,7 @@ func (c *Code) Function() Value {
 // Pause returned.
 func (m *Machine) Call(f Value, args ...Value) ([]Value, error) {
 	t := m.main
-	m.stopped = nil
+	m.stopped, m.reserved = nil, 0
 	err := t.Call(f, args...)
 	t.forget()
 	return t.Ret, err
@@ -163,19 +166,34 @@ func (t *Thread) Step(n int) error {
 // TextMax is the length in bytes of the longest string that a program can make.
 const TextMax = 512 << 20
 
+// reserveMin is the length from which on a single string may matter to the memory of the process.
+const reserveMin = 1 << 20
+
 // Room is called before a string of so many bytes is made, or grows to this length. It returns an error if
-// the string would be too long.
+// the string would be too long, or if there is no memory for it.
 func (t *Thread) Room(size int) error {
 	if size > TextMax {
 		return t.Errorf("resulting string too large")
 	}
-	return nil
+	if err := t.m.Room(size); err != nil && t.m.stopped == nil {
+		t.m.stopped = t.Raise(Text(err.Error()))
+	}
+	return t.m.stopped
+}
+
+// Room asks Reserve whether a buffer may grow to size bytes. A buffer that grows in small steps costs few questions.
+func (m *Machine) Room(size int) error {
+	if size < reserveMin || size <= m.reserved || m.Reserve == nil {
+		return nil
+	}
+	m.reserved = size + size/4
+	return m.Reserve(m.reserved)
 }
 
 // Pause asks Machine.Pause whether the program must end. The error has the position at which the program was.
 func (t *Thread) Pause() error {
 	m := t.m
-	m.steps = stepsPause
+	m.steps, m.reserved = stepsPause, 0
 	if m.stopped == nil && m.Pause != nil {
 		if err := m.Pause(); err != nil {
 			m.stopped = t.Raise(Text(err.Error()))

@@ -24,10 +24,14 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/netloop"
 	"kvorum/programs/proxy/coordinator"
 	"kvorum/route"
 	"kvorum/route/codis"
 )
+
+// adminReserve is how many file descriptors the admin port leaves free.
+const adminReserve = 8
 
 // Addresses are what the command line gives a Member.
 type Addresses struct {
@@ -120,7 +124,7 @@ func announced(listens, given string) (string, error) {
 // Start begins to serve the admin port, to ask the dashboard for slots, and to report.
 func (m *Member) Start() {
 	m.server = &http.Server{Handler: m.routes(), ReadHeaderTimeout: time.Minute}
-	go func() { _ = m.server.Serve(m.listener) }() // Serve returns when Leave is called
+	go func() { _ = m.server.Serve(netloop.KeepReserve(m.listener, adminReserve)) }() // Serve returns when Leave is called
 	m.Log.Noticef("The admin port is %s, and the token %s", m.model.Admin, m.model.Token)
 	go m.measure()
 	m.startReports()

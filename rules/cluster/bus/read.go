@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 
 	"kvorum/base/slot"
 )
@@ -18,6 +19,27 @@ func Len(b []byte) (int, error) {
 		return 0, ErrNoPacket
 	}
 	return int(n), nil
+}
+
+// controlLenMax is the size limit of all packets but those with a client's message. The most gossip entries that the format
+// allows take 6.5 MiB.
+const controlLenMax = 8 << 20
+
+// CheckLen returns an error if a packet is too long for its type. head has at least its first PrefixLen bytes; until it has
+// the type, too, the largest limit applies. messageMax is the size limit of a channel and a message together.
+//
+// COMPAT: cluster-packet-size: Redis buffers a packet of up to 4 GB, whatever its type.
+func CheckLen(head []byte, messageMax int64) error {
+	size, limit := int64(be.Uint32(head[atLength:])), controlLenMax+min(messageMax, math.MaxUint32)
+	if len(head) >= atType+2 {
+		if t := Type(be.Uint16(head[atType:])); t != Publish && t != PublishShard && t != Module {
+			limit = controlLenMax
+		}
+	}
+	if size > limit {
+		return fmt.Errorf("Cluster bus packet of %d bytes exceeds the limit of %d bytes", size, limit)
+	}
+	return nil
 }
 
 // Packet is a packet that was received. All bytes are borrowed from the receive buffer.
