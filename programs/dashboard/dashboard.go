@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/netloop"
 	"kvorum/programs/dashboard/survey"
 )
 
@@ -87,6 +88,9 @@ func (d *Dashboard) checkOptions() (err error) {
 	return nil
 }
 
+// filesReserved is how many file descriptors browsers leave for the connections to servers, and for backups.
+const filesReserved = 512
+
 func (d *Dashboard) listen() error {
 	o := &d.options
 	address, err := net.ResolveTCPAddr("tcp", o.Listen)
@@ -108,6 +112,7 @@ func (d *Dashboard) listen() error {
 	if d.listener, err = net.Listen("tcp", address.String()); err != nil {
 		return err
 	}
+	d.listener = netloop.KeepReserve(d.listener, filesReserved)
 	if secure != nil {
 		d.listener = tls.NewListener(d.listener, secure)
 	}

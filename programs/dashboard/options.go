@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"kvorum/base/usage"
+	"kvorum/process"
 	"kvorum/programs/cli/link"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
@@ -154,6 +155,7 @@ func (c *commandLine) serve(out io.Writer) error {
 	}
 	ctx, restore := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer restore()
+	process.LimitHeap()
 	d, err := Start(c.Options)
 	if err != nil {
 		return err

@@ -124,21 +124,31 @@ func clients(c *reach.Conn) ([]*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []client.Info
-	for line := range strings.Lines(string(v.Str)) {
-		fields := client.Info{}
-		for field := range strings.FieldsSeq(line) {
-			name, value, _ := strings.Cut(field, "=")
-			fields[name] = value
-		}
-		all = append(all, fields)
+	type entry struct {
+		line   string
+		memory int64
 	}
-	slices.SortStableFunc(all, func(a, b client.Info) int { return cmp.Compare(b.Number("tot-mem"), a.Number("tot-mem")) })
+	var all []entry
+	for line := range strings.Lines(string(v.Str)) {
+		all = append(all, entry{line, clientFields(line).Number("tot-mem")})
+	}
+	slices.SortStableFunc(all, func(a, b entry) int { return cmp.Compare(b.memory, a.memory) })
 	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last"}}
-	for _, f := range all {
+	for _, e := range all[:min(len(all), rowsMax)] {
+		f := clientFields(e.line)
 		t.add(f["addr"], f["name"], f["user"], f["age"], f["idle"], f["tot-mem"], f["cmd"])
 	}
 	return []*Table{t}, nil
+}
+
+// clientFields returns the fields of a line of CLIENT LIST. They take ten times the memory of the line, so they are not kept.
+func clientFields(line string) client.Info {
+	fields := client.Info{}
+	for field := range strings.FieldsSeq(line) {
+		name, value, _ := strings.Cut(field, "=")
+		fields[name] = value
+	}
+	return fields
 }
 
 // ownSettings differ between servers by their nature.

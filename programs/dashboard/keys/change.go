@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
+	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
 
@@ -195,8 +196,8 @@ func (e *edit) remove() error {
 // unchanged returns a check that a command about the key answers with the value that the person has seen.
 func (e *edit) unchanged(command string, rest ...string) func() error {
 	return func() error {
-		v, err := e.about(command, rest...)
-		if err == nil && (v.Null || digestOf(v.Str) != e.Old.Digest) {
+		v, err := e.elements(command, rest...)
+		if err == nil && (v.Null || reach.Digest(&v) != e.Old.Digest) {
 			return text.Say("error.changed")
 		}
 		return err

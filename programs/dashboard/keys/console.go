@@ -91,6 +91,10 @@ type Answer struct {
 // answersBytesMax bounds the text of all replies to one line.
 const answersBytesMax = 1 << 20
 
+// consoleTimes is how many bytes of memory a reply may take for each byte of its text that is shown. Short elements take more
+// memory than text.
+const consoleTimes = 6
+
 // Run sends a line to one node; or else to the master of its keys, or to all masters if it has no keys.
 func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	words, ok := quote.Words(l.Text)
@@ -113,8 +117,13 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	reach.Each(len(addresses), func(i int) {
 		answers[i].Node = addresses[i]
 		errs[i] = s.at(ctx, addresses[i], func(c *reach.Conn, asking bool) error {
-			v, err := keyConn{Conn: c, asking: asking}.send(words...)
-			answers[i] = Answer{Node: c.Address, Text: replyText(&v, name, answersBytesMax/len(addresses)), Failed: v.IsError()}
+			most := answersBytesMax / len(addresses)
+			v, err := keyConn{Conn: c, asking: asking}.skim(reach.Budget{Total: consoleTimes * most, Head: 2 * most}, words...)
+			cut := errors.Is(err, reach.ErrTooLarge)
+			answers[i] = Answer{Node: c.Address, Text: replyText(&v, name, most, cut), Failed: v.IsError()}
+			if cut {
+				return nil
+			}
 			if l.Node != "" && reach.Refused(err, "MOVED ", "ASK ") {
 				return nil // the person wants this node's reply
 			}
@@ -151,8 +160,8 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 	return addresses, nil
 }
 
-// replyText returns a reply as the command-line client prints it.
-func replyText(v *resp.Value, name string, most int) string {
+// replyText returns a reply as the command-line client prints it. cut says that v is only the beginning of the reply.
+func replyText(v *resp.Value, name string, most int, cut bool) string {
 	style := reply.Style{Format: reply.Standard}
 	shown := ""
 	switch {
@@ -162,15 +171,16 @@ func replyText(v *resp.Value, name string, most int) string {
 	default:
 		shown = string(style.Append(nil, v))
 	}
-	if len(shown) > most {
-		shown = text.Head(shown, most) + "\n…"
+	if len(shown) > most || cut {
+		shown = strings.TrimRight(text.Head(shown, most), "\n") + "\n…"
 	}
 	return text.Lines(strings.TrimRight(shown, "\n"))
 }
 
 const (
 	sampleTime     = 2 * time.Second
-	sampleLinesMax = 20_000 // lines that are read from each master: MONITOR slows a server down, so a busy one is watched for a moment only
+	sampleLinesMax = 20_000  // lines that are read from each master: MONITOR slows a server down, so a busy one is watched for a moment only
+	sampleBytesMax = 2 << 20 // names of keys that are kept for each master
 )
 
 // Hot returns the keys with the most requests in a short sample of all masters. Their Size is the number of requests in a second.
@@ -191,17 +201,22 @@ func (s Store) sample(ctx context.Context, group, address string) (found []Found
 		return nil, err
 	}
 	began, counts := time.Now(), map[string]int64{}
-	for lines := 0; lines < sampleLinesMax && time.Since(began) < sampleTime; lines++ {
+	kept := 0
+	for lines := 0; lines < sampleLinesMax && kept < sampleBytesMax && time.Since(began) < sampleTime; lines++ {
 		c.SetTimeout(sampleTime - time.Since(began))
-		v, err := c.Read()
-		if silence, ok := errors.AsType[*reach.Silence](err); ok && (silence.TimedOut || lines > 0) {
+		v, err := c.Read(reach.Budget{Total: sampleBytesMax})
+		if silence, ok := errors.AsType[*reach.Silence](err); ok && (silence.TimedOut || lines > 0) || errors.Is(err, reach.ErrTooLarge) {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
 		for _, key := range monitoredKeys(string(v.Str), s.Database) {
-			counts[text.Head(key, nameBytesMax)]++
+			key = strings.Clone(text.Head(key, nameBytesMax))
+			if counts[key] == 0 {
+				kept += len(key)
+			}
+			counts[key]++
 		}
 	}
 	seconds := time.Since(began).Seconds()

@@ -7,7 +7,8 @@
 //	       └─ Run             a line of the console
 //
 // K1: no command of the package's own takes long on a server, however large a value or a database is. K2: names and values leave
-// the package as harmless text. K3: a value is overwritten only if it still is what the person has seen.
+// the package as harmless text. K3: a value is overwritten only if it still is what the person has seen. K4: the memory of a request
+// is bounded, whatever a value or a reply contains.
 //
 // A Store has no state; any goroutine may use it. The package must not use the dashboard's own account.
 package keys

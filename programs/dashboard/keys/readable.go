@@ -30,8 +30,8 @@ func readable(raw []byte, most int) (format, shown string) {
 	}
 	var out bytes.Buffer
 	switch trimmed := bytes.TrimSpace(raw); {
-	case len(trimmed) > 0 && len(raw) <= wholeBytesMax && (trimmed[0] == '{' || trimmed[0] == '[') && shallow(trimmed) && json.Indent(&out, trimmed, "", "  ") == nil:
-		formats, raw = append(formats, "JSON"), out.Bytes()
+	case len(trimmed) > 0 && len(raw) <= wholeBytesMax && (trimmed[0] == '{' || trimmed[0] == '[') && shallow(trimmed) && json.Valid(trimmed):
+		formats, raw = append(formats, "JSON"), indentJSON(trimmed, most)
 	case appendMessagePack(&out, raw, most):
 		formats, raw = append(formats, "MessagePack"), out.Bytes()
 	case formats == nil:
@@ -41,6 +41,44 @@ func readable(raw []byte, most int) (format, shown string) {
 		shown += "\n…"
 	}
 	return strings.Join(formats, ", "), shown
+}
+
+// indentJSON returns valid JSON as json.Indent does, but stops when it has more than most bytes: the whole text may be 60
+// times as long as its source.
+func indentJSON(source []byte, most int) (out []byte) {
+	depth, inString, escaped, opened := 0, false, false, false
+	newLine := func() { out = append(append(out, '\n'), strings.Repeat("  ", depth)...) }
+	for _, c := range source {
+		if len(out) > most {
+			break
+		}
+		if inString {
+			out = append(out, c)
+			inString, escaped = escaped || c != '"', !escaped && c == '\\'
+			continue
+		}
+		if c <= ' ' {
+			continue
+		}
+		closes := c == '}' || c == ']'
+		if closes {
+			depth--
+		}
+		if opened != closes { // empty brackets stay in one line
+			newLine()
+		}
+		out = append(out, c)
+		opened, inString = c == '{' || c == '[', c == '"'
+		switch {
+		case opened:
+			depth++
+		case c == ',':
+			newLine()
+		case c == ':':
+			out = append(out, ' ')
+		}
+	}
+	return out
 }
 
 // shallow reports whether brackets are nested so little that indenting does not make a text huge. Brackets in strings count, too.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"compress/zlib"
+	"encoding/json"
 	"io"
 	"strings"
 	"testing"
@@ -56,6 +57,20 @@ func TestMessagePack(t *testing.T) {
 	} {
 		if _, shown := readable([]byte(raw), 1000); strings.Join(strings.Fields(shown), "") != want {
 			t.Errorf("%.40q is shown as %q, want %q", raw, shown, want)
+		}
+	}
+}
+
+func TestJSONIsIndentedAsByTheLibrary(t *testing.T) {
+	for _, source := range []string{
+		`{}`, `[[], {}, [[ ]], {"a" : {}}]`, `{"a":[1,2.5e3,{"b":null}],"c\\":"[,]: \"{\\\"", "d" :	"长 é"}`,
+	} {
+		var want bytes.Buffer
+		if err := json.Indent(&want, []byte(source), "", "  "); err != nil {
+			t.Fatal(err)
+		}
+		if have := indentJSON([]byte(source), 1000); string(have) != want.String() {
+			t.Errorf("have\n%s\nwant\n%s", have, &want)
 		}
 	}
 }

@@ -3,25 +3,34 @@ package keys
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
 
 const (
-	scanCount    = 100 // keys that one SCAN looks at: other clients wait for a SCAN no longer than for a few requests
-	sliceTime    = 250 * time.Millisecond
-	namesMax     = 200  // a slice ends when it has found so many keys
-	foldersMax   = 2000 // a slice ends when it has found so many prefixes
-	largestMax   = 50
-	nameBytesMax = 64 << 10 // the page shows only so many of the first bytes of a key's name
-	separator    = ":"
+	scanCount     = 100 // keys that one SCAN looks at: other clients wait for a SCAN no longer than for a few requests
+	sliceTime     = 250 * time.Millisecond
+	namesMax      = 200  // a slice ends when it has found so many keys
+	foldersMax    = 2000 // a slice ends when it has found so many prefixes
+	largestMax    = 50
+	nameBytesMax  = 64 << 10 // the page shows only so many of the first bytes of a key's name
+	sliceBytesMax = 4 << 20  // a slice ends when its names have so many bytes
+	separator     = ":"
+)
+
+// The memory for a reply of SCAN. Whoever shows or counts keys needs only the beginning of very long names.
+var (
+	shownNames = reach.Budget{Total: 16 << 20, Head: nameBytesMax + utf8.UTFMax, Whole: 2 << 20}
+	wholeNames = reach.Budget{Total: 64 << 20, Head: math.MaxInt}
 )
 
 // Query asks for the next slice of a search.
@@ -68,6 +77,7 @@ type search struct {
 
 	mu    sync.Mutex
 	slice Slice
+	bytes int // length of the names in slice
 }
 
 // Search walks over the keys of all masters for a short time.
@@ -129,7 +139,7 @@ func (w *search) walk(ctx context.Context, group, address string, cursor Cursor)
 	defer c.Close()
 	for more := true; more; more = cursor.Next != "" && !w.full() {
 		var names []string
-		if names, cursor.Next, err = scan(c, cursor.Next, w.match); err != nil {
+		if names, cursor.Next, err = scan(c, shownNames, cursor.Next, w.match); err != nil {
 			return cursor, err
 		}
 		cursor.Looked += scanCount
@@ -143,7 +153,7 @@ func (w *search) walk(ctx context.Context, group, address string, cursor Cursor)
 func (w *search) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.slice.Keys) >= namesMax || len(w.slice.Folders) >= foldersMax || time.Now().After(w.end)
+	return len(w.slice.Keys) >= namesMax || len(w.slice.Folders) >= foldersMax || w.bytes >= sliceBytesMax || time.Now().After(w.end)
 }
 
 // take adds the names of one SCAN to the slice.
@@ -183,6 +193,7 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 			f.Size = own[1].Int
 		}
 		w.slice.Keys = append(w.slice.Keys, f)
+		w.bytes += len(f.Name)
 	}
 	if w.Mode == "largest" {
 		w.slice.Keys = largest(w.slice.Keys)
@@ -210,13 +221,14 @@ func (w *search) fold(names []string) (direct []string) {
 	defer w.mu.Unlock()
 	for folder, count := range counts {
 		w.slice.Folders[text.Escape(folder)] += count
+		w.bytes += len(folder)
 	}
 	return direct
 }
 
 // scan sends one SCAN. next is "" at the end.
-func scan(c *reach.Conn, cursor string, options []string) (names []string, next string, err error) {
-	v, err := c.Do(append([]string{"SCAN", cursor, "COUNT", strconv.Itoa(scanCount)}, options...)...)
+func scan(c *reach.Conn, b reach.Budget, cursor string, options []string) (names []string, next string, err error) {
+	v, err := c.Skim(b, append([]string{"SCAN", cursor, "COUNT", strconv.Itoa(scanCount)}, options...)...)
 	if err != nil || len(v.Elems) < 2 {
 		return nil, "", err
 	}
@@ -258,7 +270,7 @@ func patternOf(typed string) string {
 }
 
 // eachBatch calls work with the keys of one master that begin with a prefix, a few at a time.
-func (s Store) eachBatch(ctx context.Context, address, prefix string, work func(c *reach.Conn, names []string) error) error {
+func (s Store) eachBatch(ctx context.Context, address, prefix string, b reach.Budget, work func(c *reach.Conn, names []string) error) error {
 	c, err := s.dial(ctx, address)
 	if err != nil {
 		return err
@@ -266,7 +278,7 @@ func (s Store) eachBatch(ctx context.Context, address, prefix string, work func(
 	defer c.Close()
 	for cursor := "0"; cursor != "" && err == nil; {
 		var names []string
-		if names, cursor, err = scan(c, cursor, []string{"MATCH", startingWith(prefix)}); len(names) > 0 {
+		if names, cursor, err = scan(c, b, cursor, []string{"MATCH", startingWith(prefix)}); len(names) > 0 {
 			err = work(c, names)
 		}
 	}
@@ -279,7 +291,7 @@ func (s Store) Count(ctx context.Context, prefix string) (int64, error) {
 	groups := s.Picture.Holders()
 	errs := make([]error, len(groups))
 	reach.Each(len(groups), func(i int) {
-		errs[i] = s.eachBatch(ctx, groups[i].Master, prefix, func(_ *reach.Conn, names []string) error {
+		errs[i] = s.eachBatch(ctx, groups[i].Master, prefix, shownNames, func(_ *reach.Conn, names []string) error {
 			count.Add(int64(len(names)))
 			return nil
 		})
@@ -289,7 +301,7 @@ func (s Store) Count(ctx context.Context, prefix string) (int64, error) {
 
 // Purge deletes the keys of one master that begin with a prefix, and returns how many it has deleted.
 func (s Store) Purge(ctx context.Context, address, prefix string) (deleted int64, err error) {
-	err = s.eachBatch(ctx, address, prefix, func(c *reach.Conn, names []string) error {
+	err = s.eachBatch(ctx, address, prefix, wholeNames, func(c *reach.Conn, names []string) error {
 		commands := make([][]string, len(names)) // the keys of one command would have to be in one slot
 		for i, name := range names {
 			commands[i] = []string{"UNLINK", name}

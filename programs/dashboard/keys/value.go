@@ -3,9 +3,10 @@ package keys
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
+	"errors"
+	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
@@ -17,7 +18,12 @@ const (
 	pieceBytes      = 64 << 10 // the page shows a long string in pieces of this size
 	elementBytesMax = 16 << 10 // the page shows only so many of the first bytes of an element
 	wholeBytesMax   = 4 << 20  // a string up to this size is read whole, to be made readable
+
+	readableBytesMax = 4 << 20 // readable forms of all elements of a page: a small element may unpack to a large one
 )
+
+// pageBudget is the memory for the reply with a page of elements.
+var pageBudget = reach.Budget{Total: 24 << 20, Head: elementBytesMax + utf8.UTFMax, Whole: 2 * wholeBytesMax}
 
 // Place names a key.
 type Place struct {
@@ -53,33 +59,36 @@ type Page struct {
 	Memory   int64     `json:"memory"` // bytes of memory; 0 if the person may not ask
 	Elements []Element `json:"elements"`
 	Next     string    `json:"next"` // where the next page begins; "" if there is none
+
+	readableBytes int
 }
 
-func digestOf(raw []byte) string {
-	sum := sha256.Sum256(raw)
-	return hex.EncodeToString(sum[:12])
-}
-
-// plainDatum returns bytes without a readable form.
-func plainDatum(raw []byte, most int) Datum {
-	head := text.Head(string(raw), most)
-	d := Datum{Text: head, Size: len(raw), Cut: len(head) < len(raw), Digest: digestOf(raw)}
+// plainDatum returns a string of a reply without a readable form.
+func plainDatum(v *resp.Value, most int) Datum {
+	head := text.Head(string(v.Str[:min(len(v.Str), most+utf8.UTFMax)]), most)
+	d := Datum{Text: head, Size: reach.Size(v), Cut: len(head) < reach.Size(v), Digest: reach.Digest(v)}
 	if text.Lines(head) != head {
 		d.Text, d.Escaped = text.Escape(head), true
 	}
 	return d
 }
 
-func elementDatum(raw []byte) Datum {
-	d := plainDatum(raw, elementBytesMax)
-	d.Format, d.Readable = readable(raw, 2*elementBytesMax)
+// elementDatum returns an element, with its readable form if the element was read whole and the page has room for it.
+func (p *Page) elementDatum(v *resp.Value) Datum {
+	d := plainDatum(v, elementBytesMax)
+	if len(v.Str) == d.Size && p.readableBytes < readableBytesMax {
+		d.Format, d.Readable = readable(v.Str, 2*elementBytesMax)
+		p.readableBytes += len(d.Readable)
+	}
 	return d
 }
 
-func nameDatum(name string) *Datum {
-	d := plainDatum([]byte(name), elementBytesMax)
+func nameDatum(v *resp.Value) *Datum {
+	d := plainDatum(v, elementBytesMax)
 	return &d
 }
+
+func numberDatum(n int64) *Datum { return nameDatum(&resp.Value{Str: strconv.AppendInt(nil, n, 10)}) }
 
 // keyConn sends commands about one key.
 type keyConn struct {
@@ -90,12 +99,31 @@ type keyConn struct {
 
 // send sends a command whose words are all given.
 func (c keyConn) send(words ...string) (resp.Value, error) {
-	if c.asking {
-		if _, err := c.Do("ASKING"); err != nil {
-			return resp.Value{}, err
-		}
+	if err := c.ask(); err != nil {
+		return resp.Value{}, err
 	}
 	return c.Do(words...)
+}
+
+// skim is send for a reply that may be of any size.
+func (c keyConn) skim(b reach.Budget, words ...string) (resp.Value, error) {
+	if err := c.ask(); err != nil {
+		return resp.Value{}, err
+	}
+	return c.Skim(b, words...)
+}
+
+// ask sends ASKING if the next command needs it.
+func (c keyConn) ask() (err error) {
+	if c.asking {
+		_, err = c.Do("ASKING")
+	}
+	return err
+}
+
+// elements is about for a reply with elements of the value.
+func (c keyConn) elements(command string, rest ...string) (resp.Value, error) {
+	return c.skim(pageBudget, append([]string{command, c.key}, rest...)...)
 }
 
 // about sends a command whose first argument is the key.
@@ -167,13 +195,13 @@ func (p *Page) read(c keyConn, from, match string) error {
 	}
 	start, stop := strconv.FormatInt(first, 10), strconv.FormatInt(first+pageElements-1, 10)
 	if p.Type == "zset" {
-		v, err := c.about("ZRANGE", start, stop, "WITHSCORES")
+		v, err := c.elements("ZRANGE", start, stop, "WITHSCORES")
 		p.addPairs(v.Elems)
 		return err
 	}
-	v, err := c.about("LRANGE", start, stop)
+	v, err := c.elements("LRANGE", start, stop)
 	for i, e := range v.Elems {
-		p.Elements = append(p.Elements, Element{Name: nameDatum(strconv.FormatInt(first+int64(i), 10)), Value: elementDatum(e.Str)})
+		p.Elements = append(p.Elements, Element{Name: numberDatum(first + int64(i)), Value: p.elementDatum(&e)})
 	}
 	return err
 }
@@ -193,7 +221,7 @@ func (p *Page) readString(c keyConn, first int64) error {
 		piece = []byte(text.Head(string(v.Str), pieceBytes-1))
 		p.Next = strconv.FormatInt(first+int64(len(piece)), 10)
 	}
-	e := Element{Name: nameDatum(strconv.FormatInt(first, 10)), Value: plainDatum(piece, pieceBytes)}
+	e := Element{Name: numberDatum(first), Value: plainDatum(&resp.Value{Str: piece}, pieceBytes)}
 	if whole {
 		e.Value.Format, e.Value.Readable = readable(v.Str, wholeBytesMax/4)
 	}
@@ -207,13 +235,13 @@ const scansMax = 500
 func (p *Page) readByScan(c keyConn, cursor, match string) error {
 	command := map[string]string{"hash": "HSCAN", "set": "SSCAN", "zset": "ZSCAN"}[p.Type]
 	for range scansMax {
-		v, err := c.about(command, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match))
+		v, err := c.elements(command, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match))
 		if err != nil || len(v.Elems) < 2 {
 			return err
 		}
 		if p.Type == "set" {
 			for _, e := range v.Elems[1].Elems {
-				p.Elements = append(p.Elements, Element{Value: elementDatum(e.Str)})
+				p.Elements = append(p.Elements, Element{Value: p.elementDatum(&e)})
 			}
 		} else {
 			p.addPairs(v.Elems[1].Elems)
@@ -233,31 +261,35 @@ func (p *Page) readByScan(c keyConn, cursor, match string) error {
 func (p *Page) addPairs(pairs []resp.Value) {
 	for ; len(pairs) >= 2; pairs = pairs[2:] {
 		if p.Type == "hash" {
-			p.Elements = append(p.Elements, Element{Name: nameDatum(string(pairs[0].Str)), Value: elementDatum(pairs[1].Str)})
+			p.Elements = append(p.Elements, Element{Name: nameDatum(&pairs[0]), Value: p.elementDatum(&pairs[1])})
 		} else {
-			p.Elements = append(p.Elements, Element{Value: elementDatum(pairs[0].Str), Score: text.Line(string(pairs[1].Str))})
+			p.Elements = append(p.Elements, Element{Value: p.elementDatum(&pairs[0]), Score: text.Line(string(pairs[1].Str))})
 		}
 	}
 }
 
 // readStream shows the newest entries first, each as one line for a field.
 func (p *Page) readStream(c keyConn, from string) error {
-	v, err := c.about("XREVRANGE", cmp.Or(from, "+"), "-", "COUNT", strconv.Itoa(pageElements+1))
-	for i, entry := range v.Elems {
+	v, err := c.elements("XREVRANGE", cmp.Or(from, "+"), "-", "COUNT", strconv.Itoa(pageElements+1))
+	entries := slices.DeleteFunc(v.Elems, func(entry resp.Value) bool { return len(entry.Elems) == 0 })
+	if errors.Is(err, reach.ErrTooLarge) && len(entries) > 0 {
+		// The last entry is incomplete. It begins the next page, unless it is too large for a page of its own.
+		err = nil
+		p.Next = "(" + string(entries[0].Elems[0].Str)
+	}
+	if last := len(entries) - 1; last == pageElements || last > 0 && p.Next != "" {
+		p.Next, entries = string(entries[last].Elems[0].Str), entries[:last]
+	}
+	for _, entry := range entries {
 		if len(entry.Elems) < 2 {
 			continue
 		}
-		id := string(entry.Elems[0].Str)
-		if i == pageElements {
-			p.Next = id
-			break
-		}
 		var lines []byte
-		for pairs := entry.Elems[1].Elems; len(pairs) >= 2; pairs = pairs[2:] {
-			value := elementDatum(pairs[1].Str)
-			lines = append(lines, text.Line(string(pairs[0].Str))+": "+cmp.Or(value.Readable, value.Text)+"\n"...)
+		for pairs := entry.Elems[1].Elems; len(pairs) >= 2 && len(lines) <= elementBytesMax; pairs = pairs[2:] {
+			value := p.elementDatum(&pairs[1])
+			lines = append(lines, text.Line(text.Head(string(pairs[0].Str), elementBytesMax))+": "+cmp.Or(value.Readable, value.Text)+"\n"...)
 		}
-		p.Elements = append(p.Elements, Element{Name: nameDatum(id), Value: plainDatum(lines, elementBytesMax)})
+		p.Elements = append(p.Elements, Element{Name: nameDatum(&entry.Elems[0]), Value: plainDatum(&resp.Value{Str: lines}, elementBytesMax)})
 	}
 	return err
 }

@@ -1,7 +1,8 @@
 // Package reach connects the dashboard with servers, as its own account or as a person.
 //
 //	Dial ─► Conn ─┬─ Do     one request; an error reply is a *Refusal
-//	              └─ Batch  several requests at once
+//	              ├─ Batch  several requests at once
+//	              └─ Skim   one request, of whose reply only the beginning is kept
 //
 // R1: a connection ends with the context that it was made with. R2: every wait and every reply has a limit.
 //
@@ -9,8 +10,10 @@
 package reach
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"regexp"
 	"strconv"
@@ -28,7 +31,7 @@ import (
 const (
 	dialMost      = 10 * time.Second
 	answerMost    = 30 * time.Second
-	replyBytesMax = 64 << 20 // size of all replies to one Batch together
+	replyBytesMax = 64 << 20 // memory of all replies to one Batch together
 	togetherMax   = 16       // servers that Each works on at the same time
 )
 
@@ -39,7 +42,7 @@ type Login = wire.Login
 type Conn struct {
 	Address string
 	conn    *client.Conn
-	socket  *limitedSocket
+	replies replyReader
 	unwatch func() bool // after this call the end of the context no longer closes the connection
 }
 
@@ -59,6 +62,14 @@ func Refused(err error, codes ...string) bool {
 	}
 	return ok && len(codes) == 0
 }
+
+// ErrTooLarge says that a reply has exceeded its Budget. The connection is closed then.
+var ErrTooLarge error = tooLarge{}
+
+type tooLarge struct{}
+
+func (e tooLarge) Error() string { return e.Unwrap().Error() }
+func (tooLarge) Unwrap() error   { return text.Say("error.large") }
 
 // Silence says that a server cannot be reached, or has not answered.
 type Silence struct {
@@ -120,8 +131,8 @@ func DialWithin(ctx context.Context, address string, login Login, most time.Dura
 	if err != nil {
 		return nil, silence(address, err)
 	}
-	c := &Conn{Address: address, socket: &limitedSocket{Conn: socket}}
-	c.conn = client.New(c.socket, most)
+	c := &Conn{Address: address, conn: client.New(socket, most)}
+	c.replies.in = bufio.NewReader(c.conn.Rest())
 	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
 	if login.On {
 		if _, err := c.Do(client.Login(login.User, login.Password)...); err != nil {
@@ -159,7 +170,7 @@ func (c *Conn) Select(database int) (err error) {
 	return err
 }
 
-// Do sends a command and returns its reply. Errors: *Silence, *Refusal.
+// Do sends a command and returns its reply. Errors: *Silence, *Refusal, ErrTooLarge.
 func (c *Conn) Do(words ...string) (resp.Value, error) {
 	replies, err := c.Batch(words)
 	if err != nil {
@@ -178,48 +189,62 @@ func (c *Conn) Failed(replies ...resp.Value) error {
 	return nil
 }
 
-// Batch sends commands together and returns their replies, which may be error replies. Errors: *Silence.
+// Batch sends commands together and returns their replies, which may be error replies. Errors: *Silence, ErrTooLarge.
 func (c *Conn) Batch(commands ...[]string) ([]resp.Value, error) {
-	var requests []byte
-	for _, words := range commands {
-		requests = resp.AppendCommandStrings(requests, words...)
+	if err := c.send(commands...); err != nil {
+		return nil, err
 	}
-	c.socket.leftBytes = replyBytesMax
-	if err := c.conn.Send(requests); err != nil {
-		return nil, silence(c.Address, err)
-	}
+	c.replies.left = Budget{Total: replyBytesMax, Head: math.MaxInt} // no string is cut
 	replies := make([]resp.Value, len(commands))
 	for i := range replies {
 		var err error
-		if replies[i], err = c.Read(); err != nil {
+		if replies[i], err = c.read(); err != nil {
 			return nil, err
 		}
 	}
 	return replies, nil
 }
 
-// Read returns the next message of a subscription or of MONITOR. Errors: *Silence.
-func (c *Conn) Read() (resp.Value, error) {
-	v, err := c.conn.Read()
-	if err != nil {
-		return v, silence(c.Address, err)
+// Skim does what Do does, within a budget. Size and Digest tell about the strings that it has cut. With ErrTooLarge it
+// returns the beginning of the reply.
+func (c *Conn) Skim(b Budget, words ...string) (resp.Value, error) {
+	if err := c.send(words); err != nil {
+		return resp.Value{}, err
+	}
+	v, err := c.Read(b)
+	if err == nil {
+		err = c.Failed(v)
+	}
+	return v, err
+}
+
+// Read returns the next message of a subscription or of MONITOR. Errors: *Silence, ErrTooLarge.
+func (c *Conn) Read(b Budget) (resp.Value, error) {
+	c.replies.left = b
+	return c.read()
+}
+
+func (c *Conn) send(commands ...[]string) error {
+	var requests []byte
+	for _, words := range commands {
+		requests = resp.AppendCommandStrings(requests, words...)
+	}
+	if err := c.conn.Send(requests); err != nil {
+		return silence(c.Address, err)
+	}
+	return nil
+}
+
+func (c *Conn) read() (resp.Value, error) {
+	v, err := c.replies.value(0)
+	switch {
+	case err == errSpent:
+		c.Close() // the rest of the reply must not be taken for the next one
+		return v, ErrTooLarge
+	case err != nil:
+		return resp.Value{}, silence(c.Address, err)
 	}
 	return v, nil
-}
-
-// limitedSocket keeps a huge reply from filling the dashboard's memory.
-type limitedSocket struct {
-	net.Conn
-	leftBytes int
-}
-
-func (s *limitedSocket) Read(p []byte) (int, error) {
-	if s.leftBytes <= 0 {
-		return 0, errors.New("the reply is larger than 64 MiB")
-	}
-	n, err := s.Conn.Read(p)
-	s.leftBytes -= n
-	return n, err
 }
 
 // Fields returns a reply that has names and values in turn.
