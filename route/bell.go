@@ -192,8 +192,11 @@ func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 	if !t.blocks() {
 		return j.run(e)
 	}
-	if !j.responsive(j.branch.masterOf(s.key), j.kind, silenceLong) || j.gone {
+	if !j.responsive(j.branch.masterOf(s.key), j.kind, silenceLong) {
 		return nil // a server that hangs would pop an element when it wakes up, for nobody
+	}
+	if j.conn.Closing() {
+		return nil // the client has hung up meanwhile
 	}
 	reply := j.runIfAvailable(e)
 	if r.reads || !e.replyLost() {
