@@ -55,6 +55,13 @@ func (p *Payloads) Reply(e keyspace.Entry) {
 	c.W.Bulk(p.out)
 }
 
+// Dump returns the value of an entry as an uncompressed payload, in memory of its own.
+func (p *Payloads) Dump(e keyspace.Entry) (payload []byte) {
+	form := rdb.Form{Version: p.c.DumpForm.Version, NowMs: p.c.Now}
+	payload, p.frames = p.finisher.AppendDump(nil, p.frames, e.Rec, &form, rdb.Options{})
+	return payload
+}
+
 const (
 	payloadPiece  = 128 << 10 // size of the pieces that Write cuts
 	payloadAtOnce = 16 << 10  // size in memory of the largest value that Write writes in one step

@@ -38,7 +38,7 @@ func (r *report) databases() []dbFigures {
 	r.exclusive(func() {
 		for i := range r.dbs {
 			db := ks.DB(i)
-			r.dbs[i] = dbFigures{keys: db.VisibleLen(), volatile: db.VolatileLen(), tickets: db.Tickets()}
+			r.dbs[i] = dbFigures{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets()}
 		}
 	})
 	for i := range r.dbs {

@@ -6,6 +6,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/command"
+	"kvorum/data/keyspace"
 	"kvorum/resp"
 	"kvorum/rules/cluster"
 )
@@ -101,7 +102,7 @@ func setSlots(c *command.Ctx) {
 }
 
 func flushslots(c *command.Ctx) {
-	if c.KS.Len() > 0 {
+	if hasUserKeys(c) {
 		c.Err("-ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 		return
 	}
@@ -243,8 +244,34 @@ func reset(c *command.Ctx) {
 		c.Err(command.ErrSyntax)
 		return
 	}
-	hasKeys := c.KS.Len() > 0
-	changeOK(c, func(m *cluster.Machine) error { return m.Reset(hard, hasKeys) })
+	hasKeys, isMaster := hasUserKeys(c), false
+	changeOK(c, func(m *cluster.Machine) error {
+		isMaster = !m.Self().IsReplica()
+		return m.Reset(hard, hasKeys)
+	})
+	if isMaster && !hasKeys { // a replica flushes everything
+		deleteReserved(c)
+	}
+}
+
+// hasUserKeys reports whether the node has keys that FLUSHALL would remove.
+func hasUserKeys(c *command.Ctx) bool { return c.KS.Len() > c.KS.DB(0).ReservedLen() }
+
+// deleteReserved deletes the reserved keys of a node that leaves its cluster: they mean nothing in the next one.
+func deleteReserved(c *command.Ctx) {
+	selected := c.DB
+	c.DB = c.KS.DB(0)
+	for _, k := range c.DB.ReservedKeys() {
+		shard := keyspace.ShardOf(k.Hash)
+		c.LockShard(shard)
+		if e := c.DB.Find(k); e.OK() && !c.KS.Pins.Has(k) {
+			c.DB.Delete(k, e)
+			c.Effect(command.Removal(false), k.Bytes)
+			c.Dirty++
+		}
+		c.UnlockShard(shard)
+	}
+	c.DB = selected
 }
 
 func saveconfig(c *command.Ctx) {

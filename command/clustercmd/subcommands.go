@@ -244,6 +244,7 @@ var subcommands = []*command.Spec{
 				{Name: "soft", Type: "pure-token", Token: "SOFT"},
 			}},
 		},
+		Mode:    command.LocksItself,
 		Handler: inCluster(reset),
 	},
 	{

@@ -69,11 +69,17 @@ func scanShard(ks *keyspace.Keyspace, db *keyspace.DB, shard int, pass command.P
 
 func (l *lister) visit(e keyspace.Entry) {
 	key := object.Key(e.Rec)
-	if e.Expired(l.now) || l.pattern != nil && !glob.Match(l.pattern, key) {
+	if e.Expired(l.now) || l.pattern != nil && !glob.Match(l.pattern, key) || unlisted(l.db, key, l.pattern) {
 		return
 	}
 	l.found++
 	l.w.Bulk(key)
+}
+
+// unlisted reports whether a listing leaves a key out. As with dot files in a shell, a pattern finds reserved keys only if it spells
+// their prefix out.
+func unlisted(db *keyspace.DB, key, pattern []byte) bool {
+	return db.IsReserved(key) && !keyspace.HasReservedPrefix(pattern)
 }
 
 // patternOf returns a pattern, nil for "*", which matches everything.

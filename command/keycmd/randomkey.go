@@ -23,7 +23,7 @@ const drawsMax = 100
 func randomkey(c *command.Ctx) {
 	for range drawsMax {
 		n := c.DB.Len()
-		if n == 0 {
+		if n <= c.DB.ReservedLen() {
 			c.W.Null()
 			return
 		}
@@ -52,7 +52,7 @@ func draw(c *command.Ctx, shard int) bool {
 			e, ok = c.DB.Sample(shard, c.Rng.Uint32(), c.Rng.Uint32())
 		}
 		switch k := c.KS.Key(object.Key(e.Rec)); {
-		case c.KS.Hides(k.Hash):
+		case c.KS.Hides(k.Hash), c.DB.IsReserved(k.Bytes):
 		case e.Expired(c.Now):
 			c.Expire(c.DB, k, e)
 		default:
@@ -83,7 +83,7 @@ func (s *survivor) pick(pass command.Pass) {
 // visit replaces the key chosen so far by the n-th live key with a probability of 1/n, so that all
 // keys are equally likely.
 func (s *survivor) visit(e keyspace.Entry) {
-	if e.Expired(s.now) {
+	if e.Expired(s.now) || s.db.IsReserved(object.Key(e.Rec)) {
 		return
 	}
 	if s.live++; s.rng.Intn(s.live) == 0 {

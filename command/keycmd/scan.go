@@ -142,7 +142,7 @@ func (s *scanner) walk(pass command.Pass, c *command.Ctx) {
 func (s *scanner) visit(e keyspace.Entry) {
 	s.visited++
 	key := object.Key(e.Rec)
-	if s.pattern != nil && !glob.Match(s.pattern, key) {
+	if s.pattern != nil && !glob.Match(s.pattern, key) || unlisted(s.db, key, s.pattern) {
 		return
 	}
 	if e.Expired(s.now) {

@@ -12,4 +12,4 @@ var dbsizeSpec = &command.Spec{
 	Handler: dbsize,
 }
 
-func dbsize(c *command.Ctx) { c.W.Int(c.DB.VisibleLen()) }
+func dbsize(c *command.Ctx) { c.W.Int(c.DB.UserLen()) }

@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"kvorum/command"
+	"kvorum/data/keyspace"
 	"kvorum/resp"
 )
 
@@ -45,7 +46,7 @@ func flushall(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	removed := int64(0)
+	kept, removed := saveReserved(c), int64(0)
 	for i := range c.KS.DBCount() {
 		removed += c.KS.DB(i).Flush()
 	}
@@ -57,12 +58,56 @@ func flushall(c *command.Ctx) {
 		c.Sess.AfterScript, save = save, nil // a save stops all other commands, and the script has done so already
 	}
 	flushed(c, removed, sync, save)
+	restoreReserved(c, kept)
 }
 
 func flushdb(c *command.Ctx) {
-	if sync, ok := flushType(c); ok {
-		flushed(c, c.DB.Flush(), sync, nil)
+	sync, ok := flushType(c)
+	if !ok {
+		return
 	}
+	var kept []savedKey
+	if c.DB.Index() == 0 {
+		kept = saveReserved(c)
+	}
+	flushed(c, c.DB.Flush(), sync, nil)
+	restoreReserved(c, kept)
+}
+
+// savedKey is a reserved key with its DUMP payload.
+type savedKey struct {
+	key     keyspace.Key
+	payload []byte
+}
+
+// saveReserved returns the keys of database 0 that survive a flush. A flush that comes from a master or from the AOF keeps none: it is
+// followed by their RESTORE, so that every replica, also one of Redis, ends up with what its master has.
+func saveReserved(c *command.Ctx) (kept []savedKey) {
+	if c.Sess.Flags&command.Internal != 0 {
+		return nil
+	}
+	db := c.KS.DB(0)
+	for _, k := range db.ReservedKeys() {
+		if e := db.Find(k); db.Protects(e.Rec) {
+			kept = append(kept, savedKey{k, c.Payloads().Dump(e)})
+		}
+	}
+	return kept
+}
+
+// restoreReserved puts the result of saveReserved back. Its effects and the flush are one transaction in the feed.
+func restoreReserved(c *command.Ctx, kept []savedKey) {
+	selected := c.DB
+	c.DB = c.KS.DB(0)
+	for _, s := range kept {
+		rec, err := c.Payloads().Build(s.key, s.payload, c.Access, false)
+		if err != nil { // no record: a client has stored a value that is empty by now, such as a hash whose fields have expired
+			continue
+		}
+		c.DB.Add(s.key, rec)
+		c.Effect([]byte("RESTORE"), s.key.Bytes, []byte("0"), s.payload, []byte("REPLACE"))
+	}
+	c.DB = selected
 }
 
 // flushType reads the option; ok is false after the error reply.

@@ -23,6 +23,7 @@ func (ks *Keyspace) Adopt(fresh []*DB, nowMs int64) {
 		d.sections = db.takeSections()
 		ks.detach(d)
 		db.tables, db.groups = fresh[i].tables, fresh[i].groups
+		db.reserved.replace(fresh[i].reserved.names)
 		ks.signalAll(db)
 	}
 	ks.flushes.Add(1)

@@ -126,6 +126,7 @@ type DB struct {
 	sections sections
 
 	hiddenKeys atomic.Int64 // keys in hidden slots
+	reserved   reservedSet
 }
 
 // Key is a key with its hash. Bytes are borrowed.
@@ -167,6 +168,7 @@ func newKeyspace(databases int, bySlot bool) *Keyspace {
 func (db *DB) reset() {
 	db.tables = make([]table.Table, db.ks.tableCount())
 	db.groups = make([]dbGroup, GroupCount)
+	db.reserved.replace(nil)
 }
 
 // DB returns database i, or nil when there is none.
@@ -316,6 +318,9 @@ func (db *DB) insert(k Key, h mem.Handle) table.Slot {
 	if db.ks.hidden.Load() != nil {
 		db.countChange(k.Hash, 1)
 	}
+	if db.IsReserved(k.Bytes) {
+		db.reserved.set(k.Bytes, true)
+	}
 	at := tableIn(db.tables, k.Hash).Insert(db.ks.arenaOf(shard), k.Hash, h, db.ks)
 	if db.walks.Load() != 0 {
 		db.born(k.Hash, at)
@@ -354,6 +359,9 @@ func (db *DB) unlink(k Key, e Entry) {
 	g.keys.Add(-1)
 	if db.ks.hidden.Load() != nil {
 		db.countChange(k.Hash, -1)
+	}
+	if db.IsReserved(k.Bytes) {
+		db.reserved.set(k.Bytes, false)
 	}
 }
 

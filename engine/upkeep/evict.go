@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"bytes"
 	"math"
 
 	"kvorum/base/clock"
@@ -127,14 +128,20 @@ func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
 	if ev.take(args); ev.room < 0 {
 		ev.makeRoom()
 	}
-	return ev.full
+	return ev.full && !ev.updatesReserved(args)
+}
+
+// updatesReserved reports whether a request sets a field of a reserved key, which a full node allows: it must still decide a migration.
+func (ev *evictor) updatesReserved(args [][]byte) bool {
+	return len(args) > 1 && ev.s.ks.DB(0).IsReserved(args[1]) &&
+		(bytes.EqualFold(args[0], []byte("hset")) || bytes.EqualFold(args[0], []byte("hincrby")))
 }
 
 // WasFull reports whether a command of a script is to be refused. It evicts nothing, as the script
 // holds locks: what counts is whether OutOfMemory found room before the script took them.
 func (k *Keeper) WasFull(args [][]byte) bool {
 	k.evictor.take(args)
-	return k.evictor.full
+	return k.evictor.full && !k.evictor.updatesReserved(args)
 }
 
 // take counts the memory that a command with these arguments may need.
@@ -270,7 +277,10 @@ func (ev *evictor) countKeys() bool {
 		}
 		ev.counts = append(ev.counts, ev.total)
 	}
-	return ev.total > 0
+	if volatile {
+		return ev.total > 0
+	}
+	return ev.total > ks.DB(0).ReservedLen()
 }
 
 // place draws a database and a group, each in proportion to the keys to choose
@@ -328,7 +338,7 @@ func (ev *evictor) drawFrom(db *keyspace.DB, group, want int) (found int) {
 		ks.Lock(shard)
 		db.Gather(shard, ev.k.ctx.Rng.Uint32(), want, &ev.draw)
 		for n, rec := range ev.draw.Records() {
-			if volatile && object.Load(rec)&object.FlagVolatile == 0 {
+			if volatile && object.Load(rec)&object.FlagVolatile == 0 || db.Protects(rec) {
 				continue
 			}
 			found++ // more than wanted, perhaps: their memory is on its way already
@@ -432,7 +442,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 		recs := ev.draw.Records()
 		for n, from := 0, ev.k.ctx.Rng.Intn(max(len(recs), 1)); n < len(recs); n++ {
 			rec := recs[(from+n)%len(recs)]
-			if volatile && object.Load(rec)&object.FlagVolatile == 0 {
+			if volatile && object.Load(rec)&object.FlagVolatile == 0 || db.Protects(rec) {
 				continue
 			}
 			if e, k, ok := db.FindRecord(ks.HashOf(rec), rec); ok {
@@ -448,7 +458,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 // remove evicts a key whose shard is locked, or expires it if it is due and nobody else
 // says when keys have expired, and returns the bytes freed, or unknownSize.
 func (ev *evictor) remove(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) (freed int64) {
-	if ev.s.ks.Pins.Has(k) {
+	if ev.s.ks.Pins.Has(k) || db.Protects(e.Rec) {
 		return 0
 	}
 	freed = unknownSize
