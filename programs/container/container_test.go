@@ -77,3 +77,16 @@ func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 		}
 	}
 }
+
+func TestVariablesOfServicesAreNoSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	links := []string{"REDIS_REPLICA_PORT=tcp://192.0.2.7:6379", "VALKEY_CLUSTER_ANNOUNCE_PORT=udp://[2001:db8::7]:6379", "REDIS_REPLICA_SERVICE_HOST=192.0.2.7"}
+	cfg, err := completed(t, func(s *Setup) error { s.Variables(); return nil }, "", links...)
+	if err != nil || cfg.IsSet("replica-announce-port") || firstBitnamiVariable() != "" {
+		t.Fatalf("%q counts as a variable of Bitnami: %v", firstBitnamiVariable(), err)
+	}
+	cfg, err = completed(t, func(s *Setup) error { s.Variables(); return nil }, "", "VALKEY_REPLICA_PORT=7000")
+	if err != nil || cfg.Int("replica-announce-port") != 7000 {
+		t.Errorf("a service hides a setting of the other product: %v", err)
+	}
+}

@@ -46,7 +46,8 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	case strings.HasSuffix(args[0], "-server"), strings.HasSuffix(args[0], "-sentinel"):
 		watches, args = strings.HasSuffix(args[0], "-sentinel"), args[1:]
 	default:
-		const notFound = 127 // the status of a shell
+		const notFound = 127                     // the status of a shell
+		keepNewFilesPrivate(pathsOf(nil, false)) // the command may be a script that starts the server
 		return notFound, become(args)
 	}
 	began, err := os.Getwd()
@@ -56,17 +57,22 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	if err := enterFolder(); err != nil {
 		return 1, err
 	}
-	if err := dropRoot(began); err != nil {
+	if bitnami {
+		args, err = bitnamiArgs(args)
+	} else {
+		args, err = withExtraFlags(args, "VALKEY_EXTRA_FLAGS")
+	}
+	if err != nil {
 		return 1, err
 	}
-	if !bitnami {
-		if args, err = withExtraFlags(args, "VALKEY_EXTRA_FLAGS"); err != nil {
-			return 1, err
-		}
+	watches = watches || slices.Contains(args, "--sentinel")
+	used := pathsOf(args, watches)
+	if err := dropRoot(began, used, watches); err != nil {
+		return 1, err
+	}
+	if !bitnami { // Bitnami's images leave the umask alone
+		keepNewFilesPrivate(used)
 		return Serve(args, watches, start), nil
-	}
-	if args, err = bitnamiArgs(args); err != nil {
-		return 1, err
 	}
 	return start(args, false, Completing((*Setup).bitnami)), nil
 }

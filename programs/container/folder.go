@@ -7,15 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 )
 
 // bitnamiFolders are the data folders of Bitnami's images. The official images have /data, the working directory.
 var bitnamiFolders = []string{"/bitnami/redis/data", "/bitnami/valkey/data"}
-
-// officialUser is the user, and the group, of the official images.
-const officialUser = 999
 
 // bitnamiFolder returns the data folder of Bitnami's images if a volume is there, else "".
 func bitnamiFolder() string {
@@ -52,53 +48,6 @@ func enterFolder() error {
 		return fmt.Errorf("the data folder cannot be made: %w", err)
 	}
 	return os.Chdir(folder)
-}
-
-// dataFiles returns the files and folders of a server in the working directory.
-func dataFiles() (names []string) {
-	for _, pattern := range []string{"appendonlydir", "appendonlydir/*", "*.aof", "*.rdb", "nodes.conf*"} {
-		found, _ := filepath.Glob(pattern) // the patterns are good
-		names = append(names, found...)
-	}
-	return names
-}
-
-// dropRoot starts this program anew as the user whose data are in the working directory, if it runs as root. Data and folder
-// of root are given to the user of the official images. SKIP_DROP_PRIVS keeps root, as in these images. The new
-// program begins in the folder began, as this one did, because DATA_DIR may be a relative path.
-func dropRoot(began string) error {
-	if os.Getuid() != 0 || os.Getenv("SKIP_DROP_PRIVS") != "" {
-		return nil
-	}
-	user, group := officialUser, officialUser
-	var ofRoot []string
-	for _, name := range append([]string{"."}, dataFiles()...) {
-		if info, err := os.Lstat(name); err != nil {
-			return err
-		} else if owner := info.Sys().(*syscall.Stat_t); owner.Uid == 0 {
-			ofRoot = append(ofRoot, name)
-		} else {
-			user, group = int(owner.Uid), int(owner.Gid)
-		}
-	}
-	for _, name := range ofRoot {
-		// The server reports a folder that it cannot write to. A read-only one may do, if dir names another folder.
-		if err := os.Lchown(name, user, group); errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINVAL) {
-			fmt.Fprintf(os.Stderr, "kvorum: the server runs as root, because the container may not give the data to user %d\n", user)
-			return nil
-		}
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("the container needs /proc: %w", err)
-	}
-	if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(group), syscall.Setuid(user)); err != nil {
-		fmt.Fprintf(os.Stderr, "kvorum: the server runs as root, because the container may not become user %d\n", user)
-		return nil
-	}
-	_ = os.Chdir(began) // if the user may not enter that folder, the data folder is the best place to begin
-	// A process that has changed its user may not open its own files under /proc until it is started anew.
-	return fmt.Errorf("%s: %w", self, syscall.Exec(self, os.Args, os.Environ()))
 }
 
 // logWritten returns when the append-only log in the data folder was last written to; the zero time if there is none.

@@ -43,11 +43,18 @@ func lookUp(name string) (full string, inFile bool) {
 		if os.Getenv(full+"_FILE") != "" {
 			return full + "_FILE", true
 		}
-		if os.Getenv(full) != "" {
+		if os.Getenv(full) != "" && !isServiceLink(full) {
 			return full, false
 		}
 	}
 	return "", false
+}
+
+// isServiceLink reports whether a variable is one that Kubernetes makes for each service of the namespace, and Docker for each link: the
+// service redis-replica gives REDIS_REPLICA_PORT=tcp://10.0.0.1:6379. None of their other variables has the name of a setting.
+func isServiceLink(full string) bool {
+	protocol, _, isURL := strings.Cut(os.Getenv(full), "://")
+	return isURL && strings.HasSuffix(full, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, protocol)
 }
 
 // Variable returns the value of one of Bitnami's variables, such as "PASSWORD": that of REDIS_PASSWORD or VALKEY_PASSWORD, or
