@@ -18,6 +18,7 @@ type coordinator struct {
 	command func() *exec.Cmd
 	read    func(path string) string // what its own client, or its own protocol, shows of an entry
 	lines   string                   // for proxy.toml
+	remove  func(path string)
 	// guard writes an entry that only the user jodis with the password word may read.
 	guard     func(path, text string)
 	addresses string // addresses of the store and of a server that is away
@@ -41,7 +42,8 @@ func zooKeeper(w *world) coordinator {
 		read: func(path string) string {
 			return strings.ReplaceAll(shell("get "+path), "Node does not exist", "no entry")
 		},
-		lines: "jodis_name = 'zookeeper'\njodis_addr = '" + addresses + "'\njodis_auth = 'jodis:word'\n",
+		remove: func(path string) { shell("delete " + path) },
+		lines:  "jodis_name = 'zookeeper'\njodis_addr = '" + addresses + "'\njodis_auth = 'jodis:word'\n",
 		guard: func(path, text string) {
 			shell(fmt.Sprintf("create /codis3\ncreate /codis3/%s\ncreate %s '%s' auth::cdrwa", product, path, text))
 		},
@@ -63,7 +65,8 @@ func etcd(w *world) coordinator {
 			}
 			return reply.Node.Value
 		},
-		lines: "jodis_name = 'etcd'\njodis_compatible = true\njodis_addr = '" + address + "'\n",
+		remove: func(path string) { w.must(rest("DELETE", address+"/v2/keys"+path, nil, nil)) },
+		lines:  "jodis_name = 'etcd'\njodis_compatible = true\njodis_addr = '" + address + "'\n",
 		guard: func(path, text string) {
 			put := func(route string, body object) { // etcd answers 201 for what is new
 				if err := rest("PUT", address+"/v2/"+route, body, nil); err != nil && !strings.Contains(err.Error(), "status 201") {
@@ -110,7 +113,7 @@ func TestProxyFindsTheDashboardInTheCoordinator(t *testing.T) {
 	}
 }
 
-// A proxy has an entry for Jodis while it serves, also after a restart of the store and after it has hung, and none when it has ended or died.
+// A proxy has an entry for Jodis while it serves, also after a deletion, a restart of the store or a hang, and none when it has ended or died.
 func TestEntryForJodis(t *testing.T) {
 	needsAll(t)
 	for folder, kind := range map[string]func(*world) coordinator{"/jodis/shop/proxy-": zooKeeper, "/zk/codis/db_shop/proxy/": etcd} {
@@ -126,6 +129,8 @@ func TestEntryForJodis(t *testing.T) {
 				got := ""
 				wait.For(t, "the store says "+text, func() bool { got = store.read(path); return strings.Contains(got, text) }, func() { t.Log(got) })
 			}
+			await(entry)
+			store.remove(path)
 			await(entry)
 			c.must(server.Kill())
 			c.run(store.command())

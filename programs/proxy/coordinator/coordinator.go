@@ -46,7 +46,7 @@ func IsAuth(text string) bool { return strings.IndexByte(text, ':') > 0 }
 type store interface {
 	// read returns the entry as a server has it, or errNoEntry.
 	read(address string) ([]byte, error)
-	// renew makes the entry at a server, or keeps it from expiring.
+	// renew makes the entry at a server, also after somebody has deleted it, or keeps it from expiring.
 	renew(address string) error
 	// remove deletes the entry, by way of the server that has renewed it last.
 	remove(address string) error
@@ -109,6 +109,7 @@ func Keep(ctx context.Context, o Options, path string, data []byte, log *logx.Lo
 }
 
 const (
+	checkEvery   = time.Second     // longest time until a deleted entry is noticed
 	exchangeMost = 3 * time.Second // longest wait for a server
 	messageMost  = 1 << 20         // bytes of the longest reply
 )

@@ -22,7 +22,7 @@ type etcd struct {
 	made bool
 }
 
-func (e *etcd) every() time.Duration { return e.Timeout / 3 }
+func (e *etcd) every() time.Duration { return min(e.Timeout/3, checkEvery) }
 
 func (e *etcd) renew(address string) error {
 	ttl := strconv.Itoa(max(int(e.Timeout.Seconds()), 1))

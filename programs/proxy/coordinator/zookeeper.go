@@ -20,13 +20,13 @@ import (
 const (
 	opCreate = 1
 	opDelete = 2
+	opExists = 3
 	opRead   = 4
-	opPing   = 11
 	opAuth   = 100
 	opClose  = -11
 
-	numberPing = -2 // ZooKeeper wants these numbers for its requests opPing and opAuth
-	numberAuth = -4
+	numberAuth = -4 // ZooKeeper wants this number for opAuth
+	noWatch    = byte(0)
 
 	errNoNode     zooError = -101
 	errNoAuth     zooError = -102
@@ -60,7 +60,7 @@ type zooKeeper struct {
 	made     bool          // the session has made the entry
 }
 
-func (z *zooKeeper) every() time.Duration { return z.granted / 3 }
+func (z *zooKeeper) every() time.Duration { return min(z.granted/3, checkEvery) }
 
 func (z *zooKeeper) read(address string) ([]byte, error) {
 	defer func() {
@@ -70,7 +70,6 @@ func (z *zooKeeper) read(address string) ([]byte, error) {
 	if err := z.connect(address); err != nil {
 		return nil, err
 	}
-	const noWatch = byte(0)
 	results, err := z.ask(1, opRead, z.path, noWatch)
 	switch {
 	case err == errNoNode:
@@ -87,11 +86,11 @@ func (z *zooKeeper) renew(address string) (err error) {
 	if z.conn == nil {
 		err = z.connect(address)
 	}
-	if err == nil && !z.made {
-		err = z.create()
+	if err == nil && z.made { // any request keeps the session alive
+		err = z.call(1, opExists, z.path, noWatch)
 	}
-	if err == nil {
-		err = z.call(numberPing, opPing)
+	if err == errNoNode || err == nil && !z.made {
+		err = z.create()
 	}
 	if err != nil && z.conn != nil {
 		_ = z.conn.Close() // err says what is wrong
