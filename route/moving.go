@@ -65,6 +65,7 @@ func (pool *Pool) watchMove() {
 		Changed:  func(e move.Entry) { pool.followEntry(ctx, e) },
 		Reopened: pool.release,
 		Report:   pool.moveReport,
+		Identity: pool.identity,
 		DialOld: func(name string) (*client.Conn, error) {
 			address := pool.masterCalled(name)
 			if address == "" {
@@ -133,6 +134,20 @@ func (pool *Pool) masterCalled(name string) string {
 		}
 	}
 	return ""
+}
+
+// identity returns what tells the pool from others of the same name.
+func (pool *Pool) identity() move.Identity {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	o := pool.given.options
+	if o.Kind == Codis {
+		masters := codis.Masters(pool.slots)
+		return move.Identity{Names: masters, Addresses: masters, Renames: true}
+	}
+	id := move.IdentityOf(o.Place.Servers, o.Sentinels)
+	id.Renames = pool.entry.InCluster // no reload takes a pool out of the cluster
+	return id
 }
 
 func (pool *Pool) moveReport() move.Report {

@@ -31,6 +31,10 @@ func (s *session) codisPool() (*oldPool, error) {
 		return nil, err
 	}
 	p := &oldPool{Pool: ingest.Pool{Name: o.Model.Product}}
+	p.Identity = move.Identity{Names: codis.Masters(o.Slots), Addresses: codis.Masters(o.Slots), Renames: true}
+	for _, proxy := range o.Stats.Proxy.Models {
+		p.Identity.Proxies = append(p.Identity.Proxies, proxy.Admin)
+	}
 	p.findServers = func(onlyLook bool) error {
 		if err := fitForMove(o); err != nil {
 			return err

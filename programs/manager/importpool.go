@@ -21,6 +21,7 @@ type poolOptions struct {
 	file, name  string // file of the proxies, and the pool in it
 	dashboard   string // address of Codis's dashboard
 	strays      string // one of strayChoices, or ""
+	leftovers   string // one of leftoverChoices, or ""
 	holdMs      int
 	back, close bool
 }
@@ -30,7 +31,10 @@ const (
 	straysShown = 100
 )
 
-var strayChoices = []string{"leave", "take"}
+var (
+	strayChoices    = []string{"leave", "take"}
+	leftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
+)
 
 var poolRows = []option{
 	{names: "from-pool", value: "FILE", help: "move a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
@@ -42,6 +46,14 @@ var poolRows = []option{
 			if o.pool.strays = v; !slices.Contains(strayChoices, v) {
 				return fmt.Errorf("%q is neither leave nor take", v)
 			}
+			return nil
+		}},
+	{names: "leftovers", value: "CHOICE", help: "what becomes of keys in the cluster that an earlier attempt or a rollback may have left", kinds: leftoverChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(leftoverChoices, v) {
+				return fmt.Errorf("%q is neither delete nor keep", v)
+			}
+			o.pool.leftovers = v
 			return nil
 		}},
 	{names: "hold", value: "MS", help: "the proxies give the move up when requests have waited for so long (300)", set: func(o *options, v string) (err error) {
@@ -68,14 +80,14 @@ func (s *session) checkPoolOptions() error {
 	case o.file == "" && o.name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
 	case o.source() == "" && o != poolOptions{}:
-		return usageError("[ERR] Options --strays, --hold, --back and --close need --from-pool or --from-codis.")
+		return usageError("[ERR] Options --strays, --leftovers, --hold, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --cluster-copy. The old servers keep their keys all the same.")
 	case o.back && o.close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
-	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != ""):
-		return usageError("[ERR] Options --resume, --replace, --databases and --strays mean nothing with --back or --close.")
+	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
+		return usageError("[ERR] Options --resume, --replace, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
 	return nil
 }
@@ -106,6 +118,9 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Hold, p.Store = time.Duration(cmp.Or(s.pool.holdMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	e, err := p.Look()
+	if err == nil && e.Step != "" {
+		err = p.checkRecord(e)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -118,7 +133,26 @@ func (s *session) importPool(job *ingest.Job) error {
 		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
 		return nil
 	}
+	p.Leftovers = s.pool.leftovers
 	return s.movePool(job, p, e)
+}
+
+// checkRecord returns an error unless the record that has the pool's name is about the pool's servers.
+func (p *oldPool) checkRecord(e move.Entry) error {
+	ours, err := p.Store.Describes(e, p.Identity, func() []string {
+		if p.findServers(true) != nil { // Describes says that no server answers
+			return nil
+		}
+		return p.RunIDs()
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
+	case !ours:
+		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
+			"Use another cluster, or give this pool another name. If it is the same pool at new addresses, let its proxies read the new file first.", p.Name, e.DescribeServers())
+	}
+	return nil
 }
 
 // dialNode connects to a node of the cluster for questions that are short.
@@ -145,11 +179,6 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 			return err
 		}
 	}
-	if e.Step == move.Moved {
-		if err := s.checkEmptied(); err != nil {
-			return err
-		}
-	}
 	switch {
 	case p.DB != 0 && s.databasesGiven:
 		return usageError("[ERR] The pool has only the database of its redis_db: leave out --databases.")
@@ -165,18 +194,28 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkCommands(job, p); err != nil {
+		return err
+	}
 	reports, err := s.proxiesOf(p)
 	if err != nil {
 		return err
 	}
+	p.Recognize(reports)
 	refuses := s.tellRefused(reports)
 	if err := s.announceServers(job); err != nil {
 		return err
 	}
 	strays, err := s.straysOf(p, job.Databases)
+	if err != nil {
+		return err
+	}
+	short, err := s.checkCluster(job, p, e)
 	switch {
 	case err != nil:
 		return err
+	case s.dryRun && short:
+		return errMemory
 	case s.dryRun:
 		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
 		return nil
@@ -185,6 +224,8 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 			"on which the proxies look for them, so that clients see them. Nothing was imported.")
 	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
+	case short && !s.yes && !s.confirm("Move the keys although the memory may run out?"):
+		return errMemory
 	case s.pool.strays == "take":
 		if err := p.BringHome(strays); err != nil {
 			return err
@@ -197,27 +238,11 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 	return nil
 }
 
-// checkEmptied returns an error if the cluster still has keys after a move back: those that clients have deleted since would return.
-func (s *session) checkEmptied() error {
-	keys := int64(-1) // the entry of the move is one
-	for _, m := range s.masters() {
-		n, err := m.size()
-		if err != nil {
-			return err
-		}
-		keys += n
-	}
-	if keys > 0 {
-		return fmt.Errorf("[ERR] The cluster still has %d keys from before the move back. Empty it first: kvorum cluster call %s FLUSHALL --cluster-only-masters",
-			keys, s.nodes[0].address())
-	}
-	return nil
-}
-
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
 func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
+	p.Origin.RunIDs = p.RunIDs()
 	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
-		if reports, err = p.Store.Reports(); err != nil {
+		if reports, err = p.Reports(); err != nil {
 			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
 		}
 		if err = p.judge(reports); err == nil {
@@ -233,6 +258,9 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 			s.warn("    %s has been silent for %s\n", name, r.Age)
 		} else {
 			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
+			if len(r.Addresses) == 0 {
+				s.warn("        It is of an older version, which follows any pool of this name. Make sure that it serves these servers.\n")
+			}
 		}
 	}
 	return reports, nil
@@ -311,6 +339,9 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 		return err
 	}
 	if _, err := s.proxiesOf(p); err != nil {
+		return err
+	}
+	if err := s.checkRollback(job, p, e); err != nil {
 		return err
 	}
 	if s.dryRun {

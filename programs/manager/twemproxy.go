@@ -39,6 +39,7 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 		}
 	}
 	p := &oldPool{Pool: ingest.Pool{Name: given.Name, DB: given.RedisDB, Home: places.Find, Placement: move.Placement(options, given.RedisDB)}}
+	p.Identity = move.IdentityOf(given.Servers, given.Sentinels)
 	p.findServers = func(bool) (err error) {
 		p.Servers, err = mastersOf(given, login)
 		return err

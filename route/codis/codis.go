@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -72,6 +73,17 @@ func Placement(table []*Slot) string {
 		all = append(all, s.Master+" "+s.From+"\n"...)
 	}
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(all))
+}
+
+// Masters returns the addresses of the masters in a table, sorted.
+func Masters(table []*Slot) []string {
+	all := map[string]bool{}
+	for _, s := range table {
+		if s.Master != "" {
+			all[s.Master] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(all))
 }
 
 // Proxy is how a proxy describes itself, and how the dashboard remembers it.

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/resp"
 	"kvorum/route/place"
 )
 
-// Key returns the key of the cluster that has the entry of a pool. It is a hash in database 0.
+// Key returns the key of the cluster that has the entry of a pool. It is a hash in database 0, which nodes of kvorum treat
+// as reserved (keyspace.ReservedPrefix).
 func Key(pool string) string { return "__kvorum_move__:" + pool }
 
 // LinkName returns the name that the proxies of a pool give their connections to the cluster.
@@ -42,6 +44,8 @@ type Entry struct {
 	Databases []int               `json:"databases,omitempty"` // databases of the old servers that move; nil for all
 	Servers   map[string]Settings `json:"servers,omitempty"`   // what Reopen restores, by the names of the old servers
 
+	Origin Origin `json:"-"`
+
 	text string // the entry as the cluster has it
 }
 
@@ -69,12 +73,20 @@ func (e Entry) String() string {
 	return "keys=" + side + ",step=" + string(e.Step)
 }
 
-func parseEntry(text string) (e Entry, err error) {
+// parseEntry reads the reply to HMGET of the fields entry and origin.
+func parseEntry(fields resp.Value) (e Entry, err error) {
+	if len(fields.Elems) != 2 {
+		return e, fmt.Errorf("the entry of the move cannot be read: %.100q", fields.Text())
+	}
+	text, origin := string(fields.Elems[0].Str), fields.Elems[1].Str
 	if e.text = text; text == "" {
 		return e, nil
 	}
 	if err := json.Unmarshal([]byte(text), &e); err != nil || !slices.Contains([]Step{Copying, Closing, Moved, GivenUp, Final}, e.Step) {
 		return Entry{}, fmt.Errorf("the entry of the move cannot be read: %.100q", text)
+	}
+	if len(origin) > 0 && json.Unmarshal(origin, &e.Origin) != nil {
+		return Entry{}, fmt.Errorf("the origin of the move cannot be read: %.100q", origin)
 	}
 	return e, nil
 }
@@ -85,6 +97,10 @@ type Report struct {
 	Seen      string           `json:"seen,omitempty"`    // Entry.Attempt of the entry that the proxy follows
 	Seconds   int64            `json:"seconds"`           // for how long the proxy has counted
 	Refused   map[string]int64 `json:"refused,omitempty"` // requests that a cluster would have refused, by command
+
+	// Proxies of version 4044435a tell neither of these.
+	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
+	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports
 }

@@ -19,16 +19,24 @@ import (
 // The fields of the key:
 //
 //	entry        the Entry, in JSON
+//	origin       the Origin, in JSON
 //	writes       a counter; raising it gives WAIT a write to wait for
 //	proxy:NAME   the seconds of the node's clock, a blank, and the Report of a proxy in JSON
 
+// Every write is a script with the flag allow-oom: a node of Redis at its maxmemory must still tell and decide where the keys are.
+
 const (
-	// changeScript sets the entry to ARGV[2] if it is ARGV[1], and returns the entry.
+	// changeScript sets the entry to ARGV[2], and the origin to ARGV[3] unless that is empty, if the entry is ARGV[1]. It returns both.
 	changeScript = `
-if (redis.call('HGET', KEYS[1], 'entry') or '') == ARGV[1] then redis.call('HSET', KEYS[1], 'entry', ARGV[2]) end
-return redis.call('HGET', KEYS[1], 'entry')`
+if (redis.call('HGET', KEYS[1], 'entry') or '') == ARGV[1] then
+	redis.call('HSET', KEYS[1], 'entry', ARGV[2])
+	if ARGV[3] ~= '' then redis.call('HSET', KEYS[1], 'origin', ARGV[3]) end
+end
+return redis.call('HMGET', KEYS[1], 'entry', 'origin')`
 	// reportScript writes the report ARGV[2] into the field ARGV[1].
 	reportScript = `return redis.call('HSET', KEYS[1], ARGV[1], redis.call('TIME')[1] .. ' ' .. ARGV[2])`
+	touchScript  = `return redis.call('HINCRBY', KEYS[1], 'writes', 1)`
+	allowOOM     = "#!lua flags=allow-oom\n"
 
 	reportField    = "proxy:"
 	replicasMost   = 500 * time.Millisecond // longest wait until the replicas have the entry
@@ -56,6 +64,13 @@ func (s *Store) Another() *Store {
 	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds)}
 }
 
+// OfPool returns the store of another pool in the same cluster.
+func (s *Store) OfPool(pool string) *Store {
+	other := s.Another()
+	other.key = Key(pool)
+	return other
+}
+
 // Close ends the connection. The store makes a new one if it is used again.
 func (s *Store) Close() {
 	if s.conn != nil {
@@ -65,16 +80,32 @@ func (s *Store) Close() {
 }
 
 // Look returns the entry.
-func (s *Store) Look() (Entry, error) { return s.entryBy("HGET", s.key, "entry") }
+func (s *Store) Look() (Entry, error) { return s.entryBy(s.read) }
+
+func (s *Store) read(c *client.Conn) (resp.Value, error) {
+	return do(c, "HMGET", s.key, "entry", "origin")
+}
+
+// eval runs a script on the key.
+func (s *Store) eval(c *client.Conn, script string, args ...string) (resp.Value, error) {
+	v, err := do(c, append([]string{"EVAL", allowOOM + script, "1", s.key}, args...)...)
+	if errors.As(err, new(refusal)) && strings.Contains(err.Error(), "Error compiling script") { // Redis before 7.0 has no flags
+		return do(c, append([]string{"EVAL", script, "1", s.key}, args...)...)
+	}
+	return v, err
+}
 
 // Change replaces the entry from by another one, and returns the entry that the cluster has then: to, or what somebody else has written.
 // After an error the change may have been made; the call can be repeated.
 func (s *Store) Change(from, to Entry) (now Entry, changed bool, err error) {
-	text, err := json.Marshal(to)
-	if err != nil {
-		return now, false, err
+	text, _ := json.Marshal(to) // an Entry has a JSON, and so has its Origin
+	var origin []byte
+	if to.Origin.ID != "" {
+		origin, _ = json.Marshal(to.Origin)
 	}
-	now, err = s.entryBy("EVAL", changeScript, "1", s.key, from.text, string(text))
+	now, err = s.entryBy(func(c *client.Conn) (resp.Value, error) {
+		return s.eval(c, changeScript, from.text, string(text), string(origin))
+	})
 	return now, err == nil && now.text == string(text), err
 }
 
@@ -82,14 +113,14 @@ func (s *Store) Change(from, to Entry) (now Entry, changed bool, err error) {
 // the cluster has then. Only the import of the attempt may call it, and only if that import has never asked for Moved in this attempt.
 func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
 	err := s.use(func(c *client.Conn) error {
-		for v, err := do(c, "HGET", s.key, "entry"); ; {
-			e, _ := parseEntry(string(v.Str)) // Look tells of an entry that cannot be read
+		for v, err := s.read(c); ; {
+			e, _ := parseEntry(v) // Look tells of an entry that cannot be read
 			if err != nil || e.Attempt != attempt || e.Withdrawn && e.Step == to || e.Step != Closing && e.Step != GivenUp {
 				return err
 			}
 			e.Step, e.Withdrawn = to, true
 			text, _ := json.Marshal(e) // an Entry has a JSON
-			v, err = do(c, "EVAL", changeScript, "1", s.key, e.text, string(text))
+			v, err = s.eval(c, changeScript, e.text, string(text), "")
 		}
 	})
 	if err != nil {
@@ -101,7 +132,7 @@ func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
 // Probe returns an error unless a new entry would reach the replicas within some time.
 func (s *Store) Probe(most time.Duration) error {
 	return s.use(func(c *client.Conn) error {
-		if _, err := do(c, "HINCRBY", s.key, "writes", "1"); err != nil {
+		if _, err := s.eval(c, touchScript); err != nil {
 			return err
 		}
 		return AwaitReplicas(c.Do, most)
@@ -109,36 +140,39 @@ func (s *Store) Probe(most time.Duration) error {
 }
 
 // entryBy sends a request whose reply is the entry, and returns the entry when the replicas have it, or when it is withdrawn.
-func (s *Store) entryBy(request ...string) (Entry, error) {
-	var text string
+func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry, error) {
+	var e Entry
+	var unreadable error
 	err := s.use(func(c *client.Conn) error {
-		v, err := do(c, request...)
-		if text = string(v.Str); err != nil || text == s.safe || text == "" || isWithdrawn(text) {
+		v, err := request(c)
+		if err != nil {
 			return err
 		}
-		if _, err := do(c, "HINCRBY", s.key, "writes", "1"); err != nil {
+		e, unreadable = parseEntry(v)
+		if e.text == s.safe || e.text == "" || e.Withdrawn {
+			return nil
+		}
+		if _, err := s.eval(c, touchScript); err != nil {
 			return err
 		}
 		for end := time.Now().Add(replicasMost); ; {
 			if err = AwaitReplicas(c.Do, withdrawnEvery); !errors.As(err, new(refusal)) || time.Now().After(end) {
 				return err
 			}
-			if v, err = do(c, "HGET", s.key, "entry"); err != nil || isWithdrawn(string(v.Str)) {
-				text = string(v.Str)
+			if v, err = s.read(c); err != nil {
 				return err
+			}
+			if now, _ := parseEntry(v); now.Withdrawn { // an entry that cannot be read is not withdrawn
+				e = now
+				return nil
 			}
 		}
 	})
 	if err != nil {
 		return Entry{}, err
 	}
-	s.safe = text
-	return parseEntry(text)
-}
-
-func isWithdrawn(text string) bool {
-	e, _ := parseEntry(text) // an entry that cannot be read is not withdrawn
-	return e.Withdrawn
+	s.safe = e.text
+	return e, unreadable
 }
 
 // Tell writes the report of a proxy.
@@ -148,7 +182,7 @@ func (s *Store) Tell(proxy string, r Report) error {
 		return err
 	}
 	return s.use(func(c *client.Conn) error {
-		_, err := do(c, "EVAL", reportScript, "1", s.key, reportField+proxy, string(text))
+		_, err := s.eval(c, reportScript, reportField+proxy, string(text))
 		return err
 	})
 }

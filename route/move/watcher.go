@@ -19,9 +19,13 @@ const (
 	failedEvery  = 50 * time.Millisecond // the least pause after a look that has failed
 )
 
-// restoreWithin is how old the knowledge of a proxy may be that writes the entry anew after FLUSHALL. No move back can have passed
-// unseen in this time: the import waits for longer until the proxies have seen it begin.
+// restoreWithin is how old the knowledge of a proxy may be that writes the entry anew after FLUSHALL, at nodes that do not keep it. No move
+// back can have passed unseen in this time: the import waits for longer until the proxies have seen it begin.
 const restoreWithin = 3 * time.Second
+
+// serversWithin is how long a proxy for Codis waits for its slots before it follows an entry that it cannot identify without them. After
+// the migration there may be no dashboard any more.
+const serversWithin = 5 * time.Second
 
 // Proxy is what a Watcher needs of the pool of a proxy.
 type Proxy struct {
@@ -36,6 +40,7 @@ type Proxy struct {
 	// Reopened gets an entry that leaves the keys on the old servers, when those that can be reached serve clients.
 	Reopened func(Entry)
 	Report   func() Report
+	Identity func() Identity // has no names while a proxy for Codis has no slots
 	// DialOld returns a connection to the old server with a name. The connection is logged in and has a time limit.
 	DialOld func(name string) (*client.Conn, error)
 }
@@ -47,6 +52,8 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
+	inCluster atomic.Bool            // the keys are in the cluster, so the old servers may be gone
+	runID     atomic.Pointer[string] // for Report.RunID
 
 	mu      sync.Mutex
 	askers  []chan Entry // callers of Decided who wait for the next look
@@ -58,11 +65,14 @@ type Watcher struct {
 	seenAt   time.Time // when entry was seen first
 	lookedAt time.Time // start of the newest look that has succeeded
 	toldAt   time.Time // when the newest report was written
+	began    time.Time
+	subject  string // Entry.subject of the newest entry that was identified
+	ours     bool   // that entry is about this pool
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
 func Watch(ctx context.Context, p Proxy) *Watcher {
-	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1)}
+	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now()}
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
 	go func() {
@@ -70,6 +80,7 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 		defer p.Store.Close()
 		w.run()
 	}()
+	go w.trackRunID()
 	return w
 }
 
@@ -171,8 +182,14 @@ func (w *Watcher) look() error {
 	refused := w.refused.Swap(false)
 	began := time.Now()
 	e, err := w.Store.Look()
+	ours := true
+	if err == nil && e.Step != "" {
+		ours, err = w.identify(e)
+	}
 	switch {
 	case err != nil:
+	case !ours: // for this pool, no migration has begun
+		e = Entry{}
 	case e.Step == "" && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) && time.Since(w.lookedAt) < restoreWithin:
 		e, _, err = w.Store.Change(e, w.entry)
 	case e.Step == Closing && e.Is(w.entry) && time.Since(w.seenAt) >= e.Hold():
@@ -188,6 +205,7 @@ func (w *Watcher) look() error {
 	isNew := !w.known || !e.Is(w.entry)
 	if isNew {
 		w.entry, w.known, w.seenAt = e, true, time.Now()
+		w.inCluster.Store(e.InCluster)
 		w.Changed(e)
 	}
 	if (isNew || refused && len(e.Servers) > 0) && !e.InCluster && e.Step != Closing && !w.reopening.Swap(true) {
@@ -197,11 +215,72 @@ func (w *Watcher) look() error {
 		return nil
 	}
 	r := w.Report()
-	r.Seen = e.Attempt
+	r.Seen, r.Addresses = e.Attempt, w.Identity().Addresses
+	if id := w.runID.Load(); id != nil {
+		r.RunID = *id
+	}
 	if w.Store.Tell(w.Name, r) == nil { // the import names the proxies whose reports are old
 		w.toldAt = time.Now()
 	}
 	return nil
+}
+
+// identify reports whether an entry is about the pool of this proxy.
+func (w *Watcher) identify(e Entry) (bool, error) {
+	subject := e.subject()
+	if subject == w.subject {
+		return w.ours, nil
+	}
+	id := w.Identity()
+	id.Proxies = []string{w.Name}
+	ours, err := w.Store.Describes(e, id, func() []string { return RunIDs(id.Names, w.DialOld) })
+	switch {
+	case errors.Is(err, ErrUnidentified) && !e.InCluster: // whoever it is about, the keys are on the old servers
+		return false, nil
+	case err != nil:
+		return false, err
+	case !ours && len(id.Names) == 0:
+		if !e.InCluster || time.Since(w.began) < serversWithin {
+			return false, nil
+		}
+		ours = true
+	case !ours:
+		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
+			"This pool stays on its own servers, and needs another name before it can move there.", w.Title, e.DescribeServers())
+	}
+	w.subject, w.ours = subject, ours
+	return ours, nil
+}
+
+// trackRunID keeps the run_id of one old server up to date. By it the import recognizes a proxy that uses other addresses for the same servers.
+func (w *Watcher) trackRunID() {
+	for turn := 0; w.ctx.Err() == nil; turn++ {
+		if names := w.Identity().Names; len(names) > 0 && !w.inCluster.Load() {
+			w.trackServer(names[turn%len(names)])
+		}
+		w.pause()
+	}
+}
+
+// trackServer asks one server for its run_id for as long as it answers.
+func (w *Watcher) trackServer(name string) {
+	c, err := w.DialOld(name)
+	if err != nil {
+		return // the requests for this server tell what is wrong
+	}
+	defer c.Close()
+	defer w.runID.Store(nil)
+	for id := runIDOf(c); id != "" && w.ctx.Err() == nil && !w.inCluster.Load(); id = runIDOf(c) {
+		w.runID.Store(new(id))
+		w.pause()
+	}
+}
+
+func (w *Watcher) pause() {
+	select {
+	case <-w.ctx.Done():
+	case <-time.After(idleEvery):
+	}
 }
 
 // reopen makes the old servers serve clients again if a move that was given up has left them refusing.

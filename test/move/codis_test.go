@@ -1,6 +1,7 @@
 package move
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -442,6 +443,41 @@ func TestCodisMovesToTheClusterAndBack(t *testing.T) {
 	late.args = late.args[:2] // there is no dashboard any more
 	c.startAgain(late)
 	cs.awaitProgress()
+}
+
+// Deployments of Codis often have the same product name. The second one stays on its groups when the first one has moved.
+func TestProductsOfTheSameNameAreToldApart(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("CODIS_BIN") != "" {
+		t.Skip("two real dashboards would share their directory")
+	}
+	w := newWorld(t, "")
+	var deployments [2]*codis
+	var members [2]*proxy
+	start := func(i int) client {
+		deployments[i] = w.startCodis("sync", 1)
+		deployments[i].assign()
+		members[i] = deployments[i].startMember("moves_to = '"+w.nodes()+"'", "--fillslots", deployments[i].slotsFile())
+		return w.connect(members[i].sock)
+	}
+	first := start(0)
+	deployments[0].admin("proxy/create", deployments[0].admins[members[0]])
+	first.Want("SET key first", "OK")
+	w.awaitReport(product, deployments[0].servers[0])
+	w.imports("", 0, "The cluster has all keys")
+	second := start(1)
+	second.Want("GET key", "nil")
+	second.Want("SET key second", "OK")
+	w.imports("--back --yes", 1, "another pool called "+product)
+	first.Want("GET key", "first")
+	deployments[1].has(deployments[1].servers[0], "key")
+}
+
+// slotsFile returns a file for --fillslots with the slots of the dashboard.
+func (c *codis) slotsFile() string {
+	var slots json.RawMessage
+	c.must(rest("GET", c.dashboard+"/topom/slots", nil, &slots))
+	return c.write(fmt.Sprint("slots", len(c.proxies), ".json"), string(slots))
 }
 
 // A wrong proxy.toml gets an error that names the key.

@@ -113,12 +113,10 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	second.Want("GET text", "second")
 	w.connect(c.Ask("PROXY WHERE fresh")).Want("GET fresh", "1")
 
-	w.imports("--yes", 1, "Empty it first")
-	for _, n := range w.cluster.Masters {
-		n.Must("FLUSHALL")
-	}
-	w.awaitReport("shop", "placement")
-	w.imports("--yes", 0, "The cluster has all keys")
+	c.Want("DEL fresh", "1")
+	w.imports("--yes", 1, "after the rollback")
+	w.imports("--yes --leftovers delete", 0, "The cluster has all keys")
+	c.Want("GET fresh", "nil")
 	w.imports("--close", 0, "The way back is closed")
 	w.imports("--back --yes", 1, "is closed")
 	cs.awaitProgress()

@@ -11,7 +11,8 @@
 //	data.txt                     the data in each file, as that binary has shown them
 //	surface.txt                  its commands, directives and programs
 //
-// The folder of 4044435a has the files of a group with min-sync-replicas, which group_test.go describes.
+// The folder of 4044435a has the files of a group with min-sync-replicas, which group_test.go describes,
+// and the records of a pool's migration, which migration_test.go describes.
 //
 // A release that changes a format, or adds a command or directive, gets a folder of its own:
 //

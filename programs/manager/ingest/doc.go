@@ -22,7 +22,8 @@
 // keeps the number of its database: see Layout.
 //
 // A Journal on the disk tells which keys the cluster had before, and which ones an import has brought. So an import
-// that was killed can be continued, and never overwrites or deletes keys of the cluster that it has not brought.
+// that was killed can be continued, and never overwrites or deletes keys of the cluster that it has not brought. The import
+// of a pool first deletes what earlier attempts have left: see leftovers.go.
 //
 // I1: no key of the cluster is overwritten that the import has not brought, unless Job.Replace says so. I2: a server is
 // emptied only after all its keys were found equal in the cluster. I3: every file is read to its end before the first

@@ -170,6 +170,12 @@ func (j *Job) begin() (err error) {
 
 // finish closes the journal after an import that has ended with err.
 func (j *Job) finish(err error) error {
+	j.mu.Lock()
+	stopped := j.stopped
+	j.mu.Unlock()
+	if j.journal == nil && stopped {
+		return errUntouched
+	}
 	if j.journal == nil {
 		return err
 	}
@@ -179,9 +185,6 @@ func (j *Job) finish(err error) error {
 	if err == nil {
 		return j.journal.remove()
 	}
-	j.mu.Lock()
-	stopped := j.stopped
-	j.mu.Unlock()
 	if !j.Resume && !j.journal.sends { // nothing needs to be continued
 		if stopped {
 			err = errUntouched

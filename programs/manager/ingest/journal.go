@@ -41,6 +41,7 @@ const (
 // Journal remembers what an import brings into a cluster.
 type Journal struct {
 	path    string
+	what    string     // the second line of a journal that was read; for a pool, move.Origin.ID
 	mu      sync.Mutex // held while hashes are written
 	file    *os.File
 	out     *bufio.Writer
@@ -145,6 +146,16 @@ func openJournal(path string, masters []*Server) (*Journal, error) {
 	return j, nil
 }
 
+// readJournal returns what the journal of an earlier import knows. One that is missing, damaged or about another cluster knows nothing.
+func readJournal(path string, masters []*Server) *Journal {
+	j, err := openJournal(path, masters)
+	if err != nil {
+		return &Journal{}
+	}
+	_ = j.file.Close() // nothing was written
+	return j
+}
+
 func (j *Journal) read(masters []*Server) error {
 	in := bufio.NewReader(j.file)
 	var lines [4]string
@@ -178,7 +189,7 @@ func (j *Journal) read(masters []*Server) error {
 		}
 		all = append(all, n)
 	}
-	j.own, j.brought = all[:count:count], all[count:]
+	j.what, j.own, j.brought = lines[1], all[:count:count], all[count:]
 	slices.Sort(j.brought)
 	_, err = j.file.Seek(-int64(rest), io.SeekEnd)
 	return err

@@ -4,14 +4,17 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"kvorum/base/checksum"
+	"kvorum/client"
 	"kvorum/programs/manager/wire"
+	"kvorum/resp"
 	"kvorum/route/move"
 )
 
@@ -27,8 +30,12 @@ type Pool struct {
 	Nodes     []*Server            // all nodes of the cluster
 	Store     *move.Store
 	Hold      time.Duration // longest time for which requests wait at the end
+	Identity  move.Identity
+	Origin    move.Origin // what a migration to the cluster records; Recognize and Inspect fill it
+	Leftovers string      // DeleteLeftovers, KeepLeftovers or ""
 
 	entry move.Entry // the entry of the move that was read or written last
+	past  past
 }
 
 // storeMost is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
@@ -55,6 +62,41 @@ func (p *Pool) Look() (move.Entry, error) {
 		return err
 	})
 	return p.entry, err
+}
+
+// RunIDs returns the run_id of each old server that answers.
+func (p *Pool) RunIDs() []string {
+	return move.RunIDs(p.Servers, func(s *Server) (*client.Conn, error) {
+		c, err := wire.Dial(s.Host, s.Port, s.Login)
+		if err != nil {
+			return nil, err
+		}
+		return c.Conn, nil
+	})
+}
+
+// Reports returns the reports of the proxies, without those that certainly serve another pool of the same name.
+func (p *Pool) Reports() (map[string]move.Report, error) {
+	reports, err := p.Store.Reports()
+	maps.DeleteFunc(reports, func(_ string, r move.Report) bool { return r.RunID != "" && !p.serves(r) })
+	return reports, err
+}
+
+// serves reports whether the proxy of a report certainly serves this pool.
+func (p *Pool) serves(r move.Report) bool {
+	return r.Seen != "" || move.Overlap(r.Addresses, p.Identity.Addresses) || slices.Contains(p.Origin.RunIDs, r.RunID)
+}
+
+// Recognize adds to Origin the addresses under which the running proxies know the old servers.
+func (p *Pool) Recognize(reports map[string]move.Report) {
+	all := slices.Clone(p.Identity.Addresses)
+	for _, r := range reports {
+		if r.Age < ReportMost && p.serves(r) {
+			all = append(all, r.Addresses...)
+		}
+	}
+	slices.Sort(all)
+	p.Origin.Addresses = slices.Compact(all)
 }
 
 // awaitStore waits until a new entry would reach the replicas at once. A proxy makes no connection while it sees an entry that has not.
@@ -151,27 +193,40 @@ func (p *Pool) Settings() (map[string]move.Settings, error) {
 	return all, nil
 }
 
-// Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
-func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
-	j.inPool, j.Move, j.Sources = true, false, nil
+// sources returns the old servers, each with the keys that the proxies look for there.
+func (p *Pool) sources() (all []*Server) {
 	for i, s := range p.Servers {
 		source := *s
 		source.has = func(key []byte) bool { return p.Home(key) == i }
-		j.Sources = append(j.Sources, &source)
+		all = append(all, &source)
 	}
-	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings}, func() error { return nil })
+	return all
+}
+
+// Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
+// Inspect must have found no objection.
+func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
+	j.inPool, j.Move, j.Sources = true, false, p.sources()
+	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings, Origin: p.Origin}, func(m *mover) []func() error {
+		return []func() error{j.connect, m.excludeOthers, func() error { return p.deleteLeftovers(j) }}
+	})
+}
+
+// databasesBack returns the databases of the cluster that a rollback copies; nil for all.
+func (p *Pool) databasesBack() []int {
+	if p.DB != 0 {
+		return []int{0}
+	}
+	return p.entry.Databases
 }
 
 // MoveBack empties the old servers, copies the keys of the cluster of a job to them, and has the proxies switch.
 func (p *Pool) MoveBack(j *Job) error {
 	j.inPool, j.Move, j.Replace, j.home = true, false, true, p.Home
-	j.Databases, j.Layout, j.Sources = p.entry.Databases, Apart, nil
-	if p.DB != 0 {
-		j.Databases = []int{0}
-	}
+	j.Databases, j.Layout, j.Sources = p.databasesBack(), Apart, nil
 	for _, m := range j.Masters {
 		if source := *m; m.Slots.Len() > 0 {
-			source.has = func(key []byte) bool { return !strings.HasPrefix(string(key), move.Key("")) }
+			source.has = func(key []byte) bool { return !isRecord(string(key)) }
 			j.Sources = append(j.Sources, &source)
 		}
 	}
@@ -189,11 +244,15 @@ func (p *Pool) MoveBack(j *Job) error {
 	}
 	j.Journal += "-back"
 	defer os.Remove(j.Journal) // a move back always begins anew
-	return p.run(j, p.entry, func() error {
+	if err := j.begin(); err != nil {
+		return err
+	}
+	emptyAll := func() error {
 		return eachOf(p.Servers, func(s *Server) error {
 			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
 		})
-	})
+	}
+	return p.run(j, p.entry, func(m *mover) []func() error { return []func() error{emptyAll, j.connect, m.excludeOthers} })
 }
 
 // empty makes an old server a master without clients and without the keys of the pool.
@@ -202,30 +261,49 @@ func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
 		return err
 	}
 	c.WaitForReplies() // old servers take long to free their keys
-	if p.entry.Databases == nil {
-		_, err := c.Do("FLUSHALL")
-		return err
-	}
-	for _, db := range p.entry.Databases {
-		if _, err := c.Do("SELECT", strconv.Itoa(db)); err != nil {
+	r, databases := &reader{Conn: c}, p.entry.Databases
+	if databases == nil {
+		if _, err := c.Do("FLUSHALL"); !refused(err) {
 			return err
 		}
-		if _, err := c.Do("FLUSHDB"); err != nil {
+		info, err := r.info("keyspace")
+		if err != nil {
+			return err
+		}
+		databases = slices.Sorted(maps.Keys(info.Databases()))
+	}
+	for _, db := range databases {
+		if err := r.emptyDatabase(db); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// emptyDatabase deletes all keys of a database: one by one if the server has renamed or denies FLUSHDB.
+func (r *reader) emptyDatabase(db int) error {
+	if err := r.use(db); err != nil {
+		return err
+	}
+	if _, err := r.Do("FLUSHDB"); !refused(err) {
+		return err
+	}
+	return r.scan(func(keys []string) error {
+		r.requests = r.requests[:0]
+		for _, key := range keys {
+			r.requests = resp.AppendCommandStrings(r.requests, "DEL", key)
+		}
+		return r.exchange(len(keys), func(int, *resp.Value) {})
+	})
+}
+
 // Close closes the way back.
 func (p *Pool) Close() error { return p.change(p.entry.With(move.Final)) }
 
-// run moves the keys from the side that the entry first names to the other one. prepare is called when the entry belongs to this import.
-func (p *Pool) run(j *Job, first move.Entry, prepare func() error) (err error) {
+// run moves the keys from the side that the entry first names to the other one. preparation returns the steps between the moment at which
+// the entry belongs to this import and the copy.
+func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func() error) (err error) {
 	defer j.close()
-	if err := j.begin(); err != nil {
-		return err
-	}
 	m := &mover{Pool: p, job: j, back: first.InCluster, name: rand.Text()}
 	defer func() {
 		if err = j.finish(err); err != nil {
@@ -234,7 +312,8 @@ func (p *Pool) run(j *Job, first move.Entry, prepare func() error) (err error) {
 	}()
 	first = first.With(move.Copying)
 	first.Attempt, first.HoldMs = m.name, p.Hold.Milliseconds()
-	for _, step := range []func() error{p.awaitStore, func() error { return p.change(first) }, prepare, j.connect, m.excludeOthers, j.copy, j.compare, m.switchOver} {
+	claim := []func() error{p.awaitStore, func() error { return p.change(first) }}
+	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteEvictions, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {
 			return err
 		}

@@ -294,10 +294,13 @@ const scanKeys = 4096
 
 // scan calls take for some keys of the selected database after the other. A key that is there all the time is among
 // them at least once.
-func (r *reader) scan(take func(keys []string) error) error {
+func (r *reader) scan(take func(keys []string) error) error { return r.scanMatching("*", take) }
+
+// scanMatching is scan for the keys that match a pattern.
+func (r *reader) scanMatching(pattern string, take func(keys []string) error) error {
 	for cursor := "0"; ; {
 		var keys []string
-		r.requests = resp.AppendCommandStrings(r.requests[:0], "SCAN", cursor, "COUNT", strconv.Itoa(scanKeys))
+		r.requests = resp.AppendCommandStrings(r.requests[:0], "SCAN", cursor, "COUNT", strconv.Itoa(scanKeys), "MATCH", pattern)
 		if err := r.together(func() error {
 			if _, err := r.head('*'); err != nil {
 				return err

@@ -24,12 +24,14 @@ func (s Stray) String() string {
 	return fmt.Sprintf("%s: on %s instead of %s", name{s.DB, strconv.Quote(s.Key)}, s.At.Name, s.Home.Name)
 }
 
-// connections are one connection to each old server.
+// connections are one connection to each of some servers.
 type connections map[*Server]*reader
 
-func (p *Pool) connect() (connections, error) {
+func (p *Pool) connect() (connections, error) { return dialAll(p.Servers) }
+
+func dialAll(servers []*Server) (connections, error) {
 	all := connections{}
-	for _, s := range p.Servers {
+	for _, s := range servers {
 		r, err := s.dial()
 		if err != nil {
 			all.close()

@@ -43,7 +43,8 @@ type mover struct {
 	name string    // random prefix of Entry.Attempt in all attempts of this import
 	all  []*reader // for the way back: connections to all nodes
 
-	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
+	fences  map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
+	evicted map[*sink]int64        // evicted_keys of each server that gets keys, before the copy
 }
 
 // errTooSlow ends an attempt whose time is over.
@@ -118,7 +119,7 @@ func (m *mover) prepareEnd() error {
 // late: its requests are refused.
 func (m *mover) awaitProxies(most time.Duration, holds func(move.Report) bool) {
 	for end := time.Now().Add(most); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		reports, err := m.Store.Reports()
+		reports, err := m.Reports()
 		all := err == nil
 		for _, r := range reports {
 			all = all && (r.Age >= ReportMost || holds(r))
@@ -206,7 +207,7 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	if err := m.job.each(m.finishPart); err != nil {
 		return !m.back, err
 	}
-	if err := m.Unchanged(); err != nil {
+	if err := errors.Join(m.Unchanged(), m.checkEvictions()); err != nil {
 		return !m.back, err
 	}
 	if err := m.Store.Probe(time.Until(limit)); err != nil { // requests would wait for as long as Moved is not safe
@@ -320,9 +321,5 @@ func (m *mover) giveUp(cause error) error {
 	case m.back:
 		return fmt.Errorf("%w\nThe move back is given up: clients go on with the cluster. The same command, without --resume, begins anew.", cause)
 	}
-	next := "The same command begins anew."
-	if Exists(m.job.Journal) {
-		next = "The same command with --resume tries again."
-	}
-	return errors.Join(fmt.Errorf("%w\nThe move is given up: clients go on with the old servers. %s", cause, next), m.reopen())
+	return errors.Join(fmt.Errorf("%w\nThe move is given up: clients go on with the old servers. The same command with --resume tries again.", cause), m.reopen())
 }

@@ -1,0 +1,329 @@
+package ingest
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kvorum/programs/manager/wire"
+	"kvorum/resp"
+	"kvorum/route/move"
+)
+
+// Before a pool's keys are copied, every key that the cluster already has must be accounted for. A leftover of an earlier attempt or of a
+// rollback would bring back a key that clients have deleted since, so it is deleted. A key of another application is live data, so it is
+// never deleted. Where neither the journal nor the record tells the two apart, the operator has to.
+
+// owner says what a key of the cluster is.
+type owner uint8
+
+const (
+	foreign  owner = iota // not the pool's: it stays
+	leftover              // an outdated copy of a key of the pool: it is deleted
+	clashing              // foreign, and the pool has a key of the same name
+	doubtful              // foreign or leftover
+	owners
+)
+
+// The values of Pool.Leftovers: what the operator has decided about doubtful keys.
+const (
+	DeleteLeftovers = "delete"
+	KeepLeftovers   = "keep"
+)
+
+const examplesShown = 10
+
+// past is what the record said about earlier migrations when the import began.
+type past struct {
+	move.Origin
+	attempted  bool // an import has begun before
+	rolledBack bool // the last thing that happened is a rollback
+}
+
+// Census is the keys that the cluster has before the copy.
+type Census struct {
+	count    [owners]int
+	examples [owners][]name
+	foreign  []uint64 // hashes of the foreign keys
+	closed   string   // name of a pool whose migration to the cluster is closed; "" if there is none
+	shared   bool     // it is known that somebody else has keys in the cluster
+}
+
+// Leftovers returns the number of keys that the import deletes first.
+func (c *Census) Leftovers() int { return c.count[leftover] }
+
+// Foreign returns the number of keys that stay in the cluster.
+func (c *Census) Foreign() int { return c.count[foreign] }
+
+func (c *Census) total() (keys int) {
+	for _, n := range c.count {
+		keys += n
+	}
+	return keys
+}
+
+// Inspect accounts for the keys that the cluster has, and changes nothing. An error says why the pool's keys cannot be copied there.
+func (p *Pool) Inspect(j *Job) (*Census, error) {
+	p.past = past{Origin: p.entry.Origin, attempted: p.entry.Step != "", rolledBack: p.entry.Step == move.Moved}
+	if j.Resume && !p.past.attempted {
+		return nil, errors.New("[ERR] No import of this pool to this cluster was interrupted. Leave out --resume.")
+	}
+	masters, err := dialAll(j.Masters)
+	if err != nil {
+		return nil, err
+	}
+	defer masters.close()
+	c, err := p.census(j, slices.Collect(maps.Values(masters)), false)
+	if err != nil {
+		return nil, err
+	}
+	if p.Origin.ID = p.past.ID; p.past.ID == "" || p.past.rolledBack || c.total() == 0 {
+		p.Origin.ID = rand.Text() // older journals say nothing about the keys from now on
+	}
+	p.Origin.Shared = c.shared && c.total() > 0 || c.Foreign() > 0
+	return c, nil
+}
+
+// deleteLeftovers deletes the leftovers, and begins the journal. The entry belongs to this import, and earlier ones cannot write any more.
+// It uses the connections of the sinks, which a later import ends.
+func (p *Pool) deleteLeftovers(j *Job) error {
+	var masters []*reader
+	for _, k := range j.parts[0].sinks {
+		masters = append(masters, k.to)
+	}
+	c, err := p.census(j, masters, true)
+	if err != nil {
+		return err
+	}
+	if j.journal, err = newJournal(j.Journal, p.Origin.ID, j.Masters, c.foreign); err != nil {
+		return err
+	}
+	j.journal.sends = len(c.foreign) > 0 // the next attempt needs the list even if this one copies nothing
+	for _, part := range j.parts {
+		for _, k := range part.sinks {
+			k.journal = j.journal
+		}
+	}
+	return nil
+}
+
+// census classifies all keys of the masters, and with sweep deletes the leftovers.
+func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
+	others, err := p.otherPools(masters)
+	if err != nil {
+		return nil, err
+	}
+	c := &Census{}
+	if err := p.checkOtherPools(others, masters, c); err != nil {
+		return nil, err
+	}
+	old, err := p.connect()
+	if err != nil {
+		return nil, err
+	}
+	defer old.close()
+	earlier := readJournal(j.Journal, j.Masters)
+	for _, m := range masters {
+		if err := m.scanAll(func(db int, keys []string) error {
+			keys = slices.DeleteFunc(keys, func(key string) bool { return db == 0 && isRecord(key) })
+			inPool, err := p.has(old, j, db, keys)
+			if err != nil {
+				return err
+			}
+			m.requests = m.requests[:0]
+			unlinks := 0
+			for _, key := range keys {
+				n := name{db, key}
+				o := p.decide(p.classify(n, inPool[key], earlier, c), j, c)
+				if c.add(n, o); o == leftover && sweep {
+					m.requests = resp.AppendCommandStrings(m.requests, "UNLINK", key)
+					unlinks++
+				}
+			}
+			if unlinks == 0 {
+				return nil
+			}
+			return m.exchange(unlinks, func(int, *resp.Value) {})
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return c, p.objection(c)
+}
+
+func isRecord(key string) bool { return strings.HasPrefix(key, move.Key("")) }
+
+func (c *Census) add(n name, o owner) {
+	c.count[o]++
+	if len(c.examples[o]) < examplesShown {
+		c.examples[o] = append(c.examples[o], n)
+	}
+	if o == foreign {
+		c.foreign = append(c.foreign, n.hash())
+	}
+}
+
+// has returns which keys of a database of the cluster the import would copy from the old servers.
+func (p *Pool) has(old connections, j *Job, db int, keys []string) (map[string]bool, error) {
+	from := db
+	switch {
+	case p.DB != 0 && db == 0:
+		from = p.DB
+	case p.DB != 0, j.Databases != nil && !slices.Contains(j.Databases, db):
+		return nil, nil
+	}
+	byHome := map[*reader][]string{}
+	for _, key := range keys {
+		home := old[p.Servers[p.Home([]byte(key))]]
+		byHome[home] = append(byHome[home], key)
+	}
+	found := map[string]bool{}
+	for home, keys := range byHome {
+		err := home.use(from)
+		if errors.As(err, new(*wire.ReplyError)) { // the server has fewer databases than the cluster
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		there, err := home.exist(keys)
+		if err != nil {
+			return nil, err
+		}
+		for i, key := range keys {
+			found[key] = there[i]
+		}
+	}
+	return found, nil
+}
+
+// classify returns what is known about a key of the cluster. earlier is the journal on this machine, which may be empty or outdated.
+func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner {
+	was := p.past
+	retry := was.attempted && !was.rolledBack
+	sameAttempts := retry && was.ID != "" && earlier.what == was.ID
+	// A journal of version 4044435a knows what it has sent, but takes the leftovers of other machines for foreign keys.
+	sentByPool := earlier.hasBrought(n) && (sameAttempts || retry && was.ID == "")
+	wasThere := sameAttempts && earlier.had(n) || !was.attempted && !earlier.hasBrought(n)
+	switch {
+	case sentByPool:
+		return leftover
+	case wasThere && !inPool:
+		return foreign
+	case !inPool, was.rolledBack && !c.shared: // a rollback copies all keys, also those of somebody who has used the cluster meanwhile
+		return doubtful
+	case retry && !wasThere && !c.shared:
+		return leftover
+	}
+	return clashing
+}
+
+// decide applies the options of the operator to the result of classify.
+func (p *Pool) decide(o owner, j *Job, c *Census) owner {
+	switch {
+	case o == clashing && j.Replace && c.closed == "":
+		return leftover
+	case o == doubtful && p.Leftovers == DeleteLeftovers && !c.shared:
+		return leftover
+	case o == doubtful && p.Leftovers == KeepLeftovers && (c.shared || !p.past.rolledBack):
+		return foreign
+	}
+	return o
+}
+
+// objection returns an error if the cluster has keys that can be neither deleted nor kept.
+func (p *Pool) objection(c *Census) error {
+	list := func(o owner) (text string) {
+		for _, n := range c.examples[o] {
+			text += fmt.Sprintf("    %q\n", n.String())
+		}
+		return text
+	}
+	const keep = "--leftovers keep leaves them all, and clients of the pool will see them."
+	switch n := c.count[doubtful]; {
+	case n == 0:
+	case c.shared:
+		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThey may be keys that the pool's clients have deleted, or live "+
+			"data of the cluster's other users. Use a cluster of its own for this pool, or delete the pool's keys by name; then %s", n, list(doubtful), keep)
+	case p.past.rolledBack:
+		return fmt.Errorf("[ERR] The cluster still has %d keys after the rollback, such as:\n%sKeys that clients have deleted since would return. "+
+			"If only this pool has used the cluster, add --leftovers delete.", n, list(doubtful))
+	default:
+		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
+			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+
+			"--leftovers delete is right if only this pool has used the cluster; %s", n, list(doubtful), keep)
+	}
+	if c.count[clashing] == 0 {
+		return nil
+	}
+	advice := "--cluster-replace overwrites keys of the cluster."
+	if c.shared {
+		advice = "They may be live data of the cluster's other users: use a cluster of its own for this pool."
+	}
+	return fmt.Errorf("[ERR] The cluster already has %d of the pool's keys, such as:\n%s%s", c.count[clashing], list(clashing), advice)
+}
+
+// otherPools returns the entries of the other pools that have begun a migration to the cluster, by the pools' names.
+func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
+	all := map[string]move.Entry{}
+	for _, m := range masters {
+		if err := m.use(0); err != nil {
+			return nil, err
+		}
+		if err := m.scanMatching(move.Key("*"), func(keys []string) error {
+			for _, key := range keys {
+				pool := strings.TrimPrefix(key, move.Key(""))
+				if pool == p.Name {
+					continue
+				}
+				store := p.Store.OfPool(pool)
+				e, err := store.Look()
+				if store.Close(); err != nil {
+					return fmt.Errorf("[ERR] The migration record of the pool %s cannot be read: %w", pool, err)
+				}
+				if e.Step != "" {
+					all[pool] = e
+				}
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// checkOtherPools returns an error unless the cluster is free for the pool, and notes in c who else uses it. A cluster has one keyspace:
+// a rollback would take the keys of all pools along, and the leftovers of one pool would be keys of the other.
+func (p *Pool) checkOtherPools(others map[string]move.Entry, masters []*reader, c *Census) error {
+	keys := int64(0)
+	for _, m := range masters {
+		info, err := m.info("keyspace")
+		if err != nil {
+			return err
+		}
+		keys += info.Keys()
+	}
+	for _, pool := range slices.Sorted(maps.Keys(others)) {
+		e := others[pool]
+		sameServers := move.Overlap(e.Origin.Addresses, p.Origin.Addresses) || move.Overlap(e.Origin.RunIDs, p.Origin.RunIDs)
+		switch {
+		case sameServers && e.InCluster:
+			return fmt.Errorf("[ERR] The keys of these servers have moved to the cluster already, as the pool %s. What the servers still have is outdated. "+
+				"Call the pool %[1]s again.", pool)
+		case e.Step == move.Final:
+			c.closed = pool
+		case e.InCluster:
+			return fmt.Errorf("[ERR] The pool %s has moved to this cluster and can still be rolled back. A cluster takes one migration at a time: "+
+				"use another cluster, or --close that migration first. Both pools then share one keyspace.", pool)
+		case keys > 0 || e.Step == move.Copying || e.Step == move.Closing:
+			return fmt.Errorf("[ERR] The migration of the pool %s to this cluster is not complete. A cluster takes one migration at a time: "+
+				"use another cluster, or complete and --close that migration first. If it is abandoned, delete its copied keys and then the key %s.", pool, move.Key(pool))
+		}
+	}
+	c.shared = keys > 0 && (p.past.Shared || c.closed != "")
+	return nil
+}
