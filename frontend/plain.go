@@ -23,9 +23,17 @@ type plainPort struct{}
 // OpenPlainPort returns the proxy behind the plain port. It must be called after Attach and before Sockets.Listen. outputMax is how
 // many bytes of replies may wait for earlier ones.
 func (f *Frontend) OpenPlainPort(outputMax int64) *route.Node {
-	f.node = route.NewNode(route.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax})
+	f.node = route.NewNode(route.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax, Script: f.scriptSource})
 	f.links, f.Sockets.routed.data = f.node.Handler(), plainPort{}
 	return f.node
+}
+
+// scriptSource is route.NodeOptions.Script.
+func (f *Frontend) scriptSource(name []byte) []byte {
+	if s := f.eng.Scripts.Find(name); s != nil {
+		return []byte(s.Text)
+	}
+	return nil
 }
 
 // listenRouted opens the sockets of cluster-plain-port, or makes them follow bind and the encryption of the node. It returns false
@@ -88,6 +96,9 @@ func (s *Sockets) NodeAccess() (address string, access route.Access) {
 
 // Guest implements route.Host.
 func (cl *Client) Guest() *route.Guest { return cl.guest }
+
+// Permissions implements route.Host.
+func (cl *Client) Permissions() *acl.Rules { return cl.User.Limits() }
 
 // Traffic implements route.Host.
 func (cl *Client) Traffic() (in, out uint64) { return cl.NetIn, cl.NetOut }

@@ -1,8 +1,8 @@
 package route
 
 import (
+	"bytes"
 	"strconv"
-	"strings"
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
@@ -78,10 +78,10 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 	return okReply
 }
 
-// inPlainWords returns the error of a cluster node with one database as a server with one database words it.
+// inPlainWords returns the error of a cluster node with one database as a server with one database words it, and adds the way out.
 func inPlainWords(reply []byte) []byte {
-	if strings.HasPrefix(string(reply), "-ERR SELECT is not allowed in cluster mode") {
-		return lineReply("-ERR DB index is out of range")
+	if bytes.HasPrefix(reply, []byte("-ERR SELECT is not allowed in cluster mode")) {
+		return lineReply("-ERR DB index is out of range: use database 0, or start all nodes of the cluster with cluster-databases")
 	}
 	return reply
 }

@@ -25,6 +25,7 @@ type branch struct {
 	heldUntil int64             // when the newest hold of a move has ended, or is to end; the time limits of requests count from here
 	sweep     timer
 	idleSweep timer // disconnects the idle clients of a proxy for Codis
+	recheck   timer // calls recheckPermissions
 	databases int   // every database below this number is known to exist
 
 	channels channels
@@ -42,6 +43,7 @@ type branch struct {
 	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
 	counts        stats.Pool
 	errorReplies  int64 // errors that servers have replied
+	rejectedAt    int64 // when the log was last told that a server rejects the credentials of clients; 0: never
 	ended         bool  // the file does not have the pool any more
 }
 
@@ -55,6 +57,7 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b.channels.init(b)
 	b.caches.init(b)
 	b.idleSweep.fn = b.closeIdle
+	b.recheck.fn = b.recheckPermissions
 	for name, r := range lp.ownRules {
 		b.foreign[name] = &foreignCommand{rule: r}
 	}
@@ -75,7 +78,7 @@ func (b *branch) peerOf(s *server) *peer {
 	return p
 }
 
-// peerAt returns the loop's state of the node of a cluster that has an address. The layout need not know the node.
+// peerAt returns the loop's state of the server that has an address. The layout need not know the server.
 func (b *branch) peerAt(address string) *peer {
 	if i := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.server.address == address }); i >= 0 {
 		return b.masters[i]

@@ -37,6 +37,10 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 	switch {
 	case !r.spec.ArityOK(len(args)) && r.way > inParts:
 		s.refuse(r, r.spec.ErrArity())
+	case isKeyless(r, args):
+		if !s.serveKeyless(r, in, from, to) {
+			return false
+		}
 	case r.way == toKeys:
 		s.toKeys(r, in, from, to)
 	case r.way == inParts && len(args) > 1+r.step:
@@ -307,10 +311,15 @@ func patternsApart(l *layout, args [][]byte, place int) bool {
 
 // errApart returns the error for a request that needs keys of several servers at one moment.
 func errApart(l *layout) []byte {
-	if l.options.Kind == Cluster {
-		return []byte("-CROSSSLOT Keys in request don't hash to the same slot\r\n")
+	const otherServers = "-CROSSSLOT Keys in request are on different servers: keys that are used together need the same hash tag"
+	switch o := l.options; {
+	case o.Kind == Cluster:
+		return []byte("-CROSSSLOT Keys in request don't hash to the same slot: keys that are used together need the same hash tag, " +
+			"as in {app}:a and {app}:b. Give the library a key prefix such as {app}, or use one master instead of a cluster\r\n")
+	case o.Kind != Codis && o.Place.Tag == "":
+		return []byte(otherServers + ", and the pool needs the directive hash_tag\r\n")
 	}
-	return []byte("-CROSSSLOT Keys in request are on different servers: keys that are used together need the same hash tag\r\n")
+	return []byte(otherServers + "\r\n")
 }
 
 // apartEvery is the shortest time between two lines about commands that name keys of several servers.
@@ -319,14 +328,25 @@ const apartEvery = time.Minute
 // toleratesApart reports whether a command that names keys of several servers goes to the server of the first one. It counts
 // the command then, and now and then writes to the log how many there were.
 func (s *session) toleratesApart(r *rule) bool {
+	return s.tolerates(r, "names keys of several servers and went to the server of the first one, as with twemproxy",
+		"With a hash_tag, keys that belong together are on one server")
+}
+
+// toleratesKeyless does what toleratesApart does for a script that uses keys and is called without any.
+func (s *session) toleratesKeyless(r *rule) bool {
+	return s.tolerates(r, "names no keys although its script uses some, and went to a server that may not have them",
+		"Pass keys as keys, not as arguments")
+}
+
+// tolerates is toleratesApart with the words of the log line.
+func (s *session) tolerates(r *rule, what, advice string) bool {
 	pool, o, now := s.branch.pool, s.layout.options, s.loop.net.Now
 	if o.RefuseApart || o.Kind == Cluster {
 		return false
 	}
 	count, last := pool.apart.Add(1), pool.apartAt.Load()
 	if o.Kind != Codis && (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
-		pool.proxy.log.Warningf("Pool %s: %s names keys of several servers and went to the server of the first one, as with twemproxy (%d such commands so far). "+
-			"With a hash_tag, keys that belong together are on one server", pool.name, nameOf(r.spec), count)
+		pool.proxy.log.Warningf("Pool %s: %s %s (%d such commands so far). %s", pool.name, nameOf(r.spec), what, count, advice)
 	}
 	return true
 }

@@ -92,7 +92,7 @@ func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
 func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try int, tried *layout) bool {
 	b := j.branch
 	if why == noScript {
-		text := b.pool.scripts.find(e.script)
+		text := b.findScript(e.script)
 		if text == nil || e.extra > 0 {
 			return false
 		}

@@ -38,8 +38,13 @@ func (k *link) greeting() (steps []step) {
 	if o.Memcached {
 		return nil
 	}
-	if who := k.credentials(); who != (credentials{}) {
+	switch who := k.credentials(); {
+	case who != credentials{} && k.kind.login != nil:
+		steps = append(steps, step{client.Login(who.user, who.password), needsNoPassword})
+	case who != credentials{}:
 		steps = append(steps, step{words: client.Login(who.user, who.password)})
+	case k.kind.login != nil: // the server may have got a password since it let the client in without one
+		steps = append(steps, step{[]string{"PING"}, func(reply []byte) bool { return !rejectsCredentials(reply) }})
 	}
 	if k.kind.proto == 3 {
 		steps = append(steps, step{[]string{"HELLO", "3"}, noHello})

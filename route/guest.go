@@ -3,6 +3,7 @@ package route
 import (
 	"kvorum/base/slot"
 
+	"kvorum/acl"
 	"kvorum/netloop"
 	"kvorum/resp"
 	"kvorum/route/order"
@@ -26,6 +27,8 @@ type Host interface {
 	LogIn(user, password string) (refusal string)
 	// LogOut makes the client the user default, and reports whether this user needs no password.
 	LogOut() (known bool)
+	// Permissions returns those of the client's user at the node; nil if they allow everything.
+	Permissions() *acl.Rules
 	// Traffic returns the bytes of the requests that the node has executed directly, and of their replies.
 	Traffic() (in, out uint64)
 }

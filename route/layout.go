@@ -21,9 +21,11 @@ type layout struct {
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	// blocks has for each blockSlots slots what slots has for all of them, or 0 if they differ. It stays in the processor's cache.
 	blocks [slot.Count / blockSlots]uint16
-	stamp  uint32        // checksum of the masters and their keys; the same in all proxies of a deployment
+	stamp  uint32        // checksum of the masters' addresses and their keys
 	held   bool          // no key has a master until the entry of a move says where the keys are
 	hold   time.Duration // how long the end of a move may keep the layout held
+
+	sharedStamp uint32 // as stamp, and the same in all proxies of a deployment: the masters of a cluster count by their node IDs
 }
 
 // shard is a part of the keys with its servers.
@@ -35,6 +37,12 @@ type shard struct {
 
 func (a shard) equal(b shard) bool {
 	return a.master == b.master && a.ejected == b.ejected && slices.Equal(a.readers, b.readers)
+}
+
+// equal reports whether two layouts are known to be the same. Those of Codis never are.
+func (l *layout) equal(other *layout) bool {
+	return l.setup == other.setup && l.stamp == other.stamp && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
+		slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
 }
 
 // blockSlots is how many slots one element of layout.blocks stands for.
@@ -85,10 +93,11 @@ func (pool *Pool) lay() *layout {
 	}
 	if o.Kind == Codis {
 		l.stamp = crc32.ChecksumIEEE(l.laySlots(pool.slots, serverAt))
+		l.sharedStamp = l.stamp
 		return l
 	}
 	var ejected []bool
-	var sum []byte
+	var sum, ids, slots []byte
 	for i, known := range pool.knownShards() {
 		name := ""
 		if o.Kind != Cluster {
@@ -106,13 +115,17 @@ func (pool *Pool) lay() *layout {
 		if sum = append(sum, ' '); !sh.ejected {
 			sum = append(sum, known.Master.Address...)
 		}
+		ids = append(ids, ' ')
+		if sh.master != nil {
+			ids = append(ids, known.Name...)
+		}
 	}
 	if o.Kind == Cluster {
 		if l.slots = noSlots; pool.view != nil {
 			l.slots = pool.view.Slots
 		}
 		for _, n := range l.slots {
-			sum = append(sum, byte(n), byte(n>>8))
+			slots = append(slots, byte(n), byte(n>>8))
 		}
 		for i := range l.blocks {
 			if block := l.slots[i*blockSlots:][:blockSlots]; slices.Min(block) == slices.Max(block) {
@@ -122,7 +135,11 @@ func (pool *Pool) lay() *layout {
 	} else if o.EjectPolicy == Rehash && slices.Contains(ejected, true) {
 		l.places = l.places.Without(ejected)
 	}
-	l.stamp = crc32.ChecksumIEEE(sum)
+	l.stamp = crc32.ChecksumIEEE(append(sum, slots...))
+	l.sharedStamp = l.stamp
+	if o.Kind == Cluster {
+		l.sharedStamp = crc32.ChecksumIEEE(append(ids, slots...))
+	}
 	return l
 }
 

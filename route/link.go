@@ -29,6 +29,7 @@ const (
 	heavy                // requests of all clients that may take long or have large replies
 	passwords            // nothing but AUTH, by which passwords are checked
 	kills                // nothing but SCRIPT KILL and FUNCTION KILL, which must not wait behind the script
+	loads                // nothing but SCRIPT LOAD and SCRIPT FLUSH for which nobody waits; the server may be a replica
 	private              // requests of one client at a time
 	listening            // messages: see ears
 )
@@ -170,6 +171,9 @@ func (k *link) unreachable(why string) {
 		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
 			p.server.failed(k.begun)
 		}
+	}
+	if k.kind.login != nil && rejectsCredentials(k.refusal) {
+		k.disconnectRejected()
 	}
 	k.end(reply)
 }

@@ -1,10 +1,12 @@
 package route
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"time"
 
 	"kvorum/acl"
+	"kvorum/client"
 	"kvorum/resp"
 )
 
@@ -15,6 +17,9 @@ import (
 // credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
 // stand for a client that has not logged in.
 type credentials struct{ user, password string }
+
+// name returns the name of the user.
+func (c credentials) name() string { return cmp.Or(c.user, acl.DefaultName) }
 
 // login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
 type login struct {
@@ -90,11 +95,8 @@ func (j *job) auth(_ *rule, args [][]byte) []byte {
 
 // logIn makes the client a user, or returns the error reply.
 func (j *job) logIn(who credentials) (refusal []byte) {
-	l, name := j.branch.layout, who.user
+	l, name := j.branch.layout, who.name()
 	o := &l.options.Clients
-	if name == "" {
-		name = acl.DefaultName
-	}
 	switch {
 	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.password)) == nil:
 		return lineReply("-WRONGPASS invalid username-password pair or user is disabled.")
@@ -135,14 +137,15 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 	if l := b.logins[who]; l != nil && j.loop.now()-l.checked < int64(checkedFor) {
 		return l, nil
 	}
-	kind, question := linkKind{proto: 2, use: passwords}, words("AUTH", who.user, who.password)
-	switch {
-	case who == credentials{}:
-		kind.login, question = nobodyLoggedIn, words("PING")
-	case who.user == "":
-		question = words("AUTH", who.password)
+	var reply []byte
+	if who == (credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
+		e := newErrand(b.anyKey(), true, words("PING")...)
+		e.kind = &linkKind{login: nobodyLoggedIn, proto: 2}
+		reply = j.runAlone(e)
+	} else {
+		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(b.anyKey(), true, words(client.Login(who.user, who.password)...)...))
 	}
-	if reply := j.runAs(kind, newErrand(b.anyKey(), true, question...)); isError(reply) {
+	if isError(reply) {
 		return nil, reply
 	}
 	return b.remember(who), nil

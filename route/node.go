@@ -19,6 +19,8 @@ type Node struct {
 	proxy *Proxy
 	pool  *Pool
 	loops []nodeLoop // by netloop.Loop.ID
+
+	script func(name []byte) []byte // NodeOptions.Script
 }
 
 // nodeLoop is what one event loop has of a Node.
@@ -35,6 +37,8 @@ type NodeOptions struct {
 	Commands  *command.Table
 	Log       *logx.Logger
 	OutputMax int64 // bytes of replies that may wait for earlier ones
+	// Script returns the source of a script in the node's own cache, or nil. Any event loop calls it.
+	Script func(name []byte) []byte
 }
 
 // NodeSettings are the settings of the server that a Node follows.
@@ -55,7 +59,7 @@ const nodePool = "cluster-plain-port"
 func NewNode(o NodeOptions) *Node {
 	p := newProxy(o.Log, o.Commands, o.OutputMax/int64(len(o.Net.Loops())))
 	p.useLoops(o.Net)
-	n := &Node{proxy: p, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops))}
+	n := &Node{proxy: p, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script}
 	p.node = n
 	return n
 }
@@ -89,12 +93,7 @@ func (n *Node) Configure(set NodeSettings) {
 }
 
 // Show tells the Node who the masters are. Any goroutine.
-func (n *Node) Show(v *view.View) {
-	n.pool.mu.Lock()
-	defer n.pool.mu.Unlock()
-	n.pool.view = v
-	n.pool.change()
-}
+func (n *Node) Show(v *view.View) { n.pool.show(v) }
 
 // sourceFor returns the local address of a connection to a server; "" for any.
 func (p *Proxy) sourceFor(address string) string {

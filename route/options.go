@@ -68,7 +68,7 @@ type PoolOptions struct {
 
 	Memcached bool // clients and servers speak memcached's text protocol; Kind is Fixed
 
-	Sentinels      []string // addresses
+	Sentinels      []string // addresses; without any, Proxy.Show names the masters
 	SentinelAccess Access
 
 	Preconnect   bool          // connect to all servers at the start

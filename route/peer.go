@@ -23,6 +23,8 @@ type peer struct {
 	open  map[*link]struct{} // all links that are not broken
 	away  away
 
+	rechecks int // questions of recheckPermissions that the server has not answered yet
+
 	counts  stats.Server
 	latency []*hist.Histogram // microseconds until the reply, by rule.id; nil for commands without a request so far
 }

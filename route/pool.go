@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,6 +57,8 @@ type Pool struct {
 	background context.Context    // ended by endFollow
 	ejects     int64              // how often a server was ejected
 	gossip     gossip
+
+	scriptHolders map[scriptHolder]bool // the servers of view that have been sent the loaded scripts
 
 	entry        move.Entry         // what the watcher has told last
 	entryAwaited bool               // the pool has begun with PoolOptions.Move, and the watcher has told nothing yet
@@ -169,7 +170,7 @@ func (pool *Pool) follow() {
 	pool.startGossip(ctx)
 	o := pool.setup.options
 	asked := view.Options{
-		Replicas: o.ReadReplicas, Log: pool.proxy.log, Title: "Pool " + pool.name,
+		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.Access.Connect(ctx, address, o.patience())
 		},
@@ -191,7 +192,7 @@ func (pool *Pool) follow() {
 	switch {
 	case o.Kind == Cluster:
 		pool.follower.Store(view.FollowCluster(ctx, asked))
-	case o.Kind == Sentinels:
+	case o.Kind == Sentinels && len(o.Sentinels) > 0:
 		asked.Known, asked.Seeds = asked.Seeds, o.Sentinels
 		pool.follower.Store(view.FollowSentinels(ctx, asked))
 	case o.ReadReplicas && o.Kind == Fixed:
@@ -199,6 +200,14 @@ func (pool *Pool) follow() {
 	default:
 		pool.follower.Store(nil)
 	}
+}
+
+// show gives a pool without a follower a view. Any goroutine.
+func (pool *Pool) show(v *view.View) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.view = v
+	pool.change()
 }
 
 // hurry asks at once who the masters are. Any goroutine.
@@ -217,11 +226,11 @@ func (pool *Pool) change() {
 	if pool.shareEjections(now) {
 		now = pool.lay()
 	}
-	if old.setup == now.setup && old.stamp == now.stamp && old.held == now.held && now.codis == nil && slices.Equal(old.slots, now.slots) && slices.EqualFunc(old.shards, now.shards, shard.equal) {
-		return
+	if !now.equal(old) {
+		pool.layout = now
+		pool.publish()
 	}
-	pool.layout = now
-	pool.publish()
+	pool.spreadScripts()
 }
 
 // publish gives the layout to the event loops. pool.mu is held, so that layouts arrive in their order.

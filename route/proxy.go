@@ -14,6 +14,7 @@ import (
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/netloop"
+	"kvorum/route/view"
 )
 
 // Proxy serves the clients of all pools.
@@ -145,6 +146,9 @@ func (p *Proxy) Addresses() (all []string) {
 	}
 	return all
 }
+
+// Show names the masters of a proxy whose only pool is of the kind Sentinels and has none to ask. Any goroutine.
+func (p *Proxy) Show(v *view.View) { p.allPools()[0].show(v) }
 
 // closeMax is how long Close waits for an event loop.
 const closeMax = 2 * time.Second

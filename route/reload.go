@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/acl"
 	"kvorum/netloop"
 )
 
@@ -203,20 +204,20 @@ func (b *branch) reloaded(before *PoolOptions) {
 		case !s.known:
 			s.welcome()
 		default:
-			if s.become(s.userName); s.user != nil && !s.mayHearAll() {
+			if s.become(s.userName); s.user != nil && !s.mayHearAll(s.user.Rules()) {
 				s.conn.Close()
 			}
 		}
 	})
 }
 
-// mayHearAll reports whether the client's user may have all its subscriptions.
-func (s *session) mayHearAll() bool {
+// mayHearAll reports whether permissions allow all subscriptions of the client.
+func (s *session) mayHearAll(rules *acl.Rules) bool {
 	if s.topics == nil {
 		return true
 	}
 	for t := range s.topics.all {
-		if !s.user.Rules().Hears([]byte(t.name), t.kind == patternTopic) {
+		if !rules.Hears([]byte(t.name), t.kind == patternTopic) {
 			return false
 		}
 	}

@@ -9,7 +9,7 @@ import "kvorum/acl"
 
 // needsMaster reports whether the greeting has to check the role of the server.
 func (k *link) needsMaster() bool {
-	if k.kind.replica || k.kind.use == passwords || k.kind.use == kills {
+	if k.kind.replica || k.kind.use == passwords || k.kind.use == kills || k.kind.use == loads {
 		return false
 	}
 	return k.peer.branch.layout.options.Kind == Sentinels && !k.peer.server.inCluster

@@ -40,6 +40,7 @@ type rule struct {
 	reads    bool // the command changes nothing, so that it can be sent twice
 	keyed    bool // the command names keys
 	oneKey   bool // the command names one key at most
+	script   bool // the command runs a script or a function
 	byText   bool // argument 1 is a script
 	byName   bool // argument 1 is the name of a script
 	alone    bool // with here: earlier requests must have their replies, because later ones take another link or output
@@ -163,6 +164,7 @@ func (r *rule) describe(s *command.Spec, id int) {
 	r.spec, r.id = s, uint16(id)
 	r.reads = r.reads || s.Flags&command.ReadOnly != 0
 	r.keyed = (len(s.Keys) > 0 || s.GetKeys != nil) && !s.NamesChannels()
+	r.script = s.RunsScripts
 	r.byText, r.byName = s.Script == command.ScriptByText, s.Script == command.ScriptByName
 	const many = 1 << 20 // number of arguments for which a range of keys shows whether it ends by itself
 	if first, last, _, simple := s.KeyRange(many); simple && r.way != published {

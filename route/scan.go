@@ -16,12 +16,14 @@ import (
 //	(cursor of the server × number of masters + number of the master) × 1024 + stamp
 //
 // The stamp is made from the layout. After a failover a server's cursor means nothing, and after a move keys may be on a master that
-// the scan has left. So a cursor with another stamp begins anew: SCAN may return a key twice, but must not miss one.
+// the scan has left. So a cursor with another stamp begins anew: SCAN may return a key twice, but must not miss one. Behind a load
+// balancer a scan ends only if all proxies have the same stamp. So in a cluster it is made from node IDs, not from addresses: a node
+// reaches itself by another address than its peers do.
 
 const stampBits = 10
 
 // scanStamp returns the stamp of cursors; it is never 0.
-func (l *layout) scanStamp() uint64 { return 1 + uint64(l.stamp)%(1<<stampBits-1) }
+func (l *layout) scanStamp() uint64 { return 1 + uint64(l.sharedStamp)%(1<<stampBits-1) }
 
 // scan serves SCAN.
 func (j *job) scan(_ *rule, args [][]byte) []byte {
@@ -56,7 +58,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if bits.Len64(inner)+bits.Len64(count)+stampBits > 64 {
 			return errorReply("the cursor of server " + masters[at].server.title + " is too large for the proxy")
 		}
-		if cursor = (inner*count+at)<<stampBits | l.scanStamp(); at == count && b.layout.stamp == l.stamp {
+		if cursor = (inner*count+at)<<stampBits | l.scanStamp(); at == count && b.layout.sharedStamp == l.sharedStamp {
 			cursor = 0
 		}
 		if cursor == 0 || inner != 0 || len(keys) >= wanted {

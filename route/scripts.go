@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,8 @@ import (
 )
 
 // A client that has run or loaded a script expects EVALSHA to work for any key, but the server of this key may never have seen the
-// script. So the proxy keeps the texts of scripts, and loads one where it is missing.
+// script. So the proxy keeps the texts of scripts, and loads one where it is missing. scriptspread.go is for the clients of
+// other proxies, which do not have the text.
 
 // scriptBytesMax is how many bytes of scripts a pool keeps. Beyond it the pool forgets all of them: clients cope with NOSCRIPT.
 const scriptBytesMax = 16 << 20
@@ -24,46 +26,77 @@ const scriptBytesMax = 16 << 20
 type scriptTexts struct {
 	cleared atomic.Uint64 // how often all were forgotten
 
-	mu    sync.Mutex
-	texts map[string][]byte // by name
-	size  int
+	mu     sync.Mutex
+	texts  map[string][]byte // by name
+	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
+	size   int
 }
 
 // scriptsSeen keeps an event loop from computing the name of a script at each call.
 type scriptsSeen struct {
 	texts   map[string]struct{} // all are in the pool's scriptTexts
+	reaches map[string]*reach   // by name, of the scripts that EVALSHA has run without keys
 	cleared uint64              // scriptTexts.cleared when texts was begun
+}
+
+// seenScripts returns what the event loop knows of the scripts that the pool has now.
+func (b *branch) seenScripts() *scriptsSeen {
+	seen := &b.scripts
+	if cleared := b.pool.scripts.cleared.Load(); seen.texts == nil || seen.cleared != cleared {
+		*seen = scriptsSeen{map[string]struct{}{}, map[string]*reach{}, cleared}
+	}
+	return seen
 }
 
 // noteScript keeps the text of a script.
 func (b *branch) noteScript(text []byte) {
-	all, seen := &b.pool.scripts, &b.scripts
-	if cleared := all.cleared.Load(); seen.texts == nil || seen.cleared != cleared {
-		*seen = scriptsSeen{map[string]struct{}{}, cleared}
-	}
+	seen := b.seenScripts()
 	if _, known := seen.texts[string(text)]; !known {
 		seen.texts[string(text)] = struct{}{}
-		all.add(text)
+		b.pool.scripts.add(text, false)
 	}
 }
 
-func (t *scriptTexts) add(text []byte) {
+// findScript returns the text of a script that a client has sent, or that the node of a proxy port has; nil if there is none.
+func (b *branch) findScript(name []byte) []byte {
+	text, node := b.pool.scripts.find(name), b.loop.proxy.node
+	if text == nil && name != nil && node != nil {
+		text = node.script(name)
+		if text != nil {
+			b.noteScript(text)
+		}
+	}
+	return text
+}
+
+// add keeps a text. loaded says that it came with SCRIPT LOAD.
+func (t *scriptTexts) add(text []byte, loaded bool) {
 	const overhead = 200 // bytes that a script takes besides its text
 	sum := sha1.Sum(text)
 	name := hex.EncodeToString(sum[:])
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.texts[name] != nil {
-		return
+	if t.texts[name] == nil {
+		t.size += len(text) + overhead
+		if t.size > scriptBytesMax {
+			t.texts, t.size = nil, len(text)+overhead
+			t.cleared.Add(1)
+		}
+		if t.texts == nil {
+			t.texts, t.loaded = map[string][]byte{}, map[string][]byte{}
+		}
+		t.texts[name] = append([]byte{}, text...)
 	}
-	if t.size += len(text) + overhead; t.size > scriptBytesMax {
-		t.texts, t.size = nil, len(text)+overhead
-		t.cleared.Add(1)
+	if loaded {
+		t.loaded[name] = t.texts[name]
 	}
-	if t.texts == nil {
-		t.texts = map[string][]byte{}
-	}
-	t.texts[name] = append([]byte{}, text...)
+}
+
+// allLoaded returns the texts that came with SCRIPT LOAD.
+func (t *scriptTexts) allLoaded() [][]byte {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.loaded))
 }
 
 // find returns the text of a script, nil if it is not kept.
@@ -79,7 +112,7 @@ func (t *scriptTexts) find(name []byte) []byte {
 func (t *scriptTexts) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.texts, t.size = nil, 0
+	t.texts, t.loaded, t.size = nil, nil, 0
 	t.cleared.Add(1)
 }
 
@@ -92,16 +125,21 @@ func scriptName(r *rule, args [][]byte) []byte {
 }
 
 func (j *job) loadScript(_ *rule, args [][]byte) []byte {
-	j.branch.noteScript(args[2])
 	// A master that is away gets the script when it is asked to run it.
 	replies, why := j.askMasters(newErrand(nil, true, args...))
-	return replies[max(slices.Index(why, notRefused), 0)]
+	reply := replies[max(slices.Index(why, notRefused), 0)]
+	if !isError(reply) { // the pool's own user must not load what the client's user may not
+		j.branch.pool.scripts.add(args[2], true)
+		j.tellReplicas(args)
+	}
+	return reply
 }
 
 func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 	reply := order.First(nil, j.askAll(true, args), nil)
 	if !isError(reply) {
 		j.branch.pool.scripts.clear()
+		j.tellReplicas(args)
 	}
 	return reply
 }
@@ -141,7 +179,7 @@ func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
 	}
 	reply := resp.AppendArrayHead(nil, len(names))
 	for i, name := range names {
-		if holders[i] == len(answers) || holders[i] > 0 && j.branch.pool.scripts.find(name) != nil {
+		if holders[i] == len(answers) || holders[i] > 0 && j.branch.findScript(name) != nil {
 			reply = append(reply, intReply(1)...)
 		} else {
 			reply = append(reply, intReply(0)...)

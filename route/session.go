@@ -52,6 +52,8 @@ type session struct {
 	throttle *throttle    // nil until a request of the client counts for a rate of the pool
 	spool    *spool       // not nil while replies wait in a file
 
+	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
+
 	cacheClient *cacheClient // nil until the client has to do with the pool's cache of replies
 
 	memcached *memcachedClient // nil in a pool of Redis servers
@@ -87,6 +89,9 @@ func newSession(b *branch, c *netloop.Conn) *session {
 func (s *session) review() {
 	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
 		s.branch.layout.options.checksRequests() || s.kind.name != linkName{}
+	if s.needsRecheck() {
+		s.loop.soon(&s.branch.recheck, recheckEvery)
+	}
 }
 
 // closed is called when the connection has ended.

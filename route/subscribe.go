@@ -279,6 +279,9 @@ func (c *channels) shardChannelsMoved(e *ear) {
 // deliver sends a message to the clients of a topic. It changes the message's first byte.
 func (c *channels) deliver(t topic, message []byte) {
 	for s := range c.listeners[t] {
+		if s.revokedAtNode() {
+			continue
+		}
 		if message[0] = '*'; s.kind.proto == 3 {
 			message[0] = '>'
 		}

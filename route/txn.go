@@ -103,9 +103,11 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
 	case r.txn == oneServer && len(s.branch.all) > 1:
-		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them"
+		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
 	case !l.pins(r):
 		return ""
+	case isKeyless(r, args):
+		return "" // exec checks the script
 	}
 	first := t.key
 	if first == nil {
@@ -134,6 +136,14 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		return lineReply("-EXECABORT Transaction discarded because of previous errors.")
 	}
 	for _, c := range t.queue {
+		if !isKeyless(c.rule, c.args) {
+			continue
+		}
+		if refusal := j.checkKeyless(c.rule, c.args, t.key != nil); refusal != nil {
+			return append([]byte(execRefused), refusal[1:]...)
+		}
+	}
+	for _, c := range t.queue {
 		if j.cache != nil {
 			j.branch.caches.note(j.session, c.rule, c.args)
 		}
@@ -157,7 +167,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !isError(results[0]) {
 				j.kind.db = int32(db)
 			}
-			all, results = append(all, results[0]...), results[1:]
+			all, results = append(all, inPlainWords(results[0])...), results[1:]
 		}
 	}
 	return all
@@ -176,7 +186,7 @@ func (j *job) execAtServer(t *transaction) []byte {
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
-		if text := j.branch.pool.scripts.find(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
+		if text := j.branch.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
 			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
 		}
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,13 +138,14 @@ func (p *plainPort) show() {
 	for _, served := range v.Served() {
 		m := served.Master
 		if numbers[m] == 0 {
-			address := ""
-			if m.ID == v.Self.ID {
-				address = p.address
-			} else if m.IP != "" && m.PortFor(p.tls) != 0 {
-				address = client.Address(m.IP, m.PortFor(p.tls))
+			shard := view.Shard{Name: m.ID.String(), Master: view.Node{Address: p.addressOf(m, v)}}
+			for _, replica := range served.Replicas {
+				if address := p.addressOf(replica, v); address != "" {
+					shard.Candidates = append(shard.Candidates, address)
+				}
 			}
-			told.Shards = append(told.Shards, view.Shard{Name: m.ID.String(), Master: view.Node{Address: address}})
+			slices.Sort(shard.Candidates)
+			told.Shards = append(told.Shards, shard)
 			numbers[m] = uint16(len(told.Shards))
 		}
 		for s := served.First; s <= served.Last; s++ {
@@ -151,4 +153,15 @@ func (p *plainPort) show() {
 		}
 	}
 	p.node.Show(told)
+}
+
+// addressOf returns where the proxy reaches a node of a View; "" if the View does not say. The caller holds mu.
+func (p *plainPort) addressOf(n *cluster.Place, v *cluster.View) string {
+	switch {
+	case n.ID == v.Self.ID:
+		return p.address
+	case n.IP == "" || n.PortFor(p.tls) == 0:
+		return ""
+	}
+	return client.Address(n.IP, n.PortFor(p.tls))
 }

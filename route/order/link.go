@@ -160,6 +160,17 @@ func (k *Link) finish(b []byte, refused bool) {
 	k.calls.deliver(c, b, true)
 }
 
+// CloseClients disconnects the clients that have requests in the queue, and reports whether there are any. Fail has to follow.
+func (k *Link) CloseClients() (closed bool) {
+	for c := k.first; c != nil; c = c.after {
+		if c.client != nil {
+			c.client.Out.Close()
+			closed = true
+		}
+	}
+	return closed
+}
+
 // Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
 // sent. unsent says that the server has got none of the requests.
 func (k *Link) Fail(reply []byte, unsent bool) {

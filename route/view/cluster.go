@@ -247,7 +247,7 @@ func (c *cluster) findings() findings {
 	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem()}
 	replicas := map[string][]string{} // by the ID of their master
 	for _, m := range c.turns {
-		if c.f.meter != nil && m.masterID != "" && !m.down && m.source != nil && !m.serves {
+		if m.masterID != "" && !m.down && m.source != nil && !m.serves {
 			replicas[m.masterID] = append(replicas[m.masterID], m.address())
 		}
 	}

@@ -3,6 +3,7 @@ package view
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -148,6 +149,9 @@ func (f *Follower) tell() {
 	v := &View{Shards: make([]Shard, len(found.groups)), Slots: found.slots}
 	for i, g := range found.groups {
 		v.Shards[i] = Shard{Name: g.name, Master: Node{Address: g.master}}
+		if f.options.Candidates {
+			v.Shards[i].Candidates = slices.Sorted(slices.Values(g.replicas))
+		}
 	}
 	measured := f.meter != nil && f.meter.complete(v, found.groups)
 	if measured || f.told == nil || !v.equal(f.told) {

@@ -36,7 +36,7 @@ type question struct {
 	wanted   []wanted
 	before   []report // the Sentinel's previous answer; may be nil if thorough is true
 	thorough bool     // also ask for other Sentinels and replicas, and look for masters of unknown names
-	replicas bool     // Options.Replicas
+	replicas bool     // Options.Replicas or Options.Candidates
 }
 
 // answer is what a Sentinel says.

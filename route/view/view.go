@@ -42,6 +42,9 @@ type Shard struct {
 	// Standbys are the addresses of the replicas that answer and have the master's data, however old, also if they have lost their
 	// connection to it. They are sorted, and found only with Options.Replicas.
 	Standbys []string
+	// Candidates are the addresses of the replicas that the Sentinels or the cluster list and do not take for down: one of them is
+	// promoted in a failover. They are sorted, and found only with Options.Candidates.
+	Candidates []string
 }
 
 // View says where the masters are. It is never changed after it is told.
@@ -60,8 +63,9 @@ type Options struct {
 	Names []string // Sentinels: the masters to follow
 	// Known has for each of Names the address that the file gives; it may be nil. If the Sentinels know no master of
 	// the name, the master is the one that has or had this address as master or replica.
-	Known    []string
-	Replicas bool // also find replicas, their lag and zone
+	Known      []string
+	Replicas   bool // also find replicas, their lag and zone
+	Candidates bool // also tell Shard.Candidates, for which no replica is asked anything
 
 	// DialServer and DialSentinel return a connection that is logged in and has its time limit. Several goroutines call
 	// them at the same time.
@@ -78,6 +82,7 @@ type Options struct {
 // equal reports whether two views say the same.
 func (v *View) equal(other *View) bool {
 	return slices.Equal(v.Slots, other.Slots) && slices.EqualFunc(v.Shards, other.Shards, func(a, b Shard) bool {
-		return a.Name == b.Name && a.Master == b.Master && slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Standbys, b.Standbys)
+		return a.Name == b.Name && a.Master == b.Master && slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Standbys, b.Standbys) &&
+			slices.Equal(a.Candidates, b.Candidates)
 	})
 }
