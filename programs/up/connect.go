@@ -14,10 +14,17 @@ func (r *run) ways() string {
 		}
 		return d.connect()
 	}
-	if !r.plain {
+	plain := &deployment{Kind: single, Port: r.d.Port + plainOffset, TLS: r.d.TLS}
+	const following = "Connect, as to one server (port %d follows the master):\n%s"
+	switch {
+	case r.proxy != nil && r.d.Kind == sentinel:
+		return fmt.Sprintf(following+"\nOr with a client that knows Sentinels:\n%s", plain.Port, lines(plain), lines(r.d))
+	case r.proxy != nil:
+		master := &deployment{Kind: single, Port: r.proxy.master, TLS: r.d.TLS}
+		return fmt.Sprintf(following+"\nOr to the present master itself, which is faster:\n%s", plain.Port, lines(plain), lines(master))
+	case !r.plain:
 		return "Connect:\n" + lines(r.d)
 	}
-	plain := &deployment{Kind: single, Port: r.d.Port + plainOffset, TLS: r.d.TLS}
 	return fmt.Sprintf("Connect, as to one server (any of the ports %d to %d):\n%s\nOr with a client that knows clusters, which is faster:\n%s",
 		plain.Port, plain.Port+len(r.nodes)-1, lines(plain), lines(r.d))
 }

@@ -7,6 +7,7 @@
 //	           ├─ health    what the nodes say about themselves
 //	           ├─ writes    whether masters that need replicas take writes
 //	           ├─ page      the dashboard, which runs in this process
+//	           ├─ proxy     the address that follows the master, served by this process
 //	           └─ watch     what has changed, as lines of text
 //
 // The files of a new deployment already describe the finished one: nodes.conf names all nodes and their
@@ -15,6 +16,6 @@
 //
 // U1: nodes end when the program ends, whatever ends it: on Linux the kernel sends them SIGTERM. U2: a
 // port that is in use is reported before anything has started or changed, except for the
-// plain ports of a cluster, without which it starts, and the port of the dashboard, which
+// plain ports of a cluster and the port that follows the master, without which it starts, and the port of the dashboard, which
 // takes another one. U3: data of a deployment are never removed.
 package up

@@ -69,6 +69,7 @@ func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 type state struct {
 	trouble string // why the node is not healthy; "" if it is
 	refused bool   // nobody listens on the port of the node
+	loading bool   // the node loads its data
 	master  int    // port of the master that a replica follows, 0 for a master
 	keys    int64
 	memory  string      // used memory, for people
@@ -96,7 +97,7 @@ func (n *node) look(d *deployment) state {
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
 	switch {
 	case f["loading"] == "1":
-		s.trouble = "loads its data"
+		s.trouble, s.loading = "loads its data", true
 		if p := f["loading_loaded_perc"]; p != "" {
 			s.trouble += " (" + p + " %)"
 		}

@@ -24,7 +24,7 @@ var kinds = []string{single, replication, sentinel, clustered, proxied}
 const (
 	host           = "127.0.0.1"
 	busOffset      = 10000 // a node of a cluster talks to others on its port plus this
-	plainOffset    = 250   // cluster-plain-port of a node minus its port: between the round ports that people give to other deployments
+	plainOffset    = 250   // cluster-plain-port of a node, or the port that follows the master, minus its port: between the round ports that people give to other deployments
 	sentinelOffset = 20000 // port of the first Sentinel minus port of the master
 	sentinelCount  = 3
 	masterName     = "mymaster" // what Sentinels call the master

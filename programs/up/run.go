@@ -34,7 +34,8 @@ type run struct {
 	starter child.Starter
 	signals chan os.Signal
 	watch   watcher
-	plain   bool // the nodes have the plain ports that plainOffset gives them
+	proxy   *masterProxy // nil unless there is an address that follows the master
+	plain   bool         // the nodes have the plain ports that plainOffset gives them
 }
 
 // portsInUse says which ports of a deployment another program has.
@@ -209,6 +210,7 @@ func (r *run) follow() {
 			return
 		}
 		r.look()
+		r.followMaster()
 		r.watch.compare(r)
 	}
 }

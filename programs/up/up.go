@@ -23,6 +23,7 @@ tells what happens until Ctrl-C ends it. Data are kept for the next start.
 
 Each node of a cluster has a second port, 250 above its own, on which every
 program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
+With sentinel and replication, the port 250 above the first one follows the master.
 
   --masters N    masters of a cluster (3)
   --replicas N   replicas of each master (2; in a cluster without --sync 1)
@@ -211,6 +212,7 @@ func (r *request) up(out io.Writer) (err error) {
 	if err != nil || !healthy {
 		return err
 	}
+	defer run.openProxy()()
 	run.say("\n%s", run.ways())
 	defer run.openPage(r.page)()
 	run.say("Data are in %s and stay there.", dir)
@@ -259,6 +261,9 @@ func (r *request) status(out io.Writer) (int, error) {
 		}
 		if !showNodes(out, d, dir, trust) {
 			result = 1
+		}
+		if address := proxyOf(dir); address != "" {
+			fmt.Fprintf(out, "  Follows the master: %s\n", address)
 		}
 		if page := pageOf(dir); page != "" {
 			fmt.Fprintf(out, "  Dashboard: %s\n", page)
