@@ -182,18 +182,26 @@ func TestDryRunFindsTooLittleMemory(t *testing.T) {
 	w.imports("--back --dry-run", 1, "old servers seem to have too little memory")
 }
 
-// A key that the cluster evicts after its comparison is not lost.
-func TestEvictionGivesTheMigrationUp(t *testing.T) {
-	w, node, c := newSmallWorld(t)
-	c.Want("SET kept 1", "OK")
-	w.trap.set("min-slaves-to-write", "1000000")
-	p := w.startImport()
-	w.trap.await(t, p)
-	node.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "1")
-	w.connect(node.Sock()).AwaitIs("EXISTS kept", "0")
-	w.trap.release()
-	if p.end(t) != 1 || !strings.Contains(p.text(), "has evicted 1 keys") {
-		t.Fatal("the import has not noticed the eviction")
+// A key that the cluster loses after its comparison is not lost for clients.
+func TestLossInTheClusterGivesTheMigrationUp(t *testing.T) {
+	for complaint, cause := range map[string]string{
+		"has evicted 1 keys": "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1",
+		"was flushed":        "FLUSHALL",
+	} {
+		t.Run(complaint, func(t *testing.T) {
+			w, node, c := newSmallWorld(t)
+			c.Want("SET kept 1", "OK")
+			w.trap.set("min-slaves-to-write", "1000000")
+			p := w.startImport()
+			w.trap.await(t, p)
+			direct := w.connect(node.Sock())
+			direct.Want(cause, "OK")
+			direct.AwaitIs("EXISTS kept", "0")
+			w.trap.release()
+			if p.end(t) != 1 || !strings.Contains(p.text(), complaint) {
+				t.Fatal("the import has not noticed the loss")
+			}
+			c.Want("GET kept", "1")
+		})
 	}
-	c.Want("GET kept", "1")
 }

@@ -313,7 +313,7 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 	first = first.With(move.Copying)
 	first.Attempt, first.HoldMs = m.name, p.Hold.Milliseconds()
 	claim := []func() error{p.awaitStore, func() error { return p.change(first) }}
-	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteEvictions, j.copy, j.compare, m.switchOver}) {
+	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteLosses, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {
 			return err
 		}

@@ -257,27 +257,3 @@ func eachInfo(servers []*Server, f func(s *Server, address string, info client.I
 	}
 	return nil
 }
-
-// noteEvictions remembers how many keys each server that gets keys has evicted so far.
-func (m *mover) noteEvictions() error {
-	m.evicted = map[*sink]int64{}
-	for _, k := range m.job.parts[0].sinks {
-		info, err := k.to.info("stats")
-		if err != nil {
-			return err
-		}
-		m.evicted[k] = info.Number("evicted_keys")
-	}
-	return nil
-}
-
-// checkEvictions returns an error if a server has evicted keys since noteEvictions. The comparison misses a key that is evicted after its turn.
-func (m *mover) checkEvictions() error {
-	return eachOf(m.job.parts[0].sinks, func(k *sink) error {
-		info, err := k.to.info("stats")
-		if n := info.Number("evicted_keys") - m.evicted[k]; err == nil && n > 0 {
-			return fmt.Errorf("[ERR] %s has evicted %d keys during the migration. Raise its maxmemory.", k.to.Address, n)
-		}
-		return err
-	})
-}

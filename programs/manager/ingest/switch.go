@@ -43,8 +43,8 @@ type mover struct {
 	name string    // random prefix of Entry.Attempt in all attempts of this import
 	all  []*reader // for the way back: connections to all nodes
 
-	fences  map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
-	evicted map[*sink]int64        // evicted_keys of each server that gets keys, before the copy
+	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
+	lost   map[*sink]losses       // the counters of each server that gets keys, before the copy
 }
 
 // errTooSlow ends an attempt whose time is over.
@@ -207,7 +207,7 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	if err := m.job.each(m.finishPart); err != nil {
 		return !m.back, err
 	}
-	if err := errors.Join(m.Unchanged(), m.checkEvictions()); err != nil {
+	if err := errors.Join(m.Unchanged(), m.checkLosses()); err != nil {
 		return !m.back, err
 	}
 	if err := m.Store.Probe(time.Until(limit)); err != nil { // requests would wait for as long as Moved is not safe

@@ -1,0 +1,55 @@
+package ingest
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// The comparison misses a key that its new server loses after the key's turn. So before the proxies switch, the counters of that server
+// must show that it has neither evicted nor flushed keys since the copy began.
+
+// losses are the counters of a server that gets keys.
+type losses struct{ evictions, flushes int64 }
+
+func (r *reader) losses() (l losses, err error) {
+	stats, err := r.info("stats")
+	if err != nil {
+		return l, err
+	}
+	l.evictions = stats.Number("evicted_keys")
+	commands, err := r.info("commandstats")
+	for _, field := range []string{"cmdstat_flushall", "cmdstat_flushdb"} {
+		calls, _, _ := strings.Cut(strings.TrimPrefix(commands[field], "calls="), ",")
+		n, _ := strconv.ParseInt(calls, 10, 64) // a command that was never called has no field
+		l.flushes += n
+	}
+	return l, err
+}
+
+// noteLosses remembers the counters before the copy.
+func (m *mover) noteLosses() (err error) {
+	m.lost = map[*sink]losses{}
+	for _, k := range m.job.parts[0].sinks {
+		if m.lost[k], err = k.to.losses(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLosses returns an error if a server has lost keys since noteLosses.
+func (m *mover) checkLosses() error {
+	return eachOf(m.job.parts[0].sinks, func(k *sink) error {
+		now, err := k.to.losses()
+		switch before := m.lost[k]; {
+		case err != nil:
+			return err
+		case now.evictions > before.evictions:
+			return fmt.Errorf("[ERR] %s has evicted %d keys during the migration. Raise its maxmemory.", k.to.Address, now.evictions-before.evictions)
+		case now.flushes > before.flushes:
+			return fmt.Errorf("[ERR] %s was flushed during the migration.", k.to.Address)
+		}
+		return nil
+	})
+}
