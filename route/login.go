@@ -139,11 +139,11 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 	}
 	var reply []byte
 	if who == (credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
-		e := newErrand(b.anyKey(), true, words("PING")...)
+		e := newErrand(j.anyLiveKey(), true, words("PING")...)
 		e.kind = &linkKind{login: nobodyLoggedIn, proto: 2}
 		reply = j.runAlone(e)
 	} else {
-		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(b.anyKey(), true, words(client.Login(who.user, who.password)...)...))
+		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(j.anyLiveKey(), true, words(client.Login(who.user, who.password)...)...))
 	}
 	if isError(reply) {
 		return nil, reply
@@ -198,7 +198,7 @@ func (j *job) listUsers(r *rule, args [][]byte) []byte {
 	l := j.branch.layout
 	users := l.users
 	if users == nil && l.options.Clients.ServerUsers {
-		return j.run(newErrand(j.branch.anyKey(), true, args...))
+		return j.run(newErrand(j.anyLiveKey(), true, args...))
 	}
 	if users == nil {
 		users = acl.New(j.loop.proxy.commands.ForRules())

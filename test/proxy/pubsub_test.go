@@ -80,6 +80,9 @@ func TestMessagesWhileAMasterHangs(t *testing.T) {
 				n.exchange()
 
 				newcomer := d.client(t)
+				if d.cluster {
+					newcomer.Want("AUTH default anything", "OK") // the proxy has to ask a server
+				}
 				newcomer.Want("SUBSCRIBE late", "[subscribe late 1]")
 				n.publisher.Want("PUBSUB NUMSUB late "+n.channels[hanging], "[late 1 "+n.channels[hanging]+" 1]")
 				n.publisher.Want("PUBSUB CHANNELS l*", "[late]")
