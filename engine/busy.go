@@ -152,8 +152,8 @@ func (sc *scripting) outgrown() bool {
 	return grown > sc.e.slow.heapGrowthMax || grown > heapGrowthSafe && sc.e.hooks.HeapFull != nil && sc.e.hooks.HeapFull(0)
 }
 
-// Reserve implements script.Host. It asks for twice the size, because a string is copied: when its buffer grows, into
-// the arguments of a command, or into the reply.
+// Reserve implements script.Host. It asks for twice the size, because a table doubles, and a string is copied: when its buffer
+// grows, into the arguments of a command, or into the reply.
 func (sc *scripting) Reserve(size int) error {
 	need := 2 * int64(size)
 	if need > heapGrowthSafe && sc.e.hooks.HeapFull != nil && !sc.w.relays && sc.e.hooks.HeapFull(need) {

@@ -106,6 +106,9 @@ var scalings = []struct {
 // Thirty times the size takes thirty times the work, not nine hundred times. Work is CPU time, which does not count what
 // other processes do, and only two runs on the same machine are compared.
 func TestCostIsLinear(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds with checks have other costs")
+	}
 	const factor, ratioMax, attempts = 30, 200, 5
 	table, err := command.NewTable(all.Families()...)
 	if err != nil {

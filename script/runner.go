@@ -22,7 +22,8 @@ type Host interface {
 	Call(args [][]byte, proto uint8) (reply []byte)
 	// Pause is called again and again while a script runs. An error ends the script.
 	Pause() error
-	// Reserve is called before a large string or reply of up to size bytes is made. An error ends the script.
+	// Reserve is called before a large string or reply of up to size bytes is made, or a table of this size doubles.
+	// An error ends the script.
 	Reserve(size int) error
 	// Await calls a function that waits for the client of a debugger. Other clients are served
 	// meanwhile.

@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"unsafe"
 	"errors"
 	"strconv"
 )
@@ -37,7 +38,8 @@ type Machine struct {
 	Globals *Table
 	// Pause is called every stepsPause steps. An error ends the program, and no pcall can catch it.
 	Pause func() error
-	// Reserve is asked before a string of reserveMin bytes or more is made. An error ends the program like one of Pause.
+	// Reserve is asked before a string of reserveMin bytes or more is made, or a table of this size doubles.
+	// An error ends the program like one of Pause.
 	Reserve func(size int) error
 	// Trace is told of each instruction of programs that are compiled for a debugger, before it is
 	// executed. begins says that a line begins: the program comes from another line, has just entered
@@ -175,6 +177,30 @@ func (t *Thread) Room(size int) error {
 	if size > TextMax {
 		return t.Errorf("resulting string too large")
 	}
+	return t.ask(size)
+}
+
+// RoomForIndex is called before element i of a table is set. It returns an error if the table may have to grow for it, and
+// there is no memory for that.
+func (t *Thread) RoomForIndex(tab *Table, i int) error {
+	if i <= len(tab.array) {
+		return nil
+	}
+	return t.roomToDouble(tab)
+}
+
+// roomToDouble is called before a table gets a new key. A table doubles in one step, so a look at the memory after the step
+// would come too late.
+func (t *Thread) roomToDouble(tab *Table) error {
+	size := len(tab.array)*int(unsafe.Sizeof(Value{})) + len(tab.nodes)*int(unsafe.Sizeof(node{}))
+	if size < reserveMin {
+		return nil
+	}
+	return t.ask(size)
+}
+
+// ask ends the program if Machine.Room refuses.
+func (t *Thread) ask(size int) error {
 	if err := t.m.Room(size); err != nil && t.m.stopped == nil {
 		t.m.stopped = t.Raise(Text(err.Error()))
 	}

@@ -182,6 +182,9 @@ func (t *Thread) slot(tab *Table, key Value) (*Value, error) {
 	if key.n != key.n {
 		return nil, t.Fault("table index is NaN")
 	}
+	if err := t.roomToDouble(tab); err != nil {
+		return nil, err
+	}
 	return tab.insert(key), nil
 }
 

@@ -131,6 +131,9 @@ func tableInsert(t *lua.Thread, args []lua.Value) error {
 		return t.Raise(lua.Text(lua.ReadOnlyTable))
 	}
 	end := tab.Len() + 1
+	if err := t.RoomForIndex(tab, end); err != nil {
+		return err
+	}
 	switch len(args) {
 	case 2:
 		tab.SetIndex(end, args[1])
