@@ -286,10 +286,13 @@ func sendLarge(c *client.Conn, megabytes int) string {
 	return string(v.Str)
 }
 
-// greedyScripts need more memory than a small machine has: in small pieces, in one piece, and for their reply.
+// greedyScripts need more memory than a small machine has: in small pieces, in one piece, in tables, and for their reply.
 var greedyScripts = []string{
 	"local t = {} for i = 1, 1e9 do t[i] = string.rep('x', 100000) .. i end",
 	"return #string.rep('x', 5e8)",
+	"local t = {} for i = 1, 1e9 do t[i] = i end",
+	"local t = {} for i = 1, 1e9 do table.insert(t, i) end",
+	"local t = {} for i = 1, 1e9 do t[-i] = i end",
 	"local s, t = string.rep('x', 4e6), {} for i = 1, 200 do t[i] = s end return t",
 }
 
@@ -317,6 +320,18 @@ func TestLittleAddressSpace(t *testing.T) {
 		t.Errorf("a value of 500 MiB at the proxy: %q", reply)
 	}
 	want(t, c, "OK", "SET", "a", "1")
+}
+
+// The TOML parser calls itself for each level, and takes quadratic memory for a key of many parts.
+func TestDeepTOMLIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"a = " + strings.Repeat("[", 4e6), "a" + strings.Repeat(".a", 10_000) + " = 1"} {
+		p := host(ordinary).launch(t, text, "proxy", "-t", "--config", "conf")
+		wait.For(t, "the program exits", func() bool { return !p.Alive() })
+		if p.ExitCode() != 1 || !strings.Contains(p.log.Text(), "more than 4096 brackets and dots") {
+			t.Errorf("%.10s: status %d: %.200s", text, p.ExitCode(), p.log.Text())
+		}
+	}
 }
 
 func TestHugeFilesAreRefused(t *testing.T) {

@@ -116,10 +116,18 @@ func DefaultText() string {
 // Overrides are values of the command line that take the place of keys of the file; "" leaves a key as it is.
 type Overrides struct{ Product, ProductAuth, SessionAuth string }
 
+// nestingMax limits the characters of a file that can begin a level. A proxy.toml is flat, and the parser has no limit of
+// depth: it would overflow its stack.
+const nestingMax = 4096
+
 // Read returns what the overrides and a proxy.toml say, with Codis's defaults for the rest.
 func (o *Overrides) Read(text []byte) (*File, error) {
 	f := defaults()
-	found, err := toml.Decode(string(config.Decode(text)), f)
+	source := string(config.Decode(text))
+	if strings.Count(source, "[")+strings.Count(source, "{")+strings.Count(source, ".") > nestingMax {
+		return nil, fmt.Errorf("the file has more than %d brackets and dots: it is no proxy.toml", nestingMax)
+	}
+	found, err := toml.Decode(source, f)
 	if err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "toml: "))
 	}
