@@ -25,13 +25,14 @@ const (
 type kubernetes struct {
 	address   string
 	namespace string
+	account   string        // directory with the token and the CA certificate; ends in a slash
 	timeout   time.Duration // longest time for a request
 }
 
 func (p *set) kubernetes(timeout time.Duration) *kubernetes {
 	return &kubernetes{
 		address:   net.JoinHostPort(p.text("KUBERNETES_SERVICE_HOST"), p.text("KUBERNETES_SERVICE_PORT")),
-		namespace: p.text("KVORUM_NAMESPACE"), timeout: timeout,
+		namespace: p.text("KVORUM_NAMESPACE"), account: accountFolder, timeout: timeout,
 	}
 }
 
@@ -57,8 +58,8 @@ func (k *kubernetes) patch(path, contentType string, change, out any) (status in
 
 // request reads the token each time, because Kubernetes renews it.
 func (k *kubernetes) request(method, path, contentType string, body []byte, out any) (status int, err error) {
-	token, err := os.ReadFile(accountFolder + "token")
-	authority, err2 := os.ReadFile(accountFolder + "ca.crt")
+	token, err := os.ReadFile(k.account + "token")
+	authority, err2 := os.ReadFile(k.account + "ca.crt")
 	if err = cmp.Or(err, err2); err != nil {
 		return 0, fmt.Errorf("the pod has no service account: %w", err)
 	}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"kvorum/base/logx"
@@ -39,6 +40,8 @@ const (
 	spreadTime   = 2 * time.Second
 	readyWaitMax = time.Minute     // longest wait for Kubernetes to see that the master's pod is ready
 	requestMax   = 8 * time.Second // longest wait for Kubernetes; a handover has two requests, and 25 seconds by default
+	unlabelRetry = 5 * time.Second // pause after a failed attempt to remove the stand-in's label
+	unlabelEvery = time.Minute     // pause after a successful one
 	catchUpMs    = "1000"          // longest time for which FAILOVER lets writes wait
 	lagBytesMax  = 1 << 20         // a server that lags further behind would not catch up within catchUpMs
 )
@@ -122,7 +125,7 @@ func (h *standIn) accompany(ending context.Context, mayLead bool) {
 		}
 	}
 	h.dismiss(ending, mayLead)
-	if <-ending.Done(); h.terms == "" {
+	if h.terms == "" {
 		return
 	}
 	if err := h.handOver(); err != nil {
@@ -197,23 +200,50 @@ func (h *standIn) takeBack(ending context.Context) bool {
 	return false
 }
 
-// dismiss makes the stand-in an ordinary replica: without the label, and with the master's name instead of its address.
+// dismiss makes the stand-in an ordinary replica: without the label, and with the master's name instead of its address. It returns
+// when the pod ends, and has no request under way then that could undo the label of the next handover.
 func (h *standIn) dismiss(ending context.Context, mayLead bool) {
-	if h.terms != "" && h.awaitReady(ending) && pause(ending, spreadTime) {
-		if status, err := h.label(nil); err != nil && status != http.StatusNotFound {
-			h.log.Warningf("The pod %s-0 may keep the label %s: %v", h.name, masterLabel, err)
-		} else if !pause(ending, spreadTime) {
+	var unlabelling sync.WaitGroup
+	defer unlabelling.Wait()
+	if h.terms != "" {
+		if !h.awaitReady(ending) || !pause(ending, spreadTime) {
 			return
 		}
+		unlabelling.Go(func() { h.keepUnlabelled(ending, unlabelRetry, unlabelEvery) })
+		pause(ending, spreadTime)
 	}
-	for ending.Err() == nil && h.size > 0 {
-		if other := h.ask(); other != nil {
-			stray := net.ParseIP(other["master_host"]) != nil || mayLead && other["role"] == "master"
-			if !stray || h.tell("REPLICAOF", h.own(), strconv.Itoa(h.note.Port)) == nil {
-				return
-			}
-		}
+	for ending.Err() == nil && h.size > 0 && !h.repoint(mayLead) {
 		pause(ending, time.Second)
+	}
+	<-ending.Done()
+}
+
+// repoint has the stand-in follow the master by its name, and reports whether nothing is left to do.
+func (h *standIn) repoint(mayLead bool) bool {
+	other := h.ask()
+	if other == nil {
+		return false
+	}
+	stray := net.ParseIP(other["master_host"]) != nil || mayLead && other["role"] == "master"
+	return !stray || h.tell("REPLICAOF", h.own(), strconv.Itoa(h.note.Port)) == nil
+}
+
+// keepUnlabelled removes the stand-in's label again and again until the pod ends. One success is not enough: a slow API server may
+// still apply the request by which the master's former pod has set the label.
+func (h *standIn) keepUnlabelled(ending context.Context, afterFailure, afterSuccess time.Duration) {
+	for wasFailing := false; ; {
+		status, err := h.label(nil)
+		failing, wait := err != nil && status != http.StatusNotFound, afterSuccess
+		if failing {
+			wait = afterFailure
+		}
+		if failing && !wasFailing {
+			h.log.Warningf("Cannot remove the label %s from the pod %s-0, retrying: %v", masterLabel, h.name, err)
+		}
+		wasFailing = failing
+		if !pause(ending, wait) {
+			return
+		}
 	}
 }
 
