@@ -80,8 +80,8 @@ kvorum_root() {
 	printf '%s\n' 'root:x:0:' 'redis:x:999:' 'valkey:x:999:' >"$root/etc/group"
 }
 
-# shell_root ROOT ARCH fills a folder with bash and the commands that probes and scripts of charts call. apt gets folders of its
-# own, so that it needs no root and changes nothing on this machine.
+# shell_root ROOT ARCH fills a folder with bash and the commands that probes and scripts of charts call, and tar for kubectl cp.
+# apt gets folders of its own, so that it needs no root and changes nothing on this machine.
 shell_root() {
 	local root=$1 state=$work/apt-$2 deb
 	mkdir -p "$state/lists/partial" "$state/cache" "$state/debs" "$root/var/lib/dpkg/status.d"
@@ -89,7 +89,7 @@ shell_root() {
 	local apt=(apt-get -qq -o "APT::Architecture=$2" -o "APT::Architectures=$2" -o "Dir::State=$state" -o "Dir::State::status=$state/status"
 		-o "Dir::Cache=$state/cache" -o "APT::Sandbox::User=$(id -un)")
 	"${apt[@]}" update
-	(cd "$state/debs" && "${apt[@]}" download bash coreutils grep sed mawk hostname \
+	(cd "$state/debs" && "${apt[@]}" download bash coreutils grep sed mawk hostname tar \
 		libc6 libtinfo6 libselinux1 libpcre2-8-0 libacl1 libattr1 libgmp10)
 	for deb in "$state"/debs/*.deb; do
 		dpkg-deb -x "$deb" "$root"

@@ -1,7 +1,7 @@
 # What templates/_check.tpl knows about values beyond those of values.yaml. Each entry is a regular expression for a path.
 
 # Maps whose keys Kubernetes defines.
-open: (.*\.)?(podSecurityContext|containerSecurityContext|updateStrategy|podAnnotations)
+open: (.*\.)?(podSecurityContext|containerSecurityContext|updateStrategy|podAnnotations)|hookJobs\.resources
 
 # Maps whose other values do not matter unless "enabled" is true.
 switches: diagnosticMode|volumePermissions|sysctl|sysctlImage|metrics\.podMonitor|replica\.autoscaling|.*\.external(Master|Access)

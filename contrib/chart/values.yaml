@@ -52,6 +52,15 @@ volumePermissions:
   resources: {}
   resourcesPreset: ""
 
+# The jobs that generate the password and the certificates, and that check a rollback.
+hookJobs:
+  annotations: {}
+  podAnnotations: {}
+  podLabels: {}
+  resources:
+    requests: {cpu: 100m, memory: 32Mi}
+    limits: {cpu: 200m, memory: 128Mi}
+
 # Rights in Kubernetes for your own sidecars and hooks.
 rbac:
   create: false
@@ -214,7 +223,7 @@ master:
       periodSeconds: 1
       timeoutSeconds: 5
       successThreshold: 1
-      failureThreshold: 120
+      failureThreshold: 120 # with periodSeconds 1, a lower N allows 10 + 10 * N seconds as in Bitnami's chart, up to 120
     livenessProbe: &liveness
       enabled: true
       initialDelaySeconds: 0
@@ -461,7 +470,7 @@ sysctlImage:
   resources: {}
   resourcesPreset: ""
 
-# The jobs that move slots when helm upgrade changes cluster.nodes or cluster.replicas.
+# The jobs that move slots when helm upgrade or helm rollback changes cluster.nodes or cluster.replicas.
 updateJob:
   enabled: true
   activeDeadlineSeconds: 600

@@ -2,7 +2,6 @@ package pod
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -116,14 +115,13 @@ func (p *set) resize(beforeUpgrade bool) error {
 // that is overlooked would go with its slots.
 func (p *set) leaving(lookUp func(host string) ([]string, error)) (hosts []string, err error) {
 	for i, missing := p.size, 0; missing < gapMax; i++ {
-		var failure *net.DNSError
-		switch _, err := lookUp(p.host(i)); {
-		case err == nil:
-			hosts, missing = append(hosts, p.host(i)), 0
-		case errors.As(err, &failure) && failure.IsNotFound:
-			missing++
-		default:
+		switch exists, err := podExists(p.host(i), lookUp); {
+		case err != nil:
 			return nil, fmt.Errorf("the name service does not say which pods leave the cluster: %w", err)
+		case exists:
+			hosts, missing = append(hosts, p.host(i)), 0
+		default:
+			missing++
 		}
 	}
 	return hosts, nil

@@ -13,6 +13,7 @@ package pod
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -34,7 +35,10 @@ variables that they need. See docs/ops/kubernetes.md.
   outlive SECONDS   returns when the data server of this pod has ended, after
                     SECONDS at the earliest
   cluster           a node of a cluster
-  shrink, resize    change a cluster before and after an upgrade
+  shrink, resize    change a cluster before and after an upgrade or rollback
+  rollback HOST OTHER...
+                    fails if the pod HOST does not exist and one of another
+                    architecture does
   secret password NAME KEY, secret tls NAME HOST...
                     make a secret unless it exists
 `
@@ -57,6 +61,8 @@ func Main(args []string, start container.Starter, version string) int {
 		err = ending(args)
 	case "outlive":
 		err = outlive(args)
+	case "rollback":
+		err = checkRollback(args, net.LookupHost)
 	case "shrink", "resize":
 		err = withSet(func(p *set) error { return p.resize(role == "shrink") })
 	case "proxy":

@@ -120,3 +120,28 @@ func TestMasterTakesItsRoleBackOnlyWithAllWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestRollbackIsRefusedOnlyIfAnotherArchitectureRuns(t *testing.T) {
+	for _, row := range []struct {
+		running []string
+		failure *net.DNSError
+		refused bool
+	}{
+		{[]string{"master-0"}, &net.DNSError{IsNotFound: true}, false},
+		{[]string{"master-0", "node-0"}, &net.DNSError{IsNotFound: true}, false},
+		{nil, &net.DNSError{IsNotFound: true}, false},
+		{nil, &net.DNSError{IsTimeout: true}, false},
+		{[]string{"node-0"}, &net.DNSError{IsNotFound: true}, true},
+		{[]string{"cluster-0"}, &net.DNSError{IsNotFound: true}, true},
+	} {
+		err := checkRollback([]string{"master-0", "cluster-0", "node-0"}, func(host string) ([]string, error) {
+			if slices.Contains(row.running, host) {
+				return nil, nil
+			}
+			return nil, row.failure
+		})
+		if (err != nil) != row.refused {
+			t.Errorf("%+v: have %v", row, err)
+		}
+	}
+}

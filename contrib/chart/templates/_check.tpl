@@ -84,6 +84,7 @@ values.yaml, which templates cannot read.
 {{- if $wrong -}}
   {{- fail (printf "\n\nThese values cannot be used:\n  %s\n" (join "\n  " $wrong)) -}}
 {{- end -}}
+{{- if .Release.IsUpgrade }}{{ include "kvorum.checkVolumes" . }}{{ include "kvorum.checkQuotas" . }}{{ end -}}
 {{- end -}}
 
 {{/* Prints a line for each combination of values that cannot work. */}}
@@ -161,11 +162,6 @@ with cluster.externalAccess.hostMode, service.port must be redis.containerPorts.
   {{- end }}{{ end -}}
   {{- if ne $v.redis.podManagementPolicy "Parallel" }}
 redis.podManagementPolicy must be Parallel: no node is ready before the others run
-  {{- end -}}
-{{- else if .Release.IsUpgrade -}}
-  {{- $asCluster := dict "Values" (set (deepCopy (pick $v "nameOverride" "fullnameOverride")) "architecture" "cluster") "Chart" .Chart "Release" .Release -}}
-  {{- if lookup "apps/v1" "StatefulSet" (include "kvorum.namespace" .) (include "kvorum.fullname" $asCluster) }}
-this release is a cluster: use the chart kvorum-cluster
   {{- end -}}
 {{- end -}}
 {{- end -}}

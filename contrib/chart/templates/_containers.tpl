@@ -50,6 +50,10 @@ resources:
 {{- $v := index . 1 -}}
 {{- range $name, $question := dict "startup" "live" "liveness" "live" "readiness" (index . 2) -}}
   {{- $times := get $v (print $name "Probe") -}}
+  {{- /* Values written for Bitnami's charts set a low threshold, and count on its delay and period of 10 seconds. */ -}}
+  {{- if and (eq $name "startup") (eq (int $times.periodSeconds) 1) (lt (int $times.failureThreshold) 120) -}}
+    {{- $times = set (deepCopy $times) "failureThreshold" (add1 $times.failureThreshold | mul 10 | min 120) -}}
+  {{- end -}}
   {{- with get $v (printf "custom%sProbe" (title $name)) }}
 {{ $name }}Probe: {{- include "kvorum.render" (list $root .) | nindent 2 }}
   {{- else }}{{ if $times.enabled }}

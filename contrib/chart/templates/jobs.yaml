@@ -7,7 +7,8 @@ helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 
 {{/*
 (list ROOT SET VALUES): the beginning of the template of a job's pod. The pod has another name label than the servers, so that no
-service leads to it, and runs on the same kind of machines.
+service leads to it, and runs on the same kind of machines. Each attempt gets a new pod: Kubernetes deletes a restarting one, with
+its log, when the job fails.
 */}}
 {{- define "kvorum.jobPod" -}}
 {{- $root := first . -}}
@@ -19,7 +20,7 @@ metadata:
   labels: {{- include "kvorum.labels" (list $root "job" (include "kvorum.merged" (list $root $own (last .).podLabels))) | nindent 4 }}
   annotations: {{- include "kvorum.merged" (list $root (last .).podAnnotations) | nindent 4 }}
 spec:
-  restartPolicy: OnFailure
+  restartPolicy: Never
   enableServiceLinks: false
   {{- include "kvorum.pullSecrets" $root | nindent 2 }}
   {{- include "kvorum.security" (list $root $set.own.podSecurityContext) | nindent 2 }}
@@ -30,10 +31,14 @@ spec:
 {{- $name := include "kvorum.fullname" . -}}
 {{- $set := first (include "kvorum.sets" . | fromYaml).sets -}}
 {{- $auth := include "kvorum.auth" . | fromYaml -}}
+{{- $jobs := $v.hookJobs | default dict -}}{{/* --reuse-values from an older chart lacks hookJobs */}}
 
 {{- /* Secrets are made by a job, not by a template: Argo CD renders the chart anew each time, and would get new ones. */ -}}
 {{- $secrets := list -}}
-{{- if $auth.generated }}{{ $secrets = append $secrets (list "password" $auth.secret $auth.key) }}{{ end -}}
+{{- if $auth.generated -}}
+  {{- with include "kvorum.inheritedSecret" (list . $auth.secret $auth.key) }}{{ . }}
+  {{- else }}{{ $secrets = append $secrets (list "password" $auth.secret $auth.key) }}{{ end -}}
+{{- end -}}
 {{- if and $v.tls.enabled (not (or $v.tls.existingSecret $v.tls.certificatesSecret)) -}}
   {{- $words := list "tls" (include "kvorum.tlsSecret" .) (printf "*.%s-headless.%s" $name (include "kvorum.domain" .)) -}}
   {{- range list "" "-master" "-replicas" "-headless" -}}
@@ -41,10 +46,12 @@ spec:
     {{- $inNamespace := print $service "." (include "kvorum.namespace" $) -}}
     {{- $words = concat $words (list $service $inNamespace (print $inNamespace ".svc") (print $service "." (include "kvorum.domain" $))) -}}
   {{- end -}}
-  {{- $secrets = append $secrets $words -}}
+  {{- with include "kvorum.inheritedSecret" (list . (include "kvorum.tlsSecret" .) "tls.crt") }}{{ . }}
+  {{- else }}{{ $secrets = append $secrets $words }}{{ end -}}
 {{- end -}}
 {{- if and $set $secrets }}
 {{- $before := dict "root" . "suffix" "-secrets" "annotations" (include "kvorum.hook" (list "pre-install,pre-upgrade" -20)) }}
+---
 apiVersion: v1
 kind: ServiceAccount
 {{ include "kvorum.metadata" $before }}
@@ -70,11 +77,11 @@ subjects:
 ---
 apiVersion: batch/v1
 kind: Job
-{{ include "kvorum.metadata" (dict "root" . "suffix" "-secrets" "annotations" (include "kvorum.hook" (list "pre-install,pre-upgrade" -10))) }}
+{{ include "kvorum.metadata" (dict "root" . "suffix" "-secrets" "annotations" (include "kvorum.merged" (list . (include "kvorum.hook" (list "pre-install,pre-upgrade" -10)) $jobs.annotations))) }}
 spec:
   backoffLimit: 3
   template:
-    {{- include "kvorum.jobPod" (list . $set dict) | nindent 4 }}
+    {{- include "kvorum.jobPod" (list . $set $jobs) | nindent 4 }}
       serviceAccountName: {{ $name }}-secrets
       automountServiceAccountToken: true
       volumes: [{name: empty-dir, emptyDir: {}}]
@@ -83,7 +90,7 @@ spec:
         - name: {{ first . }}
           {{- include "kvorum.image" $ | nindent 10 }}
           {{- include "kvorum.security" (list $ $set.own.containerSecurityContext) | nindent 10 }}
-          {{- include "kvorum.resources" (list dict "32Mi" "128Mi") | nindent 10 }}
+          {{- include "kvorum.resources" (list $jobs "32Mi" "128Mi") | nindent 10 }}
           command: [kvorum, pod, secret]
           args: {{ toJson . }}
           volumeMounts: [{name: empty-dir, mountPath: /tmp}]
@@ -91,9 +98,33 @@ spec:
         {{- end }}
 {{- end }}
 
-{{- /* Before an upgrade the pods that go give their slots away; after it new pods get theirs. */ -}}
+{{- /* A rollback renders nothing, so _release.tpl cannot refuse it. Helm runs the hooks of the revision that it goes back to. */ -}}
+{{- if $set }}
+---
+apiVersion: batch/v1
+kind: Job
+{{ include "kvorum.metadata" (dict "root" . "suffix" "-rollback" "annotations" (include "kvorum.merged" (list . (include "kvorum.hook" (list "pre-rollback" -10)) $jobs.annotations))) }}
+spec:
+  backoffLimit: 0
+  template:
+    {{- include "kvorum.jobPod" (list . $set $jobs) | nindent 4 }}
+      automountServiceAccountToken: false
+      containers:
+        - name: rollback
+          {{- include "kvorum.image" . | nindent 10 }}
+          {{- include "kvorum.security" (list . $set.own.containerSecurityContext) | nindent 10 }}
+          {{- include "kvorum.resources" (list $jobs "32Mi" "128Mi") | nindent 10 }}
+          command: [kvorum, pod, rollback]
+          args:
+            - {{ printf "%s%s-0.%s-headless.%s" $name $set.suffix $name (include "kvorum.domain" .) }}
+            {{- range $other, $service := include "kvorum.otherArchitectures" . | fromYaml }}
+            - {{ printf "%s-0.%s.%s" $other $service (include "kvorum.domain" $) }}
+            {{- end }}
+{{- end }}
+
+{{- /* Before an upgrade or a rollback the pods that go give their slots away; after it new pods get theirs. */ -}}
 {{- if and (eq (include "kvorum.kind" .) "cluster") $v.updateJob.enabled }}
-{{- range $role, $when := dict "shrink" "pre-upgrade" "resize" "post-upgrade" }}
+{{- range $role, $when := dict "shrink" "pre-upgrade,pre-rollback" "resize" "post-upgrade,post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 )
 
@@ -210,6 +211,27 @@ func TestValuesWithoutMeaningAreReported(t *testing.T) {
 	for _, values := range []string{"", sentinels, cluster, "{volumePermissions: {enabled: false, image: {tag: x}}, global: {other: x}}"} {
 		if notes := render(t, values).notes; strings.Contains(notes, "no effect") {
 			t.Errorf("%s: %s", values, notes)
+		}
+	}
+}
+
+// Published values files set only the threshold, and count on Bitnami's delay and period.
+func TestLowStartupThresholdAllowsTheTimeThatItDoesAtBitnami(t *testing.T) {
+	for probe, want := range map[string]int32{"{}": 120, "{failureThreshold: 2}": 30, "{failureThreshold: 2, periodSeconds: 4}": 8, "{failureThreshold: 500}": 500} {
+		set := find[apps.StatefulSet](render(t, "replica: {startupProbe: "+probe+"}").objects, "my-redis-replicas")
+		if p := set.Spec.Template.Spec.Containers[0].StartupProbe; p.PeriodSeconds*p.FailureThreshold != want {
+			t.Errorf("%s allows %d * %d seconds, want %d", probe, p.FailureThreshold, p.PeriodSeconds, want)
+		}
+	}
+}
+
+func TestValuesReachTheHookJobs(t *testing.T) {
+	r := render(t, "hookJobs: {annotations: {a: b}, podAnnotations: {c: d}, podLabels: {e: f}, resources: {limits: {cpu: 1, ephemeral-storage: 1Gi}}}")
+	for _, name := range []string{"my-redis-secrets", "my-redis-rollback"} {
+		job := find[batch.Job](r.objects, name)
+		pod := job.Spec.Template
+		if job.Annotations["a"] != "b" || pod.Annotations["c"] != "d" || pod.Labels["e"] != "f" || pod.Spec.Containers[0].Resources.Limits.Cpu().Value() != 1 {
+			t.Errorf("%+v", job)
 		}
 	}
 }
