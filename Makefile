@@ -31,7 +31,8 @@
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would, the one for the other processor
 #                         if qemu-user-static is installed; needs root
-#   make chart-test       renders the chart with Helm, and plays the life of its pods; needs root
+#   make chart-test       the charts with Helm 3 and 4 on a real Kubernetes in namespaces of its own, then faults
+#                         on a simulated one; needs root and micromamba, and unpacks its programs into KUBETOOLS
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -283,10 +284,12 @@ image-test: image
 	@tools/deps.sh containers
 	$(KUBETEST) ./image
 
-chart-test: HANGS = -timeout 2400s
+KUBETOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/kube
+chart-test: HANGS = -timeout 7200s
 chart-test: image
 	@tools/deps.sh containers
-	$(KUBETEST) -parallel 4 -v ./chart $(CHARTFLAGS)
+	@tools/kube-tools.sh '$(KUBETOOLS)'
+	KVORUM_KUBE_TOOLS='$(abspath $(KUBETOOLS))' $(KUBETEST) -p 1 -parallel 4 -v ./release ./chart $(CHARTFLAGS)
 
 clean:
 	rm -rf bin dist

@@ -57,7 +57,7 @@ func withRedis(t *testing.T, values ...string) *release {
 
 func TestUpgradeFromPodsOfRedisKeepsDataAndPassword(t *testing.T) {
 	t.Parallel()
-	for name, values := range map[string]string{"replication": "", "sentinels": sentinels, "cluster": cluster} {
+	for name, values := range map[string]string{"sentinels": sentinels, "cluster": cluster} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeployment(t)
 			d.apply(withRedis(t, values))

@@ -316,16 +316,6 @@ func TestMasterThatSavesNothingGetsTheDataOfItsReplicas(t *testing.T) {
 	}
 }
 
-func TestSentinelsLoseNoWriteInARollingUpgrade(t *testing.T) {
-	d := deploy(t, sentinels)
-	d.upgrade(sentinels)
-	aware := redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: []string{"my-redis:26379"}, Password: d.password(), SentinelPassword: d.password(), Dialer: d.dial,
-	})
-	defer aware.Close()
-	d.must(aware.Set(context.Background(), "by way of", "the Sentinels", 0).Err())
-}
-
 func TestSentinelsWithoutVolumesLoseNoWriteInARollingUpgrade(t *testing.T) {
 	const values = `{replica: {persistence: {enabled: false}}, auth: {sentinel: false, usePasswordFiles: false, password: "a 'b' #c"}}`
 	deploy(t, sentinels, values).upgrade(sentinels, values)
@@ -406,13 +396,6 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 		d.settle()
 	})
 	d.verify()
-}
-
-func TestClusterLosesNoWriteInARollingUpgrade(t *testing.T) {
-	d := deploy(t, cluster)
-	d.shards(3)
-	d.upgrade(cluster)
-	d.shards(3)
 }
 
 func TestClusterSurvivesNewAddressesAndLostVolumes(t *testing.T) {
@@ -498,24 +481,6 @@ func TestRandomFaults(t *testing.T) {
 			d := newDeployment(t)
 			d.helm(values)
 			d.shake()
-		})
-	}
-}
-
-// Masters hand over to replicas that are ending, too.
-func TestDeletingAllPodsLosesNoWrite(t *testing.T) {
-	t.Parallel()
-	for name, values := range map[string]string{"replication": "", "sentinels": sentinels, "cluster": cluster} {
-		t.Run(name, func(t *testing.T) {
-			d := deploy(t, values)
-			for range *rounds {
-				d.during(func() {
-					time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond) // the pods end at a random moment of the writes
-					d.delete(d.podNames()...)
-					d.settle()
-				})
-				d.verify()
-			}
 		})
 	}
 }

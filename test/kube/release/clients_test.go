@@ -1,0 +1,155 @@
+package release
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"kvorum/client"
+	"kvorum/test/kube/node"
+)
+
+// resolver asks the DNS server of Kubernetes.
+var resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, node.Address+":53")
+}}
+
+func (w *world) password() string {
+	if s := w.secret(w.name); s != nil {
+		return string(s.Data["redis-password"])
+	}
+	return ""
+}
+
+// dial connects as a client in the namespace does.
+func (w *world) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if host, port, _ := net.SplitHostPort(address); net.ParseIP(host) == nil {
+		address = net.JoinHostPort(strings.TrimSuffix(host, "."+w.domain)+"."+w.domain+".", port)
+	}
+	return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, address)
+}
+
+// connect returns a client of one address, such as "my-redis-master:6379".
+func (w *world) connect(address string) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: address, Password: w.password(), Dialer: w.dial, MaxRetries: -1, DialerRetries: 1, ReadTimeout: 2 * time.Second})
+	w.Cleanup(func() { c.Close() })
+	return c
+}
+
+func (w *world) connectCluster() *redis.ClusterClient {
+	c := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{w.name + ":6379"}, Password: w.password(), Dialer: w.dial, DialerRetries: 1, ReadTimeout: 2 * time.Second,
+		ClusterStateReloadInterval: 500 * time.Millisecond,
+	})
+	w.Cleanup(func() { c.Close() })
+	return c
+}
+
+// ask sends one command to a port of a pod, and returns the reply or the error as a text.
+func (w *world) ask(pod string, port int, words ...any) string {
+	c := redis.NewClient(&redis.Options{
+		Addr: fmt.Sprint(pod, ".", w.name, "-headless:", port), Password: w.password(), Dialer: w.dial, MaxRetries: -1, DialerRetries: 1, Protocol: 2,
+	})
+	defer c.Close()
+	reply, err := c.Do(context.Background(), words...).Result()
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	return fmt.Sprint(reply)
+}
+
+func (w *world) info(pod string) client.Info { return client.ParseInfo(w.ask(pod, 6379, "INFO")) }
+
+// ledger writes numbered keys, and remembers those that were confirmed.
+type ledger struct {
+	w       *world
+	connect func() redis.UniversalClient
+	keys    []string
+	times   []time.Time // when each key was confirmed
+	tried   int
+}
+
+func (l *ledger) writeOne(c redis.UniversalClient) error {
+	l.tried++
+	key := fmt.Sprint("key", l.tried)
+	err := c.Set(context.Background(), key, key, 0).Err()
+	if err == nil {
+		l.keys, l.times = append(l.keys, key), append(l.times, time.Now())
+	}
+	return err
+}
+
+// write writes some keys.
+func (l *ledger) write() {
+	l.w.Helper()
+	c, goal := l.connect(), len(l.keys)+50
+	defer c.Close()
+	l.w.await("writes", func() string {
+		for len(l.keys) < goal {
+			if err := l.writeOne(c); err != nil {
+				return err.Error()
+			}
+		}
+		return ""
+	})
+}
+
+// during writes all the time while work is done, and logs the longest pause of the writes.
+func (l *ledger) during(work func()) {
+	l.w.Helper()
+	var stop atomic.Bool
+	var writer sync.WaitGroup
+	c, before, began := l.connect(), len(l.keys), time.Now()
+	writer.Go(func() {
+		for !stop.Load() {
+			_ = l.writeOne(c)                 // a write that fails may be lost
+			time.Sleep(20 * time.Millisecond) // the pace of the load; nothing is awaited
+		}
+	})
+	func() {
+		defer writer.Wait()
+		defer stop.Store(true)
+		work()
+	}()
+	c.Close()
+	longest, last := time.Duration(0), began
+	for _, at := range append(slices.Clone(l.times[before:]), time.Now()) {
+		longest, last = max(longest, at.Sub(last)), at
+	}
+	l.w.Logf("%d writes in %v, longest pause %v", len(l.keys)-before, time.Since(began).Round(time.Second), longest.Round(10*time.Millisecond))
+}
+
+// check fails if a confirmed key is missing.
+func (l *ledger) check() {
+	l.w.Helper()
+	c := l.connect()
+	defer c.Close()
+	var lost []string
+	l.w.await("reads", func() string {
+		replies, _ := c.Pipelined(context.Background(), func(p redis.Pipeliner) error { // each reply has its own error
+			for _, key := range l.keys {
+				p.Get(context.Background(), key)
+			}
+			return nil
+		})
+		lost = nil
+		for i, r := range replies {
+			if r.Err() != nil && r.Err() != redis.Nil {
+				return r.Err().Error()
+			} else if r.(*redis.StringCmd).Val() != l.keys[i] {
+				lost = append(lost, l.keys[i]+l.times[i].UTC().Format(" of 15:04:05.000"))
+			}
+		}
+		return ""
+	})
+	if len(lost) > 0 {
+		l.w.Fatalf("%d of %d confirmed keys are lost, from %s to %s", len(lost), len(l.keys), lost[0], lost[len(lost)-1])
+	}
+}

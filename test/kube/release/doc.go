@@ -1,0 +1,10 @@
+// Package release tests the life of a release with Helm 3 and 4, in the real Kubernetes of package node.
+//
+//	world: one namespace, one release ─► helm, kubectl, deleted pods ─► ledger: a client that counts acknowledged writes
+//
+// Besides its own checks, every scenario fails if a container of kvorum exits unasked, is killed by a probe, or outlasts its
+// grace period.
+//
+// BITNAMI_CHARTS names a directory with Bitnami's chart redis, its dependency in place. Then the upgrades of a single master begin
+// with that chart, on Debian's Redis. Otherwise they begin with a chart that resembles it.
+package release
