@@ -1,9 +1,9 @@
 package lua
 
 import (
-	"unsafe"
 	"errors"
 	"strconv"
+	"unsafe"
 )
 
 const (
