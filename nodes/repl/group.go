@@ -136,7 +136,7 @@ func (r *Node) Progress() Progress {
 	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
 		p.Hindrance = "its full resync has not ended"
 	case link.State != rules.LinkConnected && link.Reason == rules.ReasonEmpty:
-		p.Hindrance = link.Reason + ". If the master has lost its data, say REPLICAOF NO ONE here"
+		p.Hindrance = link.Reason + ". If the master has lost its data, say REPLICAOF NO ONE on one replica, and REPLICAOF with its address on all other servers"
 	case link.State != rules.LinkConnected && link.Reason != "":
 		p.Hindrance = "its replication link is down: " + link.Reason
 	case link.State != rules.LinkConnected:

@@ -26,6 +26,7 @@ type leading struct {
 	established bool  // a version has been settled in this term
 	overtakenBy Epoch // newest epoch after this term that a server has promised, which so cannot follow it any more; zero: none
 	served      bool  // see found
+	claim       claim
 	pupils      []pupil
 	departures  []Departure // members that have left
 	self        Address     // address at which others have reached this server
@@ -49,6 +50,9 @@ func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
 	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}}
 	m.state.Lone = true
+	if atStart {
+		m.state.Origin = m.view.Before
+	}
 	m.beginTerm(Epoch{1, id}, g, atStart, func() {
 		m.leading.served = served
 		m.outcome(call, "")
@@ -226,7 +230,7 @@ func (m *Machine) lead() {
 	if settled := l.isSettled(m); settled || !m.keeps(settleNotes) {
 		m.tellSettled()
 	}
-	if !l.settled && m.keeps(keepBothLists) || m.now < l.retryAt || m.campaign != nil {
+	if !l.settled && m.keeps(keepBothLists) || m.now < l.retryAt || m.campaign != nil || m.isClaimed() {
 		return
 	}
 	wanted := m.wantedList()

@@ -217,11 +217,11 @@ func (m *Machine) advance() {
 
 // look takes over the time, and what has become of the data.
 func (m *Machine) look(nowMs int64, view View) {
+	before, d := m.view, &m.data
 	m.now, m.view = nowMs, view
-	d := &m.data
 	switch {
-	case view.History == "" && m.startedAt != 0 && (d.complete || d.catchUp >= 0 || d.reached.History != ""): // the data were dropped, or are being replaced
-		d.complete, d.catchUp, d.reached = false, -1, Term{}
+	case view.History == "" && m.startedAt != 0 && (before.History != "" || d.complete || d.reached.History != ""): // the data were dropped, or are being replaced
+		d.complete, d.catchUp, d.reached = false, m.catchUpAfterDrop(&before), Term{}
 		m.following.hurry()
 	case view.History != "" && view.History == d.accepted.History && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
 		d.reached = d.accepted
@@ -230,6 +230,20 @@ func (m *Machine) look(nowMs int64, view View) {
 			m.following.hurry()
 		}
 	}
+}
+
+// catchUpAfterDrop returns the offset of the accepted history at which data that replace the dropped ones are complete; -1: that is not
+// known. A complete member knows it without its master, which may fail during the load. before is the last View with the old data.
+func (m *Machine) catchUpAfterDrop(before *View) int64 {
+	d := &m.data
+	if !d.complete || !m.following.joined {
+		return -1
+	}
+	end := max(d.accepted.Start, m.view.Acknowledged)
+	if before.History == d.accepted.History { // View.Acknowledged begins anew with each Copy
+		end = max(end, before.End)
+	}
+	return end
 }
 
 func (m *Machine) do(a Action) { m.out = append(m.out, machine.Output[Action]{Do: a}) }
@@ -244,6 +258,9 @@ func (m *Machine) then(a Action, next func()) {
 func (m *Machine) save(s State, saved, failed func()) {
 	s.Format, s.Reached = format, m.data.reached
 	s.Restored, s.Lone = false, s.Lone && len(s.Group.Members) == 1
+	if !s.Lone {
+		s.Origin = ""
+	}
 	if len(s.Ranks) > 0 || m.view.History != "" || m.restored { // else a second start must come to the same conclusion as loadedWithoutPosition
 		s.remember(s.Reached)
 		s.remember(s.Term)
@@ -356,6 +373,9 @@ func (m *Machine) asked(e Asked) {
 	case msg.Kind == Survey && m.standsIn(msg):
 		m.answer(e.Call)
 		m.takePlace(msg)
+	case msg.Kind == Survey && m.isClaimedBy(msg):
+		m.answer(e.Call)
+		m.noteClaim(msg)
 	case msg.Kind == TakeOver && ours:
 		m.orderLead(Lead{})
 		fallthrough

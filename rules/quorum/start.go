@@ -147,15 +147,20 @@ func (m *Machine) hasLostItsFile(a *Message) bool {
 
 // descendsFrom reports whether the data that this server has loaded are a state of the group of a message's sender.
 func (m *Machine) descendsFrom(a *Message) bool {
-	return m.view.Before != "" && (m.view.Before == a.Term.History || slices.Contains(a.Histories, m.view.Before))
+	known := func(id string) bool { return id != "" && (id == a.Term.History || slices.Contains(a.Histories, id)) }
+	return known(m.view.Before) || known(m.state.Origin)
+}
+
+// listsAddress reports whether the group of a request's sender has a member at the address to which the request was sent.
+func (a *Message) listsAddress() bool {
+	return slices.ContainsFunc(a.Group.Members, func(mb Member) bool { return mb.At == a.You })
 }
 
 // standsIn reports whether a request is a probe for a member whose place this server should take. That member has lost its
 // disk, and its configuration is from before a failover: it names a master that is a replica now, or none.
 func (m *Machine) standsIn(a *Message) bool {
-	listed := slices.ContainsFunc(a.Group.Members, func(mb Member) bool { return mb.At == a.You })
 	switch {
-	case !listed || a.Group.member(m.state.ID) != nil:
+	case !a.listsAddress() || a.Group.member(m.state.ID) != nil:
 		return false
 	case m.leading != nil:
 		return m.mayHaveForgotten(a) && (m.view.Empty || m.descendsFrom(a))
@@ -170,6 +175,33 @@ func (m *Machine) takePlace(a *Message) {
 	} else {
 		m.redirect(a.At)
 	}
+}
+
+// claim says that another group looks for a member at the address of a founder whose keys are of unknown origin. The founder may be that
+// member, with damaged files, or a new server that has got its address. So it keeps its keys, and admits no members: with these it would
+// serve outdated data to the clients of the other group.
+type claim struct {
+	master  Address // master of the other group
+	heardAt int64
+}
+
+// isClaimedBy reports whether a request is such a claim.
+func (m *Machine) isClaimedBy(a *Message) bool {
+	return a.listsAddress() && m.mayHaveForgotten(a) && (a.Standing == Leads || a.Standing == Follows)
+}
+
+func (m *Machine) noteClaim(a *Message) {
+	master := a.Master
+	if a.Standing == Leads {
+		master = a.At
+	}
+	m.leading.claim = claim{master, m.now}
+}
+
+// isClaimed reports whether this master has heard a claim lately.
+func (m *Machine) isClaimed() bool {
+	c := &m.leading.claim
+	return c.master != Address{} && m.now-c.heardAt <= probeMs+silenceMs
 }
 
 // rejoin gives up the group that this server has founded, in which nothing was acknowledged, for the one that it has forgotten.

@@ -42,6 +42,11 @@ func (m *Machine) Status() Status {
 	case l != nil:
 		st.Settled, st.Established, st.Deserted = l.settled, l.established, m.isDeserted()
 		m.describeMembers(&st)
+		if m.isClaimed() {
+			st.Trouble = fmt.Sprintf("the group of %s misses a member at the address of this server, which therefore admits no replicas. "+
+				"If this server was that member, say REPLICAOF %s %d here. If it is a new one, say SYNCGROUP FORGET with its address on that master",
+				l.claim.master, l.claim.master.Host, l.claim.master.Port)
+		}
 	case c != nil && c.stage == fetching:
 		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s", c.source.at)
 	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):

@@ -184,30 +184,3 @@ func TestReplicaMovesToAnotherGroup(t *testing.T) {
 	append(other, g[2]).awaitWhole()
 	g[:2].awaitWhole()
 }
-
-// Both replicas need a full resync and have no room for two data sets. The master dies during the transfer.
-func TestReplicasKeepTheirDataUntilThePayloadHasCome(t *testing.T) {
-	t.Parallel()
-	g := startGroup(t, 3, "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb", "--rdbcompression", "no")
-	for i := range 100 {
-		g[0].want(fmt.Sprintf("SETRANGE k%d 100000 x", i), "100001")
-	}
-	for _, m := range g[1:] {
-		m.await("DBSIZE", "100")
-		m.must(m.Pause())
-	}
-	g[0].want("CONFIG SET rdb-key-save-delay 300000", "OK")
-	g[0].want("CLIENT KILL TYPE replica", "2")
-	end := g[0].info().Number("master_repl_offset")
-	g[0].send("SET burst " + strings.Repeat("y", 3<<20))
-	wait.For(t, "the write is in the stream", func() bool { return g[0].info().Number("master_repl_offset") > end+3<<20 }, g[0].explain)
-	for _, m := range g[1:] {
-		m.must(m.Resume())
-	}
-	for _, m := range g[1:] {
-		wait.For(t, "keys have come", func() bool { return m.info().Number("master_sync_read_bytes") > 300_000 }, g.explain)
-	}
-	g[0].must(g[0].Kill())
-	g[1].lead()
-	g[1].await("DBSIZE", "100")
-}

@@ -59,20 +59,65 @@ func TestMasterWithDataStartsWithoutItsGroupFile(t *testing.T) {
 func TestFormerMasterStartsWithoutItsGroupFile(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3, "--appendonly", "yes")
-	g[0].want("SET x old", "OK")
-	g[1].lead()
-	g.awaitWhole()
-	g[:1].stop()
+	g.replaceFirstMaster()
 	g[2].lead()
-	g[2].await("SET x acknowledged", "OK")
-	g[0].must(os.Remove(g[0].stateFile()))
+	g[2].await("SET y later", "OK")
 	g[0].must(g[0].StartAgain())
 	g.awaitWhole().want("GET x", "acknowledged")
 }
 
-// The replicas have the setting and no group yet, and the master starts with the setting and without its data.
-func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
+// replaceFirstMaster stops the first master after a failover, has the group acknowledge a write without it, and removes its group file.
+func (g group) replaceFirstMaster() {
+	g[0].want("SET x old", "OK")
+	g[1].lead()
+	g.awaitWhole()
+	g[:1].stop()
+	g[1].await("SET x acknowledged", "OK")
+	g[0].must(os.Remove(g[0].stateFile()))
+}
+
+// At its first start without the file the former master meets nobody, and gives its data a new replication ID.
+func TestFormerMasterStartsTwiceWithoutItsGroupFile(t *testing.T) {
 	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	g.replaceFirstMaster()
+	for _, m := range g[1:] {
+		m.must(m.Pause())
+	}
+	g[0].must(g[0].StartAgain())
+	g[0].awaitInfo("sync_promise_reason", "the master has 0 replicas")
+	g[:1].stop()
+	g[0].must(g[0].StartAgain())
+	g[0].awaitLog("is the master of epoch 2")
+	for _, m := range g[1:] {
+		m.must(m.Resume())
+	}
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
+// The disk has harmed the AOF, too, so nothing shows whose keys the former master has. With a new replica it would serve them.
+func TestFormerMasterStartsWithoutItsGroupFileAndItsOffset(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	g.replaceFirstMaster()
+	bases, err := filepath.Glob(filepath.Join(g[0].dir, "appendonlydir", "*.base.*"))
+	g[0].must(err)
+	g[0].must(os.Truncate(bases[0], 0))
+	g[0].must(g[0].StartAgain())
+	g[0].awaitInfo("sync_promise_reason", fmt.Sprintf("say REPLICAOF %s %d here", g[1].host, g[1].port))
+
+	added := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	added.awaitInfo("sync_promise_reason", "no member of the group yet")
+	g[0].awaitInfo("sync_members", "1")
+
+	g[0].follow(g[1])
+	g.awaitWhole()
+	g[0].await("GET x", "acknowledged")
+}
+
+// startWithEmptyFounder returns replicas that have the setting and no group yet, and their master, which has started with the setting
+// and without its data.
+func startWithEmptyFounder(t *testing.T) group {
 	g := group{startMember(t, nil, "127.0.0.1", true, "--save", "")}
 	for range 2 {
 		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
@@ -82,11 +127,48 @@ func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
 	g[2].await("GET x", "kept")
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith(patient...))
-	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE here")
+	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
+	return g
+}
+
+func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
+	t.Parallel()
+	g := startWithEmptyFounder(t)
 	g[2].want("GET x", "kept")
 	g[1].follow(g[0]) // an operator accepts the empty data
 	g[:2].awaitWhole()
 	g[1].await("DBSIZE", "0")
+}
+
+// The same beginning. The operator takes the steps that the status names.
+func TestReplicaOfAnEmptyFounderTakesOver(t *testing.T) {
+	t.Parallel()
+	g := startWithEmptyFounder(t)
+	g[1].lead()
+	g[0].follow(g[1])
+	g[2].follow(g[1])
+	g.awaitWhole().want("GET x", "kept")
+}
+
+// Without a checksum in the RDB base file, only the seal shows that a byte of it has changed.
+func TestChangedBaseFileWithoutChecksum(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes", "--rdbchecksum", "no")
+	g[0].want("SET x good", "OK")
+	g[0].await("BGREWRITEAOF", "Background")
+	g[0].awaitLog("Background AOF rewrite finished successfully")
+	g[:1].stop()
+	bases, err := filepath.Glob(filepath.Join(g[0].dir, "appendonlydir", "*.base.*"))
+	g[0].must(err)
+	for _, name := range bases {
+		base, err := os.ReadFile(name)
+		g[0].must(err)
+		g[0].must(os.WriteFile(name, bytes.Replace(base, []byte("good"), []byte("gold"), 1), 0o644))
+	}
+	g[0].must(g[0].StartAgain())
+	g[0].awaitLog("has a wrong checksum")
+	g.awaitWhole()
+	g[0].await("GET x", "good")
 }
 
 // A replica that has taken over still has replicaof in its configuration, and that server follows it.
