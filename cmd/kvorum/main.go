@@ -107,7 +107,8 @@ func run(name, program string, args []string) int {
 	case "proxy":
 		return proxy.Main(name, args, server.Version, os.Stdout, os.Stderr)
 	case "restore":
-		return restore.Main(args, restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, MarkRestored: quorum.MarkRestored}, os.Stdout, os.Stderr)
+		parts := restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored}
+		return restore.Main(args, parts, os.Stdout, os.Stderr)
 	case "health":
 		return health.Main(args, os.Stdout)
 	case "version", "-v", "--version":

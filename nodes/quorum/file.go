@@ -52,16 +52,9 @@ func (g *Group) ReadFile() (err error) {
 // findFilesOfOtherPorts looks for group files that this server has written while it had another port, and takes the state from there
 // if own does not exist. Several servers may share a directory, but not an AOF. So a file is this server's if it names its AOF.
 func (g *Group) findFilesOfOtherPorts(own stateFile) {
-	names, _ := own.fs.List(own.dir) // the load reports a directory that cannot be read
-	for _, name := range names {
-		if matches, _ := path.Match("syncgroup-*.json", name); !matches || name == own.name {
-			continue
-		}
-		other := stateFile{own.fs, own.dir, name}
-		state, err := other.read()
+	for other, state := range own.ofOtherPorts {
 		switch {
-		case err != nil:
-		case state.AOF != "" && state.AOF == aofName(g.Config):
+		case namesAOF(&state, g.Config):
 			g.obsolete = append(g.obsolete, other)
 			if g.loaded.ID == "" {
 				g.Log.Noticef("%s is the group file of this server from when it had another port.", other.path())
@@ -72,6 +65,20 @@ func (g *Group) findFilesOfOtherPorts(own stateFile) {
 		}
 	}
 }
+
+// FileOfOtherPort returns the path of the file that findFilesOfOtherPorts would take for a stopped server, "" if there is none.
+func FileOfOtherPort(cfg *config.Config, dir string) string {
+	own := stateFile{vfs.OS{}, dir, FileName(cfg)}
+	for other, state := range own.ofOtherPorts {
+		if namesAOF(&state, cfg) {
+			return other.path()
+		}
+	}
+	return ""
+}
+
+// namesAOF reports whether a state names the AOF of a configuration.
+func namesAOF(s *rules.State, cfg *config.Config) bool { return s.AOF != "" && s.AOF == aofName(cfg) }
 
 // updateFiles brings the file up to date with the configuration, and removes those of other ports. It is called when the data are
 // loaded: the lock of the AOF then shows that no running server owns them.
@@ -193,6 +200,20 @@ type stateFile struct {
 }
 
 func (f *stateFile) path() string { return filepath.Join(f.dir, f.name) }
+
+// ofOtherPorts yields the other group files of the directory that have the default name of some port, and can be read.
+func (f *stateFile) ofOtherPorts(yield func(stateFile, rules.State) bool) {
+	names, _ := f.fs.List(f.dir) // the load reports a directory that cannot be read
+	for _, name := range names {
+		if matches, _ := path.Match("syncgroup-*.json", name); !matches || name == f.name {
+			continue
+		}
+		other := stateFile{f.fs, f.dir, name}
+		if state, err := other.read(); err == nil && !yield(other, state) {
+			return
+		}
+	}
+}
 
 // read returns the state in the file, zero if there is no file.
 func (f *stateFile) read() (rules.State, error) {

@@ -42,11 +42,12 @@ func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile
 	}
 	// A member whose configuration does not name min-sync-replicas gets the value of its group.
 	off := cfg.Int("min-sync-replicas") == 0
+	own := slices.IndexFunc(state.Group.Members, func(m quorum.Member) bool { return m.ID == state.ID })
 	switch {
 	case err != nil && off:
 		return nil, nil
 	case errors.Is(err, os.ErrNotExist):
-		return nil, refuseFileOfOtherPort(cfg, folder, path)
+		return nil, refuseFileOfOtherPort(server.FileOfOtherPort(cfg, folder), path)
 	case err != nil:
 		return nil, fmt.Errorf("the group file %s cannot be used (%w); nothing was changed. Restore on another member", path, err)
 	case state.Setting() == 0:
@@ -54,29 +55,28 @@ func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile
 	case off && cfg.IsSet("min-sync-replicas"):
 		return nil, fmt.Errorf("%s says that the server belongs to a group, and its configuration has min-sync-replicas 0; nothing was changed. "+
 			"Correct the configuration, or remove this file if the server is to leave the group", path)
-	case !slices.ContainsFunc(state.Group.Members, func(m quorum.Member) bool { return m.ID == state.ID }):
+	case own < 0:
 		return nil, errors.New("this server is no member of its group, whose data would replace those of the backup: restore on the master")
+	case cfg.String("min-sync-file") != "" && len(state.Group.Members) > 1 && !hasPort(cfg, state.Group.Members[own].At.Port):
+		return nil, fmt.Errorf("%s is the group file of a member with another port; nothing was changed. "+
+			"Remove it if this server is a copy of that member. If it is the member itself, restore on another member", path)
 	}
 	return &groupFile{path: path, id: state.ID, markRestored: server.MarkRestored}, nil
 }
 
-// refuseFileOfOtherPort returns an error if the server would start with the group file of another port. Nobody can tell whether it is
-// that member, or a copy on which somebody rehearses the restore. own is the path of the file that the server lacks.
-func refuseFileOfOtherPort(cfg *config.Config, folder, own string) error {
-	entries, _ := os.ReadDir(folder) // the restore reports a folder that cannot be read
-	for _, entry := range entries {
-		if matches, _ := filepath.Match("syncgroup-*.json", entry.Name()); !matches {
-			continue
-		}
-		path := filepath.Join(folder, entry.Name())
-		text, _ := os.ReadFile(path) // the server does not use a file that it cannot read either
-		state, err := quorum.ParseState(text)
-		if err == nil && cfg.Bool("appendonly") && state.AOF == filepath.Join(cfg.String("appenddirname"), cfg.String("appendfilename")) {
-			return fmt.Errorf("%s is the group file of a member with another port; nothing was changed. "+
-				"Remove it if this server is a copy of that member. If it is the member itself, rename the file to %s", path, filepath.Base(own))
-		}
+// refuseFileOfOtherPort returns an error if the server would start with the group file of another port, whose path is other. Nobody can
+// tell whether it is that member, or a copy on which somebody rehearses the restore. own is the path of the file that the server lacks.
+func refuseFileOfOtherPort(other, own string) error {
+	if other == "" {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%s is the group file of a member with another port; nothing was changed. "+
+		"Remove it if this server is a copy of that member. If it is the member itself, rename the file to %s", other, filepath.Base(own))
+}
+
+// hasPort reports whether a server with a configuration listens on a port, or announces it.
+func hasPort(cfg *config.Config, port int) bool {
+	return slices.ContainsFunc([]string{"port", "tls-port", "replica-announce-port"}, func(name string) bool { return cfg.Int(name) == int64(port) })
 }
 
 // mark replaces the file of the stopped server by a marked one. A copy is marked, so that the file has its owner at every moment.

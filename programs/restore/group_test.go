@@ -250,9 +250,11 @@ func TestRestoreRefusesTheGroupFileOfAnotherPort(t *testing.T) {
 	g, backup := startGroup(t, "appendonly yes\n")
 	g[2].stop()
 	name := fmt.Sprintf("/syncgroup-%d.json", g[2].port)
-	spare := newBox(t, fmt.Sprintf("bind 127.0.0.1\nport %d\nmin-sync-replicas 1\nappendonly yes\n", reservePort(t)))
-	if err := os.Link(g[2].dir+name, spare.dir+name); err != nil {
-		t.Fatal(err)
+	for _, line := range []string{"", "min-sync-file " + name[1:] + "\n"} {
+		spare := newBox(t, fmt.Sprintf("bind 127.0.0.1\nport %d\nmin-sync-replicas 1\nappendonly yes\n%s", reservePort(t), line))
+		if err := os.Link(g[2].dir+name, spare.dir+name); err != nil {
+			t.Fatal(err)
+		}
+		spare.want(backup, 1, "is the group file of a member with another port; nothing was changed")
 	}
-	spare.want(backup, 1, "is the group file of a member with another port; nothing was changed")
 }

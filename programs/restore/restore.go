@@ -59,6 +59,9 @@ type Server struct {
 	ReadConfig func(args []string) (*config.Config, error)
 	// GroupFile returns the name of the server's group file in its data folder.
 	GroupFile func(cfg *config.Config) string
+	// FileOfOtherPort returns the path of a group file in dir that the server would take for its own from when it had another port;
+	// "": there is none.
+	FileOfOtherPort func(cfg *config.Config, dir string) string
 	// MarkRestored durably marks a group file, so that its server makes its own data those of the group at its next start. member is
 	// false, and nothing is changed, if the file is not that of a member.
 	MarkRestored func(dir, name string) (member bool, err error)

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, MarkRestored: quorum.MarkRestored}
+var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored}
 
 // box is a server's folder with its configuration.
 type box struct {
