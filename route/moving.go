@@ -58,6 +58,7 @@ func (pool *Pool) watchMove() {
 	}
 	const patience = time.Second
 	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
+	began := time.Now()
 	pool.refused.begin()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
@@ -68,6 +69,10 @@ func (pool *Pool) watchMove() {
 		Identity: pool.identity,
 		DialOld: func(name string) (*client.Conn, error) {
 			address := pool.masterCalled(name)
+			for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
+				time.Sleep(patience / 100)
+				address = pool.masterCalled(name)
+			}
 			if address == "" {
 				return nil, errors.New("the pool has no such server")
 			}
@@ -141,12 +146,12 @@ func (pool *Pool) identity() move.Identity {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	o := pool.given.options
+	id := move.IdentityOf(o.Place.Servers, o.Sentinels)
 	if o.Kind == Codis {
 		masters := codis.Masters(pool.slots)
-		return move.Identity{Names: masters, Addresses: masters, Renames: true}
+		id = move.Identity{Names: masters, Addresses: masters}
 	}
-	id := move.IdentityOf(o.Place.Servers, o.Sentinels)
-	id.Renames = pool.entry.InCluster // no reload takes a pool out of the cluster
+	id.InCluster = pool.entry.InCluster // no reload takes a pool out of the cluster
 	return id
 }
 

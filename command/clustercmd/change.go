@@ -214,7 +214,7 @@ func forget(c *command.Ctx) {
 }
 
 func replicate(c *command.Ctx) {
-	id, hasKeys := append([]byte(nil), c.Args[2]...), c.KS.Len() > 0
+	id, hasKeys := append([]byte(nil), c.Args[2]...), hasUserKeys(c)
 	changeOK(c, func(m *cluster.Machine) error { return m.Replicate(id, hasKeys) })
 }
 

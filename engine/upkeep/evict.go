@@ -1,7 +1,6 @@
 package upkeep
 
 import (
-	"bytes"
 	"math"
 
 	"kvorum/base/clock"
@@ -128,20 +127,14 @@ func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
 	if ev.take(args); ev.room < 0 {
 		ev.makeRoom()
 	}
-	return ev.full && !ev.updatesReserved(args)
-}
-
-// updatesReserved reports whether a request sets a field of a reserved key, which a full node allows: it must still decide a migration.
-func (ev *evictor) updatesReserved(args [][]byte) bool {
-	return len(args) > 1 && ev.s.ks.DB(0).IsReserved(args[1]) &&
-		(bytes.EqualFold(args[0], []byte("hset")) || bytes.EqualFold(args[0], []byte("hincrby")))
+	return ev.full
 }
 
 // WasFull reports whether a command of a script is to be refused. It evicts nothing, as the script
 // holds locks: what counts is whether OutOfMemory found room before the script took them.
 func (k *Keeper) WasFull(args [][]byte) bool {
 	k.evictor.take(args)
-	return k.evictor.full && !k.evictor.updatesReserved(args)
+	return k.evictor.full
 }
 
 // take counts the memory that a command with these arguments may need.

@@ -24,6 +24,7 @@ type poolOptions struct {
 	leftovers   string // one of leftoverChoices, or ""
 	holdMs      int
 	back, close bool
+	same        bool // the record with the pool's name is this pool's, whatever its servers are
 }
 
 const (
@@ -62,6 +63,7 @@ var poolRows = []option{
 		}
 		return nil
 	}},
+	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.pool.same }),
 	flagOption("back", "move the keys from the cluster back to the old servers", func(o *options) *bool { return &o.pool.back }),
 	flagOption("close", "close the way back", func(o *options) *bool { return &o.pool.close }),
 }
@@ -80,7 +82,7 @@ func (s *session) checkPoolOptions() error {
 	case o.file == "" && o.name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
 	case o.source() == "" && o != poolOptions{}:
-		return usageError("[ERR] Options --strays, --leftovers, --hold, --back and --close need --from-pool or --from-codis.")
+		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --cluster-copy. The old servers keep their keys all the same.")
@@ -119,7 +121,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	defer p.Store.Close()
 	e, err := p.Look()
 	if err == nil && e.Step != "" {
-		err = p.checkRecord(e)
+		err = s.checkRecord(p, e)
 	}
 	switch {
 	case err != nil:
@@ -134,23 +136,34 @@ func (s *session) importPool(job *ingest.Job) error {
 		return nil
 	}
 	p.Leftovers = s.pool.leftovers
-	return s.movePool(job, p, e)
+	return s.movePool(job, p)
 }
 
-// checkRecord returns an error unless the record that has the pool's name is about the pool's servers.
-func (p *oldPool) checkRecord(e move.Entry) error {
-	ours, err := p.Store.Describes(e, p.Identity, func() []string {
-		if p.findServers(true) != nil { // Describes says that no server answers
+// checkRecord returns an error if the record that has the pool's name is in use for other servers.
+func (s *session) checkRecord(p *oldPool, e move.Entry) error {
+	underWay := e.Step == move.Copying || e.Step == move.Closing
+	if !e.InCluster && (s.pool.same || !underWay || move.Overlap(p.Identity.Names, e.Names())) {
+		return nil // no client depends on the record, and the import records its own servers
+	}
+	_ = p.findServers(true) // without servers the names decide; whatever needs the servers reports the error
+	defer func() { p.Servers = nil }()
+	if s.pool.same {
+		p.Renames = true
+		if s.dryRun {
 			return nil
 		}
-		return p.RunIDs()
-	})
+		return p.Adopt()
+	}
+	verdict, err := p.Store.Identify(e, p.Identity, p.Probe)
 	switch {
 	case err != nil:
 		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
-	case !ours:
+	case verdict == move.Other:
 		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
-			"Use another cluster, or give this pool another name. If it is the same pool at new addresses, let its proxies read the new file first.", p.Name, e.DescribeServers())
+			"Use another cluster, or give this pool another name. If it is the same pool, add --same-pool.", p.Name, e.DescribeServers())
+	case verdict == move.Assumed:
+		s.warn("*** The servers have restarted or were replaced since the migration from %s. If that was another pool with the same names, "+
+			"this pool's keys have not moved and --back would delete them: give this pool another name.\n", e.DescribeServers())
 	}
 	return nil
 }
@@ -170,7 +183,7 @@ func (s *session) dialNode(address string) (*client.Conn, error) {
 }
 
 // movePool looks for all that stands in the way, and then moves the keys to the cluster.
-func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
+func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	if err := p.findServers(s.dryRun); err != nil {
 		return err
 	}
@@ -210,11 +223,12 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if err != nil {
 		return err
 	}
-	short, err := s.checkCluster(job, p, e)
+	risk, err := s.checkCluster(job, p)
+	p.MayEvict = s.yes || risk.memory // the operator is asked below
 	switch {
 	case err != nil:
 		return err
-	case s.dryRun && short:
+	case s.dryRun && risk.memory:
 		return errMemory
 	case s.dryRun:
 		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
@@ -224,7 +238,10 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 			"on which the proxies look for them, so that clients see them. Nothing was imported.")
 	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
-	case short && !s.yes && !s.confirm("Move the keys although the memory may run out?"):
+	case risk.outdated && !s.yes && !s.confirm("Move the keys although they may be outdated?"),
+		risk.revival && !s.yes && !s.confirm("Keep these keys although deleted ones may return?"):
+		return errors.New("*** Nothing was imported.")
+	case risk.memory && !s.yes && !s.confirm("Move the keys although the memory may run out?"):
 		return errMemory
 	case s.pool.strays == "take":
 		if err := p.BringHome(strays); err != nil {
@@ -240,7 +257,10 @@ func (s *session) movePool(job *ingest.Job, p *oldPool, e move.Entry) error {
 
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
 func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
-	p.Origin.RunIDs = p.RunIDs()
+	for _, running := range p.Probe() {
+		p.Origin.RunIDs = append(p.Origin.RunIDs, running.RunID)
+		p.Origin.Replicas = append(p.Origin.Replicas, running.Replicas...)
+	}
 	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
 		if reports, err = p.Reports(); err != nil {
 			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
@@ -341,7 +361,7 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if _, err := s.proxiesOf(p); err != nil {
 		return err
 	}
-	if err := s.checkRollback(job, p, e); err != nil {
+	if err := s.checkRollback(job, p); err != nil {
 		return err
 	}
 	if s.dryRun {

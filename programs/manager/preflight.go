@@ -6,12 +6,11 @@ import (
 	"strings"
 
 	"kvorum/programs/manager/ingest"
-	"kvorum/route/move"
 )
 
 // The checks before the migration of a pool and before its rollback. --dry-run makes the same ones.
 
-var errMemory = errors.New("[ERR] The keys may not fit into the memory. Raise maxmemory, or add masters. Nothing was changed.")
+var errMemory = errors.New("[ERR] The keys may not fit into the memory. Raise maxmemory, add masters, or try it with --yes. Nothing was changed.")
 
 // warnOf prints a warning with a list, unless the list is empty.
 func (s *session) warnOf(title string, lines []string) {
@@ -34,39 +33,59 @@ func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
 	return nil
 }
 
-// checkCluster returns an error if the keys that the cluster has stand in the way, and reports whether its memory may run out.
-func (s *session) checkCluster(job *ingest.Job, p *oldPool, e move.Entry) (short bool, err error) {
+// risks are what the operator has to accept before the keys of a pool move to the cluster.
+type risks struct {
+	memory   bool // the cluster's memory may run out
+	revival  bool // keys that stay in the cluster may be deleted keys of the pool
+	outdated bool // the servers may have moved to the cluster before, as another pool
+}
+
+// checkCluster returns an error if the keys that the cluster has stand in the way, and warns of the risks.
+func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error) {
 	census, err := p.Inspect(job)
 	if err != nil {
-		return false, err
+		return r, err
 	}
 	if n := census.Leftovers(); n > 0 {
 		if asked := s.resume || s.replace || s.pool.leftovers != ""; !asked && !s.dryRun {
-			return false, fmt.Errorf("[ERR] An earlier attempt (%s) has left %d keys in the cluster. --resume deletes them and tries again.", e.Step, n)
+			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
 		s.warn("*** %d outdated keys are deleted from the cluster before the copy.\n", n)
 	}
 	if n := census.Foreign(); n > 0 {
-		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers.\n", n)
+		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers. Such as:\n%s", n, census.ForeignExamples())
 	}
+	r.revival = census.MayRevive() && s.pool.leftovers == ""
+	if r.revival {
+		s.warn("*** If the pool has been in this cluster before, these may be keys that its clients have deleted since. " +
+			"--leftovers keep leaves them; --leftovers delete is right if no client uses the cluster.\n")
+	}
+	s.warnOf("These pools share the cluster's keyspace with this one. A rollback of any of them copies the keys of all to its old servers:", census.Tenants)
+	s.warnOf("These pools have moved to the cluster from the same addresses. If they had the same servers, the keys there are outdated:", census.Lookalikes)
+	r.outdated = len(census.Lookalikes) > 0
 	unprotected, err := job.Unprotected()
 	if err != nil {
-		return false, err
+		return r, err
 	}
 	s.warnOf("These nodes are not kvorum's, and may evict the migration record. Give them another maxmemory-policy than allkeys-*:", unprotected)
 	lines, err := p.MemoryShortage(job, census)
 	s.warnOf("The cluster seems to have too little memory:", lines)
-	return len(lines) > 0, err
+	r.memory = len(lines) > 0
+	return r, err
 }
 
 // checkRollback warns of what may make a rollback fail or delete data, before the operator is asked. A dry run fails instead.
-func (s *session) checkRollback(job *ingest.Job, p *oldPool, e move.Entry) error {
+func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	inUse, err := p.InUse()
 	if err != nil {
 		return err
 	}
 	s.warnOf("These servers accept clients again, as after a restart. Whatever was written there since the migration will be deleted:", inUse)
-	if e.Origin.Shared {
+	shared, err := p.SharesCluster(job)
+	if err != nil {
+		return err
+	}
+	if shared {
 		s.warn("*** The cluster has keys of others, too. The old servers get copies of them.\n")
 	}
 	_, missing, sometimes, err := p.MissingCommands(job)
@@ -79,6 +98,7 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool, e move.Entry) error
 		return err
 	}
 	s.warnOf("The old servers seem to have too little memory:", short)
+	p.MayEvict = s.yes || len(short) > 0 // the operator is asked next
 	if s.dryRun && len(missing)+len(short) > 0 {
 		return errors.New("[ERR] The rollback would probably fail.")
 	}

@@ -98,9 +98,11 @@ type Report struct {
 	Seconds   int64            `json:"seconds"`           // for how long the proxy has counted
 	Refused   map[string]int64 `json:"refused,omitempty"` // requests that a cluster would have refused, by command
 
-	// Proxies of version 4044435a tell neither of these.
+	// Proxies of version 4044435a tell none of these.
+	Names     []string `json:"names,omitempty"`     // Identity.Names
 	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
+	Apart     string   `json:"apart,omitempty"`     // Origin.Import of a record that has the proxy's server names, and is another pool's
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports
 }

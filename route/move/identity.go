@@ -1,42 +1,63 @@
 package move
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"kvorum/client"
 	"kvorum/route/place"
 )
 
 // A record is found by the name of its pool, and unrelated pools often have the same name. So whoever finds a record also checks that it
-// is about the same servers. No single property tells this: addresses are spelled in several ways and change, names such as server1 are
-// common, and a run_id ends with its process. The evidence counts in this order:
+// is about the same servers.
 //
-//	an address that the import, or a proxy that followed the record, has used     the same pool
-//	no common server name (names decide where keys are)                           another pool
-//	this proxy has followed the record before                                     the same pool, at new addresses
-//	the record has no Origin (written by version 4044435a)                        the same pool: names are all that it has
-//	the run_ids of the servers                                                    decide the rest
+// Only the names of the servers last: they decide where keys are, so nobody changes them. A server without a name is named by its address.
+// Addresses and run_ids change when servers restart, and a marker key would be missing after a restart from an older snapshot. So a
+// difference in these proves nothing by itself. In doubt a pool with the recorded names is the recorded pool, because its old servers
+// would serve outdated keys. The evidence counts in this order:
+//
+//	the proxy uses the cluster, or did so with these addresses before its restart      Same
+//	a server has a recorded run_id                                                     Same
+//	a proxy with these addresses has found the record to be another pool's             Other
+//	the cutover is still to come, so the recorded run_ids are those of the sources     Other
+//	no common server name, and the proxy has never followed the record                 Other
+//	a server was a master at the cutover already, and has keys                         Other
+//	anything else                                                                      Assumed
+//
+// The operator overrules Other with Entry.Adopt, and Assumed by renaming the pool.
+
+// Verdict says whether a record is about a pool.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Other   Verdict = iota
+	Assumed         // the names fit, but other processes answer: the servers have restarted, or another pool has the same names
+	Same
+)
 
 // Origin is what the import has recorded about the pool. It is stored next to the entry, not in it: proxies of version 4044435a rewrite
-// the entry, and drop the fields that they do not know.
+// the entry, and drop the fields that they do not know. Records of that version have the zero value.
 type Origin struct {
-	ID        string   `json:"id"`        // equal for attempts that may have left keys to each other; "" in records of version 4044435a
-	Addresses []string `json:"addresses"` // Identity.Addresses of the import and of the proxies
-	RunIDs    []string `json:"run_ids"`
-	Shared    bool     `json:"shared,omitempty"` // the cluster had keys that are not the pool's
+	ID        string   `json:"id"`                   // equal for attempts that may have left keys to each other
+	Import    string   `json:"import"`               // prefix of Entry.Attempt in the newest import to the cluster
+	Names     []string `json:"names,omitempty"`      // names of servers besides those in Entry.Servers
+	Addresses []string `json:"addresses"`            // Identity.Addresses of the import and of the proxies
+	Replicas  []string `json:"replicas,omitempty"`   // addresses; after a promotion they are the names of servers that have no other
+	RunIDs    []string `json:"run_ids"`              // of the old servers
+	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
+	Shared    bool     `json:"shared,omitempty"`     // the cluster had keys that are not the pool's
 }
 
 // Identity is what a proxy or the import knows about its pool without asking a server.
 type Identity struct {
 	Names     []string // names of the old servers
-	Addresses []string
+	Addresses []string // sorted
 	Proxies   []string // names of proxies that certainly belong to the pool
-	Renames   bool     // the servers may all have other names by now, as after promotions in Codis
+	InCluster bool     // the proxy already sends requests to the cluster
 }
 
 // IdentityOf returns the identity of a pool of twemproxy. A master that Sentinels may replace is identified by its name at the Sentinels.
@@ -50,84 +71,121 @@ func IdentityOf(servers []place.Server, sentinels []string) (id Identity) {
 			id.Addresses = append(id.Addresses, client.Address(s.Host, s.Port))
 		}
 	}
+	slices.Sort(id.Addresses)
 	return id
 }
 
-// Overlap reports whether two lists have a common element. Pools share no server, so one is enough.
+// Overlap reports whether two lists have a common element.
 func Overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// ErrUnidentified says that only the old servers could tell whose record it is, and that none answers.
-var ErrUnidentified = errors.New("the migration record has the same server names but other addresses, and no old server answers to tell whether it is this pool's")
+// Union returns the elements of some lists, sorted and each once.
+func Union(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
 
-// Describes reports whether an entry, which must have a step, is about the pool with an identity. runIDs is called only if nothing else decides.
-func (s *Store) Describes(e Entry, id Identity, runIDs func() []string) (bool, error) {
-	if Overlap(id.Addresses, e.Origin.Addresses) || len(e.Servers) == 0 {
-		return true, nil
+// Identify tells whether an entry, which must have a step, is about the pool with an identity. probe returns the old servers that answer.
+func (s *Store) Identify(e Entry, id Identity, probe func() []Process) (Verdict, error) {
+	if id.InCluster || len(e.Servers) == 0 {
+		return Same, nil
 	}
 	reports, err := s.Reports()
 	if err != nil {
-		return false, err
+		return Other, err
 	}
-	followed := false
-	for proxy, r := range reports {
-		if r.Seen == "" { // proxies of other pools report, too, but follow no entry
-			continue
-		}
-		if Overlap(id.Addresses, r.Addresses) {
-			return true, nil
-		}
-		followed = followed || slices.Contains(id.Proxies, proxy)
+	known := recall(e, id, reports)
+	if known.unchanged && e.InCluster {
+		return Same, nil
 	}
-	sameNames := Overlap(id.Names, slices.Collect(maps.Keys(e.Servers)))
-	switch {
-	case !sameNames:
-		return followed && id.Renames, nil
-	case followed, e.Origin.ID == "":
-		return true, nil
+	running := probe()
+	now, err := s.Now() // after the probe, so that the cutover seems older rather than newer
+	if err != nil {
+		return Other, err
 	}
-	running := runIDs()
-	if len(running) == 0 {
-		return false, ErrUnidentified
-	}
-	return Overlap(running, e.Origin.RunIDs), nil
+	return known.verdict(e, id, running, now), nil
 }
 
-// DescribeServers returns the old servers of an entry for a message: their addresses if they are known, else their names.
+// history is what a record and the reports in it say about a pool.
+type history struct {
+	names     []string // server names of the record, of its replicas, and of the proxies that follow it
+	followed  bool     // a proxy of the pool has followed the record
+	unchanged bool     // it had the pool's present addresses then
+	apart     bool     // a proxy with these addresses has found the record to be another pool's
+}
+
+func recall(e Entry, id Identity, reports map[string]Report) history {
+	h := history{names: Union(e.Names(), e.Origin.Replicas)}
+	for proxy, r := range reports {
+		own := slices.Contains(id.Proxies, proxy)
+		sameAddresses := slices.Equal(r.Addresses, id.Addresses)
+		if r.Seen != "" && (r.Seen == e.Attempt || strings.HasPrefix(r.Seen, e.Origin.Import)) {
+			h.names = append(h.names, r.Names...)
+			h.followed = h.followed || own
+			h.unchanged = h.unchanged || own && sameAddresses
+		}
+		// An address such as 127.0.0.1:6379 may mean the recorded server here, and another one at the proxy of the report.
+		sameServers := sameAddresses && (own || !Overlap(id.Addresses, e.Origin.Addresses))
+		if r.Apart != "" && r.Apart == e.Origin.Import && sameServers {
+			h.apart = true
+		}
+	}
+	return h
+}
+
+func (h history) verdict(e Entry, id Identity, running []Process, now time.Time) Verdict {
+	if Overlap(RunIDs(running), e.Origin.RunIDs) {
+		return Same
+	}
+	// A source that restarts ends its import. So either these are other servers, or that import never cuts over.
+	beforeCutover := !e.InCluster && e.Origin.Import != "" && strings.HasPrefix(e.Attempt, e.Origin.Import)
+	sameNames := Overlap(id.Names, h.names)
+	if h.apart || beforeCutover && len(running) > 0 || !sameNames && !h.followed {
+		return Other
+	}
+	if len(running) == 0 || len(e.Origin.RunIDs) == 0 { // nothing speaks against the names
+		return Same
+	}
+	for _, p := range running {
+		added := sameNames && !slices.Contains(h.names, p.Name) // says nothing about the pool's other servers
+		if !added && e.Origin.Excludes(p, now) {
+			return Other
+		}
+	}
+	return Assumed
+}
+
+// Excludes reports whether a process without a recorded run_id is certainly no successor of an old server: not a restart, not a promoted
+// replica, and not an empty replacement. now is Store.Now.
+func (o Origin) Excludes(p Process, now time.Time) bool {
+	return o.CutoverMs != 0 && p.HasKeys && p.MasterFor > now.Sub(time.UnixMilli(o.CutoverMs))
+}
+
+// Adopt returns the entry with the present servers of a pool among those that it is about.
+func (e Entry) Adopt(id Identity, runIDs []string) Entry {
+	o := &e.Origin
+	o.Names, o.Addresses, o.RunIDs = Union(o.Names, id.Names), Union(o.Addresses, id.Addresses), Union(o.RunIDs, runIDs)
+	return e
+}
+
+// Names returns the names of the old servers of an entry.
+func (e Entry) Names() []string { return Union(slices.Collect(maps.Keys(e.Servers)), e.Origin.Names) }
+
+// DescribeServers returns the old servers of an entry for a message: their names, and their addresses if these say more.
 func (e Entry) DescribeServers() string {
 	const shown = 4
-	list := e.Origin.Addresses
-	if len(list) == 0 {
-		list = slices.Sorted(maps.Keys(e.Servers))
+	some := func(list []string) string {
+		if len(list) > shown {
+			return strings.Join(list[:shown], ", ") + " and others"
+		}
+		return strings.Join(list, ", ")
 	}
-	if len(list) > shown {
-		return strings.Join(list[:shown], ", ") + " and others"
+	names := e.Names()
+	if len(e.Origin.Addresses) == 0 || Overlap(names, e.Origin.Addresses) {
+		return some(names)
 	}
-	return strings.Join(list, ", ")
+	return some(names) + " at " + some(e.Origin.Addresses)
 }
 
-// subject returns a text that changes whenever Describes may have another result for the same pool.
-func (e Entry) subject() string { return fmt.Sprint(e.Origin, slices.Sorted(maps.Keys(e.Servers))) }
-
-// RunIDs returns the run_id of each server that answers. All are asked at the same time.
-func RunIDs[S any](servers []S, dial func(S) (*client.Conn, error)) []string {
-	all := make([]string, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		wg.Go(func() {
-			if c, err := dial(s); err == nil {
-				defer c.Close()
-				all[i] = runIDOf(c)
-			}
-		})
-	}
-	wg.Wait()
-	return slices.DeleteFunc(all, func(id string) bool { return id == "" })
-}
-
-// runIDOf returns the run_id of a server, "" if the server does not tell it.
-func runIDOf(c *client.Conn) string {
-	v, _ := c.Do("INFO", "server") // an error has no fields
-	return client.ParseInfo(string(v.Str))["run_id"]
-}
+// subject returns a text that changes whenever an import has recorded other servers.
+func (e Entry) subject() string { return fmt.Sprint(e.Origin.Import, e.Origin.RunIDs, e.Names()) }

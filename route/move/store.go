@@ -100,7 +100,7 @@ func (s *Store) eval(c *client.Conn, script string, args ...string) (resp.Value,
 func (s *Store) Change(from, to Entry) (now Entry, changed bool, err error) {
 	text, _ := json.Marshal(to) // an Entry has a JSON, and so has its Origin
 	var origin []byte
-	if to.Origin.ID != "" {
+	if len(to.Origin.Addresses) > 0 {
 		origin, _ = json.Marshal(to.Origin)
 	}
 	now, err = s.entryBy(func(c *client.Conn) (resp.Value, error) {
@@ -187,6 +187,28 @@ func (s *Store) Tell(proxy string, r Report) error {
 	})
 }
 
+// Now returns the time at the master of the key.
+func (s *Store) Now() (now time.Time, err error) {
+	err = s.use(func(c *client.Conn) (err error) {
+		now, err = timeAt(c)
+		return err
+	})
+	return now, err
+}
+
+func timeAt(c *client.Conn) (time.Time, error) {
+	v, err := do(c, "TIME")
+	if err != nil {
+		return time.Time{}, err
+	}
+	if len(v.Elems) != 2 {
+		return time.Time{}, refusal("the reply to TIME cannot be read")
+	}
+	seconds, _ := strconv.ParseInt(string(v.Elems[0].Str), 10, 64) // a node sends numbers
+	micros, _ := strconv.ParseInt(string(v.Elems[1].Str), 10, 64)
+	return time.Unix(seconds, micros*int64(time.Microsecond)), nil
+}
+
 // Reports returns the newest report of each proxy, by its name.
 func (s *Store) Reports() (all map[string]Report, err error) {
 	err = s.use(func(c *client.Conn) error {
@@ -194,18 +216,17 @@ func (s *Store) Reports() (all map[string]Report, err error) {
 		if err != nil {
 			return err
 		}
-		clock, err := do(c, "TIME")
-		if err != nil || len(clock.Elems) == 0 {
+		now, err := timeAt(c)
+		if err != nil {
 			return err
 		}
-		now, _ := strconv.ParseInt(string(clock.Elems[0].Str), 10, 64) // a node sends a number
 		all = map[string]Report{}
 		for pair := range slices.Chunk(fields.Elems, 2) {
 			name, isReport := strings.CutPrefix(string(pair[0].Str), reportField)
 			seconds, text, _ := strings.Cut(string(pair[len(pair)-1].Str), " ")
 			var r Report
 			if then, err := strconv.ParseInt(seconds, 10, 64); isReport && err == nil && json.Unmarshal([]byte(text), &r) == nil {
-				r.Age = time.Duration(now-then) * time.Second
+				r.Age = time.Duration(now.Unix()-then) * time.Second
 				all[name] = r
 			}
 		}

@@ -3,6 +3,7 @@ package move
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +69,8 @@ type Watcher struct {
 	began    time.Time
 	subject  string // Entry.subject of the newest entry that was identified
 	ours     bool   // that entry is about this pool
+	apart    string // for Report.Apart
+	warned   bool   // the log says that the entry is another pool's
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -215,9 +218,10 @@ func (w *Watcher) look() error {
 		return nil
 	}
 	r := w.Report()
-	r.Seen, r.Addresses = e.Attempt, w.Identity().Addresses
-	if id := w.runID.Load(); id != nil {
-		r.RunID = *id
+	id := w.Identity()
+	r.Seen, r.Names, r.Addresses, r.Apart = e.Attempt, id.Names, id.Addresses, w.apart
+	if runID := w.runID.Load(); runID != nil {
+		r.RunID = *runID
 	}
 	if w.Store.Tell(w.Name, r) == nil { // the import names the proxies whose reports are old
 		w.toldAt = time.Now()
@@ -227,29 +231,38 @@ func (w *Watcher) look() error {
 
 // identify reports whether an entry is about the pool of this proxy.
 func (w *Watcher) identify(e Entry) (bool, error) {
-	subject := e.subject()
-	if subject == w.subject {
-		return w.ours, nil
+	if runID := w.runID.Load(); runID != nil && slices.Contains(e.Origin.RunIDs, *runID) { // also corrects an earlier verdict
+		w.subject, w.ours, w.apart = e.subject(), true, ""
 	}
-	id := w.Identity()
-	id.Proxies = []string{w.Name}
-	ours, err := w.Store.Describes(e, id, func() []string { return RunIDs(id.Names, w.DialOld) })
-	switch {
-	case errors.Is(err, ErrUnidentified) && !e.InCluster: // whoever it is about, the keys are on the old servers
-		return false, nil
-	case err != nil:
-		return false, err
-	case !ours && len(id.Names) == 0:
-		if !e.InCluster || time.Since(w.began) < serversWithin {
-			return false, nil
+	if w.subject != e.subject() {
+		id := w.Identity()
+		id.Proxies = []string{w.Name}
+		verdict, err := w.Store.Identify(e, id, func() []Process { return Probe(id.Names, w.DialOld) })
+		if err != nil {
+			return false, err
 		}
-		ours = true
-	case !ours:
-		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
-			"This pool stays on its own servers, and needs another name before it can move there.", w.Title, e.DescribeServers())
+		if verdict == Other && len(id.Names) == 0 {
+			if !e.InCluster || time.Since(w.began) < serversWithin {
+				return false, nil
+			}
+			verdict = Same
+		}
+		if verdict == Assumed && e.InCluster {
+			w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. "+
+				"If that was another pool with the same names, rename this pool now: it uses that pool's keys.", w.Title, e.DescribeServers())
+		}
+		w.subject, w.ours, w.apart, w.warned = e.subject(), verdict != Other, "", false
+		if verdict == Other && Overlap(id.Names, e.Names()) {
+			w.apart = e.Origin.Import
+		}
 	}
-	w.subject, w.ours = subject, ours
-	return ours, nil
+	if !w.ours && e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
+		w.warned = true
+		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
+			"This pool stays on its own servers: rename it, or remove moves_to. If it is the same pool, its servers are outdated: "+
+			"run kvorum cluster import with --same-pool.", w.Title, e.DescribeServers())
+	}
+	return w.ours, nil
 }
 
 // trackRunID keeps the run_id of one old server up to date. By it the import recognizes a proxy that uses other addresses for the same servers.

@@ -69,22 +69,17 @@ func TestRetryOnAnotherMachineAsksAboutUnknownKeys(t *testing.T) {
 	c.Want("MGET kept deleted later foreign", "[1 nil nil 1]")
 }
 
-// A cluster takes one migration at a time, and no option or advice deletes the keys of the pool that has moved first.
+// Two pools can share a cluster, and no option or advice deletes the keys of the pool that has moved first.
 func TestSecondPoolLeavesTheFirstOneAlone(t *testing.T) {
-	w, _, shop := newSmallWorld(t)
+	w, node, shop := newSmallWorld(t)
 	shop.Want("MSET shop 1 both shop", "OK")
 	w.imports("", 0, "The cluster has all keys")
 	p, carts := w.startOtherPool("carts", peer.StartOracle(t, oldArgs...).Sock())
 	carts.Want("MSET cart 1 both carts", "OK")
-	ofShop, ofCarts := w.from, []string{"--from-pool", p.args[1]}
-	w.from = ofCarts
-	w.imports("--replace --leftovers delete --yes", 1, "one migration at a time")
-	w.from = ofShop
-	w.imports("--close", 0)
-	w.from = ofCarts
+	w.importsFor(p)
 	w.imports("--replace --leftovers delete --yes", 1, `"both"`, "live data")
 	carts.Want("DEL both", "1")
-	w.imports("", 0, "2 other keys", "The cluster has all keys")
+	w.imports("", 0, "2 other keys", "share the cluster's keyspace", "The cluster has all keys")
 	w.imports("--back --yes", 0, "keys of others")
 	carts.Want("DEL cart", "1")
 	for _, options := range []string{"", "--replace --leftovers delete --yes"} {
@@ -94,6 +89,57 @@ func TestSecondPoolLeavesTheFirstOneAlone(t *testing.T) {
 		}
 	}
 	shop.Want("MGET shop both", "[1 shop]")
+
+	// The way out that the refusal names.
+	shop.Want("SET shop 2", "OK")
+	carts.Want("SET new 1", "OK")
+	node.Must("DEL", "cart")
+	w.imports("--leftovers keep --replace --yes", 1, "on the old servers")
+	carts.Want("DEL shop both", "2")
+	w.imports("--leftovers keep", 0, "The cluster has all keys")
+	shop.Want("MGET shop both cart new", "[2 shop nil 1]")
+}
+
+// Without a record, keys of the pool in the cluster hint at an earlier migration, whose other keys clients may have deleted.
+func TestReplaceAsksAboutKeysThatThePoolLacks(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET kept 2", "OK")
+	node.Must("SET", "kept", "1")
+	node.Must("SET", "deleted", "1")
+	w.imports("--replace", 1, `"deleted"`, "deleted ones may return")
+	w.imports("--replace --leftovers delete", 0, "The cluster has all keys")
+	c.Want("MGET kept deleted", "[2 nil]")
+}
+
+// A pool that is renamed after a failed attempt finds the keys of that attempt.
+func TestRenamedPoolBringsNoDeletedKeyBack(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("MSET kept 1 deleted 1", "OK")
+	w.interrupt()
+	c.Want("DEL kept deleted", "2")
+	p, _ := w.startOtherPool("renamed", w.old[0].Sock())
+	w.importsFor(p)
+	w.imports("--replace --yes", 1, `"deleted"`, "of the pool shop")
+	w.imports("--leftovers delete", 0, "The cluster has all keys")
+	w.connect(node.Sock()).Want("DBSIZE", "0")
+}
+
+// A cache evicts all the time.
+func TestOperatorAcceptsEvictions(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET kept 1", "OK")
+	node.Must("SET", "cached", "1", "EX", "100000")
+	w.trap.set("min-slaves-to-write", "1000000")
+	p := w.startImport("--yes")
+	w.trap.await(t, p)
+	direct := w.connect(node.Sock())
+	direct.Want("CONFIG SET maxmemory-policy volatile-lru maxmemory 1", "OK")
+	direct.AwaitIs("EXISTS cached", "0")
+	w.trap.release()
+	if p.end(t) != 0 || !strings.Contains(p.text(), "has evicted 1 keys") {
+		t.Fatal("the import has not accepted and reported the eviction")
+	}
+	c.Want("GET kept", "1")
 }
 
 // Under another name, the outdated keys of servers that have moved and restarted do not overwrite the cluster.

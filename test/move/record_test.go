@@ -26,8 +26,14 @@ func newSmallWorld(t *testing.T, moreOldArgs ...string) (*world, *cluster.Node, 
 
 // startOtherPool starts a proxy for one server, which is called server0 as in the first pool.
 func (w *world) startOtherPool(name, server string) (*proxy, client) {
+	return w.startPoolOf(name, server, "server0")
+}
+
+// startPoolOf starts a proxy for one server with a name, which may be empty.
+func (w *world) startPoolOf(name, server, serverName string) (*proxy, client) {
 	sock := filepath.Join(w.dir, fmt.Sprint("other", len(w.proxies)))
 	text := strings.Replace(poolText(sock, []string{server}, []string{"moves_to: " + w.nodes()}), "shop", name, 1)
+	text = strings.Replace(text, " server0", strings.TrimRight(" "+serverName, " "), 1)
 	p := w.startProxy(sock, w.write(filepath.Base(sock)+".yml", text))
 	w.awaitReport(name, sock)
 	return p, w.connect(sock)
@@ -64,8 +70,8 @@ func TestRecordIsNeitherListedNorFlushedNorEvicted(t *testing.T) {
 		m.Want("CONFIG SET maxmemory-policy "+policy+" maxmemory 1", "OK")
 		m.Await("SET more 1", "-OOM")
 		m.AwaitIs("DBSIZE", "0")
-		m.Want("HINCRBY "+record+" writes 0", "0") // as proxies of version 4044435a write
-		m.Want("EVAL return(redis.call('HSET',KEYS[1],'entry',1)) 1 "+record, "0")
+		m.Want("HSET "+record+" ballast 1", "-OOM") // only the scripts of the migration, with allow-oom, pass the limit
+		m.Want("EVAL return(redis.call('HSET',KEYS[1],'ballast',1)) 1 "+record, "-OOM")
 		m.Want("CONFIG SET maxmemory 0", "OK")
 		m.Want("HGET "+record+" entry", "1")
 	}
@@ -79,10 +85,14 @@ func TestRecordIsNeitherListedNorFlushedNorEvicted(t *testing.T) {
 
 	late := cluster.StartNode(t, true)
 	l := w.connect(late.Sock())
+	for _, request := range []string{"CLUSTER ADDSLOTSRANGE 0 16383", "SET " + record + "-former 1", "FLUSHALL", "CLUSTER DELSLOTSRANGE 0 16383"} {
+		l.AwaitIs(request, "OK") // the node counts as empty, and can become a replica
+	}
 	l.Want(fmt.Sprintf("CLUSTER MEET %s %d %s", master.Host, master.Port, strings.Trim(strings.Fields(m.Ask("CONFIG GET cluster-port"))[1], "]")), "OK")
 	l.AwaitIs("CLUSTER REPLICATE "+master.ID, "OK")
 	l.Await("INFO replication", "master_link_status:up")
 	l.AwaitIs("DBSIZE", "1")
+	l.Want("KEYS __kvorum_move__:*", "["+record+"]")
 
 	for _, n := range append(c.Replicas, late, master) {
 		w.must(n.Kill())
@@ -144,35 +154,4 @@ func TestFullOrFlushedClusterStillSaysWhereTheKeysAre(t *testing.T) {
 	c = w.restart(w.proxies[0])
 	c.Want("MGET flushed kept", "[nil 1]")
 	c.Want("SET more 1", "OK")
-}
-
-// Another pool with the same name, and even the same server names, neither follows the record nor changes it.
-func TestPoolsOfTheSameNameAreToldApart(t *testing.T) {
-	w, _, first := newSmallWorld(t)
-	other := peer.StartOracle(t, oldArgs...)
-	early, second := w.startOtherPool("shop", other.Sock())
-	first.Want("SET key first", "OK")
-	second.Want("SET key second", "OK")
-	w.imports("", 0, "The cluster has all keys")
-	w.awaitLog(early, "another pool with this name")
-	second.Want("GET key", "second")
-	_, late := w.startOtherPool("shop", other.Sock())
-	late.Want("GET key", "second")
-
-	own := w.from
-	w.from = []string{"--from-pool", early.args[1]}
-	for _, options := range []string{"", "--replace", "--back --yes", "--close"} {
-		w.imports(options, 1, "another pool called shop")
-	}
-	second.Want("GET key", "second")
-
-	// The same server at an address that nobody has used so far is recognized, and so is a known proxy whose server has gone.
-	_, respelled := w.startOtherPool("shop", w.relay("respelled", w.old[0].Sock()))
-	respelled.Want("GET key", "first")
-	w.must(w.old[0].Kill())
-	p := w.proxies[0]
-	w.write(filepath.Base(p.args[1]), strings.Replace(w.read(p.args[1]), w.old[0].Sock(), filepath.Join(w.dir, "gone"), 1))
-	w.restart(p).Want("GET key", "first")
-	w.from = own
-	w.imports("--close", 0, "The way back is closed")
 }

@@ -48,8 +48,13 @@ type Census struct {
 	count    [owners]int
 	examples [owners][]name
 	foreign  []uint64 // hashes of the foreign keys
-	closed   string   // name of a pool whose migration to the cluster is closed; "" if there is none
+	replaced int      // clashing keys that Job.Replace has made leftovers
 	shared   bool     // it is known that somebody else has keys in the cluster
+
+	// Other pools, by their names.
+	Tenants    []string // their clients use the cluster, or may do so at any moment
+	abandoned  []string // they seem to have had the same servers, and an attempt or a rollback may have left keys
+	Lookalikes []string // they have moved from an address of this pool, and perhaps from its servers
 }
 
 // Leftovers returns the number of keys that the import deletes first.
@@ -57,6 +62,22 @@ func (c *Census) Leftovers() int { return c.count[leftover] }
 
 // Foreign returns the number of keys that stay in the cluster.
 func (c *Census) Foreign() int { return c.count[foreign] }
+
+// LeftoverExamples returns some of the keys that the import deletes first, one on each line.
+func (c *Census) LeftoverExamples() string { return c.list(leftover) }
+
+// ForeignExamples returns some of the keys that stay in the cluster, one on each line.
+func (c *Census) ForeignExamples() string { return c.list(foreign) }
+
+// MayRevive reports whether the keys that stay may be deleted keys of the pool: the cluster has others of its keys, and no record says why.
+func (c *Census) MayRevive() bool { return c.replaced > 0 && c.Foreign() > 0 }
+
+func (c *Census) list(o owner) (text string) {
+	for _, n := range c.examples[o] {
+		text += fmt.Sprintf("    %q\n", n.String())
+	}
+	return text
+}
 
 func (c *Census) total() (keys int) {
 	for _, n := range c.count {
@@ -83,7 +104,7 @@ func (p *Pool) Inspect(j *Job) (*Census, error) {
 	if p.Origin.ID = p.past.ID; p.past.ID == "" || p.past.rolledBack || c.total() == 0 {
 		p.Origin.ID = rand.Text() // older journals say nothing about the keys from now on
 	}
-	p.Origin.Shared = c.shared && c.total() > 0 || c.Foreign() > 0
+	p.Origin.Shared = c.shared || c.Foreign() > 0
 	return c, nil
 }
 
@@ -207,13 +228,15 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 	sameAttempts := retry && was.ID != "" && earlier.what == was.ID
 	// A journal of version 4044435a knows what it has sent, but takes the leftovers of other machines for foreign keys.
 	sentByPool := earlier.hasBrought(n) && (sameAttempts || retry && was.ID == "")
-	wasThere := sameAttempts && earlier.had(n) || !was.attempted && !earlier.hasBrought(n)
+	wasThere := sameAttempts && earlier.had(n) || !was.attempted && !earlier.hasBrought(n) && len(c.abandoned) == 0
 	switch {
 	case sentByPool:
 		return leftover
 	case wasThere && !inPool:
 		return foreign
-	case !inPool, was.rolledBack && !c.shared: // a rollback copies all keys, also those of somebody who has used the cluster meanwhile
+	case !inPool:
+		return doubtful
+	case was.rolledBack && !c.shared && p.Leftovers != KeepLeftovers: // a rollback also copies the keys of somebody who has used the cluster meanwhile
 		return doubtful
 	case retry && !wasThere && !c.shared:
 		return leftover
@@ -224,11 +247,16 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 // decide applies the options of the operator to the result of classify.
 func (p *Pool) decide(o owner, j *Job, c *Census) owner {
 	switch {
-	case o == clashing && j.Replace && c.closed == "":
+	case o == clashing && j.Replace && len(c.Tenants) == 0 && !p.past.rolledBack:
+		if !p.past.attempted {
+			c.replaced++
+		}
+		return leftover
+	case o == foreign && j.Replace && p.Leftovers == DeleteLeftovers && !p.past.attempted && !c.shared: // the record may have been deleted
 		return leftover
 	case o == doubtful && p.Leftovers == DeleteLeftovers && !c.shared:
 		return leftover
-	case o == doubtful && p.Leftovers == KeepLeftovers && (c.shared || !p.past.rolledBack):
+	case o == doubtful && p.Leftovers == KeepLeftovers:
 		return foreign
 	}
 	return o
@@ -236,34 +264,46 @@ func (p *Pool) decide(o owner, j *Job, c *Census) owner {
 
 // objection returns an error if the cluster has keys that can be neither deleted nor kept.
 func (p *Pool) objection(c *Census) error {
-	list := func(o owner) (text string) {
-		for _, n := range c.examples[o] {
-			text += fmt.Sprintf("    %q\n", n.String())
-		}
-		return text
-	}
 	const keep = "--leftovers keep leaves them all, and clients of the pool will see them."
-	switch n := c.count[doubtful]; {
-	case n == 0:
-	case c.shared:
+	doubts, clashes := c.count[doubtful], c.count[clashing]
+	switch {
+	case doubts+clashes == 0:
+		return nil
+	case p.past.rolledBack && (c.shared || p.Leftovers == KeepLeftovers):
+		return fmt.Errorf("[ERR] The cluster has %d keys after the rollback, such as:\n%sSome are outdated keys of this pool, and some are live data of the "+
+			"cluster's other users, of which the rollback has given the old servers copies. Only you can tell them apart: delete this pool's keys "+
+			"in the cluster, delete the others' keys on the old servers, and add --leftovers keep. Or use a cluster of its own for this pool.",
+			doubts+clashes, c.list(clashing)+c.list(doubtful))
+	case doubts > 0 && c.shared:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThey may be keys that the pool's clients have deleted, or live "+
-			"data of the cluster's other users. Use a cluster of its own for this pool, or delete the pool's keys by name; then %s", n, list(doubtful), keep)
-	case p.past.rolledBack:
+			"data of the cluster's other users. Use a cluster of its own for this pool, or delete the pool's keys by name; then %s", doubts, c.list(doubtful), keep)
+	case doubts > 0 && p.past.rolledBack:
 		return fmt.Errorf("[ERR] The cluster still has %d keys after the rollback, such as:\n%sKeys that clients have deleted since would return. "+
-			"If only this pool has used the cluster, add --leftovers delete.", n, list(doubtful))
-	default:
+			"If only this pool has used the cluster, add --leftovers delete. Otherwise delete the pool's keys by name; then %s", doubts, c.list(doubtful), keep)
+	case doubts > 0 && len(c.abandoned) > 0:
+		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThe incomplete migration of the pool %s may have left them. "+
+			"--leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), strings.Join(c.abandoned, ", "), keep)
+	case doubts > 0:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
 			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+
-			"--leftovers delete is right if only this pool has used the cluster; %s", n, list(doubtful), keep)
-	}
-	if c.count[clashing] == 0 {
-		return nil
+			"--leftovers delete is right if only this pool has used the cluster; %s", doubts, c.list(doubtful), keep)
 	}
 	advice := "--cluster-replace overwrites keys of the cluster."
 	if c.shared {
-		advice = "They may be live data of the cluster's other users: use a cluster of its own for this pool."
+		advice = "They may be live data of the cluster's other users: delete each of these keys on the side that does not need it, or use a cluster of its own for this pool."
 	}
-	return fmt.Errorf("[ERR] The cluster already has %d of the pool's keys, such as:\n%s%s", c.count[clashing], list(clashing), advice)
+	return fmt.Errorf("[ERR] The cluster already has %d of the pool's keys, such as:\n%s%s", clashes, c.list(clashing), advice)
+}
+
+// SharesCluster reports whether it is known that the cluster has keys of others.
+func (p *Pool) SharesCluster(j *Job) (bool, error) {
+	masters, err := dialAll(j.Masters)
+	if err != nil {
+		return false, err
+	}
+	defer masters.close()
+	others, err := p.otherPools(slices.Collect(maps.Values(masters)))
+	return p.entry.Origin.Shared || len(others) > 0, err
 }
 
 // otherPools returns the entries of the other pools that have begun a migration to the cluster, by the pools' names.
@@ -296,8 +336,8 @@ func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
 	return all, nil
 }
 
-// checkOtherPools returns an error unless the cluster is free for the pool, and notes in c who else uses it. A cluster has one keyspace:
-// a rollback would take the keys of all pools along, and the leftovers of one pool would be keys of the other.
+// checkOtherPools notes in c who else uses the cluster, which has one keyspace for all. An error says that the pool's servers have moved there
+// under another name.
 func (p *Pool) checkOtherPools(others map[string]move.Entry, masters []*reader, c *Census) error {
 	keys := int64(0)
 	for _, m := range masters {
@@ -307,23 +347,27 @@ func (p *Pool) checkOtherPools(others map[string]move.Entry, masters []*reader, 
 		}
 		keys += info.Keys()
 	}
+	shared := p.past.Shared
 	for _, pool := range slices.Sorted(maps.Keys(others)) {
 		e := others[pool]
-		sameServers := move.Overlap(e.Origin.Addresses, p.Origin.Addresses) || move.Overlap(e.Origin.RunIDs, p.Origin.RunIDs)
+		sameServers := move.Overlap(e.Origin.RunIDs, p.Origin.RunIDs)
+		underWay := e.Step == move.Copying || e.Step == move.Closing
 		switch {
 		case sameServers && e.InCluster:
 			return fmt.Errorf("[ERR] The keys of these servers have moved to the cluster already, as the pool %s. What the servers still have is outdated. "+
-				"Call the pool %[1]s again.", pool)
-		case e.Step == move.Final:
-			c.closed = pool
-		case e.InCluster:
-			return fmt.Errorf("[ERR] The pool %s has moved to this cluster and can still be rolled back. A cluster takes one migration at a time: "+
-				"use another cluster, or --close that migration first. Both pools then share one keyspace.", pool)
-		case keys > 0 || e.Step == move.Copying || e.Step == move.Closing:
-			return fmt.Errorf("[ERR] The migration of the pool %s to this cluster is not complete. A cluster takes one migration at a time: "+
-				"use another cluster, or complete and --close that migration first. If it is abandoned, delete its copied keys and then the key %s.", pool, move.Key(pool))
+				"Call the pool %[1]s again. If the servers have new data by now, and no file has that pool with moves_to, delete the key %s.", pool, move.Key(pool))
+		case e.InCluster, underWay && !sameServers:
+			c.Tenants = append(c.Tenants, pool)
 		}
+		switch {
+		case !sameServers && !move.Overlap(e.Origin.Addresses, p.Origin.Addresses):
+		case e.InCluster:
+			c.Lookalikes = append(c.Lookalikes, pool)
+		default:
+			c.abandoned = append(c.abandoned, pool)
+		}
+		shared = shared || e.Origin.Shared
 	}
-	c.shared = keys > 0 && (p.past.Shared || c.closed != "")
+	c.shared = len(c.Tenants) > 0 || keys > 0 && shared
 	return nil
 }

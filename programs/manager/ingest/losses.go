@@ -7,7 +7,7 @@ import (
 )
 
 // The comparison misses a key that its new server loses after the key's turn. So before the proxies switch, the counters of that server
-// must show that it has neither evicted nor flushed keys since the copy began.
+// must show that it has neither evicted nor flushed keys since the copy began. A cache evicts all the time, so the operator can accept that.
 
 // losses are the counters of a server that gets keys.
 type losses struct{ evictions, flushes int64 }
@@ -42,13 +42,17 @@ func (m *mover) noteLosses() (err error) {
 func (m *mover) checkLosses() error {
 	return eachOf(m.job.parts[0].sinks, func(k *sink) error {
 		now, err := k.to.losses()
-		switch before := m.lost[k]; {
+		before := m.lost[k]
+		evicted := now.evictions - before.evictions
+		switch {
 		case err != nil:
 			return err
-		case now.evictions > before.evictions:
-			return fmt.Errorf("[ERR] %s has evicted %d keys during the migration. Raise its maxmemory.", k.to.Address, now.evictions-before.evictions)
 		case now.flushes > before.flushes:
 			return fmt.Errorf("[ERR] %s was flushed during the migration.", k.to.Address)
+		case evicted > 0 && !m.MayEvict:
+			return fmt.Errorf("[ERR] %s has evicted %d keys during the migration. Raise its maxmemory, or accept evictions with --yes.", k.to.Address, evicted)
+		case evicted > 0:
+			m.job.Out.Warn("*** %s has evicted %d keys during the migration, perhaps some of the pool's.\n", k.to.Address, evicted)
 		}
 		return nil
 	})

@@ -33,6 +33,8 @@ type Pool struct {
 	Identity  move.Identity
 	Origin    move.Origin // what a migration to the cluster records; Recognize and Inspect fill it
 	Leftovers string      // DeleteLeftovers, KeepLeftovers or ""
+	Renames   bool        // the servers may have other names than in the record, as after promotions in Codis
+	MayEvict  bool        // the operator accepts that the servers which get the keys evict some
 
 	entry move.Entry // the entry of the move that was read or written last
 	past  past
@@ -64,9 +66,15 @@ func (p *Pool) Look() (move.Entry, error) {
 	return p.entry, err
 }
 
-// RunIDs returns the run_id of each old server that answers.
-func (p *Pool) RunIDs() []string {
-	return move.RunIDs(p.Servers, func(s *Server) (*client.Conn, error) {
+// Probe returns the old servers that answer.
+func (p *Pool) Probe() []move.Process {
+	var names []string
+	byName := map[string]*Server{}
+	for _, s := range p.Servers {
+		names, byName[s.Name] = append(names, s.Name), s
+	}
+	return move.Probe(names, func(name string) (*client.Conn, error) {
+		s := byName[name]
 		c, err := wire.Dial(s.Host, s.Port, s.Login)
 		if err != nil {
 			return nil, err
@@ -75,6 +83,9 @@ func (p *Pool) RunIDs() []string {
 	})
 }
 
+// Adopt records that the entry is about the present servers of the pool. Its proxies then follow the entry.
+func (p *Pool) Adopt() error { return p.change(p.entry.Adopt(p.Identity, move.RunIDs(p.Probe()))) }
+
 // Reports returns the reports of the proxies, without those that certainly serve another pool of the same name.
 func (p *Pool) Reports() (map[string]move.Report, error) {
 	reports, err := p.Store.Reports()
@@ -82,21 +93,32 @@ func (p *Pool) Reports() (map[string]move.Report, error) {
 	return reports, err
 }
 
-// serves reports whether the proxy of a report certainly serves this pool.
+// serves reports whether the proxy of a report seems to serve this pool. One with an unknown run_id may have a server too many in its file.
 func (p *Pool) serves(r move.Report) bool {
-	return r.Seen != "" || move.Overlap(r.Addresses, p.Identity.Addresses) || slices.Contains(p.Origin.RunIDs, r.RunID)
+	if slices.Contains(p.Origin.RunIDs, r.RunID) {
+		return true
+	}
+	return r.Apart == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
 }
 
 // Recognize adds to Origin the addresses under which the running proxies know the old servers.
 func (p *Pool) Recognize(reports map[string]move.Report) {
-	all := slices.Clone(p.Identity.Addresses)
+	p.Origin.Addresses = p.Identity.Addresses
 	for _, r := range reports {
 		if r.Age < ReportMost && p.serves(r) {
-			all = append(all, r.Addresses...)
+			p.Origin.Addresses = move.Union(p.Origin.Addresses, r.Addresses)
 		}
 	}
-	slices.Sort(all)
-	p.Origin.Addresses = slices.Compact(all)
+}
+
+// checkRunIDs returns an error unless Origin has the processes that the import is connected to. The proxies know their record by them.
+func (p *Pool) checkRunIDs() error {
+	for _, running := range p.Probe() {
+		if !slices.Contains(p.Origin.RunIDs, running.RunID) {
+			return fmt.Errorf("[ERR] The server %s has restarted since the import began.", running.Name)
+		}
+	}
+	return nil
 }
 
 // awaitStore waits until a new entry would reach the replicas at once. A proxy makes no connection while it sees an entry that has not.
@@ -208,7 +230,7 @@ func (p *Pool) sources() (all []*Server) {
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
 	j.inPool, j.Move, j.Sources = true, false, p.sources()
 	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings, Origin: p.Origin}, func(m *mover) []func() error {
-		return []func() error{j.connect, m.excludeOthers, func() error { return p.deleteLeftovers(j) }}
+		return []func() error{j.connect, p.checkRunIDs, m.excludeOthers, func() error { return p.deleteLeftovers(j) }}
 	})
 }
 
@@ -252,7 +274,9 @@ func (p *Pool) MoveBack(j *Job) error {
 			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
 		})
 	}
-	return p.run(j, p.entry, func(m *mover) []func() error { return []func() error{emptyAll, j.connect, m.excludeOthers} })
+	return p.run(j, p.entry.Adopt(p.Identity, p.Origin.RunIDs), func(m *mover) []func() error {
+		return []func() error{emptyAll, j.connect, m.excludeOthers}
+	})
 }
 
 // empty makes an old server a master without clients and without the keys of the pool.
@@ -304,7 +328,7 @@ func (p *Pool) Close() error { return p.change(p.entry.With(move.Final)) }
 // the entry belongs to this import and the copy.
 func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func() error) (err error) {
 	defer j.close()
-	m := &mover{Pool: p, job: j, back: first.InCluster, name: rand.Text()}
+	m := &mover{Pool: p, job: j, back: first.InCluster, name: rand.Text(), began: time.Now()}
 	defer func() {
 		if err = j.finish(err); err != nil {
 			err = m.giveUp(err)
@@ -312,6 +336,9 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 	}()
 	first = first.With(move.Copying)
 	first.Attempt, first.HoldMs = m.name, p.Hold.Milliseconds()
+	if !m.back {
+		first.Origin.Import = m.name
+	}
 	claim := []func() error{p.awaitStore, func() error { return p.change(first) }}
 	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteLosses, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {

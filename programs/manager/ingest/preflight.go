@@ -226,11 +226,11 @@ func (p *Pool) InUse() (lines []string, err error) {
 		return nil, nil
 	}
 	err = eachInfo(p.Servers, func(s *Server, address string, info client.Info) error {
-		switch _, known := p.entry.Servers[s.Name]; {
+		switch {
 		case info.Keys() == 0 || info["role"] != "master":
-		case !known && !p.Identity.Renames:
+		case !p.Renames && !slices.Contains(p.entry.Names(), s.Name):
 			return fmt.Errorf("[ERR] The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
-				"Take it out of the pool, or name an empty server.", s.Name, address, info.Keys())
+				"Take it out of the pool, or name an empty server. If it is an old server under a new name, add --same-pool.", s.Name, address, info.Keys())
 		default:
 			lines = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys()))
 		}

@@ -38,10 +38,11 @@ const (
 // mover is one import of a pool.
 type mover struct {
 	*Pool
-	job  *Job
-	back bool      // the keys move from the cluster to the old servers
-	name string    // random prefix of Entry.Attempt in all attempts of this import
-	all  []*reader // for the way back: connections to all nodes
+	job   *Job
+	back  bool   // the keys move from the cluster to the old servers
+	name  string // random prefix of Entry.Attempt in all attempts of this import
+	began time.Time
+	all   []*reader // for the way back: connections to all nodes
 
 	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
 	lost   map[*sink]losses       // the counters of each server that gets keys, before the copy
@@ -104,6 +105,9 @@ func (m *mover) prepareEnd() error {
 		return err
 	}
 	m.awaitProxies(ReportMost, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
+	if !m.back { // so that the uptime of every server that is older than the import shows that it is older than the cutover
+		time.Sleep(move.UptimeError - time.Since(m.began))
+	}
 	return m.job.each(func(p *part) error {
 		if err := p.catchUp(); err != nil {
 			return err
@@ -156,6 +160,15 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	}
 	closing := m.entry.With(move.Closing)
 	closing.Attempt = attempt
+	if !m.back {
+		if err := patiently(func() error {
+			now, err := m.Store.Now()
+			closing.Origin.CutoverMs = now.UnixMilli()
+			return err
+		}); err != nil {
+			return false, err
+		}
+	}
 	if err := m.change(closing); err != nil {
 		return false, err
 	}

@@ -1,0 +1,168 @@
+package move
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvorum/test/cluster"
+	"kvorum/test/peer"
+)
+
+// oldServerWith starts an old server that has a value in the key "key".
+func (w *world) oldServerWith(value string) *peer.Server {
+	s := peer.StartOracle(w.t, oldArgs...)
+	w.connect(s.Sock()).Want("SET key "+value, "OK")
+	return s
+}
+
+// importsFor makes the following imports read the file of a proxy.
+func (w *world) importsFor(p *proxy) { w.from = []string{"--from-pool", p.args[1]} }
+
+// stopPool kills the first proxy and its server.
+func (w *world) stopPool() {
+	w.signal(w.proxies[0].program, syscall.SIGKILL)
+	w.proxies[0].end(w.t)
+	w.must(w.old[0].Kill())
+}
+
+// Another pool with the same name, and even the same server names, neither follows the record nor changes it.
+func TestPoolsOfTheSameNameAreToldApart(t *testing.T) {
+	w, _, first := newSmallWorld(t)
+	other := peer.StartOracle(t, oldArgs...)
+	early, second := w.startOtherPool("shop", other.Sock())
+	first.Want("SET key first", "OK")
+	second.Want("SET key second", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	w.awaitLog(early, "another pool with this name")
+	second.Want("GET key", "second")
+	_, late := w.startOtherPool("shop", other.Sock())
+	late.Want("GET key", "second")
+
+	own := w.from
+	w.from = []string{"--from-pool", early.args[1]}
+	for _, options := range []string{"", "--replace", "--back --yes", "--close"} {
+		w.imports(options, 1, "another pool called shop")
+	}
+	second.Want("GET key", "second")
+
+	// The same server at an address that nobody has used so far is recognized, and so is a known proxy whose server has gone.
+	_, respelled := w.startOtherPool("shop", w.relay("respelled", w.old[0].Sock()))
+	respelled.Want("GET key", "first")
+	w.must(w.old[0].Kill())
+	p := w.proxies[0]
+	w.write(filepath.Base(p.args[1]), strings.Replace(w.read(p.args[1]), w.old[0].Sock(), filepath.Join(w.dir, "gone"), 1))
+	w.restart(p).Want("GET key", "first")
+	w.from = own
+	w.imports("--close", 0, "The way back is closed")
+}
+
+// A pool that gets moves_to only after its namesake has moved is told apart by the uptime of its server, even at the namesake's address.
+// Its proxy remembers this when the server is replaced.
+func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
+	w, _, first := newSmallWorld(t)
+	other := w.oldServerWith("second")
+	first.Want("SET key first", "OK")
+	w.imports("", 0, "The cluster has all keys")
+
+	address := w.old[0].Sock()
+	pointTo := func(s *peer.Server) {
+		w.must(os.Remove(address))
+		w.must(os.Symlink(s.Sock(), address))
+	}
+	pointTo(other)
+	p, second := w.startOtherPool("shop", address)
+	second.Want("GET key", "second")
+	w.importsFor(p)
+	w.imports("--back --yes", 1, "another pool called shop")
+	pointTo(w.oldServerWith("restarted"))
+	w.restart(p).Want("GET key", "restarted")
+	first.Want("GET key", "first")
+}
+
+// Servers and proxies come back at new addresses, as pods do, with the keys of an older snapshot.
+func TestRestartAtNewAddressesStaysInTheCluster(t *testing.T) {
+	w, _, c := newSmallWorld(t)
+	c.Want("SET key before", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	c.Want("SET key after", "OK")
+	w.stopPool()
+	_, serverless := w.startOtherPool("shop", filepath.Join(w.dir, "gone"))
+	serverless.Want("GET key", "after")
+
+	restarted := w.oldServerWith("before")
+	p, c := w.startOtherPool("shop", restarted.Sock())
+	c.Want("GET key", "after")
+	w.importsFor(p)
+	w.imports("--back --yes", 0, "have restarted or were replaced", "The old servers have all keys")
+	c.Await("INFO proxy", "keys=old-servers")
+	w.connect(restarted.Sock()).Want("GET key", "after")
+	w.restart(p).Want("GET key", "after")
+}
+
+// An empty spare server, and a promoted replica, are older than the cutover and still belong to the pool.
+func TestSuccessorsOfAnOldServerStayInTheCluster(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "k", "", "--repl-diskless-sync-delay", "0")
+	masterPort, replicaPort := fmt.Sprint(peer.ReservePort(t)), fmt.Sprint(peer.ReservePort(t))
+	master := peer.StartOracle(t, append([]string{"--port", masterPort}, oldArgs...)...)
+	replica := w.connect(peer.StartOracle(t, append([]string{"--port", replicaPort, "--replicaof", "127.0.0.1", masterPort}, oldArgs...)...).Sock())
+	spare := peer.StartOracle(t, oldArgs...)
+	w.old = []*peer.Server{master}
+	p, c := w.startPoolOf("shop", "127.0.0.1:"+masterPort, "")
+	c.Want("SET key before", "OK")
+	replica.AwaitIs("GET key", "before")
+	w.importsFor(p)
+	w.imports("", 0, "The cluster has all keys")
+	c.Want("SET key after", "OK")
+	w.stopPool()
+
+	replica.Want("REPLICAOF NO ONE", "OK")
+	_, c = w.startPoolOf("shop", "127.0.0.1:"+replicaPort, "")
+	c.Want("GET key", "after")
+	_, c = w.startPoolOf("shop", spare.Sock(), "127.0.0.1:"+masterPort)
+	c.Want("GET key", "after")
+}
+
+// After an attempt that was given up, the record binds nobody.
+func TestPoolMovesAfterItsServersWereReplaced(t *testing.T) {
+	for _, serverName := range []string{"server0", ""} {
+		t.Run(serverName, func(t *testing.T) {
+			w, _, c := newSmallWorld(t)
+			c.Want("MSET kept 1 deleted 1", "OK")
+			w.interrupt()
+			w.stopPool()
+			p, c := w.startPoolOf("shop", w.oldServerWith("new").Sock(), serverName)
+			w.importsFor(p)
+			options := "--resume --leftovers delete"
+			if serverName == "" { // the killed import looks like a running one of another pool
+				w.imports(options, 1, "--same-pool")
+				options += " --same-pool"
+			}
+			w.imports(options, 0, "The cluster has all keys")
+			c.Await("INFO proxy", "keys=cluster")
+			c.Want("MGET key deleted", "[new nil]")
+		})
+	}
+}
+
+// Servers with other names are another pool until the operator says that they are not.
+func TestOperatorSaysThatItIsTheSamePool(t *testing.T) {
+	w, _, c := newSmallWorld(t)
+	c.Want("SET key after", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	w.stopPool()
+	p, c := w.startPoolOf("shop", w.oldServerWith("before").Sock(), "")
+	w.awaitLog(p, "--same-pool")
+	w.importsFor(p)
+	w.imports("", 1, "--same-pool")
+	w.imports("--same-pool --dry-run", 0)
+	w.imports("", 1, "--same-pool")
+	w.imports("--same-pool", 0, "moved to the cluster already")
+	c.AwaitIs("GET key", "after")
+	w.imports("--back --yes", 0, "The old servers have all keys")
+}
