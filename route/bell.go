@@ -62,7 +62,7 @@ const (
 // returns nil if the client is disconnected instead.
 func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte {
 	if r.spec.Name == "xreadgroup" {
-		if reply := j.checkGroups(sources[1:], w, t); reply != nil {
+		if reply := j.checkGroups(sources[1:], w, t); reply != nil || j.final && t.blocks() {
 			return reply
 		}
 	}
@@ -70,8 +70,13 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 	var unavailable *peer
 	takes := func(first bool) bool {
 		reply, unavailable = j.take(r, sources, t, first)
-		w.foundNothing = w.foundNothing || unavailable == nil
 		return reply != nil || j.final && t.blocks()
+	}
+	limit := func() int64 {
+		if unavailable != nil {
+			return t.waitLimit(unavailable)
+		}
+		return t.until
 	}
 	if takes(true) {
 		return reply
@@ -90,28 +95,29 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		if takes(false) {
 			return reply
 		}
-		until, look := t.until, lookRarely
-		if unavailable != nil {
-			until = w.deadline(t, unavailable)
-		}
+		look := lookRarely
 		if unavailable != nil || !armed {
 			look = lookOften
 		}
-		j.await(min(until, j.loop.now()+int64(look)), func() bool { return w.rung || w.unblocked })
+		j.await(min(limit(), j.loop.now()+int64(look)), func() bool { return w.rung || w.unblocked })
 		if w.rung && !w.unblocked && takes(false) { // an element is taken before the bell is armed again
 			return reply
 		}
-		if w.unblocked || j.gone || j.loop.now() >= until {
-			return j.emptyReply(w)
+		if !w.unblocked && !j.gone && j.loop.now() < limit() {
+			continue
 		}
+		if unavailable != nil {
+			return j.abandonWait(w)
+		}
+		return j.emptyReply(w)
 	}
 }
 
 // streamID matches what XREADGROUP takes as an ID.
 var streamID = regexp.MustCompile(`^(>|[0-9]{1,19}(-[0-9]{1,19})?)$`)
 
-// checkGroups returns the error that XREADGROUP would get for one of the sources, or the reply for a wait that has ended meanwhile, or
-// nil. A server hands out no entry of one stream if it refuses the request for another one.
+// checkGroups returns the error that XREADGROUP would get for one of the sources, or what abandonWait returns if the wait has ended
+// meanwhile, or nil. A server hands out no entry of one stream if it refuses the request for another one.
 func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 	for _, s := range sources {
 		at := slices.IndexFunc(s.take, func(a []byte) bool { return ascii.EqualFold(a, "group") })
@@ -122,7 +128,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		if streamID.Match(s.take[len(s.take)-1]) {
 			reply := j.runWhileWaiting(newErrand(s.key, true, pending...), w, t)
 			if reply == nil {
-				return j.emptyReply(w)
+				return j.abandonWait(w)
 			}
 			if !isError(reply) {
 				continue
@@ -134,7 +140,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		}
 		reply := j.runWhileWaiting(newErrand(s.key, true, probe...), w, t)
 		if reply == nil {
-			return j.emptyReply(w)
+			return j.abandonWait(w)
 		}
 		if isError(reply) {
 			return reply
@@ -153,6 +159,9 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 			return errGone, nil
 		}
 		reply := j.takeFrom(r, s, t)
+		if reply == nil && j.final {
+			break
+		}
 		if reply == nil {
 			unavailable = j.branch.masterOf(s.key)
 			continue
@@ -186,7 +195,7 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 }
 
 // takeFrom returns the reply of one source, or nil if the request is a blocking one and the source's master is unavailable. If a reply
-// is lost that the client has to know of (resume.go), the connection ends after this look at the sources.
+// is lost that may have had an element, the connection ends after this look at the sources.
 func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 	e := newErrand(s.key, r.reads, s.take...)
 	if !t.blocks() {
@@ -198,14 +207,11 @@ func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 	if j.conn.Closing() {
 		return nil // the client has hung up meanwhile
 	}
-	reply := j.runIfAvailable(e)
-	if r.reads || !e.replyLost() {
-		return reply
+	reply := j.runIfAvailable(e, t)
+	if !r.reads && e.replyLost() {
+		return j.disconnect()
 	}
-	if e.asked.Cut || r.spec.Name == "xreadgroup" {
-		j.disconnect()
-	}
-	return nil
+	return reply
 }
 
 // bell wakes the clients of one database that wait for keys of several places.

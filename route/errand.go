@@ -27,6 +27,7 @@ type errand struct {
 
 	impatient bool            // run follows redirections, but does not wait for a master
 	asked     *order.Question // that of the newest attempt; nil if it has not been sent
+	sentTo    *peer           // the server of the newest attempt
 
 	kind *linkKind // not nil: the kind of link, instead of the client's
 
@@ -124,7 +125,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 
 // attempt sends an errand to a server once.
 func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
-	e.asked = nil
+	e.asked, e.sentTo = nil, p
 	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why

@@ -4,21 +4,25 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"kvorum/resp"
 	"kvorum/route"
 	"kvorum/route/place"
+	"kvorum/server/servertest"
 )
 
 // scriptedServer answers each request that is no greeting and no probe with what answer returns, and closes the connection behind a reply
-// that is not whole.
+// that is not whole. The reply "crash" also closes the next connection at once.
 func scriptedServer(t *testing.T, answer func(request string) string) place.Options {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
+	var crashed atomic.Bool
 	serve := func(c net.Conn) {
 		defer c.Close()
 		for in, reply := resp.NewReplyReader(c), "\r\n"; strings.HasSuffix(reply, "\r\n"); io.WriteString(c, reply) {
@@ -29,10 +33,18 @@ func scriptedServer(t *testing.T, answer func(request string) string) place.Opti
 			if reply = ":1\r\n"; textsOf(v) != "CLIENT ID" && textsOf(v) != "PING" {
 				reply = answer(textsOf(v))
 			}
+			if reply == "crash" {
+				crashed.Store(true)
+				return
+			}
 		}
 	}
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			if crashed.Swap(false) {
+				c.Close()
+				continue
+			}
 			go serve(c)
 		}
 	}()
@@ -52,7 +64,7 @@ func TestRestOfTheTimeoutForAnOldServer(t *testing.T) {
 	places := scriptedServer(t, func(request string) string {
 		select {
 		case <-first:
-			return ""
+			return "crash"
 		default:
 		}
 		if strings.Contains(request, ".") {
@@ -61,4 +73,53 @@ func TestRestOfTheTimeoutForAnOldServer(t *testing.T) {
 		return "*2\r\n$4\r\njobs\r\n$1\r\nx\r\n"
 	})
 	startRig(t, route.PoolOptions{Place: places}).client().want("BLPOP jobs 3000", "jobs x")
+}
+
+// A server that closes the link instead of each reply does not get the request again and again: each time an element would be lost.
+func TestBlockingCommandWhoseReplyIsLost(t *testing.T) {
+	for _, c := range []struct {
+		request, fate string
+		attempts      int64
+	}{
+		{"BLPOP a 0", "", 1},
+		{"BLPOP a 3000", "", 1},
+		{"XREAD BLOCK 0 STREAMS a 0", "", 1},
+		{"BLPOP a b c d e f 0", "", 1},
+		{"BLPOP a 0", "crash", 2},
+	} {
+		var attempts atomic.Int64
+		answer := func(request string) string {
+			if !strings.Contains(strings.ToUpper(request), "POP ") && !strings.HasPrefix(request, "XREAD") {
+				return "+OK\r\n"
+			}
+			attempts.Add(1)
+			return c.fate
+		}
+		places := scriptedServer(t, answer)
+		places.Hash, places.Servers = "murmur", append(places.Servers, scriptedServer(t, answer).Servers...)
+		places.Servers[0].Name, places.Servers[1].Name = "m0", "m1"
+		startRig(t, route.PoolOptions{Place: places}).client().want(c.request, "closed")
+		if have := attempts.Load(); have != c.attempts {
+			t.Errorf("%s, %q: the server has got %d requests, want %d", c.request, c.fate, have, c.attempts)
+		}
+	}
+}
+
+// Null says that the keys are empty. A client whose fixed server is down or silent until the timeout is disconnected instead.
+func TestNullComesOnlyFromAServer(t *testing.T) {
+	down := placesOf(servertest.Start(t))
+	down.Servers = append(down.Servers, place.Server{Name: "down", Host: t.TempDir() + "/none", Weight: 1})
+	r := startRig(t, route.PoolOptions{Place: down})
+	c := r.client()
+	live, dead := c.keyAt(&servertest.Instance{Socket: down.Servers[0].Host}), c.keyAt(&servertest.Instance{Socket: down.Servers[1].Host})
+	c.want("BLPOP "+live+" 0.01", "nil")
+	for _, request := range []string{"BLPOP " + dead + " 0.01", "BLPOP " + live + " " + dead + " 0.01", "XREAD BLOCK 10 STREAMS " + dead + " $"} {
+		r.client().want(request, "closed")
+	}
+
+	silent := scriptedServer(t, func(string) string {
+		<-t.Context().Done()
+		return ""
+	})
+	startRig(t, route.PoolOptions{Place: silent, Timeout: 100 * time.Millisecond}).client().want("BLPOP jobs 0.01", "closed")
 }

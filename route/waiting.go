@@ -24,8 +24,8 @@ type waiter struct {
 	dismissed bool // with asError: the proxy or the pool is about to end, and the client does not get the error
 	moved     bool // another server has got the key, so the wait was ended at the former one
 
-	foundNothing bool // the keys have been seen without an element
-	pauses       int  // how often the client has paused because a server was unavailable
+	lostAt *peer // the server at which the request has last lost a reply while this server was the master
+	pauses int   // how often the client has paused because a server was unavailable
 
 	rung  bool   // one of the keys may have changed
 	group string // group of the command: only clients of one group can take each other's elements
@@ -136,7 +136,7 @@ func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
 	}
 	w := &waiter{group: r.spec.Group}
 	if r.spec.Name == "xread" && t.at != 0 {
-		if reply := j.fixLastIDs(r, args, apart || l.options.follows(), w, t); reply != nil {
+		if reply := j.fixLastIDs(r, args, apart || l.options.follows(), w, t); reply != nil || j.final {
 			return reply
 		}
 	}
@@ -153,7 +153,8 @@ func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
 }
 
 // fixLastIDs replaces each $ of XREAD by the ID that it stands for now, so that a second attempt misses no entry. It returns the reply
-// for the client if the request ends here, or nil. Unless needed is set, a $ stays if the server does not tell the ID.
+// for the client if the request ends here; nil if it goes on or the client is disconnected. Unless needed is set, a $ stays if the server
+// does not tell the ID.
 func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *timeout) []byte {
 	keys := slices.Clone(j.loop.keysOf(r, args))
 	ids := args[len(args)-len(keys):]
@@ -164,7 +165,7 @@ func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *time
 		reply := j.runWhileWaiting(newErrand(key, true, slices.Insert(words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
 		switch {
 		case reply == nil:
-			return j.emptyReply(w)
+			return j.abandonWait(w)
 		case isError(reply) && (needed || j.gone):
 			return reply
 		case isError(reply):
@@ -209,16 +210,14 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 	}
 	for {
 		w.moved = false
-		reply := j.runWhileWaiting(e, w, t)
+		reply := j.runIfAvailable(e, t)
+		lost := t.blocks() && e.replyLost()
 		switch {
-		case reply == nil:
-			return j.emptyReply(w)
-		case e.replyLost() && t.blocks():
-			if !j.mayResume(r, args, e, w, t) {
-				return j.disconnect()
-			}
+		case lost && !j.mayResume(r, args, e, w, t):
+			return j.disconnect()
+		case lost, reply == nil:
 			if !j.awaitServer(key, w, t) {
-				return j.emptyReply(w)
+				return j.abandonWait(w)
 			}
 		case e.replyLost() && !r.reads && j.waiter != nil: // the proxy does not know the command, nor where its timeout is
 			return j.disconnect()
@@ -246,8 +245,15 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	j.beginWait(w)
 	late := int64(never)
 	if t.until != never {
-		const serverTick = 100 * time.Millisecond                                         // a server looks at timeouts so often
-		late = t.until + j.delayed + int64(serverTick+j.branch.layout.options.patience()) // the server counts from when it gets the request
+		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
+		o := j.branch.layout.options
+		late = max(t.until+j.delayed, j.loop.now()) + int64(serverTick+o.patience()) // the server counts from when it gets the request
+		if t.whole {
+			late += int64(time.Second)
+		}
+		if key != nil { // a master that hangs is replaced, or wakes up and may hand out an element
+			late += o.failoverWait()
+		}
 	}
 	j.branch.paused[j] = struct{}{}
 	ends := j.await(late, func() bool {
@@ -260,9 +266,6 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	if !q.Done && !j.gone {
 		k.fail("no reply after the timeout of the command")
 		j.await(never, done)
-	}
-	if q.Lost { // the server has kept the request instead of answering it
-		w.foundNothing = true
 	}
 }
 

@@ -48,7 +48,7 @@ func TestBlockedClientsSurviveAFailover(t *testing.T) {
 			fill := strings.NewReplacer("@", "{b}", "#", "{a}").Replace
 			direct := clientOn(t, connect(t, old.Sock()))
 			for _, line := range []string{"XGROUP CREATE @k g $ MKSTREAM", "XGROUP CREATE @s g $ MKSTREAM", "XADD @s 1-1 f x",
-				"XREADGROUP GROUP g busy STREAMS @s >", "RPUSH @taken x"} {
+				"XREADGROUP GROUP g busy STREAMS @s >", "RPUSH @taken x", "RPUSH @ready x"} {
 				direct.Ask(fill(line))
 			}
 			direct.Want("WAIT 1 0", "1")
@@ -69,8 +69,8 @@ func TestBlockedClientsSurviveAFailover(t *testing.T) {
 
 			must(t, fail(old.Server))
 			observer.Want(fill("GET @key"), "-ERR ") // the pool's timeout is over
-			block("BLPOP @none 0.01").WantNext("nil")
-			block("BLPOP @none #none 0.01").WantNext("nil")
+			empty, emptyApart := block("BLPOP @none 0.01"), block("BLPOP @none #none 0.01")
+			brief := block("BLPOP @ready 0.01") // only a master can say whether the list is empty
 			late, both, other := block("BLPOP @late 0"), block("BLPOP @both #both 0"), block("BLPOP @other #other 0")
 			c.Masters[1].Must("RPUSH", fill("#other"), "x")
 			other.WantNext(fill("[#other x]"))
@@ -91,6 +91,9 @@ func TestBlockedClientsSurviveAFailover(t *testing.T) {
 			for _, key := range []string{"@left", "@late", "@both"} {
 				feed("RPUSH " + key + " x")
 			}
+			empty.WantNext("nil")
+			emptyApart.WantNext("nil")
+			brief.WantNext(fill("[@ready x]"))
 			late.WantNext(fill("[@late x]"))
 			both.WantNext(fill("[@both x]"))
 			observer.AwaitIs(fill("LLEN @left"), "1")
@@ -114,6 +117,7 @@ func TestBlockedClientKeepsItsDeadline(t *testing.T) {
 	reader.Say("XREAD BLOCK 0 STREAMS s $")
 	d.awaitWaitingAtServers(t, 2)
 	must(t, all[0].Kill())
+	awaitLog(t, d.log, "no connection to server")
 	must(t, all[0].StartAgain())
 	direct := clientOn(t, connect(t, all[0].Sock()))
 	direct.Want("XADD s 1-1 f x", "1-1") // perhaps before the reader is back
