@@ -23,7 +23,7 @@ func (j *job) awaitMasters() {
 		if j.loop.now() >= until {
 			return
 		}
-		j.pause(try, until, b.layout)
+		j.pauseForMaster(try, until, b.layout)
 	}
 }
 
@@ -100,7 +100,9 @@ func (j *job) askAllFor(e *errand) [][]byte {
 		if !tried.options.follows() || j.gone || j.loop.now() >= until {
 			return [][]byte{failure}
 		}
-		j.pause(try, until, tried)
+		if !j.pauseForMaster(try, until, tried) {
+			return [][]byte{errGone}
+		}
 	}
 }
 
