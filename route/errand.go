@@ -241,6 +241,7 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 	case q.Lost && (q.Unsent || e.reads):
 		return q.Reply, unable
 	case q.Lost:
+		j.loss = q.Reply
 		return q.Reply, notRefused
 	}
 	j.served = k

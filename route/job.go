@@ -28,6 +28,7 @@ type job struct {
 	waiter  *waiter // not nil while the client waits for keys or replicas
 	outage  bool    // the request has found its master unavailable: see abandoned.go
 	final   bool    // the connection ends after the reply
+	loss    []byte  // the newest error that stands for a lost reply to a write
 	pushes  []byte  // messages that the client gets behind the reply
 }
 
@@ -57,6 +58,7 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 			return
 		}
 		j.record(r, args, since)
+		j.closeIfLost(reply)
 		if j.dismisses(reply) {
 			reply, j.final = nil, j.final || s.unserved == nil
 		}
@@ -69,6 +71,13 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 			s.End()
 		}
 	})
+}
+
+// closeIfLost applies PoolOptions.CloseOnLoss to the reply that the client is about to get. The connection drops it then.
+func (j *job) closeIfLost(reply []byte) {
+	if j.loss != nil && j.branch.layout.options.CloseOnLoss && bytes.Equal(reply, j.loss) {
+		j.Out.CloseAfterWrite()
+	}
 }
 
 // cloneArgs returns a copy of the arguments of a request.

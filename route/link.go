@@ -189,6 +189,7 @@ func (k *link) end(reply []byte) {
 	if k.kind.use != private {
 		lp.timed = without(lp.timed, k)
 	}
+	k.CloseOnLoss = k.peer.branch.layout.options.CloseOnLoss
 	k.Fail(reply, unsent)
 	k.wakeJobs()
 	if k.ear != nil {

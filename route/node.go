@@ -66,7 +66,7 @@ func NewNode(o NodeOptions) *Node {
 
 func nodeSetup(set *NodeSettings) *setup {
 	return &setup{options: &PoolOptions{
-		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseApart: true, Clients: ClientOptions{ServerUsers: true},
+		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseApart: true, CloseOnLoss: true, Clients: ClientOptions{ServerUsers: true},
 		Timeout: set.Timeout, SlowerThan: set.SlowerThan, SlowlogMax: set.SlowlogMax,
 	}}
 }

@@ -79,6 +79,10 @@ type PoolOptions struct {
 	// ShareEjections lets the proxies of a pool eject the same servers: see gossip.go.
 	ShareEjections bool
 
+	// CloseOnLoss disconnects a client whose request may have been executed although its reply is lost, as the failure of one server
+	// would. Otherwise the client gets an error.
+	CloseOnLoss bool
+
 	// RefuseApart refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.
 	RefuseApart bool
 

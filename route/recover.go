@@ -49,6 +49,7 @@ func (j *job) sendAgain() {
 			return
 		}
 		j.record(a.rule, a.args, since)
+		j.closeIfLost(reply)
 		j.Finish(a.Entry, reply)
 	}
 }

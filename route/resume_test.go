@@ -1,6 +1,8 @@
 package route_test
 
 import (
+	"crypto/sha1"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -122,4 +124,25 @@ func TestNullComesOnlyFromAServer(t *testing.T) {
 		return ""
 	})
 	startRig(t, route.PoolOptions{Place: silent, Timeout: 100 * time.Millisecond}).client().want("BLPOP jobs 0.01", "closed")
+}
+
+// With CloseOnLoss a write whose reply is lost ends the connection, whichever way it takes through the proxy. Otherwise it gets an error.
+func TestWriteWhoseReplyIsLost(t *testing.T) {
+	places := scriptedServer(t, func(request string) string {
+		switch {
+		case request == "MULTI" || request == "GET k":
+			return "+OK\r\n"
+		case strings.HasPrefix(request, "EVALSHA"):
+			return "-NOSCRIPT No matching script\r\n"
+		}
+		return ""
+	})
+	for closes, want := range map[bool]string{false: "ERR server", true: "closed"} {
+		r := startRig(t, route.PoolOptions{Place: places, CloseOnLoss: closes})
+		r.client().want("GET k", "OK", "INCR n", want)
+		r.client().want("MULTI", "OK", "INCR n", "QUEUED", "EXEC", want)
+		r.client().want("FLUSHALL", want)
+		r.client().want("EVAL return(1) 1 k", want)
+		r.client().want(fmt.Sprintf("EVALSHA %x 1 k", sha1.Sum([]byte("return(1)"))), want) // is sent again behind SCRIPT LOAD
+	}
 }

@@ -99,6 +99,7 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 		o.Kind = route.Sentinels
 	}
 	o.EjectPolicy = map[string]route.EjectPolicy{"error": route.Refuse, "replica": route.ReadReplica}[p.EjectPolicy]
+	o.CloseOnLoss = p.CloseOnLoss
 	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
 	o.Clients.ForwardNames, o.Clients.AsTwemproxy = p.ForwardNames, p.AsTwemproxy
 	if p.CachePrefixes != nil {

@@ -102,7 +102,7 @@ func (r *run) proxyPool(port, master int) (route.PoolOptions, error) {
 	const backlog, slowlogMax = 511, 128 // the defaults of a server
 	trust := r.nodes[0].health.trust
 	o := route.PoolOptions{
-		Name: masterName, Kind: route.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax,
+		Name: masterName, Kind: route.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax, CloseOnLoss: true,
 		Listen: netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
 		Place:  place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
 		Access: route.Access{TLS: trust}, SentinelAccess: route.Access{TLS: trust},

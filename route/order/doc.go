@@ -18,6 +18,7 @@
 // Everything belongs to one event loop: no method may be called by two goroutines at a time.
 //
 //  1. Every request gets exactly one reply: that of its server, the error that [Link.Fail] is given, or that of Finish.
+//     Only a client that is disconnected gets none.
 //  2. A Link belongs to one connection. It ends with it, so a reply never reaches a request that was sent
 //     through another connection.
 //  3. A client that has got a part of a reply whose rest is lost is disconnected: any further byte would be taken for the rest.

@@ -25,6 +25,9 @@ const LargeMin = 64 << 10
 
 // Link is the queue of the requests that one connection to a server carries.
 type Link struct {
+	// CloseOnLoss lets Fail disconnect a client instead of giving it the error for a request that the server may have executed.
+	CloseOnLoss bool
+
 	// Replies is the number of replies that the server has sent.
 	Replies int64
 	// Large, if it is not nil, is told of a reply of at least LargeMin bytes, unless its request shares an entry with an earlier one.
@@ -194,6 +197,9 @@ func (k *Link) Fail(reply []byte, unsent bool) {
 			continue
 		}
 		c.unknown = !unsent
+		if c.unknown && k.CloseOnLoss && cl != nil {
+			cl.Out.CloseAfterWrite() // the connection drops the error and all later replies
+		}
 		k.calls.deliver(c, bytes.Repeat(reply, int(c.left)), true)
 	}
 }

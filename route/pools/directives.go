@@ -63,6 +63,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"deny_commands":        (*Pool).addDenied,
 	"command_limits":       (*Pool).addCommandLimit,
 	"prefix_limits":        (*Pool).addPrefixLimit,
+	"lost_replies":         func(p *Pool, v string) string { return either(&p.CloseOnLoss, v, "error", "close") },
 	"bad_requests":         func(p *Pool, v string) string { return either(&p.CloseOnBad, v, "error", "close") },
 	"twemproxy_replies":    func(p *Pool, v string) string { return boolean(&p.AsTwemproxy, v) },
 	"forward_client_names": func(p *Pool, v string) string { return boolean(&p.ForwardNames, v) },
@@ -90,8 +91,8 @@ var lists = []string{"cache_prefixes", "command_limits", "deny_commands", "moves
 
 // onlyForRedis are the directives that nutcracker lacks and a pool for memcached cannot have.
 var onlyForRedis = []string{
-	"cache_prefixes", "moves_to", "keys_apart", "shared_connections", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands", "command_limits", "prefix_limits",
-	"forward_client_names", "share_ejections", "twemproxy_replies", "slowlog_log_slower_than", "slowlog_max_len",
+	"cache_prefixes", "moves_to", "keys_apart", "lost_replies", "shared_connections", "read_from", "aclfile", "client_auth", "user_limits", "deny_commands",
+	"command_limits", "prefix_limits", "forward_client_names", "share_ejections", "twemproxy_replies", "slowlog_log_slower_than", "slowlog_max_len",
 }
 
 // directiveNames returns all directives for a message.

@@ -20,6 +20,7 @@
 //	deny_commands                               commands that no client may use
 //	command_limits, prefix_limits               requests per second of all clients together
 //	bad_requests                                an error for an unknown request, or the end of the connection
+//	lost_replies                                an error for a request whose reply is lost, or the end of the connection
 //	twemproxy_replies                           twemproxy's answers to QUIT, inline requests and errors of servers
 //	share_ejections                             all proxies of the pool eject the same servers
 //	eject_policy                                what becomes of the keys of an ejected server
@@ -100,6 +101,7 @@ type Pool struct {
 	CommandRates   map[string]int // requests per second, by commands and categories in lower case
 	PrefixRates    map[string]int // requests per second, by the beginnings of keys
 	CloseOnBad     bool           // an unknown or wrong request ends its connection without a reply
+	CloseOnLoss    bool           // a request whose reply is lost ends its connection
 	AsTwemproxy    bool           // QUIT, inline requests and errors of servers are answered as by twemproxy
 
 	ClientTLS      TLS   // the connections of clients are encrypted if it has a CertFile
