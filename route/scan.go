@@ -18,12 +18,13 @@ import (
 // The stamp is made from the layout. After a failover a server's cursor means nothing, and after a move keys may be on a master that
 // the scan has left. So a cursor with another stamp begins anew: SCAN may return a key twice, but must not miss one. Behind a load
 // balancer a scan ends only if all proxies have the same stamp. So in a cluster it is made from node IDs, not from addresses: a node
-// reaches itself by another address than its peers do.
+// reaches itself by another address than its peers do. Older proxies make it from addresses. Their stamp is accepted and kept, so that a
+// scan ends during a rolling upgrade.
 
 const stampBits = 10
 
-// scanStamp returns the stamp of cursors; it is never 0.
-func (l *layout) scanStamp() uint64 { return 1 + uint64(l.sharedStamp)%(1<<stampBits-1) }
+// scanStamp returns the stamp for a checksum of a layout; it is never 0.
+func scanStamp(checksum uint32) uint64 { return 1 + uint64(checksum)%(1<<stampBits-1) }
 
 // scan serves SCAN.
 func (j *job) scan(_ *rule, args [][]byte) []byte {
@@ -35,8 +36,9 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 	var keys [][]byte
 	for try, wanted := 0, scanCount(args); ; {
 		l, masters := b.layout, b.all
-		if cursor&(1<<stampBits-1) != l.scanStamp() {
-			cursor = 0
+		stamp := cursor & (1<<stampBits - 1)
+		if stamp != scanStamp(l.sharedStamp) && stamp != scanStamp(l.stamp) {
+			cursor, stamp = 0, scanStamp(l.sharedStamp)
 		}
 		count := uint64(len(masters))
 		at, inner := (cursor>>stampBits)%count, (cursor>>stampBits)/count
@@ -58,7 +60,8 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if bits.Len64(inner)+bits.Len64(count)+stampBits > 64 {
 			return errorReply("the cursor of server " + masters[at].server.title + " is too large for the proxy")
 		}
-		if cursor = (inner*count+at)<<stampBits | l.scanStamp(); at == count && b.layout.sharedStamp == l.sharedStamp {
+		cursor = (inner*count+at)<<stampBits | stamp
+		if at == count && b.layout.sharedStamp == l.sharedStamp {
 			cursor = 0
 		}
 		if cursor == 0 || inner != 0 || len(keys) >= wanted {
