@@ -134,6 +134,9 @@ func (b *branch) findPeers() {
 			b.all = append(b.all, master)
 		}
 	}
+	for _, p := range b.peers {
+		p.reserveFiles()
+	}
 	if len(b.all) == 0 {
 		b.all = append(b.all, b.nobody)
 	}

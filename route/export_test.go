@@ -5,6 +5,9 @@ const Patience, DeposedGrace = patience, deposedGrace
 
 var StartProxy, DialProxy = startProxy, dialProxy
 
+// FilesReserved returns how many file descriptors clients do not get.
+func (p *Proxy) FilesReserved() int { return p.files.size(1 << 20) }
+
 // AwaitLoops returns when every event loop has run what was posted to it before.
 func (p *Proxy) AwaitLoops() {
 	for _, lp := range p.loops {

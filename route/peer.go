@@ -23,7 +23,8 @@ type peer struct {
 	open  map[*link]struct{} // all links that are not broken
 	away  away
 
-	rechecks int // questions of recheckPermissions that the server has not answered yet
+	filesReserved int // the server's part of fileReserve.links
+	rechecks      int // questions of recheckPermissions that the server has not answered yet
 
 	counts  stats.Server
 	latency []*hist.Histogram // microseconds until the reply, by rule.id; nil for commands without a request so far
@@ -86,6 +87,7 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 			return nil, problem
 		}
 		p.links = append(p.links, k)
+		p.reserveFiles()
 	}
 	if k.state == connecting && p.away.slow || p.away.reply != nil && p.givenUp() {
 		return nil, p.away.reply
@@ -162,6 +164,7 @@ func (k *link) giveBack() {
 func (p *peer) forget(k *link) {
 	delete(p.open, k)
 	p.links, p.spare = without(p.links, k), without(p.spare, k)
+	p.reserveFiles()
 }
 
 // without removes an element from a list.

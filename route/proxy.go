@@ -54,7 +54,6 @@ func New(o Options) (*Proxy, error) {
 	}
 	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
 	p.inputMax = cmp.Or(o.InputMax, inputMax)
-	p.files.plan(o.Pools, o.Loops)
 	net, err := netloop.New(netloop.Config{
 		Loops:       o.Loops,
 		MaxInput:    func() int64 { return p.inputMax },

@@ -35,7 +35,6 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 			return err
 		}
 	}
-	p.files.plan(list, len(p.loops))
 	for i, pool := range pools {
 		if slices.Contains(before, pool) {
 			pool.become(setups[i], listeners[i])
@@ -183,6 +182,7 @@ func (b *branch) end() {
 		for k := range p.open {
 			k.close()
 		}
+		p.reserveFiles()
 	}
 }
 

@@ -15,35 +15,31 @@ const (
 )
 
 const (
-	filesForFiles = 16 // for the log file, a reload, DNS, and the ports of statistics and metrics
-	// linksPerServer is how many connections each event loop may need to each server, with one database, protocol and user.
+	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private links.
+	filesSpare = 16
+	// linksPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
 	linksPerServer = 2
-	// The configuration does not tell how many nodes a cluster has, or how many clients will block. For their connections
-	// 1/spareFilesPart of the descriptors is kept, up to spareFilesMax.
-	spareFilesPart = 8
-	spareFilesMax  = 1024
 
 	refusalLogNs = 60e9 // shortest time between two warnings about refused clients
 )
 
 // fileReserve decides how many file descriptors clients must leave. Any goroutine may use it.
 type fileReserve struct {
-	links    atomic.Int64 // connections to the servers of the configuration
+	links    atomic.Int64 // links that the event loops may need and have not opened
 	nextWarn atomic.Int64 // netloop.Server.Mono from which on a refusal is logged again
 }
 
-// plan takes the number of servers from the configuration.
-func (r *fileReserve) plan(pools []PoolOptions, loops int) {
-	servers := 0
-	for i := range pools {
-		servers += len(pools[i].Place.Servers)
-	}
-	r.links.Store(int64(servers * loops * linksPerServer))
-}
-
 // size implements netloop.Config.FileReserve.
-func (r *fileReserve) size(limit int) int {
-	return filesForFiles + int(r.links.Load()) + min(limit/spareFilesPart, spareFilesMax)
+func (r *fileReserve) size(int) int { return filesSpare + int(r.links.Load()) }
+
+// reserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
+func (p *peer) reserveFiles() {
+	missing := 0
+	if p.inLayout && p.server != nil && !p.branch.ended {
+		missing = max(linksPerServer-len(p.links), 0)
+	}
+	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
+	p.filesReserved = missing
 }
 
 // refusal returns the reply to a client of the pool for which there is no file descriptor.
