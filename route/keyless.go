@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"kvorum/base/ascii"
@@ -10,14 +11,14 @@ import (
 // A script or function that is called without keys runs on one master, and sees only the keys of this master. It would report success
 // for a part of the data. So in a pool with several masters the proxy reads the source first (scriptcalls.go):
 //
-//	the script calls                        the request
-//	KEYS, SCAN, DBSIZE, FLUSHDB, ...        is refused
-//	a command with keys                     is treated as one with keys of several servers; a cluster node checks the keys itself
-//	anything else                           goes to any master
-//	unknown, because EVALSHA names a        gets NOSCRIPT, so that the client sends the source
-//	script that the proxy has not seen
+//	the script calls                   the request
+//	KEYS, SCAN, DBSIZE, FLUSHDB, ...   is refused
+//	a command with keys                is treated as one with keys of several servers; a cluster node checks the keys itself
+//	nothing of these                   goes to any master
+//	the proxy cannot tell              goes to any master, and the log has a warning
 //
-// A function is judged by the source of its whole library, which a server is asked for.
+// The proxy cannot tell if a name is computed, if it does not have the source, and for a call in a library with several functions, which
+// may belong to another one. A pool that is going to move counts the requests that will fail in the cluster.
 //
 // COMPAT: proxy-keyless: a server runs all of them.
 
@@ -26,20 +27,28 @@ func isKeyless(r *rule, args [][]byte) bool {
 	return r.script && r.way == toKeys && r.first == 0 && len(args) > 2 && string(args[2]) == "0"
 }
 
+// readsScripts reports whether the source of a script without keys matters: the pool has several masters, or is going to.
+func (b *branch) readsScripts() bool { return len(b.all) > 1 || b.layout.options.awaitsMove() }
+
+// awaitsMove reports whether the keys are going to move to a cluster, and have not moved yet.
+func (o *PoolOptions) awaitsMove() bool { return o.Move != nil && o.Kind != Cluster }
+
 // serveKeyless does what serveRequest does for a request for which isKeyless holds.
 func (s *session) serveKeyless(r *rule, in []byte, from, to int) bool {
 	b, args := s.branch, s.loop.request.Args
 	mastersUnknown := b.layout.options.follows() && b.all[0] == b.nobody
-	if isFunctionCall(r) && len(b.all) > 1 || mastersUnknown {
+	if isFunctionCall(r) && b.readsScripts() || mastersUnknown {
 		if !s.alone() {
 			return false
 		}
 		s.beginRequest(r, args, (*job).runKeyless)
 		return true
 	}
-	if refusal := s.refuseKeyless(r, args, b.scriptReach(r, args), false); refusal != nil {
-		s.Answer(refusal)
-		return true
+	if b.readsScripts() {
+		if refusal := s.refuseKeyless(r, args, b.scriptReach(r, args), false); refusal != nil {
+			s.Answer(refusal)
+			return true
+		}
 	}
 	s.toKeys(r, in, from, to)
 	return true
@@ -62,9 +71,17 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 // checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
 func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
 	j.awaitMasters()
-	if !isFunctionCall(r) || len(j.branch.all) == 1 {
-		return j.refuseKeyless(r, args, j.branch.scriptReach(r, args), placed)
+	switch {
+	case !j.branch.readsScripts():
+		return nil
+	case isFunctionCall(r):
+		return j.refuseKeyless(r, args, j.functionReach(args[1]), placed)
 	}
+	return j.refuseKeyless(r, args, j.branch.scriptReach(r, args), placed)
+}
+
+// functionReach returns what a function calls. It asks a server for the source.
+func (j *job) functionReach(function []byte) *reach {
 	list := func(kind linkKind) []byte {
 		return j.runAs(kind, newErrand(j.branch.anyKey(), true, words("FUNCTION", "LIST", "WITHCODE")...))
 	}
@@ -72,24 +89,22 @@ func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte)
 	if isError(libraries) && j.kind.login != nil { // the client's user may have a permission that the pool's user lacks
 		libraries = list(linkKind{login: j.kind.login, proto: 2, use: heavy})
 	}
-	if bytes.HasPrefix(libraries, []byte("-NOPERM")) {
-		return errorReply("-NOPERM the proxy needs FUNCTION LIST to check a function that is called without keys: pass a key, or allow +function|list")
-	}
 	if isError(libraries) {
-		return libraries
+		return &reach{unsure: true}
 	}
-	return j.refuseKeyless(r, args, j.loop.proxy.reachOf(libraryOf(libraries, args[1])), placed)
-}
-
-// libraryOf returns the source of the library that has a function, from the reply to FUNCTION LIST WITHCODE; nil if none has it.
-func libraryOf(libraries, function []byte) []byte {
+	isWanted := func(f []byte) bool { return bytes.EqualFold(textOf(fieldOf(f, "name")), function) }
 	for _, library := range elementsOf(libraries) {
-		isWanted := func(f []byte) bool { return bytes.EqualFold(textOf(fieldOf(f, "name")), function) }
-		if slices.ContainsFunc(elementsOf(fieldOf(library, "functions")), isWanted) {
-			return textOf(fieldOf(library, "library_code"))
+		functions := elementsOf(fieldOf(library, "functions"))
+		if !slices.ContainsFunc(functions, isWanted) {
+			continue
 		}
+		found := j.loop.proxy.reachOf(textOf(fieldOf(library, "library_code")))
+		if len(functions) > 1 {
+			return &reach{unsure: *found != reach{}}
+		}
+		return found
 	}
-	return nil
+	return &reach{} // the server will say that there is no such function
 }
 
 // fieldOf returns the value of a field in a reply that has names and values in turn; null if it lacks the field.
@@ -102,12 +117,8 @@ func fieldOf(reply []byte, name string) []byte {
 	return []byte("$-1\r\n")
 }
 
-// scriptReach returns what the script of EVAL or EVALSHA calls. It is nil if the proxy does not have the source, and empty where it does
-// not matter: with one master, and for a function, which is the business of checkKeyless.
+// scriptReach returns what the script of EVAL or EVALSHA calls.
 func (b *branch) scriptReach(r *rule, args [][]byte) *reach {
-	if len(b.all) == 1 || isFunctionCall(r) {
-		return &reach{}
-	}
 	if r.byText {
 		return b.loop.proxy.reachOf(args[1])
 	}
@@ -117,7 +128,7 @@ func (b *branch) scriptReach(r *rule, args [][]byte) *reach {
 	}
 	text := b.findScript(args[1])
 	if text == nil {
-		return nil
+		return &reach{unsure: true}
 	}
 	found := b.loop.proxy.reachOf(text)
 	seen.reaches[ascii.Lower(string(args[1]))] = found
@@ -127,26 +138,38 @@ func (b *branch) scriptReach(r *rule, args [][]byte) *reach {
 // refuseKeyless returns the error for a request without keys whose script would see only a part of the data, else nil. placed says that
 // other commands of a transaction choose the server, so that the keys which the script uses may well be there.
 func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed bool) (refusal []byte) {
-	if calls == nil {
-		return lineReply("-NOSCRIPT No matching script. Please use EVAL.")
-	}
-	all := *calls
-	if all.indirect {
-		for _, arg := range args[3:] {
-			s.loop.proxy.noteCall(&all, arg)
-		}
-	}
-	what := "script"
+	b, what := s.branch, "script"
 	if isFunctionCall(r) {
-		what = "function's library"
+		what = "function"
 	}
-	if all.keyspace != nil {
-		return lineReply("-CROSSSLOT The " + what + " uses " + nameOf(all.keyspace) + " and the call names no keys, so it would see the keys of one " +
-			"master only: send " + nameOf(all.keyspace) + " outside of the script, or pass a key with the hash tag of the keys that it needs")
+	keyed := calls.keyed
+	if placed {
+		keyed = nil
 	}
-	if all.keyed == nil || placed || s.branch.layout.options.Kind == Cluster || s.toleratesKeyless(r) {
-		return nil
+	if used := cmp.Or(calls.keyspace, keyed); used != nil && b.layout.options.awaitsMove() {
+		b.pool.refused.count(nameOf(r.spec) + " without keys, whose " + what + " uses " + nameOf(used))
 	}
-	return lineReply("-CROSSSLOT The " + what + " uses " + nameOf(all.keyed) + " and the call names no keys, so the proxy cannot tell which " +
-		"server has them: pass them as keys, not as arguments")
+	switch {
+	case len(b.all) == 1:
+	case calls.keyspace != nil:
+		name := nameOf(calls.keyspace)
+		return lineReply("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +
+			"master only: send " + name + " outside of the script, or pass a key with the hash tag of the keys that it needs")
+	case keyed != nil && b.layout.options.Kind != Cluster && !s.toleratesKeyless(r):
+		return lineReply("-CROSSSLOT The " + what + " uses " + nameOf(keyed) + " and the call names no keys, so the proxy cannot tell which " +
+			"server has them: pass them as keys, not as arguments")
+	case calls.unsure:
+		s.warnOfKeyless(r, args)
+	}
+	return nil
+}
+
+// warnOfKeyless writes to the log, now and then, that a script without keys runs although the proxy cannot tell what it calls.
+func (s *session) warnOfKeyless(r *rule, args [][]byte) {
+	pool, now := s.branch.pool, s.loop.net.Now
+	last := pool.scripts.warnedAt.Load()
+	if (last == 0 || now-last >= int64(apartEvery)) && pool.scripts.warnedAt.CompareAndSwap(last, now) {
+		pool.proxy.log.Warningf("Pool %s: %s %.60q names no keys, and the proxy cannot tell which commands it calls. It sees the keys of one "+
+			"master only: if it uses any, pass them as keys", pool.name, nameOf(r.spec), args[1])
+	}
 }

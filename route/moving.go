@@ -270,7 +270,11 @@ func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
 	if name == "" {
 		name = nameOf(r.spec)
 	}
-	c := &s.branch.pool.refused
+	s.branch.pool.refused.count(name)
+}
+
+// count counts a request under a name.
+func (c *refusedCommands) count(name string) {
 	c.begin()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,52 +2,54 @@ package route
 
 import (
 	"bytes"
+	"slices"
 
 	"kvorum/command"
 )
 
-// The proxy finds the commands that a script calls by the tokens of its Lua source; it neither parses nor runs it. In
-// redis.call('NAME', ...) the name is certain. After any other use of call or pcall, as through a variable or with a computed name, every
-// string of the source and every argument of the request may be a name. Only a name that is put together from pieces is missed.
+// The proxy finds the commands that a script calls by the tokens of its Lua source; it neither parses nor runs it. The name is certain in
+// redis.call('NAME', ...), in pcall(redis.call, 'NAME', ...), and in f('NAME', ...) after "local f = redis.call". After any other use of
+// call or pcall, as with a computed name, the script may call anything.
 
 // reach is which data the commands of a script use.
 type reach struct {
 	keyspace *command.Spec // a command that uses all keys of a database; nil if there is none
 	keyed    *command.Spec // a command that names keys; nil if there is none
-	indirect bool          // the source does not show the name at each call
+	unsure   bool          // the script may call other commands, too
 }
 
 // reachOf returns the reach of a Lua source. Cost: one pass over it.
 func (p *Proxy) reachOf(source []byte) *reach {
-	var direct, possible reach
+	var found reach
+	var aliases [][]byte   // variables that hold redis.call or redis.pcall
+	var before [5]luaToken // the tokens before the current one, the nearest first
 	tokens := luaTokens{rest: source}
-	for previous, t := (luaToken{}), tokens.next(); t.kind != luaEnd; previous, t = t, tokens.next() {
-		if t.kind == luaString {
-			p.noteCall(&possible, t.text)
-		}
+	for t := tokens.next(); t.kind != luaEnd; t = tokens.next() {
 		isCall := string(t.text) == "call" || string(t.text) == "pcall"
+		ofRedis := isCall && t.kind == luaWord && before[0].is('.') && (before[1].isWord("redis") || before[1].isWord("server"))
+		isAlias := t.kind == luaWord && !before[0].is('.') && !before[0].is(':') && slices.ContainsFunc(aliases, t.hasText)
 		switch {
-		case !isCall:
-		case t.kind == luaString && previous.is('['):
-			possible.indirect = true
-		case t.kind == luaWord && previous.is('.'):
-			if name, certain := tokens.firstArgument(); certain {
-				p.noteCall(&direct, name)
-			} else {
-				possible.indirect = true
-			}
+		case ofRedis && before[2].is('=') && before[4].isWord("local") && !tokens.atArguments():
+			aliases = append(aliases, before[3].text)
+		case ofRedis && before[2].is('(') && before[3].isWord("pcall"):
+			p.noteCall(&found, tokens.nameBehind(','))
+		case ofRedis, isAlias:
+			p.noteCall(&found, tokens.nameBehind('('))
+		case isCall && (before[0].is('.') || before[0].is('[')):
+			found.unsure = true
 		}
+		copy(before[1:], before[:])
+		before[0] = t
 	}
-	if possible.indirect {
-		return &possible
-	}
-	return &direct
+	return &found
 }
 
-// noteCall adds a command to a reach. name may be any text.
+// noteCall adds a command to a reach. name is nil if the source does not show it.
 func (p *Proxy) noteCall(to *reach, name []byte) {
 	spec := p.commands.Lookup(name)
 	switch {
+	case name == nil:
+		to.unsure = true
 	case spec == nil:
 	case p.rules[spec.ID].txn == oneServer && to.keyspace == nil:
 		to.keyspace = spec
@@ -73,18 +75,30 @@ const (
 
 func (t luaToken) is(mark byte) bool { return t.kind == luaMark && t.text[0] == mark }
 
+func (t luaToken) isWord(word string) bool { return t.kind == luaWord && string(t.text) == word }
+
+func (t luaToken) hasText(text []byte) bool { return bytes.Equal(t.text, text) }
+
 // luaTokens cuts a source into tokens, without its comments. It accepts any bytes: the server says what is wrong with a script.
 type luaTokens struct{ rest []byte }
 
-// firstArgument returns the first argument of the call whose arguments come next, if it is a string and nothing more. It consumes nothing.
-func (ts luaTokens) firstArgument() (text []byte, certain bool) {
+// atArguments reports whether the arguments of a call come next. It consumes nothing.
+func (ts luaTokens) atArguments() bool {
 	first := ts.next()
-	if !first.is('(') {
-		return first.text, first.kind == luaString // Lua needs no parentheses around a single string
+	return first.is('(') || first.kind == luaString
+}
+
+// nameBehind returns the argument behind the mark that comes next, if it is a string and nothing more; else nil. It consumes nothing.
+func (ts luaTokens) nameBehind(mark byte) []byte {
+	first := ts.next()
+	if first.kind == luaString { // Lua needs no parentheses around a single string
+		return first.text
 	}
-	first = ts.next()
-	after := ts.next()
-	return first.text, first.kind == luaString && (after.is(',') || after.is(')'))
+	name, after := ts.next(), ts.next()
+	if first.is(mark) && name.kind == luaString && (after.is(',') || after.is(')')) {
+		return name.text
+	}
+	return nil
 }
 
 // next consumes a token.

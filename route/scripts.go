@@ -24,7 +24,8 @@ const scriptBytesMax = 16 << 20
 
 // scriptTexts are the scripts that the clients of a pool have sent.
 type scriptTexts struct {
-	cleared atomic.Uint64 // how often all were forgotten
+	cleared  atomic.Uint64 // how often all were forgotten
+	warnedAt atomic.Int64  // netloop.Server.Mono of the newest warning of warnOfKeyless; 0: there is none
 
 	mu     sync.Mutex
 	texts  map[string][]byte // by name

@@ -318,7 +318,7 @@ func (s *session) tellRefused(reports map[string]move.Report) bool {
 		s.good("[OK] The proxies have seen no command that a cluster refuses.\n")
 		return false
 	}
-	s.warn("*** A cluster refuses these commands, because their keys are in several slots. Keys with the same {hash tag} are in one slot.\n")
+	s.warn("*** A cluster refuses these commands, because their keys are in several slots or are not named. Keys with the same {hash tag} are in one slot.\n")
 	for _, command := range slices.Sorted(maps.Keys(counts)) {
 		s.warn("    %s: %d times\n", command, counts[command])
 	}

@@ -76,12 +76,15 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	w.elsewhere(c, "text").Want("SET text outdated", "OK")
 	w.elsewhere(c, "lost").Want("SET lost found", "OK")
 	c.Ask("SUNION set other")
+	c.Ask("EVAL return(redis.call('GET',ARGV[1])) 0 text")
 	w.awaitReport("shop", "SUNION")
+	w.awaitReport("shop", "EVAL without keys")
 	listener.Want("SUBSCRIBE news", "[subscribe news 1]")
 	waiter.Say("BLPOP jobs 0")
 	cs := w.startClients()
 
-	w.imports("--dry-run", 0, "SUNION: 1 times", `"lost": on server`, "1 keys are on several servers")
+	w.imports("--dry-run", 0, "SUNION: 1 times", "EVAL without keys, whose script uses GET: 1 times",
+		`"lost": on server`, "1 keys are on several servers")
 	w.imports("--yes", 1, "--strays leave")
 	w.imports("--strays take", 1, "Move the keys although")
 	w.imports("--close", 1, "no way back to close")

@@ -59,26 +59,30 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	for _, library := range []string{
 		"#!lua name=wide\nredis.register_function('count', function() return redis.call('DBSIZE') end)",
 		"#!lua name=narrow\nredis.register_function('seven', function() return 7 end)",
+		"#!lua name=mixed\nredis.register_function('eight', function() return 8 end)\n" +
+			"redis.register_function('list', function(keys) return redis.call('KEYS', keys[1]) end)",
 	} {
 		if _, err := c.Must("FUNCTION", "LOAD", library); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for request, want := range map[string]string{
-		"EVAL " + purge + " 0 *":                         keyspace,
-		"EVAL_RO return(redis.call('keys','*')) 0":       keyspace,
-		"EVALSHA " + name + " 0 *":                       keyspace,
-		"EVALSHA " + strings.ToUpper(name) + " 0 *":      keyspace,
-		"EVAL return(redis.call(unpack(ARGV))) 0 KEYS *": keyspace,
-		"EVAL return(redis.call('GET',ARGV[1])) 0 a":     undeclared,
-		"FCALL COUNT 0":                                  "-CROSSSLOT The function's library uses DBSIZE",
-		"FCALL seven 0":                                  "7",
-		"FCALL nosuch 0":                                 "-ERR Function not found",
-		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO x": "x",
-		"EVAL return('keys') 0":                          "keys",
+		"EVAL " + purge + " 0 *":                            keyspace,
+		"EVAL_RO return(redis.call('keys','*')) 0":          keyspace,
+		"EVALSHA " + name + " 0 *":                          keyspace,
+		"EVALSHA " + strings.ToUpper(name) + " 0 *":         keyspace,
+		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO keys": "keys",
+		"FCALL eight 0":                                     "8",
+		"EVAL return(redis.call('GET',ARGV[1])) 0 a":        undeclared,
+		"FCALL COUNT 0":                                     "-CROSSSLOT The function uses DBSIZE",
+		"FCALL seven 0":                                     "7",
+		"FCALL nosuch 0":                                    "-ERR Function not found",
+		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO x":    "x",
+		"EVAL return('keys') 0":                             "keys",
 	} {
 		c.Want(request, want)
 	}
+	awaitLog(t, d.log, "names no keys, and the proxy cannot tell which commands it calls")
 	c.Want("MULTI", "OK")
 	c.Want("DEL a", "QUEUED")
 	c.Want("EVALSHA "+name+" 0 *", "QUEUED")
@@ -87,11 +91,20 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	// Another proxy has not seen the script, and its file tolerates keys that a request does not name.
 	sock, log := start(t, pool{d.masters, []string{patient}})
 	other := clientOn(t, connect(t, sock))
-	other.Want("EVALSHA "+name+" 0 *", "-NOSCRIPT")
+	other.Want("EVALSHA "+c.Ask("SCRIPT LOAD return(9)")+" 0", "9")
+	awaitLog(t, log, "the proxy cannot tell which commands it calls")
 	other.Want("EVAL "+purge+" 0 *", keyspace)
 	other.Want("EVAL return(redis.call('GET',ARGV[1])) 0 none", "nil")
 	awaitLog(t, log, "EVAL names no keys although its script uses some")
 	c.Want("DBSIZE", "6")
+
+	for _, s := range d.masters {
+		clientOn(t, connect(t, s.Sock())).Want("ACL SETUSER app on >p ~* +@all -function", "OK")
+	}
+	sock, _ = start(t, pool{d.masters, []string{patient, "redis_user: app", "redis_auth: p"}})
+	limited := clientOn(t, connect(t, sock))
+	limited.Want("AUTH p", "OK")
+	limited.Want("FCALL seven 0", "7")
 
 	sock, _ = start(t, pool{d.masters[:1], []string{patient}})
 	single := clientOn(t, connect(t, sock))
