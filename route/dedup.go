@@ -8,36 +8,43 @@ import (
 )
 
 // A cluster brings each message to all its nodes, so an event loop gets it from every master, and messages have no IDs. The loop
-// delivers what one subscriber connection sends, the primary, which keeps the order of each publisher. A second one, the standby, is
-// compared with the primary by the content of the messages:
+// delivers what one subscriber connection sends, the primary, which keeps the order of each publisher. Every connection is compared with
+// what has been delivered, by the content of the messages, so that any one can take over, however many masters fail together:
 //
 //	primary   a b c  (hangs)
-//	standby   a b c d e        d and e are ahead: the standby is promoted, and they are delivered
+//	other     a b c d e        d and e are ahead: this connection is promoted, and they are delivered
 //
 //	primary   a b c  (ends)
-//	standby   a                b and c are behind: the standby is promoted, and they are skipped when it sends them
+//	other     a                b and c are behind: they are skipped when this connection sends them, also as the primary
 //
-// Now and then only one of the two gets a message, as when a subscription begins. Such a message is forgotten when the other server has
+// Now and then only some connections get a message, as when a subscription begins. Such a message is forgotten when the other server has
 // answered a PING without having sent it. So the comparison has no effect while the primary works, and a mismatch costs a lost or repeated
 // message only if the primary fails in the same moment.
 //
-// Cost: a hash of each message from both connections, and a copy of those that are ahead.
+// Cost: a hash of each message from each connection, and a copy of those that are ahead.
 
 // dedup chooses the copy of each message of a cluster that the clients of an event loop get.
 type dedup struct {
-	channels         *channels
-	primary, standby *ear // each may be nil
-
-	ahead   messageLog // sent by the standby and not by the primary
-	behind  messageLog // delivered, and not sent by the standby
-	repeats messageLog // delivered before the primary was promoted, and not sent by it
-
-	seed  maphash.Seed
-	timer timer
+	channels *channels
+	primary  *ear // may be nil
+	seed     maphash.Seed
+	timer    timer
 }
 
-// compareEvery is how often the logs are looked at while they have messages.
-const compareEvery = 100 * time.Millisecond
+// copyLog is how one subscriber connection differs from what has been delivered.
+type copyLog struct {
+	ahead  messageLog // sent by the connection, and not delivered
+	behind messageLog // delivered, and not sent by the connection
+
+	// untracked says that behind is incomplete: the connection was not ready, or silent for too many messages. What it sends is ignored
+	// until its server has been awake for a moment, because it may have been delivered long ago.
+	untracked bool
+}
+
+const (
+	compareEvery = 100 * time.Millisecond // how often the logs are looked at while they have messages
+	behindMax    = 1 << 14                // most messages that are remembered for a server that hangs
+)
 
 func (d *dedup) init(c *channels) {
 	d.channels, d.seed, d.timer.fn = c, maphash.MakeSeed(), d.compare
@@ -45,36 +52,45 @@ func (d *dedup) init(c *channels) {
 
 // heard is told of each copy of a message. v is borrowed.
 func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
-	c := d.channels
 	if d.primary == nil {
 		d.primary = d.firstPrimary(e)
 	}
-	if d.standby == nil {
-		d.chooseStandby()
-	}
-	if e != d.primary && e != d.standby {
+	log := &e.copies
+	if log.untracked && e != d.primary && !e.awakeFor(silenceShort) {
 		return
 	}
+	log.untracked = false
 
-	lp := c.branch.loop
-	m := loggedMessage{at: lp.net.Now}
+	lp := d.channels.branch.loop
+	lp.soon(&d.timer, compareEvery)
+	m := loggedMessage{at: lp.net.Now, topic: t}
 	for i := range v.Elems {
 		m.hash = 31*m.hash + maphash.Bytes(d.seed, v.Elems[i].Str)
 	}
-	lp.soon(&d.timer, compareEvery)
-	if e == d.standby {
-		if !d.behind.match(m.hash) {
-			m.topic, m.wire = t, v.AppendWire(nil)
-			d.ahead.add(m)
-		}
+	if log.behind.match(m.hash) {
 		return
 	}
-	if len(c.all) > 1 && !d.ahead.match(m.hash) {
-		d.behind.add(m)
+	m.wire = v.AppendWire(nil)
+	if e == d.primary {
+		d.deliver(m)
+	} else {
+		log.ahead.add(m)
 	}
-	if !d.repeats.match(m.hash) {
-		c.deliver(t, v.AppendWire(nil))
+}
+
+// deliver gives a message of the primary to the clients, and notes this for the other connections.
+func (d *dedup) deliver(m loggedMessage) {
+	now := d.channels.branch.loop.net.Now
+	for _, e := range d.channels.all {
+		switch log := &e.copies; {
+		case e == d.primary || log.untracked:
+		case e.link.state != ready:
+			log.untracked = true
+		case !log.ahead.match(m.hash):
+			log.behind.add(loggedMessage{at: now, hash: m.hash})
+		}
 	}
+	d.channels.deliver(m.topic, m.wire)
 }
 
 // firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
@@ -87,84 +103,73 @@ func (d *dedup) firstPrimary(sender *ear) *ear {
 	return sender
 }
 
-// chooseStandby looks for a standby. A server that has just woken up is none: it may still send messages that were delivered long ago.
-func (d *dedup) chooseStandby() {
-	now := d.channels.branch.loop.net.Now
-	for _, e := range d.channels.all {
-		steady := !e.silentFor(silenceShort) && (e.wokeAt == 0 || now-e.wokeAt > int64(silenceShort))
-		if e != d.primary && e.link.state == ready && steady {
-			d.standby = e
-			return
-		}
-	}
-}
-
 // ended is told of each subscriber connection that has ended.
 func (d *dedup) ended(e *ear) {
-	switch e {
-	case d.primary:
-		d.promote()
-	case d.standby:
-		d.dropStandby()
+	if e == d.primary {
+		d.promote(d.furthestAhead())
 	}
 }
 
-func (d *dedup) dropStandby() { d.standby, d.ahead = nil, messageLog{} }
-
-// promote makes the standby the primary. Without a standby, the sender of the next message is.
-func (d *dedup) promote() {
-	missed := d.ahead
-	d.primary = d.standby
-	d.repeats, d.behind = d.behind, messageLog{}
-	d.dropStandby()
-	if d.primary != nil {
-		d.chooseStandby()
+// furthestAhead returns the connection that has the most messages that were not delivered; nil if none has any.
+func (d *dedup) furthestAhead() (best *ear) {
+	most := 0
+	for _, e := range d.channels.all {
+		if n := len(e.copies.ahead.entries); n > most {
+			best, most = e, n
+		}
 	}
-	for !missed.empty() {
-		m := missed.pop()
-		d.channels.deliver(m.topic, m.wire)
+	return best
+}
+
+// promote makes a connection the primary. With nil, the sender of the next message is.
+func (d *dedup) promote(e *ear) {
+	d.primary = e
+	for e != nil && !e.copies.ahead.empty() {
+		d.deliver(e.copies.ahead.pop())
 	}
 }
 
-// compare replaces a connection that hangs, and forgets the messages that a working one is not going to send.
+// compare replaces a primary that hangs, and forgets the messages that a working connection is not going to send.
 func (d *dedup) compare() {
-	if d.standby != nil && d.standby.silentFor(silenceShort) {
-		d.dropStandby()
-		d.chooseStandby()
-	}
-	if !d.ahead.empty() && d.primary.silentFor(silenceShort) {
-		d.promote()
+	if next := d.furthestAhead(); next != nil && d.primary.silentFor(silenceShort) {
+		d.promote(next)
 	}
 
 	// What is ahead is kept only briefly, as it might be delivered twice. The hashes of what is behind keep a server that lags from that.
 	lp := d.channels.branch.loop
 	now := lp.now()
-	if !d.ahead.empty() || !d.repeats.empty() {
-		whenCaughtUp(&d.primary, func() {
-			d.ahead.forgetBefore(now - int64(silenceShort))
-			d.repeats.forgetBefore(now - int64(silenceLong))
+	someAhead, someBehind := d.furthestAhead() != nil, false
+	for _, e := range d.channels.all {
+		log := &e.copies
+		if e != d.primary && len(log.behind.entries) > behindMax && e.silentFor(silenceShort) {
+			*log = copyLog{untracked: true}
+		}
+		someBehind = someBehind || !log.behind.empty()
+		holdsUp := someAhead && e == d.primary
+		if len(e.pings) > 0 || log.behind.empty() && !holdsUp {
+			continue
+		}
+		e.ping(func(_ []byte, heard bool) {
+			if heard {
+				d.caughtUp(e, now)
+			}
 		})
 	}
-	if !d.behind.empty() {
-		whenCaughtUp(&d.standby, func() { d.behind.forgetBefore(now - int64(silenceLong)) })
-	}
-	if !d.ahead.empty() || !d.behind.empty() || !d.repeats.empty() {
+	if someAhead || someBehind {
 		lp.soon(&d.timer, compareEvery)
 	}
 }
 
-// whenCaughtUp calls fn when the connection that has a role has answered a PING, and at once if no connection has the role. It does
-// nothing while an earlier PING has no answer.
-func whenCaughtUp(role **ear, fn func()) {
-	switch e := *role; {
-	case e == nil:
-		fn()
-	case len(e.pings) == 0:
-		e.ping(func(_ []byte, heard bool) {
-			if heard && *role == e {
-				fn()
-			}
-		})
+// caughtUp is called when a server has answered a PING that was sent at a time.
+func (d *dedup) caughtUp(e *ear, askedAt int64) {
+	if e.awakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
+		e.copies.behind.forgetBefore(askedAt - int64(silenceLong))
+	}
+	if e != d.primary {
+		return
+	}
+	for _, other := range d.channels.all {
+		other.copies.ahead.forgetBefore(askedAt - int64(silenceShort))
 	}
 }
 

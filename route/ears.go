@@ -40,6 +40,7 @@ type ear struct {
 	works     bool                                 // the server has answered a PING
 	deaf      bool                                 // the server has refused to send messages
 	has       map[topic]bool                       // the subscriptions of the link
+	copies    copyLog
 }
 
 const (
@@ -116,6 +117,11 @@ func (e *ear) ping(done func(complaint []byte, heard bool)) {
 // silentFor reports whether the server owes the answer to a PING, and has sent nothing at all for some time.
 func (e *ear) silentFor(limit time.Duration) bool {
 	return len(e.pings) > 0 && e.ears.branch.loop.now()-e.awaitedAt >= int64(limit)
+}
+
+// awakeFor reports whether the server's last silence has ended at least some time ago.
+func (e *ear) awakeFor(least time.Duration) bool {
+	return e.wokeAt == 0 || e.ears.branch.loop.net.Now-e.wokeAt >= int64(least)
 }
 
 // serve reads what the server has sent.

@@ -40,7 +40,6 @@ type session struct {
 	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64  // 1 + number of the newest request about whose command a server was asked
 	wrote    []*link // links that have carried writes since the last WAIT that succeeded
-	outlet   []byte  // key of the master that gets the client's messages; nil before the first one
 	unserved []byte  // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn      *transaction // not nil between MULTI and EXEC
@@ -51,6 +50,8 @@ type session struct {
 	quota    *quota       // nil if the client's user has no limits
 	throttle *throttle    // nil until a request of the client counts for a rate of the pool
 	spool    *spool       // not nil while replies wait in a file
+
+	publisher publisher
 
 	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
 

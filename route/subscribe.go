@@ -133,6 +133,7 @@ func (c *channels) join(s *session, t topic) bool {
 		return true
 	}
 	c.listeners[t] = map[*session]struct{}{s: {}}
+	c.branch.pool.audience.subscriptions.Add(1)
 	c.syncAll(t)
 	return true
 }
@@ -152,6 +153,7 @@ func (c *channels) leave(s *session, t topic) {
 		return
 	}
 	delete(c.listeners, t)
+	c.branch.pool.audience.subscriptions.Add(-1)
 	c.syncAll(t)
 }
 
@@ -291,7 +293,8 @@ func (c *channels) deliver(t topic, message []byte) {
 
 // audience counts the subscribers that servers do not know of: an event loop subscribes once for any number of clients.
 type audience struct {
-	size atomic.Int64 // sum of all counts
+	size          atomic.Int64 // sum of all counts
+	subscriptions atomic.Int64 // those of the event loops, which the servers do know of
 
 	mu     sync.Mutex
 	counts [topicKinds]map[string]int64

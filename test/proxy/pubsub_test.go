@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,6 +114,94 @@ func TestMessagesWhileAMasterIsDead(t *testing.T) {
 				n.exchange()
 			})
 		}
+	}
+}
+
+// Whichever two masters of a cluster pause together, the messages of the third one go on, and none is lost or repeated.
+func TestMessagesWhileTwoMastersPause(t *testing.T) {
+	t.Parallel()
+	d := threeMasters["cluster"](t)
+	subscriber := d.client(t)
+	subscriber.Want("SUBSCRIBE news", "[subscribe news 1]")
+	sent := 0
+	exchange := func(at *peer.Server) {
+		t.Helper()
+		publisher := clientOn(t, connect(t, at.Sock()))
+		for i := range 20 {
+			publisher.Ask(fmt.Sprint("PUBLISH news ", sent+i))
+		}
+		for range 20 {
+			subscriber.WantNext(fmt.Sprintf("[message news %d]", sent))
+			sent++
+		}
+	}
+	for awake, master := range d.masters {
+		exchange(master)
+		others := slices.Delete(slices.Clone(d.masters), awake, awake+1)
+		for _, s := range others {
+			must(t, s.Pause())
+			defer s.Resume()
+		}
+		exchange(master)
+		for _, s := range others {
+			must(t, s.Resume())
+		}
+		exchange(master)
+	}
+}
+
+// Without a cluster, a message reaches those who subscribe directly at the server of its channel.
+func TestMessageGoesToTheServerOfItsChannel(t *testing.T) {
+	t.Parallel()
+	d := fixedServers(t)
+	n := openNewsroom(t, d)
+	direct := map[string]client{}
+	for _, channel := range n.channels {
+		n.publisher.Want("SET "+channel+" 1", "OK")
+		for _, master := range d.masters {
+			if c := clientOn(t, connect(t, master.Sock())); c.Ask("EXISTS "+channel) == "1" {
+				c.Want("SUBSCRIBE "+channel, "[subscribe "+channel+" 1]")
+				direct[channel] = c
+			}
+		}
+	}
+	for _, channel := range n.channels {
+		n.publisher.Want("PUBLISH "+channel+" alone", "2")
+		direct[channel].WantNext("[message " + channel + " alone]")
+		n.publisher.Want("MULTI", "OK")
+		n.publisher.Want("PUBLISH "+channel+" queued", "QUEUED")
+		n.publisher.Want("EXEC", "[2]")
+		direct[channel].WantNext("[message " + channel + " queued]")
+	}
+}
+
+// A message does not overtake a write that its client has pipelined before it, whichever master has the key.
+func TestMessageWaitsForEarlierWrites(t *testing.T) {
+	t.Parallel()
+	for kind, deploy := range threeMasters {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			d := deploy(t)
+			n := openNewsroom(t, d)
+			channel := n.channels[0]
+			for _, key := range n.channels {
+				// Only writes wait, so the master is responsive, and the subscriber can read the old value.
+				var admins []client
+				for _, master := range d.masters {
+					admins = append(admins, clientOn(t, connect(t, master.Sock())))
+				}
+				n.publisher.Want("SET "+key+" old", "OK")
+				admin := admins[slices.IndexFunc(admins, func(c client) bool { return c.Ask("GET "+key) == "old" })]
+				admin.Want("CLIENT PAUSE 100 WRITE", "OK")
+				must(t, n.publisher.Send(slices.Concat(request("PUBLISH", channel, "before"), request("SET", key, "new"), request("PUBLISH", channel, "after"))))
+				n.subscriber.WantNext("[message " + channel + " before]")
+				n.subscriber.WantNext("[message " + channel + " after]")
+				admin.Want("GET "+key, "new")
+				for _, reply := range []string{"1", "OK", "1"} {
+					n.publisher.WantNext(reply)
+				}
+			}
+		})
 	}
 }
 
