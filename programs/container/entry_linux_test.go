@@ -83,8 +83,16 @@ func TestEntryPointStartsOnTheVolumesOfTheOfficialImages(t *testing.T) {
 		{"files without permissions", "touch dump.rdb; chmod 0 dump.rdb .", "", save, "999"},
 		{"AOF of several owners", "mkdir appendonlydir; touch appendonlydir/a appendonlydir/b; chown 5 appendonlydir/a; chown 6 appendonlydir/b", "",
 			"echo >>appendonlydir/a; echo >>appendonlydir/b; touch appendonlydir/c; id -u", "6"},
-		{"private files in the volume", "mkdir -m 700 db; touch redis.conf users.acl log; chmod 600 *.*", "redis-server redis.conf",
+		{"private files in the volume", "mkdir -m 700 db; touch redis.conf users.acl log; chmod 600 *.*",
+			"redis-server redis.conf --aclfile users.acl --logfile log --dir db",
 			"cat redis.conf users.acl; echo >>log; touch db/dump.rdb; id -u", "999"},
+		{"configuration in a private directory", "mkdir -m 700 conf; touch conf/a.conf conf/other", "conf/a.conf", "cat conf/a.conf; stat -c %u conf/*", "0 0"},
+		{"files of other programs", "chown 1000 .; mkdir -m 700 pg; touch pg/base redis.conf backup.sh; chown -R 70 pg", "redis.conf",
+			"stat -c %u pg redis.conf backup.sh; id -u", "70 0 0 1000"},
+		{"backup that the server does not load", "chmod 755 .; chown 1000 .; touch old.rdb; chown 5 old.rdb", "", "stat -c %u old.rdb; id -u", "5 1000"},
+		{"backup in dir", "mkdir db; chown 999 db; touch db/old.rdb; chown 1000 db/old.rdb", "--dir db", "stat -c %u db db/old.rdb; id -u", "999 1000 999"},
+		{"data under other names", "mkdir db; touch db/data; chmod 600 db/data", "--dir db --dbfilename data", "cat db/data; touch db/temp; id -u", "999"},
+		{"dir of another user elsewhere", "chown 1000 ../etc", "--dir ../etc", "touch ../etc/dump.rdb; id -u", "1000"},
 		{"link out of the volume", "touch ../etc/secret; chmod 600 ../etc/secret; ln -s ../etc/secret dump.rdb; ln -s ../etc/secret redis.conf", "redis.conf",
 			"stat -c %u ../etc/secret", "0"},
 		{"paths out of the volume", "touch ../etc/secret; chmod 600 ../etc/secret; ln -s ../etc appendonlydir; echo include ../etc/secret >a.conf",
@@ -114,5 +122,8 @@ func TestOnlyNewDataDirectoriesArePrivate(t *testing.T) {
 	for i := range layouts {
 		layouts[i].server, layouts[i].prepare = "umask", "export SKIP_DROP_PRIVS=1\n"+layouts[i].prepare
 	}
-	enterEach(t, layouts)
+	enterEach(t, append(layouts, layout{
+		name: "log file and PID file", prepare: "export SKIP_DROP_PRIVS=1; mkdir db", command: "--logfile log --pidfile ../pid --dir db",
+		server: "echo >>db/log; echo >pid; touch db/dump.rdb; stat -c %a db/log pid db/dump.rdb", want: "644 644 600",
+	}))
 }

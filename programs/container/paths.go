@@ -28,10 +28,11 @@ type need struct {
 
 // paths are the files that a command line names, directly or in its configuration files.
 type paths struct {
-	config need     // the configuration file; its path is "" without one
-	others []need   // includes, certificates, the ACL file, the log file, dir
-	dir    string   // where the server keeps its data
-	names  []string // patterns of data files with other names than the default ones
+	config need              // the configuration file; its path is "" without one
+	others []need            // includes, certificates, the ACL file, the log file, the socket, dir
+	dir    string            // where the server keeps its data
+	names  map[string]string // the names of the data files, by their directives
+	public map[string]string // the log file and the PID file, by their directives
 
 	hasState bool // a Sentinel writes a state file, and not its configuration
 }
@@ -43,7 +44,10 @@ const (
 
 // pathsOf returns the paths of the arguments of a server, or of a Sentinel if watches is true.
 func pathsOf(args []string, watches bool) *paths {
-	p, line := &paths{dir: "."}, config.ParseArgs(args)
+	p, line := &paths{dir: ".", public: map[string]string{}}, config.ParseArgs(args)
+	p.names = map[string]string{
+		"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir", "cluster-config-file": "nodes.conf",
+	}
 	if line.File != "" {
 		p.config = need{line.File, mayRead}
 		p.readFile(line.File, 0)
@@ -51,7 +55,7 @@ func pathsOf(args []string, watches bool) *paths {
 	p.readLines(line.Options, 0)
 	switch {
 	case !watches:
-		p.others = append(p.others, need{p.dir, mayWrite | mayEnter})
+		p.others = append(p.others, need{p.dir, mayRead | mayWrite | mayEnter})
 	case !p.hasState:
 		p.config.mode |= mayWrite
 	}
@@ -74,14 +78,15 @@ func (p *paths) readFile(path string, depth int) {
 func (p *paths) readLines(text string, depth int) {
 	for line := range strings.Lines(text) {
 		words, ok := quote.Words(strings.TrimSpace(line))
-		if !ok || len(words) < 2 || words[len(words)-1] == "" {
+		if !ok || len(words) < 2 {
 			continue
 		}
 		value := words[len(words)-1]
-		path := value
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(p.dir, path)
+		if value == "" {
+			delete(p.public, strings.ToLower(words[0]))
+			continue
 		}
+		path := p.resolve(value)
 		switch directive := strings.ToLower(strings.Join(words[:len(words)-1], " ")); directive {
 		case "include":
 			files, _ := filepath.Glob(path) // a bad pattern has no files
@@ -92,19 +97,32 @@ func (p *paths) readLines(text string, depth int) {
 		case "dir":
 			p.dir = path
 			p.others = append(p.others, need{path, mayEnter})
-		case "dbfilename", "appendfilename", "cluster-config-file":
-			p.names = append(p.names, value)
-		case "appenddirname":
-			p.names = append(p.names, value, value+"/*")
+		case "dbfilename", "appendfilename", "appenddirname", "cluster-config-file":
+			p.names[directive] = value
 		case "sentinel state-file":
 			p.hasState = true
 			p.others = append(p.others, toCreate(path))
 		case "logfile":
+			p.public[directive] = value
 			p.others = append(p.others, toCreate(path))
+		case "pidfile": // the server starts without it
+			p.public[directive] = value
+		case "unixsocket":
+			p.others = append(p.others, need{filepath.Dir(path), mayWrite | mayEnter})
+		case "tls-ca-cert-dir":
+			p.others = append(p.others, need{path, mayRead | mayEnter})
 		case "aclfile", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-client-cert-file", "tls-client-key-file":
 			p.others = append(p.others, need{path, mayRead})
 		}
 	}
+}
+
+// resolve returns the path that a directive names: a relative one begins at dir.
+func (p *paths) resolve(value string) string {
+	if filepath.IsAbs(value) {
+		return value
+	}
+	return filepath.Join(p.dir, value)
 }
 
 // toCreate returns what it takes to write a file that may not exist yet.
@@ -115,10 +133,24 @@ func toCreate(path string) need {
 	return need{path, mayWrite}
 }
 
-// dataFiles returns the files and directories that a server has stored in its data directory.
-func (p *paths) dataFiles() (all []string) {
-	for _, pattern := range append([]string{"appendonlydir", "appendonlydir/*", "*.aof", "*.rdb", "nodes.conf*"}, p.names...) {
-		found, _ := filepath.Glob(filepath.Join(p.dir, pattern)) // a bad pattern has no files
+// ownData returns the files and directories that this server loads or writes in its data directory.
+func (p *paths) ownData() []string {
+	aofDir := p.names["appenddirname"]
+	return existing(p.dir, p.names["dbfilename"], p.names["appendfilename"], aofDir, aofDir+"/*", p.names["cluster-config-file"]+"*")
+}
+
+// usualData returns the files and directories in a directory that look like the data of some server.
+func usualData(dir string) []string {
+	return existing(dir, "appendonlydir", "appendonlydir/*", "*.aof", "*.rdb", "nodes.conf*")
+}
+
+// existing returns the paths that match patterns. Relative patterns begin at dir.
+func existing(dir string, patterns ...string) (all []string) {
+	for _, pattern := range patterns {
+		if !filepath.IsAbs(pattern) {
+			pattern = filepath.Join(dir, pattern)
+		}
+		found, _ := filepath.Glob(pattern) // a bad pattern has no files
 		all = append(all, found...)
 	}
 	return all

@@ -16,7 +16,8 @@ import (
 //	Redis 7, Valkey   give all files below the working directory to user 999, and leave a Sentinel root
 //	Redis 8           gives the data and the configuration file to user 999, where that user lacks access
 //
-// Unlike them it prefers the user who owns the data, so that a volume of Bitnami or a directory of the host keeps its owner.
+// Unlike them it prefers the user who owns the data, so that a volume of Bitnami or a directory of the host keeps its owner. And it
+// changes only what the server needs, because other programs may keep their files in the same volume.
 
 // account is a user and a group.
 type account struct{ user, group int }
@@ -46,10 +47,11 @@ func (a account) assume() error {
 func denied(n need) bool { return errors.Is(syscall.Access(n.path, n.mode), syscall.EACCES) }
 
 // chooseAccount assumes and returns the first account that can use the data directory, and that can reach the files outside of the working
-// directory: the owner of the data, the owner of their directory, or that of the official images.
+// directory: the owner of the data in the working directory, the owner of that directory, the account of the official images, or the owner of
+// the directory that dir names.
 func chooseAccount(p *paths) (account, error) {
 	ofData := ownerOf(".")
-	for _, path := range p.dataFiles() {
+	for _, path := range usualData(".") {
 		if owner := ownerOf(path); owner.user != 0 {
 			ofData = owner
 		}
@@ -68,6 +70,9 @@ func chooseAccount(p *paths) (account, error) {
 		}
 	}
 	candidates := append(owners, official)
+	if a := ownerOf(p.dir); a.user != 0 {
+		candidates = append(candidates, a)
+	}
 	for _, a := range candidates {
 		if err := a.assume(); err != nil || !slices.ContainsFunc(outside, denied) {
 			return a, err
@@ -118,32 +123,51 @@ func needOf(path string) need {
 	return need{path, mayRead | mayWrite}
 }
 
-// takeVolume gives the assumed account the data, and all other files of the volume that it could not read and write. An error says that the
-// container may not change the owner of the data.
+// takeVolume gives the assumed account the working directory and the data in it if they are root's, and those files of the volume that the
+// server needs and could not use. An error says that the container may not change the owner of the data.
 func (a account) takeVolume(p *paths) error {
-	data := p.dataFiles()
-	if ownerOf(".").user == 0 || denied(needOf(".")) {
-		data = slices.Insert(data, 0, ".")
-	}
-	for _, path := range data {
-		isEntry := filepath.Dir(path) == "." && path != ".." // also where the working directory is the root
-		if !isEntry && !inVolume(path) {
+	// The server reports a directory that it cannot write to. A read-only one may do, if dir names another one.
+	forbidden := func(err error) bool { return errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINVAL) }
+	for _, path := range append([]string{"."}, usualData(".")...) {
+		if ownerOf(path).user != 0 || !mayChange(path) {
 			continue
 		}
-		// The server reports a directory that it cannot write to. A read-only one may do, if dir names another one.
-		if err := a.give(needOf(path)); errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINVAL) {
+		if err := a.give(needOf(path)); forbidden(err) {
 			return err
 		}
 	}
-	if !inVolume(".") {
+	needs := append([]need{p.config}, p.others...)
+	if p.config.mode&mayWrite != 0 && inVolume(p.config.path) { // a Sentinel replaces its file by a new one
+		needs = append(needs, need{filepath.Dir(p.config.path), mayWrite | mayEnter})
+	}
+	for _, n := range needs {
+		_ = a.take(n) // the server reports a file that it cannot use
+	}
+	for _, path := range p.ownData() {
+		if err := a.take(needOf(path)); forbidden(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayChange reports whether a file may get another owner: it is in the volume, or directly in the working directory even if that is the root.
+func mayChange(path string) bool { return filepath.Dir(path) == "." && path != ".." || inVolume(path) }
+
+// take gives the assumed account a file of the volume if it lacks the access, and the directories above it that it cannot enter.
+func (a account) take(n need) error {
+	if !denied(n) || !mayChange(n.path) {
 		return nil
 	}
-	return filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
-		if err == nil && ownerOf(path).user != a.user && denied(needOf(path)) {
-			_ = a.give(need{path: path}) // the server may not need the file
+	if parent := filepath.Dir(n.path); parent != n.path {
+		if err := a.take(need{parent, mayEnter}); err != nil {
+			return err
 		}
+	}
+	if !denied(n) {
 		return nil
-	})
+	}
+	return a.give(n)
 }
 
 // takeConfig gives the assumed account the configuration file if it cannot use it, and its directory if the file lies there alone.
@@ -209,10 +233,11 @@ func dropRoot(began string, p *paths, watches bool) error {
 }
 
 // keepNewFilesPrivate turns the default umask into 0077, as the official images do. It stays if others may read the files that the server
-// has written before: a backup job may rely on that.
+// has written before: a backup job may rely on that. The log file and the PID file have no data, and are for other
+// programs to read, so they are made before the umask changes.
 func keepNewFilesPrivate(p *paths) {
 	const usual, private = 0o022, 0o077
-	written := p.dataFiles()
+	written := append(usualData(p.dir), p.ownData()...)
 	if p.config.mode&mayWrite != 0 {
 		written = append(written, p.config.path)
 	}
@@ -220,7 +245,16 @@ func keepNewFilesPrivate(p *paths) {
 		info, err := os.Stat(path)
 		return err == nil && info.Mode().Perm()&0o044 != 0
 	})
-	if was := syscall.Umask(private); was != usual || shared {
+	was := syscall.Umask(usual)
+	if was != usual || shared {
 		syscall.Umask(was)
+		return
 	}
+	for _, name := range p.public {
+		f, err := os.OpenFile(p.resolve(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+		if err == nil { // the server reports a file that it cannot write
+			_ = f.Close() // nothing was written
+		}
+	}
+	syscall.Umask(private)
 }
