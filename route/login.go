@@ -134,7 +134,7 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 		return j.checkAtNode(host, who)
 	}
 	b := j.branch
-	if l := b.logins[who]; l != nil && j.loop.now()-l.checked < int64(checkedFor) {
+	if l := b.logins[who]; l != nil && !b.layout.options.Clients.CheckEachLogin && j.loop.now()-l.checked < int64(checkedFor) {
 		return l, nil
 	}
 	var reply []byte

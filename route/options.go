@@ -133,6 +133,8 @@ type ClientOptions struct {
 	UsersFile string
 	// ServerUsers lets each client log in at the servers, by way of the proxy, so that the servers decide what it may do.
 	ServerUsers bool
+	// CheckEachLogin asks a server for each new client, so that a changed password counts at once and not within a second.
+	CheckEachLogin bool
 	Limits      map[string]Limits // by the names of users
 	// Denied are the commands that no client may use, in lower case: keys, client|list, or a category like @dangerous.
 	Denied []string

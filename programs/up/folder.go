@@ -62,8 +62,9 @@ func readState(dir string) (*deployment, error) {
 	return d, nil
 }
 
-// makeNodes writes the files of all nodes, and at last the file that says that they are complete.
-func makeNodes(dir string, d *deployment) error {
+// makeNodes writes the files of all nodes, and at last the file that says that they are complete. password is that of the
+// servers, or "".
+func makeNodes(dir string, d *deployment, password string) error {
 	if d.TLS {
 		if err := certs.Create(filepath.Join(dir, tlsFolder)); err != nil {
 			return err
@@ -75,8 +76,12 @@ func makeNodes(dir string, d *deployment) error {
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			return err
 		}
-		for name, content := range d.files(&all[i], all) {
-			if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o644); err != nil {
+		mode := os.FileMode(0o644)
+		if password != "" {
+			mode = 0o600
+		}
+		for name, content := range d.files(&all[i], all, password) {
+			if err := os.WriteFile(filepath.Join(folder, name), []byte(content), mode); err != nil {
 				return err
 			}
 		}

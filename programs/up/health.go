@@ -22,8 +22,9 @@ const answerMost = 500 * time.Millisecond
 
 // healthConn is the connection on which a node is asked how it is.
 type healthConn struct {
-	conn  *client.Conn
-	trust *tls.Config // settings for encrypted connections; nil for plain ones
+	conn     *client.Conn
+	trust    *tls.Config // settings for encrypted connections; nil for plain ones
+	password string      // sent when the node asks for one
 }
 
 func (l *healthConn) close() {
@@ -55,6 +56,12 @@ func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 		l.conn = client.New(c, answerMost)
 	}
 	v, err := l.conn.Do(words...)
+	if err == nil && l.password != "" && v.IsError() && strings.HasPrefix(string(v.Str), "NOAUTH") {
+		v, err = l.conn.Do(client.Login("", l.password)...)
+		if err == nil && !v.IsError() {
+			v, err = l.conn.Do(words...)
+		}
+	}
 	if err != nil {
 		l.close()
 		return resp.Value{}, err
@@ -81,6 +88,14 @@ type state struct {
 	broken   bool   // sync_promise is broken; trouble says why
 }
 
+// unanswered returns the state of a node at which a question has failed.
+func unanswered(err error) state {
+	if refusesLogin(err.Error()) {
+		return state{trouble: locked}
+	}
+	return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+}
+
 // look asks a node how it is.
 func (n *node) look(d *deployment) state {
 	if n.role == isSentinel {
@@ -91,7 +106,7 @@ func (n *node) look(d *deployment) state {
 	}
 	info, err := n.health.ask(n.port, "INFO", "everything")
 	if err != nil {
-		return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+		return unanswered(err)
 	}
 	f := client.ParseInfo(info)
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
@@ -144,7 +159,7 @@ func (n *node) lookAtCluster(s *state) {
 func (n *node) lookAtProxy() state {
 	text, err := n.health.ask(n.port, "INFO", "proxy")
 	if err != nil {
-		return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+		return unanswered(err)
 	}
 	if problem := client.ParseInfo(text)["problem"]; problem != "" {
 		return state{trouble: "does not know all masters: " + problem}
@@ -155,7 +170,7 @@ func (n *node) lookAtProxy() state {
 func (n *node) lookAtSentinel(d *deployment) state {
 	text, err := n.health.ask(n.port, "INFO", "sentinel")
 	if err != nil {
-		return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+		return unanswered(err)
 	}
 	// master0:name=mymaster,status=ok,address=127.0.0.1:6379,slaves=2,sentinels=3
 	f := map[string]string{}

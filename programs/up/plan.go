@@ -152,13 +152,13 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// files returns the files that a new node begins with, by their names.
-func (d *deployment) files(s *spec, all []spec) map[string]string {
+// files returns the files that a new node begins with, by their names. password is that of the servers, or "".
+func (d *deployment) files(s *spec, all []spec, password string) map[string]string {
 	if s.role == isSentinel {
 		return map[string]string{configFile: d.sentinelConfig(s, all)}
 	}
 	if s.role == isProxy {
-		return map[string]string{proxyFile: d.proxyConfig(all)}
+		return map[string]string{proxyFile: d.proxyConfig(all, password)}
 	}
 	lines := []string{
 		writtenOnce,
@@ -181,10 +181,13 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 const writtenOnce = "# Written once, when kvorum up made this node. Changes are kept."
 
 // proxyConfig returns the configuration of the proxy. Its requests wait for longer than a replica needs to take over.
-func (d *deployment) proxyConfig(all []spec) string {
+func (d *deployment) proxyConfig(all []spec, password string) string {
 	lines := []string{writtenOnce, "cluster:", fmt.Sprintf("  listen: %s:%d", host, d.Port), "  redis: true", "  cluster: true", "  timeout: 10000"}
 	if d.TLS {
 		lines = append(lines, proxyTLS()...)
+	}
+	if password != "" {
+		lines = append(lines, "  redis_auth: '"+strings.ReplaceAll(password, "'", "''")+"'")
 	}
 	lines = append(lines, "  servers:")
 	for _, n := range all {

@@ -19,7 +19,7 @@ import (
 
 // A master with replicas gets one address that follows the master, for programs that know neither Sentinels nor failovers. It is a proxy
 // with a pool of one server, which runs in this process. The pool asks the Sentinels for the master; without Sentinels it is told what
-// the nodes say about their roles.
+// the nodes say about their roles. Clients authenticate as users of the servers, so the address lets in whoever the master does.
 
 const (
 	// Files of the proxy in the folder of a deployment.
@@ -33,6 +33,7 @@ const (
 // masterProxy is the proxy behind the address that follows the master.
 type masterProxy struct {
 	*route.Proxy
+	pool   route.PoolOptions
 	master int           // without Sentinels: port of the node that gets the requests
 	claims map[int]claim // by the ports of the other nodes
 }
@@ -89,6 +90,7 @@ func (r *run) startProxy() (end func(), err error) {
 	if r.d.Kind == replication {
 		p.show()
 	}
+	p.pool = pool
 	r.proxy = p
 	r.followMaster()
 	_ = os.WriteFile(address, []byte(pool.Listen.Addr), 0o644) // without this file, status does not name the address
@@ -103,9 +105,10 @@ func (r *run) proxyPool(port, master int) (route.PoolOptions, error) {
 	trust := r.nodes[0].health.trust
 	o := route.PoolOptions{
 		Name: masterName, Kind: route.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax, CloseOnLoss: true,
-		Listen: netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
-		Place:  place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
-		Access: route.Access{TLS: trust}, SentinelAccess: route.Access{TLS: trust},
+		Listen:  netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
+		Place:   place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
+		Clients: route.ClientOptions{ServerUsers: true, CheckEachLogin: true},
+		Access:  route.Access{TLS: trust, Password: r.nodes[master-r.d.Port].health.password}, SentinelAccess: route.Access{TLS: trust},
 	}
 	for _, n := range r.nodes {
 		if n.role == isSentinel {
@@ -173,6 +176,38 @@ func (r *run) followMaster() {
 	if next != 0 {
 		p.master = next
 		delete(p.claims, next)
+		p.show()
+	}
+}
+
+// followPassword gives the proxy the password that the master has now. The proxy needs it for its own connections, such as those for
+// Pub/Sub. This program's connection stays authenticated when the password changes, so it can ask.
+func (r *run) followPassword() {
+	p := r.proxy
+	if p == nil {
+		return
+	}
+	master := r.nodes[p.master-r.d.Port]
+	if r.d.Kind == sentinel {
+		master = r.nodes[r.mostFollowed()-r.d.Port]
+	}
+	if !master.servesAsMaster() {
+		return
+	}
+	password := master.health.password
+	if v, err := master.health.do(master.port, "CONFIG", "GET", "requirepass"); err == nil && len(v.Elems) == 2 { // CONFIG may be disabled
+		password = string(v.Elems[1].Str)
+	}
+	if password != master.health.password {
+		_ = master.usePassword(password) // without the file, status cannot check the node
+	}
+	if password == p.pool.Access.Password {
+		return
+	}
+	p.pool.Access.Password = password
+	if err := p.Reload([]route.PoolOptions{p.pool}); err != nil {
+		r.event("the address that follows the master cannot use the new password: %v", err)
+	} else if r.d.Kind == replication {
 		p.show()
 	}
 }

@@ -99,3 +99,60 @@ func TestOneAddressFollowsTheSentinels(t *testing.T) {
 	p.await("There is no address that follows the master: ")
 	p.await(fmt.Sprintf("Connect:\n  shell       kvorum cli -p %d\n", port))
 }
+
+// The address lets in whoever the master does, also after the master's password has changed.
+func TestOneAddressHasTheUsersOfTheMaster(t *testing.T) {
+	port := reserve(t, 2)
+	p := start(t, "replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
+	p.await("Ctrl-C ends")
+	ask(t, port, "ACL", "SETUSER", "app", "on", ">p", "~app:*", "+@all")
+	do := following(t, p, port)
+	if have := do("AUTH", "app", "p") + do("SET", "app:k", "1") + do("SET", "k", "1"); !strings.HasPrefix(have, "OKOKNOPERM") {
+		t.Errorf("a user of the master: %s", have)
+	}
+
+	if have := following(t, p, port)("GET", "app:k"); have != "1" {
+		t.Errorf("without a password: %s", have)
+	}
+
+	ask(t, port, "CONFIG", "SET", "requirepass", "secret")
+	if have := following(t, p, port)("GET", "app:k"); !strings.HasPrefix(have, "NOAUTH") {
+		t.Errorf("a new client without the password: %s", have)
+	}
+	do = following(t, p, port)
+	if have := do("AUTH", "secret") + do("GET", "app:k"); have != "OK1" {
+		t.Errorf("with the password: %s", have)
+	}
+	wait.For(t, "that the proxy subscribes with the password", func() bool {
+		subscriber := following(t, p, port)
+		subscriber("AUTH", "secret")
+		subscriber("SUBSCRIBE", "news")
+		return do("EVAL", "return tostring(redis.call('PUBLISH', 'news', 'x'))", "0") == "1"
+	})
+}
+
+// Each kind starts in the background with a password, which its nodes and status use, and with credentials that the program cannot know.
+func TestServersWithCredentials(t *testing.T) {
+	const password = "it's #1"
+	for _, test := range []struct {
+		args    []string
+		healthy bool
+	}{
+		{[]string{"replication", "--", "--requirepass", password}, true},
+		{[]string{"sentinel", "--", "--requirepass", password}, true},
+		{[]string{"proxy", "--masters", "1", "--", "--requirepass", password}, true},
+		{[]string{"sentinel", "--", "--user", "default", "on", ">" + password, "~*", "+@all"}, false},
+	} {
+		dir := t.TempDir()
+		t.Cleanup(func() { run(t, "down", "--dir", dir) })
+		text, status := run(t, append([]string{"--detach", "--replicas", "1", "--port", strconv.Itoa(reserve(t, 3)), "--dir", dir, "--dashboard", "off"}, test.args...)...)
+		if status != 0 || strings.Contains(text, "Healthy") != test.healthy || strings.Contains(text, "cannot be checked") == test.healthy {
+			t.Errorf("%v: status %d:\n%s", test.args, status, text)
+		}
+		wait.For(t, fmt.Sprint("the status of ", test.args), func() bool {
+			_, status := run(t, "status", "--dir", dir)
+			return (status == 0) == test.healthy
+		})
+		run(t, "down", "--dir", dir)
+	}
+}

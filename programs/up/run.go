@@ -104,6 +104,7 @@ func (r *run) begin(args []string) (bool, error) {
 		} else if r.d.Kind == clustered {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
+		n.first = append(n.first, n.passwordArgs(directiveOf("requirepass", "", args))...)
 		if err := n.start(r.starter); err != nil {
 			return false, err
 		}
@@ -148,12 +149,16 @@ func (r *run) startTrouble() (trouble string, err error) {
 	isMaster := func(port int) bool {
 		return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.port == port && n.seen.master == 0 })
 	}
+	unchecked := slices.ContainsFunc(r.nodes, (*node).isLocked)
 	for _, n := range r.nodes {
 		switch {
 		case n.ended():
 			return "", fmt.Errorf("node %d %s. The end of its log, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
 		case n.seen.tooFew != 0:
 			return "", fmt.Errorf("node %d: %w", n.port, r.d.tooFewReplicas(n.seen.tooFew))
+		case unchecked && (n.isLocked() || !silent(&n.seen)): // it answers, and the others may never get healthy without credentials
+		case n.role == isProxy && refusesLogin(n.seen.trouble):
+			return "", fmt.Errorf("the servers refuse the proxy: put their password into %s as redis_auth", filepath.Join(n.dir, proxyFile))
 		case trouble != "":
 		case n.seen.trouble != "":
 			trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
@@ -170,8 +175,14 @@ func (r *run) sayStarted(took time.Duration) {
 	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
 		word = "Running, but not taking writes,"
 	}
+	if slices.ContainsFunc(r.nodes, (*node).isLocked) {
+		word = "Running"
+	}
 	r.say("%s after %.1f s.", word, took.Seconds())
 	for _, n := range r.nodes {
+		if n.isLocked() {
+			r.say("Warning: %d %s", n.port, locked)
+		}
 		if n.seen.warning != "" {
 			r.say("Warning: %d %s", n.port, n.seen.warning)
 		}
@@ -211,6 +222,7 @@ func (r *run) follow() {
 		}
 		r.look()
 		r.followMaster()
+		r.followPassword()
 		r.watch.compare(r)
 	}
 }

@@ -24,6 +24,7 @@ tells what happens until Ctrl-C ends it. Data are kept for the next start.
 Each node of a cluster has a second port, 250 above its own, on which every
 program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
 With sentinel and replication, the port 250 above the first one follows the master.
+The directive --requirepass also reaches replicas, Sentinels and a new proxy.
 
   --masters N    masters of a cluster (3)
   --replicas N   replicas of each master (2; in a cluster without --sync 1)
@@ -201,7 +202,7 @@ func (r *request) up(out io.Writer) (err error) {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, stateFile)); err != nil {
-		if err := makeNodes(dir, d); err != nil {
+		if err := makeNodes(dir, d, directiveOf("requirepass", "", r.args)); err != nil {
 			return err
 		}
 	}
@@ -283,7 +284,7 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 	healthy := true
 	var warnings []string
 	for _, s := range d.nodes() {
-		n := node{spec: s, health: healthConn{trust: trust}}
+		n := node{spec: s, health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
 		seen := n.look(d)
 		n.health.close()
 		what := "master"

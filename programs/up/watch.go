@@ -94,7 +94,9 @@ func compareGroup(r *run, n *node, old *state) {
 	}
 }
 
-func silent(s *state) bool { return s.trouble == "does not answer" || s.trouble == "does not run" }
+func silent(s *state) bool {
+	return s.trouble == "does not answer" || s.trouble == "does not run" || s.trouble == locked
+}
 
 // keepRole makes a node begin with its new role the next time. Nodes of a cluster and those that Sentinels
 // watch do so by themselves.
