@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
 
 	"kvorum/data/mem"
 	"kvorum/netloop/region"
@@ -46,6 +47,9 @@ const (
 	// large requests need the rest. heapSpaceMin is what the runtime has mapped for the heap at its start, and not used yet.
 	spaceShare   = 2
 	heapSpaceMin = 32 << 20
+	// The runtime maps address space for the heap in steps of heapSpaceStep. It also needs some outside of the heap.
+	heapSpaceStep    = 64 << 20
+	heapSpaceOutside = 8 << 20
 )
 
 // noteAvailable takes the number of bytes of memory that this process can have, 0 if it is not known.
@@ -76,28 +80,44 @@ func (s *Server) noteAddressSpace() {
 	}
 }
 
-// heapRoom returns the size that Go's heap can have beside the data and the rest of the process; math.MaxInt64 if no limit is
-// known. Any goroutine may call it.
+// heapRoom returns the size that Go's heap can have in the memory beside the data and the rest of the process; math.MaxInt64 if no limit
+// is known. Any goroutine may call it.
 func (s *Server) heapRoom() int64 {
-	room := int64(math.MaxInt64)
 	if available, sample := s.available.Load(), s.stats.sampled.Load(); available > 0 && sample != nil {
-		room = available - available/reserveShare - max(sample.residentBytes-sample.goHeap.heldBytes, 0)
+		return available - available/reserveShare - max(sample.residentBytes-sample.goHeap.heldBytes, 0)
 	}
-	if space := s.heapSpace.Load(); space > 0 {
-		room = min(room, space/spaceShare)
-	}
-	return room
+	return math.MaxInt64
 }
 
 // heapFull implements engine.Hooks.HeapFull. Garbage does not count, so it collects before it says yes. A heap that is nearly
 // full afterwards counts as full, because the next collection would follow at once.
 func (s *Server) heapFull(more int64) bool {
-	room := s.heapRoom()
-	if goHeapBytes()+more <= room-room/8 {
+	if s.heapFits(more, 8) {
 		return false
 	}
 	debug.FreeOSMemory()
-	return goHeapBytes()+more > room-room/4
+	return !s.heapFits(more, 4)
+}
+
+// heapFits reports whether the heap can grow by more bytes, and leave 1/unusedShare of its room unused.
+func (s *Server) heapFits(more, unusedShare int64) bool {
+	size := goHeapBytes() + more
+	within := func(room int64) bool { return size <= room-room/unusedShare }
+	if !within(s.heapRoom()) {
+		return false
+	}
+	// One large value may exceed the heap's share of the address space, if the space is there.
+	space := s.heapSpace.Load()
+	return space == 0 || within(space/spaceShare) || more > 0 && more <= spaceForLargeValues()
+}
+
+// spaceForLargeValues estimates how many bytes the heap can allocate in large pieces under ulimit -v: in the address space that it can
+// still map, and in half of what it has mapped and does not use, which may be fragmented.
+func spaceForLargeValues() int64 {
+	unused := []metrics.Sample{{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(unused)
+	unmapped := max(region.FreeAddressSpace()-heapSpaceOutside, 0) / heapSpaceStep * heapSpaceStep
+	return unmapped + int64(unused[0].Value.Uint64()+unused[1].Value.Uint64())/2
 }
 
 // heapCeiling returns the size that the Go heap should not exceed, and the size that it must not exceed

@@ -296,6 +296,15 @@ var greedyScripts = []string{
 	"local s, t = string.rep('x', 4e6), {} for i = 1, 200 do t[i] = s end return t",
 }
 
+// A script gets a large string for which there is address space, also a second time.
+func TestLargeStringInLimitedAddressSpace(t *testing.T) {
+	t.Parallel()
+	_, c := limited(2, "-v 2621440").server(t)
+	for range 2 {
+		want(t, c, "60000000", "EVAL", "return tostring(#string.rep('x', 6e7))", "0")
+	}
+}
+
 func TestLittleAddressSpace(t *testing.T) {
 	t.Parallel()
 	h := limited(2, "-v 2097152")
