@@ -135,7 +135,7 @@ type ClientOptions struct {
 	ServerUsers bool
 	// CheckEachLogin asks a server for each new client, so that a changed password counts at once and not within a second.
 	CheckEachLogin bool
-	Limits      map[string]Limits // by the names of users
+	Limits         map[string]Limits // by the names of users
 	// Denied are the commands that no client may use, in lower case: keys, client|list, or a category like @dangerous.
 	Denied []string
 	// CommandRates and PrefixRates are the requests per second of all clients together: by commands, which are written as in Denied, and by

@@ -72,6 +72,7 @@ func TestOneAddressFollowsTheMaster(t *testing.T) {
 	if err := syscall.Kill(pid(t, port+1), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
+	p.await(fmt.Sprintf("%d was killed", port+1)) // a write that reaches the dying master would close the client's connection
 	if have := ask(t, port, "REPLICAOF", "NO", "ONE"); have != "OK" {
 		t.Fatal(have)
 	}
