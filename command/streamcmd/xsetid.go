@@ -52,7 +52,7 @@ func xsetid(c *command.Ctx) {
 	s.Open(e.Rec, &c.Buf)
 	top := s.SeekBack(stream.MaxID)
 	switch {
-	case id.Less(s.MaxDeleted()):
+	case id.Less(s.MaxDeleted()) && c.Sess.Flags&command.Internal == 0: // a master or an AOF of Redis 7.0 has no such check
 		c.Err(errBelowDeleted)
 		return
 	case top.Valid() && id.Less(top.ID()):

@@ -127,3 +127,19 @@ func TestReplicaOfRedisThatTakesOver(t *testing.T) {
 	ours[1].await("GET {b}x", "confirmed")
 	replica.awaitCopy("confirmed")
 }
+
+// Redis 7.0 accepts an XSETID that later versions refuse. Its replica must not take that for a divergence.
+func TestReplicaTakesAnXsetidOfRedis(t *testing.T) {
+	t.Parallel()
+	redis := startMember(t, nil, "127.0.0.1", false)
+	replica := startMember(t, nil, "127.0.0.1", true, append(redis.asMaster(), "--enable-debug-command", "yes")...)
+	replica.awaitInfo("master_link_status", "up")
+	redis.send("XADD s 5-0 f v", "XDEL s 5-0").want("5-0", "1")
+	redis.ask("XSETID s 1-0")
+	redis.want("SET x later", "OK")
+	replica.await("GET x", "later")
+	if stats := redis.ask("INFO stats"); !strings.Contains(stats, "sync_full:1\r") {
+		t.Errorf("the replica has resynced:\n%s", replica.Log())
+	}
+	replica.want("DEBUG RELOAD", "OK")
+}
