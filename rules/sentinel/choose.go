@@ -117,6 +117,8 @@ func (n *Node) exclusion() string {
 		return "it has diverged from its master, which still works"
 	case w.master.promises && !n.promises:
 		return "the master has min-sync-replicas, and this replica has not"
+	case w.master.members > 1 && w.master.group != "" && n.group != "" && n.group != w.master.group: // a sole master may have lost its files
+		return "it is not in the master's group of min-sync-replicas"
 	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
 		return excludedLost
 	}

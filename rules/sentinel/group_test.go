@@ -23,6 +23,7 @@ func TestGroupIsShown(t *testing.T) {
 	}{
 		{[3]string{}, ok, "works"},
 		{[3]string{healthy, healthy, healthy}, ok, "holds"},
+		{[3]string{healthy + ";sync_group:a", healthy + ";sync_group:b", healthy}, ok, "it is not in the master's group"},
 		{[3]string{tooSmall, tooSmall}, refused + "add a replica", cannot + "add a replica."},
 		{[3]string{healthy + ";sync_warning:w"}, ok + ". Warning about min-sync-replicas: w", "Warning about min-sync-replicas: w."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:1"}, ok + broken + "r", "ago): r."},

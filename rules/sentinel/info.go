@@ -89,6 +89,8 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 			r.promises = true
 		case "sync_promise_reason":
 			r.promiseTrouble = value
+		case "sync_group":
+			r.group = value
 		case "sync_members":
 			r.members, _ = strconv.Atoi(value)
 		case "sync_replicas_needed":

@@ -149,6 +149,7 @@ type Node struct {
 
 // report holds the fields of an INFO reply that a Sentinel uses.
 type report struct {
+	group           string // name of its group; "": the server does not tell
 	promises        bool   // the server has min-sync-replicas
 	promiseTrouble  string // why the server confirms nothing, or does not count; "" if all is well
 	syncWarning     string // sync_warning
