@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -86,6 +87,7 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
 	g.On, g.Name, g.Yields = status.Group.Name != "", status.Group.Name, status.Yields
+	g.Lone, g.Seeks, g.InTransit = status.Lone, status.Seeks, status.InTransit
 	g.Epoch, g.Taken = c.moves.Opening()
 	g.Followers = len(status.Group.Members) - 1 + status.Joining
 	if status.Deserted {
@@ -139,6 +141,7 @@ func (r *report) groupLines() {
 	p, status := r.s.group.Promise()
 	r.s.promiseLines(&p, status, r.line)
 	r.line("sync_id", status.ID)
+	r.line("sync_group", cmp.Or(status.Group.Name, "none"))
 	r.line("sync_epoch", status.Epoch)
 	if lists := status.Group.Lists; len(lists) > 0 {
 		r.line("sync_replicas_needed", lists[len(lists)-1].K)

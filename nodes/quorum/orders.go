@@ -5,6 +5,7 @@ import (
 
 	"kvorum/command"
 	rules "kvorum/rules/quorum"
+	"kvorum/rules/repl"
 )
 
 // What operators, Sentinels and the cluster want of a group. The methods that return a reason wait, so they are called off the event
@@ -61,6 +62,14 @@ func (g *Group) HandOver(host string, port int) {
 	g.post(rules.HandOver{To: rules.Address{Host: host, Port: port}})
 }
 
+// Successors implements repl.Group.
+func (g *Group) Successors() (all []repl.Address) {
+	for _, at := range g.Status().Followers {
+		all = append(all, repl.Address(at))
+	}
+	return all
+}
+
 // Forget implements command.GroupHost.
 func (g *Group) Forget(member string) (reason string) {
 	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Forget{Call: call, Name: member} })
@@ -74,6 +83,11 @@ func (g *Group) Leave() (reason string) {
 // LeaveShard makes a node that leaves its shard the master of a new group. It waits.
 func (g *Group) LeaveShard() {
 	g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call, Alone: true} })
+}
+
+// Assign says that the cluster makes this server a replica of a node. ChangeMaster follows.
+func (g *Group) Assign(node string) {
+	g.post(rules.Assigned{Node: node})
 }
 
 // Dismiss says that the cluster has forgotten a node, and does not wait. Any goroutine.

@@ -26,6 +26,8 @@ type Group interface {
 	// Promoted is called when the server has become a master. HandOver asks a replica to hold an election. Neither waits.
 	Promoted()
 	HandOver(host string, port int)
+	// Successors returns the addresses of the replicas that can hold such an election. Any goroutine.
+	Successors() []rules.Address
 	// Sending is called before the stream up to an offset is sent to a replica. Any goroutine.
 	Sending(end int64)
 	// Synced is called when OnDisk has grown. Any goroutine.

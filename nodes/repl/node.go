@@ -510,10 +510,12 @@ func (r *Node) changeMaster(host string, port int, by *command.Session, keepOver
 		}
 	})
 	if r.group.On() && (text == "" || text == sameMaster) {
-		if reason := r.group.ChangeMaster(host, port, by, by == nil && !keepOverEmpty); reason != "" {
+		switch reason := r.group.ChangeMaster(host, port, by, by == nil && !keepOverEmpty); {
+		case reason == "":
+			return cmp.Or(text, "OK")
+		case r.group.On(): // else the setting was turned off just before the order
 			return "-ERR The role of this server has not changed: " + reason
 		}
-		return cmp.Or(text, "OK")
 	}
 	if text == sameMaster && !keepOverEmpty && r.mayAcceptEmpty() {
 		text = ""
@@ -565,7 +567,7 @@ func (r *Node) NoteMaster(host string, port int) {
 // Failover implements command.ReplicationHost.
 func (r *Node) Failover(f command.FailoverRequest) (text string) {
 	r.driver.Sync() // acknowledgements that have just come count, too
-	event := rules.Failover{Host: f.Host, Port: f.Port, Force: f.Force, TimeoutMs: f.TimeoutMs}
+	event := rules.Failover{Host: f.Host, Port: f.Port, Force: f.Force, TimeoutMs: f.TimeoutMs, Successors: r.group.Successors()}
 	r.driver.Ask(func(m *rules.Machine) {
 		if f.Abort {
 			text = m.AbortError()

@@ -210,6 +210,19 @@ func (l *ledger) Serves(node string, s int) (yes bool) {
 	return yes
 }
 
+// ServedElsewhereSince implements rules.Member.
+func (l *ledger) ServedElsewhereSince(slots *slot.Set, epoch uint64) *slot.Set {
+	served := new(slot.Set)
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+		for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
+			if c.ServedElsewhereSince(s, epoch) {
+				served.Add(s)
+			}
+		}
+	})
+	return served
+}
+
 // AskShard implements rules.Member.
 func (l *ledger) AskShard(shard string, words []string) string {
 	id, _ := bus.ParseID(shard) // nobody has the zero ID

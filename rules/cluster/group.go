@@ -27,6 +27,10 @@ type GroupSight struct {
 	Epoch  uint64    // epoch in which the node leads its group and may serve its slots; 0 if there is none
 	Taken  *slot.Set // with Epoch: slots that the group has taken from others, of which this node may not have heard
 	Yields bool      // another member holds an election, or has won one
+	Lone   bool      // the node has founded its group, which has never had another member
+	Seeks  bool      // the node has the setting and no group, and does not know yet whether its master has one
+	// InTransit says that the node has been moved to another shard, and is still in the group of the former one.
+	InTransit bool
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
 	Voters int
 	// Followers is, on a master of a group, how many other servers are members or about to become members.
@@ -47,10 +51,10 @@ type grouping struct {
 // GroupChanged says that Sight.Group has changed. Change has to call it.
 func (m *Machine) GroupChanged() { m.todo |= doElection }
 
-// leadsGroup reports whether this replica has won an election of its group. The first epoch is that of a founder.
+// leadsGroup reports whether this replica has won an election of its group. A group that it has founded has none of the shard's data.
 func (m *Machine) leadsGroup() bool {
 	epoch := m.sight.Group.Epoch
-	return epoch > 1 && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
+	return epoch > 1 && !m.sight.Group.Lone && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
 }
 
 // followGroup begins a forced failover on a replica that leads its group.
@@ -110,6 +114,12 @@ func (m *Machine) OpenSlots() (leaving, coming map[bus.ID]*slot.Set) {
 		return sets
 	}
 	return byNode(m.slots.migrating), byNode(m.slots.importing)
+}
+
+// ServedElsewhereSince reports whether another shard serves a slot under a newer epoch than the given one.
+func (m *Machine) ServedElsewhereSince(s int, epoch uint64) bool {
+	owner := m.slots.owner[s]
+	return owner != nil && owner.Shard != m.self.Shard && owner.ConfigEpoch > epoch
 }
 
 // ServedByShardOf reports whether the node with an ID, or another one of its shard, serves a slot.

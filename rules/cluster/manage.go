@@ -265,6 +265,8 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case !force && !takeover && m.sight.Diverged:
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
+	case m.sight.Group.InTransit:
+		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or say SYNCGROUP LEAVE here first")
 	}
 	m.endManual()
 	m.election = election{}

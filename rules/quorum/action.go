@@ -89,6 +89,8 @@ type (
 		Call Call
 		Name string
 	}
+	// Assigned says that the cluster has made this server a replica of a node. Follow comes next.
+	Assigned struct{ Node string }
 	// Dismiss says that the cluster has forgotten a node. If that is a member, the master removes it as soon as it is away.
 	Dismiss struct{ Node string }
 	// Leave wants this server to leave its group. With Alone it leaves its master, too.
@@ -114,6 +116,7 @@ func (Lead) isEvent()       {}
 func (Salvage) isEvent()    {}
 func (HandOver) isEvent()   {}
 func (Forget) isEvent()     {}
+func (Assigned) isEvent()   {}
 func (Dismiss) isEvent()    {}
 func (Leave) isEvent()      {}
 func (Note) isEvent()       {}

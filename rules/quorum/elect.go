@@ -70,6 +70,8 @@ func (m *Machine) orderLead(e Lead) {
 		m.outcome(e.Call, "")
 	case !m.bound():
 		m.found(e.Call, false, false)
+	case m.inTransit:
+		m.outcome(e.Call, reasonInTransit)
 	case e.Stays: // the cluster has made this server a master because it has led the group; another member has won since
 		m.outcome(e.Call, "another server has won an election since")
 	case c != nil:
@@ -88,8 +90,28 @@ func (m *Machine) orderSalvage(e Salvage) {
 		m.outcome(e.Call, "this server belongs to no group")
 		return
 	}
+	if newer := m.newerOutsider(); newer != nil {
+		m.outcome(e.Call, fmt.Sprintf("the group has gone on without this server, and %s has newer data. Make that server the master", newer.At))
+		return
+	}
 	m.endCampaign("an operator has begun another election")
 	m.beginCampaign(campaign{salvage: true, accepted: e.Accepted, orders: []Call{e.Call}})
+}
+
+// newerOutsider returns the last poll of a server that has newer data than this master, and is not in its list of members; nil: there
+// is none. No election here would ask that server.
+func (m *Machine) newerOutsider() *Message {
+	if m.leading == nil {
+		return nil
+	}
+	own := m.message("")
+	for i := range m.leading.pupils {
+		a := &m.leading.pupils[i].last
+		if m.state.Group.member(a.ID) == nil && m.isNewer(a, &own) && a.Group.member(own.ID) == nil && a.Promise.compare(own.Promise) > 0 {
+			return a
+		}
+	}
+	return nil
 }
 
 // beginCampaign begins an election with its survey.
@@ -401,6 +423,9 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	case newest.Data.History == "":
 		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all confirmed writes may be lost. "+
 			"If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
+	case c.judge(m, own) == certain && 2*len(absent) >= len(c.group.Members): // they may have excluded those that answer
+		return fmt.Sprintf("%s will be removed from the group. The members that answer have all acknowledged writes, unless they were unreachable "+
+			"earlier and the others have gone on without them. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain:
 		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
 	}
@@ -459,10 +484,11 @@ func (m *Machine) fenced(e Asked) {
 	default:
 		m.notice("%s holds an election for epoch %d of the group. This server takes no more data of older epochs.", a.At, a.Promise.Number)
 		m.endCampaign(a.At.String() + " holds a newer election")
-		f := &m.following
-		f.heir = f.heir || m.leading != nil
-		f.turnTo(a.At, m.now)
-		f.heard = true
+		if f := &m.following; !m.inTransit {
+			f.heir = f.heir || m.leading != nil
+			f.turnTo(a.At, m.now)
+			f.heard = true
+		}
 		m.promise(a.Promise, func() { m.promisedTo = a.Run; answer() }, answer)
 	}
 }

@@ -24,6 +24,7 @@ type following struct {
 	volunteers bool    // the server does so, too, until it has joined a term
 	joined     bool    // the master has answered with its term, and the server may take its history
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
+	isKnown    bool    // the master has answered as a master since it was named, with or without a group
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
 	port       int     // port that the master has last announced
@@ -69,7 +70,7 @@ func (m *Machine) hearsMaster() bool {
 
 // mayCampaign reports whether this server holds an election when it hears no master.
 func (m *Machine) mayCampaign() bool {
-	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable
+	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable && !m.inTransit
 }
 
 // stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
@@ -107,7 +108,7 @@ func (m *Machine) ownAddress() Address {
 // orderFollow handles Follow.
 func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
-	done := func() { m.outcome(e.Call, "") }
+	done := func() { m.enterShard(e.Foreign, func() { m.outcome(e.Call, "") }) }
 	if e.Vet || e.Foreign {
 		m.chosen = e.Master
 	}
@@ -129,6 +130,9 @@ func (m *Machine) follow() {
 	f := &m.following
 	if m.campaign != nil && m.campaign.stage != surveying {
 		return
+	}
+	if m.chosen == f.master && m.view.Hindrance == "" { // the data have come
+		m.chosen = Address{}
 	}
 	if hindered := m.hindrance() != ""; f.joined && hindered != f.hindered {
 		f.hindered = hindered
@@ -159,7 +163,7 @@ func (m *Machine) follow() {
 func (m *Machine) searchAnswered(e *Answered) {
 	f := &m.following
 	i := slices.IndexFunc(f.searches, func(s search) bool { return s.call == e.Call })
-	if i < 0 || e.Reason != "" || m.leading != nil || m.now-f.heardAt <= silenceMs {
+	if i < 0 || e.Reason != "" || m.leading != nil || m.inTransit || m.now-f.heardAt <= silenceMs {
 		return
 	}
 	if master, ok := m.masterOf(&e.Message, f.searches[i].at); ok && master != f.master {
@@ -193,9 +197,7 @@ func (m *Machine) redirect(master Address) {
 func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
-	if e.Reason == "" && a.Data.History != "" && a.Data.History == m.view.History {
-		m.chosen = Address{}
-	}
+	f.isKnown = f.isKnown || e.Refused || e.Reason == "" && (a.Standing == Off || a.Standing == Leads)
 	switch {
 	case m.mustLeaveFor(e):
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
@@ -281,7 +283,7 @@ func (m *Machine) join(a *Message) {
 	}
 	f.heard, f.heardAt, f.trouble, f.foreign = true, m.now, "", false
 	f.outlook = a.Outlook
-	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0
+	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0 || s.InTransit != m.inTransit
 	if s.Promise != a.Term.Epoch {
 		m.promisedTo = ""
 	}

@@ -71,7 +71,7 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 		s.Promise, s.Followed, s.Group = epoch, Address{}, g
 		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
-		m.data.accepted = Term{}
+		m.data.accepted, m.inTransit = Term{}, false
 		m.save(s, func() {
 			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
 			m.restored = false

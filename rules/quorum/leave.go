@@ -32,7 +32,7 @@ func (m *Machine) quit(next func(master Address)) {
 	if s.Left != (Departure{}) {
 		s.ID = m.newID()
 	}
-	m.restored = false
+	m.restored, m.inTransit = false, false
 	const reason = "this server has left its group"
 	m.endCampaign(reason)
 	m.endLead(reason)
@@ -73,7 +73,7 @@ func (m *Machine) mustLeaveFor(e *Answered) bool {
 		return true
 	}
 	outside := e.Refused || a.Group.Name != s.Group.Name && a.Standing != Idle
-	return outside && (m.following.foreign || s.isLone())
+	return outside && (m.following.foreign || m.inTransit || s.isLone())
 }
 
 // vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the

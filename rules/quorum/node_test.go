@@ -387,6 +387,16 @@ func (n *node) UnderWay() (names []string) {
 // Serves is for slots that move key by key, which the simulation does not have.
 func (n *node) Serves(string, int) bool { return false }
 
+func (n *node) ServedElsewhereSince(some *slotmove.Slots, epoch uint64) *slotmove.Slots {
+	served := new(slotmove.Slots)
+	for at, owner := range n.owner {
+		if some.Has(at) && owner != n.shard && n.epochs[owner] > epoch {
+			served.Add(at)
+		}
+	}
+	return served
+}
+
 func (n *node) AskShard(shard string, words []string) (answer string) {
 	if n.c.mistake == inheritsBlindly {
 		return "FREE"

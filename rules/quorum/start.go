@@ -45,12 +45,6 @@ func (m *Machine) start(master Address) {
 	}
 }
 
-// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them, or no node. The cluster would
-// never give it the slots, so it must not win an election there.
-func (m *Machine) isAnotherNode(g *Group) bool {
-	return !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
-}
-
 // resume begins the work of a member.
 func (m *Machine) resume(master Address) {
 	s := &m.state
@@ -68,7 +62,7 @@ func (m *Machine) resume(master Address) {
 			m.beginCampaign(campaign{polite: true})
 		}
 	}
-	m.restored = s.Restored
+	m.restored, m.inTransit = s.Restored, s.InTransit
 	m.stop(func() {
 		if m.restored { // The mark holds for one start. Otherwise a restore that was given up would strike at any later reboot.
 			m.save(m.state, campaigns, campaigns)
@@ -117,7 +111,7 @@ func (m *Machine) detach() {
 // enlist makes this server a newcomer to an existing group. Its data count for nothing there. It looks for the master, and holds an
 // election if there is none.
 func (m *Machine) enlist(g Group) {
-	m.following = following{volunteers: true}
+	m.following, m.inTransit = following{volunteers: true}, false
 	m.stop(func() {
 		m.data = data{catchUp: -1}
 		m.state = State{ID: m.newID(), Group: g}

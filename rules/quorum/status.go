@@ -13,15 +13,19 @@ type Status struct {
 	ID          string
 	Epoch       uint64 // number of the term that the server leads or has joined last
 	Group       Group
-	Master      Address  // whom the server follows; zero: it is the master, or wants to be
-	Complete    bool     // the server has all that it has ever confirmed
-	Settled     bool     // the server is the master, and all later masters will know Group
-	Established bool     // the server is the master, and a version of the group has been settled in its term
-	Yields      bool     // the server hears a master or a candidate that the group has named, and no order
-	There       []string // on a master: IDs of the members that have polled it lately, and its own
-	Joining     int      // on a master: servers that poll it and are no members yet
-	Deserted    bool     // on a master: too few members have polled it for a while, although the group has enough
-	Trouble     string   // why the server can confirm nothing, or does not count; "" if all is well
+	Master      Address   // whom the server follows; zero: it is the master, or wants to be
+	Complete    bool      // the server has all that it has ever confirmed
+	Settled     bool      // the server is the master, and all later masters will know Group
+	Established bool      // the server is the master, and a version of the group has been settled in its term
+	Yields      bool      // the server hears a master or a candidate that the group has named, and no order
+	There       []string  // on a master: IDs of the members that have polled it lately, and its own
+	Followers   []Address // on a master: the servers that have polled it lately, members or not
+	Lone        bool      // the server has founded its group, which has never had another member
+	Seeks       bool      // the server has no group, and does not know yet whether its master has one
+	InTransit   bool      // the node has been moved to another shard, and is still in the group of the former one
+	Joining     int       // on a master: servers that poll it and are no members yet
+	Deserted    bool      // on a master: too few members have polled it for a while, although the group has enough
+	Trouble     string    // why the server can confirm nothing, or does not count; "" if all is well
 	Outlook     Outlook
 	NeedsEmpty  bool // the machine needs View.Empty
 }
@@ -36,6 +40,7 @@ type Outlook struct {
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
+	st.Lone, st.InTransit, st.Seeks = s.isLone(), m.inTransit, m.on() && !m.bound() && !f.isKnown
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
@@ -68,6 +73,8 @@ func (m *Machine) Status() Status {
 // followerTrouble says why a replica does not count.
 func (m *Machine) followerTrouble() string {
 	switch f := &m.following; {
+	case m.inTransit:
+		return reasonInTransit
 	case f.trouble != "":
 		return f.trouble
 	case f.master == Address{}:
@@ -184,6 +191,9 @@ func (m *Machine) describeMembers(st *Status) {
 		a := &l.pupils[i].last
 		if g.member(a.ID) == nil {
 			st.Joining++
+		}
+		if l.isThere(a.ID, m.now) {
+			st.Followers = append(st.Followers, a.At)
 		}
 		if a.Hindrance != "" && l.isThere(a.ID, m.now) {
 			faults = append(faults, fmt.Sprintf("%s acknowledges nothing (%s)", a.At, a.Hindrance))

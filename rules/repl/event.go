@@ -153,6 +153,8 @@ type (
 		Port      int
 		Force     bool
 		TimeoutMs int64 // 0: none
+		// Successors are, on a member of a group, the addresses of the replicas that can win its election.
+		Successors []Address
 	}
 	// AbortFailover: FAILOVER ABORT.
 	AbortFailover struct{}

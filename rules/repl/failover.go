@@ -1,6 +1,9 @@
 package repl
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A coordinated failover: clients stop writing until a replica has the whole stream, then the
 // master and this replica swap their roles.
@@ -26,6 +29,12 @@ func (s FailoverState) String() string {
 	return "no-failover"
 }
 
+// Address is where a replica takes requests.
+type Address struct {
+	Host string
+	Port int
+}
+
 // failover is the running failover.
 type failover struct {
 	state    FailoverState
@@ -33,6 +42,8 @@ type failover struct {
 	port     int
 	force    bool  // after the deadline the replica takes over without the whole stream
 	deadline int64 // monotonic time in milliseconds, 0: none
+
+	successors []Address // see Failover
 }
 
 // FailoverState returns the progress of the failover.
@@ -50,6 +61,8 @@ func (m *Machine) CheckFailover(f Failover) string {
 		return "FAILOVER requires connected replicas."
 	case f.Force && (f.TimeoutMs == 0 || f.Host == ""):
 		return "FAILOVER with force option requires both a timeout and target HOST and IP."
+	case f.Host == "" && m.bound.on && len(f.Successors) == 0:
+		return "FAILOVER requires a connected replica with min-sync-replicas."
 	case f.Host == "":
 		return ""
 	}
@@ -59,8 +72,16 @@ func (m *Machine) CheckFailover(f Failover) string {
 		return "FAILOVER target HOST and PORT is not a replica."
 	case p.State != PeerOnline:
 		return "FAILOVER target replica is not online."
+	case !m.maySucceed(p, f.Successors):
+		return "FAILOVER target replica does not have min-sync-replicas."
 	}
 	return ""
+}
+
+// maySucceed reports whether a replica can replace this master.
+func (m *Machine) maySucceed(p *Peer, successors []Address) bool {
+	ip, port := p.Address()
+	return !m.bound.on || slices.Contains(successors, Address{ip, port})
 }
 
 // replicaAt returns the replica with an address, or nil.
@@ -79,7 +100,7 @@ func (m *Machine) beginFailover(f Failover) {
 	} else {
 		m.notice("FAILOVER requested to any replica.")
 	}
-	m.failover = failover{state: FailoverWaiting, host: f.Host, port: f.Port, force: f.Force}
+	m.failover = failover{state: FailoverWaiting, host: f.Host, port: f.Port, force: f.Force, successors: f.Successors}
 	if f.TimeoutMs > 0 {
 		m.failover.deadline = m.now + f.TimeoutMs
 	}
@@ -107,7 +128,7 @@ func (m *Machine) tickFailover() {
 	}
 	for _, p := range m.master.peers {
 		ip, port := p.Address()
-		if p.State == PeerOnline && p.Ack >= m.view.End && (o.host == "" || strings.EqualFold(ip, o.host) && port == o.port) {
+		if p.State == PeerOnline && p.Ack >= m.view.End && m.maySucceed(p, o.successors) && (o.host == "" || strings.EqualFold(ip, o.host) && port == o.port) {
 			m.notice("Failover target %s:%d is synced, failing over.", ip, port)
 			m.handOver(ip, port)
 			return

@@ -32,6 +32,8 @@ type Member interface {
 	UnderWay() []string
 	// Serves reports whether the shard of another node serves a slot, as far as this node knows.
 	Serves(node string, s int) bool
+	// ServedElsewhereSince returns those of some slots that other shards serve under a newer epoch, as far as this node knows.
+	ServedElsewhereSince(slots *Slots, epoch uint64) *Slots
 	// AskShard sends a request about the outcome of a move to the nodes of a shard. It returns "" if none of them knows the outcome.
 	AskShard(shard string, words []string) (answer string)
 	// Restore has the node claim slots, if it is a master for the cluster, and go on with the moves key by key that a Ledger names.
@@ -99,6 +101,9 @@ func (k Keeper) Inherit(epoch uint64) (taken *Slots, reason string) {
 		return nil, reasonNoLease
 	}
 	taken = without(Set(book.Taken), book.Leaving.arrived(k.Member.Serves))
+	if k.Member.IsSoleMember() { // the others may have gone on without it, and have given these slots away
+		taken = without(taken, k.Member.ServedElsewhereSince(taken, book.Epoch))
+	}
 	if err := k.Member.Restore(without(taken, own), &book); err != nil {
 		return nil, "the slots that the group has taken cannot be claimed: " + err.Error()
 	}

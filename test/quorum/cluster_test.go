@@ -25,6 +25,10 @@ func asNode(t testing.TB, timeoutMs int) []string {
 
 func (m *member) id() string { return m.ask("CLUSTER MYID") }
 
+func (m *member) meet(other *member) {
+	m.ask(fmt.Sprint("CLUSTER MEET ", other.host, " ", other.port, " ", other.Args[slices.Index(other.Args, "--cluster-port")+1]))
+}
+
 // formCluster makes one cluster of groups of new nodes. The first node of each group is the master of an equal part of the slots.
 func formCluster(groups ...group) {
 	all, first := slices.Concat(groups...), groups[0][0]
@@ -38,7 +42,7 @@ func formCluster(groups ...group) {
 			nodes := m.ask("CLUSTER NODES")
 			for _, other := range all[:i] {
 				if !strings.Contains(nodes, other.address()+"@") {
-					m.ask(fmt.Sprint("CLUSTER MEET ", other.host, " ", other.port, " ", other.Args[slices.Index(other.Args, "--cluster-port")+1]))
+					m.meet(other)
 				}
 			}
 			known = known && strings.Count(nodes, " connected") == len(all) && !strings.Contains(nodes, "handshake")

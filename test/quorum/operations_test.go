@@ -178,9 +178,46 @@ func TestReplicaMovesToAnotherGroup(t *testing.T) {
 	g, other := startGroup(t, 3), startGroup(t, 2)
 	g[0].want("SET x old", "OK")
 	g[2].await("GET x", "old")
-	g[2].want("CONFIG SET min-sync-replicas 0", "OK")
-	wait.For(t, "the replica has the data of the other group", func() bool { g[2].follow(other[0]); return g[2].ask("DBSIZE") == "0" }, g[2].explain)
-	g[2].want("CONFIG SET min-sync-replicas 1", "OK")
+	g[2].send("CONFIG SET min-sync-replicas 0", fmt.Sprint("REPLICAOF ", other[0].host, " ", other[0].port), "CONFIG SET min-sync-replicas 1").want("OK", "OK", "OK")
 	append(other, g[2]).awaitWhole()
+	g[2].await("DBSIZE", "0")
 	g[:2].awaitWhole()
+}
+
+// The replica without the setting has connected first.
+func TestFailoverChoosesAMember(t *testing.T) {
+	t.Parallel()
+	master := startMember(t, nil, "127.0.0.1", true, patient...)
+	outsider := startMember(t, nil, "127.0.0.1", true, master.asMaster()...)
+	outsider.awaitInfo("master_link_status", "up")
+	master.want("FAILOVER", "-ERR FAILOVER requires a connected replica with min-sync-replicas")
+	successor := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster())...)
+	group{master, successor}.awaitWhole()
+	master.await(fmt.Sprint("FAILOVER TO ", outsider.host, " ", outsider.port), "-ERR FAILOVER target replica does not have min-sync-replicas")
+	master.await("FAILOVER", "OK")
+	successor.awaitInfo("role", "master")
+}
+
+// With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.
+func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
+	t.Parallel()
+	args := []string{"--min-sync-replicas", "2"}
+	g := startGroup(t, 3, args...)
+	excluded := g[2]
+	excluded.must(excluded.Pause())
+	g[2] = startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, args, g[0].asMaster())...)
+	g.awaitWhole().want("SET x acknowledged", "OK")
+	g[0].must(g[0].Kill())
+	g[1].must(g[1].Kill())
+	excluded.must(excluded.Resume())
+	excluded.lead()
+	g[2].follow(excluded)
+	g[2].awaitInfo("sync_promise_reason", "which is over")
+	wait.For(t, "the salvage names the newer server", func() bool {
+		return strings.Contains(excluded.ask("SYNCGROUP SALVAGE"), g[2].address()+" has newer data")
+	}, excluded.explain)
+	excluded.want("SYNCGROUP SALVAGE ACCEPT-LOSS", "-ERR")
+	g[2].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	g[2].want("CONFIG SET min-sync-replicas 0", "OK")
+	g[2].await("GET x", "acknowledged")
 }

@@ -119,12 +119,12 @@ func TestFormerMasterStartsWithoutItsGroupFileAndItsOffset(t *testing.T) {
 // and without its data.
 func startWithEmptyFounder(t *testing.T) group {
 	g := group{startMember(t, nil, "127.0.0.1", true, "--save", "")}
-	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
-	}
+	g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...), startMember(t, nil, "127.0.0.1", true, patient...))
+	g[2].follow(g[0]) // by which an operator accepts the data that the master has now, and no later ones
 	g[0].want("SET x kept", "OK")
 	g[1].await("GET x", "kept")
 	g[2].await("GET x", "kept")
+	g[2].want("SYNCGROUP FORGET nobody", "-ERR") // the group's machine has looked at the link since
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith(patient...))
 	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
