@@ -20,7 +20,7 @@ const (
 	confFile   = "../kvorum.conf"
 	remarkHead = "# (no effect: "
 	remarkEnd  = "#" // before directives with an effect, behind some without
-	fixedMark  = "(fixed"
+	fixedMark  = "(immutable"
 )
 
 // confDirective returns the line that a commented-out directive stands for.
@@ -90,7 +90,7 @@ func TestConfFileHasEveryDirectiveOnce(t *testing.T) {
 	}
 }
 
-// A paragraph says "(fixed)" if CONFIG SET refuses its directives, and only then.
+// A paragraph says "(immutable)" if CONFIG SET refuses its directives, and only then.
 func TestConfFileMarksWhatIsFixed(t *testing.T) {
 	b, err := os.ReadFile(confFile)
 	if err != nil {

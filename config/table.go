@@ -5,24 +5,24 @@ import "math"
 // Why a directive has no effect. The texts are for the log and for COMPAT.md:
 // they follow "has no effect: ".
 const (
-	alwaysFollows = "a replica whose disk fails always goes on"
-	alwaysSane    = "all that is loaded or restored is always checked thoroughly"
-	besideData    = "what a master sends needs no file, and no command waits for old data to be freed"
-	goCiphers     = "the server chooses among the ciphers of a client by itself"
-	noDHParams    = "only key exchange with elliptic curves is offered"
-	goSessions    = "sessions are resumed with tickets, which the clients keep"
-	noMemoryTest  = "a crash report does not test the machine's memory, kvorum server --test-memory does"
-	noUserData    = "the log shows no keys, values or requests of clients, but for a key at which a file is damaged"
-	noForkBug     = "the one warning that it silences is about fork, and the server never forks"
+	alwaysFollows = "a replica always keeps running after a disk error"
+	alwaysSane    = "loaded and restored data is always fully validated"
+	besideData    = "a full resync needs no RDB file, and the old dataset is freed in the background"
+	goCiphers     = "the server always chooses among the client's ciphers"
+	noDHParams    = "only elliptic-curve key exchange is offered"
+	goSessions    = "resumption uses session tickets, which clients store"
+	noMemoryTest  = "crash reports run no memory test; use kvorum server --test-memory"
+	noUserData    = "keys, values and requests are never logged, except the key at which a file is corrupt"
+	noForkBug     = "the only warning it suppresses is about fork, and the server never forks"
 	ownAllocator  = "memory comes from the server's own arenas, not from jemalloc"
-	ownTables     = "tables grow one bucket at a time, there is no rehashing to drive"
-	besideLoading = "clients are answered beside the loading, at any time"
-	ownLoops      = "every event loop reads and parses for its own connections"
-	noCPULists    = "there are no threads and processes of that kind; server_cpulist places all"
+	ownTables     = "hash tables grow one bucket at a time and need no rehashing"
+	besideLoading = "clients always get replies during loading"
+	ownLoops      = "every event loop does the I/O of its own connections"
+	noCPULists    = "there are no such threads or processes; server_cpulist covers all work"
 	ownFreeing    = "large values and flushed data are always freed in the background"
-	ownRhythm     = "background work follows its own rhythm"
-	noAssertions  = "assertions are chosen when the server is built"
-	byBytes       = "text is compared by its bytes"
+	ownRhythm     = "background tasks have their own schedule"
+	noAssertions  = "assertions are selected at build time"
+	byBytes       = "strings are compared bytewise"
 )
 
 // Ranges of C types that bound many directives.
@@ -148,7 +148,7 @@ var limitRows = []Directive{
 	{Name: "maxmemory-samples", Kind: KindInt, Min: 1, Max: intMax, Default: "5", Unit: "keys"},
 	{Name: "maxmemory-eviction-tenacity", Kind: KindInt, Max: 100, Default: "10"},
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: KindBool, Default: "yes"},
-	{Name: "active-expire-effort", Kind: KindInt, Min: 1, Max: 10, Default: "1", NoEffect: "expired keys are removed as they become due, whatever the effort"},
+	{Name: "active-expire-effort", Kind: KindInt, Min: 1, Max: 10, Default: "1", NoEffect: "keys are always removed as they expire"},
 	{Name: "lfu-log-factor", Kind: KindInt, Max: intMax, Default: "10"},
 	{Name: "lfu-decay-time", Kind: KindInt, Max: intMax, Default: "1", Unit: "min"},
 	{Name: "lazyfree-lazy-eviction", Kind: KindBool, Default: "no"},

@@ -9,21 +9,21 @@ var newerRows = []Directive{
 	// Valkey 8.0
 	{Name: "availability-zone", Kind: KindString, Flags: Hidden},
 	{Name: "unixsocketgroup", Kind: KindString, Flags: Immutable | EmptyIsUnset | Hidden},
-	{Name: "dual-channel-replication-enabled", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "a replica gets data and changes over one connection, and the master keeps the changes once for all replicas"},
+	{Name: "dual-channel-replication-enabled", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "snapshot and stream share one connection, and the master buffers the stream once for all replicas"},
 	{Name: "extended-redis-compatibility", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "the server always answers as Redis does"},
 	{Name: "events-per-io-thread", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "2", NoEffect: ownLoops},
-	{Name: "prefetch-batch-max-size", Kind: KindInt, Flags: Hidden, Max: 128, Default: "16", Unit: "keys", NoEffect: "every event loop looks keys of a pipeline up together"},
+	{Name: "prefetch-batch-max-size", Kind: KindInt, Flags: Hidden, Max: 128, Default: "16", Unit: "keys", NoEffect: "every event loop prefetches the keys of a pipeline in batches"},
 	{Name: "max-new-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "10", NoEffect: acceptsBeside},
 	{Name: "max-new-tls-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "1", NoEffect: acceptsBeside},
-	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s", NoEffect: "a node that was forgotten is kept out for 60 seconds"},
+	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s", NoEffect: "a forgotten node is always banned for 60 seconds"},
 	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
 	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
-	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports have no context of a test"},
-	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "files of all known versions are read, and those of unknown ones refused"},
-	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "keys that are due are always removed"},
+	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports include no debug context"},
+	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "all known RDB versions are loaded, and unknown ones are rejected"},
+	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "expired keys are always removed"},
 	// Valkey 8.1
 	{Name: "active-defrag-cycle-us", Kind: KindInt, Flags: Hidden, Max: 100000, Default: "500", Unit: "us", NoEffect: ownAllocator},
-	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms", NoEffect: "CLUSTER FAILOVER has 5 seconds"},
+	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms", NoEffect: "CLUSTER FAILOVER always times out after 5 seconds"},
 	{Name: "rdma-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: noRDMA},
 	{Name: "rdma-bind", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: noRDMA},
 	{Name: "rdma-rx-size", Kind: KindMemory, Flags: Hidden, Min: 1 << 16, Max: 1 << 24, Default: "1mb", Unit: "bytes", NoEffect: noRDMA},
@@ -31,23 +31,23 @@ var newerRows = []Directive{
 	// Valkey 9
 	{Name: "mptcp", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: onePath},
 	{Name: "repl-mptcp", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: onePath},
-	{Name: "tcp-keepalive-probes", Kind: KindInt, Flags: Hidden, Min: 1, Max: 127, Default: "3", NoEffect: "a connection counts as dead after three probes"},
-	{Name: "tls-auth-clients-user", Kind: KindEnum, Flags: Hidden, Enum: []EnumValue{{"off", 0}, {"cn", 1}, {"uri", 2}}, Default: "off", NoEffect: "a client says by AUTH which user it is"},
-	{Name: "tls-auto-reload-interval", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "0", Unit: "s", NoEffect: "changed certificates are always read anew"},
+	{Name: "tcp-keepalive-probes", Kind: KindInt, Flags: Hidden, Min: 1, Max: 127, Default: "3", NoEffect: "a connection is considered dead after three probes"},
+	{Name: "tls-auth-clients-user", Kind: KindEnum, Flags: Hidden, Enum: []EnumValue{{"off", 0}, {"cn", 1}, {"uri", 2}}, Default: "off", NoEffect: "clients select their user with AUTH"},
+	{Name: "tls-auto-reload-interval", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "0", Unit: "s", NoEffect: "changed certificates are always reloaded"},
 	{Name: "cluster-announce-client-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: onePort},
 	{Name: "cluster-announce-client-tls-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: onePort},
-	{Name: "cluster-config-save-behavior", Kind: KindEnum, Flags: Hidden, Enum: enumOf("sync", "best-effort"), Default: "sync", NoEffect: "a node whose nodes.conf cannot be written always goes on, and tries again"},
-	{Name: "hash-seed", Kind: KindString, Flags: Immutable | Hidden, NoEffect: "each start hashes keys in a way of its own"},
+	{Name: "cluster-config-save-behavior", Kind: KindEnum, Flags: Hidden, Enum: enumOf("sync", "best-effort"), Default: "sync", NoEffect: "a node that cannot write nodes.conf always keeps running and retries"},
+	{Name: "hash-seed", Kind: KindString, Flags: Immutable | Hidden, NoEffect: "the hash seed is random at every startup"},
 	{Name: "slot-migration-max-failover-repl-bytes", Kind: KindMemoryOrPercent, Flags: Hidden, Min: -1, Max: longMax, Default: "0", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "min-io-threads-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "7", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "16384", Unit: "bytes", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply-threaded", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "65536", Unit: "bytes", NoEffect: ownLoops},
 	// Redis 8
-	{Name: "replica-full-sync-buffer-limit", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "0", Unit: "bytes", NoEffect: "the master keeps the changes during a synchronization, see client-output-buffer-limit and repl-backlog-disk-size"},
+	{Name: "replica-full-sync-buffer-limit", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "0", Unit: "bytes", NoEffect: "the master buffers the stream during a full resync, see client-output-buffer-limit and repl-backlog-disk-size"},
 	{Name: "cluster-compatibility-sample-ratio", Kind: KindInt, Flags: Hidden, Max: 100, Default: "0", Unit: "%", NoEffect: "no statistics are kept of commands that a cluster would refuse"},
-	{Name: "lookahead", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "16", Unit: "requests", NoEffect: "every event loop looks keys of a pipeline up together"},
-	{Name: "stream-idmp-duration", Kind: KindInt, Flags: Hidden, Min: 1, Max: 86400, Default: "100", Unit: "s", NoEffect: "streams do not recognize repeated messages"},
-	{Name: "stream-idmp-maxsize", Kind: KindInt, Flags: Hidden, Min: 1, Max: 10000, Default: "100", NoEffect: "streams do not recognize repeated messages"},
+	{Name: "lookahead", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "16", Unit: "requests", NoEffect: "every event loop prefetches the keys of a pipeline in batches"},
+	{Name: "stream-idmp-duration", Kind: KindInt, Flags: Hidden, Min: 1, Max: 86400, Default: "100", Unit: "s", NoEffect: "streams do not deduplicate messages"},
+	{Name: "stream-idmp-maxsize", Kind: KindInt, Flags: Hidden, Min: 1, Max: 10000, Default: "100", NoEffect: "streams do not deduplicate messages"},
 	{Name: "cluster-slot-migration-write-pause-timeout", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "10000", Unit: "ms", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-handoff-max-lag-bytes", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "1mb", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-sync-buffer-drain-timeout", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60000", Unit: "ms", NoEffect: ownSlotMoves},
@@ -55,10 +55,10 @@ var newerRows = []Directive{
 
 // Reasons that several of newerRows share.
 const (
-	acceptsBeside = "new connections are accepted beside the requests of others"
-	oneAddress    = "a node announces one address to everybody, see cluster-announce-ip"
-	onePort       = "a node announces one port to everybody, see cluster-announce-port"
-	noRDMA        = "the server speaks TCP only"
-	onePath       = "connections use ordinary TCP"
-	ownSlotMoves  = "moves of slots follow their own rules, see CLUSTER MIGRATESLOTS"
+	acceptsBeside = "new connections are accepted concurrently with requests"
+	oneAddress    = "a node announces the same address to nodes and clients, see cluster-announce-ip"
+	onePort       = "a node announces the same port to nodes and clients, see cluster-announce-port"
+	noRDMA        = "RDMA is not supported"
+	onePath       = "Multipath TCP is not supported"
+	ownSlotMoves  = "slot migration has its own rules, see CLUSTER MIGRATESLOTS"
 )
