@@ -81,11 +81,11 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	s.warnOf("These servers accept clients again, as after a restart. Whatever was written there since the migration will be deleted:", inUse)
-	shared, err := p.SharesCluster(job)
+	p.Origin.Shared, err = p.SharesCluster(job)
 	if err != nil {
 		return err
 	}
-	if shared {
+	if p.Origin.Shared {
 		s.warn("*** The cluster has keys of others, too. The old servers get copies of them.\n")
 	}
 	_, missing, sometimes, err := p.MissingCommands(job)

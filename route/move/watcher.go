@@ -70,6 +70,7 @@ type Watcher struct {
 	subject  string // Entry.subject of the newest entry that was identified
 	ours     bool   // that entry is about this pool
 	apart    string // for Report.Apart
+	blind    bool   // no server answered then, so the entry is identified again when one does
 	warned   bool   // the log says that the entry is another pool's
 }
 
@@ -231,13 +232,19 @@ func (w *Watcher) look() error {
 
 // identify reports whether an entry is about the pool of this proxy.
 func (w *Watcher) identify(e Entry) (bool, error) {
-	if runID := w.runID.Load(); runID != nil && slices.Contains(e.Origin.RunIDs, *runID) { // also corrects an earlier verdict
-		w.subject, w.ours, w.apart = e.subject(), true, ""
+	runID := w.runID.Load()
+	if runID != nil && slices.Contains(e.Origin.RunIDs, *runID) { // also corrects an earlier verdict
+		w.subject, w.ours, w.apart, w.blind = e.subject(), true, "", false
 	}
-	if w.subject != e.subject() {
+	if w.subject != e.subject() || w.blind && runID != nil {
 		id := w.Identity()
 		id.Proxies = []string{w.Name}
-		verdict, err := w.Store.Identify(e, id, func() []Process { return Probe(id.Names, w.DialOld) })
+		w.blind = false
+		verdict, err := w.Store.Identify(e, id, func() []Process {
+			running := Probe(id.Names, w.DialOld)
+			w.blind = len(running) == 0 && runID == nil
+			return running
+		})
 		if err != nil {
 			return false, err
 		}

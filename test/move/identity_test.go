@@ -83,6 +83,25 @@ func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
 	first.Want("GET key", "first")
 }
 
+// A server that is down when the import of a namesake begins tells the two apart as soon as it is back.
+func TestServerThatReturnsBeforeTheCutoverIsAnotherPool(t *testing.T) {
+	w, _, first := newSmallWorld(t)
+	first.Want("SET kept 1", "OK")
+	address := filepath.Join(w.dir, "down")
+	_, second := w.startOtherPool("shop", address)
+	w.trap.set("DUMP", "kept")
+	p := w.startImport()
+	w.trap.await(t, p)
+	second.Await("INFO proxy", "step=copying")
+	w.must(os.Symlink(w.oldServerWith("second").Sock(), address))
+	second.Await("INFO proxy", "step=none")
+	w.trap.release()
+	if p.end(t) != 0 {
+		t.Fatal("the import has failed")
+	}
+	second.AwaitIs("GET key", "second")
+}
+
 // Servers and proxies come back at new addresses, as pods do, with the keys of an older snapshot.
 func TestRestartAtNewAddressesStaysInTheCluster(t *testing.T) {
 	w, _, c := newSmallWorld(t)

@@ -100,6 +100,24 @@ func TestSecondPoolLeavesTheFirstOneAlone(t *testing.T) {
 	shop.Want("MGET shop both cart new", "[2 shop nil 1]")
 }
 
+// The pool that came first is rolled back while a later one stays, whose record is then deleted.
+func TestRollbackRemembersThatTheClusterIsShared(t *testing.T) {
+	w, node, shop := newSmallWorld(t)
+	shop.Want("SET shop 1", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	own := w.from
+	p, carts := w.startOtherPool("carts", w.oldServerWith("carts").Sock())
+	w.importsFor(p)
+	w.imports("", 0, "The cluster has all keys")
+	w.imports("--close", 0)
+	carts.Await("INFO proxy", "step=final")
+	w.from = own
+	w.imports("--back --yes", 0, "keys of others")
+	node.Must("DEL", "__kvorum_move__:carts")
+	w.imports("--leftovers delete --yes", 1, "live data")
+	carts.Want("GET key", "carts")
+}
+
 // Without a record, keys of the pool in the cluster hint at an earlier migration, whose other keys clients may have deleted.
 func TestReplaceAsksAboutKeysThatThePoolLacks(t *testing.T) {
 	w, node, c := newSmallWorld(t)
@@ -109,6 +127,33 @@ func TestReplaceAsksAboutKeysThatThePoolLacks(t *testing.T) {
 	w.imports("--replace", 1, `"deleted"`, "deleted ones may return")
 	w.imports("--replace --leftovers delete", 0, "The cluster has all keys")
 	c.Want("MGET kept deleted", "[2 nil]")
+}
+
+// The journal alone is enough for a retry, after the record was deleted.
+func TestRetryWithoutTheRecord(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	node.Must("SET", "foreign", "1")
+	c.Want("MSET kept 1 deleted 1", "OK")
+	w.interrupt()
+	c.Want("DEL deleted", "1")
+	node.Must("DEL", record)
+	w.imports("--resume", 0, "The cluster has all keys")
+	c.Want("MGET kept deleted foreign", "[1 nil 1]")
+}
+
+// Between two attempts of one pool, another pool moves to the cluster.
+func TestRetryKeepsTheKeysOfALaterPool(t *testing.T) {
+	w, _, shop := newSmallWorld(t)
+	shop.Want("MSET kept 1 deleted 1", "OK")
+	w.interrupt()
+	shop.Want("DEL deleted", "1")
+	own := w.from
+	p, _ := w.startOtherPool("carts", w.oldServerWith("carts").Sock())
+	w.importsFor(p)
+	w.imports("", 0, "The cluster has all keys")
+	w.from = own
+	w.imports("--resume", 0, "The cluster has all keys")
+	shop.Want("MGET kept deleted key", "[1 nil carts]")
 }
 
 // A pool that is renamed after a failed attempt finds the keys of that attempt.

@@ -41,7 +41,7 @@ const (
 // Journal remembers what an import brings into a cluster.
 type Journal struct {
 	path    string
-	what    string     // the second line of a journal that was read; for a pool, move.Origin.ID
+	what    string     // the second line of a journal that was read; for a pool, see origin
 	mu      sync.Mutex // held while hashes are written
 	file    *os.File
 	out     *bufio.Writer

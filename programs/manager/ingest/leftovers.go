@@ -89,6 +89,10 @@ func (c *Census) total() (keys int) {
 // Inspect accounts for the keys that the cluster has, and changes nothing. An error says why the pool's keys cannot be copied there.
 func (p *Pool) Inspect(j *Job) (*Census, error) {
 	p.past = past{Origin: p.entry.Origin, attempted: p.entry.Step != "", rolledBack: p.entry.Step == move.Moved}
+	if earlier := readJournal(j.Journal, j.Masters); !p.past.attempted && earlier.path != "" { // the record has been deleted since
+		p.past.attempted, p.past.Shared = true, len(earlier.own) > 0
+		p.past.ID, _ = earlier.origin()
+	}
 	if j.Resume && !p.past.attempted {
 		return nil, errors.New("[ERR] No import of this pool to this cluster was interrupted. Leave out --resume.")
 	}
@@ -119,7 +123,7 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 	if err != nil {
 		return err
 	}
-	if j.journal, err = newJournal(j.Journal, p.Origin.ID, j.Masters, c.foreign); err != nil {
+	if j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, c.foreign); err != nil {
 		return err
 	}
 	j.journal.sends = len(c.foreign) > 0 // the next attempt needs the list even if this one copies nothing
@@ -175,6 +179,12 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 	return c, p.objection(c)
 }
 
+// origin returns the fields ID and Import of the move.Origin of the import that has written a pool's journal.
+func (j *Journal) origin() (id, writer string) {
+	id, writer, _ = strings.Cut(j.what, " ")
+	return id, writer
+}
+
 func isRecord(key string) bool { return strings.HasPrefix(key, move.Key("")) }
 
 func (c *Census) add(n name, o owner) {
@@ -225,10 +235,13 @@ func (p *Pool) has(old connections, j *Job, db int, keys []string) (map[string]b
 func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner {
 	was := p.past
 	retry := was.attempted && !was.rolledBack
-	sameAttempts := retry && was.ID != "" && earlier.what == was.ID
+	id, writer := earlier.origin()
+	sameAttempts := retry && was.ID != "" && id == was.ID
 	// A journal of version 4044435a knows what it has sent, but takes the leftovers of other machines for foreign keys.
 	sentByPool := earlier.hasBrought(n) && (sameAttempts || retry && was.ID == "")
-	wasThere := sameAttempts && earlier.had(n) || !was.attempted && !earlier.hasBrought(n) && len(c.abandoned) == 0
+	// The newest attempt has deleted the leftovers of all others. So where others write, a key that it has not sent is theirs.
+	othersWrote := sameAttempts && writer != "" && writer == was.Import && c.shared
+	wasThere := othersWrote || sameAttempts && earlier.had(n) || !was.attempted && len(c.abandoned) == 0
 	switch {
 	case sentByPool:
 		return leftover
@@ -303,7 +316,8 @@ func (p *Pool) SharesCluster(j *Job) (bool, error) {
 	}
 	defer masters.close()
 	others, err := p.otherPools(slices.Collect(maps.Values(masters)))
-	return p.entry.Origin.Shared || len(others) > 0, err
+	tenant := slices.ContainsFunc(slices.Collect(maps.Values(others)), func(e move.Entry) bool { return e.InCluster })
+	return p.entry.Origin.Shared || tenant, err
 }
 
 // otherPools returns the entries of the other pools that have begun a migration to the cluster, by the pools' names.

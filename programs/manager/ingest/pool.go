@@ -31,7 +31,7 @@ type Pool struct {
 	Store     *move.Store
 	Hold      time.Duration // longest time for which requests wait at the end
 	Identity  move.Identity
-	Origin    move.Origin // what a migration to the cluster records; Recognize and Inspect fill it
+	Origin    move.Origin // what the import records; the checks before the copy fill it
 	Leftovers string      // DeleteLeftovers, KeepLeftovers or ""
 	Renames   bool        // the servers may have other names than in the record, as after promotions in Codis
 	MayEvict  bool        // the operator accepts that the servers which get the keys evict some
@@ -274,9 +274,9 @@ func (p *Pool) MoveBack(j *Job) error {
 			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
 		})
 	}
-	return p.run(j, p.entry.Adopt(p.Identity, p.Origin.RunIDs), func(m *mover) []func() error {
-		return []func() error{emptyAll, j.connect, m.excludeOthers}
-	})
+	first := p.entry.Adopt(p.Identity, p.Origin.RunIDs)
+	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
+	return p.run(j, first, func(m *mover) []func() error { return []func() error{emptyAll, j.connect, m.excludeOthers} })
 }
 
 // empty makes an old server a master without clients and without the keys of the pool.
