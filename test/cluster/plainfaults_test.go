@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -142,4 +144,21 @@ func TestPlainPortWithClientsThatDoNotRead(t *testing.T) {
 		}
 	}
 	c.Until("that the subscriber is disconnected", func() bool { return !strings.Contains(p.ask("CLIENT LIST"), "flags=P") })
+}
+
+// A client whose write is at a master that dies is disconnected, as by that master itself: workers exit on an error reply.
+func TestPlainPortClosesWhenAReplyIsLost(t *testing.T) {
+	t.Parallel()
+	c := startPlain(t, "kk", "")
+	p, dying := dialPlain(t, c.Masters[0]), c.Masters[1]
+	p.want("INCR a => :1")
+	dying.Must("CLIENT", "PAUSE", "600000", "WRITE")
+	p.send("INCR a")
+	c.Until("that the master holds the write back", func() bool { return strings.Contains(dying.Ask("INFO", "clients"), "blocked_clients:1") })
+	if err := dying.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if v, err := p.Read(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("have %q and error %v, want the end of the connection", v.Str, err)
+	}
 }

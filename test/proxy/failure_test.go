@@ -173,3 +173,16 @@ func exchange(c *peer.Conn, r *rand.Rand, client int) (right int, err error) {
 	}
 	return right, nil
 }
+
+// With lost_replies: close, a client whose write is at a server that dies is disconnected.
+func TestLostReplyClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 1)
+	sock, _ := start(t, pool{all, []string{patient, "lost_replies: close"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, all[0].Sock()))
+	direct.Want("CLIENT PAUSE 600000 WRITE", "OK")
+	c.Say("INCR n")
+	direct.Await("INFO clients", "blocked_clients:1")
+	must(t, all[0].Kill())
+	c.wantClosed()
+}
