@@ -24,6 +24,7 @@
 #   make metrics          the board and the alerts of contrib with a real Prometheus
 #   make move             a pool moves to a cluster while each process is killed at each step;
 #                         entries for Jodis in a real ZooKeeper and etcd
+#   make reference        regenerate the tables in docs/reference from the code
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            side by side with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
@@ -77,7 +78,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
-	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim bench suite suite-src package package-try image image-test chart-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
@@ -184,6 +185,9 @@ scripts: deps
 		*) tools/with-redis.sh $(GO) test -count=1 ./command/all -run "Script/^$$name/$(RUN)" $(ORACLE) ;; \
 		esac || status=1; \
 	done; exit $$status
+
+reference:
+	$(GO) test -count=1 ./test/reference -update
 
 profile:
 	@tmp=$$(mktemp -d) && trap 'rm -r $$tmp' EXIT && \

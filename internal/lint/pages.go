@@ -17,7 +17,7 @@ var (
 	// A path in backticks that names a file or a folder of the repository: `engine/call.go`, `data/ds/table`.
 	pagePath = regexp.MustCompile("`([a-z]+(?:/[a-z0-9_.-]+)+)`")
 	// What a comment or a message says of a page: docs/design/0003, docs/ops/sentinel.md.
-	pageMention = regexp.MustCompile(`\bdocs/(?:design|ops)/[a-zA-Z0-9_.-]*[a-zA-Z0-9]`)
+	pageMention = regexp.MustCompile(`\bdocs/(?:design|ops|reference)/[a-zA-Z0-9_.-]*[a-zA-Z0-9]`)
 )
 
 // CheckPages checks the pages (*.md) of the root and of docs/: each link to a file of the repository leads there, to a
