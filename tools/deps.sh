@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need beside Go: a real redis-server and its tools to
-# compare with, the real twemproxy, memcached, Lua and exporter for Prometheus, openssl, tcl for the Tcl suite, a C compiler for the race
+# compare with, the real twemproxy, HAProxy, memcached, Lua and exporter for Prometheus, openssl, tcl for the Tcl suite, a C compiler for the race
 # detector, ip for tests in network namespaces, Celery and Sidekiq, node with npm and the client
 # libraries of test/interop/node. KVORUM_NO_NODE=1 leaves the last two out, and their tests then
 # say that they are skipped.
@@ -18,6 +18,7 @@ want redis-server redis-server
 want redis-cli redis-tools
 want redis-benchmark redis-tools
 PATH=$PATH:/usr/sbin want nutcracker nutcracker
+PATH=$PATH:/usr/sbin want haproxy haproxy
 want memcached memcached
 want prometheus-redis-exporter prometheus-redis-exporter
 want tclsh tcl

@@ -22,7 +22,7 @@ mkdir -p "$dist"
 # Documents go where each system looks for them.
 documents() {
 	install -d "$1"
-	cp -r README.md COMPAT.md LICENSE kvorum.conf sentinel.conf docs "$1"
+	cp -r README.md README.zh-CN.md COMPAT.md LICENSE kvorum.conf sentinel.conf docs "$1"
 }
 
 # changes prints the newest commits as the changelog of this version.

@@ -78,6 +78,7 @@ func TestBlocksOfPages(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
 	}
+	pages = append(pages, "../../README.zh-CN.md")
 	common, err := os.ReadFile("testdata/page.sh")
 	if err != nil {
 		t.Fatal(err)

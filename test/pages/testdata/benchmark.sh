@@ -5,6 +5,6 @@
 #replace --warm-up 2 => --warm-up 0.1
 #replace --rate 50000 => --rate 100
 
-## Which server is faster?
+## Compare two servers
 /usr/bin/kvorum up down >/run/output
 kvorum server --port 7000 --save ''

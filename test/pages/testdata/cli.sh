@@ -6,6 +6,6 @@ printf 'PING\r\n' >requests
 command -v jq >/dev/null || ln -s /bin/cat /box/terminal/jq
 #replace | jq . => | jq
 
-## Looking at a server
+## Inspect a server
 /usr/bin/kvorum up cluster --port 7100 --detach >/run/output
 #replace kvorum cli -c -p 7000 => kvorum cli -c -p 7100

@@ -1,18 +1,16 @@
 systemctl stop kvorum
 
-## What happens when a master fails
+## Planned failover
 shows master_link_status:up redis-cli -p 7003 INFO replication
 #replace redis-cli -p 7000 SHUTDOWN FAILOVER => shows role:master redis-cli -p 7003 INFO replication; redis-cli -p 7003 SHUTDOWN FAILOVER
 
-## Nodes whose addresses change
+## Changing IP addresses
 #replace 10.0.1.1:7000 10.0.1.2:7000 10.0.1.3:7000 => 127.0.0.1:7100 127.0.0.1:7101 127.0.0.1:7102 127.0.0.1:7103 127.0.0.1:7104 127.0.0.1:7105
 #replace 10.0.1.1:7000 => 127.0.0.1:7100
 
-## Add a node and move slots
+## Add a node and reshard
 /usr/bin/kvorum up down >/run/output
 /usr/bin/kvorum up cluster --detach >/run/output
-mkdir /run/7006
-kvorum server --port 7006 --cluster-enabled yes --dir /run/7006
 #replace target=$(redis-cli => shows cluster_state:ok redis-cli -p 7006 CLUSTER INFO; target=$(redis-cli
 #replace SLOTSRANGE 0 1364 => SLOTSRANGE $(redis-cli -p 7000 CLUSTER NODES | sed -n 's/.*myself.* \([0-9]*\)-\([0-9]*\)$/\1 \1/p' | head -1)
 
@@ -22,6 +20,6 @@ until_true kvorum cluster check 127.0.0.1:7000
 id=$(redis-cli -p 7001 CLUSTER MYID)
 #replace 127.0.0.1:7000 ID => 127.0.0.1:7000 $id
 
-## Move a server into the cluster
+## Import data into a cluster
 kvorum server --bind 10.0.0.5 --port 6379 --protected-mode no --save ''
 redis-cli -h 10.0.0.5 MSET imported 1 copied 2 >/run/output

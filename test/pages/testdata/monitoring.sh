@@ -1,2 +1,2 @@
-## Prometheus's configuration
+## Configure Prometheus
 #skip the block is for Prometheus; test/metrics gives a real one the alerts

@@ -74,10 +74,10 @@ accepted() {
 }
 
 
-# proxied NUMBER PLACE gives HAProxy its configuration, where it is installed.
+# proxied NUMBER PLACE gives HAProxy its configuration.
 proxied() {
 	number=$1 block=$2
-	if command -v haproxy >/dev/null; then haproxy -c -f "/box/blocks/$1" >/run/output 2>&1; fi
+	haproxy -c -f "/box/blocks/$1" >/run/output 2>&1
 }
 
 # serve_part runs a server with the configuration that the page has shown last.

@@ -1,3 +1,3 @@
 
-## Encrypt connections
+## Enable TLS
 #replace sudo -u kvorum kvorum server --check => cat /run/part.conf >>/etc/kvorum/kvorum.conf; sudo -u kvorum kvorum server --check
