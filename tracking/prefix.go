@@ -45,8 +45,8 @@ const batchMax = 1 << 16
 // Empty reports whether the batch has no keys.
 func (b *Batch) Empty() bool { return b.count == 0 }
 
-// listen adds a client to prefixes. The caller holds mu, and is exclusive.
-func (r *Registry) listen(c *Client, names []string) {
+// listen adds a client to prefixes, and returns those that it did not have. The caller holds mu, and is exclusive.
+func (r *Registry) listen(c *Client, names []string) (added []string) {
 	set := r.prefixes.Load()
 	if set == nil {
 		set = &prefixSet{byName: make(map[string]*prefix)}
@@ -63,6 +63,7 @@ func (r *Registry) listen(c *Client, names []string) {
 		if found {
 			continue
 		}
+		added = append(added, name)
 		if len(list) == 0 {
 			r.listened.Add(1)
 		}
@@ -74,6 +75,7 @@ func (r *Registry) listen(c *Client, names []string) {
 		p.clients.Store(&list)
 	}
 	r.prefixes.Store(set)
+	return added
 }
 
 // position returns where a client is in a list of prefix.clients, or where it belongs.

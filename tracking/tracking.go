@@ -49,17 +49,44 @@ type Mode struct {
 	OptIn    bool   // keys are remembered only after CLIENT CACHING YES
 	OptOut   bool   // keys are remembered except after CLIENT CACHING NO
 	NoLoop   bool   // the client gets no messages about its own changes
-	// Prefixes are the prefixes of a client with Bcast, ascending; "" stands for all keys.
+	// Prefixes are prefixes of a client with Bcast; "" stands for all keys. In a Mode that is in use they are ascending, and if TurnOn
+	// has made it they may be only the newest ones: see PrefixLists.
 	Prefixes []string
+
+	// older has the other prefixes, in ascending lists of which each is more than twice as long as the next. Modes share these lists, and
+	// only lists of similar length are merged, so adding a prefix costs O(log n), amortized, and not a copy of all.
+	older [][]string
+	bytes int
 }
 
-// Bytes returns about the memory that a mode takes: that of its prefixes.
-func (m *Mode) Bytes() (n int) {
-	for _, p := range m.Prefixes {
-		n += len(p) + prefixBytes
-	}
-	return n
+// PrefixLists returns all prefixes of a Mode that is in use, as a few ascending lists. Nobody may change them.
+func (m *Mode) PrefixLists() [][]string { return append(slices.Clip(m.older), m.Prefixes) }
+
+// AllPrefixes returns all prefixes of a Mode that is in use, ascending.
+func (m *Mode) AllPrefixes() []string {
+	all := slices.Concat(m.PrefixLists()...)
+	slices.Sort(all)
+	return all
 }
+
+// setPrefixes gives a Mode the prefixes of old, which may be nil, and others that old does not have. It keeps added.
+func (m *Mode) setPrefixes(old *Mode, added []string) {
+	m.older, m.bytes = nil, 0
+	if old != nil {
+		m.older, m.bytes = old.PrefixLists(), old.bytes
+	}
+	for _, p := range added {
+		m.bytes += len(p) + prefixBytes
+	}
+	for last := len(m.older) - 1; last >= 0 && len(m.older[last]) <= 2*len(added); last-- {
+		added, m.older = slices.Concat(m.older[last], added), m.older[:last]
+	}
+	slices.Sort(added)
+	m.Prefixes = added
+}
+
+// Bytes returns about the memory that a Mode of TurnOn takes: that of its prefixes.
+func (m *Mode) Bytes() int { return m.bytes }
 
 // prefixBytes is the memory of a client's prefix besides its bytes.
 const prefixBytes = 64
@@ -163,12 +190,7 @@ func (r *Registry) TurnOn(c *Client, mode Mode) {
 		if len(added) == 0 {
 			added = []string{""}
 		}
-		r.listen(c, added)
-		var had []string
-		if old := c.Mode(); old != nil {
-			had = old.Prefixes
-		}
-		mode.Prefixes = union(had, added)
+		mode.setPrefixes(c.Mode(), r.listen(c, added))
 	}
 	if r.on[c.ID] == nil {
 		r.on[c.ID] = c
@@ -176,19 +198,6 @@ func (r *Registry) TurnOn(c *Client, mode Mode) {
 	}
 	c.broken.Store(false)
 	c.mode.Store(&mode)
-}
-
-// union returns the strings of both lists, ascending and without duplicates. sorted is in this form already.
-func union(sorted, more []string) []string {
-	all := make([]string, 0, len(sorted)+len(more))
-	for _, s := range slices.Compact(slices.Sorted(slices.Values(more))) {
-		at, found := slices.BinarySearch(sorted, s)
-		if !found {
-			all = append(append(all, sorted[:at]...), s)
-			sorted = sorted[at:]
-		}
-	}
-	return append(all, sorted...)
 }
 
 // TurnOff ends a client's tracking. Keys stay remembered for the client, but it gets no message
@@ -201,7 +210,7 @@ func (r *Registry) TurnOff(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if mode.Bcast {
-		r.unlisten(c, mode.Prefixes)
+		r.unlisten(c, slices.Concat(mode.PrefixLists()...))
 	}
 	delete(r.on, c.ID)
 	r.count.Add(-1)

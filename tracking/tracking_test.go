@@ -129,7 +129,7 @@ func TestBroadcastIsOneMessageForEachPrefix(t *testing.T) {
 	f.TurnOn(all, Mode{Bcast: true})
 	f.TurnOn(own, Mode{Bcast: true, NoLoop: true, Prefixes: []string{"b", "aa"}})
 	f.TurnOn(own, Mode{Bcast: true, NoLoop: true, Prefixes: []string{"c"}})
-	if got := own.Mode().Prefixes; !slices.Equal(got, []string{"aa", "b", "c"}) {
+	if got := own.Mode().AllPrefixes(); !slices.Equal(got, []string{"aa", "b", "c"}) {
 		t.Errorf("prefixes %q", got)
 	}
 	var b Batch
@@ -244,5 +244,32 @@ func TestPrefixesComeAndGo(t *testing.T) {
 		if have := f.Counts().Prefixes; have != int64(len(used)) {
 			t.Fatalf("%d prefixes, want %d", have, len(used))
 		}
+	}
+}
+
+// Prefixes that a client adds in steps, some of them again, lie in few lists, each once, and all leave with the client.
+func TestPrefixesAddedInSteps(t *testing.T) {
+	f := newFixture(t)
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random, c := rand.New(rand.NewPCG(seed, 0)), f.join(1)
+	var want []string
+	for range 500 {
+		var names []string
+		for range 1 + random.IntN(3) {
+			names = append(names, string([]byte{byte(random.IntN(25)), byte(random.IntN(25))}))
+		}
+		f.TurnOn(c, Mode{Bcast: true, Prefixes: names})
+		want = slices.Compact(slices.Sorted(slices.Values(append(want, names...))))
+		mode := c.Mode()
+		lists := mode.PrefixLists()
+		unsorted := slices.ContainsFunc(lists, func(list []string) bool { return !slices.IsSorted(list) })
+		if !slices.Equal(mode.AllPrefixes(), want) || unsorted || len(lists) > 11 || mode.Bytes() != len(want)*(2+prefixBytes) {
+			t.Fatalf("%d bytes in the lists %q, want %q", mode.Bytes(), lists, want)
+		}
+	}
+	f.TurnOff(c)
+	if have := f.Counts().Prefixes; have != 0 {
+		t.Errorf("%d prefixes are left", have)
 	}
 }

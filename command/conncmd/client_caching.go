@@ -76,7 +76,7 @@ func clientTrackinginfo(c *command.Ctx) {
 func WriteTrackingInfo(w *resp.Writer, mode *tracking.Mode, caching, broken bool) {
 	flags, prefixes, target := []string{"off"}, []string(nil), int64(-1)
 	if mode != nil {
-		flags[0], prefixes, target = "on", mode.Prefixes, int64(mode.Redirect)
+		flags[0], prefixes, target = "on", mode.AllPrefixes(), int64(mode.Redirect)
 		for _, f := range []struct {
 			on   bool
 			name string

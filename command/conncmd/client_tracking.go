@@ -162,19 +162,21 @@ func overlapping(prefixes []string) map[string]bool {
 	return clashing
 }
 
-// overlappingOld returns the first of a client's prefixes that overlaps with p. They are ascending, and only the empty one
-// can overlap with others of them, so it is the empty one or a neighbour of p.
+// overlappingOld returns the first of a client's prefixes that overlaps with p. Only the empty one can overlap with
+// others of them, so in an ascending list it is the empty one or a neighbour of p.
 func overlappingOld(old *tracking.Mode, p string) (have string, found bool) {
 	if old == nil {
 		return "", false
 	}
-	at, _ := slices.BinarySearch(old.Prefixes, p)
-	for _, i := range [...]int{0, at - 1, at} {
-		if i >= 0 && i < len(old.Prefixes) && overlap(p, old.Prefixes[i]) {
-			return old.Prefixes[i], true
+	for _, list := range old.PrefixLists() {
+		at, _ := slices.BinarySearch(list, p)
+		for _, i := range [...]int{0, at - 1, at} {
+			if i >= 0 && i < len(list) && overlap(p, list[i]) && (!found || list[i] < have) {
+				have, found = list[i], true
+			}
 		}
 	}
-	return "", false
+	return have, found
 }
 
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
