@@ -142,6 +142,10 @@ func (l *lockSet) lockMore(keys []keyspace.Key) []keyspace.Key {
 	for {
 		known := len(all)
 		for _, k := range all {
+			// Pins are looked up by key, so they need the real keys.
+			if l.e.KS.CountMore(k) > moreKeysMax && !l.e.KS.Pins.Any() {
+				return l.lockEveryShard(keys)
+			}
 			for _, more := range l.e.KS.AppendMore(nil, k) {
 				if !l.holds(keyspace.ShardOf(more.Hash)) {
 					all = append(all, more)
@@ -154,4 +158,26 @@ func (l *lockSet) lockMore(keys []keyspace.Key) []keyspace.Key {
 		l.unlock()
 		l.lock(all)
 	}
+}
+
+// moreKeysMax is how many destinations the clients that wait for a key may have before it is cheaper to lock all shards than to look at
+// each. So the cost of a write has a bound, however many workers of a job queue wait in BLMOVE with a list of their own.
+const moreKeysMax = 128
+
+// everyShard has a key of each shard. Nobody may change it.
+var everyShard = func() (keys [keyspace.ShardCount]keyspace.Key) {
+	for shard := range keys {
+		keys[shard] = keyspace.KeyIn(shard)
+	}
+	return keys
+}()
+
+// lockEveryShard replaces the locks of keys by those of all shards, and returns what lockMore does.
+func (l *lockSet) lockEveryShard(keys []keyspace.Key) []keyspace.Key {
+	l.unlock()
+	l.lock(everyShard[:])
+	if l.e.KS.Pins.Any() { // a long command has begun meanwhile, perhaps on one of the keys
+		return slices.Concat(keys, everyShard[:])
+	}
+	return everyShard[:]
 }

@@ -50,11 +50,11 @@ func numbered(n int, head string, group ...string) []string {
 	return words
 }
 
-// wake blocks n clients with a command, and serves them by a push each.
+// wake blocks n clients with a command, and serves them by a push each. In the command, # stands for the number of the client.
 func wake(blocking ...string) func(c *scaled, n int) {
 	return func(c *scaled, n int) {
-		for range n {
-			c.do(c.e.NewSession(nil), blocking...)
+		for i := range n {
+			c.do(c.e.NewSession(nil), strings.Fields(strings.ReplaceAll(strings.Join(blocking, " "), "#", strconv.Itoa(i)))...)
 		}
 		for range n {
 			c.do(c.s, "RPUSH", "jobs", "job")
@@ -90,6 +90,12 @@ var scalings = []struct {
 	}},
 	{"clients in BLPOP", 250, wake("BLPOP", "jobs", "0")},
 	{"clients in BLMOVE", 250, wake("BLMOVE", "jobs", "taken", "LEFT", "RIGHT", "0")},
+	{"clients in BLMOVE with a list each", 200, wake("BLMOVE", "jobs", "taken#", "LEFT", "RIGHT", "0")},
+	{"prefixes of one client, one by one", 500, func(c *scaled, n int) {
+		for i := range n {
+			c.do(c.s, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", fmt.Sprintf("p%d:", i))
+		}
+	}},
 	{"prefixes of one client", 500, func(c *scaled, n int) { c.do(c.s, numbered(n, "CLIENT TRACKING ON BCAST", "PREFIX", "p#:")...) }},
 	{"clients with a prefix", 100, func(c *scaled, n int) {
 		sessions := make([]*command.Session, n)
@@ -143,6 +149,28 @@ func TestCostIsLinear(t *testing.T) {
 			}
 			t.Errorf("%d times the size costs %d times as much", factor, ratios)
 		})
+	}
+}
+
+// One push serves all clients that it has elements for before it ends, however many destinations they have, and those who wait there.
+func TestPushServesClientsWithManyDestinations(t *testing.T) {
+	const count = 1000
+	table, err := command.NewTable(all.Families()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, ks := &scaled{t: t}, keyspace.New(1)
+	defer ks.Close()
+	c.e = engine.New(ks, table, clock.New(), engine.Hooks{Deliver: func(*command.Waiter, []byte) { c.delivered++ }})
+	c.w, c.s = c.e.NewWorker(), c.e.NewSession(nil)
+	defer c.w.Close()
+	for i := range count {
+		c.do(c.e.NewSession(nil), "BLMOVE", "jobs", fmt.Sprint("taken", i), "LEFT", "RIGHT", "0")
+		c.do(c.e.NewSession(nil), "BLPOP", fmt.Sprint("taken", i), "0")
+	}
+	in := resp.AppendCommandStrings(resp.AppendCommandStrings(nil, numbered(count, "RPUSH jobs", "job#")...), "DBSIZE")
+	if _, _, out := c.w.Serve(c.s, in, nil); string(out) != fmt.Sprintf(":%d\r\n:0\r\n", count) || c.delivered != 2*count {
+		t.Errorf("replies %q, and %d clients are served", out, c.delivered)
 	}
 }
 

@@ -132,6 +132,16 @@ func (ks *Keyspace) AppendMore(dst []Key, k Key) []Key {
 	return dst
 }
 
+// CountMore returns how many keys AppendMore would append.
+func (ks *Keyspace) CountMore(k Key) (n int) {
+	for q := ks.queuesOf(k.Hash); q != nil; q = q.other {
+		if string(q.key.Bytes) == string(k.Bytes) {
+			n += len(q.more.keys)
+		}
+	}
+	return n
+}
+
 // Awaited reports whether any client waits for a key. The caller holds the lock of the key's shard.
 func (db *DB) Awaited(k Key) bool {
 	return db.queueOf(k, false) != nil
