@@ -259,7 +259,7 @@ func TestPages(t *testing.T) {
 
 func TestComments(t *testing.T) {
 	tr := parse(t, map[string]string{
-		"COMPAT.md": "- `object-freq` — differs\n- `twice` — a\n- `twice` — b\n",
+		"COMPAT.md": "- `object-freq` — differs\n- `twice` — a\n| `twice` | b |\n",
 		"base/num/a.go": "package num\n" +
 			"// TODO: later\n" + // line 2
 			"// TODO(rehash): shrink too, when deletes dominate\n" +

@@ -16,13 +16,13 @@ var (
 	// The mark of a deviation from Redis counts anywhere in a comment.
 	compatMark = regexp.MustCompile(`\bCOMPAT:`)
 	compatLine = regexp.MustCompile(`\bCOMPAT: ([a-z0-9][a-z0-9-]*):( |$)`)
-	compatItem = regexp.MustCompile("(?m)^- `([a-z0-9][a-z0-9-]*)`")
+	compatItem = regexp.MustCompile("(?m)^[-|] `([a-z0-9][a-z0-9-]*)`")
 )
 
 // CheckComments checks that every TODO has a topic, that there are no other marks of unfinished
 // work, and that every deviation from Redis (the mark COMPAT, a colon, a key, a colon, and the
-// difference) has a line "- `key` …" in COMPAT.md. A key is made of lower-case words with
-// hyphens; several comments may have the same key. Lines //go:build are comments, too.
+// difference) has a list item "- `key` …" or a table row "| `key` …" in COMPAT.md. A key is made of
+// lower-case words with hyphens; several comments may have the same key. Lines //go:build are comments, too.
 func CheckComments(t *Tree) []Finding {
 	keys, out := compatKeys(t.Texts["COMPAT.md"])
 	for _, p := range t.Packages {
