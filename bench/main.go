@@ -4,7 +4,7 @@
 // and writes the ratios as a markdown table.
 //
 //	go run ./bench [-run regexp] [-rounds 3] [-quick] [-ours bin/kvorum]
-//	               [-peer redis-server] [-md docs/benchmarks.md] [-list]
+//	               [-peer redis-server] [-md FILE] [-list]
 //
 // A scenario (throughput-p16, keys10m, growth …) starts a new server of one side, sends it a
 // load, and yields figures. A row is one figure, with the value that it must reach. Rounds
