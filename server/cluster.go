@@ -292,7 +292,6 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.FollowMaster:
 		c.moves.Interrupt("A failover occurred during slot migration")
 		c.moves.SetReplica(true)
-		c.s.group.Assign(a.Node.String())
 		c.s.repl.ChangeMaster(a.IP, a.Port, a.Same)
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now

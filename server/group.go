@@ -18,16 +18,23 @@ import (
 func (s *Server) newGroup() *groupnode.Group {
 	return groupnode.New(groupnode.Options{
 		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
-		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.slotsTrouble, Node: s.nodeID,
+		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.slotsTrouble, Place: s.placeInCluster,
 	})
 }
 
-// nodeID returns the ID of the server in its cluster, "" if it is no node of one.
-func (s *Server) nodeID() string {
+// placeInCluster returns what the server is in its cluster.
+func (s *Server) placeInCluster() (p quorum.Place) {
 	if s.cluster == nil {
-		return ""
+		return p
 	}
-	return s.cluster.Self().ID.String()
+	p.Node = s.cluster.Self().ID.String()
+	if v := s.cluster.latest.Load(); v != nil {
+		p.Shard, p.Replica = v.Shard.String(), v.Replica
+		if v.Master != nil {
+			p.Master = v.Master.ID.String()
+		}
+	}
+	return p
 }
 
 // slotsTrouble says why a node that is the master of its group refuses writes to some or all of its slots; "": it does not.
@@ -87,7 +94,7 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
 	g.On, g.Name, g.Yields = status.Group.Name != "", status.Group.Name, status.Yields
-	g.Lone, g.Seeks, g.InTransit = status.Lone, status.Seeks, status.InTransit
+	g.Lone, g.Seeks, g.Shard, g.Lists = status.Lone, status.Seeks, status.Group.Shard, status.Group.ListsNode
 	g.Epoch, g.Taken = c.moves.Opening()
 	g.Followers = len(status.Group.Members) - 1 + status.Joining
 	if status.Deserted {
@@ -141,7 +148,8 @@ func (r *report) groupLines() {
 	p, status := r.s.group.Promise()
 	r.s.promiseLines(&p, status, r.line)
 	r.line("sync_id", status.ID)
-	r.line("sync_group", cmp.Or(status.Group.Name, "none"))
+	name := status.Group.Name
+	r.line("sync_group", cmp.Or(name[:len(name)/2], "none")) // the whole name admits a connection above maxclients
 	r.line("sync_epoch", status.Epoch)
 	if lists := status.Group.Lists; len(lists) > 0 {
 		r.line("sync_replicas_needed", lists[len(lists)-1].K)

@@ -49,8 +49,8 @@ type Options struct {
 	Demoting, Changed func()
 	// Trouble returns why a master refuses some writes although its group works; "": it does not. It must not wait.
 	Trouble func() string
-	// Node returns the ID of the server in its cluster, "" if it is no node of one. It must not wait.
-	Node func() string
+	// Place returns what the server is in its cluster. It must not wait.
+	Place func() rules.Place
 }
 
 // Group is a server as a member of its group. It implements command.GroupHost and repl.Group.
@@ -174,11 +174,11 @@ type world struct{ *Group }
 // Sight implements driver.World.
 func (w world) Sight() rules.View {
 	if !w.On() {
-		return rules.View{}
+		return rules.View{Place: w.Place()}
 	}
 	p := w.Repl.Progress()
 	v := rules.View{
-		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Node: w.Node(),
+		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Place: w.Place(),
 		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable,
 	}
 	if !w.started || w.Status().NeedsEmpty {

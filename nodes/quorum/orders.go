@@ -85,11 +85,6 @@ func (g *Group) LeaveShard() {
 	g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call, Alone: true} })
 }
 
-// Assign says that the cluster makes this server a replica of a node. ChangeMaster follows.
-func (g *Group) Assign(node string) {
-	g.post(rules.Assigned{Node: node})
-}
-
 // Dismiss says that the cluster has forgotten a node, and does not wait. Any goroutine.
 func (g *Group) Dismiss(node string) { g.post(rules.Dismiss{Node: node}) }
 

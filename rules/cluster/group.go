@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
@@ -22,15 +24,15 @@ const (
 
 // GroupSight is what a node must know of its group.
 type GroupSight struct {
-	On     bool      // the node belongs to a group
-	Name   string    // name of the group; the epochs of another one count from 1 again
-	Epoch  uint64    // epoch in which the node leads its group and may serve its slots; 0 if there is none
-	Taken  *slot.Set // with Epoch: slots that the group has taken from others, of which this node may not have heard
-	Yields bool      // another member holds an election, or has won one
-	Lone   bool      // the node has founded its group, which has never had another member
-	Seeks  bool      // the node has the setting and no group, and does not know yet whether its master has one
-	// InTransit says that the node has been moved to another shard, and is still in the group of the former one.
-	InTransit bool
+	On     bool                   // the node belongs to a group
+	Name   string                 // name of the group; the epochs of another one count from 1 again
+	Epoch  uint64                 // epoch in which the node leads its group and may serve its slots; 0 if there is none
+	Taken  *slot.Set              // with Epoch: slots that the group has taken from others, of which this node may not have heard
+	Yields bool                   // another member holds an election, or has won one
+	Lone   bool                   // the node has founded its group, which has never had another member
+	Seeks  bool                   // the node has the setting and no group, and its master may have one that has acknowledged writes
+	Shard  string                 // ID of the shard that the group names; "": none
+	Lists  func(node string) bool // reports whether the node with an ID is a member; nil: none is
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
 	Voters int
 	// Followers is, on a master of a group, how many other servers are members or about to become members.
@@ -54,7 +56,23 @@ func (m *Machine) GroupChanged() { m.todo |= doElection }
 // leadsGroup reports whether this replica has won an election of its group. A group that it has founded has none of the shard's data.
 func (m *Machine) leadsGroup() bool {
 	epoch := m.sight.Group.Epoch
-	return epoch > 1 && !m.sight.Group.Lone && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
+	return epoch > 1 && !m.sight.Group.Lone && !m.inTransit() && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
+}
+
+// isMember reports whether the group of this node lists a node.
+func (m *Machine) isMember(n *Node) bool {
+	lists := m.sight.Group.Lists
+	return lists != nil && lists(n.ID.String())
+}
+
+// inTransit reports whether this replica has been moved to another shard, and is still in the group of the former one. Two shards may
+// have one ID, because a soft reset of Redis keeps it. Then it shows by a member that serves other slots.
+func (m *Machine) inTransit() bool {
+	g, master := &m.sight.Group, m.self.master
+	if !g.On || master == nil || m.isMember(master) {
+		return false
+	}
+	return g.Shard != "" && g.Shard != m.self.Shard.String() || slices.ContainsFunc(m.list, func(n *Node) bool { return n.votes() && m.isMember(n) })
 }
 
 // followGroup begins a forced failover on a replica that leads its group.
@@ -69,7 +87,7 @@ func (m *Machine) followGroup() {
 // askGroup has this replica hold an election in its group, unless another one is ahead.
 func (m *Machine) askGroup() {
 	m.explain("Waiting for the election in the group of min-sync-replicas.")
-	if (m.manual.isReady() || !m.sight.Group.Yields) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
+	if !m.inTransit() && (m.manual.isReady() || !m.sight.Group.Yields) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
 		m.group.askedAt = m.now
 		m.act(DataAction{Kind: LeadGroup})
 	}
@@ -140,17 +158,17 @@ func (m *Machine) forgetEndedMoves() {
 }
 
 // heirInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
-// last slot may go to another shard, if it has moved just before the failover.
-func (m *Machine) heirInGroup() *Node {
+// last slot may go to another shard, if it has moved just before the failover. A member comes first, as two shards may have one ID.
+func (m *Machine) heirInGroup() (heir *Node) {
 	if !m.sight.Group.On || m.self.leader().slotCount > 0 {
 		return nil
 	}
 	for _, n := range m.list {
-		if n != m.self && n.Shard == m.self.Shard && n.votes() {
-			return n
+		if n != m.self && n.Shard == m.self.Shard && n.votes() && (heir == nil || m.isMember(n)) {
+			heir = n
 		}
 	}
-	return nil
+	return heir
 }
 
 // NewestEpoch returns the largest epoch that this node knows.

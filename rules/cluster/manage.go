@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"kvorum/rules/machine"
 	"net/netip"
+	"slices"
 
 	"kvorum/base/logx"
 	"kvorum/base/slot"
@@ -265,8 +266,10 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case !force && !takeover && m.sight.Diverged:
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
-	case m.sight.Group.InTransit:
+	case m.inTransit():
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or say SYNCGROUP LEAVE here first")
+	case !takeover && m.sight.Group.Seeks && m.data.foreign:
+		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or use TAKEOVER to serve the slots without their keys")
 	}
 	m.endManual()
 	m.election = election{}
@@ -299,6 +302,10 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	}
 	if m.sight.Group.On {
 		m.act(DataAction{Kind: LeaveGroup})
+	}
+	// COMPAT: cluster-reset-shard: after a soft reset Redis keeps the ID, which two shards have when the node is added again.
+	if !hard && slices.ContainsFunc(m.list, func(n *Node) bool { return n != m.self && n.Shard == m.self.Shard }) {
+		m.self.Shard = m.newID()
 	}
 	if m.self.is(bus.Replica) {
 		m.setMaster(m.self)

@@ -16,6 +16,7 @@ type View struct {
 	OK      bool   // the cluster works, as this node sees it
 	Replica bool   // whether the node that made the View is a replica
 	Shares  bool   // whether replicas may copy the data of the node that made the View
+	Shard   bus.ID // shard of the node that made the View
 	Self    *Place // the node that made the View
 	Master  *Place // master of Self; nil if Self is a master or does not know its master
 	// Own has the slots whose requests this node serves without another look: it is their master,
@@ -112,7 +113,7 @@ func (m *Machine) View() *View {
 	m.showSlots()
 	m.views++
 	v := &View{
-		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Self: m.self.shown,
+		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Shard: m.self.Shard, Self: m.self.shown,
 		Migrating: make(map[int]*Place, len(m.slots.migrating)), Importing: make(map[int]*Place, len(m.slots.importing)),
 		parts: m.parts,
 	}

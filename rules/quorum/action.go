@@ -15,7 +15,7 @@ type View struct {
 	Acknowledged int64
 	Hindrance    string // why this replica acknowledges nothing; "" if no reason is known
 	Unable       bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
-	Node         string // ID of the server in its cluster; "" if it is no node of one
+	Place
 }
 
 // Config holds the settings that the machine needs.
@@ -89,8 +89,6 @@ type (
 		Call Call
 		Name string
 	}
-	// Assigned says that the cluster has made this server a replica of a node. Follow comes next.
-	Assigned struct{ Node string }
 	// Dismiss says that the cluster has forgotten a node. If that is a member, the master removes it as soon as it is away.
 	Dismiss struct{ Node string }
 	// Leave wants this server to leave its group. With Alone it leaves its master, too.
@@ -116,7 +114,6 @@ func (Lead) isEvent()       {}
 func (Salvage) isEvent()    {}
 func (HandOver) isEvent()   {}
 func (Forget) isEvent()     {}
-func (Assigned) isEvent()   {}
 func (Dismiss) isEvent()    {}
 func (Leave) isEvent()      {}
 func (Note) isEvent()       {}

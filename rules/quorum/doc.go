@@ -16,7 +16,7 @@
 //	start.go    what a start concludes        exclude.go  the master goes on without members that are gone
 //	rank.go     how new loaded data are       leave.go    a server leaves its group
 //	probe.go    whether members reach each other
-//	shard.go    a node of a cluster changes its shard
+//	shard.go    the group of a shard in a cluster
 //	commit.go   what is committed             release.go  when a held reply may leave
 //
 // # Invariants

@@ -70,7 +70,7 @@ func (m *Machine) orderLead(e Lead) {
 		m.outcome(e.Call, "")
 	case !m.bound():
 		m.found(e.Call, false, false)
-	case m.inTransit:
+	case m.inTransit():
 		m.outcome(e.Call, reasonInTransit)
 	case e.Stays: // the cluster has made this server a master because it has led the group; another member has won since
 		m.outcome(e.Call, "another server has won an election since")
@@ -88,6 +88,10 @@ func (m *Machine) orderLead(e Lead) {
 func (m *Machine) orderSalvage(e Salvage) {
 	if !m.bound() {
 		m.outcome(e.Call, "this server belongs to no group")
+		return
+	}
+	if m.inTransit() {
+		m.outcome(e.Call, reasonInTransit)
 		return
 	}
 	if newer := m.newerOutsider(); newer != nil {
@@ -484,7 +488,7 @@ func (m *Machine) fenced(e Asked) {
 	default:
 		m.notice("%s holds an election for epoch %d of the group. This server takes no more data of older epochs.", a.At, a.Promise.Number)
 		m.endCampaign(a.At.String() + " holds a newer election")
-		if f := &m.following; !m.inTransit {
+		if f := &m.following; !m.inTransit() {
 			f.heir = f.heir || m.leading != nil
 			f.turnTo(a.At, m.now)
 			f.heard = true

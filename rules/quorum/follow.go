@@ -24,7 +24,7 @@ type following struct {
 	volunteers bool    // the server does so, too, until it has joined a term
 	joined     bool    // the master has answered with its term, and the server may take its history
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
-	isKnown    bool    // the master has answered as a master since it was named, with or without a group
+	isSole     bool    // the master has last answered as the only member of its group
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
 	port       int     // port that the master has last announced
@@ -70,7 +70,7 @@ func (m *Machine) hearsMaster() bool {
 
 // mayCampaign reports whether this server holds an election when it hears no master.
 func (m *Machine) mayCampaign() bool {
-	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable && !m.inTransit
+	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable && !m.inTransit()
 }
 
 // stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
@@ -108,7 +108,7 @@ func (m *Machine) ownAddress() Address {
 // orderFollow handles Follow.
 func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
-	done := func() { m.enterShard(e.Foreign, func() { m.outcome(e.Call, "") }) }
+	done := func() { m.leaveLoneGroup(func() { m.outcome(e.Call, "") }) }
 	if e.Vet || e.Foreign {
 		m.chosen = e.Master
 	}
@@ -163,7 +163,7 @@ func (m *Machine) follow() {
 func (m *Machine) searchAnswered(e *Answered) {
 	f := &m.following
 	i := slices.IndexFunc(f.searches, func(s search) bool { return s.call == e.Call })
-	if i < 0 || e.Reason != "" || m.leading != nil || m.inTransit || m.now-f.heardAt <= silenceMs {
+	if i < 0 || e.Reason != "" || m.leading != nil || m.inTransit() || m.now-f.heardAt <= silenceMs {
 		return
 	}
 	if master, ok := m.masterOf(&e.Message, f.searches[i].at); ok && master != f.master {
@@ -197,8 +197,10 @@ func (m *Machine) redirect(master Address) {
 func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
-	f.isKnown = f.isKnown || e.Refused || e.Reason == "" && (a.Standing == Off || a.Standing == Leads)
 	switch {
+	case e.Reason == "" && m.isImpostor(a):
+		m.cannotJoin(searchMs, "%s", m.impostorTrouble())
+	case m.notePlain(e):
 	case m.mustLeaveFor(e):
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
 		m.renew()
@@ -251,7 +253,11 @@ func (m *Machine) cannotJoin(pauseMs int64, format string, args ...any) {
 func (m *Machine) join(a *Message) {
 	f, s := &m.following, m.state
 	foreign := m.bound() && a.Group.Name != s.Group.Name
+	f.isSole = len(a.Group.Members) == 1
 	switch {
+	case !m.cfg.Cluster && a.Group.Shard != "":
+		m.cannotJoin(refusedMs, "%s is a node of a cluster, and this server is none, so it cannot be a member", f.master)
+		return
 	case a.Group.Name == "" || a.Term.History == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
 		return
@@ -283,7 +289,7 @@ func (m *Machine) join(a *Message) {
 	}
 	f.heard, f.heardAt, f.trouble, f.foreign = true, m.now, "", false
 	f.outlook = a.Outlook
-	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0 || s.InTransit != m.inTransit
+	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0
 	if s.Promise != a.Term.Epoch {
 		m.promisedTo = ""
 	}

@@ -48,7 +48,7 @@ type pupil struct {
 // says that the server has just started; served, that it has been a master without the setting or in another group until now.
 func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
-	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}}
+	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}, Shard: m.view.Shard}
 	m.state.Lone = true
 	if atStart {
 		m.state.Origin = m.view.Before
@@ -71,7 +71,7 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 		s.Promise, s.Followed, s.Group = epoch, Address{}, g
 		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
-		m.data.accepted, m.inTransit = Term{}, false
+		m.data.accepted = Term{}
 		m.save(s, func() {
 			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
 			m.restored = false
@@ -242,6 +242,8 @@ func (m *Machine) lead() {
 		g.Lists = []List{g.Lists[0], wanted}
 	case len(l.notes) > 0 && l.notes[0].Text != g.Note:
 		g.Note = l.notes[0].Text
+	case g.Shard != m.ownShard():
+		g.Shard = m.ownShard()
 	case slices.Equal(m.members(g.Lists), g.Members):
 		return
 	}

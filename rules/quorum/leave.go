@@ -29,10 +29,10 @@ func (m *Machine) quit(next func(master Address)) {
 		led := (m.leading != nil || m.following.foreign) && old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete
 		s.Left = Departure{old.Group.Name, old.ID, old.Promise, led}
 	}
-	if s.Left != (Departure{}) {
+	if s.Left != (Departure{}) || m.plain {
 		s.ID = m.newID()
 	}
-	m.restored, m.inTransit = false, false
+	m.restored = false
 	const reason = "this server has left its group"
 	m.endCampaign(reason)
 	m.endLead(reason)
@@ -69,11 +69,14 @@ func (m *Machine) mustLeaveFor(e *Answered) bool {
 	if !m.bound() || e.Reason != "" && !e.Refused || m.restored {
 		return false
 	}
+	if !m.cfg.Cluster && a.Group.Name == s.Group.Name && a.Group.Shard != "" { // an earlier version has admitted this server
+		return true
+	}
 	if a.Left.Group == s.Group.Name && a.Left.Led && a.Left.Promise.compare(s.Promise) >= 0 {
 		return true
 	}
 	outside := e.Refused || a.Group.Name != s.Group.Name && a.Standing != Idle
-	return outside && (m.following.foreign || m.inTransit || s.isLone())
+	return outside && (s.isLone() || (m.following.foreign || m.inTransit()) && !m.isSameShard(a))
 }
 
 // vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the
@@ -83,16 +86,20 @@ type vetting struct {
 	order Follow
 }
 
+// hasNoGroups reports whether an answer has come from a server without the setting, or from Redis.
+func hasNoGroups(e *Answered) bool {
+	return e.Reason == "" && e.Message.Standing == Off || e.Refused && strings.HasPrefix(e.Reason, "ERR")
+}
+
 // vetted carries the order out, or refuses it. A group without keys has nothing to lose, and goes with its master.
 func (m *Machine) vetted(e *Answered) {
 	order := m.vetting.order
 	m.vetting, order.Vet = vetting{}, false
-	hasNoGroups := e.Reason == "" && e.Message.Standing == Off || e.Refused && strings.HasPrefix(e.Reason, "ERR")
 	switch {
 	case m.leading == nil:
-	case hasNoGroups && m.view.Empty:
+	case hasNoGroups(e) && m.view.Empty:
 		order.Foreign = true
-	case hasNoGroups:
+	case hasNoGroups(e):
 		m.outcome(order.Call, order.Master.String()+" has no min-sync-replicas, and its data would replace acknowledged writes. "+
 			"If that is wanted, say CONFIG SET min-sync-replicas 0 here first")
 		return

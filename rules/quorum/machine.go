@@ -42,8 +42,8 @@ type Machine struct {
 	promisedTo string  // Run of the candidate that has got the present promise; "": it is not known
 	polledAt   int64   // when another server last took this one for its master
 	chosen     Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
-	assigned   string  // ID of the node that the cluster has last made the master of this one; "": none
-	inTransit  bool    // see shard.go
+	listed     string  // last master of this node in its cluster that another member has listed
+	plain      bool    // see State.Plain
 	probes     []probe
 	vetting    vetting
 	dismissed  []dismissal
@@ -126,9 +126,6 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 		m.answered(&e)
 	case HandOver:
 		m.ask(e.To, m.message(TakeOver))
-	case Assigned:
-		m.assigned = e.Node
-		m.checkTransit(&m.state.Group)
 	case Dismiss:
 		m.dismiss(e)
 	case order:
@@ -261,7 +258,7 @@ func (m *Machine) then(a Action, next func()) {
 
 // save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
 func (m *Machine) save(s State, saved, failed func()) {
-	s.Format, s.Reached, s.InTransit = format, m.data.reached, m.inTransit
+	s.Format, s.Reached, s.Plain = format, m.data.reached, m.plain
 	s.Restored, s.Lone = false, s.Lone && len(s.Group.Members) == 1
 	if !s.Lone {
 		s.Origin = ""
@@ -328,7 +325,7 @@ func (m *Machine) send(to Address, msg Message, fresh bool) Call {
 // begin lets a server without a group found one, or look for that of its master. atStart says that the server has just started.
 func (m *Machine) begin(master Address, atStart bool) {
 	m.state = State{ID: m.newID(), Left: m.state.Left}
-	m.data, m.hints, m.restored, m.inTransit = data{catchUp: -1}, nil, false, false
+	m.data, m.hints, m.restored = data{catchUp: -1}, nil, false
 	m.following = following{master: master, heardAt: m.now}
 	if master == (Address{}) {
 		m.found(0, atStart, !atStart)
@@ -345,6 +342,7 @@ func (m *Machine) configured(e Configured) {
 	case m.on() && !was:
 		m.begin(e.Master, false)
 	case was && !m.on():
+		m.plain = false
 		m.warn("min-sync-replicas is 0 now: this server leaves its group, and promises nothing any more.")
 		m.quit(func(master Address) {
 			var plain Action = Promote{Alone: true}
@@ -362,7 +360,7 @@ func (m *Machine) asked(e Asked) {
 	ours := m.bound() && msg.Group.Name == m.state.Group.Name
 	if ours && msg.ID != m.state.ID {
 		m.hint(msg.ID, msg.At)
-		m.checkTransit(&msg.Group)
+		m.noteListed(&msg.Group)
 	}
 	if m.isPupil(msg.Left.ID, msg.Run) {
 		m.noteDeparture(msg)
@@ -395,7 +393,7 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 
 // answered hands an answer to the part that has asked.
 func (m *Machine) answered(e *Answered) {
-	m.checkTransit(&e.Message.Group)
+	m.noteListed(&e.Message.Group)
 	switch f := &m.following; {
 	case e.Call == m.selfSurvey:
 		m.selfAnswered(e)

@@ -93,7 +93,7 @@ func compareData(a, b *Term) int {
 
 // message returns what this server says about itself.
 func (m *Machine) message(kind Kind) Message {
-	msg := Message{Kind: kind, Run: m.run, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left}
+	msg := Message{Kind: kind, Run: m.run, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left, Node: m.view.Node}
 	if !m.on() {
 		return msg
 	}
@@ -104,7 +104,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
 	msg.Unsaved, msg.Alters, msg.Unable, msg.K = m.failed, m.cfg.Alters, m.view.Unable, m.cfg.K
-	msg.Node, msg.Hindrance, msg.Unreached, msg.Outlook = m.view.Node, m.hindrance(), m.unreached(), m.outlook()
+	msg.Hindrance, msg.Unreached, msg.Outlook = m.hindrance(), m.unreached(), m.outlook()
 	return msg
 }
 

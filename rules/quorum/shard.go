@@ -1,45 +1,102 @@
 package quorum
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
-// In a cluster, the group of a node must be the one of its shard: whoever wins an election there gets the slots. A node that is moved to
-// another shard leaves its group when its new master answers. It does not leave earlier, because it cannot tell such a move from a
-// failover to a member that has joined while it was down. Until then it is in transit: it answers the members of its old group, but it
-// neither stands for election nor follows their master. The transit ends when any version of the group lists its new master.
+// In a cluster, whoever wins an election in the group of a shard gets its slots. So the group carries the ID of its shard, and:
+//
+//   - A node whose group is that of another shard is in transit. It answers the members of that group, but it neither stands for election
+//     nor follows their master. It leaves the group when its new master answers, and not earlier: what it knows of shards may be outdated,
+//     as after a failover to a member that has joined while it was down. A version of the group that lists its master shows that.
+//   - A node joins only the group of the node that the cluster has given it, whoever answers at that address.
+//   - A member gives its data up only for the master of another shard.
+//   - A server that is no node of a cluster does not join such a group.
 
 const reasonInTransit = "this node has been moved to another shard, and has not reached its master yet. To go on without that master, say SYNCGROUP LEAVE here first"
 
-// listsNode reports whether a node of a cluster may be a member. Groups of earlier versions of kvorum name no nodes.
-func (g *Group) listsNode(node string) bool {
-	return slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == node })
+// Place is what a server is in its cluster. All fields are empty if it is no node of one.
+type Place struct {
+	Node    string // ID of the server
+	Shard   string // ID of its shard
+	Replica bool
+	Master  string // ID of its master; "" if it is a master, or does not know its master
+}
+
+// ListsNode reports whether a node of a cluster is a member.
+func (g *Group) ListsNode(node string) bool {
+	return node != "" && slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == node })
+}
+
+// isOf reports whether a group may be that of a replica's shard. Earlier versions of kvorum do not name the shard.
+func (g *Group) isOf(shard, master string) bool {
+	return g.Shard == "" || g.Shard == shard || g.ListsNode(master)
 }
 
 // isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them, or no node. The cluster would
 // never give it the slots, so it must not win an election there.
-func (m *Machine) isAnotherNode(g *Group) bool { return !g.listsNode(m.view.Node) }
+func (m *Machine) isAnotherNode(g *Group) bool {
+	return !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
+}
 
-// checkTransit ends the transit if a version of this server's group lists the master that the cluster has given it.
-func (m *Machine) checkTransit(g *Group) {
-	if m.inTransit && m.assigned != "" && g.Name == m.state.Group.Name && g.listsNode(m.assigned) {
-		m.inTransit = false
+// inTransit reports whether this node is a replica in another shard than that of its group.
+func (m *Machine) inTransit() bool {
+	p := &m.view.Place
+	return p.Replica && !m.state.Group.isOf(p.Shard, p.Master) && (p.Master == "" || m.listed != p.Master)
+}
+
+// noteListed looks whether another member's version of the group lists the master that the cluster has given this node.
+func (m *Machine) noteListed(g *Group) {
+	if g.Name == m.state.Group.Name && g.ListsNode(m.view.Master) {
+		m.listed = m.view.Master
 	}
 }
 
-// enterShard is called when a node has got the order to follow a master, and calls next. foreign says that the node does not have the
-// data of that master's shard.
-func (m *Machine) enterShard(foreign bool, next func()) {
-	switch {
-	case m.assigned == "" || !m.bound():
-		next()
-	case m.state.isLone(): // it has nothing to lose, and would win any election
-		m.quit(func(master Address) {
-			next()
-			m.begin(master, false)
-		})
-	case foreign && !m.inTransit && !m.state.Group.listsNode(m.assigned):
-		m.inTransit = true
-		m.save(m.state, next, next)
-	default:
-		next()
+// ownShard returns the shard that this master's group is to name.
+func (m *Machine) ownShard() string {
+	if m.view.Replica { // it has won an election, and waits for the slots
+		return m.state.Group.Shard
 	}
+	return m.view.Shard
+}
+
+// leaveLoneGroup is called when a server has got the order to follow a master, and calls next. A node gives a group of its own up at
+// once: it has nothing to lose there.
+func (m *Machine) leaveLoneGroup(next func()) {
+	if !m.view.Replica || !m.state.isLone() {
+		next()
+		return
+	}
+	m.quit(func(master Address) {
+		next()
+		m.begin(master, false)
+	})
+}
+
+// isImpostor reports whether the answer to a poll has come from another node than the master of this one, and from outside its group.
+func (m *Machine) isImpostor(a *Message) bool {
+	return a.Node != "" && m.view.Master != "" && a.Node != m.view.Master && (a.Group.Name == "" || a.Group.Name != m.state.Group.Name)
+}
+
+// impostorTrouble says why this node does not follow the sender of such an answer.
+func (m *Machine) impostorTrouble() string {
+	return fmt.Sprintf("another node of the cluster has the address of the master, %s%s", m.following.master, m.silentStep())
+}
+
+// isSameShard reports whether the group of a message's sender claims the shard of this server's group.
+func (m *Machine) isSameShard(a *Message) bool {
+	return a.Group.Shard != "" && a.Group.Shard == m.state.Group.Shard
+}
+
+// notePlain notes whether the master of a node has no group. It reports whether that is news, which it saves: after a restart the node
+// must still know that it may replace such a master without an election.
+func (m *Machine) notePlain(e *Answered) bool {
+	plain := hasNoGroups(e)
+	if !m.cfg.Cluster || e.Reason != "" && !plain || plain == m.plain || plain && m.bound() {
+		return false
+	}
+	m.plain, m.following.waits = plain, false
+	m.save(m.state, nothing, nothing)
+	return true
 }

@@ -348,9 +348,9 @@ func findViolations(t *testing.T, simulate simulation, omissions []omission) {
 
 func TestEachRuleIsNeeded(t *testing.T) {
 	findViolations(t, simulate, []omission{
-		{"Q1", countReplicas, 0, 67}, {"Q2", 0, showsAtOnce, 9}, {"Q3", keepPromise, 0, 1025}, {"Q4 epochs", compareEpochs, 0, 285},
-		{"Q4 start", awaitStart, 0, 3979}, {"Q5", 0, dropsTail, 44}, {"Q6", keepBothLists, 0, 162}, {"Q7", awaitLeases, 0, 2427},
-		{"Q8", doubtRestart, 0, 76}, {"Q9", settleNotes, 0, 122},
+		{"Q1", countReplicas, 0, 70}, {"Q2", 0, showsAtOnce, 9}, {"Q3", keepPromise, 0, 1269}, {"Q4 epochs", compareEpochs, 0, 388},
+		{"Q4 start", awaitStart, 0, 7310}, {"Q5", 0, dropsTail, 57}, {"Q6", keepBothLists, 0, 225}, {"Q7", awaitLeases, 0, 2782},
+		{"Q8", doubtRestart, 0, 96}, {"Q9", settleNotes, 0, 171},
 	})
 }
 

@@ -28,7 +28,7 @@ func (s *State) isLone() bool {
 
 // start begins the work of a server that has loaded its data.
 func (m *Machine) start(master Address) {
-	m.startedAt, m.ticked = m.now, m.now
+	m.startedAt, m.ticked, m.plain = m.now, m.now, m.state.Plain && m.on()
 	switch {
 	case !m.on() && m.bound():
 		m.warn("This server was in a group with min-sync-replicas, and has started with min-sync-replicas 0. It leaves the group.")
@@ -62,7 +62,7 @@ func (m *Machine) resume(master Address) {
 			m.beginCampaign(campaign{polite: true})
 		}
 	}
-	m.restored, m.inTransit = s.Restored, s.InTransit
+	m.restored = s.Restored
 	m.stop(func() {
 		if m.restored { // The mark holds for one start. Otherwise a restore that was given up would strike at any later reboot.
 			m.save(m.state, campaigns, campaigns)
@@ -111,7 +111,7 @@ func (m *Machine) detach() {
 // enlist makes this server a newcomer to an existing group. Its data count for nothing there. It looks for the master, and holds an
 // election if there is none.
 func (m *Machine) enlist(g Group) {
-	m.following, m.inTransit = following{volunteers: true}, false
+	m.following = following{volunteers: true}
 	m.stop(func() {
 		m.data = data{catchUp: -1}
 		m.state = State{ID: m.newID(), Group: g}

@@ -72,6 +72,7 @@ type Group struct {
 	Version uint64   `json:"version"`
 	Lists   []List   `json:"lists,omitempty"`   // one list; during a change the old one and the new one
 	Members []Member `json:"members,omitempty"` // all servers in Lists, and the master, with their addresses
+	Shard   string   `json:"shard,omitempty"`   // ID of its shard in a cluster: see shard.go
 	Note    string   `json:"note,omitempty"`    // what the master wants all later masters to know
 }
 
@@ -130,13 +131,13 @@ type State struct {
 	Group    Group   `json:"group"`
 
 	// Versions of kvorum that do not know the following fields pass over them, and drop them when they write the file.
-	Ranks     []Term    `json:"ranks,omitempty"`     // which epoch the data of a replication ID have reached: see rank.go
-	Left      Departure `json:"left,omitzero"`       // last group that the server has left
-	Restored  bool      `json:"restored,omitempty"`  // the data are a backup, which is to replace those of all members after the next start
-	Lone      bool      `json:"lone,omitempty"`      // the server has founded the group, which has never had another member
-	Origin    string    `json:"origin,omitempty"`    // with Lone: replication ID of the data with which the server has started and founded the group
-	InTransit bool      `json:"inTransit,omitempty"` // the node has been moved to another shard: see shard.go
-	AOF       string    `json:"aof,omitempty"`       // name of the server's AOF, by which a server with another port finds this file
+	Ranks    []Term    `json:"ranks,omitempty"`    // which epoch the data of a replication ID have reached: see rank.go
+	Left     Departure `json:"left,omitzero"`      // last group that the server has left
+	Restored bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
+	Lone     bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
+	Origin   string    `json:"origin,omitempty"`   // with Lone: replication ID of the data with which the server has started and founded the group
+	Plain    bool      `json:"plain,omitempty"`    // the server is a replica in a cluster, and its master has no group
+	AOF      string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
 
 	Moved bool `json:"-"` // the state was found in the file of another port
 }

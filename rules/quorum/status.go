@@ -21,8 +21,7 @@ type Status struct {
 	There       []string  // on a master: IDs of the members that have polled it lately, and its own
 	Followers   []Address // on a master: the servers that have polled it lately, members or not
 	Lone        bool      // the server has founded its group, which has never had another member
-	Seeks       bool      // the server has no group, and does not know yet whether its master has one
-	InTransit   bool      // the node has been moved to another shard, and is still in the group of the former one
+	Seeks       bool      // the server has no group, and its master may have one that has acknowledged writes
 	Joining     int       // on a master: servers that poll it and are no members yet
 	Deserted    bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble     string    // why the server can confirm nothing, or does not count; "" if all is well
@@ -40,7 +39,7 @@ type Outlook struct {
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
-	st.Lone, st.InTransit, st.Seeks = s.isLone(), m.inTransit, m.on() && !m.bound() && !f.isKnown
+	st.Lone, st.Seeks = s.isLone(), m.on() && !m.bound() && !m.plain && !f.isSole
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
@@ -73,7 +72,7 @@ func (m *Machine) Status() Status {
 // followerTrouble says why a replica does not count.
 func (m *Machine) followerTrouble() string {
 	switch f := &m.following; {
-	case m.inTransit:
+	case m.inTransit():
 		return reasonInTransit
 	case f.trouble != "":
 		return f.trouble

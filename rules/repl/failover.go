@@ -78,10 +78,13 @@ func (m *Machine) CheckFailover(f Failover) string {
 	return ""
 }
 
-// maySucceed reports whether a replica can replace this master.
+// maySucceed reports whether a replica can replace this master. A link may have another address than the group knows, as after CONFIG SET
+// replica-announce-ip. So any replica may be a successor that has no link under its address.
 func (m *Machine) maySucceed(p *Peer, successors []Address) bool {
-	ip, port := p.Address()
-	return !m.bound.on || slices.Contains(successors, Address{ip, port})
+	return !m.bound.on || slices.ContainsFunc(successors, func(at Address) bool {
+		linked := m.replicaAt(at.Host, at.Port)
+		return linked == p || linked == nil
+	})
 }
 
 // replicaAt returns the replica with an address, or nil.

@@ -117,12 +117,27 @@ func (n *Node) exclusion() string {
 		return "it has diverged from its master, which still works"
 	case w.master.promises && !n.promises:
 		return "the master has min-sync-replicas, and this replica has not"
-	case w.master.members > 1 && w.master.group != "" && n.group != "" && n.group != w.master.group: // a sole master may have lost its files
+	case n.isOfOtherGroup():
 		return "it is not in the master's group of min-sync-replicas"
 	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
 		return excludedLost
 	}
 	return ""
+}
+
+// isOfOtherGroup reports whether a replica is outside the group of the master, while another one is in it. Otherwise the name may
+// have come from another server at the master's address.
+func (n *Node) isOfOtherGroup() bool {
+	w := n.watch
+	if w.group == "" || n.group == "" || n.group == w.group {
+		return false
+	}
+	for _, other := range w.replicas {
+		if other.group == w.group {
+			return true
+		}
+	}
+	return false
 }
 
 // failedAt returns the time at which the master became down, or would have if this Sentinel had watched it then. A

@@ -23,7 +23,6 @@ func TestGroupIsShown(t *testing.T) {
 	}{
 		{[3]string{}, ok, "works"},
 		{[3]string{healthy, healthy, healthy}, ok, "holds"},
-		{[3]string{healthy + ";sync_group:a", healthy + ";sync_group:b", healthy}, ok, "it is not in the master's group"},
 		{[3]string{tooSmall, tooSmall}, refused + "add a replica", cannot + "add a replica."},
 		{[3]string{healthy + ";sync_warning:w"}, ok + ". Warning about min-sync-replicas: w", "Warning about min-sync-replicas: w."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:1"}, ok + broken + "r", "ago): r."},
@@ -52,4 +51,27 @@ func TestGroupIsShown(t *testing.T) {
 			t.Errorf("%q: EXPLAIN should say %q:\n%s", row.servers, row.explain, explain)
 		}
 	}
+}
+
+// The first replica has been moved to another group. Then a server of that group gets the address of the master.
+func TestReplicaOfAnotherGroupIsNotPromoted(t *testing.T) {
+	info := func(role, group string) string {
+		return "role:" + role + "\r\nsync_promise:holds\r\nsync_members:3\r\nsync_group:" + group
+	}
+	explained(t, func(_ *Machine, w *Watch) {
+		nodes := w.nodes()
+		want := func(when string, moved, stayed bool) {
+			if a, b := nodes[1].isOfOtherGroup(), nodes[2].isOfOtherGroup(); a != moved || b != stayed {
+				t.Errorf("%s: the replicas are excluded: %v and %v", when, a, b)
+			}
+		}
+		nodes[0].readInfo(info("master", "own"))
+		nodes[1].readInfo(info("slave", "other"))
+		nodes[2].readInfo(info("slave", "own"))
+		want("after the move", true, false)
+		nodes[0].readInfo(info("slave", "other"))
+		want("with a replica at the address", true, false)
+		nodes[0].readInfo(info("master", "third"))
+		want("with a master at the address", false, false)
+	})
 }

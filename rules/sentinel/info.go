@@ -160,6 +160,9 @@ func (n *Node) readInfo(info string) {
 	}
 	n.noteReplicated()
 	if n == w.master {
+		if !r.saysReplica && r.members > 1 { // a sole master may have lost its files
+			w.group = r.group
+		}
 		for _, a := range replicas {
 			w.addReplica(a)
 		}

@@ -155,6 +155,8 @@ func (n *Node) correct(p *plan) {
 	}
 	event, since, wait := "+convert-to-slave", n.saysSince, 4*m.timing.PublishPeriod
 	switch {
+	case n.members > 1 && n.isOfOtherGroup(): // it would leave that group without a master
+		return
 	case n.saysReplica && (n.masterHost == "" || m.isAt(w.master.Addr, n.masterHost, n.masterPort)):
 		return
 	case n.saysReplica:

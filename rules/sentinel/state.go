@@ -90,6 +90,8 @@ type Watch struct {
 	failover failover
 	election election
 	timer    timer
+
+	group string // name of the group of min-sync-replicas that a master has last shown; "": none
 }
 
 // Address is where a server can be reached.

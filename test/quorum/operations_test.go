@@ -196,6 +196,12 @@ func TestFailoverChoosesAMember(t *testing.T) {
 	master.await(fmt.Sprint("FAILOVER TO ", outsider.host, " ", outsider.port), "-ERR FAILOVER target replica does not have min-sync-replicas")
 	master.await("FAILOVER", "OK")
 	successor.awaitInfo("role", "master")
+
+	group{master, successor}.awaitWhole()
+	master.want("CONFIG SET replica-announce-ip localhost", "OK") // its link keeps the former address
+	wait.For(t, "the group has the new address", func() bool { return strings.Contains(successor.ask("INFO replication"), "ip=localhost") }, successor.explain)
+	successor.await("FAILOVER", "OK")
+	master.awaitInfo("role", "master")
 }
 
 // With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.

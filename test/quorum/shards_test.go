@@ -1,6 +1,9 @@
 package quorum
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,6 +24,7 @@ func TestNewNodeIsGivenToAMasterThatIsDown(t *testing.T) {
 	shard[0].must(shard[0].Pause())
 	added.await("CLUSTER REPLICATE "+id, "OK")
 	added.awaitInfo("sync_members", "0")
+	added.want("CLUSTER FAILOVER FORCE", "-ERR This replica has not reached its master")
 
 	shard[0].must(shard[0].Resume())
 	append(shard, added).awaitWhole().want("GET b", "acknowledged")
@@ -34,14 +38,16 @@ func TestReplicaIsMovedToAMasterThatIsDown(t *testing.T) {
 	from.awaitWhole().want("SET b first", "OK")
 	to.awaitWhole().want("SET a second", "OK")
 	moved, id := from[2], to[0].id()
+	moved.awaitNote(`"shard"`)
 	to[0].must(to[0].Pause())
 	moved.want("CLUSTER REPLICATE "+id, "OK")
-	moved.awaitNote("inTransit")
+	moved.awaitInfo("sync_promise_reason", "has been moved to another shard")
 	moved.want("SAVE", "OK")
 	group{moved}.stop()
 	moved.must(moved.StartAgain())
 	moved.awaitInfo("sync_promise_reason", "has been moved to another shard")
 	moved.want("CLUSTER FAILOVER TAKEOVER", "-ERR This replica has not reached its master")
+	moved.want("SYNCGROUP SALVAGE ACCEPT-LOSS", "-ERR")
 	from[0].awaitInfo("sync_warning", "is away")
 
 	to[0].must(to[0].Resume())
@@ -82,4 +88,102 @@ func TestExcludedMemberClaimsNoSlotOfAnother(t *testing.T) {
 	excluded.takeOver()
 	sound[0].await("GET a", "-MOVED 15495 "+excluded.address())
 	sound[0].want("GET b", "new")
+}
+
+// The master has lost all files, and is another node at its address. A restarted replica has no data, and polls that address.
+func TestReplicaDoesNotJoinAnotherNodeAtTheAddressOfItsMaster(t *testing.T) {
+	t.Parallel()
+	shard := startNodes(t, 3)
+	formCluster(shard, startNodes(t, 2))
+	shard.awaitWhole().want("SET b acknowledged", "OK")
+	name := shard[0].info()["sync_group"]
+	shard[1].awaitNote(`"shard"`)
+	for _, m := range shard[:2] {
+		m.must(m.Kill())
+	}
+	shard[0].loseDisk()
+	shard[0].must(os.Remove(filepath.Join(shard[0].dir, "nodes.conf")))
+	for _, m := range shard[:2] {
+		m.must(m.StartAgain())
+	}
+	shard[1].awaitInfo("sync_promise_reason", "another node of the cluster has the address of the master")
+	shard[1].awaitInfo("sync_group", name)
+}
+
+// An operator has given the slots to a new node while the members were down. When they return, they keep their data.
+func TestMembersKeepTheirDataAfterATakeoverByANewNode(t *testing.T) {
+	t.Parallel()
+	shard, other := startNodes(t, 2), startNodes(t, 2)
+	formCluster(shard, other)
+	shard.awaitWhole().want("SET b acknowledged", "OK")
+	added, id := startNodes(t, 1)[0], shard[0].id()
+	added.meet(other[0])
+	for _, m := range append(shard, added) {
+		wait.For(t, "the nodes know each other", func() bool { return strings.Count(m.ask("CLUSTER NODES"), " connected") == 5 }, m.explain)
+	}
+	for _, m := range shard {
+		m.awaitNote(`"shard"`)
+		m.want("SAVE", "OK")
+	}
+	shard.stop()
+	added.await("CLUSTER REPLICATE "+id, "OK")
+	added.awaitInfo("sync_members", "0")
+	added.takeOver()
+	for _, m := range shard {
+		m.must(m.StartAgain())
+	}
+	for _, m := range shard {
+		wait.For(t, "the member has heard of the takeover", func() bool { return m.roles() == other[0].roles() }, m.explain)
+	}
+	shard[1].takeOver()
+	shard[1].await("GET b", "acknowledged")
+}
+
+// A server without cluster mode copies a shard, for example to move its data out of the cluster.
+func TestServerOutsideOfTheClusterIsNoMember(t *testing.T) {
+	t.Parallel()
+	shard := startNodes(t, 2)
+	formCluster(shard)
+	shard.awaitWhole().want("SET b acknowledged", "OK")
+	outside := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, shard[0].asMaster())...)
+	outside.awaitInfo("sync_promise_reason", "cannot be a member")
+	outside.await("GET b", "acknowledged")
+	outside.lead()
+	if master := shard.awaitWhole(); master != shard[0] || master.info()["sync_epoch"] != "1" {
+		t.Errorf("the shard has had an election:\n%s", shard[0].Log())
+	}
+}
+
+// The master has no group, as in a migration from Redis. A replica with the setting still replaces it after a restart.
+func TestReplicaRemembersThatItsMasterHasNoGroup(t *testing.T) {
+	t.Parallel()
+	start := func(args ...string) *member {
+		return startMember(t, nil, "127.0.0.1", true, append(asNode(t, 2000), args...)...)
+	}
+	master, replica := start(), start(slices.Concat(patient, []string{"--cluster-replica-no-failover", "yes"})...)
+	formCluster(group{master, replica}, group{start()}, group{start()})
+	master.await("SET b kept", "OK")
+	replica.await("DBSIZE", "1")
+	replica.awaitNote(`"plain"`)
+	replica.want("SAVE", "OK")
+	master.must(master.Kill())
+	group{replica}.stop()
+	replica.must(replica.StartAgainWith("--cluster-replica-no-failover", "no", "--cluster-replica-validity-factor", "0"))
+	replica.awaitLog("Failover election won")
+	replica.want("CONFIG SET min-sync-replicas 0", "OK")
+	replica.await("GET b", "kept")
+}
+
+// Otherwise two shards would have one ID when the node is added again, and a replaced master could follow the wrong one.
+func TestNodeLeavesItsShardAtASoftReset(t *testing.T) {
+	t.Parallel()
+	shard := startNodes(t, 3)
+	formCluster(shard)
+	shard.awaitWhole()
+	id := shard[0].ask("CLUSTER MYSHARDID")
+	shard[2].want("CLUSTER MYSHARDID", id)
+	shard[2].want("CLUSTER RESET SOFT", "OK")
+	if shard[2].ask("CLUSTER MYSHARDID") == id {
+		t.Error("the node has the ID of the shard that it has left")
+	}
 }

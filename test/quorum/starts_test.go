@@ -328,7 +328,7 @@ func TestClusterMasterStartsAsAnotherNode(t *testing.T) {
 			}
 			g[0].must(os.Remove(filepath.Join(g[0].dir, "nodes.conf")))
 			g[0].must(g[0].StartAgainWith("--cluster-enabled", map[bool]string{true: "no", false: "yes"}[lacks == "cluster-enabled"]))
-			g[1].awaitInfo("sync_promise_reason", "is alone in another group")
+			g[1].awaitInfo("sync_promise_reason", map[bool]string{true: "is alone in another group", false: "another node of the cluster"}[lacks == "cluster-enabled"])
 			g[1].want("CLUSTER FAILOVER TAKEOVER", "OK") // the cluster has no other master that could vote
 			g[1].await("GET x", "acknowledged")
 			if info := g[0].info(); info["sync_members"] != "1" {
