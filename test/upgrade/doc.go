@@ -12,7 +12,8 @@
 //	surface.txt                  its commands, directives and programs
 //
 // The folder of 4044435a has the files of a group with min-sync-replicas, which group_test.go describes,
-// and the records of a pool's migration, which migration_test.go describes.
+// and the records of a pool's migration, which migration_test.go describes. That of 58192e9a has only
+// a nodes.conf, a sentinel.conf, an ACL file and functions, which state_test.go describes.
 //
 // A release that changes a format, or adds a command or directive, gets a folder of its own:
 //

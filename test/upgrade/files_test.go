@@ -25,12 +25,15 @@ var sources = []source{
 	{name: "appendonlydir", log: true}, {name: "commands/appendonlydir", log: true},
 }
 
-// versions returns the folders of testdata, one for each version.
+// versions returns the folders of testdata that have the data of a version.
 func versions(t *testing.T) []string {
 	t.Helper()
-	dirs, err := filepath.Glob("testdata/*")
+	dirs, err := filepath.Glob("testdata/*/data.txt")
 	if err != nil || len(dirs) == 0 {
 		t.Fatalf("testdata has no version: %v", err)
+	}
+	for i := range dirs {
+		dirs[i] = filepath.Dir(dirs[i])
 	}
 	return dirs
 }
@@ -55,8 +58,12 @@ func load(t *testing.T, version string, from source) *client {
 		t.Fatal(err)
 	}
 	c := dial(t, peer.StartKvorum(t, flags...))
-	wait.For(t, "the end of loading", func() bool { return c.info("loading") == "0" })
+	c.awaitLoad()
 	return c
+}
+
+func (c *client) awaitLoad() {
+	wait.For(c.T, "the end of loading", func() bool { return c.info("loading") == "0" })
 }
 
 // Every file of every version is loaded completely: all keys are there, with the values, expiry
