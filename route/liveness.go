@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/resp"
+	"kvorum/route/order"
 )
 
 // A server that hangs looks like an idle one until somebody asks it. A request that changes something cannot be taken back once it is
@@ -65,11 +66,7 @@ func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 		return false
 	}
 
-	probe := &errand{request: pingRequest, count: 1}
-	if k.credentials().user != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
-		probe.request = helloRequest
-	}
-	q := j.send(k, probe)
+	q := j.probe(k)
 	if !j.await(silentSince+int64(limit), func() bool { return q.Done }) {
 		return false
 	}
@@ -77,6 +74,20 @@ func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 		return k.refusal != nil
 	}
 	return !cannotWork(q.Reply)
+}
+
+// probe sends a request that only shows whether the server of a link answers.
+func (j *job) probe(k *link) *order.Question {
+	e := &errand{request: pingRequest, count: 1}
+	if k.credentials().user != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
+		e.request = helloRequest
+	}
+	return j.send(k, e)
+}
+
+// silentFor reports whether the server of a link owes a reply, and has sent none for some time.
+func (k *link) silentFor(limit time.Duration) bool {
+	return !k.Idle() && k.peer.branch.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
 }
 
 // hasChoice reports whether a request that any master can serve has several to choose from.

@@ -12,7 +12,11 @@ import (
 
 // threeMasters are the kinds of pools in which messages can take several ways.
 var threeMasters = map[string]func(t *testing.T) *deployment{
-	"fixed": fixedServers,
+	"fixed": func(t *testing.T) *deployment {
+		d := &deployment{masters: append(servers(t, 2), peer.StartKvorum(t))}
+		d.sock, d.log = start(t, pool{d.masters, []string{"timeout: 5000", "hash: murmur"}}) // messages wait so long for a server that hangs
+		return d
+	},
 	"cluster": func(t *testing.T) *deployment {
 		return behindCluster(t, cluster.Start(t, "kkr", "", "--cluster-node-timeout", "600000"), patient, "client_auth: servers")
 	},
@@ -23,10 +27,11 @@ type newsroom struct {
 	publisher, subscriber client
 	channels              []string
 	sent                  int
+	cluster               bool
 }
 
 func openNewsroom(t *testing.T, d *deployment) *newsroom {
-	n := &newsroom{publisher: d.client(t), subscriber: d.client(t)}
+	n := &newsroom{publisher: d.client(t), subscriber: d.client(t), cluster: d.cluster}
 	masters := map[string]bool{}
 	for i := 0; len(masters) < len(d.masters); i++ {
 		channel := fmt.Sprint("room", i)
@@ -38,12 +43,18 @@ func openNewsroom(t *testing.T, d *deployment) *newsroom {
 	return n
 }
 
-// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in order.
+// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in order: in a cluster, whose bus
+// acknowledges nothing, in the order of its channel. Three exchanges fit into a client's budget of waits.
 func (n *newsroom) exchange() {
+	n.publisher.T.Helper()
+	n.exchangeMany(18, !n.cluster)
+}
+
+func (n *newsroom) exchangeMany(count int, acrossChannels bool) {
 	n.publisher.T.Helper()
 	var pipeline []byte
 	var want []string
-	for range 60 {
+	for range count {
 		channel, text := n.channels[n.sent%len(n.channels)], fmt.Sprint(n.sent)
 		pipeline, want = append(pipeline, request("PUBLISH", channel, text)...), append(want, "[message "+channel+" "+text+"]")
 		n.sent++
@@ -51,9 +62,20 @@ func (n *newsroom) exchange() {
 	if err := n.publisher.Send(pipeline); err != nil {
 		n.publisher.T.Fatal(err)
 	}
-	for _, message := range want {
+	var have []string
+	for range want {
 		n.publisher.WantNext("1")
-		n.subscriber.WantNext(message)
+		have = append(have, n.subscriber.Next())
+	}
+	if !acrossChannels {
+		byChannel := func(a, b string) int { return strings.Compare(strings.Fields(a)[1], strings.Fields(b)[1]) }
+		slices.SortStableFunc(have, byChannel)
+		slices.SortStableFunc(want, byChannel)
+	}
+	for i := range want {
+		if have[i] != want[i] {
+			n.publisher.T.Fatalf("message %d: have %s, want %s", i, have[i], want[i])
+		}
 	}
 }
 
@@ -172,6 +194,81 @@ func TestMessageGoesToTheServerOfItsChannel(t *testing.T) {
 		n.publisher.Want("PUBLISH "+channel+" queued", "QUEUED")
 		n.publisher.Want("EXEC", "[2]")
 		direct[channel].WantNext("[message " + channel + " queued]")
+	}
+}
+
+// In a cluster, too, one master gets all messages of a channel, whatever their connections have published before.
+func TestChannelOfAClusterHasOneMaster(t *testing.T) {
+	t.Parallel()
+	d := threeMasters["cluster"](t)
+	n := openNewsroom(t, d)
+	for _, master := range d.masters { // PUBLISH counts only the subscribers of the node that gets it
+		direct := clientOn(t, connect(t, master.Sock()))
+		for _, channel := range n.channels {
+			if direct.Ask("EXISTS "+channel) == "0" {
+				direct.Want("SUBSCRIBE "+channel, "[subscribe "+channel+" 1]")
+				break
+			}
+		}
+	}
+	for first := range n.channels {
+		publisher := d.client(t)
+		for i := range n.channels {
+			publisher.Want("PUBLISH "+n.channels[(first+i)%len(n.channels)]+" x", "2")
+		}
+	}
+}
+
+// A client that publishes in bulk keeps the order of each channel, and does not pay round trips for each message.
+func TestBulkOfMessagesIsPipelined(t *testing.T) {
+	t.Parallel()
+	for kind, deploy := range threeMasters {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			const count = 1500
+			d := deploy(t)
+			openNewsroom(t, d).exchangeMany(count, false)
+			reads := 0
+			for _, master := range d.masters {
+				stats := clientOn(t, connect(t, master.Sock())).Ask("INFO stats")
+				_, value, _ := strings.Cut(stats, "total_reads_processed:")
+				var n int
+				_, err := fmt.Sscanf(value, "%d", &n)
+				must(t, err)
+				reads += n
+			}
+			if reads >= count {
+				t.Errorf("the masters have read %d times for %d messages", reads, count)
+			}
+		})
+	}
+}
+
+// Within the pool's timeout, a message waits for a fixed server that pauses: its direct subscribers would miss it elsewhere.
+func TestMessageWaitsForAServerThatPauses(t *testing.T) {
+	t.Parallel()
+	for name, lines := range map[string][]string{"timeout": {patient}, "no timeout": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := &deployment{masters: servers(t, 2)}
+			d.sock, d.log = start(t, pool{d.masters, lines})
+			publisher := d.client(t)
+			publisher.Want("SET news 1", "OK")
+			own, other := d.masters[0], d.masters[1]
+			if clientOn(t, connect(t, own.Sock())).Ask("EXISTS news") == "0" {
+				own, other = other, own
+			}
+			direct := clientOn(t, connect(t, own.Sock()))
+			direct.Want("SUBSCRIBE news", "[subscribe news 1]")
+			must(t, own.Pause())
+			defer own.Resume()
+			awaitIdle(t, other)
+			must(t, publisher.Send(request("PUBLISH", "news", "late")))
+			expect(t, connect(t, other.Sock()), "WAIT 1 2500", ":0") // longer than any other wait of the proxy for a silent server
+			must(t, own.Resume())
+			publisher.WantNext("1")
+			direct.WantNext("[message news late]")
+		})
 	}
 }
 
