@@ -92,6 +92,12 @@ func TestEntryPointStartsOnTheVolumesOfTheOfficialImages(t *testing.T) {
 		{"backup that the server does not load", "chmod 755 .; chown 1000 .; touch old.rdb; chown 5 old.rdb", "", "stat -c %u old.rdb; id -u", "5 1000"},
 		{"backup in dir", "mkdir db; chown 999 db; touch db/old.rdb; chown 1000 db/old.rdb", "--dir db", "stat -c %u db db/old.rdb; id -u", "999 1000 999"},
 		{"data under other names", "mkdir db; touch db/data; chmod 600 db/data", "--dir db --dbfilename data", "cat db/data; touch db/temp; id -u", "999"},
+		{"private files of a start as root", "mkdir db db/appendonlydir; cd db; touch syncgroup-1.json syncgroup-1.json.new nodes.conf.newest nodes.conf.tmp " +
+			"temp-1.rdb temp-diverged-1.aof appendonlydir/appendonly.aof.history ../a.conf ../a.conf.temp-1; chmod -R go= ..; cd ..", "a.conf --dir db",
+			"cat a.conf* db/*.* db/appendonlydir/*; echo >db/syncgroup-1.json.new; id -u", "999"},
+		{"group file under another name", "touch group; chmod 600 group", "--min-sync-file group", "cat group; id -u", "999"},
+		{"group file of another server", "touch syncgroup-2.json; chown 5 syncgroup-2.json", "", "stat -c %u syncgroup-2.json", "5"},
+		{"root with dir elsewhere", "export SKIP_DROP_PRIVS=1", "--dir ../etc", "umask", "0022"},
 		{"dir of another user elsewhere", "chown 1000 ../etc", "--dir ../etc", "touch ../etc/dump.rdb; id -u", "1000"},
 		{"link out of the volume", "touch ../etc/secret; chmod 600 ../etc/secret; ln -s ../etc/secret dump.rdb; ln -s ../etc/secret redis.conf", "redis.conf",
 			"stat -c %u ../etc/secret", "0"},

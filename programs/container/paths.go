@@ -40,6 +40,8 @@ type paths struct {
 const (
 	configBytesMax  = 64 << 20
 	includeDepthMax = 8
+
+	usualGroupFiles = "syncgroup-*.json" // a server also looks at those of other ports, which it may have had before
 )
 
 // pathsOf returns the paths of the arguments of a server, or of a Sentinel if watches is true.
@@ -47,6 +49,7 @@ func pathsOf(args []string, watches bool) *paths {
 	p, line := &paths{dir: ".", public: map[string]string{}}, config.ParseArgs(args)
 	p.names = map[string]string{
 		"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir", "cluster-config-file": "nodes.conf",
+		"min-sync-file": usualGroupFiles,
 	}
 	if line.File != "" {
 		p.config = need{line.File, mayRead}
@@ -97,7 +100,7 @@ func (p *paths) readLines(text string, depth int) {
 		case "dir":
 			p.dir = path
 			p.others = append(p.others, need{path, mayEnter})
-		case "dbfilename", "appendfilename", "appenddirname", "cluster-config-file":
+		case "dbfilename", "appendfilename", "appenddirname", "cluster-config-file", "min-sync-file":
 			p.names[directive] = value
 		case "sentinel state-file":
 			p.hasState = true
@@ -133,10 +136,27 @@ func toCreate(path string) need {
 	return need{path, mayWrite}
 }
 
-// ownData returns the files and directories that this server loads or writes in its data directory.
-func (p *paths) ownData() []string {
-	aofDir := p.names["appenddirname"]
-	return existing(p.dir, p.names["dbfilename"], p.names["appendfilename"], aofDir, aofDir+"/*", p.names["cluster-config-file"]+"*")
+// ownData returns what this server needs of the files and directories that it loads or writes in its data directory. They include the
+// temporary files that a killed server has left: in a container the next one has the same process ID, and uses the same names.
+func (p *paths) ownData() (all []need) {
+	aofDir, group := p.names["appenddirname"], p.names["min-sync-file"]
+	for _, path := range existing(p.dir, p.names["dbfilename"], p.names["appendfilename"], aofDir, aofDir+"/*", p.names["cluster-config-file"]+"*", group+".new") {
+		all = append(all, needOf(path))
+	}
+	for _, path := range existing(p.dir, group, "temp-[0-9]*.rdb", "temp-diverged-*") { // are replaced or removed, never changed
+		all = append(all, need{path, mayRead})
+	}
+	return all
+}
+
+// leftovers returns what it takes to reuse the temporary files that a killed server has left beside its configuration, ACL or state file.
+func (p *paths) leftovers() (all []need) {
+	for _, n := range append([]need{p.config}, p.others...) {
+		for _, path := range existing(".", n.path+".temp-[0-9]*") {
+			all = append(all, need{path, mayRead | mayWrite})
+		}
+	}
+	return all
 }
 
 // usualData returns the files and directories in a directory that look like the data of some server.

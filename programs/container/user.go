@@ -140,11 +140,11 @@ func (a account) takeVolume(p *paths) error {
 	if p.config.mode&mayWrite != 0 && inVolume(p.config.path) { // a Sentinel replaces its file by a new one
 		needs = append(needs, need{filepath.Dir(p.config.path), mayWrite | mayEnter})
 	}
-	for _, n := range needs {
+	for _, n := range append(needs, p.leftovers()...) {
 		_ = a.take(n) // the server reports a file that it cannot use
 	}
-	for _, path := range p.ownData() {
-		if err := a.take(needOf(path)); forbidden(err) {
+	for _, n := range p.ownData() {
+		if err := a.take(n); forbidden(err) {
 			return err
 		}
 	}
@@ -237,7 +237,13 @@ func dropRoot(began string, p *paths, watches bool) error {
 // programs to read, so they are made before the umask changes.
 func keepNewFilesPrivate(p *paths) {
 	const usual, private = 0o022, 0o077
-	written := append(usualData(p.dir), p.ownData()...)
+	if os.Getuid() == 0 && !mayChange(p.dir) { // a later start could not give root's private files to another user
+		return
+	}
+	written := usualData(p.dir)
+	for _, n := range p.ownData() {
+		written = append(written, n.path)
+	}
 	if p.config.mode&mayWrite != 0 {
 		written = append(written, p.config.path)
 	}
