@@ -8,8 +8,6 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
-
-	"kvorum/netloop/seccomp"
 )
 
 // This file has system calls for the whole process, for which packages syscall and os/signal have
@@ -27,9 +25,6 @@ const CPUMax = cpuWords * 64
 // An error means that no processor was left, or that the process is not allowed to do this. Any
 // goroutine may call it.
 func PinThreads(cpus []int) error {
-	if err := seccomp.Check(syscall.SYS_SCHED_SETAFFINITY); err != nil {
-		return fmt.Errorf("netloop: sched_setaffinity: %w", err)
-	}
 	var set [cpuWords]uint64
 	for _, cpu := range cpus {
 		if cpu >= 0 && cpu < CPUMax {
@@ -77,9 +72,6 @@ const (
 // every process begins with, which means that nobody has set others with nice, chrt or a unit of
 // systemd. Any goroutine may call it.
 func DefaultScheduling() bool {
-	if seccomp.Check(syscall.SYS_SCHED_GETSCHEDULER, syscall.SYS_GETPRIORITY) != nil {
-		return false
-	}
 	pid := syscall.Getpid()
 	policy, _, e := syscall.RawSyscall(syscall.SYS_SCHED_GETSCHEDULER, uintptr(pid), 0, 0)
 	const plain = 20 // what the system call returns for a nice value of 0
@@ -93,9 +85,6 @@ func DefaultScheduling() bool {
 // Otherwise their loops would take the processor from clients on the same machine at every
 // request (docs/design/0001). Any goroutine may call it.
 func BatchThreads() error {
-	if err := seccomp.Check(syscall.SYS_SCHED_SETSCHEDULER); err != nil {
-		return fmt.Errorf("netloop: sched_setscheduler: %w", err)
-	}
 	var priority int32 // the kernel demands 0 for this policy
 	return eachThread("sched_setscheduler", func(tid uintptr) syscall.Errno {
 		_, _, e := syscall.RawSyscall(syscall.SYS_SCHED_SETSCHEDULER, tid, schedBatch, uintptr(unsafe.Pointer(&priority)))

@@ -112,7 +112,6 @@ func (p *Process) Begin() {
 	p.handleSignals()
 	p.pin()
 	p.letClientsGoFirst()
-	mayStepBack() // now, while the process is small and a fork is cheap
 	p.refuseHugePages()
 	p.writePidFile()
 	p.title = p.Program.Title(p.name)

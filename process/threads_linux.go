@@ -6,8 +6,6 @@ import (
 	"runtime"
 	"syscall"
 	"time"
-
-	"kvorum/netloop/seccomp"
 )
 
 const (
@@ -19,19 +17,11 @@ const (
 	niceZero = 20
 )
 
-// mayStepBack reports whether the system calls of StepBack are safe from a seccomp filter. The first call may fork.
-func mayStepBack() bool {
-	return seccomp.Check(syscall.SYS_GETPRIORITY, syscall.SYS_SETPRIORITY) == nil
-}
-
 // StepBack lowers the priority of the calling goroutine's thread below the rest of the process.
 // The goroutine keeps the thread until it ends. If the system refuses, the priority stays as it
 // is.
 func StepBack() {
 	runtime.LockOSThread()
-	if !mayStepBack() {
-		return
-	}
 	told, err := syscall.Getpriority(syscall.PRIO_PROCESS, syscall.Getpid())
 	if err != nil {
 		return

@@ -12,5 +12,3 @@ func SleepThread(d time.Duration) { time.Sleep(d) }
 
 // ThreadTimes returns ok = false: this system does not tell.
 func ThreadTimes() (ran, waited int64, ok bool) { return 0, 0, false }
-
-func mayStepBack() bool { return false }

@@ -54,6 +54,9 @@ func New(o Options) (*Proxy, error) {
 	}
 	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
 	p.inputMax = cmp.Or(o.InputMax, inputMax)
+	if netloop.Filtered() {
+		p.log.Noticef("%s", netloop.SeccompNotice)
+	}
 	net, err := netloop.New(netloop.Config{
 		Loops:       o.Loops,
 		MaxInput:    func() int64 { return p.inputMax },

@@ -102,10 +102,9 @@ var bans = []ban{
 			"data/ds/*": "structures in off-heap memory",
 			"netloop":   "system calls",
 
-			"netloop/region":  "memory from the system that grows in place",
-			"netloop/seccomp": "system calls",
-			"netloop/sock":    "system calls",
-			"netloop/uring":   "memory that is shared with the kernel",
+			"netloop/region": "memory from the system that grows in place",
+			"netloop/sock":   "system calls",
+			"netloop/uring":  "memory that is shared with the kernel",
 
 			"script/lua": "values of 16 bytes that the collector can follow",
 		},

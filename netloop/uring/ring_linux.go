@@ -9,7 +9,6 @@ import (
 	"unsafe"
 
 	"kvorum/internal/invariants"
-	"kvorum/netloop/seccomp"
 )
 
 // Size is how many calls one Perform can do.
@@ -74,9 +73,6 @@ type params struct {
 // New makes a ring. It fails where the kernel, a container or a limit does not let the process use
 // io_uring, and where io_uring is too old to keep U1.
 func New() (*Ring, error) {
-	if err := seccomp.Check(sysSetup, sysEnter); err != nil {
-		return nil, err
-	}
 	var p params
 	fd, _, e := syscall.RawSyscall(sysSetup, Size, uintptr(unsafe.Pointer(&p)), 0)
 	if e != 0 {

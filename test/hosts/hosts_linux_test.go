@@ -23,25 +23,26 @@ import (
 	"kvorum/test/peer"
 )
 
-// killedCalls is an environment variable with numbers of system calls. It makes the test binary install a seccomp filter
-// that kills on these calls, and execute its arguments.
-const killedCalls = "KVORUM_TEST_KILLED_CALLS"
+// filterVariable is an environment variable with a seccomp action and numbers of system calls. It makes the test binary install a
+// filter that takes this action on these calls, and execute its arguments.
+const filterVariable = "KVORUM_TEST_FILTER"
 
 func TestMain(m *testing.M) {
-	if calls := os.Getenv(killedCalls); calls != "" {
-		fmt.Fprintln(os.Stderr, execFiltered(strings.Fields(calls), os.Args[1:]))
+	if words := strings.Fields(os.Getenv(filterVariable)); len(words) > 0 {
+		action, _ := strconv.ParseUint(words[0], 10, 32)
+		fmt.Fprintln(os.Stderr, execFiltered(uint32(action), words[1:], os.Args[1:]))
 		os.Exit(1)
 	}
 	peer.Main(m)
 }
 
-func execFiltered(calls, args []string) error {
+func execFiltered(action uint32, calls, args []string) error {
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}} // loads the number of the call
 	for _, call := range calls {
 		n, _ := strconv.Atoi(call)
 		filter = append(filter,
 			unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jf: 1, K: uint32(n)},
-			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_KILL_PROCESS})
+			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: action})
 	}
 	filter = append(filter, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW})
 	runtime.LockOSThread()
@@ -70,11 +71,16 @@ func limited(processors int, ulimit string) host {
 }
 
 // killing is a machine that kills on some system calls.
-func killing(calls ...int) host {
+func killing(calls ...int) host { return filtering(unix.SECCOMP_RET_KILL_PROCESS, calls) }
+
+// refusing is a machine on which some system calls fail.
+func refusing(calls ...int) host { return filtering(unix.SECCOMP_RET_ERRNO|uint32(unix.EPERM), calls) }
+
+func filtering(action uint32, calls []int) host {
 	return func(args []string) *exec.Cmd {
 		self, _ := os.Executable() // the start fails without it
 		cmd := exec.Command(self, args...)
-		cmd.Env = append(os.Environ(), killedCalls+"="+strings.Trim(fmt.Sprint(calls), "[]"))
+		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %s", filterVariable, action, strings.Trim(fmt.Sprint(calls), "[]")))
 		return cmd
 	}
 }
@@ -233,20 +239,38 @@ func TestFullProxyReachesItsServers(t *testing.T) {
 	p.awaitLog("Raise 'ulimit -n'")
 }
 
-// What systemd's SystemCallFilter=~@aio @resources kills on.
-var fatalCalls = []int{unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER, unix.SYS_SETPRIORITY, unix.SYS_SCHED_SETSCHEDULER, unix.SYS_SCHED_SETAFFINITY}
+// What systemd's SystemCallFilter=~@aio @resources forbids.
+var optionalCalls = []int{unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER, unix.SYS_SETPRIORITY, unix.SYS_SCHED_SETSCHEDULER, unix.SYS_SCHED_SETAFFINITY}
 
 func TestProgramsSurviveASeccompFilter(t *testing.T) {
 	t.Parallel()
-	h := killing(fatalCalls...)
-	_, c := h.server(t, "--io-threads", "128", "--server_cpulist", "0")
-	want(t, c, "loops_with_io_uring:0", "INFO", "everything")
-	want(t, c, "OK", "SET", "a", "1")
-	want(t, c, "started", "BGSAVE")
-	wait.For(t, "the save", func() bool { return strings.Contains(do(c, "INFO", "persistence"), "rdb_changes_since_last_save:0") })
-	h.start(t, serverConf, "sentinel", "conf")
-	_, c = h.proxy(t)
-	want(t, c, "OK", "SET", "a", "1")
+	for name, test := range map[string]struct {
+		host host
+		ring string
+	}{
+		"optional calls fail":       {refusing(optionalCalls...), "auto"},
+		"io_uring kills":            {killing(unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER), "no"},
+		"waiting for a child kills": {killing(unix.SYS_WAIT4, unix.SYS_WAITID), "auto"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := test.host
+			_, c := h.server(t, "--io-threads", "4", "--server_cpulist", "0", "--io-uring", test.ring)
+			want(t, c, "OK", "SET", "a", "1")
+			want(t, c, "started", "BGSAVE")
+			wait.For(t, "the save", func() bool { return strings.Contains(do(c, "INFO", "persistence"), "rdb_changes_since_last_save:0") })
+			h.start(t, serverConf, "sentinel", "conf", "--io-uring", test.ring)
+			_, c = h.proxy(t, "--io-uring", test.ring)
+			want(t, c, "OK", "SET", "a", "1")
+		})
+	}
+}
+
+func TestKilledProgramHasNamedTheSwitch(t *testing.T) {
+	t.Parallel()
+	const pool = "a:\n  listen: 127.0.0.1:PORT\n  redis: true\n  servers:\n   - 127.0.0.1:PORT:1\n"
+	for name, conf := range map[string]string{"server": serverConf, "sentinel": serverConf, "proxy": pool} {
+		killing(unix.SYS_IO_URING_SETUP).launch(t, conf, name, "conf").awaitLog("--io-uring no")
+	}
 }
 
 // A filter that allows io_uring does not cost its use.
@@ -270,7 +294,7 @@ func TestProxyHasTheSwitchForIOUring(t *testing.T) {
 			t.Errorf("%s is %s", file, target)
 		}
 	}
-	p, _ = killing(fatalCalls...).proxy(t, "--io-uring", "yes")
+	p, _ = refusing(optionalCalls...).proxy(t, "--io-uring", "yes")
 	p.awaitLog("do not use io_uring")
 }
 
