@@ -176,10 +176,6 @@ func (c *Conn) outlives(err error) bool {
 // Closing reports whether Close or CloseAfterWrite was called or the peer is gone.
 func (c *Conn) Closing() bool { return c.flags&(flagClosing|flagCloseAfter) != 0 }
 
-// HungUp reports whether the peer has closed the connection or shut down its sending side, even if requests before the end of the stream
-// are still to be served. It may cost a system call.
-func (c *Conn) HungUp() bool { return c.flags&(flagEnded|flagClosing) != 0 || c.sysHungUp() }
-
 // Pause stops serving c, for a client that waits, as in BLPOP. Output is still written. Input is
 // still read, and kept within Config.MaxInput, because the end of the stream may follow it: a
 // client that has hung up must not be given an element. When the stream ends c is closed, and

@@ -145,29 +145,3 @@ func TestServeAllOutlastsTheClient(t *testing.T) {
 		})
 	}
 }
-
-// HungUp sees the end of the stream behind requests that a parked connection has not read.
-func TestHungUpWhileParked(t *testing.T) {
-	for _, network := range []string{"tcp", "unix", "tls"} {
-		t.Run(network, func(t *testing.T) {
-			h := &script{serve: func(_ *Loop, c *Conn, in []byte) (int, int) {
-				c.KeepOpen(true)
-				c.Park()
-				return len(in), 0
-			}}
-			s := start(t, Config{}, h)
-			client := dial(t, listen(t, s, network))
-			write(t, client, []byte("1"))
-			c := theConn(t, s.Loops()[0])
-			awaitOn(t, c.Loop(), "the first request", func() bool { return h.served.Load() == 1 })
-			write(t, client, []byte("2"))
-			on(t, c.Loop(), func() {
-				if c.HungUp() {
-					t.Error("a connected client has hung up")
-				}
-			})
-			client.Close()
-			awaitOn(t, c.Loop(), "the end of the stream", c.HungUp)
-		})
-	}
-}

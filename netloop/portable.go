@@ -238,9 +238,6 @@ func (c *Conn) sysServed(bool) {
 	}
 }
 
-// sysHungUp knows no more than flagEnded.
-func (c *Conn) sysHungUp() bool { return false }
-
 // sendDelayed and sendDirty do nothing: all output is queued for writeLoop.
 func (l *Loop) sendDelayed() {}
 func (l *Loop) sendDirty()   {}

@@ -75,14 +75,3 @@ func eventFd() (int, error) {
 func closeFd(fd int) {
 	syscall.RawSyscall(syscall.SYS_CLOSE, uintptr(fd), 0, 0)
 }
-
-// sysHungUp asks the system, because a parked connection is not read, and requests may stand before the end of its stream.
-func (c *Conn) sysHungUp() bool {
-	poll := struct {
-		fd              int32
-		events, revents uint16
-	}{fd: c.fd, events: uint16(evHalf)} // poll and epoll have the same bits
-	var noWait syscall.Timespec
-	_, _, e := syscall.RawSyscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&poll)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
-	return e == 0 && uint32(poll.revents)&(evHalf|evHup|evErr) != 0
-}

@@ -79,7 +79,7 @@ func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
 			continue
 		}
 		if why == notRefused {
-			j.since, j.outage = j.loop.now(), false
+			j.since = j.loop.now()
 			return reply, notRefused
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
@@ -119,9 +119,6 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 	if j.gone || e.impatient || j.loop.now() >= until {
 		return false
 	}
-	if why == unable {
-		return j.pauseForMaster(try, until, tried)
-	}
 	j.pause(try, until, tried)
 	return !j.gone
 }
@@ -132,12 +129,6 @@ func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
 	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why
-	}
-	if j.outage && j.dropIfAbandoned() {
-		if e.own != nil {
-			k.giveBack()
-		}
-		return errGone, notRefused
 	}
 	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
 		return nil, outdated

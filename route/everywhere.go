@@ -23,7 +23,7 @@ func (j *job) awaitMasters() {
 		if j.loop.now() >= until {
 			return
 		}
-		j.pauseForMaster(try, until, b.layout)
+		j.pause(try, until, b.layout)
 	}
 }
 
@@ -100,9 +100,7 @@ func (j *job) askAllFor(e *errand) [][]byte {
 		if !tried.options.follows() || j.gone || j.loop.now() >= until {
 			return [][]byte{failure}
 		}
-		if !j.pauseForMaster(try, until, tried) {
-			return [][]byte{errGone}
-		}
+		j.pause(try, until, tried)
 	}
 }
 

@@ -26,7 +26,6 @@ type job struct {
 	delayed int64   // nanoseconds for which the job has waited for connections and masters
 	served  *link   // link of the newest reply
 	waiter  *waiter // not nil while the client waits for keys or replicas
-	outage  bool    // the request has found its master unavailable: see abandoned.go
 	final   bool    // the connection ends after the reply
 	loss    []byte  // the newest error that stands for a lost reply to a write
 	pushes  []byte  // messages that the client gets behind the reply

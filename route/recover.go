@@ -111,9 +111,6 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	e := newErrand(key, r.reads, args...)
 	e.script, e.message = scriptName(r, args), r.way == published
 	why := refusalOf(refused, b.layout.options)
-	if !e.message && (why == unable || lacksAnswer(refused)) { // a message goes to another master
-		j.outage = true
-	}
 	switch {
 	case len(refused) == 0:
 	case e.message && isWithheld(refused):
