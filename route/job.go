@@ -74,7 +74,8 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 
 // closeIfLost applies PoolOptions.CloseOnLoss to the reply that the client is about to get. The connection drops it then.
 func (j *job) closeIfLost(reply []byte) {
-	if j.loss != nil && j.branch.layout.options.CloseOnLoss && bytes.Equal(reply, j.loss) {
+	only := j.Idle() || !j.Pipelined() // the request of a job is not in the queue, one that is sent again is
+	if only && j.loss != nil && j.branch.layout.options.CloseOnLoss && bytes.Equal(reply, j.loss) {
 		j.Out.CloseAfterWrite()
 	}
 }

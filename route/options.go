@@ -80,7 +80,8 @@ type PoolOptions struct {
 	ShareEjections bool
 
 	// CloseOnLoss disconnects a client whose request may have been executed although its reply is lost, as the failure of one server
-	// would. Otherwise the client gets an error.
+	// would. Otherwise the client gets an error, and so does one with other requests in flight: libraries send all unanswered requests
+	// again, also those that healthy servers have executed.
 	CloseOnLoss bool
 
 	// RefuseApart refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.

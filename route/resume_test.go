@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/route"
 	"kvorum/route/place"
@@ -145,4 +146,48 @@ func TestWriteWhoseReplyIsLost(t *testing.T) {
 		r.client().want("EVAL return(1) 1 k", want)
 		r.client().want(fmt.Sprintf("EVALSHA %x 1 k", sha1.Sum([]byte("return(1)"))), want) // is sent again behind SCRIPT LOAD
 	}
+}
+
+// A client with other requests in flight keeps its connection. Its library would send them again, although they have been executed.
+func TestLostReplyInAPipelineIsAnError(t *testing.T) {
+	healthy, arrived, fail := servertest.Start(t), make(chan struct{}, 1), make(chan struct{})
+	places := scriptedServer(t, func(request string) string {
+		if strings.HasPrefix(request, "GET") {
+			return "+failing\r\n"
+		}
+		if strings.HasPrefix(request, "DECR") {
+			arrived <- struct{}{}
+			<-fail
+		}
+		return ""
+	})
+	places.Hash, places.Servers = "murmur", append(places.Servers, placesOf(healthy).Servers...)
+	c, direct := startRig(t, route.PoolOptions{Place: places, CloseOnLoss: true}).client(), healthy.Dial()
+	keys := map[string]string{} // by the reply to GET
+	for i := 0; len(keys) < 2; i++ {
+		key := fmt.Sprint("k", i)
+		keys[c.ask("GET "+key)] = key
+	}
+	good, bad := keys["nil"], keys["failing"]
+	wantNext := func(replies ...string) {
+		t.Helper()
+		for _, want := range replies {
+			if have := c.next(); !strings.HasPrefix(have, want) {
+				t.Fatalf("have %q, want %q", have, want)
+			}
+		}
+	}
+
+	c.send("DECR " + bad)
+	<-arrived
+	c.send("INCR " + good)
+	wait.For(t, "the write behind the unanswered one", func() bool { return direct.Do("EXISTS", good).Int == 1 })
+	close(fail)
+	wantNext("ERR server", "1")
+
+	if _, err := c.conn.Write(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, "INCR", good), "INCR", bad)); err != nil {
+		t.Fatal(err)
+	}
+	wantNext("2", "ERR server")
+	c.want("DEL "+good+" "+bad, "ERR server", "INCR "+bad, "closed")
 }

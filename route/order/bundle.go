@@ -95,6 +95,7 @@ func (cl *Client) bundleFor(r *Request) *bundle {
 	b.entry, b.since = q.take(), r.Now
 	b.entry.bundle = b
 	cl.append(b.entry)
+	cl.pipelined = true
 	q.waiting.add(b)
 	return b
 }

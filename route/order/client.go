@@ -42,6 +42,7 @@ type Client struct {
 	TellSettled bool
 
 	ends        bool   // the connection ends after the last reply
+	pipelined   bool   // see Pipelined
 	owed        int32  // entries that are in the queues of links
 	appended    uint32 // entries that have been put into the queue; the number wraps
 	removed     uint32 // entries that have left the queue; the number wraps
@@ -60,9 +61,14 @@ func (cl *Client) Idle() bool { return cl.first == nil }
 // Owed reports whether a server owes the client a reply.
 func (cl *Client) Owed() bool { return cl.owed > 0 }
 
+// Pipelined reports whether the queue has had several requests, or the parts of one, since it was last empty. Servers may have executed
+// some of them, and a client that is disconnected would send these again.
+func (cl *Client) Pipelined() bool { return cl.pipelined }
+
 // append puts an entry at the end of the queue.
 func (cl *Client) append(c *call) {
 	c.client = cl
+	cl.pipelined = cl.last != nil
 	cl.appended++
 	if cl.last == nil {
 		cl.first = c

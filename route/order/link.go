@@ -25,7 +25,8 @@ const LargeMin = 64 << 10
 
 // Link is the queue of the requests that one connection to a server carries.
 type Link struct {
-	// CloseOnLoss lets Fail disconnect a client instead of giving it the error for a request that the server may have executed.
+	// CloseOnLoss lets Fail disconnect a client instead of giving it the error for a request that the server may have executed,
+	// unless Client.Pipelined holds.
 	CloseOnLoss bool
 
 	// Replies is the number of replies that the server has sent.
@@ -70,6 +71,7 @@ func (k *Link) Expect(cl *Client, r *Request) {
 		c.left++
 		c.count++
 		c.size += len(r.Bytes)
+		cl.pipelined = true
 		return
 	}
 	c := k.calls.takeFor(r)
@@ -197,8 +199,8 @@ func (k *Link) Fail(reply []byte, unsent bool) {
 			continue
 		}
 		c.unknown = !unsent
-		if c.unknown && k.CloseOnLoss && cl != nil {
-			cl.Out.CloseAfterWrite() // the connection drops the error and all later replies
+		if c.unknown && k.CloseOnLoss && cl != nil && !cl.pipelined {
+			cl.Out.CloseAfterWrite() // the connection drops the error
 		}
 		k.calls.deliver(c, bytes.Repeat(reply, int(c.left)), true)
 	}

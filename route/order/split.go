@@ -32,6 +32,7 @@ func (cl *Client) Split(merge Merge, parts int) *Split {
 	c := q.take()
 	c.split = s
 	cl.append(c)
+	cl.pipelined = true
 	return s
 }
 
