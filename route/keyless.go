@@ -1,9 +1,7 @@
 package route
 
 import (
-	"bytes"
 	"cmp"
-	"slices"
 
 	"kvorum/base/ascii"
 )
@@ -36,19 +34,28 @@ func (o *PoolOptions) awaitsMove() bool { return o.Move != nil && o.Kind != Clus
 // serveKeyless does what serveRequest does for a request for which isKeyless holds.
 func (s *session) serveKeyless(r *rule, in []byte, from, to int) bool {
 	b, args := s.branch, s.loop.request.Args
-	mastersUnknown := b.layout.options.follows() && b.all[0] == b.nobody
-	if isFunctionCall(r) && b.readsScripts() || mastersUnknown {
+	var calls *reach
+	switch {
+	case b.layout.options.follows() && b.all[0] == b.nobody: // the masters are not known yet
+	case !b.readsScripts():
+		calls = &reach{}
+	case !isFunctionCall(r):
+		calls = b.scriptReach(r, args)
+	default:
+		if functions := b.cachedFunctions(); functions != nil {
+			calls = functions.reach(args[1])
+		}
+	}
+	if calls == nil {
 		if !s.alone() {
 			return false
 		}
 		s.beginRequest(r, args, (*job).runKeyless)
 		return true
 	}
-	if b.readsScripts() {
-		if refusal := s.refuseKeyless(r, args, b.scriptReach(r, args), false); refusal != nil {
-			s.Answer(refusal)
-			return true
-		}
+	if refusal := s.refuseKeyless(r, args, calls, false); refusal != nil {
+		s.Answer(refusal)
+		return true
 	}
 	s.toKeys(r, in, from, to)
 	return true
@@ -65,56 +72,24 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 	if r.byText {
 		j.branch.noteScript(args[1])
 	}
+	if r.reads && isFunctionCall(r) { // as in toKeys, a read avoids a master that is down
+		return j.run(newErrand(j.branch.anyKey(), true, args...))
+	}
 	return j.execute(r, args, nil)
 }
 
 // checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
 func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
-	j.awaitMasters()
+	if j.branch.all[0] == j.branch.nobody { // a failover of another master must not delay the call
+		j.awaitMasters()
+	}
 	switch {
 	case !j.branch.readsScripts():
 		return nil
 	case isFunctionCall(r):
-		return j.refuseKeyless(r, args, j.functionReach(args[1]), placed)
+		return j.refuseKeyless(r, args, j.functions().reach(args[1]), placed)
 	}
 	return j.refuseKeyless(r, args, j.branch.scriptReach(r, args), placed)
-}
-
-// functionReach returns what a function calls. It asks a server for the source.
-func (j *job) functionReach(function []byte) *reach {
-	list := func(kind linkKind) []byte {
-		return j.runAs(kind, newErrand(j.branch.anyKey(), true, words("FUNCTION", "LIST", "WITHCODE")...))
-	}
-	libraries := list(linkKind{proto: 2, use: heavy})
-	if isError(libraries) && j.kind.login != nil { // the client's user may have a permission that the pool's user lacks
-		libraries = list(linkKind{login: j.kind.login, proto: 2, use: heavy})
-	}
-	if isError(libraries) {
-		return &reach{unsure: true}
-	}
-	isWanted := func(f []byte) bool { return bytes.EqualFold(textOf(fieldOf(f, "name")), function) }
-	for _, library := range elementsOf(libraries) {
-		functions := elementsOf(fieldOf(library, "functions"))
-		if !slices.ContainsFunc(functions, isWanted) {
-			continue
-		}
-		found := j.loop.proxy.reachOf(textOf(fieldOf(library, "library_code")))
-		if len(functions) > 1 {
-			return &reach{unsure: *found != reach{}}
-		}
-		return found
-	}
-	return &reach{} // the server will say that there is no such function
-}
-
-// fieldOf returns the value of a field in a reply that has names and values in turn; null if it lacks the field.
-func fieldOf(reply []byte, name string) []byte {
-	for pairs := elementsOf(reply); len(pairs) >= 2; pairs = pairs[2:] {
-		if string(textOf(pairs[0])) == name {
-			return pairs[1]
-		}
-	}
-	return []byte("$-1\r\n")
 }
 
 // scriptReach returns what the script of EVAL or EVALSHA calls.

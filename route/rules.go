@@ -64,6 +64,7 @@ func special() map[string]rule {
 	answered := func(answer func(*session, [][]byte) []byte) rule { return rule{way: here, answer: answer} }
 	steps := func(steps func(*job, *rule, [][]byte) []byte) rule { return rule{way: inSteps, steps: steps} }
 	all := func(merge order.Merge) rule { return rule{way: inSteps, steps: (*job).everywhere, merge: merge} }
+	libraries := rule{way: inSteps, steps: (*job).changeFunctions, merge: order.First}
 	allKeys := func(r rule) rule { r.txn = oneServer; return r }
 	guarded := func(r rule) rule { r.guarded = true; return r }
 	alone := func(r rule) rule { r.alone = true; return r }
@@ -109,7 +110,7 @@ func special() map[string]rule {
 
 		"script|load": steps((*job).loadScript), "script|flush": steps((*job).flushScripts), "script|exists": steps((*job).scriptsExist),
 		"script|kill": steps((*job).killScript), "function|kill": steps((*job).killScript),
-		"function|load": all(order.First), "function|delete": all(order.First), "function|flush": all(order.First), "function|restore": all(order.First),
+		"function|load": libraries, "function|delete": libraries, "function|flush": libraries, "function|restore": libraries,
 		"function|list": anyServer, "function|dump": anyServer, "function|stats": anyServer,
 
 		"info": steps((*job).info), "time": anyServer, "lolwut": anyServer, "lastsave": reading(all(smallest)),

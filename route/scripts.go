@@ -27,6 +27,8 @@ type scriptTexts struct {
 	cleared  atomic.Uint64 // how often all were forgotten
 	warnedAt atomic.Int64  // netloop.Server.Mono of the newest warning of warnOfKeyless; 0: there is none
 
+	functions atomic.Pointer[functionTable] // nil until it is fetched, and after a change
+
 	mu     sync.Mutex
 	texts  map[string][]byte // by name
 	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
