@@ -137,9 +137,8 @@ func (p *peer) recheckUser(user string, subscriptions map[topic]struct{}) {
 // disconnects the user's subscribers of those that are denied.
 func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
 	command := kind.prefix() + "subscribe"
-	denies := func(reply []byte) bool { return reply != nil && !isError(reply) && reply[0] != '+' }
 	p.dryRun(user, append([]string{command}, names...), func(reply []byte) {
-		if !denies(reply) {
+		if !deniesChannel(reply) {
 			return
 		}
 		denied, open := map[topic]bool{}, len(names)
@@ -148,7 +147,7 @@ func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
 		}
 		for _, name := range names {
 			p.dryRun(user, []string{command, name}, func(reply []byte) {
-				denied[topic{kind, name}] = denies(reply)
+				denied[topic{kind, name}] = deniesChannel(reply)
 				open--
 				if open == 0 {
 					p.branch.disconnectUser(user, hasDenied)
@@ -157,6 +156,10 @@ func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
 		}
 	})
 }
+
+// deniesChannel reports whether a reply to ACL DRYRUN says that the user may not have a channel. If the user has lost the command, the
+// server says only that, and a subscriber stays, as at a server.
+func deniesChannel(reply []byte) bool { return bytes.HasSuffix(reply, []byte("' channel\r\n")) }
 
 // dryRun asks the server by ACL DRYRUN whether a user may send a request. done gets the reply, or a nil one if the server has not answered.
 func (p *peer) dryRun(user string, request []string, done func(reply []byte)) {

@@ -83,7 +83,7 @@ func TestPasswordChangesAtTheServers(t *testing.T) {
 func TestPermissionsAreRevokedAtTheServers(t *testing.T) {
 	t.Parallel()
 	u := startServerUsers(t)
-	for _, user := range []string{"app", "other"} {
+	for _, user := range []string{"app", "other", "muted"} {
 		u.onAll("ACL SETUSER " + user + " on >p ~* &news &n* &kept +@all")
 	}
 	var revoked []client
@@ -92,6 +92,8 @@ func TestPermissionsAreRevokedAtTheServers(t *testing.T) {
 	}
 	kept, other := u.client("AUTH app p", "SUBSCRIBE kept"), u.client("AUTH other p", "SUBSCRIBE news")
 	tracker := u.client("HELLO 3 AUTH app p", "CLIENT TRACKING on BCAST")
+	muted := u.client("AUTH muted p", "SUBSCRIBE news")
+	u.onAll("ACL SETUSER muted -@all +get") // keeps its channels
 	u.onAll("ACL SETUSER app resetchannels &kept")
 	for _, c := range revoked {
 		c.wantClosed()
@@ -106,4 +108,6 @@ func TestPermissionsAreRevokedAtTheServers(t *testing.T) {
 	tracker.wantClosed()
 	u.client("PUBLISH news c")
 	other.WantNext("[message news c]")
+	muted.WantNext("[message news b]")
+	muted.WantNext("[message news c]")
 }
