@@ -45,13 +45,15 @@ func (p *set) clusterNode(s *container.Setup) error {
 	if err != nil {
 		return err
 	}
+	own := health.NoteOf(s.Config)
 	go func() {
 		defer release()
-		if <-ending.Done(); stepsDown {
+		<-ending.Done()
+		if together := endTogether(own, s.Log, stepsDown, deletionSkewMax); stepsDown && !together {
 			c.StepDown(index)
 		}
 	}()
-	note := health.NoteOf(s.Config)
+	note := own
 	note.Joining = true
 	s.Then(note, func() {
 		c.Join(index)

@@ -16,7 +16,8 @@ import (
 // endingSocket returns the path of the socket on which the hook preStop tells the server's process that the pod ends.
 func endingSocket() string { return os.Getenv(health.NoteVariable) + ".ending" }
 
-// ending is the role "ending". Kubernetes runs it before it ends a master with a stand-in, that stand-in, or a node of a cluster.
+// ending is the role "ending". Kubernetes runs it before it ends a master with a stand-in, that stand-in, a server among Sentinels,
+// or a node of a cluster.
 func ending(args []string) error {
 	seconds, err := strconv.Atoi(strings.Join(args, " "))
 	if err != nil || seconds < 0 {

@@ -170,7 +170,26 @@ func (p *set) node(s *container.Setup) error {
 	if err := p.dataServer(s); err != nil {
 		return err
 	}
+	handsOver := !s.Config.IsSet("shutdown-on-sigterm")
 	s.Default("shutdown-on-sigterm", "failover")
+	if err := p.chooseRole(s); err != nil {
+		return err
+	}
+	ending, release, err := awaitEnding()
+	if err != nil {
+		return err
+	}
+	own := health.NoteOf(s.Config)
+	go func() {
+		defer release()
+		<-ending.Done()
+		endTogether(own, s.Log, handsOver, deletionSkewMax)
+	}()
+	return nil
+}
+
+// chooseRole returns when a data server among Sentinels may start: as the master, or with the line replicaof.
+func (p *set) chooseRole(s *container.Setup) error {
 	a, w := s.Access(), p.newWaiter(s)
 	others := slices.DeleteFunc(p.hosts(), func(host string) bool { return host == p.own() })
 	now := sight{own: p.own(), pods: len(p.hosts()), hasData: hasData(s), emptyWait: w.emptyWait}

@@ -45,9 +45,11 @@
   {{- include "kvorum.probes" (list $root $set.pod "ready") | indent 2 }}
   {{- include "kvorum.resources" (list $set.pod "256Mi" "512Mi") | nindent 2 }}
   {{- $hooks := deepCopy ($set.pod.lifecycleHooks | default dict) }}
-  {{- if or $standIn (and (eq $set.role "cluster") (not $hooks.preStop)) }}
-    {{- /* The server needs the last seconds of the grace period for its end. */}}
-    {{- $seconds := sub (int $set.pod.terminationGracePeriodSeconds) 5 | max 0 | toString }}
+  {{- if or $standIn (and (has $set.role (list "cluster" "node")) (not $hooks.preStop)) }}
+    {{- /* The server needs the last seconds of the grace period for its end, and among Sentinels also for its failover. */}}
+    {{- $seconds := sub (int $set.pod.terminationGracePeriodSeconds) 5 }}
+    {{- if eq $set.role "node" }}{{ $seconds = sub (int $v.sentinel.terminationGracePeriodSeconds) 15 }}{{ end }}
+    {{- $seconds = max $seconds 0 | toString }}
     {{- $_ := set $hooks "preStop" (dict "exec" (dict "command" (list "kvorum" "pod" "ending" $seconds))) }}
   {{- end }}
   {{- with $hooks }}
