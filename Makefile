@@ -32,8 +32,8 @@
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would, the one for the other processor
 #                         if qemu-user-static is installed; needs root
-#   make chart-test       the charts with Helm 3 and 4 on a real Kubernetes in namespaces of its own, then faults
-#                         on a simulated one; needs root and micromamba, and unpacks its programs into KUBETOOLS
+#   make chart-test       renders the charts, then runs them with Helm 3 and 4 on a real Kubernetes in namespaces
+#                         of its own; needs root and micromamba, and unpacks its programs into KUBETOOLS
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -290,10 +290,12 @@ image-test: image
 
 KUBETOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/kube
 chart-test: HANGS = -timeout 7200s
+chart-test: ARCHS = $(shell $(GO) env GOHOSTARCH)
 chart-test: image
 	@tools/deps.sh containers
+	$(KUBETEST) ./chart
 	@tools/kube-tools.sh '$(KUBETOOLS)'
-	KVORUM_KUBE_TOOLS='$(abspath $(KUBETOOLS))' $(KUBETEST) -p 1 -parallel 4 -v ./release ./chart $(CHARTFLAGS)
+	KVORUM_KUBE_TOOLS='$(abspath $(KUBETOOLS))' $(KUBETEST) -parallel 2 -v ./release $(CHARTFLAGS)
 
 clean:
 	rm -rf bin dist

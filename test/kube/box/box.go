@@ -1,7 +1,7 @@
 // Package box runs containers of the image without a container engine: umoci unpacks the image, and each container is a
 // process with namespaces of its own and the image as its root folder.
 //
-//	Main ─► Unpack ─► NewNetwork ─► Network.AddHost ─► Start ─► Exec, Signal, Done
+//	Main ─► Unpack ─► NewNetwork ─► Network.AddHost ─► Start ─► Exec, Signal, Status
 //
 // B1: the whole test runs in namespaces of its own, so it reaches no other machine, and every process and mount ends with it.
 //
@@ -33,7 +33,7 @@ const lookEvery = 5 * time.Millisecond
 func Main(m *testing.M) {
 	const inside = "KVORUM_TEST_BOX"
 	if os.Getuid() != 0 || os.Getenv("KVORUM_IMAGE") == "" {
-		fmt.Println("These tests need root, and the images that KVORUM_IMAGE names: run make image-test or make chart-test.")
+		fmt.Println("These tests need root, and the images that KVORUM_IMAGE names: run make image-test.")
 		os.Exit(1)
 	}
 	if os.Getenv(inside) != "" {
@@ -211,28 +211,11 @@ func (c *Container) Exec(ctx context.Context, words ...string) (string, error) {
 // Signal sends a signal to the container's process, unless the process has ended.
 func (c *Container) Signal(s os.Signal) { _ = c.cmd.Process.Signal(s) }
 
-// Terminate sends SIGTERM as soon as the container's process handles it. The kernel drops a signal without a handler if it
-// is for the first process of a namespace, as it is for some milliseconds after the start.
-func (c *Container) Terminate(ctx context.Context) {
-	for ; c.Alive() && ctx.Err() == nil; time.Sleep(lookEvery) { // the kernel has no event for a new signal handler
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid)) // the process may end at any time
-		_, mask, _ := strings.Cut(string(status), "SigCgt:")
-		var handled uint64
-		if _, err := fmt.Sscanf(mask, "%x", &handled); err == nil && handled&(1<<(syscall.SIGTERM-1)) != 0 {
-			break
-		}
-	}
-	c.Signal(syscall.SIGTERM)
-}
-
 // Kill ends the container without warning, and waits for the end.
 func (c *Container) Kill() {
 	c.Signal(os.Kill)
 	<-c.done
 }
-
-// Done is closed when the container has ended.
-func (c *Container) Done() <-chan struct{} { return c.done }
 
 // Alive reports whether the container runs.
 func (c *Container) Alive() bool {

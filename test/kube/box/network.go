@@ -79,12 +79,6 @@ func (n *Network) nextAddress() netip.Addr {
 	return netip.AddrFrom4([4]byte{a[0], a[1], byte(number >> 8), byte(number)})
 }
 
-// AddAddress gives the test a further address on the network.
-func (n *Network) AddAddress() (netip.Addr, error) {
-	a := n.nextAddress()
-	return a, run("ip", "address", "add", a.String()+"/16", "dev", n.bridge)
-}
-
 // Host is a network namespace with an address that no host had before. Its containers also share /dev/shm.
 type Host struct {
 	Name    string

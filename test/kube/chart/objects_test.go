@@ -235,3 +235,35 @@ func TestValuesReachTheHookJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestNotesSayWhyThereIsNoStandIn(t *testing.T) {
+	for values, want := range map[string]string{
+		"replica: {persistence: {enabled: false}}":                                     "no persistence",
+		"master: {configuration: maxmemory 1gb}":                                       "differ between master and replica",
+		"commonConfiguration: save 60 1":                                               "lacks appendonly yes",
+		`commonConfiguration: "appendonly yes\nmin-sync-replicas 1"`:                   "only with replicas",
+		"{master: {disableCommands: &d [CLIENT]}, replica: {disableCommands: *d}}":     "is disabled",
+		"replica: {lifecycleHooks: {preStop: {exec: {command: [x]}}}}":                 "has a preStop",
+		"master: {updateStrategy: {type: OnDelete}}":                                   "keeps the present pod",
+		"{master: {serviceAccount: {create: false}}, serviceAccount: {create: false}}": "service account default",
+		"networkPolicy: {allowExternalEgress: false}":                                  "network policy",
+	} {
+		if r := render(t, values); !strings.Contains(r.notes, want) || r.objects["Role/my-redis-stand-in"] != nil {
+			t.Errorf("%s: the master has the role of a stand-in, or the notes lack %q:\n%s", values, want, r.notes)
+		}
+	}
+}
+
+// The hook must leave a master among Sentinels its shutdown-timeout for a failover, and must not replace the user's.
+func TestPreStopHookAmongSentinelsFitsTheGracePeriod(t *testing.T) {
+	for values, want := range map[string]string{
+		"": "kvorum pod ending 15",
+		"sentinel: {terminationGracePeriodSeconds: 10}":                  "kvorum pod ending 0",
+		"replica: {lifecycleHooks: {preStop: {exec: {command: [own]}}}}": "own",
+	} {
+		set := find[apps.StatefulSet](render(t, sentinels, values).objects, "my-redis-node")
+		if have := strings.Join(set.Spec.Template.Spec.Containers[0].Lifecycle.PreStop.Exec.Command, " "); have != want {
+			t.Errorf("%s: have %q, want %q", values, have, want)
+		}
+	}
+}

@@ -21,20 +21,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/json"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
-
-	"kvorum/test/kube/box"
 )
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(io.Discard, nil))) // Helm tells of the link in the chart at every load
-	box.Main(m)
+	m.Run()
 }
 
 const (
 	ourChart     = "../../../contrib/chart"
 	clusterChart = ourChart + "-cluster"
 	namespace    = "shop"
-	domain       = namespace + ".svc.cluster.local"
+
+	sentinels = "sentinel: {enabled: true}"
+	cluster   = "architecture: cluster"
 )
 
 // release is what a chart renders.

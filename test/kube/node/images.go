@@ -19,12 +19,13 @@ const (
 // importScript gives containerd the images of tools/image.sh, and makes RedisImage in the format of docker save.
 const importScript = `
 ctr="ctr --namespace k8s.io images"
+[ -z "${KVORUM_EARLIER_TREE:-}" ] || tar -C "$KVORUM_EARLIER_TREE/dist/image" -c . | $ctr import -
 tar -C "$KVORUM_IMAGE" -c . | $ctr import -
 $ctr tag "docker.io/library/kvorum:$KVORUM_IMAGE_TAG" docker.io/library/kvorum:` + NextTag + `
 
 cd "$(mktemp -d)"
 mkdir -p root/bin root/tmp
-for name in redis-server redis-cli bash sh awk cat cp cut dirname grep head sed sleep timeout tr; do
+for name in redis-server redis-cli bash sh awk cat cp cut dirname grep head sed sha1sum sleep timeout tr; do
 	program=$(type -P $name)
 	cp "$program" root/bin/$name
 	ldd "$program" | grep -o '/[^ ]*' | xargs cp --parents --dereference --target-directory root

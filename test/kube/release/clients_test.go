@@ -2,8 +2,12 @@ package release
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -28,12 +32,27 @@ func (w *world) password() string {
 	return ""
 }
 
-// dial connects as a client in the namespace does.
+// dial connects as a client in the namespace does. With TLS it checks the name in the certificate.
 func (w *world) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if host, port, _ := net.SplitHostPort(address); net.ParseIP(host) == nil {
-		address = net.JoinHostPort(strings.TrimSuffix(host, "."+w.domain)+"."+w.domain+".", port)
+	host, port, _ := net.SplitHostPort(address)
+	if net.ParseIP(host) == nil {
+		host = strings.TrimSuffix(host, "."+w.domain) + "." + w.domain
+		address = net.JoinHostPort(host+".", port)
+	} else {
+		host = w.name // nodes of a cluster name each other by their addresses
 	}
-	return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, address)
+	d := &net.Dialer{Timeout: 300 * time.Millisecond}
+	s := w.secret(w.name + "-crt")
+	if s == nil {
+		return d.DialContext(ctx, network, address)
+	}
+	pair, err := tls.X509KeyPair(s.Data["tls.crt"], s.Data["tls.key"])
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
+	config.RootCAs.AppendCertsFromPEM(s.Data["ca.crt"])
+	return (&tls.Dialer{NetDialer: d, Config: config}).DialContext(ctx, network, address)
 }
 
 // connect returns a client of one address, such as "my-redis-master:6379".
@@ -66,6 +85,24 @@ func (w *world) ask(pod string, port int, words ...any) string {
 }
 
 func (w *world) info(pod string) client.Info { return client.ParseInfo(w.ask(pod, 6379, "INFO")) }
+
+// page waits until an HTTP page of a service has a text.
+func (w *world) page(service, portAndPath, want string) {
+	w.Helper()
+	web := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	request, err := http.NewRequest(http.MethodGet, "http://"+service+"."+w.domain+"."+portAndPath, nil)
+	w.must(err)
+	request.Host = "ops.example"
+	w.await(want+" at "+service+portAndPath, func() string {
+		reply, err := web.Do(request)
+		if err != nil {
+			return err.Error()
+		}
+		defer reply.Body.Close()
+		text, err := io.ReadAll(reply.Body)
+		return unless(reply.StatusCode == http.StatusOK && strings.Contains(string(text), want), reply.Status, err, string(text))
+	})
+}
 
 // ledger writes numbered keys, and remembers those that were confirmed.
 type ledger struct {
@@ -101,8 +138,8 @@ func (l *ledger) write() {
 	})
 }
 
-// during writes all the time while work is done, and logs the longest pause of the writes.
-func (l *ledger) during(work func()) {
+// during writes all the time while work is done, and returns the longest pause of the writes.
+func (l *ledger) during(work func()) time.Duration {
 	l.w.Helper()
 	var stop atomic.Bool
 	var writer sync.WaitGroup
@@ -124,6 +161,7 @@ func (l *ledger) during(work func()) {
 		longest, last = max(longest, at.Sub(last)), at
 	}
 	l.w.Logf("%d writes in %v, longest pause %v", len(l.keys)-before, time.Since(began).Round(time.Second), longest.Round(10*time.Millisecond))
+	return longest
 }
 
 // check fails if a confirmed key is missing.

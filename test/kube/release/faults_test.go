@@ -45,6 +45,16 @@ func (w *world) addVolumes() {
 	}
 }
 
+// addHostPath reserves a volume for a claim, and returns its directory. The kubelet does not apply fsGroup to this kind of volume.
+func (w *world) addHostPath(claim string) string {
+	w.Helper()
+	v := w.newVolume("host-path")
+	v.Spec.HostPath = &core.HostPathVolumeSource{Path: volumesDir + v.Name}
+	v.Spec.ClaimRef = &core.ObjectReference{Namespace: w.namespace, Name: claim}
+	w.must(w.api.Do(http.MethodPost, "/api/v1/persistentvolumes", v, nil))
+	return v.Spec.HostPath.Path
+}
+
 // volumeOf returns the name of a pod's data volume, "" if the pod has none yet.
 func (w *world) volumeOf(pod string) string {
 	w.Helper()
@@ -72,53 +82,89 @@ func (w *world) labelNode(pods []string, value any) {
 	w.must(w.api.Do(http.MethodPatch, "/api/v1/nodes/"+node.Name, map[string]any{"metadata": map[string]any{"labels": labels}}, nil))
 }
 
-// end deletes pods together, each after a call of before, and waits until they are gone.
-func (w *world) end(names []string, grace *int64, before func(*core.Pod)) {
-	w.Helper()
-	var pods []*core.Pod
+// beginEnd deletes pods together, and returns those that existed. grace replaces their grace period unless it is nil.
+func (w *world) beginEnd(names []string, grace *int64) (pods []*core.Pod) {
 	for _, name := range names {
 		if p := w.pod(name); p != nil {
 			pods = append(pods, p)
-			before(p)
+			options := meta.DeleteOptions{GracePeriodSeconds: grace, Preconditions: meta.NewUIDPreconditions(string(p.UID))}
+			_ = w.api.Do(http.MethodDelete, w.path("pods/"+name), options, nil) // the pod may be gone already; if it stays, awaitGone fails
 		}
 	}
-	for _, p := range pods {
-		options := meta.DeleteOptions{GracePeriodSeconds: grace, Preconditions: meta.NewUIDPreconditions(string(p.UID))}
-		_ = w.api.Do(http.MethodDelete, w.path("pods/"+p.Name), options, nil) // the pod may be gone already; if it stays, the wait fails
-	}
-	for _, p := range pods {
-		w.awaitGone(p)
-	}
+	return pods
 }
 
-func (w *world) awaitGone(p *core.Pod) {
+func (w *world) awaitGone(pods ...*core.Pod) {
 	w.Helper()
-	w.await("the end of "+p.Name, func() string {
-		now := w.pod(p.Name)
-		return unless(now == nil || now.UID != p.UID, "it exists")
-	})
+	for _, p := range pods {
+		w.await("the end of "+p.Name, func() string {
+			now := w.pod(p.Name)
+			return unless(now == nil || now.UID != p.UID, "it exists")
+		})
+	}
 }
 
 // delete is kubectl delete pod.
-func (w *world) delete(names ...string) { w.end(names, nil, func(*core.Pod) {}) }
+func (w *world) delete(names ...string) { w.awaitGone(w.beginEnd(names, nil)...) }
 
 // crash is the loss of the pods' machines: no hook runs, and no connection is closed.
 func (w *world) crash(names ...string) {
 	w.Helper()
-	w.end(names, new(int64(1)), func(p *core.Pod) {
-		w.locked(func() { w.excused[string(p.UID)] = true })
-		unplugged := false
-		for _, c := range p.Status.ContainerStatuses {
-			// Errors say that the container does not run, or no longer does.
-			if pid, err := node.PID(c.ContainerID); err == nil {
-				if !unplugged {
-					_, err = node.Run("nsenter", "--target", strconv.Itoa(pid), "--net", "ip", "link", "set", "eth0", "down")
-					unplugged = err == nil
-				}
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-			}
+	var crashed []string
+	for _, name := range names {
+		if p := w.pod(name); p != nil {
+			w.powerOff(p)
+			crashed = append(crashed, name)
 		}
-	})
+	}
+	w.awaitGone(w.beginEnd(crashed, new(int64(1)))...)
+}
+
+// powerOff takes a pod off the network, and kills its containers.
+func (w *world) powerOff(p *core.Pod) {
+	w.locked(func() { w.excused[string(p.UID)] = true })
+	unplugged := false
+	for _, c := range p.Status.ContainerStatuses {
+		// Errors say that the container does not run, or no longer does.
+		if pid, err := node.PID(c.ContainerID); err == nil {
+			if !unplugged {
+				_, err = node.Run("nsenter", "--target", strconv.Itoa(pid), "--net", "ip", "link", "set", "eth0", "down")
+				unplugged = err == nil
+			}
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+}
+
+// lose crashes pods, and has them start with empty volumes.
+func (w *world) lose(names ...string) {
+	w.Helper()
+	w.hold(names...)
+	w.crash(names...)
+	for _, name := range names {
+		if volume := w.volumeOf(name); volume != "" {
+			w.must(os.RemoveAll(volumesDir + volume))
+			w.must(os.Mkdir(volumesDir+volume, 0o755))
+		}
+	}
+	w.release(names...)
+}
+
+// kill kills one container, as the kernel does when memory is short. It returns when the kubelet has noticed.
+func (w *world) kill(pod string, index int) {
+	w.Helper()
+	running := func() string {
+		if p := w.pod(pod); p != nil && index < len(p.Status.ContainerStatuses) && p.Status.ContainerStatuses[index].State.Running != nil {
+			return p.Status.ContainerStatuses[index].ContainerID
+		}
+		return ""
+	}
+	id := running()
+	if pid, err := node.PID(id); err == nil {
+		w.locked(func() { w.excused[id] = true })
+		_ = syscall.Kill(pid, syscall.SIGKILL) // an error says that it has exited
+		w.await("the end of a container of "+pod, func() string { return unless(running() != id, "it runs") })
+	}
 }
 
 // observe looks at each new state of a pod, with the world locked.

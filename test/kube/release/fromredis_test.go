@@ -14,31 +14,40 @@ import (
 	"kvorum/test/kube/node"
 )
 
-// redisScript starts the real redis-server with the names, directories and settings of Bitnami's chart.
-const redisScript = `exec redis-server --appendonly yes --save '' --dir /data --repl-diskless-sync-delay 0 \
-	--requirepass "$REDISCLI_AUTH" --masterauth "$REDISCLI_AUTH" --replica-announce-ip "$HOSTNAME.$HEADLESS" \
-	$(case $HOSTNAME in *-replicas-*) echo --replicaof "my-redis-master-0.$HEADLESS" 6379;; esac)`
+// Bitnami's images are not at hand. In their place these commands start the real redis-server with the names, directories and
+// settings of Bitnami's charts.
+const (
+	headless    = ".my-redis-headless.$DOMAIN"
+	redisServer = `exec redis-server --appendonly yes --save '' --requirepass "$REDISCLI_AUTH" --masterauth "$REDISCLI_AUTH" --repl-diskless-sync-delay 0 `
+	redisNode   = redisServer + `--dir /data --replica-announce-ip $HOSTNAME` + headless + ` $(case $HOSTNAME in
+		*-replicas-*) echo --replicaof my-redis-master-0` + headless + ` 6379;;
+		*-node-[1-9]) echo --replicaof my-redis-node-0` + headless + ` 6379;; esac)`
+	redisSentinel = `printf '%s\n' 'sentinel resolve-hostnames yes' 'sentinel announce-hostnames yes' "requirepass $REDISCLI_AUTH" \
+		"sentinel monitor mymaster my-redis-node-0` + headless + ` 6379 2" "sentinel auth-pass mymaster $REDISCLI_AUTH" \
+		"sentinel announce-ip $HOSTNAME` + headless + `" "sentinel myid $(echo $HOSTNAME | sha1sum | cut -c-40)" >/tmp/sentinel.conf
+		exec redis-server /tmp/sentinel.conf --sentinel --dir /tmp`
+	untilReplaced = `while redis-cli -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | grep "^$HOSTNAME"; do `
+)
 
 // redisChart writes a chart that is like Bitnami's, and returns its directory: the secret is one of its objects, it has no hooks,
 // and its pods run Redis.
 func (w *world) redisChart(values ...string) string {
 	w.Helper()
-	values = append(values, "{auth: {password: of-bitnami}, master: {standIn: {enabled: false}}}")
-	words := []string{node.Helm(4), "template", "my", ourChart, "--namespace", w.namespace, "--no-hooks", "--kube-version", "1.34.0"}
-	manifest, err := node.Run(append(words, valueFlags(w.T, values)...)...)
-	w.must(err)
 	var documents []byte
-	for document := range strings.SplitSeq(manifest, "\n---") {
+	for _, document := range w.template(chartFor(values), append(values, "{global: {redis: {password: of-bitnami}}, master: {standIn: {enabled: false}}}")...) {
 		text := []byte(document)
-		if strings.Contains(document, "\nkind: StatefulSet\n") {
+		switch {
+		case strings.Contains(document, "helm.sh/hook"):
+			continue
+		case strings.Contains(document, "\nkind: StatefulSet\n"):
 			var s apps.StatefulSet
 			w.must(yaml.UnmarshalStrict(text, &s))
-			c := &s.Spec.Template.Spec.Containers[0]
-			c.Image, c.Command, c.Args, c.StartupProbe, c.LivenessProbe = node.RedisImage, []string{"sh", "-c", redisScript}, nil, nil, nil
-			c.Env = []core.EnvVar{{Name: "REDISCLI_AUTH", Value: "of-bitnami"}, {Name: "HEADLESS", Value: "my-redis-headless." + w.domain}}
-			c.ReadinessProbe.Exec.Command = []string{"redis-cli", "-e", "PING"}
+			w.runRedis(&s)
+			var err error
 			text, err = yaml.Marshal(s)
 			w.must(err)
+		default: // without proxies the client tries again until it meets the master
+			text = []byte(strings.ReplaceAll(document, "targetPort: proxy", "targetPort: redis"))
 		}
 		documents = fmt.Appendf(documents, "%s\n---\n", text)
 	}
@@ -46,6 +55,28 @@ func (w *world) redisChart(values ...string) string {
 	w.must(errors.Join(os.Mkdir(dir+"/templates", 0o700), os.WriteFile(dir+"/templates/all.yaml", documents, 0o600),
 		os.WriteFile(dir+"/Chart.yaml", []byte("{apiVersion: v2, name: redis, version: 1.0.0}"), 0o600)))
 	return dir
+}
+
+// runRedis replaces the containers of a stateful set by those of Redis.
+func (w *world) runRedis(s *apps.StatefulSet) {
+	pod := &s.Spec.Template.Spec
+	scripts := [][2]string{{redisNode}} // command and preStop hook of each container
+	if strings.HasSuffix(s.Name, "-cluster") {
+		scripts[0][0] = redisServer + "--dir /bitnami/redis/data --cluster-enabled yes"
+	} else if strings.HasSuffix(s.Name, "-node") {
+		scripts = [][2]string{
+			{redisNode, untilReplaced + "redis-cli CLIENT PAUSE 22000 WRITE; redis-cli -p 26379 SENTINEL FAILOVER mymaster; sleep 1; done"},
+			{redisSentinel, untilReplaced + "sleep 1; done; while redis-cli PING; do sleep 1; done"},
+		}
+	}
+	pod.Containers = pod.Containers[:len(scripts)]
+	for i, script := range scripts {
+		c := &pod.Containers[i]
+		c.Image, c.Command, c.Args, c.StartupProbe, c.LivenessProbe = node.RedisImage, []string{"sh", "-c", script[0]}, nil, nil, nil
+		c.Env = []core.EnvVar{{Name: "REDISCLI_AUTH", Value: "of-bitnami"}, {Name: "DOMAIN", Value: w.domain}}
+		c.ReadinessProbe.Exec.Command = []string{"redis-cli", "-e", "PING"}
+		c.Lifecycle = &core.Lifecycle{PreStop: &core.LifecycleHandler{Exec: &core.ExecAction{Command: []string{"sh", "-c", script[1] + "\ntrue"}}}}
+	}
 }
 
 // installBitnami installs a release with a master and at most one replica: with Bitnami's own chart if BITNAMI_CHARTS names it.
@@ -86,6 +117,29 @@ func TestUpgradeFromBitnamiAndRollback(t *testing.T) {
 		d.rollBack(1)
 		d.runs("", password)
 	})
+}
+
+func TestUpgradeFromPodsOfRedisKeepsDataAndPassword(t *testing.T) {
+	t.Parallel()
+	for name, values := range map[string]string{"sentinels": sentinels, "cluster": cluster} {
+		t.Run(name, func(t *testing.T) {
+			d := newDeployment(t)
+			d.must(d.install(d.redisChart(values)))
+			d.settle()
+			if name == "cluster" {
+				words := []string{"redis-cli", "-a", d.password(), "--cluster-yes", "--cluster-replicas", "1", "--cluster", "create"}
+				for _, pod := range d.podNames() {
+					words = append(words, d.pod(pod).Status.PodIP+":6379")
+				}
+				_, err := node.Run(words...)
+				d.must(err)
+			}
+			d.await("agreement", d.disagreement)
+			d.write()
+			d.upgrade(values)
+			d.runs("kvorum", "of-bitnami")
+		})
+	}
 }
 
 // Kubernetes would delete the master's pod, and refuse the next one.

@@ -23,40 +23,6 @@ func deployWith(t *testing.T, helmVersion int, values ...string) *deployment {
 	return d
 }
 
-// rollBack goes back to a revision while a client writes.
-func (d *deployment) rollBack(revision int) {
-	d.Helper()
-	d.during(func() {
-		d.must(d.runHelm("rollback", "my", fmt.Sprint(revision)))
-		d.settle()
-	})
-	d.verify()
-}
-
-// The two Helms take turns here. Other tests roll a master with replicas and a cluster back with each of them.
-func TestUpgradeAndRollbackLoseNoWrite(t *testing.T) {
-	t.Parallel()
-	for name, row := range map[string]struct {
-		helmVersion int
-		values      string
-		check       func(*deployment)
-	}{
-		"standalone":  {4, standalone, func(*deployment) {}},
-		"replication": {3, "replica: {replicaCount: 2}", (*deployment).verifyMaster},
-		"sentinels":   {4, sentinels, (*deployment).askSentinels},
-		"cluster":     {3, cluster, func(d *deployment) { d.shards(3) }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d := deployWith(t, row.helmVersion, row.values)
-			password := d.password()
-			d.upgrade(row.values)
-			d.rollBack(1)
-			d.runs("kvorum", password)
-			row.check(d)
-		})
-	}
-}
-
 func TestRollbackMovesTheSlots(t *testing.T) {
 	withEachHelm(t, func(t *testing.T, version int) {
 		d := deployWith(t, version, cluster, "cluster: {nodes: 3, replicas: 0}")

@@ -99,7 +99,13 @@ func mirror[T any](w *world, collection string, objects map[string]*T, changed f
 // tearDown reports what has gone wrong unnoticed, and frees the CPU for the next test.
 func (w *world) tearDown() {
 	var all []string
+	failedHooks := w.events("reason=FailedPreStopHook")
 	w.locked(func() {
+		for _, e := range failedHooks {
+			if !w.excused[string(e.InvolvedObject.UID)] {
+				w.Errorf("the preStop hook of %s/%s has failed: %s", e.InvolvedObject.Name, e.InvolvedObject.FieldPath, e.Message)
+			}
+		}
 		for _, exit := range w.exits {
 			w.Error(exit)
 		}
@@ -154,6 +160,11 @@ func (w *world) path(object string) string { return "/api/v1/namespaces/" + w.na
 
 func (w *world) setsPath() string { return "/apis/apps/v1/namespaces/" + w.namespace + "/statefulsets" }
 
+func (w *world) create(collection string, object any) {
+	w.Helper()
+	w.must(w.api.Do(http.MethodPost, w.path(collection), object, nil))
+}
+
 func (w *world) kubectl(words ...string) string {
 	w.Helper()
 	out, err := node.Run(append([]string{"kubectl", "--namespace", w.namespace}, words...)...)
@@ -172,6 +183,15 @@ func (w *world) shell(script string) {
 func (w *world) runHelm(words ...string) error {
 	_, err := node.Run(append([]string{node.Helm(w.helmVersion), "--namespace", w.namespace, "--timeout", patience.String()}, words...)...)
 	return err
+}
+
+// template returns the YAML documents that a chart renders, its hooks among them.
+func (w *world) template(dir string, values ...string) []string {
+	w.Helper()
+	words := []string{node.Helm(w.helmVersion), "template", "my", dir, "--namespace", w.namespace, "--kube-version", "1.34.0"}
+	manifest, err := node.Run(append(words, valueFlags(w.T, values)...)...)
+	w.must(err)
+	return strings.Split(manifest, "\n---")
 }
 
 // install installs a chart, or upgrades the release to it.
@@ -264,12 +284,17 @@ func (w *world) secret(name string) (s *core.Secret) {
 	return s
 }
 
+func (w *world) events(fieldSelector string) []core.Event {
+	w.Helper()
+	var list core.EventList
+	w.must(w.api.Do(http.MethodGet, w.path("events?fieldSelector="+fieldSelector), nil, &list))
+	return list.Items
+}
+
 // warnings returns the warning events of the namespace. They include the output of failed probes.
 func (w *world) warnings() (text string) {
 	w.Helper()
-	var events core.EventList
-	w.must(w.api.Do(http.MethodGet, w.path("events?fieldSelector=type=Warning"), nil, &events))
-	for _, e := range events.Items {
+	for _, e := range w.events("type=Warning") {
 		text += fmt.Sprintln(e.LastTimestamp.UTC().Format(time.TimeOnly), e.InvolvedObject.Name, strings.TrimSpace(e.Message))
 	}
 	return text

@@ -1,5 +1,7 @@
 ## Install
 #skip needs a Kubernetes; make chart-test plays the life of the pods
+## Restart all pods
+#skip needs a Kubernetes; make chart-test plays the life of the pods
 ## More or fewer pods
 #skip needs a Kubernetes; make chart-test plays the life of the pods
 ## Change the architecture
