@@ -204,10 +204,11 @@ func (f *Frontend) Hook(h *engine.Hooks) {
 // processors that this process may use.
 func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int) (err error) {
 	f.eng, f.replicas = eng, replicas
-	if netloop.Filtered() {
+	wanted, _ := netloop.ParseIOUring(f.Config.Enum("io-uring")) // the directive accepts only these words
+	ring := wanted.Safe()
+	if ring != wanted {
 		f.Log.Noticef("%s", netloop.SeccompNotice)
 	}
-	ring, _ := netloop.ParseIOUring(f.Config.Enum("io-uring")) // the directive accepts only these words
 	f.net, err = netloop.New(netloop.Config{
 		Loops:       loopCount(int(f.Config.Int("io-threads")), f.Config.IsSet("io-threads"), processors),
 		MaxInput:    f.inputLimit,

@@ -54,7 +54,8 @@ func New(o Options) (*Proxy, error) {
 	}
 	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
 	p.inputMax = cmp.Or(o.InputMax, inputMax)
-	if netloop.Filtered() {
+	ring := o.IOUring.Safe()
+	if ring != o.IOUring {
 		p.log.Noticef("%s", netloop.SeccompNotice)
 	}
 	net, err := netloop.New(netloop.Config{
@@ -66,7 +67,7 @@ func New(o Options) (*Proxy, error) {
 		Pending:     p.pending,
 		AcceptError: func(err error) { p.log.Warningf("A client could not be accepted: %s", logx.Reason(err)) },
 		Relays:      true,
-		IOUring:     o.IOUring,
+		IOUring:     ring,
 		RingFailed:  func(err error) { p.log.Warningf("The event loops do not use io_uring: %s", logx.Reason(err)) },
 	}, handler{p})
 	if err != nil {

@@ -102,7 +102,7 @@ var sections = []usage.Group[options]{
 				o.shutdownDelay, err = numberIn(v, 0, math.MaxInt32)
 				return err
 			}},
-		{Option: usage.Option{Names: []string{"--io-uring"}, Value: "MODE", Help: "batch socket reads and writes with io_uring: yes, no or auto (auto)"},
+		{Option: usage.Option{Names: []string{"--io-uring"}, Value: "MODE", Help: "batch socket reads and writes with io_uring: yes, no, or auto, which is no under a seccomp filter (auto)"},
 			Set: func(o *options, v string) error {
 				mode, ok := netloop.ParseIOUring(v)
 				if !ok {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -246,42 +247,61 @@ func TestProgramsSurviveASeccompFilter(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		host host
-		ring string
+		args []string
 	}{
-		"optional calls fail":       {refusing(optionalCalls...), "auto"},
-		"io_uring kills":            {killing(unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER), "no"},
-		"waiting for a child kills": {killing(unix.SYS_WAIT4, unix.SYS_WAITID), "auto"},
+		"optional calls fail":       {refusing(optionalCalls...), []string{"--io-uring", "yes"}},
+		"io_uring kills":            {killing(unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER), nil},
+		"waiting for a child kills": {killing(unix.SYS_WAIT4, unix.SYS_WAITID), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := test.host
-			_, c := h.server(t, "--io-threads", "4", "--server_cpulist", "0", "--io-uring", test.ring)
+			server, c := h.server(t, append([]string{"--io-threads", "4", "--server_cpulist", "0"}, test.args...)...)
 			want(t, c, "OK", "SET", "a", "1")
 			want(t, c, "started", "BGSAVE")
 			wait.For(t, "the save", func() bool { return strings.Contains(do(c, "INFO", "persistence"), "rdb_changes_since_last_save:0") })
-			h.start(t, serverConf, "sentinel", "conf", "--io-uring", test.ring)
-			_, c = h.proxy(t, "--io-uring", test.ring)
+			sentinel, _ := h.start(t, serverConf, append([]string{"sentinel", "conf"}, test.args...)...)
+			proxy, c := h.proxy(t, test.args...)
 			want(t, c, "OK", "SET", "a", "1")
+			if test.args == nil {
+				for _, p := range []*program{server, sentinel, proxy} {
+					p.awaitLog("--io-uring yes")
+				}
+			}
 		})
 	}
 }
 
-func TestKilledProgramHasNamedTheSwitch(t *testing.T) {
+// Under a filter, only the operator turns io_uring on, and CONFIG REWRITE stores no more than the directive.
+func TestIOUringUnderAFilterIsExplicit(t *testing.T) {
 	t.Parallel()
-	const pool = "a:\n  listen: 127.0.0.1:PORT\n  redis: true\n  servers:\n   - 127.0.0.1:PORT:1\n"
-	for name, conf := range map[string]string{"server": serverConf, "sentinel": serverConf, "proxy": pool} {
-		killing(unix.SYS_IO_URING_SETUP).launch(t, conf, name, "conf").awaitLog("--io-uring no")
-	}
-}
-
-// A filter that allows io_uring does not cost its use.
-func TestHarmlessFilterKeepsIOUring(t *testing.T) {
-	t.Parallel()
-	rings := func(h host) string {
-		_, c := h.server(t, "--io-threads", "1")
+	rings := func(c *client.Conn) string {
 		return client.ParseInfo(do(c, "INFO", "everything"))["loops_with_io_uring"]
 	}
-	if have, want := rings(killing(unix.SYS_REBOOT)), rings(ordinary); have != want {
-		t.Errorf("%s loops use io_uring, and %s without a filter", have, want)
+	_, c := host(ordinary).server(t, "--io-threads", "1", "--io-uring", "yes")
+	possible := rings(c)
+	for name, test := range map[string]struct{ variable, directive, rings string }{
+		"default":         {"", "", "0"},
+		"directive":       {"", "io-uring yes\n", possible},
+		"variable":        {"yes", "", possible},
+		"variable and no": {"yes", "io-uring no\n", "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var dir *string
+			h := host(func(args []string) *exec.Cmd {
+				cmd := killing(unix.SYS_REBOOT)(args)
+				cmd.Env, dir = append(cmd.Env, "KVORUM_IO_URING="+test.variable), &cmd.Dir
+				return cmd
+			})
+			_, c := h.start(t, serverConf+test.directive, "server", "conf", "--io-threads", "1")
+			if have := rings(c); have != test.rings {
+				t.Errorf("%s loops use io_uring, want %s", have, test.rings)
+			}
+			want(t, c, "OK", "CONFIG", "REWRITE")
+			conf, err := os.ReadFile(filepath.Join(*dir, "conf"))
+			if have := regexp.MustCompile(`io-uring.*\n`).Find(conf); err != nil || string(have) != test.directive {
+				t.Errorf("the file has %q, want %q: %v", have, test.directive, err)
+			}
+		})
 	}
 }
 
