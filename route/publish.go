@@ -12,46 +12,33 @@ import (
 // the subscribers that listen directly at that server. The proxies subscribe at all masters, so another one takes the message while that
 // master has failed: see liveOutletFor.
 //
-// A message should overtake neither the client's earlier writes ("write, then notify") nor its earlier messages. Those for the same master
-// share its link. Otherwise the message waits until the client has all its replies, and until the message before it has been passed on:
-// see awaitDelivery and awaitBus. A client that publishes in bulk cannot afford these round trips, so each client has a budget of waits.
+// Messages of different masters have no order, like the keys of different masters. To give them one, the proxy would have to wait for
+// round trips after each message, and the cluster bus would still not confirm that a message has arrived.
 
-const (
-	waitsAtOnce = 64                    // a client's messages wait so many times in a burst,
-	waitEvery   = 20 * time.Millisecond // and in the long run once in this time
+// busTime is what a message gets to cross the cluster bus, beyond the round trips of awaitBus.
+const busTime = time.Millisecond
 
-	// busTime is what a message gets to cross the cluster bus, beyond the round trips of awaitBus.
-	busTime = time.Millisecond
-)
-
-// publisher is what a client's messages have to be ordered by.
+// publisher is what the proxy remembers of a client's messages.
 type publisher struct {
-	// Of the newest message:
-	server   *server // nil before the first one
-	sentAt   int64
-	next     uint64 // number of the request after it
-	diverted bool   // server is not the master of its channel
+	// A burst is a series of messages without a pause of freshFor. A master is probed at most once in a burst.
+	burstAt int64
+	sentAt  int64 // of the newest message
+	stops   int   // messages of this burst that publishInSteps has served
 
-	// The budget of waits:
-	debtUntil int64  // when the budget is whole again
-	charged   uint64 // number of the request after the newest one that was counted
+	next         uint64 // number of the request after the newest message
+	behindOthers bool   // other requests than messages may be in flight
+
+	// detour has taken a message for a failed master, at detourAt. The channel's next message must not overtake that one.
+	detour   *server
+	detourAt int64
 }
 
-// charge counts a request that has a reason to wait, once, however often it is served. Requests beyond the budget count as well, so
-// that a client that stays fast never waits.
-func (p *publisher) charge(request uint64, now int64) {
-	if p.charged != request+1 {
-		p.charged = request + 1
-		p.debtUntil = min(max(p.debtUntil, now)+int64(waitEvery), now+int64(2*waitsAtOnce*waitEvery))
-	}
+// mayOvertake reports whether a message that goes to a server might reach subscribers before one that has taken a detour.
+func (p *publisher) mayOvertake(to *server, now int64) bool {
+	return p.detour != nil && p.detour != to && now-p.detourAt < int64(silenceShort)
 }
 
-// inBulk reports whether the client has used up its budget. After a diverted message it waits anyway, for the order of the channel.
-func (p *publisher) inBulk(now int64) bool {
-	return p.debtUntil-now > int64(waitsAtOnce*waitEvery) && !p.diverted
-}
-
-// liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake the one before.
+// liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake a diverted one.
 func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 	b, p, key := j.branch, &j.publisher, channel
 	if b.layout.pins(r) {
@@ -60,18 +47,18 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 	if b.layout.options.Kind == Cluster || b.hasChoice() && j.hasFailed(b.masterOf(channel)) {
 		key = j.liveKey(j.kind, channel)
 	}
-	to := b.masterOf(key).server
-	if j.mayOvertake(to) {
-		p.charge(j.requests-1, j.loop.now()) // publish has not seen a message in a transaction
+	to, own := b.masterOf(key).server, b.masterOf(channel).server
+	if p.mayOvertake(to, j.loop.now()) {
+		if b.layout.options.Kind == Cluster {
+			j.awaitBus(b.peers[p.detour])
+		} else {
+			j.awaitDelivery(p.detour)
+		}
+		p.detour = nil
 	}
-	switch {
-	case !j.mayOvertake(to) || p.inBulk(j.loop.now()):
-	case b.layout.options.Kind == Cluster:
-		j.awaitBus(b.peers[p.server])
-	default:
-		j.awaitDelivery(p.server)
+	if to != own {
+		p.detour, p.detourAt = to, j.loop.now()
 	}
-	p.server, p.sentAt, p.diverted = to, j.loop.now(), to != b.masterOf(channel).server
 	return key
 }
 
@@ -98,22 +85,19 @@ func (s *session) publish(r *rule, in []byte, from, to int) bool {
 	b, p, args, now := s.branch, &s.publisher, s.loop.request.Args, s.loop.net.Now
 	place := s.layout.placeOf(args[1])
 	if len(b.all) > 1 && !s.layout.pins(r) {
+		if now-p.sentAt >= int64(freshFor) {
+			p.burstAt, p.stops = now, 0
+		}
+		p.behindOthers = !s.Idle() && (p.behindOthers || p.next != s.requests)
 		master := b.masterAt(place)
-		behindOthers := !s.Idle() && (p.next != s.requests || p.server != master.server)
-		overtakes := s.mayOvertake(master.server)
-		if behindOthers || overtakes {
-			p.charge(s.requests, now)
-		}
-		careful := !p.inBulk(now)
-		inSteps := careful && overtakes || s.needsProbe(r, master, careful)
-		if (inSteps || careful && behindOthers) && !s.alone() {
-			return false
-		}
-		if inSteps {
+		if p.mayOvertake(master.server, now) || s.needsProbe(r, master) {
+			if !s.alone() {
+				return false
+			}
 			s.beginRequest(r, args, (*job).publishInSteps)
 			return true
 		}
-		p.server, p.sentAt, p.next, p.diverted = master.server, now, s.requests+1, false
+		p.sentAt, p.next = now, s.requests+1
 	}
 
 	more := b.unknownReceivers(r, args[1])
@@ -128,9 +112,9 @@ func (s *session) publish(r *rule, in []byte, from, to int) bool {
 	return true
 }
 
-// needsProbe reports whether a master may have failed, and another one could take the client's message. For a careful client it is
-// enough that the master has not been heard from lately.
-func (s *session) needsProbe(r *rule, master *peer, careful bool) bool {
+// needsProbe reports whether a master may have failed, and another one could take the client's message. It is enough that the master has
+// not been heard from in this burst, unless the probe would have to wait for other requests of the client, which can take long.
+func (s *session) needsProbe(r *rule, master *peer) bool {
 	if !s.branch.hasChoice() {
 		return false
 	}
@@ -143,20 +127,15 @@ func (s *session) needsProbe(r *rule, master *peer, careful bool) bool {
 		return true
 	case k.fresh():
 		return false
-	case k.state != ready || master.away.since != 0:
+	case master.away.since != 0:
 		return true
+	case k.state != ready:
+		return !s.publisher.behindOthers
 	case s.branch.layout.options.replyTimeout() == 0: // silence is no failure
 		return false
 	}
-	return careful || k.silentFor(silenceShort)
-}
-
-// mayOvertake reports whether a message that goes to a server might reach subscribers before the client's previous one, although that one
-// has its reply. Without a cluster, only the subscribers of this proxy can be helped.
-func (s *session) mayOvertake(to *server) bool {
-	b, p := s.branch, &s.publisher
-	recent := p.server != nil && s.loop.net.Now-p.sentAt < int64(silenceShort)
-	return recent && p.server != to && (b.layout.options.Kind == Cluster || b.pool.audience.subscriptions.Load() > 0)
+	unheard := k.repliedAt == 0 || k.repliedAt < s.publisher.burstAt-int64(freshFor)
+	return unheard && !s.publisher.behindOthers || k.silentFor(silenceShort)
 }
 
 // awaitBus gives the messages that a node has published the time to reach the other nodes. The cluster bus acknowledges nothing, so this
@@ -207,12 +186,29 @@ func (j *job) awaitDelivery(from *server) {
 	j.await(j.loop.now()+int64(silenceLong), func() bool { return open == 0 })
 }
 
-// publishInSteps serves PUBLISH or SPUBLISH for a client whose message has to wait for a probe or for its previous message.
+// publishInSteps serves PUBLISH or SPUBLISH for a client whose message has to wait for a probe or for a diverted message.
 func (j *job) publishInSteps(r *rule, args [][]byte) []byte {
+	j.publisher.stops++
+	if j.publisher.stops == 2 {
+		j.probeIdleMasters()
+	}
 	e := newErrand(j.liveOutletFor(r, args[1]), false, args...)
 	e.message = true
 	more := j.branch.unknownReceivers(r, args[1])
-	return order.Sum(nil, [][]byte{j.run(e), intReply(more)}, nil)
+	reply := j.run(e)
+	j.publisher.sentAt = j.loop.now()
+	return order.Sum(nil, [][]byte{reply, intReply(more)}, nil)
+}
+
+// probeIdleMasters probes all masters at once and waits for none, so that a burst over many channels need not stop for each of them.
+func (j *job) probeIdleMasters() {
+	for _, p := range j.branch.all {
+		for _, k := range p.links {
+			if k.kind == j.kind && k.state == ready && !k.closing() && k.Idle() && !k.fresh() {
+				j.probe(k)
+			}
+		}
+	}
 }
 
 // unknownReceivers returns how many clients of the pool get a message beyond those that its server counts.

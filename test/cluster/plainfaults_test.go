@@ -32,7 +32,7 @@ func (p plainClient) wantNext(end string) {
 	}
 }
 
-// Subscribers at masters and replicas get the messages of a publisher once and in its order, whichever other master hangs.
+// Subscribers at masters and replicas get the messages of a publisher once and in the order of their channels, whichever other master hangs.
 func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 	t.Parallel()
 	c := startPlain(t, "kkk", "k", "--cluster-node-timeout", "600000")
@@ -55,11 +55,20 @@ func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 				if have := publisher.next(); have[0] != ':' {
 					t.Fatalf("PUBLISH: %s", have)
 				}
-				for _, p := range subscribers {
-					p.wantNext(fmt.Sprint(" ", sent))
-				}
-				sent++
 			}
+			for _, p := range subscribers {
+				next := map[string]int{prefix + "{a}": sent, prefix + "{b}": sent + 1, prefix + "{c}": sent + 2}
+				for range pipeline {
+					message := p.next()
+					words := strings.Fields(message) // the last three are the channel, a length and the text
+					channel := words[max(len(words)-3, 0)]
+					if words[len(words)-1] != fmt.Sprint(next[channel]) {
+						t.Fatalf("have %s, want message %d", message, next[channel])
+					}
+					next[channel] += 3
+				}
+			}
+			sent += len(pipeline)
 		}
 		subscribe(c.Replicas[0])
 		subscribe(c.Masters[(i+2)%3])
@@ -67,6 +76,7 @@ func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 		if err := hanging.Pause(); err != nil {
 			t.Fatal(err)
 		}
+		healthy.Must("WAIT", "9", "50") // afterwards the last reply of the paused master no longer vouches for it
 		exchange()
 		if i == 1 { // once is enough: SUBSCRIBE waits two seconds for the silent master
 			subscribe(healthy)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
@@ -27,11 +28,10 @@ type newsroom struct {
 	publisher, subscriber client
 	channels              []string
 	sent                  int
-	cluster               bool
 }
 
 func openNewsroom(t *testing.T, d *deployment) *newsroom {
-	n := &newsroom{publisher: d.client(t), subscriber: d.client(t), cluster: d.cluster}
+	n := &newsroom{publisher: d.client(t), subscriber: d.client(t)}
 	masters := map[string]bool{}
 	for i := 0; len(masters) < len(d.masters); i++ {
 		channel := fmt.Sprint("room", i)
@@ -43,14 +43,8 @@ func openNewsroom(t *testing.T, d *deployment) *newsroom {
 	return n
 }
 
-// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in order: in a cluster, whose bus
-// acknowledges nothing, in the order of its channel. Three exchanges fit into a client's budget of waits.
-func (n *newsroom) exchange() {
-	n.publisher.T.Helper()
-	n.exchangeMany(18, !n.cluster)
-}
-
-func (n *newsroom) exchangeMany(count int, acrossChannels bool) {
+// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in the order of its channel.
+func (n *newsroom) exchange(count int) {
 	n.publisher.T.Helper()
 	var pipeline []byte
 	var want []string
@@ -67,11 +61,9 @@ func (n *newsroom) exchangeMany(count int, acrossChannels bool) {
 		n.publisher.WantNext("1")
 		have = append(have, n.subscriber.Next())
 	}
-	if !acrossChannels {
-		byChannel := func(a, b string) int { return strings.Compare(strings.Fields(a)[1], strings.Fields(b)[1]) }
-		slices.SortStableFunc(have, byChannel)
-		slices.SortStableFunc(want, byChannel)
-	}
+	byChannel := func(a, b string) int { return strings.Compare(strings.Fields(a)[1], strings.Fields(b)[1]) }
+	slices.SortStableFunc(have, byChannel)
+	slices.SortStableFunc(want, byChannel)
 	for i := range want {
 		if have[i] != want[i] {
 			n.publisher.T.Fatalf("message %d: have %s, want %s", i, have[i], want[i])
@@ -84,7 +76,7 @@ func awaitIdle(t *testing.T, master *peer.Server) {
 	expect(t, connect(t, master.Sock()), "WAIT 1 50", ":0")
 }
 
-// Messages go on, in the publisher's order and each once, whichever master hangs. So do subscriptions of new clients.
+// Messages go on, in the order of their channels and each once, whichever master hangs. So do subscriptions of new clients.
 func TestMessagesWhileAMasterHangs(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
@@ -93,11 +85,11 @@ func TestMessagesWhileAMasterHangs(t *testing.T) {
 				t.Parallel()
 				d := deploy(t)
 				n := openNewsroom(t, d)
-				n.exchange()
+				n.exchange(60)
 				must(t, d.masters[hanging].Pause())
 				defer d.masters[hanging].Resume()
 				awaitIdle(t, d.masters[(hanging+1)%3])
-				n.exchange()
+				n.exchange(60)
 
 				newcomer := d.client(t)
 				if d.cluster {
@@ -115,7 +107,7 @@ func TestMessagesWhileAMasterHangs(t *testing.T) {
 
 				must(t, d.masters[hanging].Resume()) // it sends what it has missed
 				n.publisher.AwaitIs("DBSIZE", "0")
-				n.exchange()
+				n.exchange(60)
 			})
 		}
 	}
@@ -130,10 +122,10 @@ func TestMessagesWhileAMasterIsDead(t *testing.T) {
 				t.Parallel()
 				d := deploy(t)
 				n := openNewsroom(t, d)
-				n.exchange()
+				n.exchange(60)
 				must(t, d.masters[dead].Kill())
 				awaitIdle(t, d.masters[(dead+1)%3])
-				n.exchange()
+				n.exchange(60)
 			})
 		}
 	}
@@ -219,29 +211,56 @@ func TestChannelOfAClusterHasOneMaster(t *testing.T) {
 	}
 }
 
-// A client that publishes in bulk keeps the order of each channel, and does not pay round trips for each message.
-func TestBulkOfMessagesIsPipelined(t *testing.T) {
+// While all masters are healthy, a pipeline over many channels does not pay round trips for each message.
+func TestMessagesArePipelined(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			const count = 1500
+			const count = 60
 			d := deploy(t)
-			openNewsroom(t, d).exchangeMany(count, false)
-			reads := 0
+			n := openNewsroom(t, d)
+			n.exchange(len(n.channels)) // opens the connections
+			var admins []client
 			for _, master := range d.masters {
-				stats := clientOn(t, connect(t, master.Sock())).Ask("INFO stats")
-				_, value, _ := strings.Cut(stats, "total_reads_processed:")
-				var n int
-				_, err := fmt.Sscanf(value, "%d", &n)
-				must(t, err)
-				reads += n
+				admins = append(admins, clientOn(t, connect(t, master.Sock())))
 			}
-			if reads >= count {
-				t.Errorf("the masters have read %d times for %d messages", reads, count)
+			reads := func() (sum int) {
+				for _, admin := range admins {
+					_, value, _ := strings.Cut(admin.Ask("INFO stats"), "total_reads_processed:")
+					var n int
+					_, err := fmt.Sscanf(value, "%d", &n)
+					must(t, err)
+					sum += n
+				}
+				return sum
 			}
+			// The proxy's own requests count as well, and on a slow machine they are many. So one cheap pipeline is enough.
+			wait.For(t, "a pipeline takes fewer reads than it has messages", func() bool {
+				awaitIdle(t, d.masters[0])
+				n.publisher = d.client(t)
+				before := reads()
+				n.exchange(count)
+				return reads()-before < count/2
+			})
 		})
 	}
+}
+
+// A message for a healthy master does not wait for the client's earlier request to one that hangs.
+func TestMessageDoesNotWaitForAnotherMaster(t *testing.T) {
+	t.Parallel()
+	d := threeMasters["cluster"](t)
+	n := openNewsroom(t, d)
+	n.exchange(len(n.channels))
+	direct := clientOn(t, connect(t, d.masters[0].Sock()))
+	own := slices.IndexFunc(n.channels, func(channel string) bool { return direct.Ask("EXISTS "+channel) == "0" })
+	key, channel := n.channels[own], n.channels[(own+1)%3]
+	must(t, d.masters[0].Pause())
+	defer d.masters[0].Resume()
+	awaitIdle(t, d.masters[1])
+	must(t, n.publisher.Send(slices.Concat(request("GET", key), request("PUBLISH", channel, "x"))))
+	n.subscriber.WantNext("[message " + channel + " x]")
 }
 
 // Within the pool's timeout, a message waits for a fixed server that pauses: its direct subscribers would miss it elsewhere.
@@ -272,7 +291,7 @@ func TestMessageWaitsForAServerThatPauses(t *testing.T) {
 	}
 }
 
-// A message does not overtake a write that its client has pipelined before it, whichever master has the key.
+// A message does not overtake a write that its client has pipelined before it for the same master.
 func TestMessageWaitsForEarlierWrites(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
@@ -280,8 +299,8 @@ func TestMessageWaitsForEarlierWrites(t *testing.T) {
 			t.Parallel()
 			d := deploy(t)
 			n := openNewsroom(t, d)
-			channel := n.channels[0]
-			for _, key := range n.channels {
+			for _, channel := range n.channels {
+				key := channel
 				// Only writes wait, so the master is responsive, and the subscriber can read the old value.
 				var admins []client
 				for _, master := range d.masters {
