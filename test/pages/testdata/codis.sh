@@ -1,3 +1,5 @@
+# Here the PATH begins with the script of page.sh, which would lose the name of the link.
+#replace "$(command -v kvorum)" => /usr/bin/kvorum
 mkdir -p /run/codis/{admin,bin,config}
 cd /run/codis
 

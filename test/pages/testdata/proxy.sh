@@ -1,3 +1,5 @@
+# Here the PATH begins with the script of page.sh, which would lose the name of the link.
+#replace "$(command -v kvorum)" => /usr/bin/kvorum
 cd /run
 for port in 7001 7002; do
 	/usr/bin/kvorum server --port $port --save '' --repl-diskless-sync-delay 0 --daemonize yes --pidfile /run/$port.pid --logfile /run/$port.log
@@ -19,13 +21,13 @@ restart() {
 }
 #replace sudo systemctl restart nutcracker => restart
 
-## A cluster
+## Cluster pools
 shows open redis-cli -p 22131 GET order:1
 
 ## From fixed servers to a cluster
 # A busy machine can need longer than the default for the end of a move. test/move tests the default.
 #replace --from-pool users.yml => --from-pool users.yml --hold 100000
 
-## Changing the file
+## Reloading the configuration
 shows carl redis-cli -p 22151 GET user:3
 shows pears redis-cli -p 22141 GET cart:2
