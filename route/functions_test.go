@@ -34,8 +34,8 @@ func TestFunctionsAreCached(t *testing.T) {
 	}
 	allowed, fetches := 1+int(time.Since(begun)/time.Second), 0
 	for _, s := range servers {
-		if m := regexp.MustCompile(`function\|list:calls=(\d+)`).FindSubmatch(s.Dial().Do("INFO", "commandstats").Str); m != nil {
-			n, _ := strconv.Atoi(string(m[1]))
+		if m := regexp.MustCompile(`function\|list:calls=(\d+)`).FindStringSubmatch(s.Dial().Str("INFO", "commandstats")); m != nil {
+			n, _ := strconv.Atoi(m[1])
 			fetches += n
 		}
 	}

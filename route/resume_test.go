@@ -181,7 +181,7 @@ func TestLostReplyInAPipelineIsAnError(t *testing.T) {
 	c.send("DECR " + bad)
 	<-arrived
 	c.send("INCR " + good)
-	wait.For(t, "the write behind the unanswered one", func() bool { return direct.Do("EXISTS", good).Int == 1 })
+	wait.For(t, "the write behind the unanswered one", func() bool { return direct.Str("GET", good) == "1" })
 	close(fail)
 	wantNext("ERR server", "1")
 
