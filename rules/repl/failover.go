@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -72,19 +71,26 @@ func (m *Machine) CheckFailover(f Failover) string {
 		return "FAILOVER target HOST and PORT is not a replica."
 	case p.State != PeerOnline:
 		return "FAILOVER target replica is not online."
-	case !m.maySucceed(p, f.Successors):
+	case !m.maySucceed(p, f.Successors, true):
 		return "FAILOVER target replica does not have min-sync-replicas."
 	}
 	return ""
 }
 
 // maySucceed reports whether a replica can replace this master. A link may have another address than the group knows, as after CONFIG SET
-// replica-announce-ip. So any replica may be a successor that has no link under its address.
-func (m *Machine) maySucceed(p *Peer, successors []Address) bool {
-	return !m.bound.on || slices.ContainsFunc(successors, func(at Address) bool {
-		linked := m.replicaAt(at.Host, at.Port)
-		return linked == p || linked == nil
-	})
+// replica-announce-ip. So any replica may be a successor that has no link under its address. That guess counts only if the operator
+// has named the replica, or no successor is certain.
+func (m *Machine) maySucceed(p *Peer, successors []Address, named bool) bool {
+	unlinked := 0
+	for _, at := range successors {
+		switch m.replicaAt(at.Host, at.Port) {
+		case p:
+			return true
+		case nil:
+			unlinked++
+		}
+	}
+	return !m.bound.on || unlinked > 0 && (named || unlinked == len(successors))
 }
 
 // replicaAt returns the replica with an address, or nil.
@@ -131,7 +137,7 @@ func (m *Machine) tickFailover() {
 	}
 	for _, p := range m.master.peers {
 		ip, port := p.Address()
-		if p.State == PeerOnline && p.Ack >= m.view.End && m.maySucceed(p, o.successors) && (o.host == "" || strings.EqualFold(ip, o.host) && port == o.port) {
+		if p.State == PeerOnline && p.Ack >= m.view.End && m.maySucceed(p, o.successors, o.host != "") && (o.host == "" || strings.EqualFold(ip, o.host) && port == o.port) {
 			m.notice("Failover target %s:%d is synced, failing over.", ip, port)
 			m.handOver(ip, port)
 			return

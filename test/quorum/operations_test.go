@@ -204,6 +204,22 @@ func TestFailoverChoosesAMember(t *testing.T) {
 	master.awaitInfo("role", "master")
 }
 
+// One member has a link under its address, and one has not.
+func TestFailoverPrefersACertainMember(t *testing.T) {
+	t.Parallel()
+	master := startMember(t, nil, "127.0.0.1", true, patient...)
+	startMember(t, nil, "127.0.0.1", true, master.asMaster()...).awaitInfo("master_link_status", "up")
+	g := group{master}
+	for range 2 {
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster())...))
+	}
+	g.awaitWhole()
+	g[1].want("CONFIG SET replica-announce-ip localhost", "OK")
+	wait.For(t, "the group has the new address", func() bool { return strings.Contains(master.ask("INFO replication"), "ip=localhost") }, master.explain)
+	master.await("FAILOVER", "OK")
+	g[2].awaitInfo("role", "master")
+}
+
 // With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.
 func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 	t.Parallel()
