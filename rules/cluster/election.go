@@ -59,7 +59,7 @@ func (m *Machine) elect() {
 		m.explain("The data of the master have not come yet.")
 		return
 	}
-	if !isManual && m.sight.Group.Seeks {
+	if !isManual && m.mayLackWrites() {
 		m.explain("This replica is not in the group of its master (min-sync-replicas), and may lack acknowledged writes. CLUSTER FAILOVER FORCE promotes it anyway.")
 		return
 	}

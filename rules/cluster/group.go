@@ -6,6 +6,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/machine"
 )
 
 // With min-sync-replicas the nodes of a shard are a group, which decides who may be their master (package rules/quorum). The
@@ -20,6 +21,7 @@ const (
 	leadAgainMs      = 1000 // time between two attempts of a replica to lead its group
 	desertedTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
 	strangersMs      = 2000 // time after which a replica that has the setting has told its master so
+	twinMs           = 2000 // time after which a replaced master has heard of its successor
 )
 
 // GroupSight is what a node must know of its group.
@@ -31,6 +33,8 @@ type GroupSight struct {
 	Yields bool                   // another member holds an election, or has won one
 	Lone   bool                   // the node has founded its group, which has never had another member
 	Seeks  bool                   // the node has the setting and no group, and its master may have one that has acknowledged writes
+	Apart  bool                   // the node has the setting and no group
+	Misled bool                   // another node answers at the address of the node's master
 	Shard  string                 // ID of the shard that the group names; "": none
 	Lists  func(node string) bool // reports whether the node with an ID is a member; nil: none is
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
@@ -72,7 +76,38 @@ func (m *Machine) inTransit() bool {
 	if !g.On || master == nil || m.isMember(master) {
 		return false
 	}
-	return g.Shard != "" && g.Shard != m.self.Shard.String() || slices.ContainsFunc(m.list, func(n *Node) bool { return n.votes() && m.isMember(n) })
+	return g.Shard != "" && g.Shard != m.self.Shard.String() || m.memberServes()
+}
+
+// memberServes reports whether a member of this node's group is a master with slots.
+func (m *Machine) memberServes() bool {
+	return slices.ContainsFunc(m.list, func(n *Node) bool { return n.votes() && m.isMember(n) })
+}
+
+// mayLackWrites reports whether this replica is outside of a group that its master may have. What it knows from before its start may be
+// outdated: the master may have got the setting meanwhile, and another replica may have confirmed writes.
+func (m *Machine) mayLackWrites() bool {
+	g := &m.sight.Group
+	return g.Seeks || g.Apart && m.sight.SilentMs < 0 && len(m.self.master.replicas) > 1
+}
+
+// resolveShardCollision gives this master of a group a new shard ID if the sender of a packet is the master of another shard with the
+// same one, as after a soft reset of Redis. Members tell by that ID whom they may follow. Two masters of one shard, as in a failover, claim
+// the same slots, or one of them soon follows the other.
+func (m *Machine) resolveShardCollision(n *Node) {
+	g := &m.sight.Group
+	switch {
+	case n.Shard != m.self.Shard || !n.is(bus.Master) || !m.self.votes() || g.Epoch == 0 || g.Voters > 0 || m.isMember(n),
+		m.slots.outdated(n, m.packet.ConfigEpoch, (*slot.Set)(m.packet.Claims)) < slot.Count:
+		n.twinAt = 0
+	case n.twinAt == 0:
+		n.twinAt = m.now
+	case m.now-n.twinAt >= twinMs:
+		n.twinAt, m.self.Shard = 0, m.newID()
+		m.log(logx.LevelNotice, "Master %s has the shard ID of this master. The ID of this shard is %s now.", n.describe(), m.self.Shard)
+		m.changed(0)
+		m.pong(false, machine.Synced)
+	}
 }
 
 // followGroup begins a forced failover on a replica that leads its group.
@@ -158,13 +193,15 @@ func (m *Machine) forgetEndedMoves() {
 }
 
 // heirInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
-// last slot may go to another shard, if it has moved just before the failover. A member comes first, as two shards may have one ID.
+// last slot may go to another shard, if it has moved just before the failover. The heir may have joined the group while this node was
+// down. But if a member serves slots, a master outside of the group is of another shard with the same ID.
 func (m *Machine) heirInGroup() (heir *Node) {
 	if !m.sight.Group.On || m.self.leader().slotCount > 0 {
 		return nil
 	}
+	anyMember := m.memberServes()
 	for _, n := range m.list {
-		if n != m.self && n.Shard == m.self.Shard && n.votes() && (heir == nil || m.isMember(n)) {
+		if n != m.self && n.Shard == m.self.Shard && n.votes() && m.isMember(n) == anyMember {
 			heir = n
 		}
 	}

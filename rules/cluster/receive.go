@@ -170,6 +170,7 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 	m.readBans(sender)
 	m.readGossip(sender)
 	m.readExtensions(sender)
+	m.resolveShardCollision(sender)
 }
 
 // welcome begins a handshake with a node that has sent a Meet.

@@ -152,6 +152,7 @@ type Node struct {
 	promised  int64 // time until which this node has let the other one take writes
 	successor *Node // replica of the node for which this node last voted; nil: none
 	votedAt   int64 // time of this vote
+	twinAt    int64 // time since which the node is another master with the shard ID of this one; 0: it is none
 	resigned  bool  // the node itself has said that it is down, and takes no writes
 
 	pardons  bool  // the node understands bus.Pardoned

@@ -25,6 +25,7 @@ type following struct {
 	joined     bool    // the master has answered with its term, and the server may take its history
 	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
 	isSole     bool    // the master has last answered as the only member of its group
+	misled     bool    // the last answer has come from another node than the master
 	heard      bool    // the master has answered since it was named
 	trouble    string  // why the server cannot join the master's term
 	port       int     // port that the master has last announced
@@ -197,8 +198,11 @@ func (m *Machine) redirect(master Address) {
 func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
+	if e.Reason == "" {
+		f.misled = m.isImpostor(a)
+	}
 	switch {
-	case e.Reason == "" && m.isImpostor(a):
+	case e.Reason == "" && f.misled:
 		m.cannotJoin(searchMs, "%s", m.impostorTrouble())
 	case m.notePlain(e):
 	case m.mustLeaveFor(e):

@@ -29,7 +29,7 @@ func (m *Machine) quit(next func(master Address)) {
 		led := (m.leading != nil || m.following.foreign) && old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete
 		s.Left = Departure{old.Group.Name, old.ID, old.Promise, led}
 	}
-	if s.Left != (Departure{}) || m.plain {
+	if s.Left != (Departure{}) || m.plain != "" {
 		s.ID = m.newID()
 	}
 	m.restored = false

@@ -43,7 +43,7 @@ type Machine struct {
 	polledAt   int64   // when another server last took this one for its master
 	chosen     Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
 	listed     string  // last master of this node in its cluster that another member has listed
-	plain      bool    // see State.Plain
+	plain      string  // see State.Plain
 	probes     []probe
 	vetting    vetting
 	dismissed  []dismissal
@@ -342,7 +342,7 @@ func (m *Machine) configured(e Configured) {
 	case m.on() && !was:
 		m.begin(e.Master, false)
 	case was && !m.on():
-		m.plain = false
+		m.plain = ""
 		m.warn("min-sync-replicas is 0 now: this server leaves its group, and promises nothing any more.")
 		m.quit(func(master Address) {
 			var plain Action = Promote{Alone: true}

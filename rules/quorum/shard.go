@@ -89,11 +89,17 @@ func (m *Machine) isSameShard(a *Message) bool {
 	return a.Group.Shard != "" && a.Group.Shard == m.state.Group.Shard
 }
 
+// hasPlainMaster reports whether the master of this node had no group when it last answered.
+func (m *Machine) hasPlainMaster() bool { return m.plain != "" && m.plain == m.view.Master }
+
 // notePlain notes whether the master of a node has no group. It reports whether that is news, which it saves: after a restart the node
 // must still know that it may replace such a master without an election.
 func (m *Machine) notePlain(e *Answered) bool {
-	plain := hasNoGroups(e)
-	if !m.cfg.Cluster || e.Reason != "" && !plain || plain == m.plain || plain && m.bound() {
+	plain := ""
+	if hasNoGroups(e) {
+		plain = m.view.Master
+	}
+	if !m.cfg.Cluster || e.Reason != "" && plain == "" || plain == m.plain || plain != "" && m.bound() {
 		return false
 	}
 	m.plain, m.following.waits = plain, false

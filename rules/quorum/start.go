@@ -28,7 +28,10 @@ func (s *State) isLone() bool {
 
 // start begins the work of a server that has loaded its data.
 func (m *Machine) start(master Address) {
-	m.startedAt, m.ticked, m.plain = m.now, m.now, m.state.Plain && m.on()
+	m.startedAt, m.ticked = m.now, m.now
+	if m.on() {
+		m.plain = m.state.Plain
+	}
 	switch {
 	case !m.on() && m.bound():
 		m.warn("This server was in a group with min-sync-replicas, and has started with min-sync-replicas 0. It leaves the group.")

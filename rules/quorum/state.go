@@ -136,7 +136,7 @@ type State struct {
 	Restored bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
 	Lone     bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
 	Origin   string    `json:"origin,omitempty"`   // with Lone: replication ID of the data with which the server has started and founded the group
-	Plain    bool      `json:"plain,omitempty"`    // the server is a replica in a cluster, and its master has no group
+	Plain    string    `json:"plain,omitempty"`    // ID of the node that this replica in a cluster has last followed, if that had no group
 	AOF      string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
 
 	Moved bool `json:"-"` // the state was found in the file of another port

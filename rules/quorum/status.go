@@ -22,6 +22,7 @@ type Status struct {
 	Followers   []Address // on a master: the servers that have polled it lately, members or not
 	Lone        bool      // the server has founded its group, which has never had another member
 	Seeks       bool      // the server has no group, and its master may have one that has acknowledged writes
+	Misled      bool      // another node of the cluster has last answered at the address of the master
 	Joining     int       // on a master: servers that poll it and are no members yet
 	Deserted    bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble     string    // why the server can confirm nothing, or does not count; "" if all is well
@@ -39,7 +40,7 @@ type Outlook struct {
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
-	st.Lone, st.Seeks = s.isLone(), m.on() && !m.bound() && !m.plain && !f.isSole
+	st.Lone, st.Seeks, st.Misled = s.isLone(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.misled
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():

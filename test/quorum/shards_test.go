@@ -96,11 +96,14 @@ func TestReplicaDoesNotJoinAnotherNodeAtTheAddressOfItsMaster(t *testing.T) {
 	shard := startNodes(t, 3)
 	formCluster(shard, startNodes(t, 2))
 	shard.awaitWhole().want("SET b acknowledged", "OK")
-	name := shard[0].info()["sync_group"]
+	name, id, added := shard[0].info()["sync_group"], shard[0].id(), startNodes(t, 1)[0]
+	added.meet(shard[0])
+	wait.For(t, "the new node knows the slots of the master", func() bool { return strings.Contains(added.ask("CLUSTER NODES"), " connected 0-") }, added.explain)
 	shard[1].awaitNote(`"shard"`)
 	for _, m := range shard[:2] {
 		m.must(m.Kill())
 	}
+	added.await("CLUSTER REPLICATE "+id, "OK")
 	shard[0].loseDisk()
 	shard[0].must(os.Remove(filepath.Join(shard[0].dir, "nodes.conf")))
 	for _, m := range shard[:2] {
@@ -108,6 +111,11 @@ func TestReplicaDoesNotJoinAnotherNodeAtTheAddressOfItsMaster(t *testing.T) {
 	}
 	shard[1].awaitInfo("sync_promise_reason", "another node of the cluster has the address of the master")
 	shard[1].awaitInfo("sync_group", name)
+
+	// A node without a group copies whoever has the address.
+	added.awaitInfo("sync_promise_reason", "another node of the cluster has the address of the master")
+	added.awaitInfo("master_link_status", "up")
+	added.want("CLUSTER FAILOVER FORCE", "-ERR This replica has not reached its master")
 }
 
 // An operator has given the slots to a new node while the members were down. When they return, they keep their data.
@@ -172,6 +180,55 @@ func TestReplicaRemembersThatItsMasterHasNoGroup(t *testing.T) {
 	replica.awaitLog("Failover election won")
 	replica.want("CONFIG SET min-sync-replicas 0", "OK")
 	replica.await("GET b", "kept")
+}
+
+// The master gets the setting while a replica is down, which remembers that it had none.
+func TestReplicaDoubtsThatItsMasterHasNoGroup(t *testing.T) {
+	t.Parallel()
+	start := func(args ...string) *member {
+		return startMember(t, nil, "127.0.0.1", true, append(asNode(t, 2000), args...)...)
+	}
+	waiting := slices.Concat(patient, []string{"--cluster-replica-no-failover", "yes"})
+	master, away, sibling := start(), start(waiting...), start(waiting...)
+	formCluster(group{master, away, sibling}, group{start()}, group{start()})
+	master.await("SET b old", "OK")
+	away.await("DBSIZE", "1")
+	away.awaitNote(`"plain"`)
+	away.want("SAVE", "OK")
+	group{away}.stop()
+	master.want("CONFIG SET min-sync-replicas 1", "OK")
+	master.await("SET b acknowledged", "OK")
+	master.must(master.Kill())
+	away.must(away.StartAgainWith("--cluster-replica-no-failover", "no", "--cluster-replica-validity-factor", "0"))
+	away.awaitLog("This replica is not in the group of its master")
+}
+
+// A soft reset of Redis, or of an earlier version, has left two shards with one ID. Then one of them is drained.
+func TestShardsWithOneIDGetDifferentOnes(t *testing.T) {
+	t.Parallel()
+	kept, drained := startNodes(t, 2), startNodes(t, 2)
+	drained[0].want("CLUSTER SAVECONFIG", "OK")
+	id, own := kept[0].ask("CLUSTER MYSHARDID"), drained[0].ask("CLUSTER MYSHARDID")
+	drained[:1].stop()
+	file := filepath.Join(drained[0].dir, "nodes.conf")
+	text, err := os.ReadFile(file)
+	drained[0].must(err)
+	drained[0].must(os.WriteFile(file, []byte(strings.ReplaceAll(string(text), own, id)), 0o600))
+	drained[0].must(drained[0].StartAgain())
+	drained[0].await("CLUSTER MYSHARDID", id)
+	formCluster(kept, drained)
+	kept.awaitWhole().want("SET b first", "OK")
+	drained.awaitWhole().want("SET a second", "OK")
+	wait.For(t, "each shard has an ID of its own", func() bool {
+		id := func(m *member) string { return m.ask("CLUSTER MYSHARDID") }
+		return id(kept[0]) != id(drained[0]) && id(kept[1]) == id(kept[0]) && id(drained[1]) == id(drained[0])
+	}, append(kept, drained...).explain)
+
+	for _, m := range drained {
+		m.want("CONFIG SET cluster-allow-replica-migration yes", "OK")
+	}
+	drained[0].await("CLUSTER MIGRATESLOTS SLOTSRANGE 8192 16383 NODE "+kept[0].id(), "OK")
+	append(kept, drained...).awaitWhole().want("GET a", "second")
 }
 
 // Otherwise two shards would have one ID when the node is added again, and a replaced master could follow the wrong one.
