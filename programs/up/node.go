@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -62,6 +63,8 @@ func (n *node) start(s child.Starter) error {
 	if err := s.Start(n.cmd); err != nil {
 		return fmt.Errorf("cannot start node %d: %w", n.port, err)
 	}
+	// Without this file, status does not name the process.
+	_ = os.WriteFile(filepath.Join(n.dir, processFile), []byte(strconv.Itoa(n.cmd.Process.Pid)), 0o644)
 	done := make(chan struct{})
 	n.done, n.down, n.stays = done, false, false
 	cmd := n.cmd

@@ -2,6 +2,7 @@ package up
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -149,11 +150,7 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 	if len(used) == 0 {
 		return nil
 	}
-	names := make([]string, len(used))
-	for i, p := range used {
-		names[i] = strconv.Itoa(p)
-	}
-	err := fmt.Errorf("another program listens on port %s of %s", strings.Join(names, ", "), host)
+	err := errors.New(occupant(d, used))
 	had, errState := readState(dir)
 	if errState != nil {
 		return errState
@@ -187,6 +184,18 @@ const (
 
 // endedFile is in the folder of a node whose process has ended, and says how.
 const endedFile = "ended"
+
+// processFile is in the folder of a node, and has the ID of its last process.
+const processFile = "process"
+
+// processOf names the process of a node; "" if it is unknown or has ended.
+func processOf(dir string) string {
+	id, err := os.ReadFile(filepath.Join(dir, processFile))
+	if _, errEnded := os.Stat(filepath.Join(dir, endedFile)); err != nil || errEnded == nil {
+		return ""
+	}
+	return "pid " + string(id)
+}
 
 // howEnded says how the node of a folder has ended.
 func howEnded(dir string) string {

@@ -179,6 +179,11 @@ func (r *run) sayStarted(took time.Duration) {
 		word = "Running"
 	}
 	r.say("%s after %.1f s.", word, took.Seconds())
+	pids := make([]string, len(r.nodes))
+	for i, n := range r.nodes {
+		pids[i] = fmt.Sprintf("%d=%d", n.port, n.cmd.Process.Pid)
+	}
+	r.say("Process IDs by port: %s", strings.Join(pids, " "))
 	for _, n := range r.nodes {
 		if n.isLocked() {
 			r.say("Warning: %d %s", n.port, locked)
@@ -260,7 +265,7 @@ func (r *run) revive() (allDown bool) {
 			n.endsAt = time.Now()
 			continue
 		}
-		r.event("%d starts again", n.port)
+		r.event("%d starts again, pid %d", n.port, n.cmd.Process.Pid)
 	}
 	return allDown
 }

@@ -316,6 +316,9 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 			line += "  " + seen.trouble
 			healthy = false
 		}
+		if process := processOf(filepath.Join(dir, s.name())); process != "" && !seen.refused {
+			line = fmt.Sprintf("%-67s  %s", line, process)
+		}
 		fmt.Fprintln(out, strings.TrimRight(line, " "))
 		if seen.warning != "" {
 			warnings = append(warnings, fmt.Sprintf("  Warning: %d %s", s.port, seen.warning))

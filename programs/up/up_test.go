@@ -505,6 +505,31 @@ func TestStatusTellsHowNodesAre(t *testing.T) {
 	}
 }
 
+// The start and the status name the processes, also one that hangs, and a second deployment names the first.
+func TestProcessesAreNamed(t *testing.T) {
+	port, dir := reserve(t, 1), t.TempDir()
+	args := []string{"single", "--port", strconv.Itoa(port), "--detach", "--dir"}
+	text, status := run(t, append(args, dir)...)
+	defer run(t, "down", "--dir", dir)
+	if status != 0 {
+		t.Fatalf("status %d\n%s", status, text)
+	}
+	id := pid(t, port)
+	if !strings.Contains(text, fmt.Sprintf("Process IDs by port: %d=%d\n", port, id)) {
+		t.Errorf("no process %d:\n%s", id, text)
+	}
+	wait.For(t, "the second deployment names the first", func() bool { // a slow server may miss a question
+		text, status = run(t, append(args, t.TempDir())...)
+		return status == 1 && strings.Contains(text, "a running deployment of kvorum") && strings.Contains(text, "status --dir "+dir)
+	}, func() { t.Log(text) })
+	if err := child.Pause(id); err != nil {
+		t.Fatal(err)
+	}
+	if text, _ := run(t, "status", "--dir", dir); !strings.Contains(text, fmt.Sprintf("pid %d\n", id)) {
+		t.Errorf("no process %d:\n%s", id, text)
+	}
+}
+
 // Somebody starts a deployment a second time before the first program has written its number.
 func TestStartBesideAnother(t *testing.T) {
 	dir := t.TempDir()
