@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kvorum/base/logx"
+	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/plan"
 )
 
@@ -34,11 +35,11 @@ func (s *session) backup(words []string) error {
 			continue
 		}
 		s.step(">>> Node %s -> Saving RDB...\n", n.address())
-		if err := s.fetchRDB(n, filepath.Join(dir, fmt.Sprintf("redis-node-%s-%d-%s.rdb", n.Host, n.Port, n.ID))); err != nil {
+		if err := s.fetchRDB(n, filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))); err != nil {
 			return err
 		}
 	}
-	path := filepath.Join(dir, "nodes.json")
+	path := filepath.Join(dir, ingest.BackupIndex)
 	s.step("Saving cluster configuration to: %s\n", path)
 	if err := os.WriteFile(path, []byte("[\n"+strings.Join(parts, ",\n")+"\n]"), 0o644); err != nil {
 		return err

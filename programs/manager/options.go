@@ -183,7 +183,7 @@ var moveRows = []option{
 }
 
 var importRows = []option{
-	{names: "from-file", value: "FILE", help: "import an RDB file, or an append-only log: its file, manifest or folder", file: true,
+	{names: "from-file", value: "FILE", help: "import an RDB file, an AOF (its file, manifest or directory), or the directory of a cluster backup", file: true,
 		set: func(o *options, v string) error { o.fromFile = v; return nil }},
 	textOption("from-master from-primary", "NAME", "import the master that Sentinels know by this name", func(o *options) *string { return &o.fromMaster }),
 	textOption("from-sentinels", "HOST:PORT,...", "addresses of these Sentinels", func(o *options) *string { return &o.fromSentinels }),

@@ -246,6 +246,38 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 	}
 }
 
+// The directory of a backup is restored by one command, whichever tool has written it, and into other masters.
+func TestImportRestoresABackup(t *testing.T) {
+	t.Parallel()
+	from, to := Start(t, "kkk", ""), Start(t, "kk", "")
+	for i, m := range from.Masters {
+		m.Must("SET", from.keyOf(i), strconv.Itoa(i))
+		m.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 'called' end)")
+	}
+	for _, ours := range []bool{true, false} {
+		dir := t.TempDir()
+		mustManage(t, ours, "backup", from.Masters[0].address(), dir)
+		files, _ := filepath.Glob(filepath.Join(dir, "*.rdb"))
+		if err := os.WriteFile(filepath.Join(dir, "redis-node-earlier.rdb"), []byte("of another backup"), 0o644); err != nil || len(files) != 3 {
+			t.Fatal(files, err)
+		}
+		to.flush()
+		to.Masters[1].Must("FUNCTION", "FLUSH")
+		mustManage(t, true, "import", to.Masters[0].address(), "--from-file", dir)
+		if got := to.Masters[1].Ask("FCALL", "f", "0"); keys(to) != 3 || !strings.Contains(got, "called") {
+			t.Errorf("%d keys, and the function says %s", keys(to), got)
+		}
+
+		to.flush()
+		if err := os.Remove(files[2]); err != nil {
+			t.Fatal(err)
+		}
+		if out, status := manage(t, true, "import", to.Masters[0].address(), "--from-file", dir); status != 1 || !strings.Contains(out, files[2]) || keys(to) != 0 {
+			t.Errorf("a file is missing: status %d, %d keys\n%s", status, keys(to), out)
+		}
+	}
+}
+
 // Keys that several databases have cannot all go to a cluster with one database, and the import says so first.
 func TestImportRefusesKeysOfTwoDatabases(t *testing.T) {
 	t.Parallel()

@@ -18,9 +18,9 @@ import (
 
 // File is what a file has that is imported.
 type File struct {
-	Path string
-	Log  *Log          // nil for an RDB file
-	Keys map[int]int64 // number of keys in each database that an RDB file has; nil for a log
+	Paths []string      // the RDB files; a backup of a cluster has several
+	Log   *Log          // nil for RDB files
+	Keys  map[int]int64 // number of keys in each database that the RDB files have; nil for a log
 }
 
 // Log is the files of an append-only log, in the order in which they are read.
@@ -33,8 +33,16 @@ const (
 )
 
 // OpenFile finds out what a file is, and reads an RDB file to its end, so that damage is noticed before anything is
-// copied. path may also be the folder or the manifest of a log.
+// copied. path may also be the folder or the manifest of a log, or the folder of a backup of a cluster.
 func (j *Job) OpenFile(path string) (*File, error) {
+	if _, err := os.Stat(filepath.Join(path, BackupIndex)); err == nil && manifests(path) == nil {
+		return j.openBackup(path)
+	}
+	return j.openOne(path)
+}
+
+// openOne is OpenFile for the data of one server.
+func (j *Job) openOne(path string) (*File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, unreadable(path, err)
@@ -60,7 +68,7 @@ func (j *Job) OpenFile(path string) (*File, error) {
 	case rdb.IsFile(head):
 		return j.openRDB(path, f, info.Size())
 	case head[0] == '*' || head[0] == '#':
-		return &File{Path: path, Log: &Log{Files: []string{path}}}, nil
+		return &File{Log: &Log{Files: []string{path}}}, nil
 	}
 	return nil, fmt.Errorf("[ERR] The file %s is neither an RDB file nor an append-only log: it begins with %q.", path, head)
 }
@@ -71,19 +79,25 @@ func unreadable(path string, err error) error {
 
 // openFolder finds the manifest of the log in a folder, or in the folder of this name that servers make.
 func openFolder(path string) (*File, error) {
+	switch names := manifests(path); {
+	case len(names) > 1:
+		return nil, fmt.Errorf("[ERR] The folder %s has the manifests of several logs: name one of them.", filepath.Dir(names[0]))
+	case len(names) == 1:
+		return openManifest(names[0])
+	}
+	return nil, fmt.Errorf("[ERR] The folder %s has no append-only log: there is no file whose name ends in %s. Nor is it a complete cluster backup: there is no %s.",
+		path, manifestEnd, BackupIndex)
+}
+
+// manifests returns the manifests in a folder, or else those in its appendonlydir.
+func manifests(path string) []string {
 	for _, folder := range []string{path, filepath.Join(path, logFolder)} {
-		names, err := filepath.Glob(filepath.Join(escape(folder), "*"+manifestEnd))
-		if err != nil {
-			return nil, err
-		}
-		if len(names) > 1 {
-			return nil, fmt.Errorf("[ERR] The folder %s has the manifests of several logs: name one of them.", folder)
-		}
-		if len(names) == 1 {
-			return openManifest(names[0])
+		names, _ := filepath.Glob(filepath.Join(escape(folder), "*"+manifestEnd)) // the pattern is valid
+		if len(names) > 0 {
+			return names
 		}
 	}
-	return nil, fmt.Errorf("[ERR] The folder %s has no append-only log: there is no file whose name ends in %s.", path, manifestEnd)
+	return nil
 }
 
 // escape makes a path match only itself.
@@ -120,7 +134,7 @@ func openManifest(path string) (*File, error) {
 	if len(log.Files) == 0 {
 		return nil, fmt.Errorf("[ERR] The manifest %s names no file with data.", path)
 	}
-	return &File{Path: path, Log: log}, nil
+	return &File{Log: log}, nil
 }
 
 // openRDB reads an RDB file to its end. If commands follow, the file is a log.
@@ -130,7 +144,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 	}
 	in := rdb.NewScanner(f, true)
 	in.SetSize(size)
-	file := &File{Path: path, Keys: map[int]int64{}}
+	file := &File{Paths: []string{path}, Keys: map[int]int64{}}
 	p, seen := &part{Job: j}, &seenKeys{}
 	for {
 		it, err := in.Next()
@@ -148,7 +162,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 			}
 		case it.Kind == rdb.KindEnd:
 			if in.Offset() < size {
-				return &File{Path: path, Log: &Log{Files: []string{path}}}, nil
+				return &File{Log: &Log{Files: []string{path}}}, nil
 			}
 			if seen.twice > 0 {
 				return nil, collision(seen.twice, seen.first)
@@ -183,18 +197,13 @@ func (s *seenKeys) add(it *rdb.Item) {
 	}
 }
 
-// RunFile imports an RDB file.
+// RunFile imports RDB files.
 func (j *Job) RunFile(file *File) (err error) {
 	defer j.close()
 	if err := j.begin(); err != nil {
 		return err
 	}
 	defer func() { err = j.finish(err) }()
-	f, err := os.Open(file.Path)
-	if err != nil {
-		return unreadable(file.Path, err)
-	}
-	defer f.Close()
 	p, err := j.newPart(nil)
 	if err != nil {
 		return err
@@ -204,12 +213,13 @@ func (j *Job) RunFile(file *File) (err error) {
 		total += keys
 	}
 	j.shown = j.Out.start("copied", total)
-	err = p.load(f, f)
+	err = p.loadFiles(file.Paths)
 	j.shown.end()
 	if err != nil {
 		return err
 	}
-	for _, code := range p.libraries {
+	slices.Sort(p.libraries) // each master of a cluster has them all
+	for _, code := range slices.Compact(p.libraries) {
 		if err := j.function(code); err != nil {
 			return err
 		}
@@ -218,5 +228,19 @@ func (j *Job) RunFile(file *File) (err error) {
 		return fmt.Errorf("[ERR] %d keys are imported, %d are left out. The first is %w", j.copied.Load(), p.left, p.leftFor)
 	}
 	j.Out.Good("[OK] %d keys imported.\n", j.copied.Load())
+	return nil
+}
+
+// loadFiles loads RDB files, one after the other.
+func (p *part) loadFiles(paths []string) error {
+	for _, path := range paths {
+		f, err := os.Open(path)
+		if err != nil {
+			return unreadable(path, err)
+		}
+		if err := errors.Join(p.load(f, f), f.Close()); err != nil {
+			return err
+		}
+	}
 	return nil
 }

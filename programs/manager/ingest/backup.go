@@ -1,0 +1,61 @@
+package ingest
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"kvorum/base/slot"
+)
+
+// BackupIndex is the file in which a backup of a cluster lists the nodes. It is written last.
+const BackupIndex = "nodes.json"
+
+// BackupFile returns the name of the RDB file that a backup of a cluster has for a master.
+func BackupFile(host string, port int, id string) string {
+	return fmt.Sprintf("redis-node-%s-%d-%s.rdb", host, port, id)
+}
+
+// openBackup reads the RDB files of a backup of a cluster to their ends. Only the masters that the index lists count: the directory may
+// also have files of an earlier backup.
+func (j *Job) openBackup(dir string) (*File, error) {
+	index := filepath.Join(dir, BackupIndex)
+	text, err := os.ReadFile(index)
+	if err != nil {
+		return nil, unreadable(index, err)
+	}
+	var nodes []struct {
+		Name, Host, Replicate string
+		Port                  int
+		Slots                 int `json:"slots_count"`
+	}
+	if err := json.Unmarshal(text, &nodes); err != nil {
+		return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", index, err)
+	}
+	all, slots := &File{Keys: map[int]int64{}}, 0
+	for _, n := range nodes {
+		if n.Replicate != "" {
+			continue
+		}
+		path := filepath.Join(dir, filepath.Base(BackupFile(n.Host, n.Port, n.Name)))
+		file, err := j.openOne(path)
+		if err != nil {
+			return nil, err
+		}
+		if file.Log != nil {
+			return nil, fmt.Errorf("[ERR] The file %s is no RDB file, and nothing was imported.", path)
+		}
+		all.Paths, slots = append(all.Paths, path), slots+n.Slots
+		for db, keys := range file.Keys {
+			all.Keys[db] += keys
+		}
+	}
+	if len(all.Paths) == 0 {
+		return nil, fmt.Errorf("[ERR] The file %s lists no master.", index)
+	}
+	if slots < slot.Count {
+		j.Out.Warn("*** The backup covers only %d of %d slots.\n", slots, slot.Count)
+	}
+	return all, nil
+}
