@@ -77,10 +77,11 @@ CROSS         := linux/arm64 darwin/arm64
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
+.PHONY: help build built run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
 	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
+	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
 
 # An earlier `make run` started a single server, with its data in RUNDIR or in this folder. They stay in
@@ -248,7 +249,14 @@ suite-src:
 
 REDIS_LINKS := redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof
 
-install: build
+# sudo usually takes Go out of PATH. Then a binary of this version is installed as it is, or Go is taken from where its installer puts it.
+built:
+	@if command -v '$(firstword $(GO))' >/dev/null; then $(MAKE) --no-print-directory build; \
+	elif bin/kvorum version 2>/dev/null | tr ' =()' '\n' | grep -xF '$(VERSION)' >/dev/null; then :; \
+	elif [ -x /usr/local/go/bin/go ]; then PATH="$$PATH:/usr/local/go/bin" $(MAKE) --no-print-directory build; \
+	else echo 'Go is not in PATH, and bin/kvorum is missing or outdated. Run "make build" without sudo first.' >&2; exit 1; fi
+
+install: built
 	install -d '$(DESTDIR)$(PREFIX)/bin'
 	install -m 755 bin/kvorum '$(DESTDIR)$(PREFIX)/bin/kvorum'
 	tools/describe.sh '$(DESTDIR)$(PREFIX)/share'

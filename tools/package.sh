@@ -22,7 +22,8 @@ mkdir -p "$dist"
 # Documents go where each system looks for them.
 documents() {
 	install -d "$1"
-	cp -r README.md README.zh-CN.md COMPAT.md LICENSE kvorum.conf sentinel.conf docs "$1"
+	cp -r README.md README.zh-CN.md COMPAT.md ARCHITECTURE.md CONTRIBUTING.md LICENSE kvorum.conf sentinel.conf docs "$1"
+	cp --parents contrib/prometheus/alerts.yml contrib/grafana/kvorum.json contrib/chart/values.yaml "$1" # the manual links to them
 }
 
 # changes prints the newest commits as the changelog of this version.
@@ -36,7 +37,7 @@ maintainer='The kvorum developers <kvorum@packages.invalid>'
 root=$work/deb
 install -D -m 755 "$BINARY" "$root/usr/bin/kvorum"
 documents "$root/usr/share/doc/kvorum"
-rm "$root/usr/share/doc/kvorum/LICENSE"
+ln -sf copyright "$root/usr/share/doc/kvorum/LICENSE"
 tools/licenses.sh >"$root/usr/share/doc/kvorum/copyright"
 changes | gzip -9n >"$root/usr/share/doc/kvorum/changelog.gz"
 tools/describe.sh "$root/usr/share"

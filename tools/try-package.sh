@@ -39,6 +39,14 @@ install -d "$root/var/lib/dpkg/info" "$root/var/lib/dpkg/updates" "$root/etc"
 touch "$root/var/lib/dpkg/status" "$root/etc/passwd" "$root/etc/group" "$root/etc/shadow" "$root/etc/gshadow"
 dpkg --root="$root" --force-script-chrootless --force-depends --log=/dev/null -i "$deb"
 
+# The links of the manual lead to files of the package.
+dpkg-deb -x "$deb" "$root/unpacked" # dpkg may be told to install no documents
+find "$root/unpacked" -name '*.md' | while read -r page; do
+	{ grep -oP '\]\(\K[^)#: ]+(?=[)#])' "$page" || true; } | while read -r target; do
+		[ -e "$(dirname "$page")/$target" ] || { echo "${page#"$root/unpacked"} links to $target, which the package lacks" >&2; exit 1; }
+	done
+done
+
 # serve starts the server of the package, which sees nothing but the new root, with its own
 # configuration; it listens on a socket, as port 6379 of this machine may be somebody else's.
 serve() {
