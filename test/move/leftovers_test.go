@@ -141,6 +141,27 @@ func TestRetryWithoutTheRecord(t *testing.T) {
 	c.Want("MGET kept deleted foreign", "[1 nil 1]")
 }
 
+// Without its record, a journal does not prove that keys are leftovers: an application may have written them since.
+func TestAbandonedJournalDeletesNoLiveKey(t *testing.T) {
+	for choice, want := range map[string]string{"keep": "[1 live 1]", "delete": "[1 nil 1]"} {
+		t.Run(choice, func(t *testing.T) {
+			w, node, c := newSmallWorld(t)
+			c.Want("MSET kept 1 session 1", "OK")
+			w.interrupt()
+			c.Want("DEL session", "1")
+			node.Must("DEL", record)
+			node.Must("DEL", "kept")
+			node.Must("SET", "session", "live")
+			node.Must("SET", "foreign", "1")
+			for _, options := range []string{"", "--replace --yes"} {
+				w.imports(options, 1, `"session"`, "live data")
+			}
+			w.imports("--leftovers "+choice, 0, "The cluster has all keys")
+			c.Want("MGET kept session foreign", want)
+		})
+	}
+}
+
 // Between two attempts of one pool, another pool moves to the cluster.
 func TestRetryKeepsTheKeysOfALaterPool(t *testing.T) {
 	w, _, shop := newSmallWorld(t)

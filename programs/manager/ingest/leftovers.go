@@ -41,6 +41,7 @@ type past struct {
 	move.Origin
 	attempted  bool // an import has begun before
 	rolledBack bool // the last thing that happened is a rollback
+	forgotten  bool // there is a journal but no record: the migration was abandoned, and anybody may have written its keys since
 }
 
 // Census is the keys that the cluster has before the copy.
@@ -90,8 +91,13 @@ func (c *Census) total() (keys int) {
 func (p *Pool) Inspect(j *Job) (*Census, error) {
 	p.past = past{Origin: p.entry.Origin, attempted: p.entry.Step != "", rolledBack: p.entry.Step == move.Moved}
 	if earlier := readJournal(j.Journal, j.Masters); !p.past.attempted && earlier.path != "" { // the record has been deleted since
-		p.past.attempted, p.past.Shared = true, len(earlier.own) > 0
-		p.past.ID, _ = earlier.origin()
+		p.past.Shared = len(earlier.own) > 0
+		if j.Resume { // the operator says that this import continues that of the journal
+			p.past.attempted = true
+			p.past.ID, _ = earlier.origin()
+		} else {
+			p.past.forgotten = true
+		}
 	}
 	if j.Resume && !p.past.attempted {
 		return nil, errors.New("[ERR] No import of this pool to this cluster was interrupted. Leave out --resume.")
@@ -245,6 +251,8 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 	switch {
 	case sentByPool:
 		return leftover
+	case was.forgotten && !inPool && earlier.hasBrought(n):
+		return doubtful
 	case wasThere && !inPool:
 		return foreign
 	case !inPool:
@@ -296,6 +304,9 @@ func (p *Pool) objection(c *Census) error {
 	case doubts > 0 && len(c.abandoned) > 0:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThe incomplete migration of the pool %s may have left them. "+
 			"--leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), strings.Join(c.abandoned, ", "), keep)
+	case doubts > 0 && p.past.forgotten:
+		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt, whose record has been deleted, may have left "+
+			"them, or they are live data. --leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), keep)
 	case doubts > 0:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
 			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+
