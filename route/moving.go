@@ -62,11 +62,12 @@ func (pool *Pool) watchMove() {
 	pool.refused.begin()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
-		Store:    move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
-		Changed:  func(e move.Entry) { pool.followEntry(ctx, e) },
-		Reopened: pool.release,
-		Report:   pool.moveReport,
-		Identity: pool.identity,
+		Store:     move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
+		Changed:   func(e move.Entry) { pool.followEntry(ctx, e) },
+		Reopened:  pool.release,
+		Report:    pool.moveReport,
+		Identity:  pool.identity,
+		AddressOf: pool.masterCalled,
 		DialOld: func(name string) (*client.Conn, error) {
 			address := pool.masterCalled(name)
 			for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
@@ -152,6 +153,7 @@ func (pool *Pool) identity() move.Identity {
 		id = move.Identity{Names: masters, Addresses: masters}
 	}
 	id.InCluster = pool.entry.InCluster // no reload takes a pool out of the cluster
+	id.Serving = !pool.entryAwaited
 	return id
 }
 

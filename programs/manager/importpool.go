@@ -148,24 +148,42 @@ func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 	_ = p.findServers(true) // without servers the names decide; whatever needs the servers reports the error
 	defer func() { p.Servers = nil }()
 	if s.pool.same {
-		p.Renames = true
-		if s.dryRun {
-			return nil
-		}
-		return p.Adopt()
+		return s.adoptRecord(p, e)
 	}
 	verdict, err := p.Store.Identify(e, p.Identity, p.Probe)
 	switch {
 	case err != nil:
 		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
+	case verdict == move.Doubtful:
+		return fmt.Errorf("[ERR] The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
+			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies.", e.DescribeServers(), p.Name)
 	case verdict == move.Other:
 		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
-			"Use another cluster, or give this pool another name. If it is the same pool, add --same-pool.", p.Name, e.DescribeServers())
+			"Use another cluster, or rename this pool and restart its proxies. If it is the same pool, add --same-pool.", p.Name, e.DescribeServers())
 	case verdict == move.Assumed:
 		s.warn("*** The servers have restarted or were replaced since the migration from %s. If that was another pool with the same names, "+
-			"this pool's keys have not moved and --back would delete them: give this pool another name.\n", e.DescribeServers())
+			"this pool's keys have not moved and --back would delete them: rename this pool and restart its proxies.\n", e.DescribeServers())
 	}
 	return nil
+}
+
+// adoptRecord adds the servers of a pool to a record whose keys are in the cluster, if the operator agrees.
+func (s *session) adoptRecord(p *oldPool, e move.Entry) error {
+	p.Renames = true
+	s.warn("*** --same-pool adds this pool's servers to the record of the migration from %s, which cannot be undone. "+
+		"The pool's proxies then use the cluster at once: clients no longer see the keys on these servers, none of them is copied, "+
+		"and --back deletes them.\n", e.DescribeServers())
+	if s.dryRun {
+		return nil
+	}
+	if !s.yes && !s.confirm("Are the keys on these servers outdated copies of those in the cluster?") {
+		return errors.New("*** Nothing was changed.")
+	}
+	err := p.Adopt()
+	if err == nil {
+		s.good("[OK] The migration record now has this pool's servers.\n")
+	}
+	return err
 }
 
 // dialNode connects to a node of the cluster for questions that are short.

@@ -102,7 +102,7 @@ type Report struct {
 	Names     []string `json:"names,omitempty"`     // Identity.Names
 	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
-	Apart     string   `json:"apart,omitempty"`     // Origin.Import of a record that has the proxy's server names, and is another pool's
+	Apart     string   `json:"apart,omitempty"`     // Entry.apartMark of a record that is another pool's
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports
 }

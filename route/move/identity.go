@@ -2,6 +2,7 @@ package move
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -16,26 +17,28 @@ import (
 //
 // Only the names of the servers last: they decide where keys are, so nobody changes them. A server without a name is named by its address.
 // Addresses and run_ids change when servers restart, and a marker key would be missing after a restart from an older snapshot. So a
-// difference in these proves nothing by itself. In doubt a pool with the recorded names is the recorded pool, because its old servers
-// would serve outdated keys. The evidence counts in this order:
+// difference in these proves nothing by itself, and a standby copy of an old server looks like the server of another pool. In doubt a proxy
+// follows the record, as version 4044435a always does: outdated servers would lose its writes unnoticed. The evidence counts in this order:
 //
 //	the proxy uses the cluster, or did so with these addresses before its restart      Same
 //	a server has a recorded run_id                                                     Same
+//	the cutover is still to come, and the run_ids or all names differ                  Other
 //	a proxy with these addresses has found the record to be another pool's             Other
-//	the cutover is still to come, so the recorded run_ids are those of the sources     Other
-//	no common server name, and the proxy has never followed the record                 Other
-//	a server was a master at the cutover already, and has keys                         Other
+//	the servers do not fit, have keys, and the proxy already serves them               Other
+//	the servers are in use, and all their configured names and addresses differ        Other
+//	the servers do not fit: all names differ, or Origin.Excludes one                   Doubtful
 //	anything else                                                                      Assumed
 //
-// The operator overrules Other with Entry.Adopt, and Assumed by renaming the pool.
+// The operator overrules Other and settles Doubtful with Entry.Adopt. A pool that wrongly follows a record has to be renamed and restarted.
 
 // Verdict says whether a record is about a pool.
 type Verdict uint8
 
 // The verdicts.
 const (
-	Other   Verdict = iota
-	Assumed         // the names fit, but other processes answer: the servers have restarted, or another pool has the same names
+	Other    Verdict = iota
+	Doubtful         // the servers do not fit, but may be outdated copies: a proxy follows the record, and the import needs the operator's word
+	Assumed          // the names fit, but other processes answer: the servers have restarted, or another pool has the same names
 	Same
 )
 
@@ -58,6 +61,7 @@ type Identity struct {
 	Addresses []string // sorted
 	Proxies   []string // names of proxies that certainly belong to the pool
 	InCluster bool     // the proxy already sends requests to the cluster
+	Serving   bool     // the proxy does not wait for its first look at the record: it already serves clients
 }
 
 // IdentityOf returns the identity of a pool of twemproxy. A master that Sentinels may replace is identified by its name at the Sentinels.
@@ -111,7 +115,7 @@ type history struct {
 	names     []string // server names of the record, of its replicas, and of the proxies that follow it
 	followed  bool     // a proxy of the pool has followed the record
 	unchanged bool     // it had the pool's present addresses then
-	apart     bool     // a proxy with these addresses has found the record to be another pool's
+	apart     bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
 }
 
 func recall(e Entry, id Identity, reports map[string]Report) history {
@@ -126,7 +130,7 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 		}
 		// An address such as 127.0.0.1:6379 may mean the recorded server here, and another one at the proxy of the report.
 		sameServers := sameAddresses && (own || !Overlap(id.Addresses, e.Origin.Addresses))
-		if r.Apart != "" && r.Apart == e.Origin.Import && sameServers {
+		if e.InCluster && r.Apart == e.apartMark() && (sameServers || len(id.Addresses) == 0) {
 			h.apart = true
 		}
 	}
@@ -137,28 +141,50 @@ func (h history) verdict(e Entry, id Identity, running []Process, now time.Time)
 	if Overlap(RunIDs(running), e.Origin.RunIDs) {
 		return Same
 	}
-	// A source that restarts ends its import. So either these are other servers, or that import never cuts over.
-	beforeCutover := !e.InCluster && e.Origin.Import != "" && strings.HasPrefix(e.Attempt, e.Origin.Import)
 	sameNames := Overlap(id.Names, h.names)
-	if h.apart || beforeCutover && len(running) > 0 || !sameNames && !h.followed {
-		return Other
-	}
-	if len(running) == 0 || len(e.Origin.RunIDs) == 0 { // nothing speaks against the names
-		return Same
-	}
-	for _, p := range running {
-		added := sameNames && !slices.Contains(h.names, p.Name) // says nothing about the pool's other servers
-		if !added && e.Origin.Excludes(p, now) {
+	otherNames := !sameNames && !h.followed
+	if !e.InCluster && e.Step != Closing {
+		// A source that restarts before the step Closing ends its import. So either these are other servers, or that import never cuts over.
+		if e.isOfOrigin() && len(running) > 0 || otherNames {
 			return Other
 		}
+		return Same
+	}
+	misfit, hasKeys := otherNames, false
+	for _, p := range running {
+		added := sameNames && !slices.Contains(h.names, p.Name) // says nothing about the pool's other servers
+		misfit = misfit || !added && e.Origin.Excludes(p, now)
+		hasKeys = hasKeys || p.HasKeys
+	}
+	unrelated := otherNames && areConfigured(id.Names) && areConfigured(e.Names()) && !Overlap(id.Addresses, e.Origin.Addresses)
+	switch {
+	case h.apart, misfit && hasKeys && id.Serving, unrelated && (hasKeys || id.Serving):
+		return Other
+	case misfit:
+		return Doubtful
+	case len(running) == 0 || len(e.Origin.RunIDs) == 0: // nothing speaks against the names
+		return Same
 	}
 	return Assumed
 }
 
-// Excludes reports whether a process without a recorded run_id is certainly no successor of an old server: not a restart, not a promoted
+// areConfigured reports whether there are names of servers, and none looks like an address, which may change in a restart.
+func areConfigured(names []string) bool {
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return strings.ContainsAny(name, ":/.") })
+}
+
+// isOfOrigin reports whether the attempt is one of the import that has written Origin: not a rollback, and not an import of version 4044435a.
+func (e Entry) isOfOrigin() bool {
+	return e.Origin.Import != "" && strings.HasPrefix(e.Attempt, e.Origin.Import)
+}
+
+// Excludes reports whether a process without a recorded run_id is no successor of an old server: not a restart, not a promoted
 // replica, and not an empty replacement. now is Store.Now.
 func (o Origin) Excludes(p Process, now time.Time) bool {
-	return o.CutoverMs != 0 && p.HasKeys && p.MasterFor > now.Sub(time.UnixMilli(o.CutoverMs))
+	if o.CutoverMs == 0 || !p.HasKeys || slices.Contains(o.Replicas, p.Address) {
+		return false
+	}
+	return p.MasterFor > max(now.Sub(time.UnixMilli(o.CutoverMs)), 0)
 }
 
 // Adopt returns the entry with the present servers of a pool among those that it is about.
@@ -188,4 +214,9 @@ func (e Entry) DescribeServers() string {
 }
 
 // subject returns a text that changes whenever an import has recorded other servers.
-func (e Entry) subject() string { return fmt.Sprint(e.Origin.Import, e.Origin.RunIDs, e.Names()) }
+func (e Entry) subject() string {
+	return fmt.Sprintf("%s-%08x", e.Origin.Import, crc32.ChecksumIEEE(fmt.Append(nil, e.Origin.RunIDs, e.Names())))
+}
+
+// apartMark returns Report.Apart for an entry. It changes at the cutover: an earlier verdict may be about this very pool before a restart.
+func (e Entry) apartMark() string { return fmt.Sprint(e.subject(), "-", e.InCluster) }

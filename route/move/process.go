@@ -16,6 +16,7 @@ const UptimeError = 1200 * time.Millisecond
 // Process is what a running old server tells about itself.
 type Process struct {
 	Name     string // in the pool
+	Address  string
 	RunID    string
 	HasKeys  bool
 	Replicas []string // their addresses
@@ -24,7 +25,7 @@ type Process struct {
 }
 
 // Probe returns the process of each named server that answers. All are asked at the same time.
-func Probe(names []string, dial func(name string) (*client.Conn, error)) []Process {
+func Probe(names []string, address func(name string) string, dial func(name string) (*client.Conn, error)) []Process {
 	all := make([]Process, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
@@ -36,6 +37,7 @@ func Probe(names []string, dial func(name string) (*client.Conn, error)) []Proce
 			defer c.Close()
 			v, _ := c.Do("INFO", "all") // an error has no fields
 			all[i] = processOf(name, client.ParseInfo(string(v.Str)))
+			all[i].Address = address(name)
 		})
 	}
 	wg.Wait()

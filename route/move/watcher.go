@@ -24,8 +24,8 @@ const (
 // back can have passed unseen in this time: the import waits for longer until the proxies have seen it begin.
 const restoreWithin = 3 * time.Second
 
-// serversWithin is how long a proxy for Codis waits for its slots before it follows an entry that it cannot identify without them. After
-// the migration there may be no dashboard any more.
+// serversWithin is how long a proxy for Codis waits for its slots before it follows an entry that another proxy has found not to be its
+// own. After the migration there may be no dashboard any more.
 const serversWithin = 5 * time.Second
 
 // Proxy is what a Watcher needs of the pool of a proxy.
@@ -42,6 +42,8 @@ type Proxy struct {
 	Reopened func(Entry)
 	Report   func() Report
 	Identity func() Identity // has no names while a proxy for Codis has no slots
+	// AddressOf returns the present address of the old server with a name.
+	AddressOf func(name string) string
 	// DialOld returns a connection to the old server with a name. The connection is logged in and has a time limit.
 	DialOld func(name string) (*client.Conn, error)
 }
@@ -67,11 +69,11 @@ type Watcher struct {
 	lookedAt time.Time // start of the newest look that has succeeded
 	toldAt   time.Time // when the newest report was written
 	began    time.Time
-	subject  string // Entry.subject of the newest entry that was identified
-	ours     bool   // that entry is about this pool
-	apart    string // for Report.Apart
-	blind    bool   // no server answered then, so the entry is identified again when one does
-	warned   bool   // the log says that the entry is another pool's
+	judged   Entry // the newest entry that was identified
+	ours     bool  // that entry is about this pool
+	slotless bool  // the newest verdict was put off, because a proxy for Codis had no slots and so has served nobody
+	blind    bool  // no server answered then, so the entry is identified again when one does
+	warned   bool  // the log says that the entry is another pool's
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -186,13 +188,14 @@ func (w *Watcher) look() error {
 	refused := w.refused.Swap(false)
 	began := time.Now()
 	e, err := w.Store.Look()
-	ours := true
+	ours, apart := true, ""
 	if err == nil && e.Step != "" {
 		ours, err = w.identify(e)
 	}
 	switch {
 	case err != nil:
 	case !ours: // for this pool, no migration has begun
+		apart = e.apartMark()
 		e = Entry{}
 	case e.Step == "" && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) && time.Since(w.lookedAt) < restoreWithin:
 		e, _, err = w.Store.Change(e, w.entry)
@@ -220,7 +223,7 @@ func (w *Watcher) look() error {
 	}
 	r := w.Report()
 	id := w.Identity()
-	r.Seen, r.Names, r.Addresses, r.Apart = e.Attempt, id.Names, id.Addresses, w.apart
+	r.Seen, r.Names, r.Addresses, r.Apart = e.Attempt, id.Names, id.Addresses, apart
 	if runID := w.runID.Load(); runID != nil {
 		r.RunID = *runID
 	}
@@ -230,46 +233,57 @@ func (w *Watcher) look() error {
 	return nil
 }
 
-// identify reports whether an entry is about the pool of this proxy.
+// identify reports whether the proxy follows an entry.
 func (w *Watcher) identify(e Entry) (bool, error) {
 	runID := w.runID.Load()
-	if runID != nil && slices.Contains(e.Origin.RunIDs, *runID) { // also corrects an earlier verdict
-		w.subject, w.ours, w.apart, w.blind = e.subject(), true, "", false
-	}
-	if w.subject != e.subject() || w.blind && runID != nil {
+	switch {
+	case runID != nil && slices.Contains(e.Origin.RunIDs, *runID): // also corrects an earlier verdict
+		w.ours, w.blind = true, false
+	case !w.verdictHolds(e) || w.blind && runID != nil:
 		id := w.Identity()
 		id.Proxies = []string{w.Name}
-		w.blind = false
+		id.Serving = id.Serving && !w.slotless
+		silent := false
 		verdict, err := w.Store.Identify(e, id, func() []Process {
-			running := Probe(id.Names, w.DialOld)
-			w.blind = len(running) == 0 && runID == nil
+			running := Probe(id.Names, w.AddressOf, w.DialOld)
+			silent = len(running) == 0
 			return running
 		})
 		if err != nil {
 			return false, err
 		}
-		if verdict == Other && len(id.Names) == 0 {
-			if !e.InCluster || time.Since(w.began) < serversWithin {
-				return false, nil
-			}
+		w.slotless = verdict == Other && len(id.Names) == 0 && (!e.InCluster || time.Since(w.began) < serversWithin)
+		if w.slotless {
+			return false, nil
+		}
+		if len(id.Names) == 0 {
 			verdict = Same
 		}
-		if verdict == Assumed && e.InCluster {
-			w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. "+
-				"If that was another pool with the same names, rename this pool now: it uses that pool's keys.", w.Title, e.DescribeServers())
+		if (verdict == Doubtful || verdict == Assumed) && e.InCluster {
+			w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. If that was another "+
+				"pool with the same name, rename this pool and restart the proxy now: it uses that pool's keys.", w.Title, e.DescribeServers())
 		}
-		w.subject, w.ours, w.apart, w.warned = e.subject(), verdict != Other, "", false
-		if verdict == Other && Overlap(id.Names, e.Names()) {
-			w.apart = e.Origin.Import
-		}
+		w.ours, w.blind, w.warned = verdict != Other, silent && runID == nil, false
 	}
+	w.judged = e
 	if !w.ours && e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
 		w.warned = true
 		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
-			"This pool stays on its own servers: rename it, or remove moves_to. If it is the same pool, its servers are outdated: "+
-			"run kvorum cluster import with --same-pool.", w.Title, e.DescribeServers())
+			"This pool stays on its own servers: remove moves_to, or rename the pool and restart the proxy. If it is the same pool, "+
+			"its servers are outdated: run kvorum cluster import with --same-pool.", w.Title, e.DescribeServers())
 	}
 	return w.ours, nil
+}
+
+// verdictHolds reports whether the newest verdict also applies to an entry.
+func (w *Watcher) verdictHolds(e Entry) bool {
+	was := w.judged
+	if was.Step == "" || e.subject() != was.subject() {
+		return false
+	}
+	// An import of version 4044435a leaves Origin as it is, even if it has other sources. So the verdict Other lasts only for the import that
+	// has written Origin, and for as long as the keys stay in the cluster.
+	return w.ours || e.Is(was) || e.isOfOrigin() || was.InCluster && e.InCluster
 }
 
 // trackRunID keeps the run_id of one old server up to date. By it the import recognizes a proxy that uses other addresses for the same servers.

@@ -454,20 +454,25 @@ func TestProductsOfTheSameNameAreToldApart(t *testing.T) {
 	w := newWorld(t, "")
 	var deployments [2]*codis
 	var members [2]*proxy
-	start := func(i int) client {
+	movesTo := "moves_to = '" + w.nodes() + "'\n"
+	start := func(i int, lines string) client {
 		deployments[i] = w.startCodis("sync", 1)
 		deployments[i].assign()
-		members[i] = deployments[i].startMember("moves_to = '"+w.nodes()+"'", "--fillslots", deployments[i].slotsFile())
+		members[i] = deployments[i].startMember(lines, "--fillslots", deployments[i].slotsFile())
 		return w.connect(members[i].sock)
 	}
-	first := start(0)
+	first := start(0, movesTo)
 	deployments[0].admin("proxy/create", deployments[0].admins[members[0]])
 	first.Want("SET key first", "OK")
 	w.awaitReport(product, deployments[0].servers[0])
 	w.imports("", 0, "The cluster has all keys")
-	second := start(1)
+	second := start(1, "")
 	second.Want("GET key", "nil")
 	second.Want("SET key second", "OK")
+	w.reload(members[1], w.read(members[1].args[1])+movesTo, "has been read again")
+	w.awaitLog(members[1], "another pool with this name")
+	w.awaitReport(product, `"apart"`)
+	second.Want("GET key", "second")
 	w.imports("--back --yes", 1, "another pool called "+product)
 	first.Want("GET key", "first")
 	deployments[1].has(deployments[1].servers[0], "key")

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,6 +39,7 @@ func TestPoolsOfTheSameNameAreToldApart(t *testing.T) {
 	second.Want("SET key second", "OK")
 	w.imports("", 0, "The cluster has all keys")
 	w.awaitLog(early, "another pool with this name")
+	w.awaitReport("shop", `-true"`) // the mark that later proxies of that pool go by
 	second.Want("GET key", "second")
 	_, late := w.startOtherPool("shop", other.Sock())
 	late.Want("GET key", "second")
@@ -74,8 +76,11 @@ func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
 		w.must(os.Symlink(s.Sock(), address))
 	}
 	pointTo(other)
-	p, second := w.startOtherPool("shop", address)
-	second.Want("GET key", "second")
+	p := w.startPoolWith("shop", address, "server0")
+	w.addMovesTo(p)
+	w.awaitLog(p, "another pool with this name")
+	w.awaitReport("shop", `-true"`)
+	w.connect(p.sock).Want("GET key", "second")
 	w.importsFor(p)
 	w.imports("--back --yes", 1, "another pool called shop")
 	pointTo(w.oldServerWith("restarted"))
@@ -140,7 +145,13 @@ func TestSuccessorsOfAnOldServerStayInTheCluster(t *testing.T) {
 	c.Want("SET key after", "OK")
 	w.stopPool()
 
+	// The replica forgets that it has been one.
 	replica.Want("REPLICAOF NO ONE", "OK")
+	replica.Want("CONFIG SET repl-backlog-ttl 1", "OK")
+	replica.Await("INFO replication", "master_replid2:0000000000")
+	replica.Want("CONFIG RESETSTAT", "OK")
+	w.from = []string{"--from-pool", w.write("promoted.yml", strings.Replace(w.read(p.args[1]), masterPort, replicaPort, 1))}
+	w.imports("", 0, "moved to the cluster already")
 	_, c = w.startPoolOf("shop", "127.0.0.1:"+replicaPort, "")
 	c.Want("GET key", "after")
 	_, c = w.startPoolOf("shop", spare.Sock(), "127.0.0.1:"+masterPort)
@@ -169,19 +180,77 @@ func TestPoolMovesAfterItsServersWereReplaced(t *testing.T) {
 	}
 }
 
-// Servers with other names are another pool until the operator says that they are not.
+// A proxy that starts cannot tell another pool from outdated copies of the old servers, and so follows the record.
+func TestStartingProxyFollowsTheRecordInDoubt(t *testing.T) {
+	for kind, serverName := range map[string]string{"standby": "server0", "unnamed": ""} {
+		t.Run(kind, func(t *testing.T) {
+			w, node, c := newSmallWorld(t)
+			outdated := w.oldServerWith("before")
+			c.Want("SET key after", "OK")
+			w.imports("", 0, "The cluster has all keys")
+			w.stopPool()
+			p, c := w.startPoolOf("shop", outdated.Sock(), serverName)
+			c.Want("GET key", "after")
+			c.Want("SET new 1", "OK")
+			w.connect(node.Sock()).Want("GET new", "1")
+			w.awaitLog(p, "rename this pool and restart the proxy")
+			w.importsFor(p)
+			w.imports("--back --yes", 1, "--same-pool")
+			w.connect(outdated.Sock()).Want("GET key", "before")
+
+			// The advice of the log.
+			w.write(filepath.Base(p.args[1]), strings.Replace(w.read(p.args[1]), "shop", "renamed", 1))
+			w.restart(p).Want("GET key", "before")
+		})
+	}
+}
+
+// A proxy that already serves the keys of other servers stays with them when it gets moves_to.
+func TestServingProxyStaysOnOtherServers(t *testing.T) {
+	w, _, first := newSmallWorld(t)
+	first.Want("SET key first", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	p := w.startPoolWith("shop", w.oldServerWith("second").Sock(), "")
+	w.addMovesTo(p)
+	w.awaitLog(p, "another pool with this name")
+	w.connect(p.sock).Want("GET key", "second")
+}
+
+// The import of version 4044435a changes the entry and leaves its origin, which then names the servers of an earlier attempt.
+func TestProxyFollowsAnOlderImportAfterARestartOfTheServers(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET kept 1", "OK")
+	w.interrupt()
+	w.stopPool()
+	_, c = w.startOtherPool("shop", w.oldServerWith("old").Sock())
+	c.Want("GET key", "old")
+	w.awaitReport("shop", `"apart"`)
+
+	node.Must("SET", "key", "moved")
+	var entry map[string]any
+	w.must(json.Unmarshal([]byte(node.Ask("HGET", record, "entry")), &entry))
+	entry["attempt"], entry["step"], entry["in_cluster"] = "older-import", "moved", true
+	text, err := json.Marshal(entry)
+	w.must(err)
+	node.Must("HSET", record, "entry", string(text))
+	c.AwaitIs("GET key", "moved")
+}
+
+// Servers with other names are another pool until the operator confirms that they are not.
 func TestOperatorSaysThatItIsTheSamePool(t *testing.T) {
 	w, _, c := newSmallWorld(t)
 	c.Want("SET key after", "OK")
 	w.imports("", 0, "The cluster has all keys")
 	w.stopPool()
-	p, c := w.startPoolOf("shop", w.oldServerWith("before").Sock(), "")
+	p, c := w.startPoolOf("shop", w.oldServerWith("before").Sock(), "renamed")
 	w.awaitLog(p, "--same-pool")
 	w.importsFor(p)
 	w.imports("", 1, "--same-pool")
-	w.imports("--same-pool --dry-run", 0)
+	w.imports("--same-pool --dry-run", 0, "clients no longer see the keys on these servers")
+	w.imports("--same-pool", 1, "clients no longer see the keys on these servers", "Nothing was changed")
 	w.imports("", 1, "--same-pool")
-	w.imports("--same-pool", 0, "moved to the cluster already")
+	c.Want("GET key", "before")
+	w.imports("--same-pool --yes", 0, "now has this pool's servers", "moved to the cluster already")
 	c.AwaitIs("GET key", "after")
 	w.imports("--back --yes", 0, "The old servers have all keys")
 }

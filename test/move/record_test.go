@@ -31,12 +31,22 @@ func (w *world) startOtherPool(name, server string) (*proxy, client) {
 
 // startPoolOf starts a proxy for one server with a name, which may be empty.
 func (w *world) startPoolOf(name, server, serverName string) (*proxy, client) {
+	p := w.startPoolWith(name, server, serverName, "moves_to: "+w.nodes())
+	w.awaitReport(name, p.sock)
+	return p, w.connect(p.sock)
+}
+
+// startPoolWith starts a proxy for one server, with further directives.
+func (w *world) startPoolWith(name, server, serverName string, lines ...string) *proxy {
 	sock := filepath.Join(w.dir, fmt.Sprint("other", len(w.proxies)))
-	text := strings.Replace(poolText(sock, []string{server}, []string{"moves_to: " + w.nodes()}), "shop", name, 1)
+	text := strings.Replace(poolText(sock, []string{server}, lines), "shop", name, 1)
 	text = strings.Replace(text, " server0", strings.TrimRight(" "+serverName, " "), 1)
-	p := w.startProxy(sock, w.write(filepath.Base(sock)+".yml", text))
-	w.awaitReport(name, sock)
-	return p, w.connect(sock)
+	return w.startProxy(sock, w.write(filepath.Base(sock)+".yml", text))
+}
+
+// addMovesTo gives moves_to to a running proxy.
+func (w *world) addMovesTo(p *proxy) {
+	w.reload(p, w.read(p.args[1])+"  moves_to: "+w.nodes()+"\n", "has been read again")
 }
 
 // restart kills a proxy and starts it again.

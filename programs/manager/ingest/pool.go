@@ -73,7 +73,8 @@ func (p *Pool) Probe() []move.Process {
 	for _, s := range p.Servers {
 		names, byName[s.Name] = append(names, s.Name), s
 	}
-	return move.Probe(names, func(name string) (*client.Conn, error) {
+	address := func(name string) string { return client.Address(byName[name].Host, byName[name].Port) }
+	return move.Probe(names, address, func(name string) (*client.Conn, error) {
 		s := byName[name]
 		c, err := wire.Dial(s.Host, s.Port, s.Login)
 		if err != nil {
