@@ -127,7 +127,9 @@ func (h host) start(t *testing.T, conf string, args ...string) (*program, *clien
 	p := h.launch(t, conf, args...)
 	var c *client.Conn
 	wait.For(t, "the program serves", func() bool {
-		c = p.dial()
+		if c == nil { // one that has got LOADING is used again: a second one would count for maxclients
+			c = p.dial()
+		}
 		return !p.Alive() || c != nil && do(c, "PING") == "PONG"
 	})
 	if !p.Alive() {
