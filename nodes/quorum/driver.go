@@ -120,7 +120,7 @@ func (g *Group) configure() error {
 		set.Alters = "replica-ignore-maxmemory no"
 	}
 	if set.K > 0 && port == 0 {
-		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one")
+		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one: port, or tls-port with tls-replication yes")
 	}
 	old := g.settings.Swap(set)
 	if !g.prepared.Load() || old.Config == set.Config {

@@ -167,6 +167,28 @@ func TestRestoreNeedsTheOtherMembers(t *testing.T) {
 	g.await(g[0], "old")
 }
 
+// The operator repeats a restore that waits on another member. The second one must not drop the writes that follow the first.
+func TestOnlyOneOfTwoPendingRestoresApplies(t *testing.T) {
+	g, backup := startGroup(t, "appendonly yes\n")
+	for _, m := range g {
+		m.stop()
+	}
+	for _, m := range g[:2] {
+		m.want(backup, 1, "the group does not serve it yet", "--timeout", "0")
+	}
+	g[2].mustStart()
+	var master *member
+	wait.For(t, "a member serves the backup", func() bool {
+		for _, master = range g[:2] {
+			if master.ask("SET", "a", "later") == "OK" {
+				return true
+			}
+		}
+		return false
+	})
+	g.await(master, "later")
+}
+
 // A restore that was given up must not strike at a later start.
 func TestRestartCallsARestoreOff(t *testing.T) {
 	g, backup := startGroup(t, "appendonly yes\nappendfsync always\n")

@@ -488,6 +488,10 @@ func (m *Machine) fenced(e Asked) {
 	default:
 		m.notice("%s holds an election for epoch %d of the group. This server takes no more data of older epochs.", a.At, a.Promise.Number)
 		m.endCampaign(a.At.String() + " holds a newer election")
+		if m.restored && a.Restores { // a second restore would drop the writes that follow the first
+			m.warn("A backup has been restored on %s, too. The group takes that one, and the restore on this server is canceled.", a.At)
+			m.restored = false
+		}
 		if f := &m.following; !m.inTransit() {
 			f.heir = f.heir || m.leading != nil
 			f.turnTo(a.At, m.now)

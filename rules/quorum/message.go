@@ -46,6 +46,7 @@ type Message struct {
 	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
 	Empty       bool  `json:"empty,omitempty"` // the data have reached no epoch, and have no keys
 
+	Restores  bool              `json:"restores,omitempty"`  // the data of the sender are a backup, which is to replace those of all members
 	Node      string            `json:"node,omitempty"`      // ID of the sender in its cluster
 	Left      Departure         `json:"left,omitzero"`       // last group that the sender has left
 	Hindrance string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
@@ -101,7 +102,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.ID, msg.At, msg.Master = s.ID, m.cfg.At, m.following.master
 	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
-	msg.Complete, msg.LeaseLeftMs = m.data.complete, m.leaseLeft()
+	msg.Complete, msg.LeaseLeftMs, msg.Restores = m.data.complete, m.leaseLeft(), m.restored
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
 	msg.Unsaved, msg.Alters, msg.Unable, msg.K = m.failed, m.cfg.Alters, m.view.Unable, m.cfg.K
 	msg.Hindrance, msg.Unreached, msg.Outlook = m.hindrance(), m.unreached(), m.outlook()
