@@ -24,25 +24,30 @@ func pages() map[string]*usage.Page {
 	}
 }
 
-// shortHelp explains programs that have neither a page nor the option --help.
+// shortHelp explains programs that have no page and do not answer --help with a text of their own.
 var shortHelp = map[string]string{
 	"sentinel": `usage: kvorum sentinel FILE [--DIRECTIVE VALUE]...
 
-Watches masters with their replicas, and lets a replica take over when a master
-fails. Run three of them, on three machines. FILE is the configuration: Sentinel
-keeps in it what it learns, so it must be able to write the file. It begins with
-one line for each master:
+Monitors masters and their replicas, and fails over to a replica when a master
+is down. Run three Sentinels on three machines. FILE is the configuration; it
+must be writable, because Sentinel saves its state there. It begins with one
+line for each master:
 
   sentinel monitor NAME ADDRESS PORT QUORUM
+
+kvorum sentinel --check-config FILE checks the file without starting.
 `,
 	"container": `usage: kvorum container [COMMAND] [ARGUMENT]...
 
 The entry point of the container image. Without a command it starts a server, as
 the official images of Redis and Valkey and those of Bitnami do, with their
-arguments, variables and folders. See docs/ops/containers.md.
+arguments, variables and directories. See docs/ops/containers.md.
 `,
+	"completion": "usage: kvorum completion " + strings.Join(usage.Shells, "|") +
+		"\n\nPrints a shell completion script. For bash, put this line into ~/.bashrc:\n  source <(kvorum completion bash)\n",
+	"manual":  "usage: kvorum manual kvorum|server|sentinel|up|dashboard|proxy|cli|benchmark|cluster|health >kvorum-cli.1\n\nPrints a manual page in the format of man.\n",
 	"pod":     pod.Help,
-	"version": "usage: kvorum version\n\nPrints the version of kvorum, and that of Redis whose commands it has.\n",
+	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n",
 	"help":    "usage: kvorum help [PROGRAM]\n\nPrints the list of programs, or all options of one of them.\n",
 }
 
@@ -77,7 +82,7 @@ func completion(args []string) int {
 			return 0
 		}
 	}
-	fmt.Fprintf(os.Stderr, "usage: kvorum completion %s\n\nFor bash, put this line into ~/.bashrc:\n  source <(kvorum completion bash)\n", strings.Join(usage.Shells, "|"))
+	fmt.Fprint(os.Stderr, shortHelp["completion"])
 	return 1
 }
 

@@ -29,21 +29,21 @@ const programs = `kvorum: a Redis-compatible in-memory data store
 usage: kvorum <program> [arguments]
 
 programs:
-  up        a whole deployment on this machine: cluster, sentinel, replication, single
-  cluster   build, check and change clusters (redis-cli --cluster, redis-trib)
-  dashboard a web page that shows a deployment and changes it
+  up        start a local deployment: cluster, sentinel, replication, single
+  cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
+  dashboard web dashboard to monitor and manage a deployment
   server    the data server (arguments of redis-server)
-  sentinel  watch masters and replace those that fail (arguments of redis-sentinel)
-  proxy     many servers behind one address (arguments of nutcracker or codis-proxy)
-  cli       talk to a server, by hand or in scripts (arguments of redis-cli)
-  benchmark measure how fast a server is (arguments of redis-benchmark)
-  check-aof check and repair an append-only log (arguments of redis-check-aof)
-  check-rdb look at an RDB file (arguments of redis-check-rdb; --report)
-  restore   give a server the data of a backup
-  health    say by the exit status whether a server lives, or is ready for clients
+  sentinel  monitoring and automatic failover (arguments of redis-sentinel)
+  proxy     sharding proxy: many servers behind one address (arguments of nutcracker or codis-proxy)
+  cli       command-line client, interactive or in scripts (arguments of redis-cli)
+  benchmark measure throughput and latency (arguments of redis-benchmark)
+  check-aof check and repair an AOF (arguments of redis-check-aof)
+  check-rdb check or analyze an RDB file (arguments of redis-check-rdb; --report)
+  restore   restore a server from a backup
+  health    liveness and readiness check; the exit status is the result
   container the entry point of the container image
-  pod       what the containers of the chart for Kubernetes run
-  completion  let bash, zsh or fish complete command lines
+  pod       the entry point of the containers of the Helm chart
+  completion  shell completion for bash, zsh or fish
   manual    print a manual page: manual kvorum, manual server, manual cli
   version   print the version
 
@@ -66,7 +66,11 @@ func main() {
 		fmt.Fprint(os.Stderr, programs)
 		os.Exit(1)
 	}
-	os.Exit(run("kvorum "+os.Args[1], os.Args[1], os.Args[2:]))
+	program, args := os.Args[1], os.Args[2:]
+	if shortHelp[program] != "" && len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
+		os.Exit(help([]string{program}))
+	}
+	os.Exit(run("kvorum "+program, program, args))
 }
 
 // run runs a program; name is how the operator called it, for its messages.
@@ -112,7 +116,7 @@ func run(name, program string, args []string) int {
 	case "health":
 		return health.Main(args, os.Stdout)
 	case "version", "-v", "--version":
-		fmt.Println(server.VersionLine())
+		fmt.Println(versionLine())
 		return 0
 	case "completion":
 		return completion(args)

@@ -19,7 +19,7 @@ func manual(args []string) int {
 			return 0
 		}
 	}
-	fmt.Fprintln(os.Stderr, "usage: kvorum manual kvorum|server|sentinel|up|dashboard|proxy|cli|benchmark|cluster|health >kvorum-cli.1")
+	fmt.Fprint(os.Stderr, shortHelp["manual"])
 	return 1
 }
 
@@ -55,9 +55,9 @@ func binaryPage() *usage.Page {
 
 // processSignals describes the signals of servers and Sentinels.
 var processSignals = usage.Section{Title: "signals", Options: []usage.Option{
-	{Names: []string{"SIGTERM", "SIGQUIT"}, Help: "end in order, as the directive shutdown-on-sigterm says"},
-	{Names: []string{"SIGINT"}, Help: "end as shutdown-on-sigint says; the second one ends the process at once"},
-	{Names: []string{"SIGALRM"}, Help: "write the stacks of all goroutines to the log"},
+	{Names: []string{"SIGTERM", "SIGQUIT"}, Help: "shut down gracefully, as set by shutdown-on-sigterm"},
+	{Names: []string{"SIGINT"}, Help: "shut down as set by shutdown-on-sigint; a second SIGINT exits at once"},
+	{Names: []string{"SIGALRM"}, Help: "write the stacks of all goroutines to the log file"},
 }}
 
 func serverPage() *usage.Page {
@@ -65,24 +65,24 @@ func serverPage() *usage.Page {
 		Name: "kvorum server", Alias: "redis-server", Summary: "the data server",
 		Usage: []string{"[FILE] [--DIRECTIVE VALUE]... [-]"},
 		About: []string{
-			"Serves clients until it is told to end. FILE is a configuration; a redis.conf works as it is. Directives on the command line come after those of FILE, and - reads more of them from standard input.",
+			"Serves clients until it is shut down. FILE is a configuration file; a redis.conf works as it is. Directives on the command line come after those of FILE, and - reads more of them from standard input.",
 			"/usr/share/doc/kvorum/kvorum.conf explains every directive.",
 		},
 		Sections: []usage.Section{{Title: "options", Options: []usage.Option{
 			{Names: []string{"--DIRECTIVE"}, Value: "VALUE", Help: "set any directive of the configuration, such as --port 7000"},
-			{Names: []string{"--sentinel"}, Help: "be a Sentinel"},
-			{Names: []string{"--check-system"}, Help: "say which settings of this machine would hurt a server"},
+			{Names: []string{"--sentinel"}, Help: "run as a Sentinel"},
+			{Names: []string{"--check-system"}, Help: "check the kernel settings of this machine"},
 			{Names: []string{"--test-memory"}, Value: "MEGABYTES", Help: "test the memory of this machine"},
 			{Names: []string{"-v", "--version"}, Help: "print the version"},
-			{Names: []string{"-h", "--help"}, Help: "print the forms of the command line"},
+			{Names: []string{"-h", "--help"}, Help: "print the usage"},
 		}}, processSignals, {Title: "files", Options: []usage.Option{
 			{Names: []string{"/etc/kvorum/kvorum.conf"}, Help: "configuration of the service kvorum"},
 			{Names: []string{"/var/lib/kvorum"}, Help: "data of the service"},
-			{Names: []string{"/var/log/kvorum/kvorum.log"}, Help: "log of the service"},
+			{Names: []string{"/var/log/kvorum/kvorum.log"}, Help: "log file of the service"},
 		}}},
 		Examples: []usage.Example{
-			{Line: "kvorum server --port 7000 --maxmemory 2gb", Does: "Serve on another port, with a limit of the memory"},
-			{Line: "kvorum server --port 7001 --replicaof 127.0.0.1 7000", Does: "Follow that server as its replica"},
+			{Line: "kvorum server --port 7000 --maxmemory 2gb", Does: "Serve on another port, with a memory limit"},
+			{Line: "kvorum server --port 7001 --replicaof 127.0.0.1 7000", Does: "Run as a replica of that server"},
 		},
 		SeeAlso: []string{"kvorum", "kvorum-sentinel", "kvorum-cli"},
 	}
@@ -90,19 +90,19 @@ func serverPage() *usage.Page {
 
 func sentinelPage() *usage.Page {
 	return &usage.Page{
-		Name: "kvorum sentinel", Alias: "redis-sentinel", Summary: "watches masters and replaces those that fail",
+		Name: "kvorum sentinel", Alias: "redis-sentinel", Summary: "monitoring and automatic failover",
 		Usage: []string{"FILE [--DIRECTIVE VALUE]..."},
 		About: []string{
-			"Sentinels watch a master and its replicas. When the master fails they agree on a replica, make it the master, and tell clients.",
-			"FILE is the configuration, and must be writable: the Sentinel keeps in it what it knows. /usr/share/doc/kvorum/sentinel.conf explains every directive.",
+			"Sentinels provide high availability: they monitor a master and its replicas, promote a replica when the master fails, and notify clients.",
+			"FILE is the configuration, and must be writable: the Sentinel saves its state there. /usr/share/doc/kvorum/sentinel.conf explains every directive.",
 		},
 		Sections: []usage.Section{processSignals, {Title: "files", Options: []usage.Option{
 			{Names: []string{"/etc/kvorum/sentinel.conf"}, Help: "configuration and state of the service kvorum-sentinel"},
-			{Names: []string{"/var/log/kvorum/sentinel.log"}, Help: "log of the service"},
+			{Names: []string{"/var/log/kvorum/sentinel.log"}, Help: "log file of the service"},
 		}}},
 		Examples: []usage.Example{
 			{Line: "kvorum sentinel /etc/kvorum/sentinel.conf", Does: "Run a Sentinel"},
-			{Line: "kvorum cli -p 26379 SENTINEL EXPLAIN mymaster", Does: "Ask how things are, in words"},
+			{Line: "kvorum cli -p 26379 SENTINEL EXPLAIN mymaster", Does: "Explain the state of a master in plain text"},
 		},
 		SeeAlso: []string{"kvorum", "kvorum-server", "kvorum-cli"},
 	}
@@ -113,7 +113,7 @@ func upPage() *usage.Page {
 	var help strings.Builder
 	up.Main([]string{"--help"}, &help, io.Discard)
 	return &usage.Page{
-		Name: "kvorum up", Summary: "a whole deployment on this machine", Usage: []string{"[KIND] [OPTION]..."},
+		Name: "kvorum up", Summary: "start a local deployment", Usage: []string{"[KIND] [OPTION]..."},
 		Text: help.String(), SeeAlso: []string{"kvorum", "kvorum-cluster", "kvorum-server"},
 	}
 }

@@ -1,10 +1,17 @@
 package main
 
 import (
+	"fmt"
+	"runtime"
 	"runtime/debug"
 
 	"kvorum/server"
 )
+
+// versionLine returns what kvorum version prints. The server's own --version keeps the form of Redis, which scripts parse.
+func versionLine() string {
+	return fmt.Sprintf("kvorum %s (compatible with Redis %s) %s/%s", server.Version, server.RedisVersion, runtime.GOOS, runtime.GOARCH)
+}
 
 // nameBuild adds the commit that Go has recorded to the version, unless whoever built the program has set a version.
 func nameBuild() {

@@ -42,6 +42,26 @@ func TestEveryProgramIsExplained(t *testing.T) {
 		if err != nil || !strings.Contains(strings.ToLower(string(out)), "usage: kvorum "+name) {
 			t.Errorf("kvorum help %s: %v\n%s", name, err, out)
 		}
+		out, err = exec.Command(peer.Binary(t), name, "--help").CombinedOutput()
+		failed := err != nil && name != "server" // the server exits with 1, as Redis does
+		if failed || !strings.Contains(strings.ToLower(string(out)), "usage: kvorum "+name) {
+			t.Errorf("kvorum %s --help: %v\n%s", name, err, out)
+		}
+	}
+}
+
+// kvorum version names the product. The server keeps the line of Redis, which scripts parse.
+func TestVersionNamesKvorumFirst(t *testing.T) {
+	for words, want := range map[string]string{"version": "kvorum ", "--version": "kvorum ", "server --version": "Redis server v="} {
+		if have := kvorum(t, strings.Fields(words)...); !strings.HasPrefix(have, want) {
+			t.Errorf("kvorum %s: %q does not begin with %q", words, have, want)
+		}
+	}
+}
+
+func TestHelpOfImportNamesTheSource(t *testing.T) {
+	if help := kvorum(t, "help", "cluster"); !strings.Contains(help, "--from HOST:PORT") {
+		t.Error(help)
 	}
 }
 
