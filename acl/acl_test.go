@@ -157,7 +157,7 @@ func TestDamagedFileChangesNothing(t *testing.T) {
 		"user a +nosuch -@bad what ~x on ~* ~y ~z": "F:1: Error in applying operation '+nosuch': Unknown command or category name in ACL. F:1: Error in applying operation '-@bad': Unknown command or category name in ACL. F:1: Syntax error. ",
 		"USER a on":                  "F:1 should start with user keyword followed by the username. ",
 		"#comment\nuser a on # none": "F:2: The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters. ",
-		"user a on alldbs (alldbs)\nuser b on (+get DB=3)\nuser c resetdbs": "F:2: Users have all databases here. Only Valkey 9.1 keeps them to some, with resetdbs and db=. F:3: Users have all databases here. Only Valkey 9.1 keeps them to some, with resetdbs and db=. ",
+		"user a on alldbs (alldbs)\nuser b on (+get DB=3)\nuser c resetdbs": "F:2: Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=. F:3: Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=. ",
 		"user a on (+get ~x\nuser b":                                        "F:1: Unmatched parenthesis in selector definition. ",
 	} {
 		_, err := us.Load("F", []byte(text), "")

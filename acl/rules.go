@@ -21,7 +21,7 @@ var (
 	errAfterAllChannels = errors.New("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 	errNoSuchPassword   = errors.New("The password you are trying to remove from the user does not exist")
 	errHash             = errors.New("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
-	errDatabases        = errors.New("Users have all databases here. Only Valkey 9.1 keeps them to some, with resetdbs and db=")
+	errDatabases        = errors.New("Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=")
 	errFirstArgOfSub    = errors.New("Allowing first-arg of a subcommand is not supported")
 )
 

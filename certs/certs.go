@@ -134,14 +134,14 @@ func chooseCiphers(config *tls.Config, s *Settings) (doubts []string, err error)
 		return nil, err
 	}
 	if len(unknown) > 0 {
-		doubts = append(doubts, fmt.Sprintf("tls-ciphers: no cipher and no group of ciphers is called %s. The rest of the list counts.", strings.Join(unknown, " or ")))
+		doubts = append(doubts, fmt.Sprintf("tls-ciphers: unknown cipher or cipher group %s. The rest of the list applies.", strings.Join(unknown, " or ")))
 	}
 	extra, err := leftOutSuites(s.Ciphersuites, config.MaxVersion)
 	if err != nil {
 		return nil, err
 	}
 	if len(extra) > 0 {
-		doubts = append(doubts, fmt.Sprintf("tls-ciphersuites: clients can use %s, too. This server cannot leave out suites of TLS 1.3, which are all safe.", strings.Join(extra, " and ")))
+		doubts = append(doubts, fmt.Sprintf("tls-ciphersuites: clients can use %s, too. This server cannot disable TLS 1.3 cipher suites, which are all secure.", strings.Join(extra, " and ")))
 	}
 	return doubts, nil
 }
@@ -259,7 +259,7 @@ func readKey(file, pass string) ([]byte, error) {
 			}
 			return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 		case block.Headers["DEK-Info"] != "":
-			return nil, errors.New(`the key is encrypted in an old form that cannot be read: write it anew with "openssl pkcs8 -topk8"`)
+			return nil, errors.New(`the key is encrypted in a legacy format that cannot be read: convert it with "openssl pkcs8 -topk8"`)
 		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
 			return text, nil
 		}

@@ -73,7 +73,7 @@ var keyCiphers = map[string]struct {
 
 var (
 	errKeyForm   = errors.New("the encrypted key is damaged")
-	errKeyMemory = errors.New("reading the encrypted key takes more than 1 GB of memory: write it anew with fewer rounds of scrypt")
+	errKeyMemory = errors.New("reading the encrypted key takes more than 1 GB of memory: re-encrypt it with fewer scrypt rounds")
 	errPassword  = errors.New("the key cannot be decrypted with tls-key-file-pass")
 )
 
@@ -143,7 +143,7 @@ func deriveKey(how *pkix.AlgorithmIdentifier, pass string, size int) ([]byte, er
 		}
 		return scrypt.Key([]byte(pass), values.Salt, values.Cost, values.Block, values.Parallelization, size)
 	}
-	return nil, fmt.Errorf("the key is encrypted with an unknown derivation of keys (%s)", how.Algorithm)
+	return nil, fmt.Errorf("the key is encrypted with an unknown key derivation function (%s)", how.Algorithm)
 }
 
 // parse reads all of der into value, a pointer.

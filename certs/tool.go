@@ -47,7 +47,7 @@ func (t *Tool) Config() (*tls.Config, error) {
 	var trusted *x509.CertPool // nil: the authorities of the system
 	if t.CAFile != "" || t.CADir != "" {
 		if trusted, _, err = authorities(&Settings{CAFile: t.CAFile, CADir: t.CADir}); err != nil {
-			return nil, fmt.Errorf("the certificates of authorities cannot be read: %s", logx.Reason(err))
+			return nil, fmt.Errorf("the CA certificates cannot be read: %s", logx.Reason(err))
 		}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { return verify(trusted, &state) }

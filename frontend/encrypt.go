@@ -104,10 +104,10 @@ func (s *Sockets) encryptNothing() {
 func (s *Sockets) warnOfEnds(e *encryption, now time.Time) {
 	e.warned = now
 	for _, end := range e.Ends {
-		name := map[string]string{"server": "of the server", "client": "for connections to other servers", "ca": "of an authority"}[end.Kind]
+		name := map[string]string{"server": "of the server", "client": "for connections to other servers", "ca": "of a CA"}[end.Kind]
 		switch left := end.At.Sub(now); {
 		case left <= 0:
-			s.log.Warningf("The certificate %s (serial %s) has expired, on %s. Other sides refuse it.", name, end.Serial, end.At.UTC().Format(time.DateTime))
+			s.log.Warningf("The certificate %s (serial %s) expired on %s. TLS peers will reject it.", name, end.Serial, end.At.UTC().Format(time.DateTime))
 		case left < endsSoon:
 			s.log.Warningf("The certificate %s (serial %s) expires in %d days, on %s.", name, end.Serial, left/(24*time.Hour), end.At.UTC().Format(time.DateTime))
 		}
@@ -166,10 +166,10 @@ func (s *Sockets) refreshCertificates(now time.Time) {
 		return // somebody may be replacing the files one after the other: they must stay as they are for one look
 	}
 	if s.readCertificates() {
-		s.log.Noticef("Files of certificates have changed: new connections use the new ones.")
+		s.log.Noticef("TLS certificate files have changed: new connections use the new certificates.")
 		return
 	}
-	s.log.Warningf("Files of certificates have changed and cannot be used: new connections use the old ones.")
+	s.log.Warningf("TLS certificate files have changed and cannot be loaded: new connections use the old certificates.")
 	e.files = state
 }
 
@@ -223,7 +223,7 @@ func (f *Frontend) EncryptBus(ctx context.Context, conn net.Conn, host string) (
 	remote := conn.RemoteAddr()
 	conn, err := client.Encrypt(ctx, conn, e.Client, host)
 	if err != nil && f.mayLog(&f.lastHandshakeMs, acceptLogMs) {
-		f.Log.Warningf("Error encrypting a connection to the node at %s: %s", remote, logx.Cause(err))
+		f.Log.Warningf("Error establishing TLS with the node at %s: %s", remote, logx.Cause(err))
 	}
 	return conn, err
 }
@@ -259,7 +259,7 @@ func (f *Frontend) hearOther(cl *Client, in []byte) int {
 		return cl.Dialogue.Hear(in)
 	}
 	if f.mayLog(&f.lastHandshakeMs, acceptLogMs) {
-		f.Log.Warningf("A client has begun with TLS at a port without it: closed (addr=%s laddr=%s)", cl.Conn.RemoteAddr(), cl.Conn.LocalAddr())
+		f.Log.Warningf("Closed a client that started a TLS handshake on a non-TLS port (addr=%s laddr=%s)", cl.Conn.RemoteAddr(), cl.Conn.LocalAddr())
 	}
 	cl.Conn.Close()
 	return len(in)

@@ -386,7 +386,7 @@ func (f *Frontend) DropReplies() {
 				return true
 			})
 			if h.waiting.Store(len(h.list) > 0); len(h.list) < before {
-				f.Log.Warningf("The append-only log does not take the changes of %d clients. Their connections end without a reply.", before-len(h.list))
+				f.Log.Warningf("The writes of %d clients cannot be written to the AOF. Closing their connections without a reply.", before-len(h.list))
 			}
 		})
 	}

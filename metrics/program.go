@@ -5,7 +5,7 @@ import "runtime"
 // AddProgram adds what every program tells of itself. mode is standalone, cluster, sentinel or proxy; startSec is
 // the Unix time of the start; up says whether the program answers commands now.
 func (p *Page) AddProgram(mode, version string, startSec int64, up bool) {
-	p.Add(Gauge, "redis_up", "1 while the program answers commands. A program that has ended has no metrics: see the metric up.", OneIf(up))
+	p.Add(Gauge, "redis_up", "1 while the program answers commands. A program that has exited has no metrics: see the metric up.", OneIf(up))
 	p.Add(Gauge, "redis_start_time_seconds", "Unix time at which the program has started.", float64(startSec))
 	p.Add(Gauge, "kvorum_build_info", "Version and kind of the program, in labels.", 1, "go_version", runtime.Version(), "mode", mode, "version", version)
 }

@@ -75,7 +75,7 @@ func (s *Service) answer(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == ReadyPath && s.Ready != nil && s.Ready():
 		_, _ = io.WriteString(w, "Ready\n") // a reader that has left needs nothing
 	case r.URL.Path == ReadyPath && s.Ready != nil:
-		http.Error(w, "The program is about to end", http.StatusServiceUnavailable)
+		http.Error(w, "The program is shutting down", http.StatusServiceUnavailable)
 	case r.URL.Path != Path:
 		http.Error(w, "The metrics are at "+Path, http.StatusNotFound)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:

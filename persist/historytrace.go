@@ -49,7 +49,7 @@ const traceWaitMax = time.Second
 // newHistoryTrace returns the trace of a log, nil if its history cannot be known.
 func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
 	if err := s.Log.dir.CheckEarlierFiles(m); err != nil {
-		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is not known.", err)
+		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is unknown.", err)
 		return nil
 	}
 	past, err := s.Log.dir.ReadHistory(m)
@@ -57,7 +57,7 @@ func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
 		_ = s.Log.logged(err) // the data can be loaded without their history
 	}
 	if past == nil && s.Log.dir.Altered(m) {
-		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is not known.")
+		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is unknown.")
 		return nil
 	}
 	return &historyTrace{s: s, past: past}

@@ -198,7 +198,7 @@ func (a *Log) post(fn func()) error {
 	case a.requests <- fn:
 		return nil
 	default:
-		return errors.New("too many changes of the append-only log are waiting")
+		return errors.New("too many AOF writes are pending")
 	}
 }
 
@@ -244,7 +244,7 @@ func (a *Log) keep() {
 func (a *Log) tick() {
 	a.watchDisk()
 	if a.incomplete.Load() && logState(a.state.Load()) == logOn {
-		a.log.Warningf("The disk has not taken all changes, so the append-only log is written anew.")
+		a.log.Warningf("AOF is incomplete after a write error or a disk stall: rewriting it.")
 		a.work.Add(enablingOne)
 		a.outdated.Store(true)
 		a.turnOff()

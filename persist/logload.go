@@ -50,7 +50,7 @@ import (
 // COMPAT: aof-cut-transaction: Redis leaves the open MULTI in the file.
 
 var (
-	errAOFLoad  = errors.New("the append-only log could not be loaded")
+	errAOFLoad  = errors.New("the AOF could not be loaded")
 	multiWord   = []byte("multi")
 	execWord    = []byte("exec")
 	selectWord  = []byte("select")
@@ -113,7 +113,7 @@ func (s *Store) loadAOF(p *replay) error {
 	}
 	a.counters.baseBytes = base
 	if skipped := s.skippedWrites.Load(); skipped > 0 {
-		s.log.Warningf("%d commands of the AOF have failed and were skipped: the data lack their writes (aof_load_skipped_writes in INFO)", skipped)
+		s.log.Warningf("%d commands of the AOF have failed and were skipped: their writes are missing from the dataset (aof_load_skipped_writes in INFO)", skipped)
 	}
 	if all > 0 {
 		s.log.Noticef("DB loaded from append only file: %.3f seconds", time.Since(start).Seconds())
@@ -171,8 +171,8 @@ func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
 		s.log.Warningf("Unknown command '%s' reading the append only file %s", unknown.name, name)
 	case errors.As(err, &missing):
 		directive := rdbfile.DatabasesDirective(s.ks)
-		s.log.Warningf("The append only file %s has changes of database %d, and '%s' is %d: they would end in another database. "+
-			"Start with '%s %d' or more. To use fewer, rewrite the file first (BGREWRITEAOF) while the others are empty.",
+		s.log.Warningf("The AOF file %s has commands of database %d, and '%s' is %d: they would be applied to another database. Start with " +
+			"'%s %d' or more. To use fewer databases, first rewrite the AOF (BGREWRITEAOF) while the others are empty.",
 			name, missing.Number, directive, s.ks.DBCount(), directive, missing.Number+1)
 	case errors.Is(err, aof.ErrTruncated):
 		offset := r.Offset()
@@ -216,7 +216,7 @@ func (s *Store) loadPreamble(p *replay, f vfs.File, name string, oldStyle bool) 
 	}
 	if damaged {
 		p.trace = nil // the data are incomplete, so they are not a state of any replication history
-		s.log.Warningf("The commands of the log are executed on data that lack something. BGREWRITEAOF writes a base without damage.")
+		s.log.Warningf("Replaying the AOF on an incomplete dataset. BGREWRITEAOF writes an undamaged base file.")
 	}
 	if oldStyle {
 		s.log.Noticef("Reading the remaining AOF tail...")
@@ -521,8 +521,8 @@ func (p *replay) inTransaction(args [][]byte, raw []byte, end int64) {
 		p.openSince, p.queue = -1, p.queue[:0]
 	case bytes.EqualFold(args[0], execWord):
 		if opened := p.transaction(); opened > 0 {
-			p.s.log.Warningf("The AOF file %s has a MULTI without EXEC at offset %d, as a crash of redis-server amid a transaction leaves it. "+
-				"Everything up to the next EXEC, at offset %d, is loaded as one transaction, %d more MULTI in it have no effect",
+			p.s.log.Warningf("The AOF file %s has a MULTI without EXEC at offset %d, as left by a crash of redis-server during a "+
+				"transaction. Everything up to the next EXEC, at offset %d, is loaded as one transaction; %d more MULTI in it have no effect",
 				p.name, p.openSince, end-int64(len(raw)), opened)
 		}
 		p.openSince, p.queue = -1, p.queue[:0]

@@ -170,9 +170,9 @@ func (a *Log) Undurable() (reason string) {
 	case a.writeErrText != "":
 		return "its AOF cannot be written (" + a.writeErrText + ")"
 	case a.outdated.Load() && a.counters.rewriteFailed:
-		return "its AOF lacks the present data, and the rewrite has failed"
+		return "its AOF lacks the current dataset, and the rewrite has failed"
 	case a.outdated.Load():
-		return "its AOF lacks the present data until the rewrite has ended"
+		return "its AOF lacks the current dataset until the rewrite completes"
 	}
 	return ""
 }

@@ -417,7 +417,7 @@ func (a *Log) RewriteAOF(later bool) (reply string) {
 		}
 	})
 	if !ok {
-		return "-ERR the server is ending"
+		return "-ERR the server is shutting down"
 	}
 	return reply
 }

@@ -11,7 +11,7 @@ import (
 // if the log was off until then, or in a log with another name. Redis begins without data in these cases, and its next
 // save replaces the RDB file.
 
-var errLogElsewhere = errors.New("persist: the data are in another append-only log")
+var errLogElsewhere = errors.New("persist: the data is in another AOF")
 
 // loadForNewLog loads the RDB file, with which a new log is to begin. It refuses to begin where newer data are in files
 // that this log would not contain. It logs its error.
@@ -20,8 +20,8 @@ var errLogElsewhere = errors.New("persist: the data are in another append-only l
 func (s *Store) loadForNewLog() error {
 	a := s.Log
 	if name := a.dir.Orphan(a.manifest); name != "" {
-		s.log.Warningf("The append-only log has the file %s, but its manifest %s does not name it. "+
-			"Bring the manifest back, or move the log's files away if they are not needed.", a.dir.Path(name), a.dir.ManifestName())
+		s.log.Warningf("The AOF file %s exists, but the manifest %s does not list it. Restore the manifest, or move the AOF files away if "+
+			"they are not needed.", a.dir.Path(name), a.dir.ManifestName())
 		return errLogElsewhere
 	}
 	saved := int64(-1)
@@ -33,9 +33,9 @@ func (s *Store) loadForNewLog() error {
 		if other.Changed <= saved || a.inUse(other.Dir) {
 			continue
 		}
-		s.log.Warningf("There is no append-only log %s in %s, but %s in %s has data that are newer than the RDB file. "+
-			"Give appendfilename and appenddirname the values back with which it was written. "+
-			"If this server is to begin without these data, start it with appendonly no, and then turn the log on by CONFIG SET.",
+		s.log.Warningf("There is no AOF %s in %s, but %s in %s has newer data than the RDB file. Restore the values of appendfilename and "+
+			"appenddirname that it was written with. To start without this data, start with appendonly no, then enable the AOF with CONFIG "+
+			"SET.",
 			a.dir.Filename, a.dir.Path(""), other.Filename, other.Path(""))
 		return errLogElsewhere
 	}

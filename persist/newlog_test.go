@@ -23,7 +23,7 @@ func TestNewLogBeginsWithTheData(t *testing.T) {
 		"empty folder":           {map[string]string{"dump.rdb": rdb, "appendonlydir/appendonly.aof.lock": ""}, true, ""},
 		"manifest without files": {map[string]string{"dump.rdb": rdb, "appendonlydir/appendonly.aof.manifest": "# none\n"}, true, ""},
 		"begun and killed":       {map[string]string{"dump.rdb": rdb, "appendonlydir/appendonly.aof.1.base.rdb": rdb, "appendonlydir/appendonly.aof.1.incr.aof": ""}, true, ""},
-		"lost manifest":          {map[string]string{"dump.rdb": rdb, "appendonlydir/appendonly.aof.1.incr.aof": "x"}, false, "appendonly.aof.1.incr.aof, but its manifest"},
+		"lost manifest":          {map[string]string{"dump.rdb": rdb, "appendonlydir/appendonly.aof.1.incr.aof": "x"}, false, "appendonly.aof.1.incr.aof exists, but the manifest"},
 		"another file name":      {map[string]string{"appendonlydir/old.aof.manifest": named("old.aof"), "appendonlydir/old.aof.1.incr.aof": "x"}, false, "but old.aof in d/appendonlydir"},
 		"another folder":         {map[string]string{"old/appendonly.aof.manifest": named("appendonly.aof")}, false, "but appendonly.aof in d/old"},
 		"older log":              {map[string]string{"dump.rdb": rdb, "old/appendonly.aof.manifest": named("appendonly.aof")}, true, ""},

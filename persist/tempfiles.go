@@ -192,7 +192,7 @@ type logClaim struct {
 	held bool
 }
 
-var errLogTaken = errors.New("persist: another server uses the append-only log")
+var errLogTaken = errors.New("persist: another server uses the AOF")
 
 // take claims the log at dir, whose folder must exist, and gives up the log claimed before. It logs
 // its error, which means that another server has the log. Where files cannot be locked it logs a
@@ -206,12 +206,12 @@ func (c *logClaim) take(dir aof.Dir) error {
 	c.releaseLocked()
 	file, err := dir.Lock()
 	if errors.Is(err, vfs.ErrLocked) {
-		c.log.Warningf("The append-only log %s in %s is in use by another server: two would destroy each other's changes. "+
-			"End that server, or give this one another dir, appenddirname or appendfilename.", dir.Filename, dir.Path(""))
+		c.log.Warningf("The AOF %s in %s is in use by another server: the two would overwrite each other's writes. Stop that server, or give "+
+			"this one another dir, appenddirname or appendfilename.", dir.Filename, dir.Path(""))
 		return errLogTaken
 	}
 	if err != nil {
-		c.log.Warningf("The append-only log cannot be locked, so nothing keeps a second server from using it: %s", logx.Reason(err))
+		c.log.Warningf("The AOF cannot be locked, so nothing prevents a second server from using it: %s", logx.Reason(err))
 	}
 	c.file, c.dir, c.held = file, dir, true
 	return nil

@@ -71,9 +71,9 @@ func TestUnreadableKeys(t *testing.T) {
 		"large":        {rdbFileOf(str("a"), "\x02"+rdbText("bad")+twice, str("b")), "ab", []string{"key bad of database 0 (set-hashtable)", "Duplicate set members"}},
 		"key twice":    {rdbFileOf(str("a"), str("a"), str("b")), "ab", []string{"key a of database 0", "duplicated"}},
 		"database":     {rdbFileOf(str("a"), "\xfe\x40\x63", str("bad"), "\xfe\x00", str("b")), "ab", []string{"key bad of database 99"}},
-		"unknown type": {rdbFileOf(str("a"), "\x63"+rdbText("bad")+rdbText("v"), str("b")), "a", []string{`type 99, of the key "bad"; the file has version 11 and was written by version "7.9.9"`, "all that follows"}},
-		"cut":          {whole[:len(whole)-12], "a", []string{"cannot be read from byte", "all that follows"}},
-		"check sum":    {wrongSum, "a", []string{"The check sum of dump.rdb is wrong"}},
+		"unknown type": {rdbFileOf(str("a"), "\x63"+rdbText("bad")+rdbText("v"), str("b")), "a", []string{`type 99, of the key "bad"; the file has version 11 and was written by version "7.9.9"`, "everything after the unreadable part"}},
+		"cut":          {whole[:len(whole)-12], "a", []string{"is unreadable from byte", "everything after the unreadable part"}},
+		"check sum":    {wrongSum, "a", []string{"Wrong RDB checksum in dump.rdb"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, fsys, _, err := loadDamaged(t, c.file, false)

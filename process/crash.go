@@ -222,10 +222,14 @@ func (p *Process) report(head func(), stack []byte, l *netloop.Loop) {
 	}
 }
 
-const reportEnd = "\n=== REDIS BUG REPORT END. Make sure to include from START to END. ===\n\n" +
-	"       Please report the crash to the project that you have kvorum from,\n" +
-	"       with all of the above, after a look for what should not leave your house.\n\n" +
-	"  Suspect RAM error? Use kvorum server --test-memory to verify it.\n\n" +
+const reportEnd = "\n" +
+	"=== REDIS BUG REPORT END. Make sure to include from START to END. ===\n" +
+	"\n" +
+	"       Please report the crash to the project that you got kvorum from,\n" +
+	"       with all of the above, after checking it for confidential data.\n" +
+	"\n" +
+	"  Suspect RAM error? Use kvorum server --test-memory to verify it.\n" +
+	"\n" +
 	"  Some other issues could be detected by kvorum server --check-system\n"
 
 // allStacks returns the stacks of all goroutines, at most stacksBytes.

@@ -148,9 +148,9 @@ func Spawn(dir string, stdin []byte) (int, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded) || string(answer) == daemonReady:
 		return 0, nil
 	case len(answer) == 0:
-		return 1, errors.New("The server in the background has ended at its start; its log file says why, if it has one.")
+		return 1, errors.New("The daemonized server exited during startup; see its log file, if it has one.")
 	}
-	return 1, fmt.Errorf("The server in the background has not started: %s", answer)
+	return 1, fmt.Errorf("The daemonized server failed to start: %s", answer)
 }
 
 // writePidFile writes the pid file if one is configured. A server in the background has one in

@@ -118,9 +118,9 @@ func (k *Keeper) Wait(signals <-chan os.Signal) error {
 		}
 		switch status, known := statuses[k.newest]; { // newest does not change any more
 		case known && status.Signaled():
-			return fmt.Errorf("process %d, which served the clients, has ended by a signal: %v", k.newest, status.Signal())
+			return fmt.Errorf("process %d, which served the clients, was killed by a signal: %v", k.newest, status.Signal())
 		case known && status.ExitStatus() != 0:
-			return fmt.Errorf("process %d, which served the clients, has ended with status %d", k.newest, status.ExitStatus())
+			return fmt.Errorf("process %d, which served the clients, exited with status %d", k.newest, status.ExitStatus())
 		case known || ends == nil:
 			return nil
 		}

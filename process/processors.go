@@ -48,7 +48,7 @@ func (p *Process) pin() {
 	}
 	cpus, ok := parseCPUList(list)
 	if !ok {
-		p.Log.Warningf("server_cpulist '%s' is not a list of processors, it has no effect", list)
+		p.Log.Warningf("server_cpulist '%s' is not a list of CPUs, it has no effect", list)
 		return
 	}
 	if err := netloop.PinThreads(cpus); err != nil {

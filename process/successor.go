@@ -206,7 +206,7 @@ func (l *Lineage) startWith(ctx context.Context, toKeeper *os.File, greet func(*
 	case err != nil:
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s has ended at its start: %s", l.program, state)
+	return nil, fmt.Errorf("%s exited during startup: %s", l.program, state)
 }
 
 // socketPair returns two Unix sockets that are connected to each other.

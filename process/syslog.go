@@ -35,7 +35,7 @@ type syslogger struct {
 // retryAfter is the pause after the system log could not be reached or did not read.
 const retryAfter = time.Second
 
-var errNoSyslog = errors.New("no system log listens here")
+var errNoSyslog = errors.New("no syslog daemon is listening")
 
 // syslogSeverity are the numbers of the severities debug, info, notice and warning, indexed by
 // logx.Level.

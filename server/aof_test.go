@@ -630,7 +630,7 @@ func TestTooManyChangesOfTheLog(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
 	release := s.Server.HoldLog()
-	const refused = "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - too many changes of the append-only log are waiting"
+	const refused = "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - too many AOF writes are pending"
 	last, reply := "no", ""
 	for i := 0; reply != refused && i < 1000; i++ {
 		next := []string{"yes", "no"}[i%2]

@@ -73,7 +73,7 @@ func TestOpenTransactionsInTheLog(t *testing.T) {
 		{"at the border of two files", twoFiles, open, "SET c 1\nMULTI\nSET d 1\nEXEC", "", "the truncated file is not the last file"},
 		{"in the first of two files", twoFiles, open + "MULTI\nSET c 1\nEXEC", "SET d 1", "a b c d", "1 more MULTI"},
 		{"in a base", "file i1 seq 1 type b\nfile i2 seq 1 type i\n", open + "MULTI\nSET c 1\nEXEC", "SET d 1", "a b c d", "1 more MULTI"},
-		{"a missing database", oneFile, "SET a 1\nSELECT 16\nSET a 2", "", "", "has changes of database 16, and 'databases' is 16"},
+		{"a missing database", oneFile, "SET a 1\nSELECT 16\nSET a 2", "", "", "has commands of database 16, and 'databases' is 16"},
 		{"a script", oneFile, "SET a 1\nEVAL redis.call('SET','b',1) 0\nSET c 1", "", "a b c", ""},
 		{"libraries of functions", oneFile, "SET a 1\nFUNCTION FLUSH\nSCRIPT FLUSH\nMULTI\nSET b 1\nFUNCTION FLUSH ASYNC\nSET c 1\nEXEC", "", "a b c", ""},
 		{"EXEC without MULTI", oneFile, "SET a 1\nEXEC\nSET b 1", "", "a b", "'-ERR EXEC without MULTI'"},

@@ -32,7 +32,7 @@ func (b *boot) checkConfig() int {
 		b.reportFailure(err)
 		return 1
 	}
-	fmt.Println("The configuration is good.")
+	fmt.Println("The configuration is valid.")
 	return 0
 }
 

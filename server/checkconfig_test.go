@@ -27,8 +27,8 @@ func TestCheckConfig(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{conf}, 0, `The configuration is good\.\n$`},
-		{[]string{conf, "--logfile", "new.log"}, 0, `The configuration is good\.\n$`},
+		{[]string{conf}, 0, `The configuration is valid\.\n$`},
+		{[]string{conf, "--logfile", "new.log"}, 0, `The configuration is valid\.\n$`},
 		{[]string{conf, "--logfile", "/nosuch/new.log"}, 1, `Can't open the log file: No such file or directory`},
 		{[]string{conf, "--nosuch", "1"}, 1, `Bad directive`},
 		{[]string{conf, "--aclfile", "none"}, 1, `Configuring Redis with users defined in redis\.conf`},

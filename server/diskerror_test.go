@@ -60,7 +60,7 @@ func TestReplicaWithAFullDisk(t *testing.T) {
 		}
 	}
 	awaitInfo(t, c, "slave_repl_offset", strconv.Itoa(sent))
-	await(t, func() bool { return strings.Contains(s.Log.String(), "so the append-only log is written anew") })
+	await(t, func() bool { return strings.Contains(s.Log.String(), "AOF is incomplete after a write error") })
 	awaitInfo(t, c, "aof_last_write_status", "err")
 	d.fails.Store(false)
 	c.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "0")

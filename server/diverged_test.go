@@ -78,7 +78,7 @@ func TestDivergedChangesAreKept(t *testing.T) {
 		if string(have) != want {
 			t.Errorf("%s has\n%q instead of\n%q", last, have, want)
 		}
-		if log := in.Log.String(); !strings.Contains(log, "4 changes that master 127.0.0.1:") || !strings.Contains(log, "kept in "+filepath.Base(last)) {
+		if log := in.Log.String(); !strings.Contains(log, "4 changes that master 127.0.0.1:") || !strings.Contains(log, "saved in "+filepath.Base(last)) {
 			t.Error(log)
 		}
 		c.Want("+OK", "REPLICAOF", "NO", "ONE")

@@ -23,7 +23,7 @@ func TestEmptyMasterChosenBySentinel(t *testing.T) {
 		await(t, func() bool { return c.Info("master_sync_last_error") == "the master is empty" })
 		c.Want(`"value"`, "GET", "key")
 	}
-	if log := in.Log.String(); !strings.Contains(log, "To accept the empty data, say REPLICAOF 127.0.0.1 "+port+" here by hand.") {
+	if log := in.Log.String(); !strings.Contains(log, "To accept the empty dataset, run REPLICAOF 127.0.0.1 "+port+" here manually.") {
 		t.Error(log)
 	}
 	c.Want("+OK", "CLIENT", "SETNAME", "")

@@ -13,7 +13,7 @@ const (
 func (s *Server) freeze(why uint32) {
 	if s.cluster != nil {
 		s.cluster.moves.Freeze(why) // first, so that no other move hands slots over afterwards
-		s.cluster.moves.Interrupt("The data were frozen during slot migration")
+		s.cluster.moves.Interrupt("The dataset was frozen during slot migration")
 	}
 	s.eng.Settled(func() {
 		s.frozen |= why

@@ -280,7 +280,7 @@ func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
 	r.payload()
 	setMany(c, 8, value)
 	await(t, func() bool {
-		return strings.Contains(in.Log.String(), "Can't write the stream for replicas to disk, it stays in memory until that works: No space left on device")
+		return strings.Contains(in.Log.String(), "Can't write the replication stream to disk, keeping it in memory until writes succeed: No space left on device")
 	})
 	r.online()
 	r.wantValues(8, value)
@@ -290,14 +290,14 @@ func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
 	r.payload()
 	setMany(c, 24, value)
 	await(t, func() bool {
-		return strings.Contains(in.Log.String(), "what was there is given up: No space left on device")
+		return strings.Contains(in.Log.String(), "discarding what was stored there: No space left on device")
 	})
 	await(t, func() bool { return streamMemory(t, c) < 4<<20 })
 	r.online()
 	if _, err := io.Copy(io.Discard, r.in); err != nil {
 		t.Error(err)
 	}
-	if log := in.Log.String(); !strings.Contains(log, "The stream that a replica needs is gone") {
+	if log := in.Log.String(); !strings.Contains(log, "The replication stream that a replica needs is no longer available") {
 		t.Errorf("%s", log)
 	}
 	// The disk works again: the next replica gets everything.

@@ -27,7 +27,7 @@ func TestUnknownScriptInTheStreamStopsTheReplica(t *testing.T) {
 			await(t, func() bool { return c.Info("master_link_status") == "down" && c.Info("slave_repl_offset") != "0" })
 			c.Want(`"1"`, "GET", "a")
 			c.Want(":0", "EXISTS", "c", "d")
-			for _, text := range []string{"lua-replicate-commands yes", "for all data again in 10 seconds"} {
+			for _, text := range []string{"lua-replicate-commands yes", "for a full resync again in 10 seconds"} {
 				await(t, func() bool { return strings.Contains(s.Log.String(), text) }) // the line may come after INFO has changed
 				if log := s.Log.String(); strings.Count(log, text) != 1 {
 					t.Errorf("the log does not say %q once:\n%s", text, log)

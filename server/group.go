@@ -43,8 +43,8 @@ func (s *Server) slotsTrouble() string {
 		return ""
 	}
 	if v := s.cluster.latest.Load(); v != nil && v.Replica {
-		return "this node has won the election of its group, and waits for the votes of the cluster's masters. " +
-			"If most of them are down, say CLUSTER FAILOVER TAKEOVER here"
+		return "this node has won the election of its group, and waits for the votes of the cluster's masters. If most of them are down, run " +
+			"CLUSTER FAILOVER TAKEOVER here"
 	}
 	return s.cluster.moves.Trouble()
 }

@@ -52,10 +52,10 @@ func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 		sh.s.log.Noticef("Another server is the master now.")
 		return true
 	case alone:
-		sh.s.log.Warningf("No replica has taken over: %s. Exit anyway.", err)
+		sh.s.log.Warningf("No replica was promoted: %s. Exiting anyway.", err)
 		return true
 	}
-	sh.s.log.Warningf("No replica has taken over, can't exit: %s", err)
+	sh.s.log.Warningf("No replica was promoted, can't exit: %s", err)
 	return false
 }
 

@@ -40,8 +40,8 @@ func tenacityUsec(tenacity int64) int64 {
 // space.
 func (s *Server) warnOfAddressSpace() {
 	if size, limited := mem.RangeBytes(); limited {
-		s.log.Warningf("WARNING: The address space of this process is limited (ulimit -v, or vm.overcommit_memory 2), so there is room for %d MB of data. "+
-			"The server ends when they need more: set maxmemory below that, or raise the limit.", size>>20)
+		s.log.Warningf("WARNING: The address space of this process is limited (ulimit -v, or vm.overcommit_memory 2), so there is room for "+
+			"%d MB of data. The server exits if the dataset needs more: set maxmemory below that, or raise the limit.", size>>20)
 	}
 }
 

@@ -167,7 +167,7 @@ func addWatched(p *metrics.Page, m *sentinel.Machine, nowMs int64) {
 		if err != nil {
 			message = err.Error()
 		}
-		p.Add(metrics.Gauge, "redis_sentinel_master_ckquorum_status", "1 while enough Sentinels, and members of min-sync-replicas, answer to replace the master.", metrics.OneIf(err == nil),
+		p.Add(metrics.Gauge, "redis_sentinel_master_ckquorum_status", "1 while enough Sentinels, and members of min-sync-replicas, answer for a failover.", metrics.OneIf(err == nil),
 			"master_name", name, "message", message)
 		master, _ := m.Master(nowMs, name)
 		labels := []string{"master_address", fieldOf(master, "ip") + ":" + fieldOf(master, "port"), "master_name", name}

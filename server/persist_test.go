@@ -118,7 +118,7 @@ func TestDamagedFile(t *testing.T) {
 			t.Errorf("%s: status %d", name, code)
 		}
 		out := p.stdout.Text()
-		for _, want := range []string{c.log, `'kvorum check-rdb dump\.rdb' tells how far it is right`, `# Fatal error loading the DB, check server logs\. Exiting\.\n`} {
+		for _, want := range []string{c.log, `'kvorum check-rdb dump\.rdb' shows how much of it is valid`, `# Fatal error loading the DB, check server logs\. Exiting\.\n`} {
 			if !regexp.MustCompile(`(?s)` + want).MatchString(out) {
 				t.Errorf("%s: %q is not in\n%s", name, want, out)
 			}

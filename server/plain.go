@@ -63,7 +63,7 @@ func (p *plainPort) begin() error {
 	if err := p.configure(); err != nil {
 		return err
 	}
-	s.log.Noticef("Clients that do not know clusters see one server on port %d", s.cfg.Int("cluster-plain-port"))
+	s.log.Noticef("Proxy port (cluster-plain-port) %d serves clients without cluster support", s.cfg.Int("cluster-plain-port"))
 	s.done.Add(1)
 	go s.guard(nil, p.follow)
 	return nil

@@ -308,7 +308,7 @@ func TestDaemonize(t *testing.T) {
 
 	for reason, bad := range map[string][]string{
 		"Bad directive or wrong number of arguments":                                                 {"--nosuch", "1"},
-		"kvorum: .* has not started: Failed opening Unix socket: bind: No such file or directory\n$": {"--unixsocket", "/nosuch/s"},
+		"kvorum: .* failed to start: Failed opening Unix socket: bind: No such file or directory\n$": {"--unixsocket", "/nosuch/s"},
 	} {
 		p := startProcess(t, dir, append(args, bad...)...)
 		if code := p.exit(t); code != 1 || !regexp.MustCompile(reason).MatchString(p.stderr.Text()) {

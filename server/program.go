@@ -58,7 +58,7 @@ func (p *program) crashInfoText() string {
 			text.WriteString(strings.ReplaceAll(t, "\r\n", "\n"))
 		case <-time.After(patience):
 			patience = sectionWait / 10 // the lock will not be released: wait less for the other sections
-			text.WriteString("# " + sec.title + "\n(not to be had: a lock is held)\n")
+			text.WriteString("# " + sec.title + "\n(not available: a lock is held)\n")
 		}
 		text.WriteByte('\n')
 	}

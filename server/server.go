@@ -235,7 +235,7 @@ func (s *Server) Run() error {
 	go s.guard(nil, s.cron)
 	s.log.Noticef("Server initialized")
 	if asked := int(s.cfg.Int("io-threads")); asked > len(s.front.Loops()) {
-		s.log.Noticef("io-threads is %d: there are %d event loops, one for each processor", asked, len(s.front.Loops()))
+		s.log.Noticef("io-threads is %d: there are %d event loops, one for each CPU", asked, len(s.front.Loops()))
 	}
 	if s.watches() {
 		s.runSentinel()

@@ -171,7 +171,7 @@ func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
 	case <-over:
 		return true
 	case <-time.After(patience):
-		sh.s.log.Warningf("A script that has changed data still runs. Exit without saving.")
+		sh.s.log.Warningf("A script that has changed data is still running. Exiting without saving.")
 		return false
 	}
 }
@@ -310,7 +310,7 @@ func (s *Server) warnOfFolder() {
 		return
 	}
 	if err := syscall.Access(".", mayWrite); err != nil {
-		s.log.Warningf("WARNING: The data cannot be saved, because the folder %s cannot be written: %s. "+
-			"The server will refuse writes, and will not end by SHUTDOWN or SIGTERM.", s.cfg.String("dir"), logx.Reason(err))
+		s.log.Warningf("WARNING: The dataset cannot be saved, because the directory %s is not writable: %s. The server will refuse writes, "+
+			"and will not exit on SHUTDOWN or SIGTERM.", s.cfg.String("dir"), logx.Reason(err))
 	}
 }

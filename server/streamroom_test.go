@@ -39,7 +39,7 @@ func TestSlowReplicaIsKept(t *testing.T) {
 				r.wantValues(awayValues, value)
 				r.ack(int(endOfStream(t, c)))
 				await(t, func() bool { return in.Server.StreamHolds() == 0 })
-				if have := strings.Count(in.Log.String(), "is slower than the stream"); have != round+1 {
+				if have := strings.Count(in.Log.String(), "buffering its replication stream on disk"); have != round+1 {
 					t.Errorf("the log says so %d times\n%s", have, in.Log)
 				}
 			}
@@ -93,13 +93,15 @@ func TestStreamLeavesRoomOnDisk(t *testing.T) {
 		if taken := in.Server.StreamOnDisk(); taken > disk/2 {
 			t.Fatalf("%d bytes on disk", taken)
 		}
-		return strings.Contains(in.Log.String(), "is let go: it was ")
+		return strings.Contains(in.Log.String(), "no room to buffer its replication lag of ")
 	})
 	await(t, func() bool { return in.Server.StreamHolds() == 1 })
 	second.online()
 	second.wantValues(12, value)
 	first.online()
-	await(t, func() bool { return strings.Contains(in.Log.String(), "The stream that a replica needs is gone") })
+	await(t, func() bool {
+		return strings.Contains(in.Log.String(), "The replication stream that a replica needs is no longer available")
+	})
 }
 
 // The files of repl-backlog-disk-size leave the same part of the disk free: they become smaller,
@@ -119,7 +121,7 @@ func TestBacklogLeavesRoomOnDisk(t *testing.T) {
 	setMany(c, awayValues, value)
 	r.wantValues(awayValues, value)
 	await(t, func() bool { taken := in.Server.StreamOnDisk(); return taken > disk/4 && taken <= disk/2 })
-	if log := in.Log.String(); strings.Contains(log, "given up") || !strings.Contains(log, "is let go") {
+	if log := in.Log.String(); strings.Contains(log, "discarding what was stored") || !strings.Contains(log, "no room to buffer") {
 		t.Error(log)
 	}
 }
@@ -142,7 +144,7 @@ func TestLostStreamsAreNoLoop(t *testing.T) {
 	}
 	r := dialReplica(t, in, "capa eof capa psync2")
 	fmt.Fprint(r.conn, "PSYNC ? -1\r\n")
-	await(t, func() bool { return strings.Contains(in.Log.String(), "is given everything in 60 seconds") })
+	await(t, func() bool { return strings.Contains(in.Log.String(), " by 60 seconds: in the last attempts") })
 	if have := c.Info("slave0"); !strings.Contains(have, "state=wait_bgsave") {
 		t.Error(have)
 	}

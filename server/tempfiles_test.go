@@ -126,7 +126,7 @@ func TestSecondInterruptLeavesNoFiles(t *testing.T) {
 func TestSecondServerOnALogIsRefused(t *testing.T) {
 	dir := shortDir(t)
 	first := launch(t, dir, "--appendonly", "yes")
-	const taken = `The append-only log appendonly\.aof in \S*appendonlydir is in use by another server`
+	const taken = `The AOF appendonly\.aof in \S*appendonlydir is in use by another server`
 	second := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/t", "--appendonly", "yes")
 	if code := second.exit(t); code != 1 {
 		t.Errorf("status %d", code)

@@ -237,7 +237,7 @@ func TestTLSAtPlainPort(t *testing.T) {
 		t.Error("the handshake succeeds")
 	}
 	await(t, func() bool {
-		return strings.Contains(s.Log.String(), "# A client has begun with TLS at a port without it")
+		return strings.Contains(s.Log.String(), "# Closed a client that started a TLS handshake on a non-TLS port")
 	})
 }
 
@@ -260,7 +260,7 @@ func TestCertificatesThatEnd(t *testing.T) {
 	}
 	old := a.Expired("old")
 	admin.Want("+OK", "CONFIG", "SET", "tls-cert-file", old.Cert, "tls-key-file", old.Key)
-	if want := "The certificate of the server "; !strings.Contains(s.Log.String(), want) || !strings.Contains(s.Log.String(), " has expired, on ") {
+	if want := "The certificate of the server "; !strings.Contains(s.Log.String(), want) || !strings.Contains(s.Log.String(), " expired on ") {
 		t.Errorf("no %q in\n%s", want, s.Log.String())
 	}
 }

@@ -62,7 +62,7 @@ func (s *Server) AdoptUsers(lines []config.Line) error {
 		}
 	}
 	if s.cfg.String("requirepass") != "" && s.eng.Users.Open() {
-		s.log.Warningf("requirepass has no effect: the rules of the user default say that no password is needed (nopass)")
+		s.log.Warningf("requirepass has no effect: the ACL rules of the default user require no password (nopass)")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ var genpassSpec = &command.Spec{
 
 var logSpec = &command.Spec{
 	Name: "log", Since: "6.0.0", Group: "server", Complexity: "O(N) with N being the number of entries shown.",
-	Summary: "Shows which logins and commands were refused lately, or forgets them.",
+	Summary: "Shows or resets the log of recently denied authentications and commands.",
 	Arity:   -2, Flags: admin,
 	History: []command.Change{
 		{Since: "7.2.0", Text: "Added entry ID, timestamp created, and timestamp last updated."},

@@ -13,7 +13,7 @@ import (
 // leave, and is claimed, only then: so a master that has been replaced can do neither.
 
 const (
-	errNotChanged = "-NOREPLICAS The slot stays as it is, because too few replicas know of the change (min-sync-replicas): "
+	errNotChanged = "-NOREPLICAS The slot is unchanged, because too few replicas know of the change (min-sync-replicas): "
 	errNotNoted   = "-UNCONFIRMED The slot has changed, but too few replicas know of it (min-sync-replicas): "
 )
 
@@ -44,8 +44,8 @@ func serves(v *cluster.View, s int) bool { return v.Owner(s) == v.Self }
 // warnOfReturn logs that a move is given up although keys of its slot may have left.
 func warnOfReturn(c *command.Ctx, s int) {
 	if v := c.Host.Cluster.View(); c.Host.InGroup() && v.Migrating[s] != nil && serves(v, s) {
-		c.Host.Server.Log(fmt.Sprintf("CLUSTER SETSLOT %d STABLE ends a move. Clients no longer see keys of the slot that are on node %s, "+
-			"in spite of min-sync-replicas. 'kvorum cluster fix' brings such keys back.", s, v.Migrating[s].ID))
+		c.Host.Server.Log(fmt.Sprintf("CLUSTER SETSLOT %d STABLE ends a slot migration. Clients no longer see keys of the slot that are on "+
+			"node %s, despite min-sync-replicas. 'kvorum cluster fix' brings such keys back.", s, v.Migrating[s].ID))
 	}
 }
 

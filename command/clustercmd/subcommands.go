@@ -39,7 +39,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "cancelslotmigrations", Since: "7.2.0", Group: "cluster", Complexity: "O(N), where N is the number of slot migration operations being cancelled.",
-		Summary: "Ends all moves of slots from this node.",
+		Summary: "Cancels all slot migrations from this node.",
 		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Handler: inCluster(cancelslotmigrations),
 	},
@@ -90,7 +90,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "failover", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
-		Summary: "Has a replica take the place of its master.",
+		Summary: "Starts a manual failover of the master to this replica.",
 		Arity:   -2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "options", Type: "oneof", Optional: true, Args: []command.Arg{
@@ -131,7 +131,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "getslotmigrations", Since: "7.2.0", Group: "cluster", Complexity: "O(N), where N is the number of active slot import and export jobs.",
-		Summary: "Lists the moves of slots that servers carry out, and those that have ended lately.",
+		Summary: "Lists the running and recently ended atomic slot migrations.",
 		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Handler: inCluster(getslotmigrations), Heartbeat: true,
 	},
@@ -180,7 +180,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "migrateslots", Since: "7.2.0", Group: "cluster", Complexity: "O(N) where N is the total number of the slots between all start slot and end slot arguments.",
-		Summary: "Moves slots of this node to other nodes, without a stop.",
+		Summary: "Migrates slots of this node to other nodes, online.",
 		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "migration-group", Type: "block", Multiple: true, Args: []command.Arg{
@@ -312,7 +312,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "syncslots", Since: "7.2.0", Group: "cluster", Complexity: "Depends on subcommand.",
-		Summary: "Carries a move of slots from one server to another; for servers only.",
+		Summary: "Carries a slot migration from one server to another; internal.",
 		Arity:   -3, Flags: command.NoAsyncLoading | command.Admin | command.Stale | command.NoScript | command.NoMulti,
 		Handler: inCluster(syncslots),
 	},

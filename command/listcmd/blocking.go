@@ -43,7 +43,7 @@ var blmpopSpec = &command.Spec{
 
 var blmoveSpec = &command.Spec{
 	Name: "blmove", Since: "6.2.0", Group: "list", Complexity: "O(1)",
-	Summary: "Moves an element from an end of a list to an end of another, and waits for one if there is none.",
+	Summary: "Moves an element from an end of a list to an end of another, and blocks if there is none.",
 	Arity:   6, Flags: command.Write | command.DenyOOM | command.Blocking, Categories: command.CatList,
 	Keys:    lmoveSpec.Keys,
 	Args:    append(append([]command.Arg(nil), lmoveSpec.Args...), command.ArgTimeout),

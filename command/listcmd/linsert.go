@@ -8,7 +8,7 @@ import (
 
 var linsertSpec = &command.Spec{
 	Name: "linsert", Since: "2.2.0", Group: "list", Complexity: "O(N) where N is the number of elements to traverse before seeing the value pivot. This means that inserting somewhere on the left end on the list (head) can be considered O(1) and inserting somewhere on the right end (tail) is O(N).",
-	Summary: "Puts an element in before or behind the first one of a list that equals a pivot.",
+	Summary: "Puts an element in before or after the first one of a list that equals a pivot.",
 	Arity:   5, Flags: command.Write | command.DenyOOM, Categories: command.CatList,
 	Keys: []command.KeySpec{{Flags: command.RW | command.Insert, Index: 1, Step: 1}},
 	Args: []command.Arg{

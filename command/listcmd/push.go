@@ -7,7 +7,7 @@ import (
 
 var (
 	lpushSpec  = pushRow("lpush", "1.0.0", "2.4.0", "Puts elements in before the first of a list, one after the other.", lpush)
-	rpushSpec  = pushRow("rpush", "1.0.0", "2.4.0", "Puts elements in behind the last of a list.", rpush)
+	rpushSpec  = pushRow("rpush", "1.0.0", "2.4.0", "Appends elements to a list.", rpush)
 	lpushxSpec = pushRow("lpushx", "2.2.0", "4.0.0", "Does as LPUSH if there is a list already.", lpushx)
 	rpushxSpec = pushRow("rpushx", "2.2.0", "4.0.0", "Does as RPUSH if there is a list already.", rpushx)
 )

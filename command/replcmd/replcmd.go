@@ -74,7 +74,7 @@ func ask(c *command.Ctx, r command.StreamRequest) {
 		return
 	case c.Host.Cluster != nil && !c.Host.Cluster.View().Shares && !c.Host.Group.On():
 		// COMPAT: cluster-lost-data: a master that has lost its data must not empty its replicas.
-		c.Err("-NOMASTERLINK Can't SYNC without data that anybody could want")
+		c.Err("-NOMASTERLINK Can't SYNC without a valid dataset")
 		return
 	}
 	c.Host.Repl.AskStream(s, r)

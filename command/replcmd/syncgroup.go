@@ -19,7 +19,7 @@ var syncgroupSpec = &command.Spec{
 	Subs: []*command.Spec{
 		{
 			Name: "forget", Since: "7.2.0", Group: "server", Complexity: "O(1)",
-			Summary: "Removes a member that is gone from the group of this master.",
+			Summary: "Removes a permanently lost member from the group of this master.",
 			Arity:   3, Flags: groupOrder, Categories: command.CatAdmin,
 			Args: []command.Arg{{Name: "id-or-address", Type: "string"}},
 			Handler: func(c *command.Ctx) {
@@ -35,7 +35,7 @@ var syncgroupSpec = &command.Spec{
 		},
 		{
 			Name: "salvage", Since: "7.2.0", Group: "server", Complexity: "O(1)",
-			Summary: "Says what is lost if the group goes on with the members that are left, or lets it go on.",
+			Summary: "Reports what is lost if the group continues with the remaining members, or makes it continue.",
 			Arity:   -2, Flags: groupOrder, Categories: command.CatAdmin,
 			Args:    []command.Arg{{Name: "accept-loss", Type: "pure-token", Token: "ACCEPT-LOSS", Optional: true}},
 			Handler: salvage,

@@ -16,7 +16,7 @@ func Specs() []*command.Spec { return []*command.Spec{sentinelSpec} }
 
 var sentinelSpec = &command.Spec{
 	Name: "sentinel", Since: "2.8.4", Group: "sentinel", Complexity: "Depends on subcommand.",
-	Summary: "Looks at the masters that this Sentinel watches, and changes what it does.",
+	Summary: "Inspects and configures the monitoring of masters by this Sentinel.",
 	Arity:   -2, Flags: command.Admin, Subs: subcommands,
 }
 

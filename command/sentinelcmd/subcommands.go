@@ -16,7 +16,7 @@ var masterName = command.Arg{Name: "master-name", Type: "string"}
 //
 // COMPAT: sentinel-rows: EXPLAIN is kvorum's own, and the names with "primary" are those of Valkey 8.
 var subcommands = []*command.Spec{
-	row("ckquorum", 3, "2.8.4", "", "Tells whether enough Sentinels can be reached to replace the master.", ckquorum, masterName),
+	row("ckquorum", 3, "2.8.4", "", "Checks whether enough Sentinels are reachable for a failover.", ckquorum, masterName),
 	{
 		Name: "config", Since: "6.2.0", Group: "sentinel", Complexity: "O(N) when N is the number of configuration parameters provided",
 		Summary: "Reads and changes settings of this Sentinel.",
@@ -37,8 +37,8 @@ var subcommands = []*command.Spec{
 			{Name: "value", Type: "string"},
 		}}),
 	row("explain", 3, "7.2.0", "O(N) where N is the number of replicas and Sentinels", "Says in plain words how the master is, and what will happen next.", explain, masterName),
-	row("failover", 3, "2.8.4", "", "Replaces a master that works by one of its replicas.", failover, masterName),
-	row("flushconfig", 2, "2.8.4", "O(1)", "Writes the configuration file anew, with the state of this Sentinel.", flushconfig),
+	row("failover", 3, "2.8.4", "", "Forces a failover of a master to one of its replicas.", failover, masterName),
+	row("flushconfig", 2, "2.8.4", "O(1)", "Rewrites the configuration file with the state of this Sentinel.", flushconfig),
 	row("get-master-addr-by-name", 3, "2.8.4", "O(1)", "Tells the address of a master.", getAddress, masterName),
 	row("get-primary-addr-by-name", 3, "8.0.0", "O(1)", "Is GET-MASTER-ADDR-BY-NAME.", getAddress, masterName),
 	{
@@ -51,19 +51,19 @@ var subcommands = []*command.Spec{
 	row("is-master-down-by-addr", 6, "2.8.4", "O(1)", "Tells another Sentinel whether a master is down, and votes for it.", isMasterDown, isDownArgs...),
 	row("is-primary-down-by-addr", 6, "8.0.0", "O(1)", "Is IS-MASTER-DOWN-BY-ADDR.", isMasterDown, isDownArgs...),
 	row("master", 3, "2.8.4", "O(1)", "Shows what is known about a master.", master, masterName),
-	row("masters", 2, "2.8.4", "O(N) where N is the number of masters", "Shows all masters that this Sentinel watches.", masters),
-	row("monitor", 6, "2.8.4", "O(1)", "Begins to watch a master.", monitor,
+	row("masters", 2, "2.8.4", "O(N) where N is the number of masters", "Shows all masters that this Sentinel monitors.", masters),
+	row("monitor", 6, "2.8.4", "O(1)", "Starts monitoring a master.", monitor,
 		command.Arg{Name: "name", Type: "string"}, command.Arg{Name: "ip", Type: "string"},
 		command.Arg{Name: "port", Type: "integer"}, command.Arg{Name: "quorum", Type: "integer"}),
 	row("myid", 2, "6.2.0", "O(1)", "Tells the run ID of this Sentinel.", myID),
 	row("pending-scripts", 2, "2.8.4", "", "Shows the scripts that run or wait.", pendingScripts),
 	row("primaries", 2, "8.0.0", "O(N) where N is the number of masters", "Is MASTERS.", masters),
 	row("primary", 3, "8.0.0", "O(1)", "Is MASTER.", master, masterName),
-	row("remove", 3, "2.8.4", "O(1)", "Forgets a master.", remove, masterName),
+	row("remove", 3, "2.8.4", "O(1)", "Stops monitoring a master.", remove, masterName),
 	row("replicas", 3, "5.0.0", "O(N) where N is the number of replicas", "Shows the replicas of a master.", replicas, masterName),
 	row("reset", 3, "2.8.4", "O(N) where N is the number of monitored masters", "Forgets the replicas and the other Sentinels of masters, which are then found anew.", reset,
 		command.Arg{Name: "pattern", Type: "pattern"}),
-	row("sentinels", 3, "2.8.4", "O(N) where N is the number of Sentinels", "Shows the other Sentinels that watch a master.", sentinels, masterName),
+	row("sentinels", 3, "2.8.4", "O(N) where N is the number of Sentinels", "Shows the other Sentinels that monitor a master.", sentinels, masterName),
 	row("set", -5, "2.8.4", "O(1)", "Changes settings of a master.", set, masterName,
 		command.Arg{Name: "data", Type: "block", Multiple: true, Args: []command.Arg{
 			{Name: "option", Type: "string"},

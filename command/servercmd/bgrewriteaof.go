@@ -8,7 +8,7 @@ import (
 
 var bgrewriteaofSpec = &command.Spec{
 	Name: "bgrewriteaof", Since: "1.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Begins to rewrite the append-only log.",
+	Summary: "Starts a background rewrite of the AOF.",
 	Arity:   1, Flags: command.Admin | command.NoScript | command.NoAsyncLoading,
 	Handler: bgrewriteaof,
 }

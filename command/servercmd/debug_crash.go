@@ -14,8 +14,8 @@ import (
 // should.
 func crashTools() []tool {
 	return []tool{
-		{"assert", "", "Breaks an invariant: the server writes a crash report and ends.", 0, 0, debugAssert},
-		{"panic", "", "Makes the server panic: it writes a crash report and ends.", 0, 0, debugPanic},
+		{"assert", "", "Breaks an invariant: the server writes a crash report and exits.", 0, 0, debugAssert},
+		{"panic", "", "Makes the server panic: it writes a crash report and exits.", 0, 0, debugPanic},
 		{"segfault", "", "Touches memory that is not there: the server writes a crash report and dies of SIGSEGV.", 0, 0, debugSegfault},
 	}
 }

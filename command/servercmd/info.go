@@ -8,7 +8,7 @@ import (
 
 var infoSpec = &command.Spec{
 	Name: "info", Since: "1.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Tells facts and figures about the server, by section.",
+	Summary: "Returns information and statistics about the server, by section.",
 	Arity:   -1, Flags: command.Loading | command.Stale, Categories: command.CatDangerous,
 	Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 	History: []command.Change{

@@ -41,8 +41,8 @@ type thresholds struct{ monitorMs, slowlogUsec int64 }
 // diagnose writes the report of LATENCY DOCTOR.
 func diagnose(events []command.LatencyEvent, t thresholds, nowSec int64) string {
 	if len(events) == 0 && t.monitorMs == 0 {
-		return "Latency is not being watched: latency-monitor-threshold is 0. CONFIG SET latency-monitor-threshold " +
-			"to the milliseconds that are too long for you, and ask again later.\n"
+		return "Latency monitoring is disabled: latency-monitor-threshold is 0. CONFIG SET latency-monitor-threshold to the milliseconds " +
+			"that are too long for you, and ask again later.\n"
 	}
 	if len(events) == 0 {
 		return fmt.Sprintf("Nothing took %d ms or longer since the start or the last LATENCY RESET.\n", t.monitorMs)

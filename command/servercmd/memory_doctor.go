@@ -25,7 +25,7 @@ const (
 	doctorGoodbye    = "I'm here to keep you safe, Sam. I want to help you.\n"
 	adviceBigPeak    = " * Peak memory: at some time more than 150% of what is in use now was in use. Free pages go back to the system by themselves; MEMORY PURGE returns them at once.\n\n"
 	adviceTotal      = " * High total RSS: the process takes more than 1.4 times what is in use. See the other findings for where it lies; after a peak it becomes less within seconds.\n\n"
-	adviceSpans      = " * Holes between blocks: the pages of the data are more than 1.1 times as large as the data, as after many deletions or when the sizes of values change. Compaction works on it in the background.\n\n"
+	adviceSpans      = " * Fragmentation: the pages of the data are more than 1.1 times as large as the data, as after many deletions or when the sizes of values change. Compaction works on it in the background.\n\n"
 	adviceFree       = " * Free pages: more than a tenth of the allocator's memory is free but still resident. It goes back to the system by itself; MEMORY PURGE returns it at once.\n\n"
 	adviceBesides    = " * Memory besides the data: the process takes more than 1.1 times what the allocator holds. Buffers of clients and garbage of the Go runtime are the usual reasons; CLIENT LIST shows the former.\n\n"
 	adviceBigClients = " * Big client buffers: clients hold more than 200 kB of buffers each, on average. Look in CLIENT LIST for those that read their replies slowly or send very large requests.\n\n"

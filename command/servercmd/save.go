@@ -14,7 +14,7 @@ var saveSpec = &command.Spec{
 
 var bgsaveSpec = &command.Spec{
 	Name: "bgsave", Since: "1.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Writes all data to disk while the server goes on.",
+	Summary: "Saves the dataset to disk in the background.",
 	Arity:   -1, Flags: command.Admin | command.NoScript | command.NoAsyncLoading,
 	History: []command.Change{{Since: "3.2.2", Text: "Added the `SCHEDULE` option."}},
 	Args:    []command.Arg{{Name: "schedule", Type: "pure-token", Token: "SCHEDULE", Since: "3.2.2", Optional: true}},

@@ -4,7 +4,7 @@ import "kvorum/command"
 
 var slowlogSpec = &command.Spec{
 	Name: "slowlog", Since: "2.2.12", Group: "server", Complexity: "Depends on subcommand.",
-	Summary: "Groups the commands about the log of slow commands.",
+	Summary: "Groups the commands about the slow log.",
 	Arity:   -2,
 	Subs: []*command.Spec{
 		slowlogGetSpec,

@@ -147,7 +147,7 @@ func (b *Builder) record(in *input, to target, t byte, whole bool) (rec mem.Hand
 	b.Mended = ""
 	rec = b.value(in, to, t)
 	if whole && in.err == nil && in.r != len(in.buf) {
-		in.corrupt("%d bytes behind the value", len(in.buf)-in.r)
+		in.corrupt("%d bytes after the value", len(in.buf)-in.r)
 	}
 	if in.err == nil {
 		return rec, nil

@@ -155,7 +155,7 @@ func (b *Builder) packedTimed(in *input, lp []byte, to target) mem.Handle {
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
 		v, next := listpack.At(lp, skipEntries(lp, p, object.TimedStride-1))
 		if v.Str != nil || v.Int < 0 || v.Int > hash.DueMax {
-			in.corrupt("Hash listpack with a due time that is none")
+			in.corrupt("Hash listpack with an invalid field expiry time")
 			return 0
 		}
 		due := v.Int

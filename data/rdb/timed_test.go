@@ -47,9 +47,9 @@ func TestTimedForms(t *testing.T) {
 		{"short table", "\x18" + next + "\x01\x01\x01f", "!Unexpected EOF", 0},
 		{"packed field twice", "\x19" + next + sized(triples("f", "v", "1", "f", "w", "2")), "!Hash listpack integrity check failed.", 0},
 		{"pairs", "\x19" + next + sized(triples("f", "v")), "!Hash listpack integrity check failed.", 0},
-		{"packed text", "\x19" + next + sized(triples("f", "v", "soon")), "!due time that is none", 0},
-		{"packed past", "\x19" + next + sized(triples("f", "v", "-1")), "!due time that is none", 0},
-		{"packed late", "\x19" + next + sized(triples("f", "v", "70368744177664")), "!due time that is none", 0},
+		{"packed text", "\x19" + next + sized(triples("f", "v", "soon")), "!invalid field expiry time", 0},
+		{"packed past", "\x19" + next + sized(triples("f", "v", "-1")), "!invalid field expiry time", 0},
+		{"packed late", "\x19" + next + sized(triples("f", "v", "70368744177664")), "!invalid field expiry time", 0},
 		{"short pack", "\x19\x00", "!Unexpected EOF", 0},
 	} {
 		if rec := w.builds(c.name, payloadOf(c.body, 0), c.want); rec != 0 {

@@ -26,7 +26,7 @@ const (
 	errDownReads = "-CLUSTERDOWN The cluster is down and only accepts read commands"
 	errUnserved  = "-CLUSTERDOWN Hash slot not served"
 
-	errInterrupted = "-TRYAGAIN The move of the key's slot was interrupted, and the key may be on two nodes (min-sync-replicas). 'kvorum cluster fix' finishes the move"
+	errInterrupted = "-TRYAGAIN The migration of the key's slot was interrupted, and the key may be on two nodes (min-sync-replicas). 'kvorum cluster fix' finishes the migration"
 )
 
 // Wait stands for the error of a request whose slot is being handed over to another node: the request

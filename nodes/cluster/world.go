@@ -51,7 +51,7 @@ func (w world) show(v *rules.View) {
 func (w world) later(job func()) { w.jobs.add(job, !w.settles) }
 
 // errEnds is why a state is not saved after the end.
-var errEnds = errors.New("the server ends")
+var errEnds = errors.New("the server is shutting down")
 
 // Write implements driver.World: it has the state written soon.
 func (w world) Write() {

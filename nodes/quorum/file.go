@@ -44,8 +44,8 @@ func (g *Group) ReadFile() (err error) {
 	case err != nil || given || k() == 0:
 		return err
 	}
-	g.Log.Warningf("The configuration has no min-sync-replicas, but %s says that this server is a member of a group with min-sync-replicas %d. "+
-		"It goes on with that value. To leave the group, set min-sync-replicas 0.", file.path(), k())
+	g.Log.Warningf("The configuration has no min-sync-replicas, but %s says that this server is a member of a group with min-sync-replicas "+
+		"%d. It continues with that value. To leave the group, set min-sync-replicas 0.", file.path(), k())
 	return g.Config.Set([][2]string{{setting, strconv.Itoa(k())}}, config.SetContext{})
 }
 
@@ -226,8 +226,8 @@ func (f *stateFile) read() (rules.State, error) {
 		state, err = rules.ParseState(text)
 	}
 	if err != nil {
-		return state, fmt.Errorf("The file %s, which says what this server has promised its group (min-sync-replicas), cannot be used: %w. "+
-			"If you remove it, the server joins as a new member", f.path(), err)
+		return state, fmt.Errorf("The file %s, which holds the votes and the group membership of this server (min-sync-replicas), cannot be "+
+			"used: %w. If you remove it, the server joins as a new member", f.path(), err)
 	}
 	return state, nil
 }

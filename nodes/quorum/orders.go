@@ -17,7 +17,7 @@ const (
 	// sentinelWait is how long the order of a Sentinel waits. A Sentinel takes a silent server for down, and sees the outcome in INFO.
 	sentinelWait = 200 * time.Millisecond
 
-	reasonLate = "it takes longer than expected, and goes on. INFO replication says how far it is"
+	reasonLate = "it is taking longer than expected and continues in the background. INFO replication shows its progress"
 )
 
 // order gives the machine an order, and returns why it was not carried out; "": it was.

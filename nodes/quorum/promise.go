@@ -34,10 +34,10 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 		p.Trouble = g.tracker.Trouble(status)
 	}
 	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
-		p.Trouble = "this master acknowledges nothing: " + reason + ". If that lasts, make a replica the master"
+		p.Trouble = "this master acknowledges nothing: " + reason + ". If this persists, promote a replica"
 	}
 	if p.Trouble == "" && g.Engine.LacksGoodReplicas() {
-		p.Trouble = "this master has fewer replicas than min-replicas-to-write wants. Start them, or say CONFIG SET min-replicas-to-write 0 here"
+		p.Trouble = "this master has fewer replicas than min-replicas-to-write requires. Start them, or run CONFIG SET min-replicas-to-write 0 here"
 	}
 	if p.Trouble == "" {
 		p.Trouble = g.Trouble()
@@ -86,23 +86,23 @@ func (l *promiseLog) look(g *Group) {
 		*l = promiseLog{}
 	case p.Trouble == "":
 		if !l.holds {
-			g.Log.Noticef("The promise of min-sync-replicas holds: %s.", describe(status))
+			g.Log.Noticef("Synchronous replication (min-sync-replicas) is in effect: %s.", describe(status))
 		}
 		l.holds, l.warned, l.since = true, false, 0
 	case l.since == 0:
 		l.since = now
 	case !l.warned && now-l.since > int64(g.settings.Load().timeout):
 		l.holds, l.warned = false, true
-		g.Log.Warningf("The promise of min-sync-replicas does not hold here: %s.", p.Trouble)
+		g.Log.Warningf("The durability guarantee of min-sync-replicas does not hold here: %s.", p.Trouble)
 	}
 }
 
 // describe says what a working group survives.
 func describe(s *rules.Status) string {
 	l := s.Group.Lists[len(s.Group.Lists)-1]
-	text := fmt.Sprintf("the group has %d members, and each confirmed write is on %d of them", len(l.IDs), l.K+1)
+	text := fmt.Sprintf("the group has %d members, and each acknowledged write is on %d of them", len(l.IDs), l.K+1)
 	if len(l.IDs) == l.K+1 {
-		text += ". If one of them fails, nothing is confirmed until it is back: add a replica"
+		text += ". If one of them fails, no write is acknowledged until it is back: add a replica"
 	}
 	return text
 }

@@ -217,10 +217,10 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 		err = driver.ErrFailed
 	case errors.Is(err, engine.ErrMasterScript):
 		f.diverge("the master runs a script that this replica does not have", false)
-		f.node.log.Warningf("The master's stream names a script (EVALSHA) whose text this server does not have. The replica stops in front of it, " +
-			"since its data would no longer be those of its master. The master sends the text with all data. " +
-			"Redis 5 and 6 send what their scripts change after CONFIG SET lua-replicate-commands yes, Redis 7 always does.")
-		err = fmt.Errorf("an unknown script in the stream: %w", driver.ErrUnable)
+		f.node.log.Warningf("The master sent EVALSHA for a script that this server does not have. Replication stops before it, because the " +
+			"replica would diverge. The master sends the script with a full resync. Redis 5 and 6 replicate the effects of scripts after " +
+			"CONFIG SET lua-replicate-commands yes; Redis 7 always does.")
+		err = fmt.Errorf("an unknown script in the replication stream: %w", driver.ErrUnable)
 	case errors.As(err, &missing):
 		f.diverge(fmt.Sprintf("the master uses database %d, which this replica does not have", missing.Number), false)
 		f.node.tellDatabases(missing.Number)
@@ -237,8 +237,8 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 
 // tellDatabases logs that the master uses a database that this server does not have, and what to do.
 func (r *Node) tellDatabases(number int64) {
-	r.log.Warningf("The master has data in database %d, and this replica has only the databases 0 to %d. It stops in front of them, since they "+
-		"would end in another database. Start it again with '%s %d' in its configuration, or more, as its master has.",
+	r.log.Warningf("The master has data in database %d, and this replica has only the databases 0 to %d. Replication stops before that data, "+
+		"which would be applied to another database. Restart the replica with '%s %d' in its configuration, or more, to match its master.",
 		number, r.ks.DBCount()-1, rdbfile.DatabasesDirective(r.ks), number+1)
 }
 

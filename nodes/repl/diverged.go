@@ -111,10 +111,10 @@ func (l *lostChanges) keep() {
 	if d.Common < 0 {
 		has = "may not have"
 	} else if lost := max(from-d.Common, 0) + tail.skipped; lost > 0 {
-		more = fmt.Sprintf(" %d bytes of the stream before them are lost.", lost)
+		more = fmt.Sprintf(" %d earlier bytes of the replication stream are lost.", lost)
 	}
-	l.node.log.Warningf("%d changes that master %s:%d %s are replaced by its data and kept in %s. "+
-		"Its values of the same keys may be newer: compare them before you send any of these changes to it.%s",
+	l.node.log.Warningf("%d changes that master %s:%d %s are replaced by its data and saved in %s. Its values for the same keys may be "+
+		"newer: compare them before you send any of these changes to it.%s",
 		tail.count, d.Host, d.Port, has, name, more)
 }
 

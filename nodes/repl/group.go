@@ -136,9 +136,9 @@ func (r *Node) Progress() Progress {
 	case link.Diverged != "":
 		p.Hindrance = "it has diverged from its master: " + link.Diverged
 	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
-		p.Hindrance = "its full resync has not ended"
+		p.Hindrance = "its full resync has not completed"
 	case link.State != rules.LinkConnected && link.Reason == rules.ReasonEmpty:
-		p.Hindrance = link.Reason + ". If the master has lost its data, say REPLICAOF NO ONE on one replica, and REPLICAOF with its address on all other servers"
+		p.Hindrance = link.Reason + ". If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address on all other servers"
 	case link.State != rules.LinkConnected && link.Reason != "":
 		p.Hindrance = "its replication link is down: " + link.Reason
 	case link.State != rules.LinkConnected:

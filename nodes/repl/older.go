@@ -64,10 +64,10 @@ func (r *Node) askVersion(rc *replicaConn) {
 func (r *Node) logVersion(name, is string, err error) {
 	switch {
 	case err != nil:
-		r.log.Noticef("There are TTLs on fields of hashes (HEXPIRE), and the replica %s does not tell whether it is new enough for them: %s", name, logx.Reason(err))
+		r.log.Noticef("Hash fields have TTLs (HEXPIRE), and replica %s does not report whether it supports them: %s", name, logx.Reason(err))
 	case is != "":
-		r.log.Warningf("The replica %s is %s and cannot follow: it does not know TTLs on fields of hashes (HEXPIRE), so it loses these changes and "+
-			"cannot load all data again. Upgrade it; or set compatible-with, which refuses such commands, and take the TTLs away (HPERSIST) before.", name, is)
+		r.log.Warningf("Replica %s is %s and cannot replicate hash field TTLs (HEXPIRE): it loses these changes and cannot complete a full "+
+			"resync. Upgrade it, or remove the TTLs (HPERSIST) and set compatible-with, which refuses such commands.", name, is)
 	}
 }
 

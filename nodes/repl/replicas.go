@@ -410,7 +410,7 @@ func (rc *replicaConn) limitMemory() bool {
 	}
 	rc.cursor.Release()
 	rc.cl.ForgetSoftLimit()
-	r.log.Warningf("Replica %s is slower than the stream: the %d bytes that it is behind, and what comes, wait on disk until it has caught up.", rc.name, lag)
+	r.log.Warningf("Replica %s is lagging by %d bytes: buffering its replication stream on disk until it has caught up.", rc.name, lag)
 	return true
 }
 
@@ -474,7 +474,7 @@ func (rc *replicaConn) fromDisk() bool {
 
 // lost closes the connection of a replica whose stream could not be kept. The event loop calls it.
 func (rc *replicaConn) lost() {
-	rc.r.log.Warningf("The stream that a replica needs is gone, it has to synchronize anew: %s", rc.cl.Describe())
+	rc.r.log.Warningf("The replication stream that a replica needs is no longer available, it needs a full resync: %s", rc.cl.Describe())
 	rc.r.driver.Post(rules.StreamLost{Peer: rc.id})
 	rc.cl.End()
 }

@@ -42,7 +42,7 @@ func (f *follower) fits(usedMem int64) bool {
 	if limit == 0 || need <= limit {
 		return true
 	}
-	f.node.log.Noticef("The data of the master (%d MB) and the present ones need %d MB of memory, and there are %d MB.", usedMem>>20, need>>20, limit>>20)
+	f.node.log.Noticef("The master's dataset (%d MB) and the current one need %d MB of memory together, but the limit is %d MB.", usedMem>>20, need>>20, limit>>20)
 	return false
 }
 

@@ -39,7 +39,7 @@ const (
 const snapshotSpares = 16
 
 var (
-	errSnapshotStopped = errors.New("nobody wants the snapshot any more")
+	errSnapshotStopped = errors.New("no replica needs the snapshot any more")
 	errSnapshotRoom    = errors.New("the disk is almost full, and so is memory")
 )
 
@@ -213,7 +213,7 @@ func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64)
 	p := &syncSnapshot{number: number, closeFile: s.closeAside, room: s.node.onDisk.freeOf()}
 	file, err := s.node.files.SpoolFile()
 	if err != nil {
-		s.node.log.Warningf("Can't make a file for the snapshot that replicas want: %v", err)
+		s.node.log.Warningf("Can't create the snapshot file for a full resync: %v", err)
 		ended(false)
 		return
 	}
@@ -227,7 +227,7 @@ func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64)
 		defer s.tasks.Done()
 		err := s.write(p, filter, begun)
 		if err != nil && !errors.Is(err, errSnapshotStopped) {
-			s.node.log.Warningf("Error making the snapshot for replicas: %v", err)
+			s.node.log.Warningf("Error creating the snapshot for a full resync: %v", err)
 		}
 		p.end(err)
 		ended(err == nil)

@@ -28,7 +28,7 @@ type refusedError string
 
 func (e refusedError) Error() string { return string(e) }
 
-const errNoHistory = refusedError("it does not tell of its history")
+const errNoHistory = refusedError("it does not report its replication ID")
 
 // askStanding asks a master or a replica about its data. It gives up when ctx ends.
 func (r *Node) askStanding(ctx context.Context, host string, port int) (s standing, err error) {
@@ -121,7 +121,7 @@ func (r *Node) adviseLogin() {
 	lacks := r.cfg.Bool("appendonly") && r.cfg.String("requirepass") != "" && r.cfg.String("masterauth") == "" && r.groupPassword() == ""
 	r.cfgMu.RUnlock()
 	if lacks {
-		r.log.Noticef("This master has no masterauth. If its machine fails, it gets back what its log has lost only from replicas that want no password. " +
-			"Set masterauth to the password of the replicas.")
+		r.log.Noticef("This master has no masterauth. After a power loss, it can recover the missing tail of its AOF only from replicas that " +
+			"require no password. Set masterauth to the password of the replicas.")
 	}
 }

@@ -62,7 +62,7 @@ const (
 
 var (
 	errStreamGone = errors.New("node: that part of the stream is not on disk")
-	errNoRoom     = errors.New("the stream takes as much of the disk as it leaves free")
+	errNoRoom     = errors.New("the replication stream already uses as much disk space as remains free")
 )
 
 // COMPAT: repl-backlog-disk: Redis has its backlog only in memory.
@@ -412,11 +412,11 @@ func (d *streamFile) failed(w *streamWriter, err error) {
 		d.resumeLocked()
 		return
 	}
-	d.r.log.Warningf("The stream for replicas cannot be kept on disk, what was there is given up: %s", logx.Reason(err))
+	d.r.log.Warningf("Can't keep the replication stream on disk, discarding what was stored there: %s", logx.Reason(err))
 	time.AfterFunc(diskRest, d.resume) // the disk may work again later
 }
 
-var errDiskSlow = errors.New("the disk is slower than the stream")
+var errDiskSlow = errors.New("the disk is too slow for the replication stream")
 
 // copy writes to disk what the cursor reads. It returns nil when the writer is told to stop.
 func (w *streamWriter) copy() error {
@@ -456,7 +456,7 @@ func (w *streamWriter) copy() error {
 				return err
 			}
 			if failing == nil {
-				w.d.r.log.Warningf("Can't write the stream for replicas to disk, it stays in memory until that works: %s", logx.Reason(err))
+				w.d.r.log.Warningf("Can't write the replication stream to disk, keeping it in memory until writes succeed: %s", logx.Reason(err))
 			}
 			failing, rest = err, diskRest
 		}
@@ -487,7 +487,7 @@ func (d *streamFile) releaseFurthestBehind(why error) bool {
 	d.mu.Unlock()
 	for _, h := range gone {
 		if h.name != "" {
-			d.r.log.Warningf("Replica %s is let go: it was %d bytes of the stream behind, and there is no room to keep them for it: %s", h.name, end-h.from, logx.Reason(why))
+			d.r.log.Warningf("Disconnecting replica %s: no room to buffer its replication lag of %d bytes: %s", h.name, end-h.from, logx.Reason(why))
 		}
 	}
 	return true

@@ -28,7 +28,7 @@ const (
 	wholeFiles = 2  // such files at most; the oldest ones stay, since a master may come back empty again and again
 )
 
-var errDiskFull = errors.New("the disk has too little room")
+var errDiskFull = errors.New("not enough disk space")
 
 // keepWhole writes all data to a file if they are about to be replaced by those of a master that has probably lost its own.
 // The link's goroutine calls it when the payload e is loaded.
@@ -41,12 +41,12 @@ func (f *follower) keepWhole(ctx context.Context, e *rules.Loaded, alive func())
 	}
 	name, err := f.writeWhole(ctx, alive)
 	if err != nil {
-		r.log.Warningf("The master %s:%d has %d keys, and another history than this replica, whose %d keys are lost. They cannot be written to a file: %s",
+		r.log.Warningf("Replication ID mismatch with master %s:%d (%d keys): the %d keys of this replica are lost. They cannot be written to a file: %s",
 			link.Host, link.Port, e.Keys, e.Kept, logx.Reason(err))
 		return
 	}
-	r.log.Warningf("The master %s:%d has %d keys, and another history than this replica, which had %d. All data of the replica are kept in %s. "+
-		"If the master has lost its data, restore this file there.", link.Host, link.Port, e.Keys, e.Kept, name)
+	r.log.Warningf("Replication ID mismatch with master %s:%d (%d keys): the %d keys of this replica are saved in %s. If the master has lost "+
+		"its data, restore this file there.", link.Host, link.Port, e.Keys, e.Kept, name)
 }
 
 // writeWhole writes the file and returns its name. If a synchronization is tried again, no second file is made.

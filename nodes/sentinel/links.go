@@ -126,7 +126,7 @@ func (d *Driver) tellTLS(address string, err error) {
 	}
 	d.mu.Unlock()
 	if again {
-		d.o.Log.Warningf("Error encrypting the connection to %s: %s", address, logx.Cause(err))
+		d.o.Log.Warningf("Error establishing TLS with %s: %s", address, logx.Cause(err))
 	}
 }
 

@@ -78,6 +78,6 @@ func (m *Mover) Trouble() string {
 	if slots == nil {
 		return ""
 	}
-	return "the move of the slots " + rules.Text(slots.Ranges()) + " was interrupted, so their keys may be on two nodes, and " +
-		"cannot be changed here. 'kvorum cluster fix' finishes the move"
+	return "the migration of the slots " + rules.Text(slots.Ranges()) + " was interrupted, so their keys may be on two nodes, and cannot be " +
+		"changed here. 'kvorum cluster fix' finishes the migration"
 }

@@ -46,7 +46,7 @@ func (w *writer) appendLibraries(version int) {
 	list := w.Head.Libraries
 	if version < rdb.VersionFunctions {
 		if len(list) > 0 {
-			w.d.log.Warningf("%d libraries of functions are not in the RDB file: version %d of the format (rdb-version) has no place for them.", len(list), version)
+			w.d.log.Warningf("%d function libraries are not saved in the RDB file: format version %d (rdb-version) does not support them.", len(list), version)
 		}
 		return
 	}

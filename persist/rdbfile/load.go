@@ -124,7 +124,7 @@ func (d *Dumps) read(src io.Reader, size int64, path string, o LoadOptions) (dam
 	l.installLibraries()
 	l.hide()
 	if l.moving > 0 {
-		d.log.Noticef("%d keys are left out: their slots were on their way to the server when the file was written, and another node has them.", l.moving)
+		d.log.Noticef("Skipped %d keys: their slots were being migrated to this server when the file was written, and another node has them.", l.moving)
 	}
 	if n := l.empty.Load(); n > 0 {
 		d.log.Noticef("Done loading RDB, keys loaded: %d, keys expired: %d, empty keys skipped: %d.", l.loaded.Load(), l.expired.Load(), n)
@@ -467,7 +467,7 @@ func (l *loader) make(b *rdb.Builder, it *rdb.Item, from *rdb.Scanner) (err erro
 		return nil
 	}
 	if b.Mended != "" && l.mended.Add(1) <= mendedLogMax {
-		l.d.log.Noticef("Loaded key %s of database %d as it is, not as it says: %s", quote.Printable(string(it.Key)), it.DB, b.Mended)
+		l.d.log.Noticef("Loaded key %s of database %d and corrected its counters: %s", quote.Printable(string(it.Key)), it.DB, b.Mended)
 	}
 	if l.delay > 0 {
 		time.Sleep(time.Duration(l.delay) * time.Microsecond)
@@ -504,7 +504,7 @@ func (l *loader) otherItem(it *rdb.Item) error {
 	case rdb.KindFunction:
 		if err := l.takeLibrary(it.Text); err != nil && l.o.skip {
 			l.lost.other = true
-			l.d.log.Warningf("Left out a library of functions at byte %d: %s", it.At, err)
+			l.d.log.Warningf("Skipped a function library at byte %d: %s", it.At, err)
 		} else if err != nil {
 			return fmt.Errorf("Failed loading library, %w, at byte %d", err, it.At)
 		}
@@ -547,7 +547,7 @@ func (l *loader) aux(name, text string) {
 	case "keydb-subexpire-key":
 		if !l.memberDues {
 			l.memberDues = true
-			log.Warningf("KeyDB gave members of sets or fields due times of their own (EXPIREMEMBER): they are loaded without, and stay")
+			log.Warningf("KeyDB set TTLs on set members or hash fields (EXPIREMEMBER): they are loaded without TTL and will not expire")
 		}
 	default:
 		if strings.HasPrefix(name, "%") {
@@ -592,7 +592,7 @@ func (l *loader) explain(err error) {
 		log.Warningf("Internal error in RDB reading: %s", rdb.Reason(err))
 	}
 	log.Causef("Bad RDB file %s: %s", l.name, err)
-	log.Warningf("The file was left as it is, and nothing was lost of it. '%s %s' tells how far it is right. "+
-		"To go on, put a good copy in its place, move it away to start empty, or start with 'rdb-skip-unreadable-keys yes', which leaves out what cannot be read.", process.ToolCommand("check-rdb"), l.name)
+	log.Warningf("The file was not modified. '%s %s' shows how much of it is valid. To continue, replace it with a good copy, move it away "+
+		"to start empty, or start with 'rdb-skip-unreadable-keys yes' to skip what cannot be read.", process.ToolCommand("check-rdb"), l.name)
 	log.Warningf("Terminating server after rdb file reading failure.")
 }

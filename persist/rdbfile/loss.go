@@ -53,7 +53,7 @@ func (l *loader) skipKey(it *rdb.Item, err error) error {
 		return err
 	}
 	if l.lost.keys.Add(1) <= skippedLogMax {
-		l.d.log.Warningf("Left out key %s of database %d (%s) at byte %d: %s", quote.Printable(string(it.Key)), it.DB, it.TypeName(), it.At, rdb.Reason(err))
+		l.d.log.Warningf("Skipped key %s of database %d (%s) at byte %d: %s", quote.Printable(string(it.Key)), it.DB, it.TypeName(), it.At, rdb.Reason(err))
 	}
 	return nil
 }
@@ -66,13 +66,13 @@ func (l *loader) skipRest(err error) error {
 		return err
 	case errors.Is(err, rdb.ErrSum):
 		l.lost.other = true
-		l.d.log.Warningf("The check sum of %s is wrong: values of keys may be damaged though they could be read", l.name)
+		l.d.log.Warningf("Wrong RDB checksum in %s: values may be corrupt although they could be read", l.name)
 		return nil
 	case !unreadable(err) || l.o.tail:
 		return err
 	}
 	l.lost.rest = true
-	l.d.log.Warningf("%s cannot be read from byte %d on, and what stands there is left out: %s", l.name, l.scan.Offset(), err)
+	l.d.log.Warningf("%s is unreadable from byte %d on, skipping the rest: %s", l.name, l.scan.Offset(), err)
 	return nil
 }
 
@@ -85,15 +85,15 @@ func (l *loader) keepDamaged(path string) error {
 	}
 	kept, err := keepFile(l.d.FS, path)
 	if err != nil {
-		l.d.log.Warningf("Parts of %s were left out, and it cannot be kept as %s: %s. Make a copy of it, or room for one, and start again.",
+		l.d.log.Warningf("Parts of %s were skipped, and it cannot be preserved as %s: %s. Copy it, or free disk space for a copy, and restart.",
 			l.name, filepath.Base(kept), logx.Reason(err))
 		return err
 	}
 	rest := ""
 	if l.lost.rest {
-		rest = ", and all that follows the unreadable place"
+		rest = ", and everything after the unreadable part"
 	}
-	l.d.log.Warningf("Left out, as rdb-skip-unreadable-keys allows: %d keys of %s%s. The file is kept as %s, and '%s' with that name lists what is wrong.",
+	l.d.log.Warningf("Skipped, as rdb-skip-unreadable-keys allows: %d keys of %s%s. The file is preserved as %s; run '%s' on it to list the errors.",
 		l.lost.keys.Load(), l.name, rest, kept, process.ToolCommand("check-rdb"))
 	return nil
 }

@@ -19,9 +19,9 @@ import (
 const (
 	aofUsage = "Usage: %s [--fix|--truncate-to-timestamp $timestamp] <file.manifest|file.aof>\n"
 	aofHelp  = aofUsage + `
-Checks an append-only log, and says where it is damaged. --fix cuts the damaged end
-off, after a question. --truncate-to-timestamp cuts off all commands after a Unix
-time. No server may use the log meanwhile.
+Checks an AOF and reports where it is corrupt. --fix truncates it there, after
+asking for confirmation. --truncate-to-timestamp removes all commands after a
+Unix time. No server may use the AOF meanwhile.
 `
 )
 
@@ -114,7 +114,7 @@ func (c *aofCheck) claim(file string) (release func(), err error) {
 		}
 		if errors.Is(f.Lock(), vfs.ErrLocked) {
 			_ = f.Close() // nothing was written
-			return nil, c.stop("A running server uses this log, as the lock on %s tells: end the server first.", dir+lock)
+			return nil, c.stop("A running server uses this AOF (it holds the lock on %s): stop the server first.", dir+lock)
 		}
 		return func() { _ = f.Close() }, nil // nothing was written
 	}

@@ -216,7 +216,7 @@ func TestLogInUseIsNotShortened(t *testing.T) {
 		var out bytes.Buffer
 		return AOF("check-aof", []string{"--fix", "a.aof.1.incr.aof"}, strings.NewReader("y\n"), &out), out.String()
 	}
-	if status, out := run(); status != 1 || !strings.Contains(out, "end the server first") {
+	if status, out := run(); status != 1 || !strings.Contains(out, "stop the server first") {
 		t.Errorf("status %d: %s", status, out)
 	}
 	if b, err := os.ReadFile("a.aof.1.incr.aof"); err != nil || string(b) != broken {

@@ -173,9 +173,9 @@ func (c *rdbCheck) stop(err error) {
 		c.err = err
 		c.explain()
 	case errors.Is(err, rdb.ErrSum):
-		c.listed("all other keys can be read, but the check sum of the file is wrong")
+		c.listed("all other keys can be read, but the checksum of the file is wrong")
 	default:
-		c.listed(fmt.Sprintf("nothing can be read behind byte %d: %s", c.scan.Offset(), rdb.Reason(err)))
+		c.listed(fmt.Sprintf("nothing can be read after byte %d: %s", c.scan.Offset(), rdb.Reason(err)))
 	}
 }
 

@@ -97,8 +97,8 @@ func TestDamagedKeys(t *testing.T) {
 	keys := "\x10" + text("one") + text("junk") + "\x00" + text("good") + text("v") + large + "\xfe\x03\x11" + text("two") + text("junk") + "\x00" + text("last") + text("v")
 	for end, want := range map[string]string{
 		"\xff" + strings.Repeat("\x00", 8): "[damaged] 3 of 5 keys; all other keys can be read\n",
-		"\xff" + strings.Repeat("\x01", 8): "[damaged] 3 of 5 keys; all other keys can be read, but the check sum of the file is wrong\n",
-		"\x00\x05ab":                       "[damaged] 3 of 5 keys; nothing can be read behind byte ",
+		"\xff" + strings.Repeat("\x01", 8): "[damaged] 3 of 5 keys; all other keys can be read, but the checksum of the file is wrong\n",
+		"\x00\x05ab":                       "[damaged] 3 of 5 keys; nothing can be read after byte ",
 	} {
 		name := filepath.Join(t.TempDir(), "dump.rdb")
 		if err := os.WriteFile(name, []byte("REDIS0010\xfe\x00"+keys+end), 0o644); err != nil {

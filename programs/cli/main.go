@@ -42,7 +42,7 @@ func (p *program) run(args []string) int {
 	}
 	switch p.show {
 	case "--help":
-		p.print(Page().Help("All options: kvorum help cli. Commands: type help without one."))
+		p.print(Page().Help("All options: kvorum help cli. Commands: type help at the prompt."))
 		return 0
 	case "--version":
 		p.print("redis-cli " + command.RedisVersion + " (kvorum " + p.version + ")\n")

@@ -41,7 +41,7 @@ var keyRows = []row{
 		Set: start(func(p *program, t *tool.Tool) error { return keyscan.BigKeys(t, p.keys) })},
 	{Option: usage.Option{Names: []string{"--memkeys"}, Help: "find the keys that take the most memory"},
 		Set: start(func(p *program, t *tool.Tool) error { return keyscan.MemKeys(t, p.keys, p.samples) })},
-	{Option: usage.Option{Names: []string{"--memkeys-samples"}, Value: "N", Help: "the same, looking at N elements of each key"},
+	{Option: usage.Option{Names: []string{"--memkeys-samples"}, Value: "N", Help: "the same, sampling N elements of each key"},
 		Set: func(o *options, v string) (err error) {
 			o.mode = func(p *program, t *tool.Tool) error { return keyscan.MemKeys(t, p.keys, p.samples) }
 			o.samples, err = usage.Number(v)
@@ -49,7 +49,7 @@ var keyRows = []row{
 		}},
 	{Option: usage.Option{Names: []string{"--keystats"}, Help: "the largest keys and how sizes are distributed"},
 		Set: start(func(p *program, t *tool.Tool) error { return keyscan.KeyStats(t, p.keys, p.samples, p.top) })},
-	{Option: usage.Option{Names: []string{"--keystats-samples"}, Value: "N", Help: "the same, looking at N elements of each key"},
+	{Option: usage.Option{Names: []string{"--keystats-samples"}, Value: "N", Help: "the same, sampling N elements of each key"},
 		Set: func(o *options, v string) (err error) {
 			o.mode = func(p *program, t *tool.Tool) error { return keyscan.KeyStats(t, p.keys, p.samples, p.top) }
 			o.samples, err = usage.Number(v)
@@ -57,9 +57,9 @@ var keyRows = []row{
 		}},
 	{Option: usage.Option{Names: []string{"--top"}, Value: "N", Help: "number of keys that --keystats prints (10)"},
 		Set: func(o *options, v string) (err error) { o.top, err = usage.Number(v); return err }},
-	{Option: usage.Option{Names: []string{"--hotkeys"}, Help: "find the keys that are used most: by their LFU counters, or else by watching for -i seconds (5)"},
+	{Option: usage.Option{Names: []string{"--hotkeys"}, Help: "find hot keys: by their LFU counters, or else by monitoring for -i seconds (5)"},
 		Set: start(func(p *program, t *tool.Tool) error { return keyscan.HotKeys(t, p.keys) })},
-	{Option: usage.Option{Names: []string{"--pattern"}, Value: "PATTERN", Help: "look only at keys that match, such as 'user:*'"},
+	{Option: usage.Option{Names: []string{"--pattern"}, Value: "PATTERN", Help: "only keys that match, such as 'user:*'"},
 		Set: func(o *options, v string) error { o.keys.Pattern = v; return nil }},
 	{Option: usage.Option{Names: []string{"--quoted-pattern"}, Value: "PATTERN", Help: `the same, with quotes and escapes: '"\x00*"'`},
 		Set: func(o *options, v string) error {
@@ -70,29 +70,29 @@ var keyRows = []row{
 			o.keys.Pattern = text
 			return nil
 		}},
-	{Option: usage.Option{Names: []string{"--count"}, Value: "N", Help: "keys that the server looks at per SCAN"},
+	{Option: usage.Option{Names: []string{"--count"}, Value: "N", Help: "COUNT of each SCAN"},
 		Set: func(o *options, v string) (err error) { o.keys.Count, err = usage.Number(v); return err }},
-	{Option: usage.Option{Names: []string{"--cursor"}, Value: "CURSOR", Help: "begin where an earlier search was interrupted"},
+	{Option: usage.Option{Names: []string{"--cursor"}, Value: "CURSOR", Help: "resume an interrupted scan"},
 		Set: func(o *options, v string) error { o.keys.Cursor = v; return nil }},
 }
 
 var probeRows = []row{
-	{Option: usage.Option{Names: []string{"--stat"}, Help: "print figures of the server each second", Common: true},
+	{Option: usage.Option{Names: []string{"--stat"}, Help: "print server statistics every second", Common: true},
 		Set: start(func(_ *program, t *tool.Tool) error { return probe.Stat(t) })},
-	{Option: usage.Option{Names: []string{"--latency"}, Help: "measure round trips", Common: true},
+	{Option: usage.Option{Names: []string{"--latency"}, Help: "measure latency", Common: true},
 		Set: start(func(_ *program, t *tool.Tool) error { return probe.Latency(t, false) })},
 	{Option: usage.Option{Names: []string{"--latency-history"}, Help: "the same, with a new line every 15 seconds"},
 		Set: start(func(_ *program, t *tool.Tool) error { return probe.Latency(t, true) })},
 	{Option: usage.Option{Names: []string{"--latency-dist"}, Help: "the same as a spectrum, for terminals with 256 colours"},
 		Set: start(func(p *program, t *tool.Tool) error { return probe.LatencyDist(t, p.mono) })},
 	{Option: usage.Option{Names: []string{"--mono"}, Help: "make the spectrum gray"}, Set: usage.Flag(func(o *options) { o.mono = true })},
-	{Option: usage.Option{Names: []string{"--intrinsic-latency"}, Value: "SECONDS", Help: "measure how long this machine keeps a program waiting; needs no server"},
+	{Option: usage.Option{Names: []string{"--intrinsic-latency"}, Value: "SECONDS", Help: "measure the intrinsic latency of this machine; needs no server"},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
 			o.mode = func(_ *program, t *tool.Tool) error { return probe.Intrinsic(t, n) }
 			return err
 		}},
-	{Option: usage.Option{Names: []string{"--lru-test"}, Value: "KEYS", Help: "use KEYS keys as a cache does, and count hits; writes to the server"},
+	{Option: usage.Option{Names: []string{"--lru-test"}, Value: "KEYS", Help: "simulate a cache workload on KEYS keys and count hits; writes to the server"},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
 			o.mode = func(_ *program, t *tool.Tool) error { return probe.LRU(t, n) }
@@ -103,13 +103,13 @@ var probeRows = []row{
 var dataRows = []row{
 	{Option: usage.Option{Names: []string{"--pipe"}, Help: "send requests in the Redis protocol from standard input", Common: true},
 		Set: start(func(p *program, t *tool.Tool) error { return transfer.Pipe(t, p.in, p.patience) })},
-	{Option: usage.Option{Names: []string{"--pipe-timeout"}, Value: "SECONDS", Help: "how long to wait for a reply after the last request (30); 0 means for ever"},
+	{Option: usage.Option{Names: []string{"--pipe-timeout"}, Value: "SECONDS", Help: "how long to wait for a reply after the last request (30); 0 means forever"},
 		Set: func(o *options, v string) (err error) { o.patience, err = usage.Seconds(v); return err }},
 	{Option: usage.Option{Names: []string{"--rdb"}, Value: "FILE", Help: "save the server's data in an RDB file; - is standard output", File: true, Common: true},
 		Set: func(o *options, v string) error { return o.snapshot(v, false) }},
 	{Option: usage.Option{Names: []string{"--functions-rdb"}, Value: "FILE", Help: "the same with functions only", File: true},
 		Set: func(o *options, v string) error { return o.snapshot(v, true) }},
-	{Option: usage.Option{Names: []string{"--replica", "--slave"}, Help: "print the commands that the server sends to its replicas"},
+	{Option: usage.Option{Names: []string{"--replica", "--slave"}, Help: "print the replication stream"},
 		Set: start(func(_ *program, t *tool.Tool) error { return transfer.Replica(t) })},
 }
 
@@ -125,9 +125,9 @@ func (o *options) snapshot(file string, functions bool) error {
 var scriptRows = []row{
 	{Option: usage.Option{Names: []string{"--eval"}, Value: "FILE", Help: "run a Lua script: --eval FILE KEY... , ARGUMENT...", File: true},
 		Set: func(o *options, v string) error { o.script = v; return nil }},
-	{Option: usage.Option{Names: []string{"--ldb"}, Help: "run it in the debugger; changes of data are undone"},
+	{Option: usage.Option{Names: []string{"--ldb"}, Help: "run it in the Lua debugger; changes are rolled back"},
 		Set: usage.Flag(func(o *options) { o.debug = "yes" })},
-	{Option: usage.Option{Names: []string{"--ldb-sync-mode"}, Help: "the same, but the server waits and changes stay"},
+	{Option: usage.Option{Names: []string{"--ldb-sync-mode"}, Help: "the same, but the server blocks and changes are kept"},
 		Set: usage.Flag(func(o *options) { o.debug = "sync" })},
 }
 

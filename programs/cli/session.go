@@ -47,7 +47,7 @@ type incoming struct {
 
 var (
 	errInterrupted = errors.New("interrupted")
-	errShutdown    = errors.New("the server has ended, as it was told to")
+	errShutdown    = errors.New("the server has shut down as requested")
 )
 
 // errReply is an error reply that ends the program.

@@ -12,17 +12,17 @@ import (
 // page is the part of the description that is not in sections.
 var page = usage.Page{
 	Name: "kvorum cli", Alias: "redis-cli",
-	Summary: "talk to a server, by hand or in scripts",
+	Summary: "command-line client, interactive or in scripts",
 	Usage:   []string{"[OPTION]... [COMMAND [ARGUMENT]...]"},
 	About: []string{
-		"Sends a command to a server of the Redis protocol and prints the reply. Without a command it reads commands from the terminal or from standard input, one a line.",
-		"On a terminal, replies show their types. In a pipe they are plain bytes, one element a line.",
+		"Sends a command to a Redis-compatible server and prints the reply. Without a command it reads commands from the terminal or from standard input, one per line.",
+		"On a terminal, replies show their types. In a pipe they are plain bytes, one element per line.",
 	},
 	Examples: []usage.Example{
 		{Line: "kvorum cli SET greeting hello", Does: "Send one command"},
 		{Line: "kvorum cli -h db1 -p 7000", Does: "Type commands"},
 		{Line: "kvorum cli -x SET picture <cat.png", Does: "Store a file"},
-		{Line: "kvorum cli -r -1 -i 1 INFO stats | grep ops_per_sec", Does: "Watch a figure"},
+		{Line: "kvorum cli -r -1 -i 1 INFO stats | grep ops_per_sec", Does: "Watch a metric"},
 	},
 }
 
@@ -51,29 +51,29 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 			o.target.Password, o.target.Login, o.uri = v, true, true
 			return nil
 		}},
-	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "user whose password it is"},
+	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
 		Set: func(o *options, v string) error { o.target.User = v; return nil }},
 	{Option: usage.Option{Names: []string{"--askpass"}, Help: "ask for the password"}, Set: usage.Flag(func(o *options) { o.askPass = true })},
 	{Option: usage.Option{Names: []string{"--no-auth-warning"}, Help: "do not warn of a password on the command line"},
 		Set: usage.Flag(func(o *options) { o.noWarn = true })},
-	{Option: usage.Option{Names: []string{"-n"}, Value: "DB", Help: "number of the database (0)", Common: true},
+	{Option: usage.Option{Names: []string{"-n"}, Value: "DB", Help: "database number (0)", Common: true},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
 			o.target.DB = int(n)
 			return err
 		}},
-	{Option: usage.Option{Names: []string{"-c"}, Help: "follow the redirections of a cluster", Common: true},
+	{Option: usage.Option{Names: []string{"-c"}, Help: "cluster mode: follow MOVED and ASK redirections", Common: true},
 		Set: usage.Flag(func(o *options) { o.cluster = true })},
-	{Option: usage.Option{Names: []string{"-t"}, Value: "SECONDS", Help: "time limit for connecting; 0 leaves it to the system"},
+	{Option: usage.Option{Names: []string{"-t"}, Value: "SECONDS", Help: "connect timeout; 0 uses the system default"},
 		Set: func(o *options, v string) (err error) { o.target.Timeout, err = usage.Seconds(v); return err }},
-	{Option: usage.Option{Names: []string{"-2"}, Help: "use the protocol RESP2"}, Set: usage.Flag(func(o *options) { o.proto2 = true })},
-	{Option: usage.Option{Names: []string{"-3"}, Help: "use the protocol RESP3"}, Set: usage.Flag(func(o *options) { o.proto3 = true })},
+	{Option: usage.Option{Names: []string{"-2"}, Help: "use the RESP2 protocol"}, Set: usage.Flag(func(o *options) { o.proto2 = true })},
+	{Option: usage.Option{Names: []string{"-3"}, Help: "use the RESP3 protocol"}, Set: usage.Flag(func(o *options) { o.proto3 = true })},
 	{Option: usage.Option{Names: []string{"-4"}, Help: "use IPv4 only"}, Set: usage.Flag(func(o *options) { o.target.Network = "tcp4" })},
 	{Option: usage.Option{Names: []string{"-6"}, Help: "use IPv6 only"}, Set: usage.Flag(func(o *options) { o.target.Network = "tcp6" })},
 }...)
 
 var commandRows = []row{
-	{Option: usage.Option{Names: []string{"-r"}, Value: "COUNT", Help: "send the command COUNT times; -1 means for ever", Common: true},
+	{Option: usage.Option{Names: []string{"-r"}, Value: "COUNT", Help: "send the command COUNT times; -1 means forever", Common: true},
 		Set: func(o *options, v string) (err error) { o.repeat, err = usage.Number(v); return err }},
 	{Option: usage.Option{Names: []string{"-i"}, Value: "SECONDS", Help: "wait between repetitions; 0.1 works", Common: true},
 		Set: func(o *options, v string) (err error) { o.interval, err = usage.Seconds(v); return err }},
@@ -83,7 +83,7 @@ var commandRows = []row{
 		Set: func(o *options, v string) error { o.tag = v; return nil }},
 	{Option: usage.Option{Names: []string{"--quoted-input"}, Help: `arguments have quotes and escapes: '"a\x00b"'`},
 		Set: usage.Flag(func(o *options) { o.quoted = true })},
-	{Option: usage.Option{Names: []string{"-e"}, Help: "end with status 1 after an error reply", Common: true},
+	{Option: usage.Option{Names: []string{"-e"}, Help: "exit with status 1 after an error reply", Common: true},
 		Set: usage.Flag(func(o *options) { o.errors = true })},
 }
 
@@ -98,11 +98,11 @@ var outputRows = []row{
 	{Option: usage.Option{Names: []string{"--csv"}, Help: "comma-separated values"}, Set: format(reply.CSV)},
 	{Option: usage.Option{Names: []string{"--json"}, Help: "JSON; uses RESP3 unless -2 is given", Common: true}, Set: format(reply.JSON)},
 	{Option: usage.Option{Names: []string{"--quoted-json"}, Help: "JSON in ASCII: other bytes become escapes"}, Set: format(reply.QuotedJSON)},
-	{Option: usage.Option{Names: []string{"-d"}, Value: "TEXT", Help: "text between the elements of a plain reply (line end)"},
+	{Option: usage.Option{Names: []string{"-d"}, Value: "TEXT", Help: "delimiter between the elements of a raw reply (newline)"},
 		Set: func(o *options, v string) error { o.style.ElemDelim = v; return nil }},
-	{Option: usage.Option{Names: []string{"-D"}, Value: "TEXT", Help: "text behind each plain reply (line end)"},
+	{Option: usage.Option{Names: []string{"-D"}, Value: "TEXT", Help: "delimiter after each raw reply (newline)"},
 		Set: func(o *options, v string) error { o.style.Delim = v; return nil }},
-	{Option: usage.Option{Names: []string{"--show-pushes"}, Value: "YES|NO", Help: "show messages of RESP3 that nobody asked for (yes on a terminal)", Choice: []string{"yes", "no"}},
+	{Option: usage.Option{Names: []string{"--show-pushes"}, Value: "YES|NO", Help: "print RESP3 push messages (yes on a terminal)", Choice: []string{"yes", "no"}},
 		Set: func(o *options, v string) error {
 			yes, no := strings.HasPrefix(strings.ToLower(v), "y"), strings.HasPrefix(strings.ToLower(v), "n")
 			if !yes && !no {

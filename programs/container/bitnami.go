@@ -19,7 +19,7 @@ const (
 	sentinelAskEvery    = 500 * time.Millisecond
 )
 
-var errEmptyPassword = errors.New("REDIS_PASSWORD is empty. Set it, or set ALLOW_EMPTY_PASSWORD=yes for a server that lets everybody in")
+var errEmptyPassword = errors.New("REDIS_PASSWORD is empty. Set it, or set ALLOW_EMPTY_PASSWORD=yes for a server without authentication")
 
 // bitnami completes the configuration as Bitnami's images do.
 func (s *Setup) bitnami() error {
@@ -64,7 +64,7 @@ func (s *Setup) follow() {
 			if host, port, err = askForMaster(a, sentinel, name); err == nil {
 				break
 			} else if time.Now().After(end) {
-				s.Fail(fmt.Errorf("the Sentinel does not tell the master: %w", err))
+				s.Fail(fmt.Errorf("the Sentinel does not report the master: %w", err))
 			}
 		}
 	}

@@ -103,7 +103,7 @@ func Serve(args []string, watches bool, start Starter) int {
 			return nil
 		}
 		if name := firstBitnamiVariable(); name != "" {
-			s.Log.Noticef("The variable %s has no effect, as in the official image. Bitnami's variables count if the container has no command, or /run.sh.", name)
+			s.Log.Noticef("The variable %s has no effect, as in the official image. Bitnami's variables apply if the container has no command, or /run.sh.", name)
 		}
 		s.Defaults()
 		return nil
@@ -178,7 +178,7 @@ func (s *Setup) Default(directive string, words ...string) {
 func (s *Setup) Defaults() {
 	s.Default("protected-mode", "no")
 	if !s.Config.IsSet("appendonly") && s.logIsNewest() {
-		s.Log.Noticef("The data folder has an append-only log and no newer RDB file, so appendonly is yes.")
+		s.Log.Noticef("The data directory has an AOF and no newer RDB file, so appendonly is yes.")
 		s.Add("appendonly", "yes")
 		s.Default("save", "") // an RDB file would be newer than the log at the next start
 	}

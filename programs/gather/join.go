@@ -206,7 +206,7 @@ func (c *Cluster) inherit(s *survey, m *member, former *plan.Node, slots *slot.S
 
 // forget has all nodes forget the node with an ID.
 func (c *Cluster) forget(s *survey, id string) {
-	c.Log.Noticef("The cluster forgets the node %s, which exists no more.", id)
+	c.Log.Noticef("The cluster forgets the node %s, which no longer exists.", id)
 	for _, m := range s.members {
 		_, _ = m.conn.Do("CLUSTER", "FORGET", id) // another node may have told this one already
 	}

@@ -200,7 +200,7 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 		spare := stayingReplicas(staying, mostFollowed(s.members, staying)) // a master without slots may have the only replicas
 		return changed(r.tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT"))
 	}
-	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are moving to new masters"); err != nil { // a full cluster must be able to grow
+	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
 		r.Log.Warningf("If this job is ended early, run kvorum cluster rebalance: %v", err)
 	}
 	err := r.manage(words...)

@@ -35,7 +35,7 @@ func (c *Cluster) StepDown(index int) {
 		return cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset"))
 	})
 	if err := c.tell(best, "takes the place of "+own.name+", whose pod ends", "CLUSTER", "FAILOVER"); err != nil {
-		c.Log.Warningf("%s does not take over: %v", best.name, err)
+		c.Log.Warningf("%s cannot be promoted: %v", best.name, err)
 		return
 	}
 	for began := time.Now(); time.Since(began) < takeoverMax; time.Sleep(takeoverEvery) {

@@ -135,7 +135,7 @@ func (m *member) read() error {
 		return err
 	}
 	if m.info = client.ParseInfo(text); m.info["loading"] == "1" {
-		return errors.New("the node loads its data")
+		return errors.New("the node is loading its data")
 	}
 	if text, err = m.conn.Text("CLUSTER", "NODES"); err != nil {
 		return err

@@ -30,17 +30,17 @@ type options struct {
 }
 
 var page = usage.Page{
-	Name: "kvorum health", Summary: "say whether a server lives, or is ready for clients",
+	Name: "kvorum health", Summary: "liveness and readiness check",
 	Usage: []string{"[live|ready] [OPTION]..."},
 	About: []string{
-		"Prints one line, and ends with status 0 if all is well, else with 1. It checks data servers, Sentinels and proxies. In the container image it needs no options.",
+		"Prints one line, and exits with status 0 if the check passes, otherwise 1. It checks data servers, Sentinels and proxies. In the container image it needs no options.",
 		"Set the variable " + OrderedVariable + " where the next server starts only when this one is ready. A server with min-sync-replicas then counts as ready while it waits for members that do not run.",
 	},
 	Commands: []usage.Command{
-		{Name: "live", Help: "the server answers, even if it loads its data or refuses the login"},
-		{Name: "ready", Help: "the server has its data, is in step with its master, and its cluster and its group of min-sync-replicas work (the default)"},
+		{Name: "live", Help: "the server answers, even if it is loading its data or refuses authentication"},
+		{Name: "ready", Help: "the server has its data, is in sync with its master, and its cluster and its min-sync-replicas group are healthy (the default)"},
 	},
-	Examples: []usage.Example{{Line: "kvorum health ready -p 7000", Does: "Ask whether the server on port 7000 can take clients"}},
+	Examples: []usage.Example{{Line: "kvorum health ready -p 7000", Does: "Check whether the server on port 7000 is ready for clients"}},
 	SeeAlso:  []string{"kvorum", "kvorum-cli"},
 }
 
@@ -48,7 +48,7 @@ func sections() []usage.Group[options] {
 	rows := append(link.ServerOptions(func(o *options) *link.Target { return &o.target }),
 		usage.Setting[options]{Option: usage.Option{Names: []string{"-a", "--pass"}, Value: "PASSWORD", Help: "password; safer in the variable REDISCLI_AUTH", Common: true},
 			Set: func(o *options, v string) error { o.target.Password = v; return nil }},
-		usage.Setting[options]{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "user whose password it is"},
+		usage.Setting[options]{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
 			Set: func(o *options, v string) error { o.target.User = v; return nil }},
 		usage.Setting[options]{Option: usage.Option{Names: []string{"--help"}, Help: "print this help"},
 			Set: func(*options, string) error { return usage.Shown("--help") }})
@@ -94,7 +94,7 @@ func parse(args []string) (question string, n Note, err error) {
 		rest, err = usage.Take(o, sections(), rest[1:])
 	}
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%q is no question: ask live or ready", rest[0])
+		err = fmt.Errorf("unknown check %q: use live or ready", rest[0])
 	}
 	if err != nil {
 		return "", n, err
@@ -156,7 +156,7 @@ func (n Note) ready() (remark string, err error) {
 		return "", errors.New(n.Waiting)
 	}
 	if n.Joining {
-		return "", errors.New("the node has no place in its cluster yet; its log says why")
+		return "", errors.New("the node has no place in its cluster yet; its log file says why")
 	}
 	c, err := n.Dial(n.Host)
 	if err != nil {
@@ -174,7 +174,7 @@ func (n Note) ready() (remark string, err error) {
 	}
 	info := client.ParseInfo(text)
 	if info["loading"] == "1" {
-		return "", errors.New("the server loads its data")
+		return "", errors.New("the server is loading its data")
 	}
 	if info["sync_promise"] == "broken" {
 		if awaited := n.awaited(info); awaited != "" {
@@ -208,8 +208,8 @@ func (n Note) readyWithoutLink(info client.Info) (remark string, err error) {
 	address := client.Address(master.Host, master.Port)
 	conn, err := master.Connect()
 	if err != nil {
-		return "the replica serves what it has while its master " + address + " is away", nil
+		return "the replica serves what it has while its master " + address + " is unreachable", nil
 	}
 	_ = conn.Close() // nothing was sent
-	return "", fmt.Errorf("the replica is not in step with its master %s", address)
+	return "", fmt.Errorf("the replica is not in sync with its master %s", address)
 }

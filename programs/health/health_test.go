@@ -75,12 +75,12 @@ func TestServersLiveThatAreNotReady(t *testing.T) {
 		text    string
 	}{
 		{map[string]string{"INFO": "loading:0\r\nrole:master"}, 0, "ready"},
-		{map[string]string{"PING": "-LOADING Redis is loading the dataset in memory", "INFO": "loading:1"}, 1, "loads its data"},
+		{map[string]string{"PING": "-LOADING Redis is loading the dataset in memory", "INFO": "loading:1"}, 1, "is loading its data"},
 		{map[string]string{"PING": "-BUSY Redis is busy", "INFO": "-BUSY Redis is busy"}, 1, "BUSY"},
 		{map[string]string{"AUTH": "-WRONGPASS invalid username-password pair"}, 1, "WRONGPASS"},
 		{map[string]string{"INFO": "cluster_enabled:1", "CLUSTER": "cluster_state:fail"}, 1, "cluster is down"},
-		{map[string]string{"INFO": replicaOf(master.Addr().(*net.TCPAddr).Port)}, 1, "not in step"},
-		{map[string]string{"INFO": replicaOf(away)}, 0, "is away"},
+		{map[string]string{"INFO": replicaOf(master.Addr().(*net.TCPAddr).Port)}, 1, "not in sync"},
+		{map[string]string{"INFO": replicaOf(away)}, 0, "is unreachable"},
 		{map[string]string{"INFO": replicaOf(away) + "\r\nreplica_diverged_reason:INCR failed"}, 1, "needs a full resync: INCR failed"},
 	} {
 		socket := fake(t, row.replies)
@@ -108,7 +108,7 @@ func TestNoteNamesTheServerOrWhyItWaits(t *testing.T) {
 }
 
 func TestWrongCommandLinesAreExplained(t *testing.T) {
-	want(t, 1, "ask live or ready", "alive")
+	want(t, 1, "use live or ready", "alive")
 	want(t, 1, "--bogus", "--bogus")
 	want(t, 0, "usage", "--help")
 }

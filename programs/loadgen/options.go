@@ -71,17 +71,17 @@ const (
 
 var page = usage.Page{
 	Name: "kvorum benchmark", Alias: "redis-benchmark",
-	Summary: "measure how fast a server is",
+	Summary: "measure throughput and latency",
 	Usage:   []string{"[OPTION]... [COMMAND [ARGUMENT]...]"},
 	About: []string{
-		"Sends requests over many connections and measures how long the replies take. Without a command it runs a list of tests, one after the other.",
+		"Sends requests over many connections and measures throughput and latency. Without a command it runs a list of tests, one after the other.",
 		"In a command, __rand_int__ stands for a random number, other ones in each request, if -r is given.",
-		"With --rate the requests are sent at fixed times, whether replies arrive or not, and the time of a request counts from when it was due. So the figures show what clients see that do not wait for each other.",
+		"With --rate the requests are sent at fixed times, whether replies arrive or not, and latency is measured from the scheduled time. This avoids coordinated omission: the results show what independent clients see.",
 	},
 	Examples: []usage.Example{
 		{Line: "kvorum benchmark -q -t set,get -r 1000000", Does: "Write and read a million keys"},
 		{Line: "kvorum benchmark -P 16 -r 1000000 HSET user:__rand_int__ name x", Does: "Measure one command"},
-		{Line: "kvorum benchmark --mix get:9,set:1 --rate 50000 --duration 10", Does: "See the delays at a fixed load"},
+		{Line: "kvorum benchmark --mix get:9,set:1 --rate 50000 --duration 10", Does: "Measure latency at a fixed request rate"},
 		{Line: "kvorum benchmark -t set,get -P 16 --compare 127.0.0.1:7000", Does: "Compare two servers in turn"},
 	},
 	SeeAlso: []string{"kvorum-cli"},
@@ -100,9 +100,9 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 		Set: func(o *options, v string) error { return o.target.ParseURI(v) }},
 	{Option: usage.Option{Names: []string{"-a"}, Value: "PASSWORD", Help: "password"},
 		Set: func(o *options, v string) error { o.target.Password, o.target.Login = v, true; return nil }},
-	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "user whose password it is"},
+	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
 		Set: func(o *options, v string) error { o.target.User = v; return nil }},
-	{Option: usage.Option{Names: []string{"--dbnum"}, Value: "DB", Help: "number of the database (0)"},
+	{Option: usage.Option{Names: []string{"--dbnum"}, Value: "DB", Help: "database number (0)"},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
 			o.target.DB = int(n)
@@ -110,7 +110,7 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 		}},
 	{Option: usage.Option{Names: []string{"--cluster"}, Help: "use all masters of a cluster; {tag} in a command becomes a hash tag"},
 		Set: usage.Flag(func(o *options) { o.cluster = true })},
-	{Option: usage.Option{Names: []string{"-3"}, Help: "use the protocol RESP3"}, Set: usage.Flag(func(o *options) { o.target.Proto = 3 })},
+	{Option: usage.Option{Names: []string{"-3"}, Help: "use the RESP3 protocol"}, Set: usage.Flag(func(o *options) { o.target.Proto = 3 })},
 	{Option: usage.Option{Names: []string{"--enable-tracking"}, Help: "send CLIENT TRACKING on first"}, Set: usage.Flag(func(o *options) { o.tracking = true })},
 	{Option: usage.Option{Names: []string{"--compare"}, Value: "HOST:PORT", Help: "measure a second server in turn, and print how many times as fast the first one is", Common: true},
 		Set: func(o *options, v string) error {
@@ -134,7 +134,7 @@ var loadRows = []row{
 		Set: whole(func(o *options) *int64 { return &o.requests }, 1, math.MaxInt64)},
 	{Option: usage.Option{Names: []string{"-c"}, Value: "CLIENTS", Help: "connections (50)", Common: true},
 		Set: whole(func(o *options) *int64 { return &o.conns }, 1, 1<<20)},
-	{Option: usage.Option{Names: []string{"-P"}, Value: "N", Help: "requests that each connection sends at once (1)", Common: true},
+	{Option: usage.Option{Names: []string{"-P"}, Value: "N", Help: "pipeline depth: requests that each connection sends at once (1)", Common: true},
 		Set: whole(func(o *options) *int64 { return &o.depth }, 1, 1<<20)},
 	{Option: usage.Option{Names: []string{"-r"}, Value: "KEYS", Help: "use random keys out of so many", Common: true},
 		Set: func(o *options, v string) error {
@@ -143,9 +143,9 @@ var loadRows = []row{
 		}},
 	{Option: usage.Option{Names: []string{"-d"}, Value: "BYTES", Help: "size of values (3)", Common: true},
 		Set: whole(func(o *options) *int64 { return &o.size }, 1, sizeMax)},
-	{Option: usage.Option{Names: []string{"--threads"}, Value: "N", Help: "threads that make the load (1)"},
+	{Option: usage.Option{Names: []string{"--threads"}, Value: "N", Help: "client threads (1)"},
 		Set: whole(func(o *options) *int64 { return &o.threads }, 0, threadsMax)},
-	{Option: usage.Option{Names: []string{"--rate"}, Value: "N", Help: "requests per second; times count from when a request was due", Common: true},
+	{Option: usage.Option{Names: []string{"--rate"}, Value: "N", Help: "requests per second; latency is measured from the scheduled time", Common: true},
 		Set: func(o *options, v string) error {
 			n, err := strconv.ParseFloat(v, 64)
 			if err != nil || !(n > 0 && n <= 1e8) {
@@ -156,7 +156,7 @@ var loadRows = []row{
 		}},
 	{Option: usage.Option{Names: []string{"--duration"}, Value: "SECONDS", Help: "length of each test, instead of -n", Common: true},
 		Set: func(o *options, v string) (err error) { o.duration, err = usage.Seconds(v); return err }},
-	{Option: usage.Option{Names: []string{"--warm-up"}, Value: "SECONDS", Help: "load before each test that does not count"},
+	{Option: usage.Option{Names: []string{"--warm-up"}, Value: "SECONDS", Help: "warm-up before each test, not measured"},
 		Set: func(o *options, v string) (err error) { o.warmUp, err = usage.Seconds(v); return err }},
 	{Option: usage.Option{Names: []string{"--mix"}, Value: "TEST:N,...", Help: "tests at the same time, each with its share: get:9,set:1", Common: true},
 		Set: func(o *options, v string) error { return o.blend(v) }},
@@ -182,7 +182,7 @@ var loadRows = []row{
 			return err
 		}},
 	{Option: usage.Option{Names: []string{"-x"}, Help: "read the last argument of the command from standard input"}, Set: usage.Flag(func(o *options) { o.last = true })},
-	{Option: usage.Option{Names: []string{"-l"}, Help: "repeat the tests for ever"}, Set: usage.Flag(func(o *options) { o.loop = true })},
+	{Option: usage.Option{Names: []string{"-l"}, Help: "repeat the tests forever"}, Set: usage.Flag(func(o *options) { o.loop = true })},
 	{Option: usage.Option{Names: []string{"-I"}, Help: "only open connections, and wait"}, Set: usage.Flag(func(o *options) { o.idle = true })},
 }
 
@@ -191,7 +191,7 @@ var outputRows = append([]row{
 	{Option: usage.Option{Names: []string{"--csv"}, Help: "comma-separated values"}, Set: usage.Flag(func(o *options) { o.csv = true })},
 	{Option: usage.Option{Names: []string{"--precision"}, Value: "N", Help: "decimals of milliseconds (3)"},
 		Set: whole(func(o *options) *int64 { return &o.decimals }, 0, 6)},
-	{Option: usage.Option{Names: []string{"-e"}, Help: "accepted for old scripts: an error reply always ends the program"}, Set: usage.Flag(func(*options) {})},
+	{Option: usage.Option{Names: []string{"-e"}, Help: "accepted for old scripts: an error reply always stops the program"}, Set: usage.Flag(func(*options) {})},
 }, usage.About[options]()...)
 
 // Page describes the program for help, the manual and completion.

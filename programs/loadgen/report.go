@@ -69,7 +69,7 @@ func (p *program) full(j *job, r *drive.Result) {
 	p.printf("  %d requests completed in %.2f seconds\n", r.Requests, r.Elapsed.Seconds())
 	p.printf("  %d parallel clients\n  %d bytes payload\n  keep alive: %d\n", p.conns, j.size, map[bool]int{true: 0, false: 1}[p.renew])
 	if p.rate > 0 {
-		p.printf("  %.0f requests per second are due; times count from then\n", p.rate)
+		p.printf("  %.0f requests per second scheduled; latency is measured from the scheduled time\n", p.rate)
 	}
 	if p.cluster {
 		p.printf("  cluster mode: yes (%d masters)\n", len(p.servers))

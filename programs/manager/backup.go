@@ -22,7 +22,7 @@ func (s *session) backup(words []string) error {
 	healthy := s.inspect(true) == nil
 	dir := words[1]
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return fmt.Errorf("Could not write into the folder %s: it does not exist", dir)
+		return fmt.Errorf("Could not write into the directory %s: it does not exist", dir)
 	}
 	if s.dryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)

@@ -45,7 +45,7 @@ func (s *session) checkGroups() (failed error) {
 		case n.Slots.Len() == 0:
 			s.warn("[WARNING] Master %s has no slots, and could not commit writes: %s\n", n.address(), reason)
 		default:
-			s.bad("[ERR] Master %s cannot keep the promise of min-sync-replicas: %s\n", n.address(), reason)
+			s.bad("[ERR] Master %s cannot keep the durability guarantee of min-sync-replicas: %s\n", n.address(), reason)
 			failed = errFailed
 		}
 		warning := info["sync_warning"]
@@ -62,7 +62,7 @@ func (s *session) checkGroups() (failed error) {
 		}
 	}
 	if holding > 0 && !troubled {
-		s.good("[OK] The promise of min-sync-replicas holds in %d of %d shards.\n", holding, len(s.masters()))
+		s.good("[OK] The durability guarantee of min-sync-replicas holds in %d of %d shards.\n", holding, len(s.masters()))
 	}
 	return failed
 }

@@ -78,7 +78,7 @@ func (s *session) joinOrUndo() error {
 	if errLeft := errors.Join(left...); errLeft != nil {
 		return fmt.Errorf("%w\n*** Some nodes may still belong to a part of the new cluster. Before the next try, send them CLUSTER RESET.\n%w", err, errLeft)
 	}
-	return fmt.Errorf("%w\n*** No cluster was made: the nodes are single ones again.", err)
+	return fmt.Errorf("%w\n*** No cluster was created: the nodes are separate again.", err)
 }
 
 // undoTurns is how often the nodes of a failed cluster are reset.
@@ -89,7 +89,7 @@ func (s *session) admitToNew(n *node) error {
 	if err := s.admit(n); err != nil || n.Slots.Len() == 0 {
 		return err
 	}
-	return fmt.Errorf("[ERR] Node %s has slots already, of an earlier try or by hand: %s\nCLUSTER RESET makes it forget them.", n.address(), plan.SlotText(&n.Slots))
+	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.", n.address(), plan.SlotText(&n.Slots))
 }
 
 // admit connects to a node that is to enter a cluster. The node must be empty.

@@ -61,32 +61,32 @@ func helpText() string {
 // Page returns the description of the program.
 func Page() *usage.Page {
 	p := &usage.Page{
-		Name: "kvorum cluster", Summary: "build, check, repair and change clusters",
+		Name: "kvorum cluster", Summary: "create, check, repair and reshard clusters",
 		Usage: []string{"COMMAND [ARGUMENT]... [OPTION]..."},
 		About: []string{
-			"Manages clusters of kvorum's nodes, and of those of Redis and Valkey. NODE is the address of any node that works: HOST:PORT.",
+			"Manages kvorum, Redis and Valkey clusters. NODE is the address of any healthy node: HOST:PORT.",
 			"Commands, options and output are those of redis-cli --cluster. Each option may also be written as redis-cli has it: --cluster-replicas is the same as --replicas. " +
 				"Options may stand anywhere.",
 		},
 		Commands: []usage.Command{
-			{Name: "create", Args: "NODE...", Help: "make a cluster of empty nodes"},
-			{Name: "check", Args: "NODE", Help: "say what is wrong with a cluster"},
+			{Name: "create", Args: "NODE...", Help: "create a cluster from empty nodes"},
+			{Name: "check", Args: "NODE", Help: "check the cluster for problems"},
 			{Name: "info", Args: "NODE", Help: "show keys, slots and replicas of each master"},
 			{Name: "fix", Args: "NODE", Help: "repair what check finds"},
-			{Name: "reshard", Args: "NODE", Help: "move slots to one master"},
-			{Name: "rebalance", Args: "NODE", Help: "give each master its part of the slots"},
-			{Name: "drain", Args: "NODE ID...", Help: "give all slots of masters to the others"},
+			{Name: "reshard", Args: "NODE", Help: "migrate slots to one master"},
+			{Name: "rebalance", Args: "NODE", Help: "distribute the slots evenly over the masters"},
+			{Name: "drain", Args: "NODE ID...", Help: "migrate all slots away from some masters"},
 			{Name: "add-node", Args: "NEW NODE", Help: "add an empty node"},
 			{Name: "del-node", Args: "NODE ID", Help: "remove a node without slots"},
 			{Name: "meet", Args: "NODE...", Help: "reunite nodes whose addresses have changed"},
 			{Name: "call", Args: "NODE WORD...", Help: "send a command to all nodes"},
 			{Name: "set-timeout", Args: "NODE MS", Help: "change cluster-node-timeout of all nodes"},
 			{Name: "import", Args: "NODE", Help: "copy a server, a cluster, a pool or a file into the cluster"},
-			{Name: "backup", Args: "NODE FOLDER", Help: "save the data of all masters"},
+			{Name: "backup", Args: "NODE DIR", Help: "save an RDB file of each master"},
 			{Name: "help", Help: "show the options of each command"},
 		},
 		Examples: []usage.Example{
-			{Line: "kvorum cluster create h1:7000 h2:7000 h3:7000", Does: "Make a cluster of three masters"},
+			{Line: "kvorum cluster create h1:7000 h2:7000 h3:7000", Does: "Create a cluster of three masters"},
 			{Line: "kvorum cluster rebalance h1:7000 --use-empty-masters", Does: "Give slots to new masters"},
 			{Line: "kvorum cluster import h1:7000 --from old:6379 --copy", Does: "Copy a server while clients write to it"},
 		},

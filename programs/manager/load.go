@@ -59,7 +59,7 @@ func (s *session) measure(masters []*plan.Weighted) (*[slot.Count]float64, error
 			}
 			total, err := strconv.ParseFloat(text, 64)
 			if err != nil {
-				return nil, fmt.Errorf("[ERR] Node %s does not tell its %s.", n.address(), field)
+				return nil, fmt.Errorf("[ERR] Node %s does not report its %s.", n.address(), field)
 			}
 			each = total / keys
 		}

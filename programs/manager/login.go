@@ -43,7 +43,7 @@ func (n *node) whyRefused(by *node, message string) string {
 	if n.setting("masterauth") != "" {
 		wrong = "or masteruser is wrong"
 	}
-	return fmt.Sprintf("%s cannot log in at %s, because its masterauth %s (%s)", n.address(), by.address(), wrong, message)
+	return fmt.Sprintf("%s cannot authenticate with %s, because its masterauth %s (%s)", n.address(), by.address(), wrong, message)
 }
 
 // standing is how far a replica is with the data of its master.
@@ -131,7 +131,7 @@ func (s *session) warnOfLogin() {
 		}
 	}
 	if len(missing) > 0 {
-		s.warn("*** These nodes have a password, but no masterauth, with which replicas log in at their masters: %s\n"+
+		s.warn("*** These nodes have a password, but no masterauth, which replicas need to authenticate with their masters: %s\n"+
 			"Set it on all nodes: CONFIG SET masterauth, and in their configuration.\n", addresses(missing))
 	}
 }

@@ -154,8 +154,8 @@ func (s *session) delNode(words []string) error {
 	case gone == nil:
 		return fmt.Errorf("[ERR] No such node ID %s", words[1])
 	case gone.Slots.Len() > 0 && down:
-		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. "+
-			"If its data are lost, fix --fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
+		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
+			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
 	case gone.Slots.Len() > 0:
 		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
 	}

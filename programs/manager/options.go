@@ -129,10 +129,10 @@ var commonRows = []option{
 		return nil
 	}},
 	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.ask }),
-	textOption("user", "NAME", "user whose password it is", func(o *options) *string { return &o.user }),
+	textOption("user", "NAME", "ACL username", func(o *options) *string { return &o.user }),
 	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.yes }),
 	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.dryRun }),
-	flagOption("resume", "first finish what an interrupted command has begun", func(o *options) *bool { return &o.resume }),
+	flagOption("resume", "first finish what an interrupted command started", func(o *options) *bool { return &o.resume }),
 	flagOption("verbose", "say more", func(o *options) *bool { return &o.verbose }),
 	flagOption("4", "prefer IPv4 addresses of names", func(*options) *bool { return new(bool) }), // IPv4 addresses are preferred already, unless -6 is given
 	flagOption("6", "prefer IPv6 addresses of names", func(o *options) *bool { return &o.ipv6 }),
@@ -154,46 +154,47 @@ var checkRows = []option{
 }
 
 var moveRows = []option{
-	textOption("from", "ID,...", "masters that give slots; all for all masters", func(o *options) *string { return &o.from }),
-	textOption("to", "ID", "master that gets slots", func(o *options) *string { return &o.to }),
-	numberOption("slots", "COUNT", "how many slots move", func(o *options) *int { return &o.slots }),
-	{names: "weight", value: "ID=WEIGHT", help: "part of a master in a rebalancing (1); 0 empties the master", set: func(o *options, v string) error {
+	textOption("from", "ID,...", "source masters of reshard; all for all masters", func(o *options) *string { return &o.from }),
+	textOption("to", "ID", "target master", func(o *options) *string { return &o.to }),
+	numberOption("slots", "COUNT", "number of slots to migrate", func(o *options) *int { return &o.slots }),
+	{names: "weight", value: "ID=WEIGHT", help: "weight of a master for rebalance (1); 0 drains the master", set: func(o *options, v string) error {
 		o.weights = append(o.weights, v)
 		return nil
 	}},
-	flagOption("use-empty-masters use-empty-primaries", "masters without slots get some, too", func(o *options) *bool { return &o.empty }),
-	{names: "by", value: "MEASURE", help: "what a rebalancing makes equal (slots)", kinds: measures, set: func(o *options, v string) error {
+	flagOption("use-empty-masters use-empty-primaries", "also assign slots to masters that have none", func(o *options) *bool { return &o.empty }),
+	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: measures, set: func(o *options, v string) error {
 		if !slices.Contains(measures, v) {
 			return fmt.Errorf("%q is none of %s", v, strings.Join(measures, ", "))
 		}
 		o.by = v
 		return nil
 	}},
-	{names: "threshold", value: "PERCENT", help: "difference that a rebalancing accepts (2)", set: func(o *options, v string) (err error) {
+	{names: "threshold", value: "PERCENT", help: "imbalance that rebalance tolerates (2)", set: func(o *options, v string) (err error) {
 		if o.threshold, err = strconv.ParseFloat(v, 32); err != nil {
 			return fmt.Errorf("%q is not a number", v)
 		}
 		return nil
 	}},
-	flagOption("simulate", "only show which slots a rebalancing would move", func(o *options) *bool { return &o.simulate }),
-	flagOption("key-by-key", "move keys with MIGRATE even if the nodes can move whole slots", func(o *options) *bool { return &o.keyByKey }),
-	numberOption("timeout", "MS", "longest time for a MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.timeout }),
-	numberOption("pipeline", "COUNT", "keys in a MIGRATE; without it they follow from how long one takes", func(o *options) *int { return &o.pipeline }),
+	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.simulate }),
+	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.keyByKey }),
+	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.timeout }),
+	numberOption("pipeline", "COUNT", "keys per MIGRATE; by default adapted to how long one takes", func(o *options) *int { return &o.pipeline }),
 	flagOption("replace", "overwrite keys that the target has already, also those of an import", func(o *options) *bool { return &o.replace }),
 }
 
 var importRows = []option{
+	textOption("from", "HOST:PORT", "the source: a server, or any node of a cluster", func(o *options) *string { return &o.from }),
 	{names: "from-file", value: "FILE", help: "import an RDB file, an AOF (its file, manifest or directory), or the directory of a cluster backup", file: true,
 		set: func(o *options, v string) error { o.fromFile = v; return nil }},
 	textOption("from-master from-primary", "NAME", "import the master that Sentinels know by this name", func(o *options) *string { return &o.fromMaster }),
 	textOption("from-sentinels", "HOST:PORT,...", "addresses of these Sentinels", func(o *options) *string { return &o.fromSentinels }),
 	textOption("from-sentinel-user", "NAME", "user of the Sentinels", func(o *options) *string { return &o.sentinelUser }),
 	textOption("from-sentinel-pass", "PASSWORD", "password of the Sentinels", func(o *options) *string { return &o.sentinelPassword }),
-	textOption("from-user", "NAME", "user of the imported server", func(o *options) *string { return &o.fromUser }),
-	textOption("from-pass", "PASSWORD", "password of the imported server", func(o *options) *string { return &o.fromPassword }),
+	textOption("from-user", "NAME", "username for the source", func(o *options) *string { return &o.fromUser }),
+	textOption("from-pass", "PASSWORD", "password for the source", func(o *options) *string { return &o.fromPassword }),
 	flagOption("from-askpass", "ask for this password", func(o *options) *bool { return &o.fromAsk }),
-	flagOption("from-tls", "encrypted connections to the imported server", func(o *options) *bool { return &o.fromTLS }),
-	flagOption("copy", "the imported server keeps its keys", func(o *options) *bool { return &o.copy }),
+	flagOption("from-tls", "use TLS for the source", func(o *options) *bool { return &o.fromTLS }),
+	flagOption("copy", "the source keeps its keys", func(o *options) *bool { return &o.copy }),
 	{names: "databases", value: "N,...", help: "databases to import (0); all for all of them", set: setDatabases},
 	textOption("pattern", "PATTERN", "import only keys that match; needs --copy", func(o *options) *string { return &o.pattern }),
 }

@@ -113,7 +113,7 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		entry.close()
 		look.close()
 
-		const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster works."
+		const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster is healthy."
 		if interrupted() {
 			return fmt.Errorf("*** Interrupted while the cluster recovers: %w\n%s", err, next)
 		}
@@ -176,7 +176,7 @@ func (n *node) whyUnready() error {
 	}
 	jobs, _ := n.jobs() // Redis does not know the command, and has no such moves
 	if at := slices.IndexFunc(jobs, func(j job) bool { return !j.ended() }); at >= 0 {
-		return fmt.Errorf("node %s is still busy with the move of the slots %s.", n.address(), jobs[at]["slot_ranges"])
+		return fmt.Errorf("node %s is still busy with the migration of the slots %s.", n.address(), jobs[at]["slot_ranges"])
 	}
 	return nil
 }

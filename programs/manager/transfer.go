@@ -123,7 +123,7 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 		if !errors.Is(err, errDisturbed) {
 			s.warn("\n%s\n", err)
 		}
-		s.warn("*** A node has restarted, failed over or stopped answering. The command goes on when the cluster has recovered.\n")
+		s.warn("*** A node has restarted, failed over or stopped answering. The command continues when the cluster has recovered.\n")
 	}
 }
 
@@ -213,7 +213,7 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 	var why refused
 	if t.whole && errors.As(err, &why) {
 		t.whole, t.refused = false, true
-		shown.note(number, fmt.Sprintf("*** The nodes do not move the slots by themselves, so MIGRATE moves them: %s\n", why))
+		shown.note(number, fmt.Sprintf("*** The nodes cannot migrate the slots atomically, so MIGRATE is used: %s\n", why))
 		return nil
 	}
 	if err == nil {

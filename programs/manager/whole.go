@@ -155,13 +155,13 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("The move of the slots %s from %s to %s", slotmove.Text(ranges), p.from.address(), p.to.address())
-	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes tells how it ends."
+	what := fmt.Sprintf("The migration of the slots %s from %s to %s", slotmove.Text(ranges), p.from.address(), p.to.address())
+	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
 	var patience time.Time
 	for pause := lookFirst; ; pause = min(2*pause, lookMost) {
 		jobs, err := p.from.jobs()
 		if err != nil {
-			return fmt.Errorf("*** %s may still go on. %s\n%w", what, tells, err)
+			return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
 		}
 		at := slices.IndexFunc(jobs, func(j job) bool {
 			return j["operation"] == "EXPORT" && j["target_node"] == p.to.ID && j["slot_ranges"] == slotmove.Text(ranges)
@@ -174,14 +174,14 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		}
 		if pause == lookMost { // at the last step the source waits for the target, however long that is down
 			if _, err := p.to.jobs(); err != nil && !errors.As(err, &reply) {
-				return fmt.Errorf("*** %s may still go on. %s\n%w", what, tells, err)
+				return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
 			}
 		}
 		if stop() {
 			if patience.IsZero() {
 				patience = time.Now().Add(endMost)
 			} else if time.Now().After(patience) {
-				return fmt.Errorf("*** %s goes on without the manager. %s", what, tells)
+				return fmt.Errorf("*** %s continues without the manager. %s", what, tells)
 			}
 		}
 		time.Sleep(pause)
@@ -228,8 +228,8 @@ func (p *pair) mustRest() error {
 		}
 		for _, j := range jobs {
 			if !j.ended() {
-				return fmt.Errorf("*** Node %s is still busy with an earlier move of the slots %s. "+
-					"Call the command again after its end, or end it with CLUSTER CANCELSLOTMIGRATIONS on the node %s.", n.address(), j["slot_ranges"], j["source_node"])
+				return fmt.Errorf("*** Node %s is still busy with an earlier migration of the slots %s. Call the command again when it has "+
+					"finished, or cancel it with CLUSTER CANCELSLOTMIGRATIONS on the node %s.", n.address(), j["slot_ranges"], j["source_node"])
 			}
 		}
 	}

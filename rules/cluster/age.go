@@ -125,11 +125,11 @@ func (m *Machine) tooOld() string {
 			age -= s.Timeout // every master is silent for as long before it counts as down
 		}
 	case m.data.completeTo == 0:
-		return "It is not known how old the data are that this replica has loaded."
+		return "The age of the data that this replica has loaded is unknown."
 	default:
 		heard, known := m.masterHeard()
 		if !known {
-			return "Too few masters have said when they last heard the master." // whoever let it take writes is among a majority
+			return "Too few masters have reported when they last heard from the master." // whoever let it take writes is among a majority
 		}
 		age = heard - m.data.completeTo
 	}

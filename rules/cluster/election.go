@@ -56,7 +56,7 @@ func (m *Machine) elect() {
 		return
 	}
 	if !isManual && !grouped && m.data.foreign {
-		m.explain("The data of the master have not come yet.")
+		m.explain("The initial sync with the master has not completed yet.")
 		return
 	}
 	if !isManual && m.mayLackWrites() {
@@ -247,7 +247,7 @@ func (m *Machine) endMutual(master *Node) {
 		return
 	}
 	if m.manual.until == 0 {
-		m.log(logx.LevelWarning, "Master %s follows this replica, which takes over.", master.describe())
+		m.log(logx.LevelWarning, "Master %s replicates this replica: starting a failover.", master.describe())
 		m.election = election{}
 		m.manual.until, m.manual.ready = m.now+m.settings.ManualTimeout, true
 		m.todo |= doElection

@@ -248,7 +248,7 @@ func (m *Machine) Reopen(s int, state SlotState, id []byte) {
 }
 
 // StrangerWarning says what is wrong while HasStranger reports true.
-const StrangerWarning = "a replica of this master does not have min-sync-replicas, and may take over without the last confirmed writes. " +
+const StrangerWarning = "a replica of this master does not have min-sync-replicas, and may be promoted without the last acknowledged writes. " +
 	"Give it 'cluster-replica-no-failover yes'"
 
 // watchStrangers looks whether this master has more replicas that may take over than its group has. The other masters would vote for
@@ -267,7 +267,7 @@ func (m *Machine) watchStrangers() {
 		g.strangerAt = m.now
 	case !g.warned && m.now-g.strangerAt >= strangersMs:
 		g.warned = true
-		m.log(logx.LevelWarning, "The promise of min-sync-replicas is at risk: %s.", StrangerWarning)
+		m.log(logx.LevelWarning, "The durability guarantee of min-sync-replicas is at risk: %s.", StrangerWarning)
 	}
 }
 
@@ -292,7 +292,7 @@ func (m *Machine) resign() {
 	}
 	if working >= voters && m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout && m.now-g.toldAt >= lossRepeat {
 		if g.toldAt < g.desertedAt {
-			m.log(logx.LevelWarning, "The replicas of this master work, and do not reach it. It calls itself down, so that one of them takes over.")
+			m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
 		}
 		g.toldAt = m.now
 		m.callDown(m.self)

@@ -54,7 +54,7 @@ func (m *Machine) awaitSuccessor() {
 		m.changed(doState)
 	case saved && (waited > lossWait || m.connected()) && (l.toldAt == 0 || m.now-l.toldAt >= lossRepeat):
 		if l.toldAt == 0 {
-			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica, which has them, takes over.")
+			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica that has the data is promoted.")
 		}
 		l.toldAt = m.now
 		m.callDown(m.self)

@@ -267,7 +267,7 @@ func (m *Machine) Failover(force, takeover bool) error {
 	case !force && !takeover && m.sight.Diverged:
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
 	case m.inTransit():
-		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or say SYNCGROUP LEAVE here first")
+		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or run SYNCGROUP LEAVE here first")
 	case !takeover && m.sight.Group.Seeks && master.slotCount == 0 && m.data.foreign:
 		return errors.New("This replica has not reached its master yet, and knows none of its slots. Fail over on another replica, or run kvorum cluster fix to serve the slots without their keys")
 	case !takeover && m.sight.Group.Seeks && (m.data.foreign || m.sight.Group.Misled):

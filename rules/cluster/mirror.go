@@ -28,7 +28,7 @@ const (
 // says whether this server has keys of the slot.
 func (m *Machine) Mirror(s int, state SlotState, id []byte, hasKeys bool) error {
 	if m.self.is(bus.Master) {
-		return errors.New("The command belongs to the stream of a master that this node does not follow any more")
+		return errors.New("The command belongs to the replication stream of a master that this node does not follow any more")
 	}
 	if state == SlotStable {
 		m.slots.endMove(s)
@@ -93,7 +93,7 @@ func (m *Machine) redirectMoves(master *Node) {
 	for _, moves := range []map[int]*Node{m.slots.migrating, m.slots.importing} {
 		for s, other := range moves {
 			if other != master && other.Shard == master.Shard && (other.slotCount == 0 || other.is(bus.Replica)) {
-				m.log(logx.LevelNotice, "The move of slot %d goes on with %s, which has replaced %s", s, master.describe(), other.ID)
+				m.log(logx.LevelNotice, "The migration of slot %d continues with %s, which has replaced %s", s, master.describe(), other.ID)
 				moves[s] = master
 				m.changed(doState)
 			}

@@ -100,7 +100,7 @@ func (m *Machine) hear(n *Node) {
 		m.noteMasterEnd()
 	}
 	if m.self.master == n && m.manual.offset >= 0 && p.Waives {
-		m.log(logx.LevelWarning, "Manual failover given up: the master has started again, and does not pause writes any more.")
+		m.log(logx.LevelWarning, "Manual failover aborted: the master has restarted and no longer pauses writes.")
 		m.endManual()
 		m.election = election{}
 	}

@@ -93,7 +93,7 @@ const (
 func New() *Machine { return &Machine{} }
 
 // NewNode returns a machine for a node of a cluster.
-func NewNode() *Machine { return &Machine{isNode: true, reason: "no replica works"} }
+func NewNode() *Machine { return &Machine{isNode: true, reason: "no replica is healthy"} }
 
 // Begin begins the handover, which will be stopped after lastsMs. Begin must be called before any other method.
 func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
@@ -105,7 +105,7 @@ func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
 		m.sentinels = s.Sentinels
 		m.askSentinel()
 	default:
-		m.log("No Sentinel watches this server: it hands over to a replica by itself.")
+		m.log("No Sentinel monitors this server: it fails over to a replica by itself.")
 		m.stage = beginning
 		m.do(Failover{})
 	}
@@ -180,7 +180,7 @@ func (m *Machine) askReplica() {
 		m.seek()
 	default:
 		m.told = append(m.told, shard.Replicas[next])
-		m.log("Telling replica %s to take over.", shard.Replicas[next])
+		m.log("Starting a planned failover to replica %s.", shard.Replicas[next])
 		m.limit = m.now + takeoverMs
 		m.connect(shard.Replicas[next])
 	}
@@ -189,7 +189,7 @@ func (m *Machine) askReplica() {
 // seek waits for a replica. Clients can write meanwhile.
 func (m *Machine) seek() {
 	if m.stage != seeking {
-		m.log("Waiting for a replica that can take over.")
+		m.log("Waiting for a replica that can be promoted.")
 		m.stage, m.limit = seeking, m.ready
 	}
 }
@@ -204,7 +204,7 @@ func (m *Machine) askSentinel() {
 	case !m.best.ours && !m.sight.HasReplicas:
 		m.seek()
 	default:
-		m.log("Asking Sentinel %s to replace this master (%s).", &m.best.Sentinel, m.best.Master)
+		m.log("Asking Sentinel %s to fail over this master (%s).", &m.best.Sentinel, m.best.Master)
 		m.limit = 0
 		if m.best.ours {
 			m.askLeader()
@@ -287,7 +287,7 @@ func (m *Machine) leaderNamed(e Replied) {
 	s.asks = false
 	switch {
 	case e.Host == "":
-		m.end(fmt.Sprintf("Sentinel %s does not tell who the master is: %s", &s.Sentinel, e.Text))
+		m.end(fmt.Sprintf("Sentinel %s does not report the current master: %s", &s.Sentinel, e.Text))
 	case m.sight.IsReplica: // the method look goes on to the next stage
 	case e.Host != s.MasterHost || e.Port != s.MasterPort:
 		s.named = Follow{e.Host, e.Port}
@@ -316,7 +316,7 @@ func (m *Machine) fail(reason string) {
 	switch {
 	case m.isNode && m.stage <= awaiting:
 		m.reason = fmt.Sprintf("replica %s: %s", m.told[len(m.told)-1], reason)
-		m.log("No handover: %s", m.reason)
+		m.log("No planned failover: %s", m.reason)
 		m.do(HangUp{m.lastLink})
 		m.askReplica()
 	case m.stage == connecting:
@@ -353,7 +353,7 @@ func (m *Machine) look() {
 		if s.IsReplica {
 			m.end("")
 		} else {
-			m.end("no replica took over")
+			m.end("no replica was promoted")
 		}
 	case m.stage == syncing && s.InStep:
 		m.askLeader()
@@ -392,21 +392,21 @@ func (m *Machine) giveUp() {
 	switch m.stage {
 	case connecting, telling, awaiting:
 		if m.isNode {
-			m.fail("it has not taken over in time")
+			m.fail("it was not promoted in time")
 		} else {
 			m.fail("it has not answered in time")
 		}
 	case seeking:
-		m.end("no replica has come in time")
+		m.end("no replica has connected in time")
 	case beginning, alone:
-		m.end("no replica took over in time")
+		m.end("no replica was promoted in time")
 	case pausing, syncing:
-		m.end("no replica has all the data yet")
+		m.end("no replica is in sync yet")
 	case asking, replacing, checking:
-		m.end("the Sentinels have not replaced this master in time")
+		m.end("the Sentinels have not completed the failover in time")
 	case learning:
 		if h := m.behind(m.sight.Sentinels); h != nil {
-			m.log("Sentinel %s has not told yet that it knows the new master.", h)
+			m.log("Sentinel %s has not yet reported the new master.", h)
 		}
 		m.end("")
 	}

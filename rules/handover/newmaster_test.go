@@ -86,7 +86,7 @@ func TestNodeDoesNotWaitForAFailedMaster(t *testing.T) {
 	k := &talk{t: t, m: NewNode(), now: 1, sight: Sight{Shard: Shard{Joining: true}}}
 	k.begin("")
 	k.sight.Shard.Joining = false
-	k.after(lookMs, "Done{no replica works}")
+	k.after(lookMs, "Done{no replica is healthy}")
 }
 
 // A real Sentinel promotes a replica even if the master has given up meanwhile, and takes writes again.
@@ -94,7 +94,7 @@ func TestNoFailoverBeginsLate(t *testing.T) {
 	k := watched(t, thisServer)
 	k.sight.HasReplicas, k.sight.InStep = false, false
 	k.step(Connected{Link: 1}, "")
-	k.after(lastsMs/2, "HangUp{1} Done{no replica has come in time}")
+	k.after(lastsMs/2, "HangUp{1} Done{no replica has connected in time}")
 
 	k = watched(t, thisServer)
 	k.step(Connected{Link: 1}, "Pause{}")

@@ -338,7 +338,7 @@ func (t *CommitTracker) Commits() bool {
 // Trouble says why a server that clients take for the master does not serve them.
 func (t *CommitTracker) Trouble(status *Status) string {
 	if t.rule.Mode == Master {
-		return cmp.Or(status.Trouble, t.closedFor, "the members, or the disk with appendfsync always, confirm nothing of the stream")
+		return cmp.Or(status.Trouble, t.closedFor, "the members, or the disk with appendfsync always, acknowledge no writes")
 	}
 	return cmp.Or(status.Trouble, "this server is not the master of its group")
 }

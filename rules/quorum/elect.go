@@ -95,10 +95,10 @@ func (m *Machine) orderSalvage(e Salvage) {
 		return
 	}
 	if newer := m.newerOutsider(); newer != nil {
-		m.outcome(e.Call, fmt.Sprintf("the group has gone on without this server, and %s has newer data. Make that server the master", newer.At))
+		m.outcome(e.Call, fmt.Sprintf("the group has continued without this server, and %s has newer data. Promote that server", newer.At))
 		return
 	}
-	m.endCampaign("an operator has begun another election")
+	m.endCampaign("an operator has started another election")
 	m.beginCampaign(campaign{salvage: true, accepted: e.Accepted, orders: []Call{e.Call}})
 }
 
@@ -179,7 +179,7 @@ func (c *campaign) take(m *Machine, e *Answered) {
 	case c.stage != surveying && a.Promise != c.epoch:
 		v.reason = "it cannot save its promise"
 	case c.stage == fetching && v == c.source && (a.Run != v.answer.Run || a.Data.History != v.answer.Data.History):
-		m.lose(fmt.Sprintf("%s has started again while its data were copied", v.at))
+		m.lose(fmt.Sprintf("%s restarted while its data was being copied", v.at))
 		return
 	case c.stage == fetching:
 		v.heardAt = m.now
@@ -423,18 +423,18 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	case len(absent) == 0:
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
 	case m.restored:
-		return fmt.Sprintf("%s will be removed from the group, which goes on with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
+		return fmt.Sprintf("%s will be removed from the group, which continues with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
 	case newest.Data.History == "":
-		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all confirmed writes may be lost. "+
-			"If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
+		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all acknowledged writes "+
+			"may be lost. If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain && 2*len(absent) >= len(c.group.Members): // they may have excluded those that answer
-		return fmt.Sprintf("%s will be removed from the group. The members that answer have all acknowledged writes, unless they were unreachable "+
-			"earlier and the others have gone on without them. %s", strings.Join(absent, " and "), goOn)
+		return fmt.Sprintf("%s will be removed from the group. The members that answer have all acknowledged writes, unless they were "+
+			"unreachable earlier and the others continued without them. %s", strings.Join(absent, " and "), goOn)
 	case c.judge(m, own) == certain:
-		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes that were confirmed so far. %s", strings.Join(absent, " and "), goOn)
+		return fmt.Sprintf("%s will be removed from the group. The members that answer have all writes acknowledged so far. %s", strings.Join(absent, " and "), goOn)
 	}
-	return fmt.Sprintf("%s will be removed from the group. The newest data that are left end at offset %d of epoch %d. Writes that were confirmed after that are lost, "+
-		"and if the missing members still work somewhere, they may go on with another master. %s", strings.Join(absent, " and "), newest.Data.Start, newest.Data.Epoch.Number, goOn)
+	return fmt.Sprintf("%s will be removed from the group. The newest remaining data ends at offset %d of epoch %d. Writes acknowledged "+
+		"after that are lost, and if the missing members still run somewhere, they may continue with another master. %s", strings.Join(absent, " and "), newest.Data.Start, newest.Data.Epoch.Number, goOn)
 }
 
 // beginFence promises the epoch of this server's election, and then asks the others to.
@@ -486,7 +486,7 @@ func (m *Machine) fenced(e Asked) {
 	case order == 0:
 		m.name(answer) // this server may have started again since it promised
 	default:
-		m.notice("%s holds an election for epoch %d of the group. This server takes no more data of older epochs.", a.At, a.Promise.Number)
+		m.notice("%s holds an election for epoch %d of the group. This server no longer accepts data from older epochs.", a.At, a.Promise.Number)
 		m.endCampaign(a.At.String() + " holds a newer election")
 		if m.restored && a.Restores { // a second restore would drop the writes that follow the first
 			m.warn("A backup has been restored on %s, too. The group takes that one, and the restore on this server is canceled.", a.At)
@@ -531,7 +531,7 @@ func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
 func (m *Machine) choose(v verdict, own *Message) {
 	c := m.campaign
 	if m.restored {
-		m.warn("The data of this server were restored from a backup. They replace those of all members.")
+		m.warn("The dataset of this server was restored from a backup. It replaces the data of all members.")
 		m.win()
 		return
 	}
@@ -546,14 +546,14 @@ func (m *Machine) choose(v verdict, own *Message) {
 		}
 	}
 	if v == doubtful && len(c.group.Members) > 1 {
-		m.warn("Too few members have kept their data for certain. The newest data are taken: offset %d of epoch %d. "+
-			"Confirmed writes may be missing, unless all members answered and have appendfsync always.", best.Data.Start, best.Data.Epoch.Number)
+		m.warn("Too few members are certain to have kept their data. Using the newest data: offset %d of epoch %d. Acknowledged writes may "+
+			"be missing, unless all members answered and have appendfsync always.", best.Data.Start, best.Data.Epoch.Number)
 	}
 	if best == own {
 		m.win()
 		return
 	}
-	m.notice("%s has the newest data, up to offset %d. This server copies them before it becomes the master.", c.source.at, best.Data.Start)
+	m.notice("%s has the newest data, up to offset %d. This server copies it before it becomes the master.", c.source.at, best.Data.Start)
 	c.stage = fetching
 	s := m.state
 	s.remember(m.continued(best.Data.History))
@@ -571,9 +571,9 @@ func (m *Machine) fetch() {
 	case m.view.History == want.History && m.view.End >= want.Start:
 		m.win()
 	case m.view.Unable && m.now-c.beganAt > fenceMs:
-		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot take them (%s)", c.source.at, m.view.Hindrance))
+		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot copy it (%s)", c.source.at, m.view.Hindrance))
 	case m.now-c.source.heardAt > fenceMs:
-		m.lose(fmt.Sprintf("%s has the newest data, and has ceased to answer", c.source.at))
+		m.lose(fmt.Sprintf("%s has the newest data, and has stopped answering", c.source.at))
 	}
 }
 

@@ -165,7 +165,7 @@ func (c *campaign) hasMissedAJump(m *Machine, own *Message) bool {
 // that they know.
 func (m *Machine) beginExclusion(x *exclusion, number uint64) {
 	c, l := m.campaign, m.leading
-	m.notice("The group cannot be changed without its absent members. Those that answer have all acknowledged writes, and go on without the others.")
+	m.notice("The group cannot be changed without its absent members. Those that answer have all acknowledged writes, and continue without the others.")
 	c.polite, c.exclusion = false, x
 	for _, e := range l.forgets {
 		c.orders = append(c.orders, e.Call)
@@ -184,11 +184,11 @@ func (m *Machine) orderForget(e Forget) {
 	case i < 0:
 		m.outcome(e.Call, "no member has this ID or address")
 	case members[i].ID == m.state.ID:
-		m.outcome(e.Call, "the master cannot remove itself: let another server take over first")
+		m.outcome(e.Call, "the master cannot remove itself: fail over to another server first")
 	case m.leading.isThere(members[i].ID, m.now):
 		m.outcome(e.Call, "this member still follows the master, and would be added again: stop it first")
 	case m.isStuck() && !m.mayExcludeWithout(members[i].ID):
-		m.outcome(e.Call, "too few members are there to agree on a change. SYNCGROUP SALVAGE says how to go on")
+		m.outcome(e.Call, "too few members are reachable to agree on a change. SYNCGROUP SALVAGE explains how to continue")
 	default:
 		m.leading.forgets = append(m.leading.forgets, Forget{e.Call, members[i].ID})
 	}

@@ -248,7 +248,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 func (m *Machine) cannotJoin(pauseMs int64, format string, args ...any) {
 	f, text := &m.following, fmt.Sprintf(format, args...)
 	if f.pollAt = m.now + pauseMs; text != f.trouble && m.bound() {
-		m.warn("This server takes no new history from its master: %s.", text)
+		m.warn("This server refuses to resync with its master: %s.", text)
 	}
 	f.trouble = text
 }
@@ -260,7 +260,7 @@ func (m *Machine) join(a *Message) {
 	f.isSole = len(a.Group.Members) == 1
 	switch {
 	case !m.cfg.Cluster && a.Group.Shard != "":
-		m.cannotJoin(refusedMs, "%s is a node of a cluster, and this server is none, so it cannot be a member", f.master)
+		m.cannotJoin(refusedMs, "%s is a cluster node and this server is not, so it cannot be a member", f.master)
 		return
 	case a.Group.Name == "" || a.Term.History == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
@@ -279,10 +279,10 @@ func (m *Machine) join(a *Message) {
 		m.cannotJoin(searchMs, "%s is alone in another group, so it has probably lost its files%s%s", f.master, m.silentStep(), leaveStep)
 		return
 	case foreign && a.Left.Group != s.Group.Name && !m.seesQuorum():
-		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes%s%s", f.master, salvageStep, leaveStep)
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace acknowledged writes%s%s", f.master, salvageStep, leaveStep)
 		return
 	case foreign:
-		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace confirmed writes%s", f.master, m.outsiderSteps())
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace acknowledged writes%s", f.master, m.outsiderSteps())
 		return
 	case a.Term.Epoch.compare(s.Promise) < 0 && m.keeps(keepPromise):
 		f.pollAt, f.trouble = m.now+retryMs, fmt.Sprintf("%s is the master of epoch %d, which is over", f.master, a.Term.Epoch.Number)

@@ -237,7 +237,7 @@ func (m *Machine) lead() {
 	switch {
 	case len(g.Lists) > 1:
 		g.Lists = g.Lists[1:]
-		m.notice("The group has %d members now, and a write needs %d of them beside the master.", len(g.Lists[0].IDs), g.Lists[0].K)
+		m.notice("The group has %d members now, and a write needs %d of them in addition to the master.", len(g.Lists[0].IDs), g.Lists[0].K)
 	case (wanted.K != g.Lists[0].K || !slices.Equal(wanted.IDs, g.Lists[0].IDs)) && m.canSettle(&wanted):
 		g.Lists = []List{g.Lists[0], wanted}
 	case len(l.notes) > 0 && l.notes[0].Text != g.Note:

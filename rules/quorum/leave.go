@@ -100,8 +100,8 @@ func (m *Machine) vetted(e *Answered) {
 	case hasNoGroups(e) && m.view.Empty:
 		order.Foreign = true
 	case hasNoGroups(e):
-		m.outcome(order.Call, order.Master.String()+" has no min-sync-replicas, and its data would replace acknowledged writes. "+
-			"If that is wanted, say CONFIG SET min-sync-replicas 0 here first")
+		m.outcome(order.Call, order.Master.String()+" has no min-sync-replicas, and its data would replace acknowledged writes. If that is "+
+			"wanted, run CONFIG SET min-sync-replicas 0 here first")
 		return
 	case e.Refused:
 		m.outcome(order.Call, order.Master.String()+" refuses the requests of a group ("+e.Reason+")")

@@ -144,7 +144,7 @@ func (m *Machine) ordered(e order) {
 		switch e.(type) {
 		case Follow, Lead, Leave:
 			m.vetting = vetting{}
-			m.outcome(earlier.order.Call, "it has been given another order")
+			m.outcome(earlier.order.Call, "it has received another command")
 		}
 	}
 	switch e := e.(type) {
@@ -343,7 +343,7 @@ func (m *Machine) configured(e Configured) {
 		m.begin(e.Master, false)
 	case was && !m.on():
 		m.plain = ""
-		m.warn("min-sync-replicas is 0 now: this server leaves its group, and promises nothing any more.")
+		m.warn("min-sync-replicas is 0 now: this server leaves its group, and synchronous replication is off.")
 		m.quit(func(master Address) {
 			var plain Action = Promote{Alone: true}
 			if master != (Address{}) {

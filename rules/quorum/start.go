@@ -101,8 +101,8 @@ func (m *Machine) yieldID() {
 // detach makes a new server of one with data that were restored or copied. The server is no member of the old group, and neither must
 // replace the data of the other: it is a spare machine, or somebody rehearses a restore or looks into a backup.
 func (m *Machine) detach() {
-	m.warn("The data of this server were restored or copied, and it is no member of the group that its file names. It starts without a group.")
-	m.endCampaign("it is no member of the group")
+	m.warn("The dataset of this server was restored or copied, and the server is not a member of the group that its file names. It starts without a group.")
+	m.endCampaign("it is not a member of the group")
 	master := m.following.master
 	if m.restored || m.following.redirected {
 		master = Address{}

@@ -48,8 +48,9 @@ func (m *Machine) Status() Status {
 		st.Settled, st.Established, st.Deserted = l.settled, l.established, m.isDeserted()
 		m.describeMembers(&st)
 		if m.isClaimed() {
-			st.Trouble = fmt.Sprintf("the group of %s misses a member at the address of this server, which therefore admits no replicas. "+
-				"If this server was that member, say REPLICAOF %s %d here. If it is a new one, say SYNCGROUP FORGET with its address on that master",
+			st.Trouble = fmt.Sprintf("the group of %s is missing a member at the address of this server, which therefore admits no replicas. "+
+				"If this server was that member, run REPLICAOF %s %d here. If it is a new one, run SYNCGROUP FORGET with its address on that "+
+				"master",
 				l.claim.master, l.claim.master.Host, l.claim.master.Port)
 		}
 	case c != nil && c.stage == fetching:
@@ -62,7 +63,7 @@ func (m *Machine) Status() Status {
 		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
 	}
 	if m.restored {
-		st.Trouble = "this server has the data of a backup, which replace those of its group unless it is restarted first, and " + st.Trouble
+		st.Trouble = "this server has the data of a backup, which replaces that of its group unless it is restarted first, and " + st.Trouble
 	}
 	if st.Trouble != "" && m.failed != "" {
 		st.Trouble = "this server cannot save the state of its group (" + m.failed + "), and " + st.Trouble
@@ -82,7 +83,7 @@ func (m *Machine) followerTrouble() string {
 	case !f.joined || !m.hearsMaster():
 		return f.master.String() + " has not answered" + m.silentStep()
 	case f.chained:
-		return fmt.Sprintf("this server follows the replica %s, so it is no member. To make it one, say REPLICAOF %s %d here", f.master, f.through.Host, f.through.Port)
+		return fmt.Sprintf("this server follows the replica %s, so it is not a member. To make it one, run REPLICAOF %s %d here", f.master, f.through.Host, f.through.Port)
 	case m.view.Unable:
 		return "this server acknowledges nothing: " + m.hindrance()
 	case !m.data.complete || m.data.reached != m.state.Term:
@@ -90,7 +91,7 @@ func (m *Machine) followerTrouble() string {
 	case m.hindrance() != "":
 		return "this server acknowledges nothing: " + m.hindrance()
 	case !slices.Contains(m.state.Group.Lists[0].IDs, m.state.ID): // the older list, if the group changes
-		return "this server is no member of the group yet"
+		return "this server is not a member of the group yet"
 	}
 	return ""
 }
@@ -105,7 +106,7 @@ func (m *Machine) hindrance() string {
 	case v.Acknowledged < m.state.Term.Start:
 		return "it has not caught up with the master yet"
 	case v.Acknowledged == f.debt.acknowledged && v.Acknowledged < f.debt.end && m.now-f.debt.since > stallMs:
-		return "its replication stands still"
+		return "its replication is stalled"
 	}
 	return ""
 }
@@ -115,8 +116,8 @@ const stallMs = 2000
 
 // Steps that a reason names. Each is a command for the server that gives the reason.
 const (
-	salvageStep = ". If members are gone for good, SYNCGROUP SALVAGE says how to go on"
-	leaveStep   = ". To take its data in place of those of the group, say SYNCGROUP LEAVE here"
+	salvageStep = ". If members are gone for good, SYNCGROUP SALVAGE explains how to continue"
+	leaveStep   = ". To replace the data of the group with its data, run SYNCGROUP LEAVE here"
 )
 
 // electStep names the step that helps a member without a master.
@@ -125,9 +126,9 @@ func (m *Machine) electStep() string {
 	case !m.bound() || m.mayCampaign():
 		return ""
 	case m.cfg.Cluster:
-		return ". If no failover follows, say CLUSTER FAILOVER FORCE here"
+		return ". If no failover follows, run CLUSTER FAILOVER FORCE here"
 	}
-	return ". If no failover follows, say REPLICAOF NO ONE here"
+	return ". If no failover follows, run REPLICAOF NO ONE here"
 }
 
 // silentStep names the step that helps a member whose master does not answer.
@@ -165,7 +166,7 @@ func (m *Machine) forgetStep(away []Member) string {
 	case m.isStuck() && !m.mayExcludeWithout(away[0].ID):
 		return salvageStep
 	}
-	return fmt.Sprintf(". If %s is gone for good, say SYNCGROUP FORGET %[1]s on the master", away[0].At)
+	return fmt.Sprintf(". If %s is gone for good, run SYNCGROUP FORGET %[1]s on the master", away[0].At)
 }
 
 // away returns the members that have not polled this master lately.
@@ -185,7 +186,7 @@ func (m *Machine) describeMembers(st *Status) {
 		st.There = append(st.There, mb.ID)
 	}
 	if len(away) > 0 {
-		faults = append(faults, "these members are away: "+strings.Join(away, ", "))
+		faults = append(faults, "these members are unreachable: "+strings.Join(away, ", "))
 	}
 	for i := range l.pupils {
 		a := &l.pupils[i].last
@@ -205,7 +206,7 @@ func (m *Machine) describeMembers(st *Status) {
 	for i := range g.Lists {
 		list, why := &g.Lists[i], faults
 		if len(list.IDs) <= list.K {
-			why = append([]string{fmt.Sprintf("the master has %d replicas of kvorum that have the setting and have caught up", len(list.IDs)-1)}, faults...)
+			why = append([]string{fmt.Sprintf("the master has %d kvorum replicas that have the setting and have caught up", len(list.IDs)-1)}, faults...)
 		}
 		if list.count(counts) <= list.K {
 			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and %s%s", list.K, strings.Join(why, ", and "), m.forgetStep(m.away()))
@@ -219,7 +220,7 @@ func (m *Machine) outlook() Outlook {
 	case m.leading != nil:
 		o := m.masterOutlook()
 		if list := m.state.Group.newest(); list.K < m.cfg.K && !m.canSettle(&List{m.cfg.K, list.IDs}) {
-			notInForce := fmt.Sprintf("min-sync-replicas %d is not in force, because too few members are there: writes are acknowledged with %d", m.cfg.K, list.K)
+			notInForce := fmt.Sprintf("min-sync-replicas %d is not in force, because too few members are present: writes are acknowledged with %d", m.cfg.K, list.K)
 			o.Warning = strings.TrimSuffix(notInForce+". Also, "+o.Warning, ". Also, ")
 		}
 		return o
@@ -245,7 +246,7 @@ func (m *Machine) masterOutlook() Outlook {
 		case mb.ID == m.state.ID:
 			continue
 		case !l.isThere(mb.ID, m.now):
-			faults = append(faults, mb.At.String()+" is away")
+			faults = append(faults, mb.At.String()+" is unreachable")
 			continue
 		}
 		a := &l.pupil(mb.ID).last
@@ -272,7 +273,7 @@ func (m *Machine) masterOutlook() Outlook {
 		case p.last.Alters != "":
 			return Outlook{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
 		case p.last.K != 0 && p.last.K < m.cfg.K:
-			return Outlook{Warning: fmt.Sprintf("%s has min-sync-replicas %d, which would count after a failover to it", mb.At, p.last.K)}
+			return Outlook{Warning: fmt.Sprintf("%s has min-sync-replicas %d, which would apply after a failover to it", mb.At, p.last.K)}
 		}
 	}
 	if own := m.describeUnreached("the master", m.unreached()); len(own) > 0 {

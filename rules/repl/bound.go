@@ -100,9 +100,9 @@ func (m *Machine) forbidden(line string) string {
 	case f[0] != "+CONTINUE" && f[0] != "+FULLRESYNC":
 		return line
 	case f[1] != m.bound.history:
-		return "the master has another history than the group has agreed on"
+		return "the master has a different replication ID than the group agreed on"
 	case f[0] == "+FULLRESYNC" && (offset < m.bound.least || f[1] == m.id && offset < m.view.End):
-		return "the master has lost a part of its history"
+		return "the master has lost part of its replication stream"
 	}
 	return ""
 }

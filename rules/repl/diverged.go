@@ -51,7 +51,7 @@ func (m *Machine) hasDiverged() bool { return m.diverged.Count > 0 }
 func (m *Machine) resyncAfterFailedWrite() {
 	l := &m.link
 	if l.backoffMs > 0 {
-		m.backOff(" for all data")
+		m.backOff(" for a full resync")
 		return
 	}
 	l.backoffMs = backoffMinMs / 2 // the next failure doubles it
@@ -66,7 +66,7 @@ func (m *Machine) backOff(what string) {
 	l := &m.link
 	l.backoffMs = min(max(2*l.backoffMs, backoffMinMs), backoffMaxMs)
 	l.delayMs = l.backoffMs
-	m.warn("The data of this replica stay as they are. It asks its master %s:%d%s again in %d seconds.", l.host, l.port, what, l.delayMs/clock.MsPerSec)
+	m.warn("This replica keeps its data. It asks its master %s:%d%s again in %d seconds.", l.host, l.port, what, l.delayMs/clock.MsPerSec)
 }
 
 // endBackoff lets the waits begin anew if the link that has just ended has lasted long enough.

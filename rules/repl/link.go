@@ -291,10 +291,10 @@ func (m *Machine) psyncReply(line string) {
 	switch reason := m.forbidden(line); {
 	case line == "": // the master is still preparing its answer
 	case reason != "":
-		m.notice("The stream is not taken: %s", reason)
+		m.notice("Rejecting the replication stream: %s", reason)
 		m.fail(reason)
 	case m.Recovering() && !m.takesAnswer(line):
-		m.notice("The replica does not give the missing part of the stream: %s", line)
+		m.notice("The replica refuses to send the missing part of the replication stream: %s", line)
 	case m.failover.state == FailoverInProgress && line == errFailoverToMaster:
 		// The other server took over after an earlier request, whose answer was lost.
 		//
@@ -425,9 +425,9 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 		return false
 	}
 	if m.refusesEmpty(e) {
-		m.warn("The master %s:%d has no data, and another history than this replica, whose %d keys are kept. The replica asks it again every %d seconds. "+
-			"To give the data back, make this server the master: with SENTINEL FAILOVER, or without Sentinels with REPLICAOF NO ONE here and then REPLICAOF there. "+
-			"To accept the empty data, say REPLICAOF %s %d here by hand.", l.host, l.port, e.Kept, emptyRetryMs/clock.MsPerSec, l.host, l.port)
+		m.warn("Replication ID mismatch with master %s:%d, which has no data: this replica keeps its %d keys and retries every %d seconds. "+
+			"To recover the data, promote this server: with SENTINEL FAILOVER, or without Sentinels with REPLICAOF NO ONE here and then "+
+			"REPLICAOF there. To accept the empty dataset, run REPLICAOF %s %d here manually.", l.host, l.port, e.Kept, emptyRetryMs/clock.MsPerSec, l.host, l.port)
 		m.do(Discard{})
 		m.fail(ReasonEmpty)
 		l.delayMs = emptyRetryMs
@@ -542,12 +542,12 @@ func (m *Machine) linkDown(e LinkDown) {
 		return
 	case e.Unable:
 		m.uncache()
-		m.backOff(" for all data")
+		m.backOff(" for a full resync")
 		return
 	case e.Here:
 		l.stopped = true
 		m.notice("Caching the disconnected master state.")
-		m.backOff(" for all data")
+		m.backOff(" for a full resync")
 		return
 	}
 	if e.Corrupt {

@@ -288,7 +288,7 @@ func (m *Machine) replicaOf(e ReplicaOf) {
 	}
 	m.cancelRecovery()
 	if m.MayAcceptEmpty() && !e.KeepOverEmpty {
-		m.notice("The data of master %s:%d are accepted even if there are none (user request from '%s')", e.Host, e.Port, e.By)
+		m.notice("Accepting the dataset of master %s:%d even if it is empty (user request from '%s')", e.Host, e.Port, e.By)
 		m.link.keepOverEmpty, m.link.delayMs = false, 0
 	}
 }
@@ -383,7 +383,7 @@ func (m *Machine) becomeMaster() {
 	case m.dropped:
 		m.dropped = false
 		m.freshID()
-		m.warn("The data of this server were deleted to make room for those of its master, which have not come. So it begins a new history without data.")
+		m.warn("The dataset was flushed for a full resync that did not complete. This server starts empty, with a new replication ID.")
 	case partial:
 		m.freshID() // no other server has these data at any offset
 	default:

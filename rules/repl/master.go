@@ -368,7 +368,7 @@ func (side *masterSide) snapshotEnded(e SnapshotEnded) {
 				side.m.do(Reply{p.ID, errSnapshot + "\r\n"})
 			}
 			side.noteLost(p)
-			side.drop(p, "the snapshot could not be made")
+			side.drop(p, "the snapshot could not be created")
 		}
 	}
 }
@@ -385,7 +385,7 @@ func (side *masterSide) payloadSent(id PeerID) {
 	switch {
 	case p.Info.RDBOnly:
 		side.m.notice("RDB transfer completed, rdb only replica (%s) should be disconnected asap", p.Name())
-		side.drop(p, "it has what it wanted")
+		side.drop(p, "it has received what it requested")
 	case p.eof:
 		side.m.notice("Streamed RDB transfer with replica %s succeeded (socket). Waiting for REPLCONF ACK from replica to enable streaming", p.Name())
 		p.State = PeerLoading
@@ -485,7 +485,7 @@ func (side *masterSide) wanted(s *snapshot) bool {
 // dropPeers disconnects all replicas, so that they come back and ask again.
 func (side *masterSide) dropPeers() {
 	for len(side.peers) > 0 {
-		side.drop(side.peers[0], "the history of this server has changed")
+		side.drop(side.peers[0], "the replication ID of this server has changed")
 	}
 }
 

@@ -117,7 +117,7 @@ func (m *Machine) tickRecovery() {
 	case r.state == recoverySeeking:
 		if r.begun == 0 {
 			r.begun = m.now
-			m.notice("The server has ended without notice, so its log may lack the end. Writes wait until its replicas have told how much they have.")
+			m.notice("Unclean shutdown detected: the tail of the AOF may be missing. Writes are paused until the replicas have reported their offsets.")
 		}
 		m.inquire()
 		m.seek()
@@ -151,11 +151,11 @@ func (m *Machine) told(e Told) {
 	switch {
 	case s.final:
 	case e.Refused:
-		m.notice("Replica %s does not tell this server how much of the stream it has (%s). It is asked for the stream itself.", s.name, e.Reason)
+		m.notice("Replica %s does not report its replication offset (%s). Requesting the replication stream from it instead.", s.name, e.Reason)
 		s.end, s.final, s.linked = unknownEnd, true, true
 	case e.Reason != "":
 		if !s.told {
-			m.notice("Replica %s cannot be reached (%s). Writes wait for it, for %d seconds at most.", s.name, e.Reason, recoverMs/clock.MsPerSec)
+			m.notice("Replica %s is unreachable (%s). Writes are paused for it, for at most %d seconds.", s.name, e.Reason, recoverMs/clock.MsPerSec)
 		}
 		s.told = true
 	case e.ID == r.id:
@@ -207,8 +207,8 @@ func (m *Machine) seek() {
 	case early:
 	case r.from != best.name:
 		r.from, r.deadline = best.name, m.now+m.cfg.Timeout
-		m.warn("Replica %s has %s of the stream that the log lacks, and has not connected to this server yet. Writes wait for it, for %d seconds at most. "+
-			"REPLICAOF NO ONE ends the wait and drops these changes.", best.name, size(best.end-m.view.End), m.cfg.Timeout/clock.MsPerSec)
+		m.warn("Replica %s has %s of the replication stream that the AOF lacks, but has not connected to this server yet. Writes are paused "+
+			"for it, for at most %d seconds. REPLICAOF NO ONE ends the wait and discards these changes.", best.name, size(best.end-m.view.End), m.cfg.Timeout/clock.MsPerSec)
 	case m.now >= r.deadline:
 		m.giveUp(best, "it has not connected to this server")
 	}
@@ -219,7 +219,7 @@ func (m *Machine) fetch(s *source) {
 	r := &m.recovery
 	r.state, r.from, r.target, r.moved = recoveryFetching, s.name, s.end, m.now
 	if s.end != unknownEnd {
-		m.notice("Replica %s has %s of the stream that the log lacks. They are taken from it.", s.name, size(s.end-m.view.End))
+		m.notice("Replica %s has %s of the replication stream that the AOF lacks. Recovering the missing tail from it.", s.name, size(s.end-m.view.End))
 	}
 	for i := range r.held {
 		if q := &r.held[i]; q.name() == s.name {
@@ -249,8 +249,8 @@ func (m *Machine) takesAnswer(line string) bool {
 	case f[1] == r.id && f[0] == "+CONTINUE":
 		return true
 	case f[1] == r.id && f[0] == "+FULLRESYNC" && offset > m.view.End:
-		m.warn("The backlog of replica %s does not reach back to the end of the log. All its data are taken, and writes wait until they are here. "+
-			"REPLICAOF NO ONE ends the wait and drops what the log lacks.", r.from)
+		m.warn("The backlog of replica %s does not reach back to the end of the AOF. Starting a full resync from it; writes are paused until "+
+			"it completes. REPLICAOF NO ONE ends the wait and discards what the AOF lacks.", r.from)
 		return true
 	case f[1] == r.id && f[0] == "+FULLRESYNC":
 		r.source(r.from).end, r.target = offset, offset // the replica has no more than the log
@@ -295,19 +295,19 @@ func (m *Machine) giveUp(s *source, why string) {
 	if why == "" {
 		why = "it does not answer"
 	}
-	more := "more of the stream than the log"
+	more := "writes that the AOF lacks"
 	if s.end != unknownEnd {
-		more = size(s.end-m.view.End) + " " + more
+		more = size(s.end-m.view.End) + " of " + more
 	}
-	m.warn("Replica %s may have %s, and this server could not get it (%s). If no other replica has it, these changes are lost. "+
-		"So that this does not happen again, this server must be able to connect to its replicas, and to log in there with masteruser and masterauth.", s.name, more, why)
+	m.warn("Replica %s may have %s, which this server could not recover (%s). If no other replica has these changes, they are lost. To "+
+		"prevent this, the server must be able to connect to its replicas and to authenticate there with masteruser and masterauth.", s.name, more, why)
 }
 
 // endRecovery answers the held requests and lets clients write. Replicas whose link was feigned come back at once.
 func (m *Machine) endRecovery() {
 	held := m.recovery.held
 	m.recovery = recovery{}
-	m.notice("The search for the end of the log is over: the stream ends at offset %d.", m.view.End)
+	m.notice("AOF tail recovery finished: the replication stream ends at offset %d.", m.view.End)
 	for _, q := range held {
 		if q.feigned {
 			m.do(Drop{q.Peer})

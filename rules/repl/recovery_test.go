@@ -184,7 +184,7 @@ func TestMissingPartStaysAway(t *testing.T) {
 		t.Error(id2, to)
 	}
 	b.actions()
-	if log := b.log.String(); !strings.Contains(log, "Replica "+second+" may have 100 bytes more of the stream than the log, and this server could not get it (Connection refused).") {
+	if log := b.log.String(); !strings.Contains(log, "Replica "+second+" may have 100 bytes of writes that the AOF lacks, which this server could not recover (Connection refused).") {
 		t.Error(log)
 	}
 

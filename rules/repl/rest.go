@@ -37,7 +37,7 @@ func (s *masterSide) lostIndex(name string) int {
 func (side *masterSide) streamLost(id PeerID) {
 	if p := side.find(id); p != nil {
 		side.noteLost(p)
-		side.drop(p, "the stream that it needs could not be kept")
+		side.drop(p, "the replication stream that it needs could not be kept")
 	}
 }
 
@@ -64,8 +64,8 @@ func (side *masterSide) mustRest(p *Peer) bool {
 func (side *masterSide) beginRest(p *Peer) {
 	p.State = PeerResting
 	left := side.lost[side.lostIndex(p.Name())].until - side.m.now
-	side.m.warn("Replica %s is given everything in %d seconds: the last times its snapshot, or the stream until it had caught up, could not be kept. "+
-		"It is slower than the stream, or the disk has too little room.", p.Name(), (left+clock.MsPerSec-1)/clock.MsPerSec)
+	side.m.warn("Delaying the full resync of replica %s by %d seconds: in the last attempts its snapshot, or the replication stream until it "+
+		"had caught up, could not be kept. The replica is too slow for the write rate, or the disk is too full.", p.Name(), (left+clock.MsPerSec-1)/clock.MsPerSec)
 }
 
 // tickRests ends the rests whose time is over.

@@ -50,26 +50,26 @@ func (side *masterSide) tooFar(p *Peer, from int64) {
 		kept = side.m.view.End - side.m.view.Start
 	}
 	side.trouble.Refused = Refusal{WhyBacklog, missing}
-	side.m.warn("Replica %s needs %s of the stream and the backlog has %s: it is given everything. "+
-		"With as much repl-backlog-size or repl-backlog-disk-size it would have gone on.", p.Name(), size(missing), size(kept))
+	side.m.warn("Replica %s needs %s of the replication stream, but the backlog has %s: a full resync is needed. A repl-backlog-size or "+
+		"repl-backlog-disk-size of that size would have allowed a partial resync.", p.Name(), size(missing), size(kept))
 }
 
 // stage says for the log what a replica was doing when its full synchronization ended.
 func (p *Peer) stage() string {
 	switch p.State {
 	case PeerResting, PeerWaiting:
-		return "it waited for a snapshot"
+		return "waiting for a snapshot"
 	case PeerTaking:
-		return "it was sent its snapshot"
+		return "receiving its snapshot"
 	}
-	return "it loaded its snapshot"
+	return "loading its snapshot"
 }
 
 // syncFailed records that a replica has gone before it had loaded its data.
 func (side *masterSide) syncFailed(p *Peer, why string) {
 	side.trouble.Failed++
 	side.trouble.Failure = why
-	side.m.warn("The full synchronization of replica %s failed while %s: %s", p.Name(), p.stage(), why)
+	side.m.warn("Full resync of replica %s failed while it was %s: %s", p.Name(), p.stage(), why)
 }
 
 // explainFull records and logs why the master sends all data although this server asked for the
@@ -84,15 +84,15 @@ func (side *masterSide) explainFull() {
 		l.why = WhyNew
 	case l.id != side.m.id:
 		l.why = WhyHistory
-		side.m.warn("This replica cannot go on with its data: they are of history %s up to offset %d, "+
-			"and master %s:%d has another one or less of that.", side.m.id, side.m.view.End, l.host, l.port)
+		side.m.warn("Partial resync not possible: this replica has replication ID %s up to offset %d, and master %s:%d has a different ID or "+
+			"a lower offset for it.", side.m.id, side.m.view.End, l.host, l.port)
 	case lacks < 0:
 		l.why = WhyAhead
-		side.m.warn("This replica cannot go on with its data: it has %s more of the stream than master %s:%d.", size(-lacks), l.host, l.port)
+		side.m.warn("Partial resync not possible: this replica is %s ahead of master %s:%d.", size(-lacks), l.host, l.port)
 	default:
 		l.why = WhyBacklog
-		side.m.warn("This replica cannot go on with its data: it needs %s of the stream, more than master %s:%d has kept. "+
-			"With as much repl-backlog-size there it would have gone on.", size(lacks), l.host, l.port)
+		side.m.warn("Partial resync not possible: this replica needs %s of the replication stream, more than the backlog of master %s:%d "+
+			"has. A repl-backlog-size of that size there would have allowed it.", size(lacks), l.host, l.port)
 	}
 }
 

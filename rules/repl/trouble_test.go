@@ -35,7 +35,7 @@ func TestReasonOfRefusal(t *testing.T) {
 		want   repl.Refusal
 		line   string
 	}{
-		{id, 1, repl.Refusal{Why: repl.WhyBacklog, Missing: 6 << 20}, "Replica 1.2.3.4:7 needs 6.0 MB of the stream and the backlog has 1.0 MB: "},
+		{id, 1, repl.Refusal{Why: repl.WhyBacklog, Missing: 6 << 20}, "Replica 1.2.3.4:7 needs 6.0 MB of the replication stream, but the backlog has 1.0 MB: "},
 		{id, 7 << 20, repl.Refusal{Why: repl.WhyAhead}, "an offset that is greater than the master replication offset"},
 		{otherID, 5<<20 + 1, repl.Refusal{Why: repl.WhyHistory}, "Replication ID mismatch"},
 	} {
@@ -57,7 +57,7 @@ func TestFailedSynchronizationsAreCounted(t *testing.T) {
 		b.logged(repl.Psync{Peer: peer, ID: "?", Offset: -1, Info: repl.PeerInfo{Addr: "1.2.3.4:5", Port: 7, EOF: true, PSYNC2: true}})
 	}
 	ask(1)
-	if have := b.logged(repl.PeerGone{Peer: 1}); !strings.Contains(have, "The full synchronization of replica 1.2.3.4:7 failed while it waited for a snapshot: connection lost") {
+	if have := b.logged(repl.PeerGone{Peer: 1}); !strings.Contains(have, "Full resync of replica 1.2.3.4:7 failed while it was waiting for a snapshot: connection lost") {
 		t.Error(have)
 	}
 	ask(2)
@@ -84,9 +84,9 @@ func TestFailedSynchronizationsAreCounted(t *testing.T) {
 // A replica logs why its master sends all data.
 func TestReasonOfFullSynchronization(t *testing.T) {
 	for _, c := range []struct{ reply, why, line string }{
-		{"+FULLRESYNC " + masterID + " 3145828", repl.WhyBacklog, "it needs 3.0 MB of the stream, more than master m:1 has kept"},
-		{"+FULLRESYNC " + masterID + " 60", repl.WhyAhead, "it has 40 bytes more of the stream than master m:1"},
-		{"+FULLRESYNC " + otherID + " 100", repl.WhyHistory, "they are of history " + masterID + " up to offset 100"},
+		{"+FULLRESYNC " + masterID + " 3145828", repl.WhyBacklog, "needs 3.0 MB of the replication stream, more than the backlog of master m:1 has"},
+		{"+FULLRESYNC " + masterID + " 60", repl.WhyAhead, "this replica is 40 bytes ahead of master m:1"},
+		{"+FULLRESYNC " + otherID + " 100", repl.WhyHistory, "this replica has replication ID " + masterID + " up to offset 100"},
 	} {
 		b := newBench(t, config())
 		b.connected(5)

@@ -108,17 +108,17 @@ func (n *Node) exclusion() string {
 	case m.now-n.health.lastValid > 5*m.timing.PingPeriod:
 		return "it does not answer"
 	case n.infoAt == 0 || m.now-n.infoAt > infoValid:
-		return "it has not answered INFO lately"
+		return "it has not answered INFO recently"
 	case n.loading:
 		return "it is still loading its data"
 	case n.priority == 0:
 		return "its priority is 0"
 	case n.diverged && w.master.health.downSince == 0: // a planned failover would lose writes that the master still has
-		return "it has diverged from its master, which still works"
+		return "it has diverged from its master, which is still up"
 	case w.master.promises && !n.promises:
-		return "the master has min-sync-replicas, and this replica has not"
+		return "the master has min-sync-replicas, and this replica does not"
 	case n.isOfOtherGroup():
-		return "it is not in the master's group of min-sync-replicas"
+		return "it is not in the master's min-sync-replicas group"
 	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
 		return excludedLost
 	}
@@ -174,9 +174,9 @@ func (n *Node) inferiority() string {
 		case mine == 0 && better > 0:
 			return "it has no data, and another replica has"
 		case mine < better:
-			return "it has not finished a synchronization, and another replica has"
+			return "it has not completed a sync, and another replica has"
 		case mine == better && n.isOlderThan(other):
-			return "its data are older than those of another replica"
+			return "its data is older than that of another replica"
 		}
 	}
 	return ""

@@ -14,7 +14,7 @@ func TestDivergedReplicaIsTheLastResort(t *testing.T) {
 		{true, false, "10.0.0.2:6379 cannot become master: it has diverged from its master, and another replica has not."},
 		{true, false, "10.0.0.3:6379 would become master"},
 		{true, true, "10.0.0.2:6379 would become master"},
-		{false, true, "10.0.0.2:6379 cannot become master: it has diverged from its master, which still works."},
+		{false, true, "10.0.0.2:6379 cannot become master: it has diverged from its master, which is still up."},
 	} {
 		have := explained(t, func(_ *Machine, w *Watch) {
 			w.replicas[0].diverged, w.replicas[1].diverged = true, c.otherDiverged

@@ -72,22 +72,22 @@ func (e *explanation) master() {
 	n, w := e.w.master, e.w
 	switch h := &n.health; {
 	case n.Addr.IP == "":
-		e.say("The name %s of the master %s has no IP address now.", n.Addr.Host, w.Name)
+		e.say("The hostname %s of the master %s does not resolve to an IP address now.", n.Addr.Host, w.Name)
 	case h.downSince != 0 && n.lostData:
-		e.say("The master %s at %s has restarted without its data. It has counted as down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
+		e.say("The master %s at %s has restarted without its data. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0 && n.saysReplica:
-		e.say("The master %s at %s says that it is a replica. It has counted as down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
+		e.say("The master %s at %s reports that it is a replica. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0:
-		e.say("The master %s at %s is down: its last good answer came %s ago%s.", w.Name, e.at(n.Addr), e.ago(h.lastValid), because(n.commands))
+		e.say("The master %s at %s is down: its last valid reply came %s ago%s.", w.Name, e.at(n.Addr), e.ago(h.lastValid), because(n.commands))
 	case h.silentSince != 0 && e.now-h.silentSince > 2*e.m.timing.PingPeriod:
-		e.say("The master %s at %s has not answered for %s%s. After %s it counts as down.", w.Name, e.at(n.Addr), e.ago(h.silentSince), because(n.commands), span(w.DownAfter))
+		e.say("The master %s at %s has not answered for %s%s. After %s it is considered down.", w.Name, e.at(n.Addr), e.ago(h.silentSince), because(n.commands), span(w.DownAfter))
 	case !n.commands.open:
 		e.say("There is no connection to the master %s at %s yet%s.", w.Name, e.at(n.Addr), because(n.commands))
 	default:
-		e.say("The master %s at %s works.", w.Name, e.at(n.Addr))
+		e.say("The master %s at %s is healthy.", w.Name, e.at(n.Addr))
 	}
 	if e.m.tiltedAt != 0 {
-		e.say("This Sentinel stood still for a while and does not trust what it knows (TILT). It only watches for another %s.",
+		e.say("This Sentinel is in TILT mode: it was stalled and does not trust its state. It only monitors for another %s.",
 			span(e.m.timing.TiltPeriod-(e.now-e.m.tiltedAt)))
 	}
 }
@@ -100,11 +100,11 @@ func (e *explanation) promise() {
 	}
 	switch {
 	case master.health.downSince != 0:
-		e.say("The servers have min-sync-replicas. Nothing is confirmed until one of them has won an election among them.")
+		e.say("The servers have min-sync-replicas. No write is acknowledged until one of them has won their election.")
 	case master.promiseTrouble != "":
-		e.say("The promise of min-sync-replicas does not hold (as of %s ago): %s.", e.ago(master.infoAt), master.promiseTrouble)
+		e.say("The durability guarantee of min-sync-replicas does not hold (as of %s ago): %s.", e.ago(master.infoAt), master.promiseTrouble)
 	default:
-		e.say("The promise of min-sync-replicas holds (as of %s ago): a failover loses no confirmed write.", e.ago(master.infoAt))
+		e.say("The durability guarantee of min-sync-replicas holds (as of %s ago): a failover loses no acknowledged write.", e.ago(master.infoAt))
 	}
 	for _, n := range e.w.replicas {
 		if n.promiseTrouble != "" && n.health.downSince == 0 {
@@ -113,7 +113,7 @@ func (e *explanation) promise() {
 	}
 	switch warning, noElection := e.w.groupWarning(); {
 	case noElection:
-		e.say("A failed master CANNOT be replaced now by the group of min-sync-replicas: %s.", warning)
+		e.say("Failover is NOT possible now in the min-sync-replicas group: %s.", warning)
 	case warning != "":
 		e.say("Warning about min-sync-replicas: %s.", warning)
 	}
@@ -125,7 +125,7 @@ var steps = [...]string{
 	failoverSelectReplica:  "a replica is being chosen",
 	failoverSendPromotion:  "waiting for a connection to the chosen replica",
 	failoverWaitPromotion:  "the chosen replica was told to become master and has not reported it yet",
-	failoverReconfReplicas: "the new master works, and the other replicas are told to follow it",
+	failoverReconfReplicas: "the new master is up, and the other replicas are being reconfigured to replicate it",
 	failoverUpdateConfig:   "the new master takes the place of the old one",
 }
 
@@ -149,14 +149,14 @@ func (e *explanation) sentinels() {
 	if len(w.peers) == 0 {
 		e.say("No other Sentinel is known for this master. %d must agree that it is down.", w.Quorum)
 	} else {
-		e.say("%d Sentinels know this master. %d must agree that it is down, and %d must vote for the one that replaces it.",
+		e.say("%d Sentinels know this master. %d must agree that it is down, and %d must vote for the one that leads the failover.",
 			len(w.peers)+1, w.Quorum, w.needed())
 	}
 	for _, p := range w.peers {
 		who := fmt.Sprintf("The Sentinel %s (%s)", e.at(p.Addr), p.RunID)
 		switch {
 		case p.downSince != 0 && p.problem() == "":
-			e.say("%s has been out of reach for %s%s.", who, e.ago(p.downSince), because(p.link))
+			e.say("%s has been unreachable for %s%s.", who, e.ago(p.downSince), because(p.link))
 		case p.problem() != "":
 			e.say("%s %s.", who, p.problem())
 		case !p.link.open:
@@ -164,7 +164,7 @@ func (e *explanation) sentinels() {
 		case w.master.health.downSince != 0 && p.saidAt != 0 && p.saysDown:
 			e.say("%s agrees that the master is down.", who)
 		case w.master.health.downSince != 0 && p.saidAt != 0:
-			e.say("%s says that the master works.", who)
+			e.say("%s says that the master is up.", who)
 		}
 	}
 	if w.VotedEpoch > w.ConfigEpoch {
@@ -183,12 +183,12 @@ func (e *explanation) majority() {
 	}
 	switch {
 	case usable < w.needed() && usable <= len(w.peers):
-		e.say("A failed master CANNOT be replaced now: %d Sentinels are needed, and %d can be reached. Start the missing ones, or mend what is said above of them; "+
-			"forget those that no longer exist with SENTINEL RESET %s.", w.needed(), usable, w.Name)
+		e.say("Failover is NOT possible now: %d Sentinels are needed, and %d can be reached. Start the missing ones, or fix the problems "+
+			"listed above; remove those that no longer exist with SENTINEL RESET %s.", w.needed(), usable, w.Name)
 	case usable < w.needed():
-		e.say("A failed master CANNOT be replaced now: %d Sentinels are needed, and there are %d. Start more.", w.needed(), usable)
+		e.say("Failover is NOT possible now: %d Sentinels are needed, and there are %d. Start more.", w.needed(), usable)
 	case len(w.peers) == 0:
-		e.say("This Sentinel is alone: nobody replaces the master when this machine fails.")
+		e.say("This is the only Sentinel: there is no failover if this machine fails.")
 	}
 }
 
@@ -217,7 +217,7 @@ func (e *explanation) replicas() {
 	}
 	all := e.m.candidates(e.w)
 	if len(all) == 0 {
-		e.say("The master has NO replica: nothing can replace it.")
+		e.say("The master has NO replica: failover is not possible.")
 		return
 	}
 	for i, c := range all {
@@ -234,14 +234,14 @@ func (e *explanation) replicas() {
 	if all[0].excluded != "" {
 		e.say("NO replica can become master now.")
 		if down := e.w.master.health.downSince; down != 0 && slices.ContainsFunc(all, func(c candidate) bool { return c.excluded == excludedEmpty }) {
-			e.say("A replica without data replaces the master in %s, unless a server with data comes back.",
+			e.say("A replica without data is promoted in %s, unless a server with data comes back.",
 				span(down+emptyAfterTimeouts*e.w.FailoverTimeout-e.now))
 		}
 		if at, ok := e.w.restartWaitEnd(all); ok {
-			e.say("A replica that has restarted replaces the master in %s, unless the master comes back.", span(at-e.now))
+			e.say("A replica that has restarted is promoted in %s, unless the master comes back.", span(at-e.now))
 		}
 		if n := e.w.choose(true); n != nil {
-			e.say("SENTINEL FAILOVER %s makes %s the master nevertheless, with the data that it has.", e.w.Name, e.at(n.Addr))
+			e.say("SENTINEL FAILOVER %s promotes %s anyway, with the data that it has.", e.w.Name, e.at(n.Addr))
 		}
 	}
 }
@@ -251,12 +251,12 @@ func (e *explanation) refusals() {
 	for _, n := range e.w.nodes() {
 		login := cmp.Or(n.refused["AUTH"], n.refused["PING"])
 		if login != "" {
-			e.say("The server %s does not accept the login of this Sentinel: %s. Check sentinel auth-user and auth-pass.",
+			e.say("Authentication of this Sentinel failed at the server %s: %s. Check sentinel auth-user and auth-pass.",
 				e.at(n.Addr), strings.TrimSuffix(login, "."))
 			continue
 		}
 		for _, word := range slices.Sorted(maps.Keys(n.refused)) {
-			e.say("The server %s refuses %s, which a failover needs: %s. Give the right to the user of sentinel auth-user.",
+			e.say("The server %s refuses %s, which a failover needs: %s. Grant the permission to the user of sentinel auth-user.",
 				e.at(n.Addr), word, strings.TrimSuffix(n.refused[word], "."))
 		}
 	}
@@ -273,22 +273,22 @@ func (e *explanation) next() {
 	}
 	switch {
 	case w.failover.state != failoverNone:
-		e.say("Next: the failover goes on. Each of its steps may take %s.", span(w.FailoverTimeout))
+		e.say("Next: the failover continues. Each of its steps may take %s.", span(w.FailoverTimeout))
 	case e.m.tiltedAt != 0:
 		e.say("Next: nothing, until this Sentinel trusts its clock again.")
 	case h.downSince == 0 && h.silentSince != 0 && e.now-h.silentSince > 2*e.m.timing.PingPeriod:
-		e.say("Next: the master counts as down in %s, unless it answers.", span(w.DownAfter-(e.now-h.silentSince)))
+		e.say("Next: the master is considered down in %s, unless it answers.", span(w.DownAfter-(e.now-h.silentSince)))
 	case h.downSince == 0:
-		e.say("Next: nothing. Should the master not answer for %s, it counts as down.", span(w.DownAfter))
+		e.say("Next: nothing. If the master does not answer for %s, it is considered down.", span(w.DownAfter))
 	case w.master.votedDownSince == 0:
 		e.say("Next: nothing, until %d Sentinels agree that the master is down. So far it is %d.", w.Quorum, agree)
 	case w.election.noReplica && w.choose(false) == nil:
 		e.say("Next: nothing, until a replica can become master.")
 	case w.election.notBefore > e.now:
-		e.say("Next: this Sentinel tries to replace the master in %s, unless another one does.", span(w.election.notBefore-e.now))
+		e.say("Next: this Sentinel attempts a failover in %s, unless another one does.", span(w.election.notBefore-e.now))
 	case w.election.asks:
-		e.say("Next: the Sentinel %s, which this one has voted for, replaces the master. If it does not, this one tries.", w.VotedFor)
+		e.say("Next: the Sentinel %s, which this one has voted for, leads the failover. If it does not, this one tries.", w.VotedFor)
 	default:
-		e.say("Next: this Sentinel tries to replace the master as soon as enough Sentinels and a good replica can be reached.")
+		e.say("Next: this Sentinel attempts a failover as soon as enough Sentinels and a good replica are reachable.")
 	}
 }

@@ -58,29 +58,29 @@ func TestExplainNamesWhatMatters(t *testing.T) {
 		want  []string // parts of the text
 	}{
 		{"all is well", nil, []string{
-			"The master m1 at 10.0.0.1:6379 works.",
-			"3 Sentinels know this master. 2 must agree that it is down, and 2 must vote for the one that replaces it.",
+			"The master m1 at 10.0.0.1:6379 is healthy.",
+			"3 Sentinels know this master. 2 must agree that it is down, and 2 must vote for the one that leads the failover.",
 			"The replica 10.0.0.2:6379 would become master (priority 100, data up to offset 999).",
 			"The replica 10.0.0.3:6379 could become master, too",
-			"Next: nothing. Should the master not answer for 5 s, it counts as down.",
+			"Next: nothing. If the master does not answer for 5 s, it is considered down.",
 		}},
 		{"the master is down and one replica, too", func(_ *Machine, w *Watch) {
 			down(w)
 			w.replicas[0].health.downSince = 90_000
 		}, []string{
-			"The master m1 at 10.0.0.1:6379 is down: its last good answer came 20 s ago (Connection refused).",
+			"The master m1 at 10.0.0.1:6379 is down: its last valid reply came 20 s ago (Connection refused).",
 			"The Sentinel 10.0.0.2:26379 (" + firstPeer + ") agrees that the master is down.",
 			"The replica 10.0.0.2:6379 cannot become master: it is down.",
 			"The replica 10.0.0.3:6379 would become master",
-			"Next: this Sentinel tries to replace the master as soon as",
+			"Next: this Sentinel attempts a failover as soon as",
 		}},
 		{"the other Sentinels are gone", func(_ *Machine, w *Watch) {
 			for _, p := range w.peers {
 				p.downSince, p.link.open, p.link.lastError = 40_000, false, "No route to host"
 			}
 		}, []string{
-			"The Sentinel 10.0.0.3:26379 (" + secondPeer + ") has been out of reach for 60 s (No route to host).",
-			"A failed master CANNOT be replaced now: 2 Sentinels are needed, and 1 can be reached.",
+			"The Sentinel 10.0.0.3:26379 (" + secondPeer + ") has been unreachable for 60 s (No route to host).",
+			"Failover is NOT possible now: 2 Sentinels are needed, and 1 can be reached.",
 		}},
 		{"another Sentinel won the election", func(m *Machine, w *Watch) {
 			down(w)
@@ -89,7 +89,7 @@ func TestExplainNamesWhatMatters(t *testing.T) {
 		}, []string{
 			"In the election of epoch 8 this Sentinel voted for " + firstPeer + ".",
 			"In the election of epoch 8 the Sentinel 10.0.0.3:26379 voted for this one.",
-			"Next: the Sentinel " + firstPeer + ", which this one has voted for, replaces the master.",
+			"Next: the Sentinel " + firstPeer + ", which this one has voted for, leads the failover.",
 		}},
 		{"a right is missing", func(_ *Machine, w *Watch) {
 			w.replicas[1].refused = map[string]string{"SLAVEOF": "NOPERM this user has no permissions to run the 'slaveof' command"}
@@ -97,14 +97,14 @@ func TestExplainNamesWhatMatters(t *testing.T) {
 		{"there is no replica", func(m *Machine, w *Watch) {
 			m.dropNode(w.replicas[1])
 			m.dropNode(w.replicas[0])
-		}, []string{"The master has NO replica: nothing can replace it."}},
+		}, []string{"The master has NO replica: failover is not possible."}},
 		{"a failover is under way", func(_ *Machine, w *Watch) {
 			down(w)
 			w.failover = failover{state: failoverWaitPromotion, epoch: 9, startedAt: 98_000, since: 99_000, promoted: w.replicas[0]}
 		}, []string{
 			"A failover began 2 s ago (epoch 9): the chosen replica was told to become master and has not reported it yet.",
 			"The chosen replica is 10.0.0.2:6379.",
-			"Next: the failover goes on.",
+			"Next: the failover continues.",
 		}},
 	} {
 		have := explained(t, test.fault)

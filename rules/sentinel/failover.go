@@ -108,7 +108,7 @@ func (w *Watch) maybeAdopt(p *plan) {
 	if n == nil || !p.due(max(w.master.saysSince+w.turn(), w.election.notBefore)) {
 		return
 	}
-	m.logLine(logx.LevelNotice, m.describe(w.master)+" has handed over to "+m.describe(n))
+	m.logLine(logx.LevelNotice, m.describe(w.master)+" has failed over to "+m.describe(n))
 	w.failover = failover{state: failoverWaitStart, successor: n, startedAt: m.now, since: m.now}
 	w.takeEpoch()
 }
@@ -323,7 +323,7 @@ func (n *Node) handoverAnswered(v *resp.Value) {
 		w.failover.agreed = true
 		return
 	}
-	m.logLine(logx.LevelNotice, m.describe(n)+" does not hand over by itself: "+string(v.Str))
+	m.logLine(logx.LevelNotice, m.describe(n)+" does not perform a planned failover itself: "+string(v.Str))
 	w.promoteAnyway()
 }
 

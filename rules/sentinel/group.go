@@ -30,15 +30,15 @@ func (w *Watch) groupRemarks() (remarks []string, noElection bool) {
 	warning, noElection := w.groupWarning()
 	switch {
 	case noElection:
-		remarks = append(remarks, "The group of min-sync-replicas could not replace its master: "+warning)
+		remarks = append(remarks, "The min-sync-replicas group could not fail over: "+warning)
 	case warning != "":
 		remarks = append(remarks, "Warning about min-sync-replicas: "+warning)
 	}
 	switch master := w.master; {
 	case master.promises && master.health.downSince != 0:
-		remarks = append(remarks, "The promise of min-sync-replicas does not hold: the master is down")
+		remarks = append(remarks, "The durability guarantee of min-sync-replicas does not hold: the master is down")
 	case master.promiseTrouble != "":
-		remarks = append(remarks, "The promise of min-sync-replicas does not hold: "+master.promiseTrouble)
+		remarks = append(remarks, "The durability guarantee of min-sync-replicas does not hold: "+master.promiseTrouble)
 	}
 	return remarks, noElection
 }

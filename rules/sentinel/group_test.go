@@ -9,9 +9,9 @@ import (
 func TestGroupIsShown(t *testing.T) {
 	const (
 		ok       = "OK 3 usable Sentinels. Quorum and failover authorization can be reached"
-		refused  = "NOQUORUM 3 usable Sentinels. The group of min-sync-replicas could not replace its master: "
-		broken   = ". The promise of min-sync-replicas does not hold: "
-		cannot   = "CANNOT be replaced now by the group of min-sync-replicas: "
+		refused  = "NOQUORUM 3 usable Sentinels. The min-sync-replicas group could not fail over: "
+		broken   = ". The durability guarantee of min-sync-replicas does not hold: "
+		cannot   = "Failover is NOT possible now in the min-sync-replicas group: "
 		healthy  = "sync_promise:holds;sync_failover_possible:1;sync_members:3;sync_replicas_needed:1"
 		tooSmall = "sync_promise:holds;sync_failover_possible:0;sync_warning:add a replica"
 		missing  = "an election needs 2 of the 3 members, and this Sentinel reaches 1. Start the missing members"
@@ -21,13 +21,13 @@ func TestGroupIsShown(t *testing.T) {
 		servers           [3]string // INFO of the master and of the replicas
 		ckquorum, explain string
 	}{
-		{[3]string{}, ok, "works"},
+		{[3]string{}, ok, "is healthy"},
 		{[3]string{healthy, healthy, healthy}, ok, "holds"},
 		{[3]string{tooSmall, tooSmall}, refused + "add a replica", cannot + "add a replica."},
 		{[3]string{healthy + ";sync_warning:w"}, ok + ". Warning about min-sync-replicas: w", "Warning about min-sync-replicas: w."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:1"}, ok + broken + "r", "ago): r."},
 		{[3]string{"sync_promise:broken;sync_promise_reason:r;sync_failover_possible:0;sync_warning:w"}, refused + "w" + broken + "r", cannot + "w."},
-		{[3]string{down + healthy, healthy, healthy}, ok + broken + "the master is down", "Nothing is confirmed"},
+		{[3]string{down + healthy, healthy, healthy}, ok + broken + "the master is down", "No write is acknowledged"},
 		{[3]string{down + healthy, healthy, down + healthy}, refused + missing + broken + "the master is down", cannot + missing},
 	} {
 		var ckquorum string

@@ -51,7 +51,7 @@ func Recall(conf []config.Line, state string) ([]config.Line, error) {
 			continue
 		}
 		if !ok || len(words) < 3 || words[0] != "sentinel" {
-			return nil, fmt.Errorf("line %d is no line of a Sentinel's state file: %q", i+1, text)
+			return nil, fmt.Errorf("line %d is not valid in a Sentinel state file: %q", i+1, text)
 		}
 		if words[1] == "monitor" && len(words) == 6 {
 			at[words[2]] = words

@@ -230,7 +230,7 @@ func TestLostReplicaIsPromotedByHand(t *testing.T) {
 	if !slices.ContainsFunc(s.seen, func(event string) bool { return strings.HasPrefix(event, "-failover-abort-no-good-slave master m2 ") }) || chosen() {
 		t.Fatalf("the events are\n%s", strings.Join(s.seen, "\n"))
 	}
-	if lines, _ := s.m.Explain(s.now, "m2"); !strings.Contains(strings.Join(lines, "\n"), "SENTINEL FAILOVER m2 makes 10.0.0.2:6379 the master") {
+	if lines, _ := s.m.Explain(s.now, "m2"); !strings.Contains(strings.Join(lines, "\n"), "SENTINEL FAILOVER m2 promotes 10.0.0.2:6379 anyway") {
 		t.Errorf("EXPLAIN says\n%s", strings.Join(lines, "\n"))
 	}
 	if _, leader, _ := s.m.Vote(s.now, "10.0.0.1", 6379, 90, firstPeer); leader == firstPeer {
@@ -355,7 +355,7 @@ func TestReplicaWithoutDataIsTheLastChoice(t *testing.T) {
 		if chosen() != test.atOnce {
 			t.Errorf("%s: the replica is promoted soon: %v\n%s", test.name, chosen(), strings.Join(s.seen, "\n"))
 		}
-		if lines, _ := s.m.Explain(s.now, "m2"); !test.atOnce && !strings.Contains(strings.Join(lines, "\n"), "A replica without data replaces the master in 1") {
+		if lines, _ := s.m.Explain(s.now, "m2"); !test.atOnce && !strings.Contains(strings.Join(lines, "\n"), "A replica without data is promoted in 1") {
 			t.Errorf("%s: EXPLAIN says\n%s", test.name, strings.Join(lines, "\n"))
 		}
 		if s.run(20_000); !chosen() {

@@ -55,9 +55,9 @@ func (p *Peer) problem() string {
 		return ""
 	}
 	if login := cmp.Or(l.refused["AUTH"], l.refused["PING"]); login != "" {
-		return "does not accept the login of this Sentinel: " + strings.TrimSuffix(login, ".") + ". Check sentinel-user and sentinel-pass"
+		return "refuses to authenticate this Sentinel: " + strings.TrimSuffix(login, ".") + ". Check sentinel-user and sentinel-pass"
 	}
-	return "refuses " + rightToAsk + ": " + strings.TrimSuffix(l.refused[rightToAsk], ".") + ". Give this right to the user of sentinel-user"
+	return "refuses " + rightToAsk + ": " + strings.TrimSuffix(l.refused[rightToAsk], ".") + ". Grant this permission to the user of sentinel-user"
 }
 
 // lacksRights reports whether another Sentinel refuses what an election needs. If only the login fails, the other Sentinel

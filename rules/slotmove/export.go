@@ -89,7 +89,7 @@ func (m *Machine) Begin(name, self bus.ID, o Order) {
 	j.exported = &exportJob{Job: j, link: m.links}
 	m.add(j)
 	m.exports[m.links] = j.exported
-	m.log(logx.LevelNotice, "Slot migration %s of slots %s to node %s begins", j.Name, Text(j.Slots), j.Target)
+	m.log(logx.LevelNotice, "Slot migration %s of slots %s to node %s started", j.Name, Text(j.Slots), j.Target)
 	m.startQueued()
 }
 
@@ -417,7 +417,7 @@ func (m *Machine) explain(x *exportJob, e *Broken) string {
 	}
 	text := "Received error during handshake to target: " + e.Reason
 	if strings.Contains(e.Reason, "syntax error") || strings.Contains(e.Reason, "unknown subcommand") {
-		text += ". The target is no node of kvorum, or of another version. " + KeyByKey
+		text += ". The target is not a kvorum node, or runs another version. " + KeyByKey
 	}
 	return text
 }
@@ -461,7 +461,7 @@ func (m *Machine) end(x *exportJob, reason string) {
 		}
 	}
 	if x.heldAt != 0 {
-		m.log(logx.LevelNotice, "Slot migration %s: requests for the slots waited %d ms", x.Name, m.now-x.heldAt)
+		m.log(logx.LevelNotice, "Slot migration %s: requests for the slots were paused for %d ms", x.Name, m.now-x.heldAt)
 		m.release(x)
 	}
 	m.do(x.link, HangUp{x.link})

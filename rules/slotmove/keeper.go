@@ -45,7 +45,7 @@ type Member interface {
 type Keeper struct{ Member Member }
 
 // ErrDoubt says that the group may or may not have taken slots: its next master knows.
-var ErrDoubt = errors.New("The master has been replaced before its replicas knew of the slots")
+var ErrDoubt = errors.New("The master failed over before its replicas knew of the slots")
 
 // ReasonUnprotected says why a master takes no slots, and what helps.
 const ReasonUnprotected = "The target has too few replicas (min-sync-replicas). Start its replicas, or add one with 'kvorum cluster add-node --replica', " +
@@ -53,7 +53,7 @@ const ReasonUnprotected = "The target has too few replicas (min-sync-replicas). 
 
 var errUnprotected = errors.New(ReasonUnprotected)
 
-const reasonNoLease = "too few members confirm that this node is the master still"
+const reasonNoLease = "too few members confirm that this node is still the master"
 
 // book returns the Ledger as the node has it now.
 func (k Keeper) book() Ledger {
@@ -126,7 +126,7 @@ func (k Keeper) Give(g Grant) (reason string) {
 		return "The source has too few replicas (min-sync-replicas)"
 	}
 	if reason = k.change(k.Member.Opened(), func(b *Ledger) { b.Grants = append(b.Grants, g) }); reason != "" {
-		return "The replicas of the source do not know of the move (min-sync-replicas): " + reason
+		return "The replicas of the source do not know of the migration (min-sync-replicas): " + reason
 	}
 	return ""
 }

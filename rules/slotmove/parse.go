@@ -158,7 +158,7 @@ func parseRanges(m *cluster.Machine, args [][]byte) (ranges []slot.Range, owner 
 const Format = "kvorum-1"
 
 // KeyByKey tells operators how slots move between nodes of different servers.
-const KeyByKey = "Between kvorum and other servers slots move key by key: with kvorum cluster reshard, or valkey-cli --cluster reshard without --cluster-use-atomic-slot-migration."
+const KeyByKey = "Between kvorum and other servers slots are migrated key by key: with kvorum cluster reshard, or valkey-cli --cluster reshard without --cluster-use-atomic-slot-migration."
 
 // ParseOffer reads the arguments of CLUSTER SYNCSLOTS ESTABLISH, those behind the word ESTABLISH.
 func ParseOffer(m *cluster.Machine, args [][]byte) (o Offer, err error) {
@@ -200,7 +200,7 @@ func ParseOffer(m *cluster.Machine, args [][]byte) (o Offer, err error) {
 	case len(args) > 0, source == nil, o.Name == bus.ID{}, len(o.Slots) == 0:
 		return o, errSyntax
 	case format != Format:
-		return o, errors.New("The target takes slots from nodes of kvorum only, and of a version that it knows. " + KeyByKey)
+		return o, errors.New("The target accepts slots only from kvorum nodes of a version that it knows. " + KeyByKey)
 	case source != owner:
 		return o, errors.New("Target node does not agree about current slot ownership")
 	}

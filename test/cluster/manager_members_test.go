@@ -206,7 +206,7 @@ func TestCreateLeavesNoHalfOfACluster(t *testing.T) {
 	cmd, out := talk(t, "", args...)
 	wait.For(t, "the command waits for the nodes", func() bool { return strings.Contains(out.String(), "Waiting for the cluster to join") })
 	must(t, cmd.Process.Signal(syscall.SIGINT))
-	if err := cmd.Wait(); err == nil || !strings.Contains(out.String(), "the nodes are single ones again") {
+	if err := cmd.Wait(); err == nil || !strings.Contains(out.String(), "the nodes are separate again") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	for _, n := range nodes[:3] {

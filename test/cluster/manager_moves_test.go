@@ -50,7 +50,7 @@ func TestManagerLetsNodesMoveSlots(t *testing.T) {
 		{"the slots go back", b, a, "", 1, ""},
 		{"the user wants MIGRATE", a, b, "--key-by-key", 0, ""},
 		{"the target is a real node", a, real, "", 0, ""},
-		{"the node refuses the command", a, b, "--user careful --pass secret", 0, "so MIGRATE moves them: NOPERM"},
+		{"the node refuses the command", a, b, "--user careful --pass secret", 0, "so MIGRATE is used: NOPERM"},
 	} {
 		before := exports(step.from)
 		out := reshard(step.from, step.to, strings.Fields(step.more)...)
@@ -83,7 +83,7 @@ func TestManagerReportsMovesThatEndEarly(t *testing.T) {
 	}
 	awaitMove(t, c, from, "waiting-to-pause")
 	text, status := manage(t, true, "reshard", to.address(), "--from", from.ID, "--to", to.ID, "--slots", "10", "--yes")
-	if status != 1 || !strings.Contains(text, "is still busy with an earlier move of the slots 0-49") {
+	if status != 1 || !strings.Contains(text, "is still busy with an earlier migration of the slots 0-49") {
 		t.Errorf("a second move of the same slots: status %d\n%s", status, text)
 	}
 	from.Must("CLUSTER", "CANCELSLOTMIGRATIONS")

@@ -31,8 +31,8 @@ func TestReplicaTooOldForFieldTTLs(t *testing.T) {
 	k.must(t, "HEXPIRE", "h", "1000", "FIELDS", "1", "f")
 	name := "127.0.0.1:" + strconv.Itoa(r.port)
 	k.await(t, "slaves_too_old", name+" Redis "+r.Version)
-	awaitLog(t, k, "The replica "+name+" is Redis "+r.Version+" and cannot follow")
-	if log := k.Log(); strings.Count(log, "cannot follow") != 1 {
+	awaitLog(t, k, "Replica "+name+" is Redis "+r.Version+" and cannot replicate hash field TTLs")
+	if log := k.Log(); strings.Count(log, "cannot replicate hash field TTLs") != 1 {
 		t.Error(log)
 	}
 }
@@ -49,7 +49,7 @@ func TestVersionOfReplicaIsAskedAgain(t *testing.T) {
 	r.must(t, "CONFIG", "SET", "requirepass", "secret")
 	k.must(t, "HSET", "h", "f", "v")
 	k.must(t, "HEXPIRE", "h", "1000", "FIELDS", "1", "f")
-	awaitLog(t, k, "does not tell whether it is new enough")
+	awaitLog(t, k, "does not report whether it supports them")
 	k.must(t, "CONFIG", "SET", "masterauth", "secret")
 	k.await(t, "slaves_too_old", "127.0.0.1:"+strconv.Itoa(r.port)+" Redis "+r.Version)
 }

@@ -498,7 +498,7 @@ func TestWrongFilesOfCodis(t *testing.T) {
 		"jodis_addr = '127.0.0.1:1'":    "zookeeper or etcd",
 		"moves_to_tls = true":           "moves_to_tls needs moves_to",
 		"server_tls_ca_cert_file = 'a'": "need moves_to_tls",
-		"moves_to = 'a:1'\nmoves_to_tls = true\nserver_tls_ca_cert_file = 'none.pem'": "authorities cannot be read",
+		"moves_to = 'a:1'\nmoves_to_tls = true\nserver_tls_ca_cert_file = 'none.pem'": "CA certificates cannot be read",
 		"moves_to = 'nowhere'": "moves_to: ",
 		"\ufeffproduct_name = \"a\"\r\nsession_recv_timeout = \"1d\"\r\njodis_timeout = 5\r\n": "syntax is ok",
 	} {

@@ -508,7 +508,7 @@ func TestTakeoverThatFails(t *testing.T) {
 		{peer.Binary(t), "stays: [", "syntax is invalid"},
 		{peer.Binary(t), pools + poolAt("taken", taken.Addr().String(), all), "address already in use"},
 		{dir + "/none", pools, "no such file or directory"},
-		{"/bin/false", pools, "has ended at its start: exit status 1"},
+		{"/bin/false", pools, "exited during startup: exit status 1"},
 	} {
 		r.install(c.binary)
 		r.configure(c.pools)
@@ -537,7 +537,7 @@ func TestTakeoverThatFails(t *testing.T) {
 
 	// The first process tells its supervisor that the one that served the clients has failed.
 	r.signal(r.newest(), syscall.SIGKILL)
-	if r.awaitEnd(); r.first.ExitCode() != 1 || !strings.Contains(r.out.Text(), "has ended by a signal: killed") {
+	if r.awaitEnd(); r.first.ExitCode() != 1 || !strings.Contains(r.out.Text(), "was killed by a signal: killed") {
 		t.Errorf("the first process has ended with status %d", r.first.ExitCode())
 	}
 }

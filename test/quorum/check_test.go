@@ -33,7 +33,7 @@ func TestToolsFollowAShard(t *testing.T) {
 	formCluster(g)
 	master := g.awaitWhole()
 	check, ready := []string{"cluster", "check", master.address()}, []string{"health", "ready", "-p", strconv.Itoa(master.port)}
-	awaitProgram(t, 0, "[OK] The promise of min-sync-replicas holds in 1 of 1 shards.", check...)
+	awaitProgram(t, 0, "[OK] The durability guarantee of min-sync-replicas holds in 1 of 1 shards.", check...)
 
 	master.want("SET a old", "OK")
 	dir := t.TempDir()
@@ -53,7 +53,7 @@ func TestToolsFollowAShard(t *testing.T) {
 
 	master.want("CONFIG SET min-sync-timeout 100", "OK")
 	master.must(replicas[1].Kill())
-	awaitProgram(t, 1, "[ERR] Master "+master.address()+" cannot keep the promise of min-sync-replicas: ", check...)
+	awaitProgram(t, 1, "[ERR] Master "+master.address()+" cannot keep the durability guarantee of min-sync-replicas: ", check...)
 	awaitProgram(t, 1, "not ready: the master cannot commit writes: ", ready...)
 	awaitProgram(t, 0, "live", "health", "live", "-p", strconv.Itoa(master.port))
 }

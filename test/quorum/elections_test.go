@@ -192,7 +192,7 @@ func TestSentinelExplainsABrokenPromise(t *testing.T) {
 	s := startSentinel(t, nil, "127.0.0.1", true, g[0], 1, 600000)
 	wait.For(t, "the Sentinel names the member that is away", func() bool {
 		_, reason, _ := strings.Cut(ask(s, "SENTINEL", "EXPLAIN", "main"), "min-sync-replicas does not hold")
-		return strings.Contains(reason, "away: "+g[1].address())
+		return strings.Contains(reason, "unreachable: "+g[1].address())
 	}, func() { t.Log(ask(s, "SENTINEL", "EXPLAIN", "main")) })
 }
 

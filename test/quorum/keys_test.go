@@ -111,11 +111,11 @@ func TestAskWaitsUntilItIsSafe(t *testing.T) {
 	to.must(target[1].Pause())
 	from.want(strings.Replace(migrateTo(to, "{b}stays"), "600000", "50", 1), "-IOERR ")
 	to.must(target[1].Resume())
-	from.send("DEL {b}stays", "GET {b}stays").want("-TRYAGAIN The move of the key's slot was interrupted", "1")
+	from.send("DEL {b}stays", "GET {b}stays").want("-TRYAGAIN The migration of the key's slot was interrupted", "1")
 	from.want(migrateTo(to, "{b}stays")+" REPLACE", "OK")
 	from.setSlot("STABLE")
 	from.want("SET {b}expires 3", "OK")
-	wait.For(t, "the log warns of keys on the target", func() bool { return strings.Contains(from.Log(), "STABLE ends a move") }, from.explain)
+	wait.For(t, "the log warns of keys on the target", func() bool { return strings.Contains(from.Log(), "STABLE ends a slot migration") }, from.explain)
 	source.awaitWhole()
 }
 
@@ -146,8 +146,8 @@ func TestOpenSlotSurvivesFailovers(t *testing.T) {
 	from.takeOver()
 	from.await("GET {b}moved", "-ASK "+movedSlot+" "+to.address())
 	to.send("ASKING", "GET {b}moved").want("OK", "confirmed")
-	from.send("DEL {b}both", "GET {b}both").want("-TRYAGAIN The move of the key's slot was interrupted", "1")
-	from.want("EVAL return(redis.call('del',KEYS[1])) 1 {b}both", "-TRYAGAIN The move of the key's slot was interrupted")
+	from.send("DEL {b}both", "GET {b}both").want("-TRYAGAIN The migration of the key's slot was interrupted", "1")
+	from.want("EVAL return(redis.call('del',KEYS[1])) 1 {b}both", "-TRYAGAIN The migration of the key's slot was interrupted")
 	if info := from.info(); info["sync_promise"] != "broken" || !strings.Contains(info["sync_promise_reason"], movedSlot) {
 		t.Fatalf("the promise %s: %s", info["sync_promise"], info["sync_promise_reason"])
 	}
@@ -172,7 +172,7 @@ func TestReplacedMasterTakesNoSlot(t *testing.T) {
 	target[1].takeOver()
 	operator.send(claim)
 	old.must(old.Resume())
-	operator.want("-NOREPLICAS The slot stays as it is")
+	operator.want("-NOREPLICAS The slot is unchanged")
 	old.hearAgain(target[1].id())
 	target.awaitWhole()
 	from.want("GET {b}x", "1")

@@ -42,7 +42,7 @@ func TestSettingIsLoweredWhileAMemberIsDown(t *testing.T) {
 	g := startGroup(t, 3, "--min-sync-replicas", "2")
 	g[0].want("SET x acknowledged", "OK")
 	g[2].must(g[2].Kill())
-	g[0].awaitInfo("sync_promise_reason", "away")
+	g[0].awaitInfo("sync_promise_reason", "unreachable")
 	for _, m := range []*member{g[1], g[0]} {
 		m.want("CONFIG SET min-sync-replicas 1", "OK")
 	}

@@ -48,7 +48,7 @@ func TestReplicaIsMovedToAMasterThatIsDown(t *testing.T) {
 	moved.awaitInfo("sync_promise_reason", "has been moved to another shard")
 	moved.want("CLUSTER FAILOVER TAKEOVER", "-ERR This replica has not reached its master")
 	moved.want("SYNCGROUP SALVAGE ACCEPT-LOSS", "-ERR")
-	from[0].awaitInfo("sync_warning", "is away")
+	from[0].awaitInfo("sync_warning", "is unreachable")
 
 	to[0].must(to[0].Resume())
 	append(to, moved).awaitWhole().want("GET a", "second")

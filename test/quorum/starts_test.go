@@ -36,7 +36,7 @@ func TestMemberStartsWithoutTheSetting(t *testing.T) {
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith("--min-sync-replicas", "0"))
 	g[0].want("SET x alone", "OK")
-	g[1].awaitInfo("sync_promise_reason", "has no min-sync-replicas. If no failover follows, say REPLICAOF NO ONE here")
+	g[1].awaitInfo("sync_promise_reason", "has no min-sync-replicas. If no failover follows, run REPLICAOF NO ONE here")
 	g[1].lead()
 	g[1].await("GET x", "acknowledged")
 }
@@ -85,7 +85,7 @@ func TestFormerMasterStartsTwiceWithoutItsGroupFile(t *testing.T) {
 		m.must(m.Pause())
 	}
 	g[0].must(g[0].StartAgain())
-	g[0].awaitInfo("sync_promise_reason", "the master has 0 replicas")
+	g[0].awaitInfo("sync_promise_reason", "the master has 0 kvorum replicas")
 	g[:1].stop()
 	g[0].must(g[0].StartAgain())
 	g[0].awaitLog("is the master of epoch 2")
@@ -104,10 +104,10 @@ func TestFormerMasterStartsWithoutItsGroupFileAndItsOffset(t *testing.T) {
 	g[0].must(err)
 	g[0].must(os.Truncate(bases[0], 0))
 	g[0].must(g[0].StartAgain())
-	g[0].awaitInfo("sync_promise_reason", fmt.Sprintf("say REPLICAOF %s %d here", g[1].host, g[1].port))
+	g[0].awaitInfo("sync_promise_reason", fmt.Sprintf("run REPLICAOF %s %d here", g[1].host, g[1].port))
 
 	added := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
-	added.awaitInfo("sync_promise_reason", "no member of the group yet")
+	added.awaitInfo("sync_promise_reason", "not a member of the group yet")
 	g[0].awaitInfo("sync_members", "1")
 
 	g[0].follow(g[1])
@@ -127,7 +127,7 @@ func startWithEmptyFounder(t *testing.T) group {
 	g[2].want("SYNCGROUP FORGET nobody", "-ERR") // the group's machine has looked at the link since
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith(patient...))
-	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, say REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
+	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
 	return g
 }
 

@@ -56,7 +56,7 @@ func TestReplicaThatAcknowledgesNothing(t *testing.T) {
 	g[1].leaveBehind()
 	writer := g[0].send("SET x 1")
 	for _, m := range g {
-		m.awaitInfo("sync_promise_reason", "its replication stands still")
+		m.awaitInfo("sync_promise_reason", "its replication is stalled")
 	}
 	g[1].want("CLIENT UNPAUSE", "OK")
 	writer.want("OK")
@@ -111,7 +111,7 @@ func TestWarningWhileAHigherSettingIsNotInForce(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
 	g[2].must(g[2].Kill())
-	g[0].awaitInfo("sync_warning", "is away")
+	g[0].awaitInfo("sync_warning", "is unreachable")
 	g[0].want("CONFIG SET min-sync-replicas 2", "OK")
 	g[0].awaitInfo("sync_warning", "min-sync-replicas 2 is not in force")
 }
@@ -127,7 +127,7 @@ func TestWarningOfAMemberWithALowerSetting(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
 	g[0].want("CONFIG SET min-sync-replicas 2", "OK")
-	g[0].awaitInfo("sync_warning", "has min-sync-replicas 1, which would count after a failover")
+	g[0].awaitInfo("sync_warning", "has min-sync-replicas 1, which would apply after a failover")
 }
 
 func TestMasterThatRefusesWritesBecauseOfMinReplicasToWrite(t *testing.T) {

@@ -90,7 +90,7 @@ func TestMasterThatStaysDownAfterARestartOfAllIsReplaced(t *testing.T) {
 			r, _ := restartWithoutMaster(t, Plan{Masters: []string{"kk"}, Save: true})
 			s := r.Sentinels[0]
 			r.Until("that EXPLAIN tells of the wait", func() bool {
-				return strings.Contains(strings.Join(s.List("SENTINEL", "EXPLAIN", "m0"), " "), "A replica that has restarted replaces the master in")
+				return strings.Contains(strings.Join(s.List("SENTINEL", "EXPLAIN", "m0"), " "), "A replica that has restarted is promoted in")
 			})
 			r.Until("that the Sentinel accepts the command", func() bool { return s.Ask(words...) == "OK" })
 			r.AwaitSwitch(0, r.Nodes[0][0])

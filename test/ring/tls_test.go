@@ -39,6 +39,6 @@ func TestSentinelNamesAWrongCertificate(t *testing.T) {
 	peer.StartOracle(t, append(peer.SecureArgs(certstest.New(t), port), "--bind", "127.0.0.1")...)
 	s := peer.StartSentinel(t, nil, true, append(peer.SecureLines(certstest.New(t), peer.ReservePort(t)),
 		"bind 127.0.0.1", "sentinel monitor m0 127.0.0.1 "+strconv.Itoa(port)+" 1")...)
-	want := fmt.Sprintf("Error encrypting the connection to 127.0.0.1:%d: x509: certificate signed by unknown authority", port)
+	want := fmt.Sprintf("Error establishing TLS with 127.0.0.1:%d: x509: certificate signed by unknown authority", port)
 	wait.For(t, "the line in the log", func() bool { return strings.Contains(s.Log(), want) }, func() { t.Log(s.Log()) })
 }

@@ -180,7 +180,7 @@ func (n *node) serve(c *conn, args []string) {
 		n.reply(c, "+OK")
 	case "PSYNC":
 		if n.shares != nil && !n.shares() {
-			n.reply(c, "-NOMASTERLINK Can't SYNC without data that anybody could want")
+			n.reply(c, "-NOMASTERLINK Can't SYNC without a valid dataset")
 			return
 		}
 		offset, _ := strconv.ParseInt(args[2], 10, 64)

@@ -330,7 +330,7 @@ func (n field) tell(x cluster.Notice) {
 		n.r.wins++
 	case strings.HasPrefix(x.Text, "All master replication stream processed"):
 		n.handover = n.master().starts + 1
-	case strings.HasPrefix(x.Text, "Manual failover timed out"), strings.HasPrefix(x.Text, "Manual failover given up"):
+	case strings.HasPrefix(x.Text, "Manual failover timed out"), strings.HasPrefix(x.Text, "Manual failover aborted"):
 		n.handover = 0
 	case strings.HasPrefix(x.Text, "Forced failover"):
 		n.handover, n.r.forcedTo = 0, n.r.now+forcedMost

@@ -289,7 +289,7 @@ var ErrUnable = errors.New("a command of the master cannot be executed")
 
 // ErrHere is wrapped in the error of Node.Apply or Node.Load, in place of ErrUnable, when the settings of
 // this server are the reason. The data are still the state of the stream up to there.
-var ErrHere = errors.New("the settings of this replica do not allow to follow its master")
+var ErrHere = errors.New("the configuration of this replica does not allow it to replicate its master")
 
 // ErrFailed is the error of Node.Apply when a write of the stream has failed on this server.
 var ErrFailed = errors.New("a write of the master has failed on this replica")

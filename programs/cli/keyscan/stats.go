@@ -84,7 +84,7 @@ func KeyStats(t *tool.Tool, o Options, samples, top int64) error {
 	}
 	t.Printf("\nSampled %d keys of %d.\n", s.sampled, s.total)
 	if t.Stopped() && s.cursor != "0" {
-		t.Printf("Interrupted; go on with --cursor %s\n", s.cursor)
+		t.Printf("Interrupted; resume with --cursor %s\n", s.cursor)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
 		case err == nil:
 			started = append(started, n)
 		case strings.Contains(err.Error(), "already in progress"):
-			t.Printf("# A server counts hot keys for somebody else already: its figures are those since that began.\n")
+			t.Printf("# The server is already tracking hot keys for another client: the counts are since that began.\n")
 		default:
 			return fmt.Errorf("HOTKEYS error: %w", err)
 		}

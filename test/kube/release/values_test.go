@@ -148,7 +148,7 @@ func TestNoProbeKillsAServerThatLoads(t *testing.T) {
 	d.ask(masterPod, 6379, "EVAL", "for i = 1, 25000 do redis.call('SET', i, i) end", 0)
 	d.helm(append(values, "master: {extraFlags: [--key-load-delay 1000], extraEnvVars: [{name: GOMAXPROCS, value: '1'}]}")...)
 	d.await("a server that loads and is not ready", func() string {
-		return unless(strings.Contains(d.warnings(), "loads its data"), d.warnings())
+		return unless(strings.Contains(d.warnings(), "is loading its data"), d.warnings())
 	})
 	d.verify()
 }
