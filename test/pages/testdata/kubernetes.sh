@@ -1,8 +1,10 @@
 ## Install
 #skip needs a Kubernetes; make chart-test plays the life of the pods
+## Durability and synchronous replication
+#skip values of the chart; make chart-test runs a release with this directive
 ## Restart all pods
 #skip needs a Kubernetes; make chart-test plays the life of the pods
-## More or fewer pods
+## Scale up and down
 #skip needs a Kubernetes; make chart-test plays the life of the pods
 ## Change the architecture
 #skip needs a Kubernetes; make chart-test runs these commands
