@@ -60,11 +60,14 @@ func (d *deployment) restartWithLateMaster(group []string) (conclusive bool) {
 	master, keysBefore := group[0], len(d.keys)
 	others := slices.DeleteFunc(d.podNames(), func(pod string) bool { return pod == master })
 	var old []*core.Pod
+	// An overloaded kubelet needs most of the default grace period to start a hook and to notice its end, and then kills the
+	// hooks that still run. TestDeletingAllPodsLosesNoWrite shows that the pods themselves keep within that period.
+	grace := new(int64(patience.Seconds()))
 	d.hold(master)
 	d.during(func() {
-		old = d.beginEnd(others, nil)
+		old = d.beginEnd(others, grace)
 		time.Sleep(time.Second) // the master's kubelet is the last one to learn of the deletion; nothing is awaited
-		old = append(old, d.beginEnd([]string{master}, nil)...)
+		old = append(old, d.beginEnd([]string{master}, grace)...)
 		d.awaitGone(old...)
 	})
 	var hooks []time.Time
