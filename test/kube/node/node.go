@@ -13,9 +13,11 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -82,6 +84,9 @@ func Main(m *testing.M) {
 
 // runIsolated runs this program again, in new namespaces.
 func runIsolated() error {
+	// An interrupt kills the first process of the namespaces, and with it all others. This one stays to remove their files.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	scratch, err := os.MkdirTemp("", "node")
 	if err != nil {
 		return err
@@ -94,7 +99,7 @@ func runIsolated() error {
 	path := []string{tool("kubernetes/bin"), tool("debian/usr/bin"), tool("debian/usr/sbin"), os.Getenv("PATH"), "/usr/sbin"}
 
 	runtime.LockOSThread() // Pdeathsig kills the child when the thread that has started it ends
-	cmd := exec.Command("sh", append([]string{"-ec", isolate, "sh"}, os.Args...)...)
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-ec", isolate, "sh"}, os.Args...)...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// Nothing else is inherited: KUBECONFIG, HELM_* or a proxy of the user's must not reach these programs.
 	cmd.Env = []string{
