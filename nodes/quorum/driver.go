@@ -101,14 +101,30 @@ func (g *Group) HookConfig() {
 	g.Config.OnChange(g.configure)
 }
 
+// announced returns the address at which the other members reach this server. Behind port mapping, a node that announces an IP address to
+// its cluster is reached at the port that it announces with it.
+func (g *Group) announced() rules.Address {
+	cfg, mapped := g.Config, "cluster-announce-port"
+	if cfg.Bool("tls-replication") {
+		mapped = "cluster-announce-tls-port"
+	}
+	host, port := g.Repl.Announced()
+	public := cfg.String("cluster-announce-ip")
+	host = cmp.Or(host, public)
+	if cfg.Bool("cluster-enabled") && public != "" && host == public && cfg.Int("replica-announce-port") == 0 {
+		port = cmp.Or(int(cfg.Int(mapped)), port)
+	}
+	return rules.Address{Host: host, Port: port}
+}
+
 // configure is a hook of the configuration.
 func (g *Group) configure() error {
 	cfg := g.Config
-	host, port := g.Repl.Announced()
+	at := g.announced()
 	set := &settings{
 		Config: rules.Config{
 			K: int(cfg.Int("min-sync-replicas")), LeaseMs: cfg.Int("min-sync-lease"), RemoveMs: cfg.Int("repl-timeout") * clock.MsPerSec,
-			At: rules.Address{Host: cmp.Or(host, cfg.String("cluster-announce-ip")), Port: port}, Cluster: cfg.Bool("cluster-enabled"),
+			At: at, Cluster: cfg.Bool("cluster-enabled"),
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
 	}
@@ -119,7 +135,7 @@ func (g *Group) configure() error {
 	case evicts:
 		set.Alters = "replica-ignore-maxmemory no"
 	}
-	if set.K > 0 && port == 0 {
+	if set.K > 0 && at.Port == 0 {
 		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one: port, or tls-port with tls-replication yes")
 	}
 	old := g.settings.Swap(set)

@@ -123,7 +123,7 @@ const (
 // electStep names the step that helps a member without a master.
 func (m *Machine) electStep() string {
 	switch {
-	case !m.bound() || m.mayCampaign():
+	case !m.bound() && !m.hasPlainMaster() || m.mayCampaign():
 		return ""
 	case m.cfg.Cluster:
 		return ". If no failover follows, run CLUSTER FAILOVER FORCE here"

@@ -4,10 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/test/peer"
 )
 
 // A node is given to a master that does not answer. It must not get that master's slots by an election in the group that it was in.
@@ -201,6 +203,7 @@ func TestReplicaDoubtsThatItsMasterHasNoGroup(t *testing.T) {
 	master.must(master.Kill())
 	away.must(away.StartAgainWith("--cluster-replica-no-failover", "no", "--cluster-replica-validity-factor", "0"))
 	away.awaitLog("This replica is not in the group of its master")
+	away.awaitInfo("sync_promise_reason", "CLUSTER FAILOVER FORCE")
 }
 
 // A soft reset of Redis, or of an earlier version, has left two shards with one ID. Then one of them is drained.
@@ -229,6 +232,15 @@ func TestShardsWithOneIDGetDifferentOnes(t *testing.T) {
 	}
 	drained[0].await("CLUSTER MIGRATESLOTS SLOTSRANGE 8192 16383 NODE "+kept[0].id(), "OK")
 	append(kept, drained...).awaitWhole().want("GET a", "second")
+}
+
+// Behind port mapping all nodes may listen on the same port.
+func TestMemberHasTheAddressThatItAnnouncesToTheCluster(t *testing.T) {
+	t.Parallel()
+	node, mapped := startNodes(t, 1)[0], strconv.Itoa(peer.ReservePort(t))
+	node.awaitInfo("sync_members", "1")
+	node.want("CONFIG SET cluster-announce-ip 127.0.0.1 cluster-announce-port "+mapped, "OK")
+	node.awaitInfo("sync_member0", "port="+mapped)
 }
 
 // Otherwise two shards would have one ID when the node is added again, and a replaced master could follow the wrong one.
