@@ -145,7 +145,7 @@ func (m *Machine) claim(n *Node, epoch uint64, claims *slot.Set) {
 	if *lost == noSlots {
 		return
 	}
-	switch heir := m.heirInGroup(); {
+	switch heir := m.heirInGroup(n); {
 	case heir != nil:
 		m.log(logx.LevelNotice, "Configuration change detected. Reconfiguring myself as a replica of %s", heir.describe())
 		m.follow(heir)

@@ -14,7 +14,8 @@ import (
 //   - A member gives its data up only for the master of another shard.
 //   - A server that is no node of a cluster does not join such a group.
 
-const reasonInTransit = "this node has been moved to another shard, and has not reached its master yet. To continue without that master, run SYNCGROUP LEAVE here first"
+const reasonInTransit = "this node has been moved to another shard, and has not reached its master yet. " +
+	"If nobody has moved it, run CLUSTER REPLICATE here with the master of its former shard. To continue without its new master, run SYNCGROUP LEAVE here first"
 
 // Place is what a server is in its cluster. All fields are empty if it is no node of one.
 type Place struct {
