@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"kvorum/base/clock"
+	"kvorum/client"
 	"kvorum/command"
 	"kvorum/config"
 	"kvorum/engine"
@@ -36,6 +37,9 @@ type Slowlog struct {
 // it.
 func (f *Frontend) recordSlow(slow engine.Slow) {
 	if limit := f.eng.Settings().SlowlogUsec; limit < 0 || slow.Duration < limit {
+		return
+	}
+	if client.IsPoll(slow.Session.Name, slow.Spec.FullName()) { // COMPAT: slowlog-polls: Redis logs every slow command
 		return
 	}
 	f.Slowlog.record(slow)

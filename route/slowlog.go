@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"kvorum/base/num"
 
+	"kvorum/client"
 	"kvorum/command"
 	"kvorum/resp"
 )
@@ -51,6 +53,9 @@ func secret(r *rule) bool { return r.spec.Flags&command.NoAuth != 0 || r.spec.Na
 
 // logSlow adds a request of the client to the slow log. k is the link that has brought the reply, or nil.
 func (s *session) logSlow(args []string, k *link, took, queue int64) {
+	if len(args) > 0 && client.IsPoll(s.name, strings.ToLower(args[0])) {
+		return
+	}
 	e := slowEntry{unixSeconds: time.Now().Unix(), args: args, client: s.remote(), name: s.name, took: time.Duration(took), queue: time.Duration(min(queue, took))}
 	if k != nil {
 		if e.server = k.peer.address(); k.state == ready {

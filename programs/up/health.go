@@ -54,14 +54,12 @@ func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 			return resp.Value{}, err
 		}
 		l.conn = client.New(c, answerMost)
-	}
-	v, err := l.conn.Do(words...)
-	if err == nil && l.password != "" && v.IsError() && strings.HasPrefix(string(v.Str), "NOAUTH") {
-		v, err = l.conn.Do(client.Login("", l.password)...)
-		if err == nil && !v.IsError() {
-			v, err = l.conn.Do(words...)
+		if _, err := l.send(client.SetName(client.UpName)); err != nil { // after an error reply the connection has no name
+			l.close()
+			return resp.Value{}, err
 		}
 	}
+	v, err := l.send(words)
 	if err != nil {
 		l.close()
 		return resp.Value{}, err
@@ -70,6 +68,18 @@ func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 		return resp.Value{}, fmt.Errorf("%s", v.Str)
 	}
 	return v, nil
+}
+
+// send returns the reply to a command, and authenticates first if the node asks for it.
+func (l *healthConn) send(words []string) (resp.Value, error) {
+	v, err := l.conn.Do(words...)
+	if err == nil && l.password != "" && v.IsError() && strings.HasPrefix(string(v.Str), "NOAUTH") {
+		v, err = l.conn.Do(client.Login("", l.password)...)
+		if err == nil && !v.IsError() {
+			v, err = l.conn.Do(words...)
+		}
+	}
+	return v, err
 }
 
 // state is what a node says about itself.
@@ -104,7 +114,7 @@ func (n *node) look(d *deployment) state {
 	if n.role == isProxy {
 		return n.lookAtProxy()
 	}
-	info, err := n.health.ask(n.port, "INFO", "everything")
+	info, err := n.health.ask(n.port, "INFO")
 	if err != nil {
 		return unanswered(err)
 	}
