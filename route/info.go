@@ -174,6 +174,7 @@ type census struct {
 type serverCensus struct {
 	links            int
 	requests, faults int64
+	replies, usec    uint64 // timed replies, and the sum of their latencies
 	away             bool
 }
 
@@ -199,6 +200,11 @@ func (b *branch) addTo(c *census) {
 		}
 		to.requests, to.away = to.requests+p.counts.Requests, to.away || p.away.reply != nil
 		to.faults += p.counts.Errors + p.counts.Timeouts + p.counts.EOFs
+		for _, h := range p.latency {
+			if h != nil {
+				to.replies, to.usec = to.replies+h.Count(), to.usec+h.Sum()
+			}
+		}
 	}
 }
 
@@ -232,6 +238,13 @@ func (b *branch) proxySection(c *census) *section {
 	l := b.layout
 	s := newSection("Proxy", "pool", b.pool.name, "pool_kind", l.options.Kind.String(), "event_loops", strconv.Itoa(len(b.pool.branches)),
 		"shards", strconv.Itoa(len(l.shards)), "commands_with_keys_apart", strconv.FormatInt(b.pool.apart.Load(), 10))
+	s.set("proxy_connected_clients", strconv.Itoa(c.clients))
+	if usage := b.loop.proxy.usage; usage != nil {
+		user, system, resident := usage()
+		s.set("proxy_used_cpu_user", fmt.Sprintf("%.6f", user.Seconds()))
+		s.set("proxy_used_cpu_sys", fmt.Sprintf("%.6f", system.Seconds()))
+		s.set("proxy_used_memory_rss", strconv.FormatInt(resident, 10))
+	}
 	if f := b.pool.follower.Load(); f != nil && f.Problem() != "" {
 		s.set("problem", f.Problem())
 	}
@@ -265,8 +278,8 @@ func (b *branch) proxySection(c *census) *section {
 		} else if counts.away {
 			state = "away"
 		}
-		s.set("server"+strconv.Itoa(i), fmt.Sprintf("address=%s,%s,state=%s,connections=%d,requests=%d,faults=%d",
-			address, roles[address], state, counts.links, counts.requests, counts.faults))
+		s.set("server"+strconv.Itoa(i), fmt.Sprintf("address=%s,%s,state=%s,connections=%d,requests=%d,faults=%d,replies=%d,usec=%d",
+			address, roles[address], state, counts.links, counts.requests, counts.faults, counts.replies, counts.usec))
 	}
 	return s
 }

@@ -20,6 +20,8 @@ type Options struct {
 	OutputMax int64
 	InputMax  int64 // bytes of one request, of one transaction, and of a reply that is kept whole; 0: 1 GiB
 	IOUring   netloop.IOUring
+	// Usage returns the CPU time and the resident bytes of the process, for INFO proxy. It is nil if the process does other work, too.
+	Usage func() (user, system time.Duration, resident int64)
 }
 
 // Kind says how a pool learns which server has a key.

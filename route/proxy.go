@@ -27,8 +27,9 @@ type Proxy struct {
 	outputMax int64   // per event loop
 	inputMax  int64   // Options.InputMax
 	files     fileReserve
-	clientIDs atomic.Uint64 // newest number of a client
-	clients   sync.Map      // *session by its number
+	usage     func() (user, system time.Duration, resident int64) // Options.Usage
+	clientIDs atomic.Uint64                                       // newest number of a client
+	clients   sync.Map                                            // *session by its number
 	started   time.Time
 	context   context.Context
 	end       context.CancelFunc // ends what runs beside the event loops
@@ -54,6 +55,7 @@ func New(o Options) (*Proxy, error) {
 	}
 	p := newProxy(o.Log, commands, o.OutputMax/int64(o.Loops))
 	p.inputMax = cmp.Or(o.InputMax, inputMax)
+	p.usage = o.Usage
 	ring := o.IOUring.Safe()
 	if ring != o.IOUring {
 		p.log.Noticef("%s", netloop.SeccompNotice)

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
@@ -117,6 +118,10 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	p, err := route.New(route.Options{
 		Pools: list, Log: log, Loops: loopCount(), IOUring: o.ring,
 		OutputMax: process.OutputLimit(), InputMax: process.BufferLimit(inputMax, inputShare),
+		Usage: func() (user, system time.Duration, resident int64) {
+			user, system = process.ProcessorTimes()
+			return user, system, process.ResidentBytes()
+		},
 	})
 	if err != nil {
 		return err
