@@ -12,6 +12,11 @@ import (
 // a dry run shows are answered with yes, all others with no. Only login counts, no variable of the environment. The end of ctx has
 // the effect of Ctrl-C on moving slots, and ends waits for nodes. Several goroutines may write to out. Run reports whether the command has succeeded.
 func Run(ctx context.Context, args []string, login wire.Login, out io.Writer) bool {
+	_, ok := runEmbedded(ctx, args, login, out)
+	return ok
+}
+
+func runEmbedded(ctx context.Context, args []string, login wire.Login, out io.Writer) (*session, bool) {
 	name, words, o, err := parse(args)
 	s := embedded(o, login, out)
 	s.stop, s.interrupted = ctx.Done(), ctx.Err
@@ -22,7 +27,7 @@ func Run(ctx context.Context, args []string, login wire.Login, out io.Writer) bo
 	if err != nil {
 		s.report(err)
 	}
-	return err == nil
+	return s, err == nil
 }
 
 // SaveData saves the data of any server in an RDB file, as backup does for each master of a cluster.
@@ -40,6 +45,7 @@ func embedded(o *options, login wire.Login, out io.Writer) *session {
 		o = &options{}
 	}
 	o.user, o.password, o.login, o.tls, o.yes = login.User, login.Password, login.On, login.TLS, true
+	o.connName = login.Name
 	s := &session{console: newConsole(strings.NewReader(""), out, out), options: o, covers: true}
 	s.colors = false
 	return s

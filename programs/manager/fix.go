@@ -125,6 +125,7 @@ func (s *session) fixAllOpen(open []int) error {
 			if err != nil {
 				return err
 			}
+			s.foresee(Assign, nil, owner, number)
 			if err := owner.own(number, false); err != nil {
 				return err
 			}
@@ -146,6 +147,7 @@ func (s *session) fixOpen(number int) error {
 	}
 	s.shareEpoch()
 	s.step(">>> Fixing open slot %d\n", number)
+	s.foresee(Close, nil, nil, number)
 	b, err := s.look(number)
 	if err != nil {
 		return err
@@ -240,6 +242,7 @@ func (s *session) chooseOwner(b *broken) (err error) {
 		return err
 	}
 	s.warn("*** Configuring %s as the slot owner\n", b.owner.address())
+	s.foresee(Assign, nil, b.owner, b.slot)
 	for _, n := range without(slices.Clone(b.owners), b.owner) {
 		if err := n.demote(b); err != nil {
 			return err
@@ -332,10 +335,13 @@ func (s *session) moveOne(from, to *node, number int, keysOnly bool) error {
 	if s.dryRun {
 		keys, err := from.count(number)
 		s.printf("Moving slot %d from %s to %s: %d keys\n", number, from.address(), to.address(), keys)
-		if !keysOnly {
-			from.Slots.Remove(number)
-			to.Slots.Add(number)
+		if keysOnly {
+			s.foresee(Collect, from, to, number)
+			return err
 		}
+		s.foresee(Migrate, from, to, number)
+		from.Slots.Remove(number)
+		to.Slots.Add(number)
 		return err
 	}
 	p, err := s.newPair(from, to)
@@ -524,6 +530,7 @@ func (s *session) cover(number int, holders []*node) (owner *node, err error) {
 	} else {
 		s.step(">>> Covering slot %d with %s\n", number, owner.address())
 	}
+	s.foresee(Assign, nil, owner, number)
 	owner.Slots.Add(number)
 	return owner, nil
 }

@@ -38,6 +38,7 @@ type options struct {
 	threshold              float64
 	security               link.Security
 	tls                    *tls.Config // for connections to nodes; nil: plain connections
+	connName               string      // name of the connections to nodes; "" for none
 	fromTLS                bool        // the server that is imported wants TLS, too
 	fromUser, fromPassword string      // login at the server that is imported
 	fromAsk                bool        // ask for that password
@@ -66,7 +67,7 @@ const (
 
 // nodeLogin returns how the nodes of the cluster let somebody in.
 func (o *options) nodeLogin() wire.Login {
-	return wire.Login{User: o.user, Password: o.password, On: o.login, TLS: o.tls}
+	return wire.Login{User: o.user, Password: o.password, On: o.login, TLS: o.tls, Name: o.connName}
 }
 
 // option is an option and what it does.

@@ -45,6 +45,9 @@ func (s *session) reshard(words []string) error {
 	}
 	moves := s.showPlan(sources, to)
 	if s.dryRun {
+		for _, t := range s.transfers(moves) {
+			s.foresee(Migrate, t.from, t.to, t.slots...)
+		}
 		return nil
 	}
 	if !s.yes {
@@ -248,6 +251,7 @@ func (s *session) carryOrShow(work []*transfer) error {
 		return s.carry(work, slotMarks)
 	}
 	for _, t := range work {
+		s.foresee(Migrate, t.from, t.to, t.slots...)
 		s.printf("%s%s\n", headLine(t), strings.Repeat("#", len(t.slots)))
 	}
 	return nil

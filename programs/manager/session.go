@@ -22,6 +22,7 @@ type session struct {
 	lost        []*node         // nodes that cannot be reached, as the first node describes them
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
+	foreseen    []Change        // what a dry run would have done to slots
 	covers      bool            // fix covers slots without a question: the user has accepted its dry run
 	epochShared bool            // shareEpoch has waited already
 	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil

@@ -31,6 +31,7 @@ type Login struct {
 	User, Password string
 	On             bool        // the server wants a password
 	TLS            *tls.Config // nil for a plain connection
+	Name           string      // name of the connection in CLIENT LIST; "" for none
 }
 
 // Conn is a connection to a server.
@@ -62,10 +63,16 @@ func Dial(host string, port int, l Login) (*Conn, error) {
 		return nil, err
 	}
 	c.Conn = client.New(conn, AnswerMost)
-	if !l.On {
-		return c, nil
+	if l.On {
+		_, err = c.Do(client.Login(l.User, l.Password)...)
 	}
-	if _, err := c.Do(client.Login(l.User, l.Password)...); err != nil {
+	if err == nil && l.Name != "" {
+		_, err = c.Do(client.SetName(l.Name)...)
+		if reply, ok := errors.AsType[*ReplyError](err); ok && !client.TurnsAway(reply.Text) {
+			err = nil // the connection works without a name
+		}
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}
