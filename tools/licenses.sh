@@ -12,6 +12,7 @@ field LICENSE
 {
 	echo "the Go standard library=$(go env GOROOT)"
 	go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}}={{.Dir}}{{end}}{{end}}' ./cmd/kvorum | sort -u
+	echo "uPlot=programs/dashboard/web/uplot"
 } | while IFS='=' read -r module dir; do
 	printf '\nFiles: usr/bin/kvorum\nComment: contains %s\n' "$module"
 	file=$(find "$dir/" -maxdepth 1 \( -iname 'licen[sc]e*' -o -name COPYING \) | sort | head -1)

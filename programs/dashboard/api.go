@@ -17,6 +17,7 @@ import (
 const (
 	bodyBytesMax  = 32 << 20
 	loginBytesMax = 8 << 10
+	lineBytesMax  = 8 << 10         // longer lines of the console get no completion
 	planBytesMax  = 64 << 10        // the dashboard keeps the requests of up to plansMax plans
 	transferMost  = time.Minute     // longest time for reading a request or writing an answer
 	discardWait   = 5 * time.Second // how long an answer waits for the rest of a body that no handler has read
@@ -36,12 +37,15 @@ func (d *Dashboard) routes() http.Handler {
 	})
 	handle(d, mux, "logout", d.logOut)
 	handle(d, mux, "history", d.history)
+	handle(d, mux, "compare", d.compare)
 	handle(d, mux, "details", d.details)
 	handle(d, mux, "search", d.search)
 	handle(d, mux, "hot", d.hot)
 	handle(d, mux, "read", d.read)
+	handle(d, mux, "consumers", d.consumers)
 	handle(d, mux, "change", d.change)
 	handle(d, mux, "console", d.console)
+	handleUpTo(d, mux, "complete", lineBytesMax, d.complete)
 	handleUpTo(d, mux, "plan", planBytesMax, d.plan)
 	handle(d, mux, "run", d.run)
 	handle(d, mux, "job", d.job)
@@ -125,6 +129,13 @@ func (d *Dashboard) history(_ context.Context, _ *person, r struct {
 	return d.survey.History(r.Node, time.Duration(r.Seconds)*time.Second), nil
 }
 
+func (d *Dashboard) compare(_ context.Context, _ *person, r struct {
+	Series  uint8
+	Seconds int32
+}) (any, error) {
+	return d.survey.Compare(int(r.Series), time.Duration(r.Seconds)*time.Second), nil
+}
+
 func (d *Dashboard) details(ctx context.Context, who *person, r struct{ Node, Part string }) (any, error) {
 	p, _ := d.survey.Picture()
 	return inspect.Details(ctx, p, who.login, r.Node, r.Part)
@@ -157,6 +168,18 @@ func (d *Dashboard) read(ctx context.Context, who *person, r struct {
 	return d.store(who, r.Database).Read(ctx, r.Place, r.From, r.Match)
 }
 
+func (d *Dashboard) consumers(ctx context.Context, who *person, r struct {
+	keys.Place
+	Database   int
+	Name, From string
+}) (any, error) {
+	return d.store(who, r.Database).ReadGroup(ctx, r.Place, r.Name, r.From)
+}
+
+func (d *Dashboard) complete(_ context.Context, _ *person, r struct{ Text string }) (any, error) {
+	return keys.Complete(r.Text), nil
+}
+
 func (d *Dashboard) change(ctx context.Context, who *person, r struct {
 	keys.Change
 	Database int
@@ -165,11 +188,11 @@ func (d *Dashboard) change(ctx context.Context, who *person, r struct {
 	if err := d.record(who, "key", details...); err != nil {
 		return nil, err
 	}
-	err := d.store(who, r.Database).Change(ctx, r.Change)
+	place, err := d.store(who, r.Database).Change(ctx, r.Change)
 	if err != nil {
 		_ = d.record(who, "key not changed", append(details, "error", text.Of(err).Error())...) // the first error is the one to tell
 	}
-	return struct{}{}, err
+	return place, err
 }
 
 func (d *Dashboard) console(ctx context.Context, who *person, r struct {

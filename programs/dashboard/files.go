@@ -26,12 +26,12 @@ type file struct {
 
 // loadFiles returns the files of the page by their names.
 func loadFiles() map[string]*file {
-	kinds := map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json"}
+	kinds := map[string]string{"": "text/plain", ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json"}
 	files := map[string]*file{}
 	for _, from := range []struct {
 		files   embed.FS
 		pattern string
-	}{{web, "web/*"}, {text.Dictionaries, "*.json"}} {
+	}{{web, "web/*.*"}, {web, "web/uplot/*"}, {text.Dictionaries, "*.json"}} {
 		names, _ := fs.Glob(from.files, from.pattern) // neither memory nor the files in the binary fail
 		for _, name := range names {
 			plain, _ := from.files.ReadFile(name)
@@ -40,7 +40,7 @@ func loadFiles() map[string]*file {
 			_, _ = packer.Write(plain)
 			_ = packer.Close()
 			sum := sha256.Sum256(plain)
-			files[path.Base(name)] = &file{plain, packed.Bytes(), kinds[path.Ext(name)] + "; charset=utf-8", fmt.Sprintf(`W/"%x"`, sum[:8])}
+			files[strings.TrimPrefix(name, "web/")] = &file{plain, packed.Bytes(), kinds[path.Ext(name)] + "; charset=utf-8", fmt.Sprintf(`W/"%x"`, sum[:8])}
 		}
 	}
 	return files

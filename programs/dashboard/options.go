@@ -44,21 +44,22 @@ func optionGroups() []usage.Group[commandLine] {
 	}
 	return []usage.Group[commandLine]{
 		{Title: "The deployment", Rows: []usage.Setting[commandLine]{
-			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any server, Sentinel or proxy of it (" + defaultConnect + ")", Common: true}, Set: addSeeds},
-			text("--user", "NAME", "the account that reads the figures of the first view", true, func(c *commandLine) *string { return &c.user }),
+			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any of its servers, Sentinels or proxies (" + defaultConnect + ")", Common: true}, Set: addSeeds},
+			text("--name", "NAME", "name of the deployment, shown in the header and the browser tab", true, func(c *commandLine) *string { return &c.Survey.Name }),
+			text("--user", "NAME", "the user that collects the metrics of the overview", true, func(c *commandLine) *string { return &c.user }),
 			text("-a --pass", "PASSWORD", "its password; safer in the variable "+passwordVariable, true, func(c *commandLine) *string { return &c.password }),
-			text("--sentinel-user", "NAME", "the account at Sentinels, if it is another one", false, func(c *commandLine) *string { return &c.sentinelUser }),
+			text("--sentinel-user", "NAME", "the user for Sentinels, if it differs", false, func(c *commandLine) *string { return &c.sentinelUser }),
 			text("--sentinel-pass", "PASSWORD", "its password; safer in the variable "+sentinelPasswordVariable, false, func(c *commandLine) *string { return &c.sentinelPassword }),
 		}},
-		{Title: "The page", Rows: []usage.Setting[commandLine]{
-			text("--listen", "HOST:PORT", "address of the page ("+defaultListen+"); beyond loopback it needs --url", true, func(c *commandLine) *string { return &c.Listen }),
-			text("--url", "URL", "https://HOST/PATH that browsers use; everybody has to log in then", true, func(c *commandLine) *string { return &c.URL }),
-			text("--https-cert", "FILE", "certificate of the page; without it a proxy before the page must speak TLS", false, func(c *commandLine) *string { return &c.CertFile }),
+		{Title: "The web server", Rows: []usage.Setting[commandLine]{
+			text("--listen", "HOST:PORT", "listen address ("+defaultListen+"); any address but loopback requires --url", true, func(c *commandLine) *string { return &c.Listen }),
+			text("--url", "URL", "public https://HOST/PATH of the dashboard; every user must then log in", true, func(c *commandLine) *string { return &c.URL }),
+			text("--https-cert", "FILE", "TLS certificate; without it, a reverse proxy must terminate TLS", false, func(c *commandLine) *string { return &c.CertFile }),
 			text("--https-key", "FILE", "key of that certificate", false, func(c *commandLine) *string { return &c.KeyFile }),
-			text("--backup-dir", "FOLDER", "where backups go; without it the page makes none", false, func(c *commandLine) *string { return &c.BackupDir }),
-			text("--log", "FILE", "where logins and changes are written, instead of standard output", false, func(c *commandLine) *string { return &c.logFile }),
+			text("--backup-dir", "FOLDER", "directory for backups; without it, backups are disabled", false, func(c *commandLine) *string { return &c.BackupDir }),
+			text("--log", "FILE", "audit log of logins and changes (default: standard output)", false, func(c *commandLine) *string { return &c.logFile }),
 		}},
-		{Title: "Encrypted connections to servers", Rows: link.SecurityOptions(func(c *commandLine) *link.Security { return &c.security })},
+		{Title: "TLS connections to servers", Rows: link.SecurityOptions(func(c *commandLine) *link.Security { return &c.security })},
 		{Title: "About the program", Rows: usage.About[commandLine]()},
 	}
 }
@@ -77,14 +78,14 @@ func addSeeds(c *commandLine, list string) error {
 // Page returns the description of the program.
 func Page() *usage.Page {
 	return usage.Describe(usage.Page{
-		Name: "kvorum dashboard", Summary: "a web page that shows a deployment and changes it", Usage: []string{"[--connect HOST:PORT] [OPTION]..."},
+		Name: "kvorum dashboard", Summary: "a web UI to monitor and administer a deployment", Usage: []string{"[--connect HOST:PORT] [OPTION]..."},
 		About: []string{
-			"Finds a whole deployment from one address, of kvorum, Redis or Valkey: a server with its replicas, Sentinels with their masters, a cluster, or the servers behind a proxy.",
-			"The page says what is wrong, shows figures, keys and settings, and has actions such as a failover. What a person asks for goes to the servers with this person's login.",
+			"Discovers a whole kvorum, Redis or Valkey deployment from one address: a server with its replicas, Sentinels with their masters, a cluster, or the servers behind a proxy.",
+			"The dashboard diagnoses problems, shows metrics, keys and settings, and runs actions such as a failover. Requests go to the servers with the credentials of the logged-in user.",
 		},
 		Examples: []usage.Example{
-			{Line: "kvorum dashboard --connect 10.0.0.1:6379", Does: "Serve the page to this machine"},
-			{Line: "kvorum dashboard --url https://ops.example/kv/", Does: "Serve it to a proxy on this machine that speaks TLS"},
+			{Line: "kvorum dashboard --connect 10.0.0.1:6379", Does: "Serve the dashboard on loopback"},
+			{Line: "kvorum dashboard --url https://ops.example/kv/", Does: "Serve it behind a local reverse proxy that terminates TLS"},
 		},
 		SeeAlso: []string{"kvorum-up", "kvorum-cluster"},
 	}, optionGroups())
@@ -115,7 +116,7 @@ func parse(args []string) (*commandLine, error) {
 	if c.Survey.Seeds == nil {
 		c.Survey.Seeds = []string{defaultConnect}
 	}
-	c.Survey = survey.Options{Seeds: c.Survey.Seeds, Login: own, SentinelLogin: own}
+	c.Survey = survey.Options{Name: c.Survey.Name, Seeds: c.Survey.Seeds, Login: own, SentinelLogin: own}
 	if c.sentinelPassword != "" {
 		c.Survey.SentinelLogin = reach.Login{User: c.sentinelUser, Password: c.sentinelPassword, On: true, TLS: own.TLS}
 	}

@@ -20,6 +20,7 @@ import (
 const (
 	// sessionHeader carries the token of a login. A cookie would also be sent to other ports of the same host.
 	sessionHeader = "Kvorum-Session"
+	userConnName  = "kvorum-dashboard-user" // name of the connections that are made for a person
 	sessionAge    = 12 * time.Hour
 	verifyEvery   = time.Minute // so often a server is asked whether a login that is in use still holds
 	sessionsMax   = 1000
@@ -89,7 +90,7 @@ func (s *sessions) end(token string) {
 
 // stranger returns the sender of a request as somebody without a login.
 func (d *Dashboard) stranger(r *http.Request) *person {
-	p := &person{login: reach.Login{TLS: d.options.Survey.Login.TLS}, from: r.RemoteAddr}
+	p := &person{login: reach.Login{TLS: d.options.Survey.Login.TLS, Name: userConnName}, from: r.RemoteAddr}
 	if forwarded := r.Header.Get("X-Forwarded-For"); forwarded != "" && d.public != nil {
 		p.from += " for " + text.Line(text.Head(forwarded, 200))
 	}
@@ -158,6 +159,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 
 // verify asks a server with data whether it accepts a login; Sentinels only if no such server answers.
 func (d *Dashboard) verify(ctx context.Context, login reach.Login) error {
+	login.Name = "" // the connection is closed after AUTH
 	p, _ := d.survey.Picture()
 	servers := p.Where(func(n *survey.Node) bool { return n.State != survey.Silent })
 	order := []string{survey.Master, survey.Replica, survey.Proxy, survey.Sentinel, ""}

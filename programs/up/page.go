@@ -50,6 +50,7 @@ func (r *run) openPage(port string) (end func()) {
 	if port != "" {
 		o.Listen = host + ":" + port
 	}
+	o.Survey.Name = fmt.Sprintf("%s :%d", r.d.Kind, r.d.Port)
 	for _, n := range r.nodes {
 		o.Survey.Seeds = append(o.Survey.Seeds, client.Address(host, n.port))
 		o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = n.health.trust, n.health.trust

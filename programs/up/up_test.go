@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -400,6 +401,24 @@ func TestDashboard(t *testing.T) {
 	}
 	if text, status := run(t, "--dashboard", "maybe", "--dir", dir); status != 1 || !strings.Contains(text, "wants a port or the word off") {
 		t.Errorf("status %d:\n%s", status, text)
+	}
+}
+
+// The connections on which up and its dashboard poll a node have names, and the node does not log the polls as slow.
+func TestPollsHaveNamesAndAreNotSlow(t *testing.T) {
+	port := reserve(t, 1)
+	p := start(t, "single", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--", "--slowlog-log-slower-than", "0")
+	p.await("Ctrl-C ends")
+	until(t, "both have polled", p, func() bool {
+		list := ask(t, port, "CLIENT", "LIST")
+		return regexp.MustCompile(`name=kvorum-up .*cmd=info`).MatchString(list) && regexp.MustCompile(`name=kvorum-dashboard .*cmd=info`).MatchString(list)
+	})
+	const names = `local names = '' for _, entry in ipairs(redis.call('SLOWLOG', 'GET', -1)) do names = names .. entry[6] .. ',' end return names`
+	if have := ask(t, port, "EVAL", names, "0"); strings.Contains(have, "kvorum-") || !strings.HasSuffix(have, ",") {
+		t.Errorf("the slow log has entries of the connections %q", have)
+	}
+	if picture := firstPicture(t, p.output()); !strings.Contains(picture, `"name":"single :`+strconv.Itoa(port)) {
+		t.Errorf("the deployment has no name: %s", picture)
 	}
 }
 

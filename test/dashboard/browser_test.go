@@ -3,6 +3,7 @@ package dashboard
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -35,38 +36,38 @@ func TestBrowserChangesACluster(t *testing.T) {
 	old.want("OK", "SET", nightKey, "1")
 	b.click("Fail over: " + old.address())
 	b.carryOut()
-	b.sees(replica.address() + " is the master now")
+	b.sees(replica.address() + " was promoted to master")
 	wait.For(t, "the old master follows", func() bool { return old.follows(replica) })
-	b.firstLine("All is well")
+	b.firstLine("All nodes are healthy")
 
 	added := s.newServer(4)
-	b.click("Add a node…")
+	b.click("Add node…")
 	b.fill("Address", added.address())
 	b.fill("Role", "master")
 	b.carryOut()
-	b.click("Move slots…")
+	b.click("Migrate slots…")
 	b.fill("From", replica.address())
 	b.fill("To", added.address())
 	b.fill("Number of slots", "100")
-	b.click("Show what will happen")
-	b.sees("Ready to move 100 slots")
+	b.click("Show plan")
+	b.sees("slots 0–99 (100 in total)")
 	b.review("plan-of-a-move")
 	b.carryOut()
-	b.sees("100 slots have gone from " + replica.address())
+	b.sees("100 slots moved from " + replica.address())
 	if have := slotsOf(added); have != "0-99" {
 		t.Errorf("the new master has the slots %q", have)
 	}
-	b.click("Balance…")
+	b.click("Rebalance…")
 	b.carryOut()
 	b.until("four equal masters", "all('.group bdi').filter((e) => e.textContent === '4,096 slots').length === 4")
 
 	b.click(added.address())
-	b.click("Give all slots away…")
+	b.click("Drain…")
 	b.carryOut()
 	if have := slotsOf(added); have != "" {
 		t.Errorf("the master still has the slots %q", have)
 	}
-	b.until("the page knows it", "!named('Give all slots away…')")
+	b.until("the page knows it", "!named('Drain…')")
 	b.click("Remove…")
 	b.carryOut()
 	b.sees("not part of the deployment")
@@ -75,7 +76,7 @@ func TestBrowserChangesACluster(t *testing.T) {
 	}
 
 	b.click("Overview")
-	b.click("Change a setting…")
+	b.click("Change setting…")
 	b.fill("Setting", "maxmemory-policy")
 	b.fill("Value", "allkeys-lru")
 	b.carryOut()
@@ -102,7 +103,7 @@ func TestBrowserRepairsAMove(t *testing.T) {
 	slot := from.ask("CLUSTER", "KEYSLOT", nightKey)
 	to.want("OK", "CLUSTER", "SETSLOT", slot, "IMPORTING", from.ask("CLUSTER", "MYID"))
 	from.want("OK", "CLUSTER", "SETSLOT", slot, "MIGRATING", to.ask("CLUSTER", "MYID"))
-	b.sees("Slots " + slot + " are moving from " + from.address())
+	b.sees("Migrating slots " + slot + " from " + from.address())
 	b.click("Repair slots…")
 	b.carryOut()
 	to.want("1", "GET", nightKey)
@@ -118,9 +119,9 @@ func TestBrowserChangesReplicas(t *testing.T) {
 	b.carryOut()
 	master := s.writer()
 	wait.For(t, "the old master follows", func() bool { return old.follows(master) })
-	b.sees(master.address() + " is the master now")
-	b.firstLine("All is well")
-	b.click("Add a node…")
+	b.sees(master.address() + " was promoted to master")
+	b.firstLine("All nodes are healthy")
+	b.click("Add node…")
 	b.fill("Address", added.address())
 	b.carryOut()
 	wait.For(t, "the new replica follows", func() bool { return added.follows(master) })
@@ -137,7 +138,7 @@ func TestBrowserChangesReplicas(t *testing.T) {
 
 	second := startServer(t, here, true, "--replicaof", old.host, old.port)
 	b.call("Page.navigate", fields{"url": startPage(t, "--connect", old.address()).url}, nil)
-	b.sees("up to date")
+	b.sees("in sync")
 	b.click("Fail over: " + old.address())
 	b.carryOut()
 	wait.For(t, "the roles are swapped", func() bool { return old.follows(second) })
@@ -167,10 +168,10 @@ func TestBrowserKeys(t *testing.T) {
 	b.click("7")
 	b.sees(`"name": "茶"`)
 	b.review("keys-tree")
-	b.click("Due time")
+	b.click("Set TTL")
 	b.fill("Seconds", "")
 	b.click("Save")
-	b.sees("no due time")
+	b.sees("no TTL")
 	s.want("-1", "TTL", "shop:order:7")
 
 	b.click("List")
@@ -186,7 +187,7 @@ func TestBrowserKeys(t *testing.T) {
 	b.click("Save")
 	b.click("Delete: packed")
 	b.click("Delete")
-	b.click("Add an element")
+	b.click("Add element")
 	b.fill("Field", "city")
 	b.fill("Value", "上海")
 	b.click("Save")
@@ -195,7 +196,7 @@ func TestBrowserKeys(t *testing.T) {
 	b.click("Save")
 	b.until("the key is renamed", "all('.value h2')[0].textContent === 'shop:user:2'")
 	s.want("Grace  上海", "HMGET", "shop:user:2", "name", "packed", "city")
-	b.click("Delete the key")
+	b.click("Delete key")
 	b.click("Delete")
 	b.click("New key")
 	b.fill("Name", "shop:note")
@@ -209,8 +210,8 @@ func TestBrowserKeys(t *testing.T) {
 	b.click("Largest")
 	b.until("the largest key is first", "all('.found li')[0].textContent.includes('shop:order:7')")
 	b.click("Delete by prefix…")
-	b.click("Show what will happen")
-	b.sees("deleted for good: 42")
+	b.click("Show plan")
+	b.sees("permanently deleted: 42")
 	b.carryOut()
 	s.want("3000", "DBSIZE")
 	repeat(t, func() { s.ask("GET", "session:5") })
@@ -223,7 +224,7 @@ func TestBrowserConsole(t *testing.T) {
 	needBrowser(t)
 	s := startServer(t, here, true)
 	b := openBrowser(t, startPage(t, "--connect", s.address()))
-	b.firstLine("All is well")
+	b.firstLine("All nodes are healthy")
 	b.eval("named('Overview').focus()")
 	for _, key := range []string{"Tab", "Tab", "Enter"} {
 		b.press(key)
@@ -258,7 +259,7 @@ func TestBrowserMissesTheDashboard(t *testing.T) {
 	for _, step := range []struct {
 		signal syscall.Signal
 		line   string
-	}{{syscall.SIGCONT, "All is well"}, {syscall.SIGSTOP, "No connection to the dashboard"}, {syscall.SIGCONT, "All is well"}} {
+	}{{syscall.SIGCONT, "All nodes are healthy"}, {syscall.SIGSTOP, "No connection to the dashboard"}, {syscall.SIGCONT, "All nodes are healthy"}} {
 		if err := p.process.Signal(step.signal); err != nil {
 			t.Fatal(err)
 		}
@@ -321,15 +322,15 @@ func TestBrowserLogsInBelowAPath(t *testing.T) {
 	b.fill("User", "reader")
 	b.fill("Password", "wrong")
 	b.press("Enter")
-	b.sees("The user or the password is wrong")
+	b.sees("Wrong user name or password")
 	b.review("login")
 	b.fill("Password", "reads")
 	b.press("Enter")
-	b.firstLine("All is well")
+	b.firstLine("All nodes are healthy")
 	b.click("Keys")
 	b.click("shop:1")
 	b.sees("apple")
-	b.click("Delete the key")
+	b.click("Delete key")
 	b.click("Delete")
 	b.sees("NOPERM")
 	b.click("Cancel")
@@ -347,10 +348,10 @@ func TestBrowserViews(t *testing.T) {
 	repeat(t, func() {
 		master.ask("HSET", "{"+nightKey+"}:"+strconv.Itoa(rand.IntN(1000)), "name", strings.Repeat("x", rand.IntN(2000)))
 	})
-	b.until("the charts have a course", "all('.tile .line')[0].getAttribute('d').split('L').length > 2")
+	b.until("the charts have a course", "all('.tile canvas').length === 12")
 	b.review("well-en-wide-dark")
 	b.click(master.address())
-	for part, text := range map[string]string{"INFO": "used_memory", "Latency by command": "hset", "Slow log": "HSET", "Configuration": "other servers differ"} {
+	for part, text := range map[string]string{"INFO": "used_memory", "Latency by command": "hset", "Slow log": "HSET", "Configuration": "differ on other nodes"} {
 		b.click(part)
 		b.sees(text)
 		b.review("node-" + strings.ToLower(strings.Fields(part)[0]))
@@ -358,7 +359,7 @@ func TestBrowserViews(t *testing.T) {
 	b.click("Overview")
 	s.replicaOf(master).kill()
 	master.want("OK", "CONFIG", "SET", "maxmemory", "1mb")
-	for _, language := range [][2]string{{"en", "has no memory left"}, {"zh", "内存已满"}} {
+	for _, language := range [][2]string{{"en", "is out of memory"}, {"zh", "内存已满"}} {
 		if language[0] == "zh" {
 			b.click("中文")
 		}
@@ -388,14 +389,15 @@ func TestBrowserFirstViewOf200Nodes(t *testing.T) {
 		seeds = append(seeds, master.address())
 	}
 	p := startPage(t, "--connect", strings.Join(seeds, ","))
-	p.await("all nodes are well", func(now *survey.Picture) bool { return len(now.Nodes) == 200 && len(now.Problems) == 0 })
+	picture, _ := json.Marshal(p.await("all nodes are well", func(now *survey.Picture) bool { return len(now.Nodes) == 200 && len(now.Problems) == 0 }))
 	b := openBrowser(t, p)
 	b.until("all nodes are shown", "all('.servers .address').length === 200")
 	took := b.eval("new Promise((drawn) => requestAnimationFrame(() => setTimeout(() => drawn(Math.round(performance.now())))))")
 	b.mu.Lock()
-	loaded := b.wireBytes
+	files := b.wireBytes
 	b.mu.Unlock()
-	if t.Logf("the first view took %s ms and %d bytes", took, loaded); loaded > 100_000 || loaded == 0 {
+	loaded := files + len(packed(string(picture))) // the first event of the stream
+	if t.Logf("the first view took %s ms and %d bytes", took, loaded); loaded > 100_000 || files == 0 {
 		t.Errorf("the first view took %d bytes", loaded)
 	}
 	b.review("first-200-nodes")

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,7 +29,7 @@ type browser struct {
 
 	mu        sync.Mutex
 	faults    []string // errors of scripts, and whatever the page must never cause
-	wireBytes int      // size of all answers that the tab has got
+	wireBytes int      // size of the first answer from each URL but the stream: how many more follow depends on the time
 }
 
 type message struct {
@@ -99,6 +100,7 @@ func openBrowser(t *testing.T, p *page, flags ...string) *browser {
 func (b *browser) read(pipe *os.File) {
 	defer close(b.replies)
 	defer pipe.Close()
+	firstRequests := map[string]string{} // IDs by URL
 	for r := bufio.NewReader(pipe); ; {
 		data, err := r.ReadBytes(0)
 		var m message
@@ -111,13 +113,25 @@ func (b *browser) read(pipe *os.File) {
 		}
 		b.mu.Lock()
 		switch m.Method {
+		case "Network.requestWillBeSent":
+			var sent struct {
+				RequestID string
+				Request   struct{ URL string }
+			}
+			_ = json.Unmarshal(m.Params, &sent)
+			if url := sent.Request.URL; firstRequests[url] == "" && !strings.HasSuffix(url, "/api/stream") {
+				firstRequests[url] = sent.RequestID
+			}
 		case "Network.dataReceived", "Network.responseReceived":
 			var got struct {
+				RequestID         string
 				EncodedDataLength int
 				Response          struct{ EncodedDataLength int }
 			}
 			_ = json.Unmarshal(m.Params, &got)
-			b.wireBytes += got.EncodedDataLength + got.Response.EncodedDataLength
+			if slices.Contains(slices.Collect(maps.Values(firstRequests)), got.RequestID) {
+				b.wireBytes += got.EncodedDataLength + got.Response.EncodedDataLength
+			}
 		case "Log.entryAdded":
 			if !strings.Contains(string(m.Params), `"source":"security"`) { // refused requests are logged, too
 				break
@@ -227,7 +241,7 @@ func (b *browser) carryOut() {
 	b.until("the action has ended", `(() => {
 		const failure = scope.querySelector('.failure')?.textContent;
 		if (scope.querySelector('.done') || failure && !failure.includes('out of date')) return true;
-		if (!scope.querySelector('progress')) (named('Do it') ?? named('Show what will happen'))?.click();
+		if (!scope.querySelector('progress')) (named('Apply') ?? named('Show plan'))?.click();
 		return false;
 	})()`)
 	if b.eval("!scope.querySelector('.done')") == "true" {
@@ -280,7 +294,7 @@ func (b *browser) review(name string) {
 	if b.eval("document.documentElement.scrollWidth <= screen.width || innerWidth > 1000 && document.documentElement.scrollWidth <= innerWidth") != "true" {
 		b.t.Errorf("%s is wider than the window", name)
 	}
-	if key := b.eval(`scope.innerText.match(/\b(problem|error|step|risk|state|figure|column|action|role|part|mode|level|event|count|one)\.[a-z]+|undefined|NaN|\[object|\{\d\}/)?.[0]`); key != "" {
+	if key := b.eval(`scope.innerText.match(/\b(problem|error|step|risk|state|figure|column|action|role|part|mode|level|event|count|one|chart|series|about|group|change|persistence)\.[a-z]+|undefined|NaN|\[object|\{\d\}/)?.[0]`); key != "" {
 		b.t.Errorf("%s shows %q", name, key)
 	}
 	var tree struct {

@@ -2,24 +2,19 @@ package dashboard
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"kvorum/certs/certstest"
-	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/test/cluster"
-	"kvorum/test/peer"
 	"kvorum/test/ring"
 )
 
@@ -65,19 +60,19 @@ func TestMasterWithReplicas(t *testing.T) {
 	var stale shownPlan
 	p.must("plan", act.Request{Action: "remove", Node: second.address()}, &stale)
 	master.kill()
-	p.awaitProblem("The master " + master.address() + " does not answer")
+	p.awaitProblem("Master " + master.address() + " is unreachable")
 	p.refuses("out of date", "run", fields{"id": stale.ID})
 	p.act(act.Request{Action: "failover", Group: master.address(), To: second.address()})
 	wait.For(t, "the other replica follows the new master", func() bool { return first.follows(second) })
 	second.want("kept", "GET", "a")
-	p.awaitProblem("no replica can take over")
+	p.awaitProblem("no replica can be promoted")
 	p.act(act.Request{Action: "remove", Node: master.address()})
 	now := p.awaitWell(group(second.address(), first.address()))
-	if want := second.address() + " is the master now"; !slices.ContainsFunc(now.Events, func(e survey.Event) bool { return strings.HasPrefix(e.Says.Error(), want) }) {
+	if want := second.address() + " was promoted to master"; !slices.ContainsFunc(now.Events, func(e survey.Event) bool { return strings.HasPrefix(e.Says.Error(), want) }) {
 		t.Errorf("no event says that %s: %v", want, now.Events)
 	}
 	var chart survey.Chart
-	if p.must("history", fields{"seconds": 900}, &chart); !slices.ContainsFunc(chart.Points, func(v *[7]float32) bool { return v != nil && v[1] > 0 }) {
+	if p.must("history", fields{"seconds": 900}, &chart); !slices.ContainsFunc(chart.Points, func(v *survey.Point) bool { return v != nil && v[survey.SeriesMemory] > 0 }) {
 		t.Error("the history has no memory")
 	}
 }
@@ -100,7 +95,7 @@ func TestWritesThatSurvive(t *testing.T) {
 	})
 
 	old.kill()
-	p.awaitProblem("The master " + old.address() + " does not answer")
+	p.awaitProblem("Master " + old.address() + " is unreachable")
 	wait.For(t, "an election ends", func() bool {
 		_, failure := p.attempt(act.Request{Action: "failover", Group: old.address(), To: heir.address()})
 		return failure == ""
@@ -118,7 +113,7 @@ func TestWritesThatSurvive(t *testing.T) {
 	}
 
 	third.kill()
-	if problem := p.awaitProblem("cannot keep the promise of min-sync-replicas"); problem.Reason == "" {
+	if problem := p.awaitProblem("cannot satisfy min-sync-replicas"); problem.Reason == "" {
 		t.Error("the page gives no reason")
 	}
 }
@@ -144,7 +139,12 @@ func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	if g := p.awaitWell(lines...).Groups[0]; g.Name != ring.Name(0) || g.Quorum != 2 || len(g.Sentinels) != 3 {
 		t.Errorf("the group is %+v", g)
 	}
+	p.await("the deployment has the name of its master", func(now *survey.Picture) bool { return now.Name == ring.Name(0) })
 	p.logIn("default", "all")
+	var plan shownPlan
+	if p.must("plan", act.Request{Action: "setting", Name: "requirepass", Value: "new"}, &plan); !strings.Contains(sentences(plan.Risks), "auth-pass") {
+		t.Errorf("a new password has the risks %v", plan.Risks)
+	}
 	for i, want := range []string{"3 Sentinels know this master", "usable Sentinels"} {
 		var tables []inspect.Table
 		if p.must("details", fields{"node": address(r.Sentinels[i]), "part": "explain"}, &tables); !strings.Contains(fmt.Sprint(tables), want) {
@@ -182,7 +182,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("GET at another node gives %v", answers)
 	}
 	p.refuses("can lose data", "console", fields{"text": "flushall"})
-	p.refuses("needs a connection that lasts", "console", fields{"text": "MULTI"})
+	p.refuses("needs a persistent connection", "console", fields{"text": "MULTI"})
 	if p.must("console", fields{"text": "DBSIZE"}, &answers); len(answers) != 3 || answers[2].Text != "(integer) 1" {
 		t.Errorf("DBSIZE gives %v", answers)
 	}
@@ -193,14 +193,20 @@ func TestCluster(t *testing.T) {
 	if p.must("plan", move, &plan); !strings.Contains(plan.DryRun, "and 9 more slots") {
 		t.Errorf("the dry run is\n%s", plan.DryRun)
 	}
+	if want := move.Node + " → " + move.To + ": slots 0–9 (10 in total)"; sentences(plan.Changes) != want {
+		t.Errorf("the plan has the changes %q, want %q", sentences(plan.Changes), want)
+	}
+	if p.must("plan", act.Request{Action: "drain", Node: move.Node}, &plan); len(plan.Changes) != 2 || keysOf(plan.Risks) != "risk.emptied" {
+		t.Errorf("draining has the changes %v and the risks %v", plan.Changes, plan.Risks)
+	}
 	p.act(move)
 	p.await("the slots have moved once", func(now *survey.Picture) bool { return slotsOf(now, c.Masters[1]) == before+10 })
 	p.refuses("can give 1 to", "plan", act.Request{Action: "move", Node: move.Node, To: move.To, Slots: "16384"})
-	p.refuses("Give them away", "plan", act.Request{Action: "remove", Node: move.Node})
+	p.refuses("Drain it", "plan", act.Request{Action: "remove", Node: move.Node})
 	p.refuses("not of the form HOST:PORT", "plan", act.Request{Action: "add", Role: "master", Address: "--yes:1"})
 
 	c.Masters[2].Must("CLUSTER", "DELSLOTS", "16383")
-	p.awaitProblem("Nobody serves 1 of the slots")
+	p.awaitProblem("not assigned to any master: 1")
 }
 
 // The page's own account, a person and the manager all reach servers that speak only TLS.
@@ -221,16 +227,7 @@ func TestEncryptedServers(t *testing.T) {
 func TestProxy(t *testing.T) {
 	t.Parallel()
 	a, b := startServer(t, here, true), startServer(t, here, false)
-	listen, file := here+":"+strconv.Itoa(peer.ReservePort(t)), filepath.Join(t.TempDir(), "pool.yml")
-	pool := fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  servers:\n   - %s:1\n   - %s:1\n", listen, a.address(), b.address())
-	if err := os.WriteFile(file, []byte(pool), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	proxy, err := child.Start(exec.Command(peer.Binary(t), "proxy", "-c", file, "-a", here, "-s", strconv.Itoa(peer.ReservePort(t))), &child.Log{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer proxy.End(time.Minute, false)
+	listen, proxy := startProxy(t, a, b)
 	p := startPage(t, "--connect", listen)
 	p.awaitWell("proxy "+listen, group(a.address()), group(b.address()))
 	p.must("change", fields{"do": "create", "key": "k", "type": "string", "value": fields{"text": "v"}}, nil)
@@ -240,10 +237,12 @@ func TestProxy(t *testing.T) {
 	}
 	map[string]*server{a.address(): a, b.address(): b}[found[0].Group].want("v", "GET", "k")
 	p.must("read", fields{"key": "k", "group": found[0].Group}, nil)
+	checkRenameBehindProxy(t, p, listen, keys.Place{Key: "k", Group: found[0].Group})
+	checkMetricsOfProxy(t, p, listen)
 	if err := proxy.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	p.awaitProblem("The proxy " + listen + " does not answer")
+	p.awaitProblem("Proxy " + listen + " is unreachable")
 }
 
 // The dashboard may start before the deployment, and says what makes a server refuse writes.
@@ -252,13 +251,13 @@ func TestTroubleOfOneServer(t *testing.T) {
 	s := startServer(t, here, true)
 	s.kill()
 	p := startPage(t, "--connect", s.address())
-	p.awaitProblem("No server answers")
+	p.awaitProblem("No node is reachable")
 	if err := s.StartAgain(); err != nil {
 		t.Fatal(err)
 	}
 	s.want("4000001", "SETRANGE", "big", "4000000", "x")
 	s.want("OK", "CONFIG", "SET", "maxmemory", "2mb")
-	fix := p.awaitProblem("has no memory left").Fixes[0]
+	fix := p.awaitProblem("is out of memory").Fixes[0]
 	p.act(act.Request{Action: fix["action"], Name: fix["name"], Value: fix["value"]})
 	p.awaitWell(group(s.address()))
 	s.want("OK", "SET", "a", "1")
@@ -266,7 +265,7 @@ func TestTroubleOfOneServer(t *testing.T) {
 	s.want("OK", "CONFIG", "SET", "busy-reply-threshold", "10")
 	ended := make(chan string)
 	go func() { ended <- s.ask("EVAL", "while true do end", "0") }()
-	p.awaitProblem("runs a script that does not end")
+	p.awaitProblem("long-running script")
 	p.must("console", fields{"text": "SCRIPT KILL"}, nil)
 	<-ended
 	p.awaitWell(group(s.address()))

@@ -86,7 +86,7 @@ func TestSearch(t *testing.T) {
 		if largest := slices.MaxFunc(found, func(a, b keys.Found) int { return int(a.Size - b.Size) }); largest.Name != "user:big" {
 			t.Errorf("the largest key is %v", largest)
 		}
-		p.refuses("Give a prefix", "plan", act.Request{Action: "purge"})
+		p.refuses("Enter a prefix", "plan", act.Request{Action: "purge"})
 		p.act(act.Request{Action: "purge", Prefix: "user:*"}) // the star is a character, not a pattern
 		s.want("1003", "DBSIZE")
 	})
@@ -134,7 +134,7 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 		} {
 			place := keys.Place{Key: kind}
 			p.must("change", keys.Change{Place: place, Do: "create", Type: kind, Name: datum("f"), Value: datum("one"), Score: "1"}, nil)
-			p.refuses("exists already", "change", keys.Change{Place: place, Do: "create", Type: "string"})
+			p.refuses("already exists", "change", keys.Change{Place: place, Do: "create", Type: "string"})
 			p.must("change", keys.Change{Place: place, Do: "expire", TTL: "5000"}, nil)
 			first := p.read(kind, "").Elements[0]
 			p.must("change", keys.Change{Place: place, Do: "add", Type: kind, Name: datum("g"), Value: datum("two"), Score: "2"}, nil)
@@ -144,13 +144,13 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 				set.Name = *first.Name
 			}
 			p.must("change", set, nil)
-			p.refuses("Somebody has changed", "change", set)
+			p.refuses("Another client has changed", "change", set)
 			s.want(c.changed, c.show...)
 			now := p.read(kind, "")
 			at := slices.IndexFunc(now.Elements, func(e keys.Element) bool { return e.Value.Text == "new" })
 			p.must("change", keys.Change{Place: place, Do: "remove", Type: kind, Name: set.Name, Old: now.Elements[at].Value, Value: datum("new")}, nil)
 			if s.want(c.after, c.show...); now.TTLMs <= 0 {
-				t.Errorf("the %s has lost its due time", kind)
+				t.Errorf("the %s has lost its TTL", kind)
 			}
 		}
 
@@ -168,7 +168,7 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 		s.want("\xffnew", "GET", "s")
 		p.refuses("whole number of seconds", "change", keys.Change{Place: place, Do: "expire", TTL: "0"})
 		s.want("1", "PERSIST", "s")
-		p.refuses("exists already", "change", keys.Change{Place: place, Do: "rename", Name: datum("list")})
+		p.refuses("already exists", "change", keys.Change{Place: place, Do: "rename", Name: datum("list")})
 		p.must("change", keys.Change{Place: place, Do: "rename", Name: datum("t")}, nil)
 		p.must("change", keys.Change{Place: keys.Place{Key: "t"}, Do: "delete"}, nil)
 		s.want("0", "EXISTS", "s", "t")
@@ -181,7 +181,7 @@ func TestWrongScoreLosesNoMember(t *testing.T) {
 	withBoth(t, func(t *testing.T, p *page, s *server) {
 		for _, score := range []string{"", "one", "nan", "NaN", "1e999", "1e-999", "0x1_0p0"} {
 			s.ask("ZADD", "z", "1", "old")
-			p.refuses("is not a number", "change", keys.Change{
+			p.refuses("is not a valid number", "change", keys.Change{
 				Place: keys.Place{Key: "z"}, Do: "set", Type: "zset", Old: keys.Datum{Text: "old"}, Value: keys.Datum{Text: "new"}, Score: score,
 			})
 			s.want("old", "ZRANGE", "z", "0", "-1")
@@ -218,7 +218,7 @@ func TestLargeValues(t *testing.T) {
 		}
 		piece := p.read("string", p.read("string", "").Next).Elements[0]
 		change := keys.Change{Place: keys.Place{Key: "string"}, Do: "set", Type: "string", Name: *piece.Name, Old: piece.Value, Value: keys.Datum{Text: "short"}}
-		p.refuses(fmt.Sprintf("The piece has %d bytes", piece.Value.Size), "change", change)
+		p.refuses(fmt.Sprintf("The page has %d bytes", piece.Value.Size), "change", change)
 		change.Value.Text = strings.Repeat("x", piece.Value.Size)
 		p.must("change", change, nil)
 		first, _ := strconv.Atoi(piece.Name.Text)

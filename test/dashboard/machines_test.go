@@ -85,7 +85,7 @@ func (s *site) open(args ...string) (*page, *browser) {
 	}
 	p := startPage(s.t, append(args, "--connect", seed.address())...)
 	b := openBrowser(s.t, p)
-	b.firstLine("All is well")
+	b.firstLine("All nodes are healthy")
 	return p, b
 }
 

@@ -78,4 +78,10 @@ func TestMemoryIsBounded(t *testing.T) {
 		t.Errorf("the pages of a stream with a huge entry have %s", have)
 	}
 	bounded("a stream entry with many fields")
+
+	s.want("", "EVAL", `for i = 1, 5000 do redis.call('XGROUP', 'CREATE', 'stream', i .. string.rep('g', 20000), '0') end`, "0")
+	if groups := p.read("stream", "").Groups; len(groups) != 200 {
+		t.Errorf("the page shows %d consumer groups", len(groups))
+	}
+	bounded("a stream with many consumer groups")
 }

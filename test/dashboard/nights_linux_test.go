@@ -28,7 +28,7 @@ func TestBrowserEndsBadNights(t *testing.T) {
 				s := startSite(t, kind == "cluster", night.ours)
 				_, b := s.open()
 				night.run(s, b)
-				b.firstLine("All is well")
+				b.firstLine("All nodes are healthy")
 				s.writer()
 			})
 		}
@@ -54,7 +54,7 @@ func (b *browser) remove(n *server) {
 
 func (b *browser) add(n *server, role string) {
 	b.t.Helper()
-	b.click("Add a node…")
+	b.click("Add node…")
 	b.fill("Address", n.address())
 	b.fill("Role", role)
 	b.carryOut()
@@ -67,21 +67,21 @@ func deadMachine(s *site, b *browser) {
 	for _, n := range dead {
 		n.kill()
 	}
-	b.names("The machine " + old.host + " seems to be dead")
-	b.sees(s.writer().address() + " is the master now, in place of " + old.address())
-	b.until("no master is down", "!/The master \\S+ (does not answer|has failed)/.test(document.querySelector('.status').textContent)")
+	b.names("Host " + old.host + " appears to be down")
+	b.sees(s.writer().address() + " was promoted to master, replacing " + old.address())
+	b.until("no master is down", "!/Master \\S+ (is unreachable|has failed)/.test(document.querySelector('.status').textContent)")
 	for _, n := range dead {
 		b.remove(n)
 	}
 	if !s.clustered {
 		b.add(s.newSentinel(4), "sentinel")
-		b.sees("3 of 3 Sentinels answer")
+		b.sees("3 of 3 Sentinels up")
 		return
 	}
 	for range 2 {
 		b.firstLine("has no replica")
 		alone := b.eval("document.querySelector('h1').textContent")
-		b.click("Add a replica…", alone)
+		b.click("Add replica…", alone)
 		b.fill("Address", s.newServer(4).address())
 		b.carryOut()
 		b.until("the master has a replica", "document.querySelector('h1').textContent !== args[0]", alone)
@@ -112,7 +112,7 @@ func fullDisk(s *site, b *browser) {
 	limitFiles(old, unix.RLIM_INFINITY) // in the morning somebody makes room
 	b.click(old.address())
 	b.until("the page of the node", "document.querySelector('.title h2').textContent === args[0]", old.address())
-	b.click("Save to its disk…")
+	b.click("Save snapshot…")
 	b.carryOut()
 }
 
@@ -122,7 +122,7 @@ func endlessSyncs(s *site, b *browser) {
 	master.want("OK", "CONFIG", "SET", "repl-backlog-size", "16kb", "client-output-buffer-limit", "replica 16kb 0 0")
 	large := strings.Repeat("x", 100_000)
 	repeat(s.t, func() { master.ask("SET", "{"+nightKey+"}large", large) })
-	b.names("A replica of " + master.address() + " synchronizes again and again")
+	b.names("A replica of " + master.address() + " is in a full resync loop")
 	b.click("Change client-output-buffer-limit…")
 	b.carryOut()
 }
@@ -133,7 +133,7 @@ func noMemory(s *site, b *browser) {
 	for i := 0; master.ask("SET", "{"+nightKey+"}"+strconv.Itoa(i), strings.Repeat("x", 100_000)) == "OK"; i++ {
 	}
 	repeat(s.t, func() { master.ask("SET", nightKey, strings.Repeat("x", 200_000)) })
-	b.names("The master " + master.address() + " has no memory left")
+	b.names("Master " + master.address() + " is out of memory")
 	b.click("Change maxmemory…")
 	b.carryOut()
 }
@@ -145,10 +145,10 @@ func nobodyDecides(s *site, b *browser) {
 		replica := s.replicaOf(master)
 		replica.kill()
 		master.kill()
-		b.names("Nobody serves 5461 slots")
-		b.click("Give its keys up…")
-		b.click("Show what will happen")
-		b.sees("are lost for good")
+		b.names("5461 slots are not served")
+		b.click("Abandon its keys…")
+		b.click("Show plan")
+		b.sees("are permanently lost")
 		b.review("plan-of-a-repair")
 		b.carryOut()
 		b.until("all slots are served", "scope.innerText.includes('16,384 of 16,384')")
@@ -164,9 +164,9 @@ func nobodyDecides(s *site, b *browser) {
 	for on := 4; on <= 5; on++ {
 		b.add(s.newSentinel(on), "sentinel")
 	}
-	b.sees("3 of 5 Sentinels answer")
+	b.sees("3 of 5 Sentinels up")
 	b.remove(dead[0]) // the Sentinels forget both
-	b.sees("3 of 3 Sentinels answer")
+	b.sees("3 of 3 Sentinels up")
 	wait.For(s.t, "the Sentinels could replace the master", func() bool {
 		return strings.HasPrefix(s.sentinels[2].ask("SENTINEL", "CKQUORUM", masterName), "OK 3 usable")
 	})

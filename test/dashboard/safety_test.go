@@ -136,11 +136,11 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	p.awaitWell(group(s.address()))
 	for name, body := range map[string]fields{
 		"console": {"text": "GET shop:1"}, "read": {"key": "shop:1"}, "search": {"mode": "list"}, "hot": {}, "change": {"key": "shop:1", "do": "delete"},
-		"details": {"node": s.address(), "part": "config"}, "plan": {"action": "failover"},
+		"details": {"node": s.address(), "part": "config"}, "plan": {"action": "failover"}, "consumers": {"key": "shop:1"},
 	} {
 		p.refuses("Please log in", name, body)
 	}
-	p.refuses("The user or the password is wrong", "login", fields{"user": "reader", "password": "guessed"})
+	p.refuses("Wrong user name or password", "login", fields{"user": "reader", "password": "guessed"})
 
 	p.logIn("reader", "reads")
 	var found keys.Slice
@@ -152,7 +152,7 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	p.refuses("NOPERM", "change", fields{"key": "shop:1", "do": "delete"})
 	p.refuses("NOPERM", "details", fields{"node": s.address(), "part": "config"})
 	for _, r := range []act.Request{
-		{Action: "setting", Name: "maxmemory", Value: "1"}, {Action: "backup"}, {Action: "remove", Node: s.address()},
+		{Action: "setting", Name: "maxmemory", Value: "1"}, {Action: "backup"}, {Action: "kill", Node: s.address(), Client: "1"}, {Action: "remove", Node: s.address()},
 		{Action: "add", Role: "replica", Group: s.address(), Address: other.address()},
 	} {
 		p.refuses("NOPERM", "plan", r)
@@ -272,7 +272,7 @@ func TestWrongAccountIsNamed(t *testing.T) {
 	t.Parallel()
 	s := guarded(t, true)
 	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "old")
-	if problem := p.awaitProblem("refuses the dashboard's account"); !strings.HasPrefix(problem.Reason, "WRONGPASS") {
+	if problem := p.awaitProblem("rejects the dashboard's credentials"); !strings.HasPrefix(problem.Reason, "WRONGPASS") {
 		t.Errorf("the reason is %q", problem.Reason)
 	}
 	s.want("OK", "ACL", "SETUSER", "watcher", ">old")
@@ -292,7 +292,7 @@ func TestOneActionAtATime(t *testing.T) {
 		p.must("plan", act.Request{Action: "add", Role: "replica", Group: s.address(), Address: added.address()}, &add)
 		return p.try("run", fields{"id": add.ID}, nil).Key == ""
 	})
-	p.refuses("that admin has begun is still under way", "run", fields{"id": other.ID})
+	p.refuses("started by admin is still in progress", "run", fields{"id": other.ID})
 	p.must("job", fields{"stop": true}, nil)
 	wait.For(t, "the log says that the action was stopped", func() bool {
 		log, _ := os.ReadFile(file)

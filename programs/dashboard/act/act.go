@@ -30,7 +30,8 @@ type Request struct {
 	Group    string `json:"group,omitempty"`
 	Node     string `json:"node,omitempty"`    // address of a node of the deployment
 	To       string `json:"to,omitempty"`      // address of the node that becomes master, or gets slots
-	Address  string `json:"address,omitempty"` // address of the node that is to be added
+	Address  string `json:"address,omitempty"` // address of the node that is to be added, or of the client that is to be killed
+	Client   string `json:"client,omitempty"`  // ID of the client that is to be killed
 	Role     string `json:"role,omitempty"`    // role of the node that is to be added
 	Slots    string `json:"slots,omitempty"`
 	By       string `json:"by,omitempty"`      // what balancing makes equal
@@ -66,9 +67,10 @@ type Progress interface {
 
 // Plan says what an action will do.
 type Plan struct {
-	Steps  []text.Phrase `json:"steps"`
-	Risks  []text.Phrase `json:"risks,omitempty"`
-	DryRun string        `json:"dryRun,omitempty"` // output of the manager
+	Steps   []text.Phrase `json:"steps"`
+	Changes []text.Phrase `json:"changes,omitempty"` // what the manager's step does, in detail
+	Risks   []text.Phrase `json:"risks,omitempty"`
+	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
 	scene  Scene
 	layout string // the masters and their slots when the plan was made
@@ -90,7 +92,7 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	p := &planner{scene, &Plan{scene: scene, layout: layoutOf(picture)}, r, ctx, picture}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
-		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge,
+		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
 	}[r.Action]
 	if prepare == nil {
 		return nil, text.Say("error.unknown", r.Action)
@@ -144,6 +146,8 @@ func (p *Plan) Run(ctx context.Context, progress Progress) error {
 func (p *planner) step(says text.Phrase, work func(ctx context.Context, progress Progress) error) {
 	p.Steps, p.work = append(p.Steps, says), append(p.work, work)
 }
+
+func (p *planner) risk(key string, args ...any) { p.Risks = append(p.Risks, text.Say(key, args...)) }
 
 // send adds a step that sends commands to one server, one after the other.
 func (p *planner) send(says text.Phrase, address string, commands ...[]string) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -26,14 +25,15 @@ func (p *planner) entry(except *survey.Node) (string, error) {
 	return working[0].Address, nil
 }
 
-// manage adds a command of the manager as a step, and its dry run to the plan.
+// manage adds a command of the manager as a step, and what its dry run foresees to the plan.
 func (p *planner) manage(says text.Phrase, args ...string) error {
 	var out strings.Builder
-	ok := manager.Run(p.ctx, append(slices.Clone(args), "--dry-run"), p.Login, &out)
+	changes, ok := manager.Preview(p.ctx, args, p.Login, &out)
 	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
 	if last := lastLine(out.String()); !ok && (args[0] != "fix" || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
-		return text.Say("error.manager", last)
+		return text.Say("error.manager", strings.TrimPrefix(strings.TrimLeft(last, "* "), "[ERR] "))
 	}
+	p.describe(changes)
 	p.DryRun = Condense(out.String())
 	p.step(says, func(ctx context.Context, progress Progress) error {
 		if !manager.Run(ctx, args, p.Login, progress) {
@@ -42,6 +42,51 @@ func (p *planner) manage(says text.Phrase, args ...string) error {
 		return nil
 	})
 	return nil
+}
+
+// describe puts the changes of slots into words.
+func (p *planner) describe(changes []manager.Change) {
+	given := map[string]int{} // slots that each master loses
+	for _, c := range changes {
+		count, ranges := c.Slots.Len(), rangesText(&c.Slots)
+		switch c.Kind {
+		case manager.Migrate:
+			given[c.From] += count
+			p.Changes = append(p.Changes, text.Say("change.migrate", count, ranges, c.From, c.To))
+		case manager.Collect:
+			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
+		case manager.Assign:
+			p.Changes = append(p.Changes, text.Say("change.assign", count, ranges, c.To))
+		case manager.Close:
+			p.Changes = append(p.Changes, text.Say("change.close", ranges))
+		}
+	}
+	for _, n := range p.picture.Nodes {
+		if n.SlotCount > 0 && given[n.Address] >= n.SlotCount {
+			p.risk("risk.emptied", n.Address)
+		}
+	}
+	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
+		p.Changes = append(p.Changes, text.Say("change.none"))
+	}
+}
+
+// rangesText returns the first ranges of a set of slots, as in "0–99, 512, …".
+func rangesText(set *slot.Set) string {
+	const shown = 6
+	var parts []string
+	for i, r := range set.Ranges() {
+		if i == shown {
+			parts = append(parts, "…")
+			break
+		}
+		part := strconv.Itoa(r.First)
+		if r.Last > r.First {
+			part += "–" + strconv.Itoa(r.Last)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
 }
 
 func lastLine(output string) string {
@@ -130,7 +175,11 @@ func (p *planner) balance() error {
 	if err != nil {
 		return err
 	}
-	return p.manage(text.Say("step.balance"), "rebalance", entry, "--use-empty-masters", "--by", p.By)
+	says := text.Say("step.balance")
+	if p.By != "" && p.By != "slots" {
+		says = text.Say("step.balance.load")
+	}
+	return p.manage(says, "rebalance", entry, "--use-empty-masters", "--by", p.By)
 }
 
 func (p *planner) repair() error {
@@ -139,13 +188,18 @@ func (p *planner) repair() error {
 		return err
 	}
 	if p.Abandon != "yes" {
-		return p.manage(text.Say("step.repair"), "fix", entry)
+		err := p.manage(text.Say("step.repair"), "fix", entry)
+		silent := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.State == survey.Silent })
+		if err != nil && len(silent) > 0 { // the manager's reason names an option of the command line
+			return text.Say("error.repair", silent[0].Address)
+		}
+		return err
 	}
 	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
 		if heir := p.picture.Successor(p.picture.GroupOf(n.Address)); heir != nil {
 			return text.Say("error.abandon", heir.Address, n.Address)
 		}
-		p.Risks = append(p.Risks, text.Say("risk.abandon", n.Address, n.SlotCount))
+		p.risk("risk.abandon", n.Address, n.SlotCount)
 	}
 	return p.manage(text.Say("step.repair"), "fix", entry, "--fix-with-unreachable-masters")
 }

@@ -28,7 +28,7 @@ func (p *planner) failover() error {
 	}
 	alive := old.State != survey.Silent && !old.Failed
 	if !alive && !heir.Promises { // with min-sync-replicas the heir first gets every confirmed write
-		p.Risks = append(p.Risks, text.Say("risk.writes", old.Address))
+		p.risk("risk.writes", old.Address)
 	}
 	switch {
 	case len(g.Sentinels) > 0:
@@ -41,7 +41,7 @@ func (p *planner) failover() error {
 	case heir.Promises:
 		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	default:
-		p.Risks = append(p.Risks, text.Say("risk.two", old.Address))
+		p.risk("risk.two", old.Address)
 		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	}
 	p.await(text.Say("step.await.master", heir.Address), func(ctx context.Context) (bool, error) {
@@ -66,7 +66,7 @@ func (p *planner) failover() error {
 	for _, address := range changed {
 		p.maybeRewrite(address, p.picture.Node(address).HasFile)
 	}
-	p.Risks = append(p.Risks, text.Say("risk.clients", heir.Address))
+	p.risk("risk.clients", heir.Address)
 	return nil
 }
 
@@ -87,7 +87,7 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 	working := slices.DeleteFunc(slices.Clone(voters), func(g *survey.Group) bool { return !p.picture.Node(g.Master).Works() })
 	switch {
 	case len(working) <= len(voters)/2:
-		p.Risks = append(p.Risks, text.Say("risk.takeover"))
+		p.risk("risk.takeover")
 		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
 	case alive:
 		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER"})
@@ -117,7 +117,7 @@ func (p *planner) failoverBySentinel(g *survey.Group, alive bool) error {
 		return err
 	}
 	if info, err := p.info(p.ctx, asked); alive && (err != nil || info["kvorum_version"] == "") { // only kvorum's Sentinel lets a master hand over
-		p.Risks = append(p.Risks, text.Say("risk.writes", g.Master))
+		p.risk("risk.writes", g.Master)
 	}
 	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, []string{"SENTINEL", "FAILOVER", watchedName(g)})
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {

@@ -70,7 +70,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		return text.Say("error.server", address)
 	}
 	if info.Keys() > 0 {
-		p.Risks = append(p.Risks, text.Say("risk.replace", address, info.Keys()))
+		p.risk("risk.replace", address, info.Keys())
 	}
 	before, err := p.info(p.ctx, g.Master)
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 		}
 	}
 	if p.Login.On { // the person's own password is not handed on
-		p.Risks = append(p.Risks, text.Say("risk.sentinel.login", address, g.Name))
+		p.risk("risk.sentinel.login", address, g.Name)
 	}
 	p.send(text.Say("step.add.sentinel", address, g.Name, g.Quorum), address, commands...)
 	return nil
@@ -129,6 +129,7 @@ func (p *planner) remove() error {
 		return err
 	}
 	g := p.picture.GroupOf(n.Address)
+	p.risksOfRemoval(n, g)
 	switch {
 	case n.ID != "" && n.SlotCount > 0:
 		return text.Say("error.has.slots", n.Address, n.SlotCount)
@@ -177,6 +178,22 @@ func (p *planner) remove() error {
 	return nil
 }
 
+// risksOfRemoval names what a deployment loses with a node. g is the node's group, or nil.
+func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
+	if g == nil || n.State == survey.Silent && n.Role != survey.Master {
+		return
+	}
+	if n.Role == survey.Replica && slices.Equal(p.answering(g.Replicas), []string{n.Address}) {
+		p.risk("risk.last.replica", g.Master)
+	}
+	if n.ID != "" && n.Role == survey.Replica {
+		p.risk("risk.reset", n.Address)
+	}
+	if n.ID != "" && n.Role == survey.Master && len(g.Replicas) > 0 {
+		p.risk("risk.orphans", strings.Join(g.Replicas, ", "))
+	}
+}
+
 // forgetMember adds a step for each master with min-sync-replicas that still counts a dead server as a member of its group.
 func (p *planner) forgetMember(gone *survey.Node) {
 	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
@@ -204,11 +221,11 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 		return text.Say("error.sentinels")
 	}
 	if len(sentinels) < g.Quorum {
-		p.Risks = append(p.Risks, text.Say("risk.quorum", len(sentinels), g.Quorum))
+		p.risk("risk.quorum", len(sentinels), g.Quorum)
 	}
 	for _, address := range slices.Concat(g.Replicas, g.Sentinels) {
 		if p.picture.Node(address).State == survey.Silent && !isGone(address) {
-			p.Risks = append(p.Risks, text.Say("risk.forgotten", address))
+			p.risk("risk.forgotten", address)
 		}
 	}
 	if gone.Role == survey.Replica {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"kvorum/programs/dashboard/keys"
@@ -16,61 +14,6 @@ import (
 	"kvorum/programs/dashboard/text"
 	"kvorum/programs/manager"
 )
-
-// setting changes a setting on all masters and replicas. Configuration files are rewritten when all servers have taken the value.
-func (p *planner) setting() error {
-	name := strings.ToLower(strings.TrimSpace(p.Name))
-	var servers []*survey.Node
-	for _, n := range p.picture.Where((*survey.Node).HasData) {
-		if n.State == survey.Silent {
-			p.Risks = append(p.Risks, text.Say("risk.missed", n.Address))
-		} else {
-			servers = append(servers, n)
-		}
-	}
-	if len(servers) == 0 {
-		return text.Say("error.nobody")
-	}
-	// Replicas come first, so that they are ready for what their master will ask of them. Only min-sync-replicas is turned off at the masters first.
-	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return strings.Compare(b.Role, a.Role) })
-	if name == "min-sync-replicas" && p.Value == "0" {
-		slices.Reverse(servers)
-	}
-	values, errs := make([]string, len(servers)), make([]error, len(servers))
-	reach.Each(len(servers), func(i int) {
-		v, err := reach.Once(p.ctx, servers[i].Address, p.Login, "CONFIG", "GET", name)
-		value, known := reach.Fields(v)[name]
-		if err == nil && !known {
-			err = text.Say("error.setting", servers[i].Address, name)
-		}
-		values[i], errs[i] = value, err
-	})
-	shown := p.Request.ForLog().Value
-	for i, n := range servers {
-		if errs[i] != nil {
-			return errs[i]
-		}
-		if reach.Secret(name) {
-			values[i] = hidden
-		}
-		commands := [][]string{{"CONFIG", "SET", name, p.Value}}
-		if n.HasFile && name == "requirepass" { // a later connection could not log in
-			commands = append(commands, []string{"CONFIG", "REWRITE"})
-		}
-		p.send(text.Say("step.set", n.Address, name, values[i], shown), n.Address, commands...)
-	}
-	withoutFile := 0
-	for _, n := range servers {
-		p.maybeRewrite(n.Address, n.HasFile && name != "requirepass")
-		if !n.HasFile {
-			withoutFile++
-		}
-	}
-	if withoutFile > 0 {
-		p.Risks = append(p.Risks, text.Say("risk.file", withoutFile))
-	}
-	return nil
-}
 
 // save lets a server write its data to its own disk, which ends its refusal of writes when there is room again.
 func (p *planner) save() error {
@@ -161,11 +104,11 @@ func (p *planner) purge() error {
 	count, err := store.Count(counting, prefix)
 	switch {
 	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !reach.Refused(err):
-		p.Risks = append(p.Risks, text.Say("risk.purge.least", count))
+		p.risk("risk.purge.least", count)
 	case err != nil:
 		return err
 	default:
-		p.Risks = append(p.Risks, text.Say("risk.purge", count))
+		p.risk("risk.purge", count)
 	}
 	for _, g := range p.picture.Holders() {
 		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {

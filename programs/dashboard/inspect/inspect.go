@@ -16,6 +16,7 @@ import (
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
+	"kvorum/resp"
 )
 
 const (
@@ -41,7 +42,8 @@ func (t *Table) add(cells ...string) {
 	t.Rows = append(t.Rows, cells)
 }
 
-// Details returns one part of what a node of a picture tells: info, commands, slow, clients, config or explain.
+// Details returns one part of what a node of a picture tells: info, commands, slow, clients, config or explain; of a proxy
+// also backends, latency or hot.
 func Details(ctx context.Context, p *survey.Picture, login reach.Login, address, part string) ([]*Table, error) {
 	if p.Node(address) == nil {
 		return nil, text.Say("error.node", address)
@@ -56,6 +58,12 @@ func Details(ctx context.Context, p *survey.Picture, login reach.Login, address,
 		return info(c)
 	case "commands":
 		return commands(c)
+	case "backends":
+		return backends(ctx, c)
+	case "latency":
+		return proxyLatency(c)
+	case "hot":
+		return hotKeys(c)
 	case "slow":
 		return slowLog(c)
 	case "clients":
@@ -102,7 +110,7 @@ func slowLog(c *reach.Conn) ([]*Table, error) {
 	v, err := c.Do("SLOWLOG", "GET", slowMax)
 	t := &Table{Columns: []string{"column.time", "column.took", "column.request", "column.client"}}
 	for _, e := range v.Elems {
-		if len(e.Elems) < 6 {
+		if len(e.Elems) < 6 || isPoll(string(e.Elems[5].Str), e.Elems[3].Elems) {
 			continue
 		}
 		var words []string
@@ -118,6 +126,19 @@ func slowLog(c *reach.Conn) ([]*Table, error) {
 	return []*Table{t}, err
 }
 
+// isPoll reports whether an entry of a slow log is a poll of the dashboard or of kvorum up. Only Redis and Valkey log those.
+func isPoll(connName string, words []resp.Value) bool {
+	name := ""
+	for _, w := range words[:min(len(words), 2)] {
+		name += strings.ToLower(string(w.Str))
+		if client.IsPoll(connName, name) {
+			return true
+		}
+		name += "|"
+	}
+	return false
+}
+
 // clients returns the clients, first those that use the most memory.
 func clients(c *reach.Conn) ([]*Table, error) {
 	v, err := c.Do("CLIENT", "LIST")
@@ -128,33 +149,17 @@ func clients(c *reach.Conn) ([]*Table, error) {
 		line   string
 		memory int64
 	}
-	var all []entry
+	var all []entry // the fields of a line take ten times its memory, so they are not kept
 	for line := range strings.Lines(string(v.Str)) {
-		all = append(all, entry{line, clientFields(line).Number("tot-mem")})
+		all = append(all, entry{line, reach.ClientFields(line).Number("tot-mem")})
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return cmp.Compare(b.memory, a.memory) })
-	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last"}}
+	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last", "column.id"}}
 	for _, e := range all[:min(len(all), rowsMax)] {
-		f := clientFields(e.line)
-		t.add(f["addr"], f["name"], f["user"], f["age"], f["idle"], f["tot-mem"], f["cmd"])
+		f := reach.ClientFields(e.line)
+		t.add(f["addr"], f["name"], f["user"], f["age"], f["idle"], f["tot-mem"], f["cmd"], f["id"])
 	}
 	return []*Table{t}, nil
-}
-
-// clientFields returns the fields of a line of CLIENT LIST. They take ten times the memory of the line, so they are not kept.
-func clientFields(line string) client.Info {
-	fields := client.Info{}
-	for field := range strings.FieldsSeq(line) {
-		name, value, _ := strings.Cut(field, "=")
-		fields[name] = value
-	}
-	return fields
-}
-
-// ownSettings differ between servers by their nature.
-var ownSettings = []string{
-	"port", "tls-port", "bind", "dir", "pidfile", "logfile", "unixsocket", "replicaof", "slaveof", "cluster-port", "cluster-plain-port", "cluster-config-file",
-	"cluster-announce-ip", "cluster-announce-hostname", "cluster-announce-human-nodename", "replica-announce-ip", "slave-announce-ip",
 }
 
 // config returns the settings of a server, first those in which other servers differ from it.
@@ -181,7 +186,7 @@ func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login reach.L
 		}
 		servers := map[string][]string{} // by value
 		for i, settings := range theirs {
-			if value, has := settings[name]; has && value != own[name] && !slices.Contains(ownSettings, name) {
+			if value, has := settings[name]; has && value != own[name] && !reach.PerServer(name) {
 				servers[shown(value)] = append(servers[shown(value)], others[i].Address)
 			}
 		}

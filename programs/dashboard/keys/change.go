@@ -14,13 +14,13 @@ import (
 // Change is what a person does to a key.
 type Change struct {
 	Place
-	Do    string `json:"do"`   // delete, expire, rename, create; or for an element add, set, remove
+	Do    string `json:"do"`   // delete, expire, rename, create; or for an element add, set, remove, expire-field
 	Type  string `json:"type"` // type of the value
 	Name  Datum  `json:"name"` // name of the element, as in Element; for rename the new name of the key
 	Value Datum  `json:"value"`
 	Score string `json:"score"`
 	Old   Datum  `json:"old"`     // the element's value as the person has seen it
-	TTL   string `json:"seconds"` // seconds for expire; "" takes the due time away
+	TTL   string `json:"seconds"` // seconds for expire and expire-field; "" removes the TTL
 	Whole bool   `json:"whole"`   // set replaces a whole string, not a piece of it
 }
 
@@ -42,22 +42,25 @@ type edit struct {
 	name, value string
 }
 
-// Change carries a change out.
-func (s Store) Change(ctx context.Context, change Change) error {
+// Change carries a change out, and returns where the key is afterwards.
+func (s Store) Change(ctx context.Context, change Change) (Place, error) {
 	name, errName := change.Name.bytes()
 	value, errValue := change.Value.bytes()
 	if err := cmp.Or(errName, errValue); err != nil {
-		return err
+		return Place{}, err
 	}
-	return s.withKey(ctx, change.Place, func(c keyConn) (err error) {
+	place := change.Place
+	err := s.withKey(ctx, change.Place, func(c keyConn) (err error) {
 		e := &edit{c, change, name, value}
 		switch change.Do {
 		case "delete":
 			_, err = c.about("UNLINK")
 		case "expire":
 			err = e.expire()
+		case "expire-field":
+			err = e.expireField()
 		case "rename":
-			err = e.wantOne("error.exists", "RENAMENX", name)
+			place, err = s.rename(ctx, e)
 		case "create", "add":
 			err = e.add()
 		case "set":
@@ -69,6 +72,7 @@ func (s Store) Change(ctx context.Context, change Change) error {
 		}
 		return err
 	})
+	return place, err
 }
 
 // wantOne sends a command about the key, and returns the sentence with the key otherwise if the reply is 0.
@@ -85,10 +89,18 @@ func (e *edit) expire() error {
 		_, err := e.about("PERSIST")
 		return err
 	}
-	if seconds, err := strconv.ParseInt(e.TTL, 10, 64); err != nil || seconds < 1 { // the server would delete the key
-		return text.Say("error.seconds")
+	if err := e.checkTTL(); err != nil {
+		return err
 	}
 	return e.wantOne("error.gone", "EXPIRE", e.TTL)
+}
+
+// checkTTL refuses a TTL that would make the server delete the key or the field at once.
+func (e *edit) checkTTL() error {
+	if seconds, err := strconv.ParseInt(e.TTL, 10, 64); err != nil || seconds < 1 {
+		return text.Say("error.seconds")
+	}
+	return nil
 }
 
 func (e *edit) add() error {
@@ -125,7 +137,7 @@ func (e *edit) set() error {
 	case "list":
 		return e.guarded(e.unchanged("LINDEX", e.name), []string{"LSET", e.key, e.name, e.value})
 	case "hash":
-		return e.guarded(e.unchanged("HGET", e.name), []string{"HSET", e.key, e.name, e.value})
+		return e.setField()
 	}
 	old, err := e.Old.bytes()
 	switch {
@@ -142,7 +154,7 @@ func (e *edit) set() error {
 	return text.Say("error.unknown", e.Type)
 }
 
-// replaceMember adds before it removes: a key without members would lose its due time.
+// replaceMember adds before it removes: a key without members would lose its TTL.
 func (e *edit) replaceMember(ask, old string, add, remove []string) error {
 	writes := [][]string{add, remove}
 	if old == e.value {
@@ -209,11 +221,17 @@ const guardedTries = 20
 
 // guarded sends writes as a transaction that runs only if the key has not changed since check has passed.
 func (e *edit) guarded(check func() error, writes ...[]string) error {
+	return e.transact(func() ([][]string, error) { return writes, check() })
+}
+
+// transact is guarded for writes that depend on what the key holds: prepare reads the key, and returns them.
+func (e *edit) transact(prepare func() (writes [][]string, err error)) error {
 	for range guardedTries {
 		if _, err := e.about("WATCH"); err != nil {
 			return err
 		}
-		if err := check(); err != nil {
+		writes, err := prepare()
+		if err != nil {
 			return err
 		}
 		if _, err := e.send("MULTI"); err != nil {

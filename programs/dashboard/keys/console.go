@@ -101,6 +101,9 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	if !ok || len(words) == 0 {
 		return nil, text.Say("error.quotes")
 	}
+	if strings.EqualFold(words[0], "help") {
+		return []Answer{help(words[1:])}, nil
+	}
 	name, keys := keysOf(words)
 	shown := strings.ToUpper(strings.ReplaceAll(name, "|", " "))
 	if slices.Contains(ofConnection, name) {

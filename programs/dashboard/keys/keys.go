@@ -2,9 +2,10 @@
 //
 //	Store ─┬─ Search          a slice of the walk over all masters: names, prefixes or the largest keys
 //	       ├─ Read, Change    one page of one value
+//	       ├─ ReadGroup       consumers and pending entries of a stream
 //	       ├─ Count, Purge    all keys of a prefix
 //	       ├─ Hot             a sample of the requests
-//	       └─ Run             a line of the console
+//	       └─ Run             a line of the console; Complete helps to type it
 //
 // K1: no command of the package's own takes long on a server, however large a value or a database is. K2: names and values leave
 // the package as harmless text. K3: a value is overwritten only if it still is what the person has seen. K4: the memory of a request

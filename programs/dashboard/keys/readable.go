@@ -6,12 +6,16 @@ import (
 	"compress/zlib"
 	"encoding/json"
 	"io"
+	"math"
+	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"kvorum/data/ds/geohash"
+	"kvorum/data/ds/hll"
 	"kvorum/programs/dashboard/text"
 )
 
@@ -129,4 +133,26 @@ func unpack(raw []byte, most int) (name string, inner []byte) {
 		return "", nil
 	}
 	return name, inner
+}
+
+// cardinality returns the estimate of a HyperLogLog, or nil if raw is none. PFCOUNT is not used because it writes its result to the key.
+func cardinality(raw []byte) *uint64 {
+	if !hll.Check(raw) {
+		return nil
+	}
+	if count, ok := hll.Count(raw); ok {
+		return &count
+	}
+	return nil
+}
+
+// position returns the longitude and latitude of a score that GEOADD may have made, or nil. Geohashes are integers of 52 bits. Those
+// below 2^42 are left out: they lie in the Antarctic, while counters and timestamps in milliseconds are that small.
+func position(score string) *[2]float64 {
+	n, err := strconv.ParseFloat(score, 64)
+	if err != nil || n != math.Trunc(n) || n < 1<<42 || n >= 1<<52 {
+		return nil
+	}
+	point := geohash.Decode(n)
+	return &[2]float64{point.Lon, point.Lat}
 }

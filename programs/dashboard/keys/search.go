@@ -55,6 +55,9 @@ type Found struct {
 	Group string `json:"group"`
 	Type  string `json:"type,omitempty"`
 	Size  int64  `json:"size,omitempty"` // bytes of memory for the largest keys, requests for hot keys
+
+	Memory int64 `json:"memory,omitempty"` // bytes of memory; 0 if the person may not ask
+	TTLMs  int64 `json:"ttl,omitempty"`    // 0 without a TTL
 }
 
 // Slice is what a part of a search has found.
@@ -166,10 +169,7 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 	}
 	var questions [][]string
 	for _, name := range names {
-		questions = append(questions, []string{"TYPE", name})
-		if w.Mode == "largest" {
-			questions = append(questions, []string{"MEMORY", "USAGE", name})
-		}
+		questions = append(questions, []string{"TYPE", name}, []string{"MEMORY", "USAGE", name}, []string{"PTTL", name})
 	}
 	replies, err := c.Batch(questions...)
 	if err != nil {
@@ -182,7 +182,7 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 		if own[0].IsError() && strings.HasPrefix(string(own[0].Str), "NOPERM") && strings.Contains(string(own[0].Str), "key") {
 			continue // SCAN also names keys that the person may not read
 		}
-		f := Found{Name: text.Escape(text.Head(name, nameBytesMax)), Group: group}
+		f := Found{Name: text.Escape(text.Head(name, nameBytesMax)), Group: group, Memory: own[1].Int, TTLMs: max(own[2].Int, 0)}
 		if !own[0].IsError() {
 			f.Type = text.Line(string(own[0].Str))
 		}

@@ -48,17 +48,24 @@ type Element struct {
 	Name  *Datum `json:"name,omitempty"`
 	Value Datum  `json:"value"` // value of the element; the member in sets and sorted sets
 	Score string `json:"score,omitempty"`
+	// Position is the longitude and latitude that Score stands for, if it can be a geohash. Nothing tells a geo index from another sorted set.
+	Position *[2]float64 `json:"position,omitempty"`
+	TTLMs    int64       `json:"ttl,omitempty"` // TTL of a hash field; 0 without one
 }
 
 // Page is a part of a value, with what is known about its key.
 type Page struct {
 	Node     string    `json:"node"`
 	Type     string    `json:"type"`
-	TTLMs    int64     `json:"ttl"`    // time to live; -1 without a due time
+	TTLMs    int64     `json:"ttl"`    // time to live; -1 without a TTL
 	Length   int64     `json:"length"` // bytes of a string, else elements
 	Memory   int64     `json:"memory"` // bytes of memory; 0 if the person may not ask
 	Elements []Element `json:"elements"`
 	Next     string    `json:"next"` // where the next page begins; "" if there is none
+
+	FieldTTLs   string          `json:"fieldTTLs,omitempty"`   // of a hash: "shown", "denied" by an ACL, or "" if the server has no TTLs on fields
+	Cardinality *uint64         `json:"cardinality,omitempty"` // estimate of a string that is a HyperLogLog
+	Groups      []ConsumerGroup `json:"groups,omitempty"`      // of a stream
 
 	readableBytes int
 }
@@ -165,14 +172,20 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 		page.Memory = v.Int
 		length := map[string]string{"string": "STRLEN", "list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN"}[page.Type]
 		if length == "" {
-			return nil // the type of a module: its due time can be changed, and the key deleted
+			return nil // the type of a module: its TTL can be changed, and the key deleted
 		}
 		if v, err = c.about(length); err != nil {
 			return err
 		}
 		page.Length = v.Int
-		return page.read(c, from, match)
+		if err := page.read(c, from, match); err != nil {
+			return err
+		}
+		return page.readFieldTTLs(c)
 	})
+	if err == nil && page.Type == "stream" {
+		err = s.withKey(ctx, p, page.readGroups) // on a new connection, because a huge entry closes the first one
+	}
 	return page, err
 }
 
@@ -224,6 +237,7 @@ func (p *Page) readString(c keyConn, first int64) error {
 	e := Element{Name: numberDatum(first), Value: plainDatum(&resp.Value{Str: piece}, pieceBytes)}
 	if whole {
 		e.Value.Format, e.Value.Readable = readable(v.Str, wholeBytesMax/4)
+		p.Cardinality = cardinality(v.Str)
 	}
 	p.Elements = append(p.Elements, e)
 	return nil
@@ -263,7 +277,8 @@ func (p *Page) addPairs(pairs []resp.Value) {
 		if p.Type == "hash" {
 			p.Elements = append(p.Elements, Element{Name: nameDatum(&pairs[0]), Value: p.elementDatum(&pairs[1])})
 		} else {
-			p.Elements = append(p.Elements, Element{Value: p.elementDatum(&pairs[0]), Score: text.Line(string(pairs[1].Str))})
+			score := string(pairs[1].Str)
+			p.Elements = append(p.Elements, Element{Value: p.elementDatum(&pairs[0]), Score: text.Line(score), Position: position(score)})
 		}
 	}
 }

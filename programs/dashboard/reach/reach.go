@@ -16,6 +16,7 @@ import (
 	"math"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -134,13 +135,28 @@ func DialWithin(ctx context.Context, address string, login Login, most time.Dura
 	c := &Conn{Address: address, conn: client.New(socket, most)}
 	c.replies.in = bufio.NewReader(c.conn.Rest())
 	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
-	if login.On {
-		if _, err := c.Do(client.Login(login.User, login.Password)...); err != nil {
-			c.Close()
-			return nil, err
-		}
+	if err := c.greet(login); err != nil {
+		c.Close()
+		return nil, err
 	}
 	return c, nil
+}
+
+// greet authenticates, and names the connection.
+func (c *Conn) greet(login Login) error {
+	if login.On {
+		if _, err := c.Do(client.Login(login.User, login.Password)...); err != nil {
+			return err
+		}
+	}
+	if login.Name == "" {
+		return nil
+	}
+	_, err := c.Do(client.SetName(login.Name)...)
+	if refusal, ok := errors.AsType[*Refusal](err); ok && !client.TurnsAway(refusal.Reply) {
+		return nil // the connection works without a name, or the next command gets the same error
+	}
+	return err
 }
 
 // Once sends one command on a connection of its own.
@@ -266,6 +282,16 @@ func Pairs(value string) map[string]string {
 	return pairs
 }
 
+// ClientFields returns the fields of a line of CLIENT LIST.
+func ClientFields(line string) client.Info {
+	fields := client.Info{}
+	for field := range strings.FieldsSeq(line) {
+		name, value, _ := strings.Cut(field, "=")
+		fields[name] = value
+	}
+	return fields
+}
+
 // Each calls work with the numbers below count, several at a time, and waits for all.
 func Each(count int, work func(i int)) {
 	var wg sync.WaitGroup
@@ -284,4 +310,15 @@ func Each(count int, work func(i int)) {
 func Secret(setting string) bool {
 	name := strings.ToLower(strings.TrimSpace(setting))
 	return strings.HasSuffix(name, "pass") || strings.HasSuffix(name, "auth") || strings.Contains(name, "password") || strings.Contains(name, "secret")
+}
+
+// perServer lists the settings that differ between servers by their nature, besides the announced addresses.
+var perServer = []string{
+	"port", "tls-port", "bind", "bind-source-addr", "dir", "pidfile", "logfile", "unixsocket", "replicaof", "slaveof", "metrics-port",
+	"cluster-port", "cluster-plain-port", "cluster-config-file",
+}
+
+// PerServer reports whether each server usually has its own value of a setting, whose name is in lower case.
+func PerServer(setting string) bool {
+	return slices.Contains(perServer, setting) || strings.Contains(setting, "-announce-")
 }

@@ -3,12 +3,8 @@ package survey
 import (
 	"cmp"
 	"slices"
-	"sort"
-	"strconv"
-	"strings"
 	"time"
 
-	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -30,17 +26,20 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	slices.SortStableFunc(p.Groups, p.compareGroups)
 	for _, n := range p.Nodes {
 		if master := p.Node(n.Master); master != nil && n.State == Answers {
-			n.BehindBytes, n.BehindMs = behind(n.member, master.member)
+			n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
 		}
-		p.Total.add(n)
+		if n.HasData() {
+			p.Total.addLoad(&n.Figures)
+		}
 	}
-	for _, g := range p.Groups { // keys and memory count once, and are not gone when only their master is
+	for _, g := range p.Groups { // the data count once, and are not gone when only their master is
 		n := p.Node(g.Master)
 		if n.State != Answers {
 			n = cmp.Or(p.Successor(g), n)
 		}
-		p.Total.Keys, p.Total.Memory = p.Total.Keys+n.Keys, p.Total.Memory+n.Memory
+		p.Total.addData(&n.Figures)
 	}
+	p.Name = s.nameOf(p)
 	return p
 }
 
@@ -110,68 +109,27 @@ func (m *member) node() *Node {
 		n.Link = "down"
 	}
 	n.offset, n.unwanted = info.Number("slave_repl_offset"), info["slave_priority"] == "0"
-	n.LatencyUsec = m.took.Microseconds()
+	n.Figures = m.figures()
 	if n.Role != Proxy {
-		n.Requests, n.Clients, n.Keys = info.Number("instantaneous_ops_per_sec"), info.Number("connected_clients"), info.Keys()
-		n.Memory, n.MemoryMost = info.Number("used_memory"), info.Number("maxmemory")
 		n.Databases = info.Databases()
-	}
-	const smoothOver = 3 // reports
-	if count := len(m.marks); count > 1 {
-		first, last := m.marks[max(count-1-smoothOver, 0)], m.marks[count-1]
-		seconds := max(last.at.Sub(first.at).Seconds(), 0.1)
-		n.CPUPercent = int64(max(last.cpuSeconds-first.cpuSeconds, 0)/seconds*100 + 0.5)
-		n.Requests += int64(float64(max(last.requests-first.requests, 0)) / seconds)
 	}
 	return n
 }
 
-func markOf(r *report) mark {
-	k := mark{at: r.at}
-	if isProxy(r.info) {
-		for name, value := range r.info {
-			if strings.HasPrefix(name, "server") {
-				k.requests += client.Info(reach.Pairs(value)).Number("requests")
-			}
-		}
-		return k
-	}
-	k.offset, k.fullSyncs, k.turnedAway = r.info.Number("master_repl_offset"), r.info.Number("sync_full"), r.info.Number("rejected_connections")
-	k.outOfMemory = client.Info(reach.Pairs(r.info["errorstat_OOM"])).Number("count")
-	k.noReplicas = client.Info(reach.Pairs(r.info["errorstat_NOREPLICAS"])).Number("count")
-	for _, name := range []string{"used_cpu_sys", "used_cpu_user"} {
-		seconds, _ := strconv.ParseFloat(r.info[name], 64) // a server that does not tell counts as idle
-		k.cpuSeconds += seconds
-	}
-	return k
-}
-
-// grown returns by how much a counter has grown within a span before the member's newest answer.
-func (m *member) grown(span time.Duration, counter func(*mark) int64) int64 {
-	if len(m.marks) == 0 {
-		return 0
-	}
-	first := sort.Search(len(m.marks)-1, func(i int) bool { return m.at.Sub(m.marks[i].at) <= span })
-	return counter(&m.marks[len(m.marks)-1]) - counter(&m.marks[first])
-}
-
-// behind returns how much a replica lacks of what its master had when the replica was asked, and how old the oldest missing
-// change is at least. The two are asked at different moments, so only the master's earlier answers count.
-func behind(replica, master *member) (bytes, ms int64) {
-	offset := replica.info.Number("slave_repl_offset")
-	for i := len(master.marks) - 1; i >= 0 && master.marks[i].offset > offset; i-- {
-		if k := &master.marks[i]; k.at.Before(replica.at.Add(-replica.took)) {
-			bytes, ms = max(bytes, k.offset-offset), replica.at.Sub(k.at).Milliseconds()
+// nameOf returns the name of a deployment: the one that was given, or else that of its proxy pool, or that of the only master
+// that its Sentinels monitor, or the first address.
+func (s *Survey) nameOf(p *Picture) string {
+	name := s.options.Name
+	for _, n := range p.Nodes {
+		if n.Role == Proxy {
+			name = cmp.Or(name, n.member.info["pool"])
 		}
 	}
-	return bytes, ms
-}
-
-// add counts the load of a node into a total.
-func (f *Figures) add(n *Node) {
-	if !n.HasData() {
-		return
+	if name == "" && len(p.Groups) == 1 && len(p.Groups[0].Sentinels) > 0 {
+		return p.Groups[0].Name
 	}
-	f.Requests, f.Clients, f.CPUPercent = f.Requests+n.Requests, f.Clients+n.Clients, f.CPUPercent+n.CPUPercent
-	f.LatencyUsec, f.BehindMs = max(f.LatencyUsec, n.LatencyUsec), max(f.BehindMs, n.BehindMs)
+	if name == "" && len(s.options.Seeds) > 0 {
+		name = s.options.Seeds[0]
+	}
+	return text.Line(text.Head(name, 100))
 }

@@ -24,6 +24,7 @@ const (
 
 // Picture is a deployment at one moment.
 type Picture struct {
+	Name     string    `json:"name"` // name of the deployment, escaped
 	AtMs     int64     `json:"at"`
 	Ready    bool      `json:"ready"` // every server that was found at the start has been asked once
 	Cluster  bool      `json:"cluster"`
@@ -37,16 +38,32 @@ type Picture struct {
 	byAddress map[string]*Node
 }
 
-// Figures are the numbers of a server, or of all servers together.
+// Figures are the numbers of a server, or of all servers together. Rates are per second.
 type Figures struct {
-	Requests    int64 `json:"requests"` // requests in a second
-	Memory      int64 `json:"memory"`   // bytes of memory
-	MemoryMost  int64 `json:"memoryMost,omitempty"`
-	Keys        int64 `json:"keys"`
-	Clients     int64 `json:"clients"`
-	LatencyUsec int64 `json:"latency"` // how long the answer to INFO took; in a total the longest
-	CPUPercent  int64 `json:"cpu"`     // processor time, in percent of one core
-	BehindMs    int64 `json:"behindMs,omitempty"`
+	Requests   int64 `json:"requests"` // rate of requests
+	Memory     int64 `json:"memory"`   // bytes of memory; of a proxy its resident set
+	MemoryMost int64 `json:"memoryMost,omitempty"`
+	Keys       int64 `json:"keys"`
+	Clients    int64 `json:"clients"`
+	// LatencyUsec is the mean execution time of the clients' recent commands, and at a proxy the mean time until the backend's reply.
+	// It is 0 if there were no commands.
+	LatencyUsec float64 `json:"latency"`
+	CPUPercent  int64   `json:"cpu"`                // processor time, in percent of one core
+	BehindMs    int64   `json:"behindMs,omitempty"` // replication lag; in a total the highest
+	LagKnown    bool    `json:"lagKnown,omitempty"` // BehindMs was measured
+	Hits        float64 `json:"hits,omitempty"`     // rate of lookups that found their key
+	Misses      float64 `json:"misses,omitempty"`   // rate of lookups that did not
+	Evictions   float64 `json:"evictions,omitempty"`
+	Expirations float64 `json:"expirations,omitempty"`
+	NetIn       int64   `json:"netIn,omitempty"` // rate of bytes
+	NetOut      int64   `json:"netOut,omitempty"`
+	Errors      float64 `json:"errors,omitempty"`     // of a proxy: rate of failed backend connections and timeouts
+	Unsaved     int64   `json:"unsaved,omitempty"`    // changes since the last RDB snapshot
+	AOF         int64   `json:"aof,omitempty"`        // servers with AOF enabled
+	Saving      int64   `json:"saving,omitempty"`     // servers that are writing a snapshot or rewriting the AOF
+	SaveFailed  int64   `json:"saveFailed,omitempty"` // servers whose last snapshot, AOF write or AOF rewrite has failed
+
+	calls float64 // rate of the commands that LatencyUsec is the mean of
 }
 
 // Node is a server, a Sentinel or a proxy.

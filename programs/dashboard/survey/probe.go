@@ -27,6 +27,7 @@ type report struct {
 	took     time.Duration
 	err      error
 	info     client.Info
+	commands client.Info  // INFO commandstats; nil for a Sentinel or a proxy
 	cluster  client.Info  // CLUSTER INFO; nil for a server that is no node of a cluster
 	view     *clusterView // CLUSTER NODES; nil if the node was not asked for its view
 	watches  []watch      // the masters of a Sentinel
@@ -117,7 +118,7 @@ func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
 		}
 		refusal = cmp.Or(refusal, err)
 	}
-	c, err := reach.DialWithin(ctx, p.address, reach.Login{TLS: o.Login.TLS}, answerMost)
+	c, err := reach.DialWithin(ctx, p.address, reach.Login{TLS: o.Login.TLS, Name: o.Login.Name}, answerMost)
 	if err == nil && refusal != nil {
 		if _, err = c.Do("PING"); err != nil {
 			c.Close()
@@ -129,10 +130,13 @@ func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
 
 // askFigures asks the questions of every round.
 func (p *probe) askFigures(r *report) error {
-	questions := [][]string{{"INFO"}}
-	if p.proxy {
-		questions[0] = []string{"INFO", "proxy"} // for the other sections the proxy would ask all masters
-	} else if p.inCluster {
+	questions := [][]string{{"INFO"}, {"INFO", "commandstats"}} // Redis 6 takes only one section
+	switch {
+	case p.proxy:
+		questions = [][]string{{"INFO", "proxy"}} // for the other sections the proxy would ask all masters
+	case p.sentinel:
+		questions = questions[:1]
+	case p.inCluster:
 		questions = append(questions, []string{"CLUSTER", "INFO"})
 	}
 	began := time.Now()
@@ -150,9 +154,12 @@ func (p *probe) askFigures(r *report) error {
 		p.inCluster = true
 		return p.askFigures(r)
 	}
-	if len(replies) > 1 && r.info["loading"] != "1" {
-		r.cluster = client.ParseInfo(string(replies[1].Str))
-		return p.conn.Failed(replies[1])
+	if len(replies) > 1 {
+		r.commands = client.ParseInfo(string(replies[1].Str))
+	}
+	if len(replies) > 2 && r.info["loading"] != "1" {
+		r.cluster = client.ParseInfo(string(replies[2].Str))
+		return p.conn.Failed(replies[2])
 	}
 	return nil
 }

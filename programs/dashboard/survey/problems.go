@@ -268,13 +268,7 @@ func (d *diagnosis) storage(n *Node) {
 		return
 	}
 	info := n.member.info
-	var failed []string
-	for _, name := range []string{"aof_last_write_status", "rdb_last_bgsave_status", "aof_last_bgrewrite_status"} {
-		if info[name] == "err" {
-			failed = append(failed, name+":err")
-		}
-	}
-	if len(failed) > 0 {
+	if failed := failedSaves(info); len(failed) > 0 {
 		d.add(levelOf(n), n, text.Say("problem.disk", n.Address), strings.Join(failed, ", "), d.failover(n), Fix{"action": "save", "node": n.Address})
 	}
 	if info["sync_promise"] == "broken" {

@@ -20,7 +20,8 @@ func pictureOf(replies map[string][]string) *Picture {
 	for address, list := range replies {
 		s.members[address] = &member{address: address, state: Asked}
 		for i, reply := range list {
-			s.take(&report{from: s.members[address], at: began.Add(time.Duration(i) * time.Second), info: client.ParseInfo(strings.ReplaceAll(reply, ";", "\r\n"))})
+			info := client.ParseInfo(strings.ReplaceAll(reply, ";", "\r\n"))
+			s.take(&report{from: s.members[address], at: began.Add(time.Duration(i) * time.Second), info: info, commands: info})
 		}
 	}
 	s.sort()
@@ -117,13 +118,13 @@ func TestHistoryIsBounded(t *testing.T) {
 	add(5*time.Hour, "a:1", "9")
 	add(2*time.Hour, "b:1", "7")
 	add(2*time.Hour, "b:1", "3")
-	var have []float32
+	var have []Value
 	for _, point := range s.History("", 24*time.Hour).Points {
 		if point != nil {
-			have = append(have, point[2])
+			have = append(have, point[SeriesKeys])
 		}
 	}
-	if fmt.Sprint(have) != "[7]" || len(s.history.rings) != 2 {
-		t.Errorf("the history has the keys %v, in %d rings", have, len(s.history.rings))
+	if fmt.Sprint(have) != "[7]" || len(s.history.tracks) != 2 {
+		t.Errorf("the history has the keys %v, in %d rings", have, len(s.history.tracks))
 	}
 }

@@ -21,6 +21,7 @@ const (
 
 // Options say what a Survey watches.
 type Options struct {
+	Name          string   // name of the deployment; "" derives one
 	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
 	Login         reach.Login
 	SentinelLogin reach.Login
@@ -69,22 +70,14 @@ type member struct {
 	openedAt time.Time // since when the first of own.open has been open
 	watches  []watch
 	marks    []mark // counters of earlier answers, the oldest first
-}
+	loads    []load // the oldest first
 
-// mark has the counters of a server at one moment.
-type mark struct {
-	at          time.Time
-	offset      int64 // offset of the stream to the replicas
-	fullSyncs   int64
-	outOfMemory int64 // replies with the error OOM
-	noReplicas  int64 // replies with the error NOREPLICAS
-	turnedAway  int64 // connections that were rejected
-	requests    int64 // requests that a proxy has passed on
-	cpuSeconds  float64
+	historySince time.Time // time of the first answer with the current replication ID
 }
 
 // Start begins to watch a deployment, until ctx ends.
 func Start(ctx context.Context, o Options) *Survey {
+	o.Login.Name, o.SentinelLogin.Name = client.DashboardName, client.DashboardName
 	s := &Survey{
 		options: o, ctx: ctx, reports: make(chan *report), forgotten: make(chan string), next: make(chan struct{}),
 		members: map[string]*member{}, aliases: map[string]*alias{},
@@ -187,10 +180,14 @@ func (s *Survey) take(r *report) (news bool) {
 	news = news || r.info["role"] != m.info["role"] || !sameMasters(r.watches, m.watches) ||
 		r.cluster["cluster_slots_fail"] != m.cluster["cluster_slots_fail"] || r.cluster["cluster_current_epoch"] != m.cluster["cluster_current_epoch"]
 	if r.info["run_id"] != m.info["run_id"] {
-		m.marks = nil // the counters have begun anew
+		m.marks, m.loads = nil, nil // the counters have begun anew
+	}
+	if r.info["master_replid"] != m.info["master_replid"] {
+		m.historySince = r.at
 	}
 	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, r.cluster, r.watches
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
+	m.loads = append(m.loads[max(len(m.loads)-smoothOver, 0):], loadOf(r))
 	if r.view != nil {
 		if len(r.view.own.open) == 0 || len(m.own.open) == 0 || r.view.own.open[0] != m.own.open[0] {
 			m.openedAt = r.at

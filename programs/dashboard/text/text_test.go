@@ -54,7 +54,7 @@ func TestLanguagesHaveTheSameSentences(t *testing.T) {
 
 func TestEveryKeyOfTheCodeHasASentence(t *testing.T) {
 	en := dictionary(t, "en.json")
-	used := regexp.MustCompile(`["']((?:problem|error|step|risk|event|column|verdict)\.[a-z0-9.]+)["']|\bt\('([a-zA-Z.]+)'`)
+	used := regexp.MustCompile(`["']((?:problem|error|step|risk|event|column|verdict|change|chart)\.[a-z0-9.]+)["']|\bt\('([a-zA-Z.]+)'`)
 	count := 0
 	for _, pattern := range []string{"../*.go", "../*/*.go", "../web/*.js"} {
 		files, _ := filepath.Glob(pattern)
@@ -73,5 +73,22 @@ func TestEveryKeyOfTheCodeHasASentence(t *testing.T) {
 	}
 	if count < 200 {
 		t.Errorf("only %d keys were found", count)
+	}
+}
+
+// The English texts use the terms that operators of Redis search for.
+func TestEnglishUsesTheTermsOfTheField(t *testing.T) {
+	homemade := regexp.MustCompile(`(?i)\b(due|folder|rights|promise|append-only log|takes? over|cut off|confirmed write|does not answer|all data\b)\b`)
+	all := ""
+	for key, sentence := range dictionary(t, "en.json") {
+		all += sentence + "\n"
+		if word := homemade.FindString(sentence); word != "" {
+			t.Errorf("%s says %q", key, word)
+		}
+	}
+	for _, term := range []string{"TTL", "AOF", "failover", "slot migration", "full resync"} {
+		if !strings.Contains(all, term) {
+			t.Errorf("no sentence says %q", term)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import { t, phrase, whole } from './words.js';
 const groups = () => live.picture.groups.map((g) => [g.name, g.name]);
 const masters = (fits = () => true) => live.picture.nodes.filter((n) => n.role === 'master' && fits(n))
   .map((n) => [n.address, `${n.address} · ${t('count.slots', whole(n.slotCount ?? 0))}`]);
+const servers = () => live.picture.nodes.filter((n) => n.role === 'master' || n.role === 'replica').map((n) => [n.address, `${n.address} · ${t(`role.${n.role}`)}`]);
 
 // The forms by action. An action without one begins with its plan.
 const forms = {
@@ -20,17 +21,19 @@ const forms = {
     field(t('form.slots'), r, 'slots', { type: 'number', min: 1, max: 16384, required: true })],
   balance: (r) => choice(t('form.by'), r, 'by', [['slots', t('slots')], ['keys', t('figure.keys')], ['bytes', t('figure.memory')], ['requests', t('figure.requests')]]),
   repair: (r) => [h('p.quiet', t('form.repair')), check(t('form.abandon'), r.abandon === 'yes', (on) => { r.abandon = on ? 'yes' : ''; }, 'abandon')],
-  setting: (r) => [field(t('column.setting'), r, 'name', { required: true, placeholder: 'maxmemory' }), field(t('column.value'), r, 'value')],
+  setting: (r) => [field(t('column.setting'), r, 'name', { required: true, placeholder: 'maxmemory' }), field(t('column.value'), r, 'value'),
+    choice(t('form.where'), r, 'node', [['', t('form.everywhere')], ...servers()])],
   purge: (r) => field(t('form.prefix'), r, 'prefix', { required: true }),
 };
 
-// The manager says last what it will do, or has done.
-const output = (text) => text && h('div.output', { tabindex: 0, role: 'region', 'aria-label': t('job.output') }, h('pre', { dir: 'ltr' }, text));
+// The manager's own output is for those who know the command line, and for failures.
+const output = (text, open = false) => text && h('details', { open }, h('summary', t('job.output')),
+  h('div.output', { tabindex: 0, role: 'region', 'aria-label': t('job.output') }, h('pre', { dir: 'ltr' }, text)));
 
 function jobView(s) {
   const { job } = s;
   return h('div', { key: 'job' },
-    h('ol.steps', job?.steps?.map((step) => h('li', phrase(step)))), output(job?.output),
+    h('ol.steps', job?.steps?.map((step) => h('li', phrase(step)))), output(job?.output, Boolean(job?.failed)),
     h('div', { role: 'status' }, job && !job.runs && !job.failed && h('p.done', t('job.done')), job?.runs && h('progress', { 'aria-label': t('job.working') })),
     failure(s.error ?? job?.failed),
     h('div.buttons', job?.runs && button(t('stop'), () => ask('job', { stop: true }).catch((e) => { s.error = e; })),
@@ -74,7 +77,9 @@ function begin(given, ended) {
     }
     // The focus is on the plan, not on its button: a second Enter must not carry it out unread.
     return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
-      h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))), s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun), failure(s.error),
+      h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))),
+      s.plan.changes && h('ul.steps.changes', s.plan.changes.map((change) => h('li', phrase(change)))),
+      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun), failure(s.error),
       h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main' })));
   });
 }

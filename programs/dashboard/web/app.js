@@ -6,6 +6,7 @@ import { keysView } from './keys.js';
 import { leaveNode, nodeView } from './node.js';
 import { overview, status, verdict } from './overview.js';
 import { button, dialog, failure, field, form } from './parts.js';
+import { keysAddress } from './value.js';
 import { language, speak, t } from './words.js';
 
 const root = document.documentElement;
@@ -22,9 +23,9 @@ const loginView = () => h('section.card.login', { 'aria-labelledby': 'login' }, 
 
 function header(view) {
   const other = language === 'zh' ? 'en' : 'zh';
-  const link = (name, href) => h('a', { href, 'aria-current': view === href.slice(1) && 'page', onclick: () => { live.asksLogin = !live.picture; } }, t(`view.${name}`));
-  return h('header', h('span.brand', 'kvorum'),
-    h('nav', { 'aria-label': t('views') }, link('overview', '#'), link('keys', '#keys'), link('console', '#console')),
+  const link = (name, href) => h('a', { href, 'aria-current': view === href.slice(1).split('/')[0] && 'page', onclick: () => { live.asksLogin = !live.picture; } }, t(`view.${name}`));
+  return h('header', h('span.brand', 'kvorum', live.picture && h('bdi.name', live.picture.name)),
+    h('nav', { 'aria-label': t('views') }, link('overview', '#'), link('keys', keysAddress()), link('console', '#console')),
     h('div.buttons',
       button(other === 'zh' ? '中文' : 'English', () => { localStorage.setItem('language', other); speak(other); }, { class: 'slight', lang: other }),
       button(t(theme() === 'dark' ? 'theme.light' : 'theme.dark'), () => localStorage.setItem('theme', theme() === 'dark' ? 'light' : 'dark'), { class: 'slight' }),
@@ -32,10 +33,10 @@ function header(view) {
         : live.picture && button(t('login'), () => { live.asksLogin = true; }, { class: 'slight' })));
 }
 
-// The tab of the browser shows the first line, too, for somebody who is working in another one.
+// The tab of the browser shows the deployment's name and the first line, for somebody who is working in another one.
 function markTab() {
   const [level, says] = verdict();
-  document.title = live.picture ? `${t(says.key, ...says.args ?? [])} · kvorum` : 'kvorum';
+  document.title = live.picture ? `${live.picture.name} · ${t(says.key, ...says.args ?? [])} · kvorum` : 'kvorum';
   const color = { bad: 'e5484d', warn: 'e0a030', good: '3aa876', note: '888' }[level];
   const icon = `data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 2 2'%3E%3Ccircle cx='1' cy='1' r='.8' fill='%23${color}'/%3E%3C/svg%3E`;
   const link = document.querySelector('link[rel=icon]');
@@ -45,7 +46,7 @@ function markTab() {
 function page() {
   const [view, encoded = ''] = location.hash.slice(1).split('/');
   const node = new URLSearchParams(`a=${encoded}`).get('a'); // unlike decodeURIComponent it accepts any text
-  const show = new Map([['keys', keysView], ['console', consoleView], ['node', () => nodeView(node)]]).get(view) ?? overview;
+  const show = new Map([['keys', () => keysView(encoded)], ['console', consoleView], ['node', () => nodeView(node)]]).get(view) ?? overview;
   root.dataset.theme = theme();
   markTab();
   return [

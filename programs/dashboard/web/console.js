@@ -1,10 +1,12 @@
 // The console. Its history is only in the memory of the page, because commands may have passwords.
-import { h } from './dom.js';
+import { h, redraw } from './dom.js';
 import { ask, live } from './api.js';
-import { askFor, choice, databaseField, failure, field, form } from './parts.js';
+import { askFor, button, choice, databaseField, failure, field, form } from './parts.js';
 import { t, phrase } from './words.js';
 
 const entriesMost = 100;
+const optionsShown = 12;
+const completedMost = 1000; // characters of a line that gets help
 
 const state = { text: '', node: '', database: '0' };
 let entries = [];
@@ -30,12 +32,58 @@ function submit() {
   state.text = '';
 }
 
-function recall(event) {
+let help = { text: '' }; // {text, answer, arrived}: the syntax and the options for a line
+
+function helpNow() {
+  if (help.text !== state.text) {
+    const own = { text: state.text };
+    const wanted = own.text.trim() && own.text.length <= completedMost;
+    own.answer = wanted ? help.answer : null; // the earlier answer stays until the new one is there, so that nothing flickers
+    own.arrived = wanted && ask('complete', { text: own.text }).then((answer) => { own.answer = answer; }, () => { own.answer = null; });
+    help = own;
+  }
+  return help;
+}
+
+const lastWord = /\S*$/;
+const replaceWord = (word) => { state.text = state.text.replace(lastWord, () => word); };
+
+function pick(option) {
+  replaceWord(`${option} `);
+  document.querySelector('.prompt input').focus();
+}
+
+// complete extends the last word as far as all options agree.
+async function complete() {
+  const own = helpNow();
+  await own.arrived;
+  const options = own.answer?.options ?? [];
+  if (own.text !== state.text || options.length === 0) return;
+  let common = options[0];
+  while (!options.every((option) => option.startsWith(common))) common = common.slice(0, -1);
+  if (options.length === 1) pick(common); else replaceWord(common);
+  redraw();
+}
+
+function press(event) {
+  if (event.isComposing) return;
+  // Tab completes only a word that has been begun, so the keyboard can always leave the field.
+  if (event.key === 'Tab' && !event.shiftKey && /\S$/.test(state.text)) {
+    event.preventDefault();
+    complete();
+  }
   const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-  if (!step || event.isComposing) return;
+  if (!step) return;
   event.preventDefault();
   recalled = Math.max(0, Math.min(history.length, recalled + step));
   state.text = history[recalled] ?? '';
+}
+
+function helpView() {
+  const { syntax, summary, options = [] } = helpNow().answer ?? {};
+  return h('div.help',
+    h('div.buttons', options.slice(0, optionsShown).map((option) => button(option, () => pick(option), { class: 'data' })), options.length > optionsShown && '…'),
+    syntax && h('p.data', syntax), summary && h('p.quiet', summary));
 }
 
 const toEnd = () => { const log = document.querySelector('.log'); log.scrollTop = log.scrollHeight; };
@@ -45,9 +93,10 @@ export const consoleView = () => [
   h('div.card.log', { role: 'log', tabindex: 0, 'aria-label': t('view.console') }, entries.length === 0 && h('p.quiet', t('console.help')),
     entries.map((entry) => h('div.entry', h('p.data.sent', '› ', h('bdi', entry.line.text)),
       (entry.answers || entry.error) && h('div', { key: entry, mount: toEnd }, failure(entry.error),
-        entry.answers?.map((a) => h('div.answer', h('span.quiet.address', a.node), h('pre', { dir: 'ltr', class: a.failed && 'failed' }, a.text))))))),
+        entry.answers?.map((a) => h('div.answer', a.node && h('span.quiet.address', a.node), h('pre', { dir: 'ltr', class: a.failed && 'failed' }, a.text))))))),
   h('div.controls.prompt', form(submit,
-    field(t('column.command'), state, 'text', { onkeydown: recall, mount: (e) => e.focus() }),
+    field(t('column.command'), state, 'text', { onkeydown: press, mount: (e) => e.focus() }),
     choice(t('console.to'), state, 'node', [['', t('console.all')], ...live.picture.nodes.map((n) => [n.address, `${n.address} ${n.role && t(`role.${n.role}`)}`])]),
     databaseField(state), h('button.main', t('console.send')))),
+  helpView(),
 ];

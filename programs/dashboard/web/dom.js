@@ -1,11 +1,12 @@
 // A view is a function from the state to a tree of h(...). redraw() calls it and changes only what differs in the document, so that
 // focus, selection and scrolling survive. Strings become text nodes: nothing here can turn them into markup.
 
-const svgTags = new Set(['svg', 'path', 'rect', 'line', 'title']);
+const svgTags = new Set(['svg', 'path', 'title']);
 const properties = new Set(['value', 'checked', 'selected']);
 
 // h('tag.class', {attributes}, ...children). The attributes may be left out. Of them, key tells elements apart, style is an
-// object, on... are handlers, and mount is called once with the new element. A child that is null or false leaves a gap.
+// object, on... are handlers, and mount is called once with the new element. An element with paint draws its own content:
+// paint is called with it after each redraw. A child that is null or false leaves a gap.
 export function h(name, ...children) {
   const given = children[0];
   const attributes = given?.constructor === Object && !given.tag ? { ...children.shift() } : {};
@@ -17,10 +18,11 @@ export function h(name, ...children) {
 function update(element, tree, mounts) {
   const old = element.drawn ?? {};
   element.drawn = tree.attributes;
-  patch(element, tree.children, mounts); // first, because a select needs its options before its value
+  if (tree.attributes.paint) mounts.push(() => tree.attributes.paint(element));
+  else patch(element, tree.children, mounts); // first, because a select needs its options before its value
   for (const name in { ...old, ...tree.attributes }) {
     const value = tree.attributes[name];
-    if (name === 'key' || name === 'mount') continue;
+    if (name === 'key' || name === 'mount' || name === 'paint') continue;
     if (name.startsWith('on')) element[name] = value && ((event) => { value(event); redraw(); });
     else if (name === 'style') for (const part in value) element.style.setProperty(part, value[part]);
     else if (properties.has(name)) { if (element[name] !== (value ?? '')) element[name] = value ?? ''; }

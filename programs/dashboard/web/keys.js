@@ -3,8 +3,8 @@ import { h } from './dom.js';
 import { ask } from './api.js';
 import { actionButton } from './actions.js';
 import { button, choice, databaseField, failure, field, form, switches } from './parts.js';
-import { createKey, isOpen, openKey, closeKey, types, valueView } from './value.js';
-import { t, whole, bytes } from './words.js';
+import { createKey, followAddress, isOpen, openKey, closeKey, types, valueView } from './value.js';
+import { t, whole, bytes, duration } from './words.js';
 
 const pageKeys = 200; // a list waits for the person when it has found so many more keys
 const shownMost = 1000; // a tree shows so many keys, and so many folders
@@ -63,7 +63,7 @@ function crumbs(folder) {
 
 function list(r) {
   const { mode, folder, database } = r.query;
-  const size = (key) => (mode === 'largest' ? bytes(key.size ?? 0) : mode === 'hot' && t('keys.rate', whole(key.size)));
+  const size = (key) => (mode === 'hot' ? t('keys.rate', whole(key.size)) : key.memory > 0 && bytes(key.memory));
   const count = mode === 'tree' ? [...r.folders.values()].reduce((a, b) => a + b, r.direct) : r.keys.size;
   return h('div.card.found',
     mode === 'tree' && crumbs(folder),
@@ -74,12 +74,19 @@ function list(r) {
     h('ul', (r.largestFolders ?? []).map(([name, keys]) => h('li', { key: name },
       button([h('span.type', '▸'), h('bdi.data', name.slice(folder.length)), h('span.quiet', whole(keys))], () => enter(name)))),
     [...r.keys].map(([id, key]) => h('li', { key: id }, button(
-      [h('span.type', key.type), h('bdi.data', key.name.slice(mode === 'tree' ? folder.length : 0) || '""'), h('span.quiet', size(key))],
+      [h('span.type', key.type), h('bdi.data', key.name.slice(mode === 'tree' ? folder.length : 0) || '""'),
+        key.ttl > 0 && h('span.quiet.ttl', t('value.ttl', duration(key.ttl * 1000))), h('span.quiet.size', size(key))],
       () => openKey({ key: key.name, group: key.group, database }, search), { 'aria-current': isOpen(key) && 'true' },
     )))));
 }
 
-export function keysView() {
+// keysView shows the search, and the key that the rest of the page's address names.
+export function keysView(address) {
+  const place = followAddress(address, search);
+  if (place && place.database !== Number(query.database)) {
+    query.database = String(place.database);
+    search();
+  }
   if (!result) search();
   const hot = query.mode === 'hot';
   const prefix = query.mode === 'tree' && query.folder ? query.folder : query.pattern.replace(/\*$/, '');

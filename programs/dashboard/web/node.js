@@ -3,17 +3,20 @@ import { h } from './dom.js';
 import { ask, live } from './api.js';
 import { actionButton } from './actions.js';
 import { charts } from './charts.js';
+import { ofProxies, ofServers } from './figures.js';
 import { stateOf } from './overview.js';
 import { button, failure, field, nodeLink, switches } from './parts.js';
 import { t, whole, bytes, duration, clock } from './words.js';
 
-const partsOf = { sentinel: ['explain', 'info', 'clients'], proxy: ['info', 'slow', 'clients'] };
+const partsOf = { sentinel: ['explain', 'info', 'clients'], proxy: ['backends', 'latency', 'hot', 'slow', 'clients', 'info'] };
 const serverParts = ['info', 'commands', 'slow', 'clients', 'config'];
 
 const usec = (cell) => duration(Number(cell));
+const seconds = (cell) => (Number(cell) ? duration(cell * 1e6) : '0');
 const numbers = {
   'column.calls': whole, 'column.failed': whole, 'column.total': usec, 'column.mean': usec, 'column.p50': usec, 'column.p99': usec, 'column.p999': usec,
-  'column.took': usec, 'column.age': (s) => duration(s * 1e6), 'column.idle': (s) => (Number(s) ? duration(s * 1e6) : '0'), 'column.memory': bytes,
+  'column.took': usec, 'column.age': seconds, 'column.idle': seconds, 'column.memory': bytes,
+  'column.connections': whole, 'column.rate': whole, 'column.requests': whole, 'column.recent': whole, 'column.latency': usec, 'column.id': String,
 };
 
 let shown = {};
@@ -24,18 +27,28 @@ function load(node, part) {
   ask('details', { node, part }).then((tables) => { own.tables = tables ?? []; }, (error) => { own.error = error; });
 }
 
+// rowAction returns the button of a row of settings or of clients.
+function rowAction(cells) {
+  const { node, part } = shown;
+  const [request, label] = part === 'config'
+    ? [{ action: 'setting', node, name: cells[0], value: /^(""|•+)$/.test(cells[1]) ? '' : cells[1] }, t('edit')]
+    : [{ action: 'kill', node, address: cells[0], client: cells.at(-1) }, t('kill')];
+  return actionButton(request, { class: 'slight', 'aria-label': `${label}: ${request.name ?? request.client}` }, label, () => { if (shown.node === node) load(node, shown.part); });
+}
+
+const plain = (column, text) => (column === 'column.time' ? clock(text * 1000) : column === 'column.backend' && live.byAddress.has(text) ? nodeLink(text) : h('bdi', text));
+
 function table({ title, columns, rows }) {
   const filter = shown.filter.toLowerCase();
   const matching = (rows ?? []).filter((cells) => cells.some((cell) => cell.toLowerCase().includes(filter)));
   const differs = columns.includes('column.others');
-  const settings = columns[0] === 'column.setting';
-  const cell = (text, i) => h('td', { class: numbers[columns[i]] ? 'number' : columns[i] !== 'column.says' && 'data' },
-    text && (numbers[columns[i]]?.(text) ?? (columns[i] === 'column.time' ? clock(text * 1000) : h('bdi', text))));
-  return matching.length > 0 && h('div.card', { class: differs && 'differs' }, h('table.facts',
+  const acts = shown.part === 'config' || shown.part === 'clients';
+  const cell = (text, i) => h('td', { class: numbers[columns[i]] ? 'number' : columns[i] !== 'column.says' && 'data', 'data-label': t(columns[i]) },
+    text && (numbers[columns[i]]?.(text) ?? plain(columns[i], text)));
+  return matching.length > 0 && h('div.card', { class: differs && 'differs' }, h('table.facts', { class: columns.length > 3 && 'records' },
     (title || differs) && h('caption', h('bdi', title || t('config.differs'))),
-    h('thead', { class: title && 'unseen' }, h('tr', columns.map((c) => h('th', { scope: 'col', class: numbers[c] && 'number' }, t(c))), settings && h('td'))),
-    h('tbody', matching.map((cells) => h('tr', cells.map(cell), settings && h('td.number',
-      actionButton({ action: 'setting', name: cells[0], value: /^(""|•+)$/.test(cells[1]) ? '' : cells[1] }, { class: 'slight', 'aria-label': `${t('edit')}: ${cells[0]}` }, t('edit'))))))));
+    h('thead', { class: title && 'unseen' }, h('tr', columns.map((c) => h('th', { scope: 'col', class: numbers[c] && 'number' }, t(c))), acts && h('td'))),
+    h('tbody', matching.map((cells) => h('tr', cells.map(cell), acts && h('td.number', rowAction(cells)))))));
 }
 
 function actionsOf(n) {
@@ -58,7 +71,7 @@ export function nodeView(address) {
   return [
     h('div.heading.title', h('h2.address', address), n.role && h('span', t(`role.${n.role}`)), n.master && h('span', t('node.follows'), ' ', nodeLink(n.master)), stateOf(n),
       h('bdi.quiet', n.version), h('div.buttons', actionsOf(n))),
-    parts === serverParts && charts(address, n),
+    n.role !== 'sentinel' && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n),
     h('section', { 'aria-label': t('details') },
       h('div.controls', switches(t('details'), shown.part, parts.map((part) => [part, t(`part.${part}`)]), (part) => load(address, part)),
         field(t('filter'), shown, 'filter', { type: 'search' }), button(t('reload'), () => load(address, shown.part))),

@@ -3,6 +3,7 @@ import { h } from './dom.js';
 import { live } from './api.js';
 import { actionButton, showJob } from './actions.js';
 import { charts } from './charts.js';
+import { ofServers } from './figures.js';
 import { button, nodeLink } from './parts.js';
 import { t, phrase, whole, short, bytes, duration, clock } from './words.js';
 
@@ -80,17 +81,17 @@ export function stateOf(n) {
 
 function memory(n) {
   const part = n.memory / n.memoryMost;
-  return [bytes(n.memory), n.memoryMost && h('span.meter', { class: part >= 0.9 && 'high', role: 'img', title: t('of', bytes(n.memoryMost)), 'aria-label': t('of', bytes(n.memoryMost)) },
+  return [bytes(n.memory), n.memoryMost > 0 && h('span.meter', { class: part >= 0.9 && 'high', role: 'img', title: t('of', bytes(n.memoryMost)), 'aria-label': t('of', bytes(n.memoryMost)) },
     h('span', { style: { width: `${Math.min(100, 100 * part)}%` } }))];
 }
 
 const columns = [
-  ['requests', (n) => short(n.requests)], ['cpu', (n) => `${n.cpu} %`], ['memory', memory], ['keys', (n) => short(n.keys)],
-  ['clients', (n) => short(n.clients)], ['latency', (n) => duration(n.latency)],
+  ['requests', (n) => short(n.requests)], ['cpu', (n) => `${n.cpu}%`], ['memory', memory], ['keys', (n) => short(n.keys)],
+  ['clients', (n) => short(n.clients)], ['latency', (n) => (n.latency ? duration(n.latency) : '–')],
 ];
 
 function row(n) {
-  const has = (name) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica' || name === 'latency' || name === (n.role === 'proxy' ? 'requests' : 'clients'));
+  const has = (name) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica' || (n.role === 'proxy' ? name !== 'keys' : name === 'clients'));
   return h('tr', { key: n.address, class: n.role }, h('th', { scope: 'row' }, nodeLink(n.address)), h('td.role', n.role && t(`role.${n.role}`)), h('td.condition', stateOf(n)),
     columns.map(([name, show]) => h('td.number', { 'data-label': t(`figure.${name}`) }, has(name) && show(n))));
 }
@@ -133,5 +134,5 @@ const events = (p) => h('section', { 'aria-labelledby': 'events' }, h('div.headi
 
 export function overview() {
   const p = live.picture;
-  return [charts('', p.total), p.cluster && slots(p), servers(p), events(p)];
+  return [charts(ofServers, '', p.total), p.cluster && slots(p), servers(p), events(p)];
 }

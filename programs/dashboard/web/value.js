@@ -1,33 +1,66 @@
 // One key: its value page by page, and the dialogs that change it.
 import { h } from './dom.js';
 import { ask, live } from './api.js';
+import { groupsView, reloadGroup, streamID } from './groups.js';
 import { area, askFor, button, check, choice, failure, field, form, nodeLink, switches } from './parts.js';
 import { t, whole, bytes, duration } from './words.js';
 
 export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
 const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
 
-let open = null; // {place, listChanged, starts, match, jump, raw, page, error}; starts has the beginnings of this page and of those before
+let open = null; // {place, listChanged, starts, match, jump, raw, geo, page, error}; starts has the beginnings of this page and of those before
 
-export const isOpen = (key) => open?.place.key === key.name && open.place.group === key.group;
-export function closeKey() { open = null; }
+export const isOpen = (key) => open?.place.key === key.name && [key.group, ''].includes(open.place.group);
+
+// An open key has the address #keys/key=NAME&db=NUMBER&group=MASTER, which can be bookmarked and sent to others.
+let address = '';
+
+export const keysAddress = () => (address ? `#keys/${address}` : '#keys');
+
+function show(place, listChanged) {
+  open = place && { place, listChanged, starts: [''], match: '', jump: '', raw: false, geo: false };
+  if (open) load();
+}
+
+function setAddress(text, method) {
+  address = text;
+  if (location.hash.startsWith('#keys') && location.hash !== keysAddress()) history[method](null, '', keysAddress());
+}
+
+export function closeKey() {
+  show(null);
+  setAddress('', 'replaceState');
+}
 
 export function openKey(place, listChanged) {
-  open = { place, listChanged, starts: [''], match: '', jump: '', raw: false };
-  load();
+  const parts = new URLSearchParams({ key: place.key });
+  if (place.database) parts.set('db', place.database);
+  if (place.group && !live.picture.cluster && live.picture.groups.length > 1) parts.set('group', place.group);
+  show(place, listChanged);
+  setAddress(String(parts), 'pushState');
+}
+
+// followAddress opens the key that an address names, if the address is new, and returns its place then.
+export function followAddress(text, listChanged) {
+  if (text === address) return null;
+  address = text;
+  const parts = new URLSearchParams(text);
+  show(parts.has('key') ? { key: parts.get('key'), group: parts.get('group') ?? '', database: Number(parts.get('db')) || 0 } : null, listChanged);
+  return open?.place;
 }
 
 async function load() {
   const own = open;
   const request = {};
   own.request = request;
+  reloadGroup(own.place);
   const [page, error] = await ask('read', { ...own.place, from: own.starts.at(-1), match: own.match }).then((p) => [p, null], (e) => [null, e]);
   if (own.request === request) Object.assign(own, { page, error });
 }
 
 async function change(what) {
   try {
-    await ask('change', { ...open.place, type: open.page.type, ...what });
+    return await ask('change', { ...open.place, type: open.page.type, ...what });
   } finally {
     if (what.do !== 'delete' && what.do !== 'rename') load();
   }
@@ -74,6 +107,7 @@ function edit(element) {
   const s = { text: element.value.cut ? '' : element.value.text, escaped: Boolean(element.value.escaped), score: element.score, whole: !piece };
   askFor(t('edit'), () => [
     element.value.cut && h('p.risk', t('value.replace')),
+    open.page.fieldTTLs === 'denied' && h('p.risk', t('value.ttl.denied')),
     piece && [h('p.quiet', t('value.piece', whole(element.value.size))), check(t('value.whole'), s.whole, (on) => { s.whole = on; }, 'whole')],
     elementFields(type, s, false),
   ], t('save'), () => change({ do: 'set', ...typed(s), name: bare(element.name), old: { ...bare(element.value), cut: element.value.cut || piece }, whole: s.whole }));
@@ -84,16 +118,20 @@ function remove(element) {
     () => change({ do: 'remove', name: bare(element.name), old: bare(element.value), value: element.name ? undefined : bare(element.value) }), true);
 }
 
-function expire() {
-  const s = { seconds: open.page.ttl < 0 ? '' : String(Math.ceil(open.page.ttl / 1000)) };
-  askFor(t('value.expire'), () => field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 }), t('save'), () => change({ do: 'expire', seconds: s.seconds }));
+// expire changes the TTL of the key, or of a field of a hash.
+function expire(element) {
+  const ttl = (element ?? open.page).ttl ?? 0;
+  const s = { seconds: ttl > 0 ? String(Math.ceil(ttl / 1000)) : '' };
+  askFor(t('value.expire'), () => [element && h('p.data', h('bdi', element.name.text.slice(0, 300))), field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 })], t('save'),
+    () => change({ do: element ? 'expire-field' : 'expire', name: bare(element?.name), seconds: s.seconds }));
 }
 
 function rename() {
   const s = { key: open.place.key };
-  askFor(t('value.rename'), () => field(t('column.name'), s, 'key'), t('save'), async () => {
-    await change({ do: 'rename', name: { text: s.key, escaped: true } });
-    openKey({ ...open.place, key: s.key }, open.listChanged);
+  const sharded = live.picture.cluster || live.picture.nodes.some((n) => n.role === 'proxy');
+  askFor(t('value.rename'), () => [field(t('column.name'), s, 'key'), sharded && h('p.quiet', t('value.rename.copy'))], t('save'), async () => {
+    const place = await change({ do: 'rename', name: { text: s.key, escaped: true } });
+    openKey({ ...open.place, ...place }, open.listChanged);
     open.listChanged();
   });
 }
@@ -109,18 +147,30 @@ function deleteKey() {
 
 const datum = (d) => h('pre', { dir: 'ltr' }, !open.raw && d.readable ? d.readable : [d.text, d.cut && h('span.quiet', ` … ${bytes(d.size)}`)]);
 
+// columnsOf returns the columns of a table of elements, each as [title, class, cell of an element].
+function columnsOf(page) {
+  const about = (verb, e) => ({ class: 'slight', 'aria-label': `${verb}: ${(e.name ?? e.value).text.slice(0, 60)}` });
+  const name = (e) => (page.type === 'stream' ? streamID(e.name.text) : h('bdi', e.name.text));
+  const degrees = (i) => (e) => e.position?.[i].toFixed(5);
+  const ttl = (e) => button(e.ttl ? duration(e.ttl * 1000) : '∞', () => expire(e), about(t('value.expire'), e));
+  return [
+    nameTitles[page.type] && [nameTitles[page.type], 'data', name],
+    ...page.type !== 'zset' ? [] : open.geo ? [['column.longitude', 'data', degrees(0)], ['column.latitude', 'data', degrees(1)]] : [['column.score', 'data', (e) => e.score]],
+    [page.type === 'zset' || page.type === 'set' ? 'column.member' : 'column.value', 'wide', (e) => datum(e.value)],
+    page.fieldTTLs === 'shown' && ['column.ttl', 'number', ttl],
+    [null, 'number', (e) => [page.type !== 'stream' && button(t('edit'), () => edit(e), about(t('edit'), e)), button(t('delete'), () => remove(e), about(t('delete'), e))]],
+  ].filter(Boolean);
+}
+
 function elements(page) {
   const list = page.elements ?? [];
   if (!types.includes(page.type)) return h('p.quiet', t('value.foreign'));
+  if (page.cardinality !== undefined && !open.raw) return h('p.string', t('value.cardinality', whole(page.cardinality)));
   if (page.type === 'string') return list.map((e) => h('div.string', { tabindex: 0, role: 'region', 'aria-label': t('column.value') }, datum(e.value)));
-  const name = nameTitles[page.type];
-  return h('table.facts', h('thead', h('tr', name && h('th', { scope: 'col' }, t(name)), page.type === 'zset' && h('th', { scope: 'col' }, t('column.score')),
-    h('th', { scope: 'col' }, t('column.value')), h('td'))),
-  h('tbody', list.map((e) => {
-    const about = (verb) => ({ class: 'slight', 'aria-label': `${verb}: ${(e.name ?? e.value).text.slice(0, 60)}` });
-    return h('tr', name && h('td.data', h('bdi', e.name.text)), page.type === 'zset' && h('td.data', e.score), h('td.wide', datum(e.value)),
-      h('td.number', page.type !== 'stream' && button(t('edit'), () => edit(e), about(t('edit'))), button(t('delete'), () => remove(e), about(t('delete')))));
-  })));
+  const columns = columnsOf(page);
+  return h('div.scrolls', h('table.facts.elements', page.groups && h('caption', t('value.entries')),
+    h('thead', h('tr', columns.map(([title, kind]) => (title ? h('th', { scope: 'col', class: kind === 'number' && kind }, t(title)) : h('td'))))),
+    h('tbody', list.map((e) => h('tr', columns.map(([, kind, cell]) => h('td', { class: kind }, cell(e))))))));
 }
 
 function pager(page) {
@@ -138,16 +188,19 @@ export function valueView() {
   if (!open) return h('div.card.value.empty', h('p.quiet', t('value.none')));
   const { page, place } = open;
   const formats = [...new Set(page?.elements?.map((e) => e.value.format).filter(Boolean))];
+  if (page?.cardinality !== undefined) formats.push('HyperLogLog');
+  const mayBeGeo = open.geo || page?.elements?.every((e) => e.position);
   return h('section.card.value', { key: place, 'aria-label': t('column.value'), tabindex: -1, mount: (e) => e.focus() },
     h('h2.data', h('bdi', place.key || '""')), failure(open.error),
     page && [
       h('p.about', h('span.type', page.type), h('span', page.type === 'string' ? bytes(page.length) : t('count.elements', whole(page.length))),
         page.memory > 0 && h('span', t('value.memory', bytes(page.memory))),
-        h('span', page.ttl < 0 ? t('value.lasting') : t('value.due', duration(page.ttl * 1000))), nodeLink(page.node)),
+        h('span', page.ttl < 0 ? t('value.lasting') : t('value.ttl', duration(page.ttl * 1000))), nodeLink(page.node)),
       h('div.buttons',
         page.type === 'string' ? button(t('edit'), () => edit(page.elements[0])) : types.includes(page.type) && button(t('value.add'), add),
-        button(t('value.expire'), expire), button(t('value.rename'), rename), button(t('reload'), load), button(t('value.delete'), deleteKey, { class: 'grave' }),
-        formats.length > 0 && switches(t('value.form'), open.raw, [[false, formats.join(' / ')], [true, t('value.raw')]], (raw) => { open.raw = raw; })),
-      pager(page), elements(page),
+        button(t('value.expire'), () => expire(null)), button(t('value.rename'), rename), button(t('reload'), load), button(t('value.delete'), deleteKey, { class: 'grave' }),
+        formats.length > 0 && switches(t('value.form'), open.raw, [[false, formats.join(' / ')], [true, t('value.raw')]], (raw) => { open.raw = raw; }),
+        mayBeGeo && switches(t('value.scores'), open.geo, [[false, t('column.score')], [true, t('value.geo')]], (geo) => { open.geo = geo; })),
+      groupsView(place, page.groups), pager(page), elements(page),
     ]);
 }

@@ -24,10 +24,12 @@ const format = (name, options) => (formats[language + name] ??= new Intl.NumberF
 export const whole = (n) => format('whole', { maximumFractionDigits: 0 }).format(n);
 export const short = (n) => (n < 10000 ? whole(n) : format('short', { notation: 'compact', maximumSignificantDigits: 3 }).format(n));
 const rounded = (n) => format('rounded', { maximumSignificantDigits: 3 }).format(n);
+export const precise = (n) => (n < 1000 ? rounded(n) : short(n));
 
 export function bytes(n) {
   const power = Math.min(Math.floor(Math.log2(Math.max(n, 1)) / 10), 4);
-  return `${rounded(n / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+  const scaled = n / 1024 ** power;
+  return `${scaled < 1000 ? rounded(scaled) : whole(scaled)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
 
 export function duration(usec) {
@@ -43,4 +45,9 @@ export function clock(ms) {
   const date = new Date(ms);
   const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString(language, { month: 'short', day: 'numeric' })} `;
   return day + date.toTimeString().slice(0, 8);
+}
+
+// moment returns a local date and time with milliseconds, as in 2026-01-31 14:05:09.042.
+export function moment(ms) {
+  return new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toISOString().slice(0, 23).replace('T', ' ');
 }

@@ -13,6 +13,7 @@ printf '#!/bin/sh\nexit 0\n' >/usr/sbin/policy-rc.d
 echo "- it starts, and starts again after its removal"
 install_package /box/kvorum.deb
 started || fail "the service does not run"
+dpkg-deb --fsys-tarfile /box/kvorum.deb | tar -xO ./usr/share/doc/kvorum/copyright | grep 'contains uPlot' >/dev/null || fail "the license of uPlot is missing"
 dpkg --no-triggers -r kvorum
 ! started || fail "the service of a removed package runs"
 install_package /box/kvorum.deb

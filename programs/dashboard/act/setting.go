@@ -1,0 +1,224 @@
+package act
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/base/num"
+	"kvorum/config"
+	"kvorum/programs/dashboard/reach"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+)
+
+// target is a server whose setting is about to change.
+type target struct {
+	*survey.Node
+	old        string // current value of the setting
+	masterUser string // masteruser; read only for a change of requirepass
+}
+
+// setting changes a setting on one server, or on all masters and replicas. Configuration files are rewritten when all servers have
+// accepted the value.
+func (p *planner) setting() error {
+	name := strings.ToLower(strings.TrimSpace(p.Name))
+	targets, err := p.targets(name)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, len(targets))
+	reach.Each(len(targets), func(i int) { errs[i] = p.examine(&targets[i], name) })
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	for _, t := range targets {
+		p.set(t, name, len(targets) > 1)
+	}
+	withoutFile := 0
+	for _, t := range targets {
+		p.maybeRewrite(t.Address, t.HasFile && name != "requirepass")
+		if !t.HasFile {
+			withoutFile++
+		}
+	}
+	p.risksOfSetting(name, targets)
+	if withoutFile > 0 {
+		p.risk("risk.file", withoutFile)
+	}
+	return nil
+}
+
+// targets returns the servers that get the setting, in the order in which they get it.
+func (p *planner) targets(name string) (targets []target, err error) {
+	if p.Node != "" {
+		n, err := p.node(p.Node)
+		return []target{{Node: n}}, err
+	}
+	for _, n := range p.picture.Where((*survey.Node).HasData) {
+		if n.State == survey.Silent {
+			p.risk("risk.missed", n.Address)
+		} else {
+			targets = append(targets, target{Node: n})
+		}
+	}
+	if len(targets) == 0 {
+		return nil, text.Say("error.nobody")
+	}
+	// Replicas come first, so that they are ready for what their master will ask of them. Only min-sync-replicas is turned off at the masters first.
+	slices.SortStableFunc(targets, func(a, b target) int { return strings.Compare(b.Role, a.Role) })
+	if name == "min-sync-replicas" && p.Value == "0" {
+		slices.Reverse(targets)
+	}
+	return targets, nil
+}
+
+// examine reads a server's current value, and returns an error if the server would reject the new one.
+func (p *planner) examine(t *target, name string) error {
+	c, err := reach.Dial(p.ctx, t.Address, p.Login)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	v, err := c.Do("CONFIG", "GET", name)
+	if err != nil {
+		return err
+	}
+	old, known := reach.Fields(v)[name]
+	if !known {
+		return text.Say("error.setting", t.Address, name)
+	}
+	t.old = old
+	if name == "requirepass" {
+		v, _ := c.Do("CONFIG", "GET", "masteruser") // a server without the setting authenticates as the default user
+		t.masterUser = reach.Fields(v)["masteruser"]
+	}
+	if name == "dir" { // parsing a new value would change the working directory for a moment
+		return validate(c, name, old)
+	}
+	return validate(c, name, p.Value)
+}
+
+// validate asks a server whether it would accept a value, without changing anything. Only the server knows the ranges of its version,
+// and what enable-protected-configs allows.
+//
+// CONFIG SET with several pairs is atomic, and parses them in order before it applies any. So the value is sent with a second pair
+// that is always invalid, and the error names the first pair that the server rejects. Redis 6 takes only one pair, and is not validated.
+func validate(c *reach.Conn, name, value string) error {
+	invalid := "maxmemory-samples"
+	if name == invalid {
+		invalid = "timeout"
+	}
+	_, err := c.Do("CONFIG", "SET", name, value, invalid, "dry-run")
+	refusal, ok := errors.AsType[*reach.Refusal](err)
+	if !ok || !reach.Refused(err, "ERR") {
+		return err
+	}
+	rest, failed := strings.CutPrefix(refusal.Reply, "ERR CONFIG SET failed (possibly related to argument '")
+	if !failed || strings.HasPrefix(rest, invalid+"'") {
+		return nil
+	}
+	_, reason, _ := strings.Cut(rest, " - ")
+	if strings.Contains(reason, "immutable") {
+		return text.Say("error.immutable", c.Address, name)
+	}
+	return text.Say("error.value", c.Address, name, reason)
+}
+
+// set adds the step that changes the setting on one server. withOthers says that the other servers get the same value.
+func (p *planner) set(t target, name string, withOthers bool) {
+	old := t.old
+	if reach.Secret(name) {
+		old = hidden
+	}
+	says := text.Say("step.set", t.Address, name, old, p.Request.ForLog().Value)
+	commands := [][]string{{"CONFIG", "SET", name, p.Value}}
+	if name == "requirepass" {
+		// Without masterauth, replication would go on until a link breaks, and then never resume. Masters need it after a failover.
+		if withOthers && (t.masterUser == "" || t.masterUser == "default") {
+			says = text.Say("step.password", t.Address)
+			commands = append(commands, []string{"CONFIG", "SET", "masterauth", p.Value})
+		}
+		if t.HasFile { // a later connection could not authenticate
+			commands = append(commands, []string{"CONFIG", "REWRITE"})
+		}
+	}
+	p.send(says, t.Address, commands...)
+}
+
+// risksOfSetting names the ways in which a valid value can lose data, lock clients out or break replication.
+func (p *planner) risksOfSetting(name string, targets []target) {
+	if reach.PerServer(name) && len(targets) > 1 {
+		p.risk("risk.per.server", name, len(targets))
+	}
+	if !reach.Secret(name) && !slices.ContainsFunc(targets, func(t target) bool { return t.old != p.Value }) {
+		return // nothing changes
+	}
+	value := strings.ToLower(p.Value)
+	switch {
+	case name == "requirepass":
+		p.risksOfPassword(targets)
+	case slices.Contains([]string{"masterauth", "masteruser", "primaryauth", "primaryuser"}, name):
+		p.risk("risk.masterauth")
+	case name == "port", name == "bind", name == "protected-mode", strings.HasPrefix(name, "tls-"), strings.Contains(name, "-announce-"):
+		p.risk("risk.address", name)
+	case name == "appendonly" && value == "no", name == "save" && value == "", name == "appendfsync" && value != "always":
+		p.risk("risk.persistence")
+	case name == "dir", name == "dbfilename":
+		p.risk("risk.files")
+	case name == "min-sync-replicas" && value == "0":
+		p.risk("risk.async")
+	case name == "maxmemory-policy" && value != "noeviction":
+		p.risk("risk.policy")
+	default:
+		for _, t := range targets {
+			p.riskOfLimit(name, t.Node)
+		}
+	}
+}
+
+func (p *planner) risksOfPassword(targets []target) {
+	if p.Value == "" {
+		p.risk("risk.password.none")
+	} else {
+		p.risk("risk.password")
+	}
+	if len(targets) == 1 && len(p.picture.Where((*survey.Node).HasData)) > 1 {
+		p.risk("risk.password.one", targets[0].Address)
+	}
+	for _, g := range p.picture.Groups {
+		if len(g.Sentinels) > 0 {
+			p.risk("risk.password.sentinels", g.Name)
+		}
+	}
+}
+
+// riskOfLimit warns of a limit that a server has reached already.
+func (p *planner) riskOfLimit(name string, n *survey.Node) {
+	count, _ := strconv.ParseInt(p.Value, 10, 64) // 0 for the settings that are no counts
+	switch name {
+	case "maxmemory":
+		if limit := bytesOf(p.Value); limit > 0 && limit <= n.Memory && n.Role == survey.Master {
+			p.risk("risk.maxmemory", n.Address, num.HumanBytes(n.Memory))
+		}
+	case "maxclients":
+		if count <= n.Clients {
+			p.risk("risk.maxclients", n.Address, n.Clients)
+		}
+	case "min-replicas-to-write", "min-slaves-to-write", "min-sync-replicas":
+		if g := p.picture.GroupOf(n.Address); g != nil && g.Master == n.Address && count > int64(len(p.answering(g.Replicas))) {
+			p.risk("risk.replicas", n.Address, len(p.answering(g.Replicas)))
+		}
+	}
+}
+
+// bytesOf returns the bytes of a value of maxmemory, such as 2gb; 0 if it is none.
+func bytesOf(value string) int64 {
+	c := config.New(config.Options{})
+	if c.Set([][2]string{{"maxmemory", value}}, config.SetContext{}) != nil {
+		return 0
+	}
+	return c.Int("maxmemory")
+}

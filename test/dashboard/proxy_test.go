@@ -1,0 +1,103 @@
+package dashboard
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"kvorum/client"
+	"kvorum/internal/child"
+	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/keys"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/resp"
+	"kvorum/test/peer"
+)
+
+// startProxy starts a proxy with the pool shop in front of two servers.
+func startProxy(t *testing.T, a, b *server) (address string, proxy *child.Process) {
+	t.Helper()
+	address, file := here+":"+strconv.Itoa(peer.ReservePort(t)), filepath.Join(t.TempDir(), "pool.yml")
+	pool := fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  slowlog_log_slower_than: 0\n  servers:\n   - %s:1\n   - %s:1\n", address, a.address(), b.address())
+	if err := os.WriteFile(file, []byte(pool), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	proxy, err := child.Start(exec.Command(peer.Binary(t), "proxy", "-c", file, "-a", here, "-s", strconv.Itoa(peer.ReservePort(t))), &child.Log{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { proxy.End(time.Minute, false) })
+	return address, proxy
+}
+
+func dialProxy(t *testing.T, address string) *client.Conn {
+	t.Helper()
+	socket, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := client.New(socket, time.Minute)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// connectProxy returns a function that sends a command to a proxy, and returns the text of the reply.
+func connectProxy(t *testing.T, address string) func(words ...string) string {
+	t.Helper()
+	c := dialProxy(t, address)
+	return func(words ...string) string {
+		v, _ := c.Do(words...)
+		return string(v.Str)
+	}
+}
+
+// checkRenameBehindProxy renames a key with the value v to a name of another backend. The proxy must find it there.
+func checkRenameBehindProxy(t *testing.T, p *page, proxy string, place keys.Place) {
+	t.Helper()
+	ask := connectProxy(t, proxy)
+	name := "renamed"
+	for ask("PROXY", "WHERE", name) == place.Group {
+		name = "x" + name
+	}
+	p.must("change", keys.Change{Place: place, Do: "rename", Name: keys.Datum{Text: name}}, &place)
+	if have := ask("GET", name) + "," + ask("GET", "k"); have != "v," {
+		t.Errorf("the new and the old name have %q", have)
+	}
+	p.must("read", place, nil)
+}
+
+// checkMetricsOfProxy sends requests for one key through the proxy of the pool shop, and looks for them on the page.
+func checkMetricsOfProxy(t *testing.T, p *page, proxy string) {
+	t.Helper()
+	slow, err := dialProxy(t, proxy).Do("SLOWLOG", "GET", "-1")
+	isPoll := func(entry resp.Value) bool { return string(entry.Elems[5].Str) == client.DashboardName }
+	if err != nil || len(slow.Elems) == 0 || slices.ContainsFunc(slow.Elems, isPoll) {
+		t.Errorf("the proxy's slow log is empty or has the dashboard's polls: %v, %v", slow.Elems, err)
+	}
+	ask := connectProxy(t, proxy)
+	backend := ask("PROXY", "WHERE", "hot")
+	repeat(t, func() { ask("GET", "hot") })
+	p.await("the proxy has its metrics", func(now *survey.Picture) bool {
+		n := now.Where(func(n *survey.Node) bool { return n.Address == proxy })[0]
+		return now.Name == "shop" && n.Clients >= 2 && n.Requests > 0 && n.LatencyUsec > 0 && (n.Memory > 0 || runtime.GOOS != "linux")
+	})
+	if info := client.ParseInfo(connectProxy(t, proxy)("INFO", "proxy")); info["proxy_used_cpu_user"] == "" || info["proxy_used_cpu_sys"] == "" {
+		t.Errorf("the proxy reports no CPU time: %v", info)
+	}
+	for part, fits := range map[string]func(row []string) bool{
+		"backends": func(row []string) bool {
+			return row[0] == backend && row[2] == "up" && row[4] != "0" && row[5] != "" && row[7] == "0"
+		},
+		"latency": func(row []string) bool { return row[0] == "get" && row[1] == backend },
+		"hot":     func(row []string) bool { return row[0] == "hot" && row[1] == backend },
+	} {
+		wait.For(t, "the requests show in the part "+part, func() bool { return slices.ContainsFunc(p.rows(proxy, part), fits) })
+	}
+}

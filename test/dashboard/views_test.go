@@ -1,0 +1,163 @@
+package dashboard
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// reviewBoth reviews a view in a wide window and on a phone.
+func (b *browser) reviewBoth(name string) {
+	b.t.Helper()
+	b.look(narrow, "light")
+	b.review(name + "-narrow")
+	b.look(wide, "dark")
+	b.review(name + "-wide")
+}
+
+// pointAt moves the mouse to the right end of the first chart within an element.
+func (b *browser) pointAt(selector string) {
+	b.t.Helper()
+	var x, y float64
+	b.until("a chart", "!!all(args[0] + ' .u-over')[0]", selector)
+	place := b.eval("(({right, top}) => `${right - 3} ${top + 10}`)(all(args[0] + ' .u-over')[0].getBoundingClientRect())", selector)
+	if _, err := fmt.Sscan(place, &x, &y); err != nil {
+		b.t.Fatal(err)
+	}
+	b.call("Input.dispatchMouseEvent", fields{"type": "mouseMoved", "x": x, "y": y}, nil)
+}
+
+// Charts show the values under the pointer, and have a large view with a line for each node.
+func TestBrowserCharts(t *testing.T) {
+	needBrowser(t)
+	s := startSite(t, true, true)
+	_, b := s.open("--name", "shop")
+	b.until("the tab has the name", "document.title.startsWith('shop · ') && all('header .name')[0].textContent === 'shop'")
+	master := s.writer()
+	repeat(t, func() {
+		key := "{" + nightKey + "}" + strconv.Itoa(rand.IntN(20))
+		master.ask("GET", key)
+		master.ask("SET", key, strings.Repeat("x", 1000), "PX", "300")
+	})
+	b.until("there is a hit rate", "all('.tile').find((e) => e.textContent.includes('Hit rate')).querySelector('.big').textContent.endsWith('%')")
+	b.reviewBoth("overview")
+	b.pointAt(".tile")
+	b.sees("Values at")
+	b.click("Enlarge: Requests/s")
+	b.click("Per node")
+	b.until("each node has a line", "all('.legend tbody tr').length === 6")
+	b.reviewBoth("chart")
+	b.pointAt(".large")
+	b.until("the legend has the time under the pointer", `/\d\d:\d\d/.test(all('.legend thead')[0].textContent)`)
+	b.click("Close")
+
+	b.click(master.address())
+	b.sees("used_memory")
+	b.reviewBoth("node")
+	b.click("Configuration")
+	b.fill("Filter", "maxmemory")
+	b.reviewBoth("config")
+	b.click("Edit: maxmemory")
+	b.fill("Value", "1kb")
+	b.until("only this node is selected", "control('Apply to').value === args[0]", master.address())
+	b.click("Show plan")
+	b.sees("will evict keys or reject writes")
+	b.reviewBoth("plan-of-a-setting")
+	b.click("Cancel")
+
+	victim := master.connect()
+	id, err := victim.Must("CLIENT", "ID")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.click("Clients")
+	b.sees("kvorum-dashboard")
+	b.reviewBoth("clients")
+	b.click("Kill: " + strconv.FormatInt(id.Int, 10))
+	b.carryOut()
+	if _, err := victim.Do("PING"); err == nil {
+		t.Error("the client is still connected")
+	}
+	b.click("Overview")
+	b.click("Migrate slots…")
+	b.fill("Number of slots", "100")
+	b.click("Show plan")
+	b.sees("(100 in total)")
+	b.until("the output of the command line is folded away", "!scope.innerText.includes('>>>')")
+	b.reviewBoth("plan-of-a-migration")
+}
+
+func TestBrowserProxy(t *testing.T) {
+	needBrowser(t)
+	listen, _ := startProxy(t, startServer(t, here, true), startServer(t, here, true))
+	b := openBrowser(t, startPage(t, "--connect", listen))
+	b.firstLine("All nodes are healthy")
+	ask := connectProxy(t, listen)
+	repeat(t, func() { ask("GET", "item:"+strconv.Itoa(rand.IntN(3))) })
+	b.reviewBoth("proxy-overview")
+	b.click(listen)
+	b.sees("Total requests")
+	b.sees("Backend errors/s")
+	b.reviewBoth("proxy")
+	b.click("Latency by command")
+	b.sees("p99.9")
+	b.until("a hot key is shown", "scope.innerText.includes('item:') || (named('Hot keys').click(), false)")
+	b.reviewBoth("proxy-hot")
+}
+
+// Each kind of value has a readable view, and an open key has an address.
+func TestBrowserValues(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	s.want("2", "HSET", "login/a&b #1", "code", "123", "who", "anna")
+	s.ask("HEXPIRE", "login/a&b #1", "3000", "FIELDS", "1", "code")
+	s.want("1", "EXPIRE", "login/a&b #1", "20000")
+	s.want("1", "PFADD", "visitors", "a", "b", "c")
+	s.want("1", "GEOADD", "cities", "13.361389", "38.115556", "Palermo")
+	s.want("1700049600000-0", "XADD", "jobs", "1700049600000-0", "to", "anna@example.org")
+	s.want("OK", "XGROUP", "CREATE", "jobs", "mailers", "0")
+	s.ask("XREADGROUP", "GROUP", "mailers", "worker-1", "STREAMS", "jobs", ">")
+	p := startPage(t, "--connect", s.address())
+	b := openBrowser(t, p)
+	b.click("Keys")
+	b.until("the list has TTL and size", `/TTL \d h\s+\d+ B/.test(all('.found')[0].innerText)`)
+	b.click("login/a&b #1")
+	b.sees("50 min")
+	b.reviewBoth("hash")
+	address := b.eval("location.href")
+	b.click("Set TTL: who")
+	b.fill("Seconds", "4200")
+	b.click("Save")
+	b.sees("70 min")
+
+	b.click("visitors")
+	b.sees("Estimated cardinality: 3")
+	b.click("cities")
+	b.click("Geo")
+	b.sees("13.36139")
+	b.reviewBoth("geo")
+	b.click("jobs")
+	b.sees("2023-11-1")
+	b.click("mailers")
+	b.sees("Pending entries of mailers")
+	b.reviewBoth("stream")
+	b.eval("history.back()")
+	b.sees("Palermo")
+
+	b.call("Page.navigate", fields{"url": "about:blank"}, nil)
+	b.call("Page.navigate", fields{"url": address}, nil)
+	b.sees("anna")
+
+	b.click("Console")
+	b.fill("Command", "help hget")
+	b.click("Send")
+	b.sees("HGET key field")
+	b.fill("Command", "pfcou")
+	b.press("Tab")
+	b.until("the command is completed", "control('Command').value === 'PFCOUNT '")
+	b.fill("Command", "SET a b ")
+	b.sees("KEEPTTL")
+	b.reviewBoth("console-help")
+}
