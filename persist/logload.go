@@ -171,7 +171,7 @@ func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
 		s.log.Warningf("Unknown command '%s' reading the append only file %s", unknown.name, name)
 	case errors.As(err, &missing):
 		directive := rdbfile.DatabasesDirective(s.ks)
-		s.log.Warningf("The AOF file %s has commands of database %d, and '%s' is %d: they would be applied to another database. Start with " +
+		s.log.Warningf("The AOF file %s has commands of database %d, and '%s' is %d: they would be applied to another database. Start with "+
 			"'%s %d' or more. To use fewer databases, first rewrite the AOF (BGREWRITEAOF) while the others are empty.",
 			name, missing.Number, directive, s.ks.DBCount(), directive, missing.Number+1)
 	case errors.Is(err, aof.ErrTruncated):

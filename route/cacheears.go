@@ -113,7 +113,7 @@ func (c *replyCache) warn(p *peer, complaint []byte) {
 	lp := c.branch.loop
 	if now := lp.now(); lp.net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
 		c.warnedAt = now
-		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and the right to use CLIENT TRACKING: %s",
+		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
 			c.branch.pool.name, p.server.title, errorText(complaint))
 	}
 }

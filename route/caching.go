@@ -84,7 +84,7 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 	c.settled = c.wanted
 	if slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
 		c.turnOff(j.session)
-		return lineReply("-ERR a server of the pool does not tell the proxy of changes: CLIENT TRACKING needs Redis 6 or later, and the right to use it")
+		return lineReply("-ERR a server of the pool does not send invalidations to the proxy: CLIENT TRACKING needs Redis 6 or later, and permission to use it")
 	}
 	return okReply
 }

@@ -32,7 +32,7 @@ func Changes(before, after []PoolOptions) (lines []string, err error) {
 	}
 	for _, old := range before {
 		if !slices.ContainsFunc(after, func(o PoolOptions) bool { return old.Name == o.Name }) {
-			lines = append(lines, "pool "+old.Name+" ends, and its clients are disconnected")
+			lines = append(lines, "pool "+old.Name+" is removed, and its clients are disconnected")
 		}
 	}
 	return lines, nil
@@ -73,10 +73,10 @@ func describeChange(before, after *setup) string {
 		}
 	}
 	if moved > 0 {
-		changes = append(changes, fmt.Sprintf("about %.0f %% of the keys are looked for on another server", max(100*float64(moved)/samples, 1)))
+		changes = append(changes, fmt.Sprintf("about %.0f %% of the keys hash to another server", max(100*float64(moved)/samples, 1)))
 	}
 	if was.Place.Tag != is.Place.Tag {
-		changes = append(changes, "keys with a hash tag are looked for on another server")
+		changes = append(changes, "keys with a hash tag hash to another server")
 	}
 	return strings.Join(changes, ", ")
 }

@@ -49,7 +49,7 @@ func (s *session) serveUnknown(args [][]byte) bool {
 	lp := s.loop
 	if ascii.EqualFold(args[0], "post") || ascii.EqualFold(args[0], "host:") {
 		// A web page may make a browser send commands in the body of a request: nothing more is read.
-		lp.proxy.log.Warningf("Client %s speaks HTTP and is disconnected: somebody may try to send commands through a browser", s.remote())
+		lp.proxy.log.Warningf("Disconnecting client %s, which speaks HTTP: somebody may be trying to send commands through a browser", s.remote())
 		s.End()
 		return true
 	}

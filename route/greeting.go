@@ -120,7 +120,7 @@ func (k *link) greeted() {
 // acceptGreeting reads the replies to the greeting and returns how many bytes it has consumed.
 func (k *link) acceptGreeting(in []byte) (consumed int) {
 	if len(k.greets) == 0 { // the link waits for checkSide
-		k.fail("it has sent a reply that nobody asked for")
+		k.fail("it sent an unsolicited reply")
 		return 0
 	}
 	for ; len(k.greets) > 0; k.greets = k.greets[1:] {

@@ -25,7 +25,7 @@ const binaryFixed = 16
 var (
 	textSignature   = []byte("PROXY ")
 	binarySignature = []byte("\r\n\r\n\x00\r\nQUIT\n")
-	errNoHeader     = errors.New("the connection does not begin with a header of the PROXY protocol")
+	errNoHeader     = errors.New("the connection does not begin with a PROXY protocol header")
 )
 
 // parseHeader returns the size of the header at the front of the input, 0 if it is not whole yet, and the client's address. The address
@@ -128,7 +128,7 @@ func (pool *Pool) readPreface(socket io.Reader) (data any, err error) {
 		}
 		header = append(header, make([]byte, missing)...)
 		if _, err := io.ReadFull(socket, header[len(header)-missing:]); err != nil {
-			return nil, fmt.Errorf("the header of the PROXY protocol is not whole: %w", err)
+			return nil, fmt.Errorf("the PROXY protocol header is incomplete: %w", err)
 		}
 		if size, address, err := parseHeader(header); size > 0 || err != nil {
 			return &introduced{pool, address}, err

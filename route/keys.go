@@ -47,7 +47,7 @@ func (j *job) keys(_ *rule, args [][]byte) []byte {
 		switch {
 		case isError(reply) || f.donors == nil:
 		case f.err != nil:
-			reply = errorReply("the reply to KEYS is too long for memory, and cannot wait in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
+			reply = errorReply("the reply to KEYS is too long for memory, and cannot be buffered in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
 		case replaced: // the file may have keys of a reply that does not count
 			again = true
 		default:

@@ -185,7 +185,7 @@ func (j *job) askForRight(r *rule, args [][]byte) []byte {
 	case reply[0] == '+':
 		return nil
 	case isError(reply):
-		return lineReply("-NOPERM the proxy cannot ask the servers for the user's rights by ACL DRYRUN: " + string(errorText(reply)))
+		return lineReply("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(errorText(reply)))
 	default:
 		return lineReply("-NOPERM " + string(textOf(reply)))
 	}

@@ -90,7 +90,7 @@ func (s *session) refuseMemcached(refusal *memcache.Refusal) {
 		s.Answer([]byte(refusal.Reply))
 	}
 	if refusal.Ends || closes {
-		s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: it has sent a wrong request", s.branch.pool.name, s.remote())
+		s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: it has sent an invalid request", s.branch.pool.name, s.remote())
 		s.branch.counts.ClientErrors++
 		s.End()
 	}

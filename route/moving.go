@@ -104,7 +104,7 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	if e.InCluster { // a proxy for Codis needs no dashboard any more
 		pool.goOnline()
 	}
-	pool.proxy.log.Noticef("Pool %s: the entry of the move says %s", pool.name, e)
+	pool.proxy.log.Noticef("Pool %s: the migration record says %s", pool.name, e)
 	if e.Step == move.Closing {
 		if !e.InCluster { // the cluster may fail; the old servers refuse by themselves what must not be executed
 			time.AfterFunc(e.Hold()+e.Hold()/8, func() { pool.release(e) })

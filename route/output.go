@@ -102,7 +102,7 @@ func (s *session) limitOutput() {
 		return true
 	})
 	if lp.waitingSum > lp.proxy.outputMax && most != nil && most.counted > 0 {
-		lp.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, of which %d MB wait", most.remote(), most.counted>>20)
+		lp.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, of which %d MB are buffered", most.remote(), most.counted>>20)
 		lp.waitingSum -= int64(most.counted)
 		most.conn.Close()
 	}
@@ -133,7 +133,7 @@ func (s *session) beginSpool() {
 	f, err := namelessFile()
 	if err != nil {
 		lp.spoolAt = lp.now() + int64(spoolRetry)
-		lp.proxy.log.Warningf("Replies for slow clients wait in memory, because no file can be made in %s: %s", os.TempDir(), logx.Reason(err))
+		lp.proxy.log.Warningf("Replies for slow clients are buffered in memory, because no file can be created in %s: %s", os.TempDir(), logx.Reason(err))
 		return
 	}
 	sp := &spool{client: s, file: f, keepOpen: !s.Idle() || s.job != nil && !s.waits()}
@@ -176,7 +176,7 @@ func (sp *spool) pump() {
 // fail disconnects the client because its file cannot be used.
 func (sp *spool) fail(err error) {
 	if s := sp.client; !s.conn.Closing() {
-		s.loop.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, and they cannot wait in %s: %s", s.remote(), os.TempDir(), logx.Reason(err))
+		s.loop.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, and they cannot be buffered in %s: %s", s.remote(), os.TempDir(), logx.Reason(err))
 		s.conn.Close()
 	}
 }

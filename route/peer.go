@@ -120,7 +120,7 @@ func (b *branch) whyNobody() []byte {
 		return errorReply("-CLUSTERDOWN Hash slot not served")
 	}
 	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
-		return errorReply(cmp.Or(w.Problem(), "the move to the cluster is not decided yet"))
+		return errorReply(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
 	}
 	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
 		return errorReply(serverEjected + titles)

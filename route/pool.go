@@ -129,7 +129,7 @@ func (pool *Pool) listen(o *PoolOptions) (*netloop.Listener, error) {
 			pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 		}
 		listen.TLS = &netloop.TLS{Config: pool.certificates.Load, Timeout: handshakeMax, Preface: pool.readPreface, Failed: func(err error, remote, _ string) {
-			pool.proxy.log.Verbosef("Pool %s: TLS with client %s has failed: %v", pool.name, remote, err)
+			pool.proxy.log.Verbosef("Pool %s: TLS handshake with client %s failed: %v", pool.name, remote, err)
 		}}
 	}
 	ln, err := pool.proxy.net.ListenWith(listen)

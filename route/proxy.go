@@ -164,7 +164,7 @@ func (p *Proxy) Close() error {
 	limit, cancel := context.WithTimeout(context.Background(), closeMax)
 	defer cancel()
 	if err := p.net.Shutdown(limit); err != nil {
-		return fmt.Errorf("the proxy does not end: %w", err)
+		return fmt.Errorf("the proxy does not stop: %w", err)
 	}
 	p.endJobs()
 	return nil

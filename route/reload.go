@@ -74,7 +74,7 @@ func (pool *Pool) canBecome(o *PoolOptions) error {
 func (pool *Pool) listenInstead(o *PoolOptions, running []*Pool) (*netloop.Listener, error) {
 	for _, other := range running {
 		if other.given.options.Listen.Addr == o.Listen.Addr {
-			return nil, fmt.Errorf("pool %s: pool %s listens on %s; give the address up first, and read the file again then", o.Name, other.name, o.Listen.Addr)
+			return nil, fmt.Errorf("pool %s: pool %s listens on %s; release the address first, then reload again", o.Name, other.name, o.Listen.Addr)
 		}
 	}
 	return pool.listen(o)
@@ -127,7 +127,7 @@ func (pool *Pool) adopt(s *setup) {
 func (pool *Pool) end() {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	pool.proxy.log.Noticef("Pool %s has ended", pool.name)
+	pool.proxy.log.Noticef("Pool %s has stopped", pool.name)
 	_ = pool.listener.Close() // nothing is left to do about a socket that does not close
 	pool.endFollow()
 	if pool.endWatch != nil {

@@ -153,7 +153,7 @@ func plainRule(s *command.Spec) rule {
 
 // refusedRule returns the rule of a command that administers one server.
 func refusedRule(name string) rule {
-	return rule{way: refused, why: "-ERR the proxy does not pass " + name + " on: it administers one server, so send it to this server"}
+	return rule{way: refused, why: "-ERR " + name + " is not supported by the proxy: it administers one server, so connect to that server directly"}
 }
 
 // heavyCategories are those of the commands that may work on many elements, unless they are fast.

@@ -66,15 +66,15 @@ func (s *session) codisPool() (*oldPool, error) {
 			err = fitForMove(now)
 		}
 		if err == nil && codis.Placement(now.Slots) != p.Placement {
-			err = errors.New("[ERR] Slots of Codis have got another master during the move.")
+			err = errors.New("[ERR] Slots of Codis have changed their master during the migration.")
 		}
 		return err
 	}
 	p.checkProxies = func(reports map[string]move.Report) error {
 		for _, proxy := range o.Stats.Proxy.Models {
 			if _, found := reports[proxy.Admin]; !found {
-				return fmt.Errorf("[ERR] The proxy %s does not report to this cluster. Name the nodes in moves_to in its file and send it SIGUSR1, "+
-					"or remove it from the dashboard if it has ended.", proxy.Admin)
+				return fmt.Errorf("[ERR] The proxy %s does not report to this cluster. Name the nodes in moves_to in its file and send it "+
+					"SIGUSR1, or remove it from the dashboard if it has stopped.", proxy.Admin)
 			}
 		}
 		return nil
@@ -86,7 +86,7 @@ func (s *session) codisPool() (*oldPool, error) {
 func fitForMove(o *codis.Overview) error {
 	for _, proxy := range o.Stats.Proxy.Models {
 		if !strings.HasPrefix(proxy.System, codis.OurSystem) {
-			return fmt.Errorf("[ERR] The proxy %s is not kvorum's, and could not follow the move. Replace it by kvorum proxy, or remove it from the dashboard.", proxy.Admin)
+			return fmt.Errorf("[ERR] The proxy %s is not kvorum's, and could not follow the migration. Replace it by kvorum proxy, or remove it from the dashboard.", proxy.Admin)
 		}
 	}
 	for _, slot := range o.Stats.Slots {

@@ -119,7 +119,7 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 		}
 		return job.RunFile(file)
 	}
-	s.step(">>> Loading the log %s into a server for this import\n", s.fromFile)
+	s.step(">>> Loading the AOF %s into a server for this import\n", s.fromFile)
 	server, err := file.Log.Load(ctx)
 	if err != nil {
 		return err

@@ -38,18 +38,18 @@ var (
 )
 
 var poolRows = []option{
-	{names: "from-pool", value: "FILE", help: "move a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
+	{names: "from-pool", value: "FILE", help: "migrate a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
 		set: func(o *options, v string) error { o.pool.file = v; return nil }},
-	textOption("from-codis", "HOST:PORT", "move all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.pool.dashboard }),
+	textOption("from-codis", "HOST:PORT", "migrate all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.pool.dashboard }),
 	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.pool.name }),
-	{names: "strays", value: "CHOICE", help: "what becomes of keys that are only on a server where no proxy looks for them", kinds: strayChoices,
+	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: strayChoices,
 		set: func(o *options, v string) error {
 			if o.pool.strays = v; !slices.Contains(strayChoices, v) {
 				return fmt.Errorf("%q is neither leave nor take", v)
 			}
 			return nil
 		}},
-	{names: "leftovers", value: "CHOICE", help: "what becomes of keys in the cluster that an earlier attempt or a rollback may have left", kinds: leftoverChoices,
+	{names: "leftovers", value: "CHOICE", help: "what to do with keys in the cluster that an earlier attempt or a rollback may have left", kinds: leftoverChoices,
 		set: func(o *options, v string) error {
 			if !slices.Contains(leftoverChoices, v) {
 				return fmt.Errorf("%q is neither delete nor keep", v)
@@ -57,15 +57,15 @@ var poolRows = []option{
 			o.pool.leftovers = v
 			return nil
 		}},
-	{names: "hold", value: "MS", help: "the proxies give the move up when requests have waited for so long (300)", set: func(o *options, v string) (err error) {
+	{names: "hold", value: "MS", help: "abort the cutover if clients are paused for longer than this (300)", set: func(o *options, v string) (err error) {
 		if o.pool.holdMs, err = strconv.Atoi(v); err != nil || o.pool.holdMs < 1 {
 			return fmt.Errorf("%q is not a number of milliseconds", v)
 		}
 		return nil
 	}},
 	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.pool.same }),
-	flagOption("back", "move the keys from the cluster back to the old servers", func(o *options) *bool { return &o.pool.back }),
-	flagOption("close", "close the way back", func(o *options) *bool { return &o.pool.close }),
+	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.pool.back }),
+	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.pool.close }),
 }
 
 // source returns what names the servers; "" if no pool is imported.
@@ -252,8 +252,8 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
 		return nil
 	case len(strays) > 0 && s.pool.strays == "":
-		return errors.New("[ERR] Say what becomes of these keys: with --strays leave they stay behind; with --strays take they first move to the server " +
-			"on which the proxies look for them, so that clients see them. Nothing was imported.")
+		return errors.New("[ERR] Choose what to do with these keys: with --strays leave they stay behind; with --strays take they first move " +
+			"to the server that they hash to, so that clients see them. Nothing was imported.")
 	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
 	case risk.outdated && !s.yes && !s.confirm("Move the keys although they may be outdated?"),
@@ -269,7 +269,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	if err := p.Move(job, settings); err != nil {
 		return err
 	}
-	s.printf("The old servers refuse clients now. The same command with --back brings the keys back to them; with --close it closes this way.\n")
+	s.printf("The old servers refuse clients now. The same command with --back rolls back to them; with --close it finalizes the migration.\n")
 	return nil
 }
 
@@ -290,7 +290,7 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 			return nil, err
 		}
 	}
-	s.step(">>> These proxies follow the move. Any other program that uses the old servers will be refused.\n")
+	s.step(">>> These proxies follow the migration. Any other program that uses the old servers will be refused.\n")
 	for _, name := range slices.Sorted(maps.Keys(reports)) {
 		if r := reports[name]; r.Age >= ingest.ReportMost {
 			s.warn("    %s has been silent for %s\n", name, r.Age)
@@ -347,10 +347,10 @@ func (s *session) tellRefused(reports map[string]move.Report) bool {
 func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) {
 	strays, shadowed, err := p.Strays(databases)
 	if shadowed > 0 {
-		s.warn("*** %d keys are on several servers. Of each, the one counts that the proxies look for.\n", shadowed)
+		s.warn("*** %d keys are on several servers. The copy on the server that a key hashes to wins.\n", shadowed)
 	}
 	if len(strays) > 0 {
-		s.warn("*** %d keys are only on a server where the proxies do not look for them:\n", len(strays))
+		s.warn("*** %d keys are only on a server that they do not hash to:\n", len(strays))
 	}
 	for i, stray := range strays {
 		if i == straysShown && !s.verbose {
@@ -369,9 +369,9 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 		s.good("[OK] The keys of the pool %s are on the old servers.\n", p.Name)
 		return nil
 	case e.Step == move.Final:
-		return fmt.Errorf("[ERR] The way back of the pool %s is closed.", p.Name)
+		return fmt.Errorf("[ERR] The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
 	case len(s.lost) > 0:
-		return fmt.Errorf("[ERR] Node %s cannot be reached. The way back needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
+		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
 	}
 	if err := p.findServers(s.dryRun); err != nil {
 		return err
@@ -397,15 +397,15 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 func (s *session) closeWayBack(p *oldPool, e move.Entry) error {
 	switch {
 	case !e.InCluster:
-		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no way back to close.", p.Name)
+		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
 	case s.dryRun:
-		s.wouldDo("the way back would be closed")
+		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil
 	}
 	if err := p.Close(); err != nil {
 		return err
 	}
-	s.good("[OK] The way back is closed, and the old servers can be stopped.\n")
+	s.good("[OK] The migration is closed: rollback is no longer possible, and the old servers can be stopped.\n")
 	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s.\n", move.Key(p.Name))
 	return nil
 }

@@ -48,7 +48,7 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 		now, err := mastersOf(given, login)
 		for i, m := range now {
 			if was := p.Servers[i]; m.Host != was.Host || m.Port != was.Port {
-				return fmt.Errorf("[ERR] The Sentinels have replaced the master %s during the move.", m.Name)
+				return fmt.Errorf("[ERR] The Sentinels have failed over the master %s during the migration.", m.Name)
 			}
 		}
 		return err
@@ -84,7 +84,7 @@ func (s *session) readPool() (*pools.Pool, error) {
 		}
 		for _, other := range all {
 			if other.Name != p.Name && slices.ContainsFunc(other.Servers, same) {
-				return nil, fmt.Errorf("[ERR] The pool %s uses the server %s, too, which will refuse all clients after the move. Give that pool servers of its own first.",
+				return nil, fmt.Errorf("[ERR] The pool %s uses the server %s, too, which will refuse all clients after the migration. Give that pool servers of its own first.",
 					other.Name, server.Name)
 			}
 		}

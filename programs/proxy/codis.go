@@ -45,19 +45,19 @@ const codisTitle = "For Codis"
 var codisSection = usage.Group[options]{Title: codisTitle, Rows: []usage.Setting[options]{
 	codisRow("--config", "FILE", "the proxy.toml, whatever its name ends in", func(o *options, v string) error { o.file, o.codis.on = v, true; return nil }),
 	sourceRow("--dashboard", "HOST:PORT", "ask this codis-dashboard to add the proxy", func(c *codisOptions, v string) error { return setAddress(&c.Dashboard, v) }),
-	coordinatorRow(coordinator.ZooKeeper, "ADDRESSES", "ask the dashboard that this ZooKeeper names; commas part the addresses"),
+	coordinatorRow(coordinator.ZooKeeper, "ADDRESSES", "ask the dashboard that this ZooKeeper names; separate addresses with commas"),
 	authRow(coordinator.ZooKeeper),
 	coordinatorRow(coordinator.Etcd, "ADDRESSES", "ask the dashboard that this etcd names"),
 	authRow(coordinator.Etcd),
-	coordinatorRow(coordinator.Filesystem, "FOLDER", "ask the dashboard whose coordinator_addr is this folder"),
-	sourceRow("--fillslots", "FILE", "serve the slots of this file of JSON, without a dashboard", func(c *codisOptions, v string) error { c.slotsFile = v; return nil }),
+	coordinatorRow(coordinator.Filesystem, "DIR", "ask the dashboard whose coordinator_addr is this directory"),
+	sourceRow("--fillslots", "FILE", "serve the slots of this JSON file, without a dashboard", func(c *codisOptions, v string) error { c.slotsFile = v; return nil }),
 	codisRow("--host-admin", "HOST:PORT", "address by which the dashboard reaches admin_addr", func(o *options, v string) error { return setAddress(&o.codis.HostAdmin, v) }),
 	codisRow("--host-proxy", "HOST:PORT", "address by which clients reach proxy_addr", func(o *options, v string) error { return setAddress(&o.codis.HostProxy, v) }),
 	codisRow("--product_name", "NAME", "instead of product_name of the file", func(o *options, v string) error { o.codis.Product = v; return nil }),
 	codisRow("--product_auth", "PASSWORD", "instead of product_auth of the file", func(o *options, v string) error { o.codis.ProductAuth = v; return nil }),
 	codisRow("--session_auth", "PASSWORD", "instead of session_auth of the file", func(o *options, v string) error { o.codis.SessionAuth = v; return nil }),
 	codisRow("-l --log", "FILE", "write the log of each day to FILE.YYYY-MM-DD", func(o *options, v string) error { o.codis.dailyLog = v; return nil }),
-	codisRow("--log-level", "LEVEL", "how much is logged: ERROR, WARN, INFO or DEBUG (INFO)", func(o *options, v string) error {
+	codisRow("--log-level", "LEVEL", "log level: ERROR, WARN, INFO or DEBUG (INFO)", func(o *options, v string) error {
 		level, known := member.LevelCalled(v)
 		if !known {
 			return &usage.BadValue{Problem: v + " is none of ERROR, WARN, INFO and DEBUG"}
@@ -66,8 +66,8 @@ var codisSection = usage.Group[options]{Title: codisTitle, Rows: []usage.Setting
 		return nil
 	}),
 	codisRow("--pidfile", "FILE", "write the process ID to a file", func(o *options, v string) error { o.pidFile = v; return nil }),
-	countRow("--ncpu", "--max-ncpu does not limit the proxy to fewer processors than N", func(c *codisOptions) *int64 { return &c.cpus }),
-	countRow("--max-ncpu", "use at most N processors (all)", func(c *codisOptions) *int64 { return &c.cpusMax }),
+	countRow("--ncpu", "--max-ncpu does not limit the proxy to fewer CPUs than N", func(c *codisOptions) *int64 { return &c.cpus }),
+	countRow("--max-ncpu", "use at most N CPUs (all)", func(c *codisOptions) *int64 { return &c.cpusMax }),
 	countRow("--ulimit", "do not start unless the process may have N files open", func(c *codisOptions) *int64 { return &c.openFiles }),
 	{Option: usage.Option{Names: []string{"--default-config"}, Help: "print a proxy.toml with the defaults"},
 		Set: func(*options, string) error { return usage.Shown("--default-config") }},
@@ -75,7 +75,7 @@ var codisSection = usage.Group[options]{Title: codisTitle, Rows: []usage.Setting
 
 // codisRow returns an option with a value, which must not be empty. names has blanks between the spellings.
 func codisRow(names, value, help string, set func(o *options, v string) error) usage.Setting[options] {
-	option := usage.Option{Names: strings.Fields(names), Value: value, Help: help, File: value == "FILE" || value == "FOLDER"}
+	option := usage.Option{Names: strings.Fields(names), Value: value, Help: help, File: value == "FILE" || value == "DIR"}
 	return usage.Setting[options]{Option: option, Set: func(o *options, v string) error {
 		if o.codis.newest = option.Names[len(option.Names)-1]; v == "" {
 			return &usage.BadValue{Problem: "the value is empty"}
@@ -103,7 +103,7 @@ func coordinatorRow(kind, value, help string) usage.Setting[options] {
 }
 
 func authRow(kind string) usage.Setting[options] {
-	return codisRow("--"+kind+"-auth", "USER:PASSWORD", "how to log in for --"+kind, func(o *options, v string) error {
+	return codisRow("--"+kind+"-auth", "USER:PASSWORD", "credentials for --"+kind, func(o *options, v string) error {
 		if !coordinator.IsAuth(v) {
 			return &usage.BadValue{Problem: "the value is not USER:PASSWORD"}
 		}
@@ -143,7 +143,7 @@ func (o *options) checkCodis() error {
 	case c.dailyLog != "" && o.log != "":
 		return errors.New("--log and --output exclude each other")
 	case strings.HasSuffix(c.dailyLog, "/"):
-		return errors.New("--log names a folder: add the name of a file")
+		return errors.New("--log names a directory: add the name of a file")
 	}
 	return nil
 }

@@ -53,10 +53,10 @@ func (r *running) drain(successor *process.Successor) {
 			end()
 		case <-limit.C:
 			if how.End {
-				r.log.Warningf("%d connections are closed before they have all their replies", remaining)
+				r.log.Warningf("%d connections are closed with replies still pending", remaining)
 				return
 			}
-			r.log.Noticef("Process %d ends its last %d connections: --takeover-wait is over", os.Getpid(), remaining)
+			r.log.Noticef("Process %d closes its last %d connections: --takeover-wait has expired", os.Getpid(), remaining)
 			end()
 		case s := <-r.signals:
 			if r.passOn(s); s == syscall.SIGINT {

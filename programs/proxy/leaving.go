@@ -12,7 +12,7 @@ func (r *running) announceEnd() (last syscall.Signal) {
 	if r.shutdownDelay == 0 {
 		return syscall.SIGTERM
 	}
-	r.log.Noticef("The proxy ends in %d seconds, and takes clients until then", r.shutdownDelay)
+	r.log.Noticef("The proxy exits in %d seconds, and accepts clients until then", r.shutdownDelay)
 	for over := time.After(time.Duration(r.shutdownDelay) * time.Second); ; {
 		select {
 		case <-over:

@@ -79,11 +79,11 @@ func addPool(p *metrics.Page, f *route.PoolFigures) {
 		p.Add(kind, "kvorum_proxy_"+name, help, float64(value), append([]string{"pool", f.Name}, labels...)...)
 	}
 	add(metrics.Gauge, "clients", "Clients of a pool.", int64(f.Clients))
-	add(metrics.Gauge, "blocked_clients", "Clients that wait for keys or replicas.", int64(f.Waiting))
+	add(metrics.Gauge, "blocked_clients", "Clients that are blocked on keys or wait for replicas.", int64(f.Waiting))
 	add(metrics.Gauge, "pubsub_clients", "Clients with subscriptions.", int64(f.Subscribers))
 	add(metrics.Counter, "connections_received_total", "Connections that clients have made.", f.ClosedClients+int64(f.Clients))
 	add(metrics.Counter, "forward_errors_total", "Requests that could not be sent to a server.", f.ForwardErrors)
-	add(metrics.Counter, "ejects_total", "How often a server was taken out of the pool.", f.Ejects)
+	add(metrics.Counter, "ejects_total", "How often a server was ejected from the pool.", f.Ejects)
 	add(metrics.Gauge, "shards_without_master", "Parts of the keys for which the proxy knows no master.", int64(f.ShardsWithoutMaster))
 	if c := f.Cache; c != nil {
 		const reads, help = "cache_requests_total", "Reads of keys with a cached prefix: answered from the cache, by the reply to an equal read, or by a server."
@@ -94,7 +94,7 @@ func addPool(p *metrics.Page, f *route.PoolFigures) {
 		add(metrics.Counter, "cache_evictions_total", "Cached replies that were dropped for lack of memory.", c.Evictions)
 		add(metrics.Gauge, "cache_replies", "Replies in the cache.", c.Replies)
 		add(metrics.Gauge, "cache_bytes", "Memory of the cached replies.", c.Bytes)
-		add(metrics.Gauge, "cache_masters_unheard", "Masters whose replies are not cached, because they do not tell the proxy of changes now.", c.Unheard)
+		add(metrics.Gauge, "cache_masters_unheard", "Masters whose replies are not cached, because they do not send invalidations now.", c.Unheard)
 	}
 	for _, s := range f.Servers {
 		server := []string{"server", s.Address}

@@ -52,7 +52,7 @@ var defaultFiles = []string{"conf/nutcracker.yml", "/etc/nutcracker/nutcracker.y
 
 var page = usage.Page{
 	Name: "kvorum proxy", Alias: "nutcracker",
-	Summary: "many servers behind one address",
+	Summary: "sharding proxy: many servers behind one address",
 	Usage:   []string{"[OPTION]... FILE"},
 	About: []string{
 		"Clients of the proxy see one server. Each request goes to the server that has its keys.",
@@ -78,13 +78,13 @@ var sections = []usage.Group[options]{
 			Set: func(o *options, v string) error { o.file = v; return nil }},
 		{Option: usage.Option{Names: []string{"-t", "--test-conf"}, Help: "only check the configuration", Common: true},
 			Set: usage.Flag(func(o *options) { o.test = true })},
-		{Option: usage.Option{Names: []string{"--instead-of"}, Value: "OLD", Help: "only tell how many keys FILE looks for on other servers than the file OLD", File: true},
+		{Option: usage.Option{Names: []string{"--instead-of"}, Value: "OLD", Help: "only report how many keys hash to other servers with FILE than with the file OLD", File: true},
 			Set: func(o *options, v string) error { o.instead = v; return nil }},
 		{Option: usage.Option{Names: []string{"-d", "--daemonize"}, Help: "run in the background", Common: true},
 			Set: usage.Flag(func(o *options) { o.background = true })},
 		{Option: usage.Option{Names: []string{"-o", "--output"}, Value: "FILE", Help: "write the log to a file instead of standard error", Common: true, File: true},
 			Set: func(o *options, v string) error { o.log = v; return nil }},
-		{Option: usage.Option{Names: []string{"-v", "--verbose"}, Value: "LEVEL", Help: "how much is logged: 0 nothing to 11 everything (5)"},
+		{Option: usage.Option{Names: []string{"-v", "--verbose"}, Value: "LEVEL", Help: "log level: 0 nothing to 11 everything (5)"},
 			Set: func(o *options, v string) (err error) {
 				o.level, err = numberIn(v, 0, math.MaxInt64)
 				o.level = min(o.level, levelMax)
@@ -97,7 +97,7 @@ var sections = []usage.Group[options]{
 				o.takeoverWait, err = numberIn(v, 0, math.MaxInt32)
 				return err
 			}},
-		{Option: usage.Option{Names: []string{"--shutdown-delay"}, Value: "SECONDS", Help: "after SIGTERM, how long the proxy goes on while /ready of --metrics-port turns load balancers away (0)"},
+		{Option: usage.Option{Names: []string{"--shutdown-delay"}, Value: "SECONDS", Help: "after SIGTERM, how long the proxy keeps serving while /ready of --metrics-port fails, so that load balancers remove it (0)"},
 			Set: func(o *options, v string) (err error) {
 				o.shutdownDelay, err = numberIn(v, 0, math.MaxInt32)
 				return err
@@ -113,7 +113,7 @@ var sections = []usage.Group[options]{
 			}},
 		{Option: usage.Option{Names: []string{"-m", "--mbuf-size"}, Value: "BYTES", Help: "no effect: buffers grow and shrink by themselves"},
 			Set: func(_ *options, v string) error { _, err := numberIn(v, mbufMin, mbufMax); return err }},
-		{Option: usage.Option{Names: []string{"-s", "--stats-port"}, Value: "PORT", Help: "tell twemproxy's statistics, in JSON, to everybody who connects to this port", Common: true},
+		{Option: usage.Option{Names: []string{"-s", "--stats-port"}, Value: "PORT", Help: "serve twemproxy's statistics as JSON on this port", Common: true},
 			Set: func(o *options, v string) (err error) {
 				if o.statsPort, err = usage.Number(v); err == nil && (o.statsPort < 1 || o.statsPort > math.MaxUint16) {
 					err = &usage.BadValue{Option: "-s", Problem: v + " is not a port"}
@@ -122,9 +122,9 @@ var sections = []usage.Group[options]{
 			}},
 		{Option: usage.Option{Names: []string{"-a", "--stats-addr"}, Value: "ADDRESS", Help: "listen for -s on this address only"},
 			Set: func(o *options, v string) error { o.statsAddr = v; return nil }},
-		{Option: usage.Option{Names: []string{"-i", "--stats-interval"}, Value: "MS", Help: "no effect: the statistics are always those of now"},
+		{Option: usage.Option{Names: []string{"-i", "--stats-interval"}, Value: "MS", Help: "no effect: the statistics are always current"},
 			Set: func(_ *options, v string) error { _, err := numberIn(v, 0, math.MaxInt64); return err }},
-		{Option: usage.Option{Names: []string{"--metrics-port"}, Value: "PORT", Help: "tell metrics to Prometheus at /metrics of this port; 0: none"},
+		{Option: usage.Option{Names: []string{"--metrics-port"}, Value: "PORT", Help: "serve Prometheus metrics at /metrics on this port; 0: none"},
 			Set: func(o *options, v string) (err error) {
 				o.metricsPort, err = numberIn(v, 0, math.MaxUint16)
 				return err
@@ -169,7 +169,7 @@ func parse(name string, args []string) (*options, error) {
 		return nil, err
 	}
 	if len(rest) > 1 || len(rest) == 1 && o.file != "" {
-		return nil, fmt.Errorf("%q is one file too many: all pools stand in one file", rest[len(rest)-1])
+		return nil, fmt.Errorf("%q is one file too many: all pools belong in one file", rest[len(rest)-1])
 	}
 	if o.metricsAddr != "" && o.metricsPort == 0 {
 		return nil, errors.New("--metrics-bind needs --metrics-port")

@@ -237,7 +237,7 @@ func (r *running) end(s os.Signal) error {
 	r.proxy.CloseListeners()
 	r.closeStats()
 	r.closeMetrics()
-	r.log.Noticef("The proxy ends: %s", s)
+	r.log.Noticef("The proxy is shutting down: %s", s)
 	if s == syscall.SIGTERM {
 		r.drain(nil)
 	}
@@ -284,11 +284,11 @@ func (r *running) reload() {
 		err = r.proxy.Reload(list)
 	}
 	if err != nil {
-		r.log.Warningf("The pools stay as they are: %v", err)
+		r.log.Warningf("Reload failed. The pools stay as they are: %v", err)
 		return
 	}
 	tellUnused(list, r.log)
-	r.log.Noticef("The file %s has been read again", r.file)
+	r.log.Noticef("Reload: the file %s has been read again", r.file)
 }
 
 // tellChanges prints what would happen if a proxy that runs with another file got these pools.

@@ -13,11 +13,11 @@ func noteSignal(s os.Signal, log *logx.Logger) {
 	switch s {
 	case syscall.SIGHUP: // the file is opened for each line, so only crash reports have to follow a rotation
 		logCrashes(log)
-		log.Warningf("Received SIGHUP: the log file is opened anew")
+		log.Warningf("Received SIGHUP: reopening the log file")
 	case syscall.SIGTTIN:
-		log.Warningf("Received SIGTTIN: the level of the log goes up")
+		log.Warningf("Received SIGTTIN: raising the log level")
 	case syscall.SIGTTOU:
-		log.Warningf("Received SIGTTOU: the level of the log goes down")
+		log.Warningf("Received SIGTTOU: lowering the log level")
 	}
 }
 

@@ -46,7 +46,7 @@ type message struct {
 // startSuccessor starts a new process, and returns it when it accepts clients. If it returns nil the proxy goes on as it is.
 func (r *running) startSuccessor() *process.Successor {
 	if !netloop.Carries {
-		r.log.Warningf("The proxy goes on: on this system no new process can take over")
+		r.log.Warningf("The proxy keeps running: on this system no new process can take over")
 		return nil
 	}
 	r.log.Noticef("A new process is started to take over")
@@ -55,7 +55,7 @@ func (r *running) startSuccessor() *process.Successor {
 	successor, err := r.lineage.Start(ctx, !r.background, r.greet)
 	if err != nil {
 		err = errors.Join(err, r.lineage.Claim(r.pidFile, r.log))
-		r.log.Warningf("The proxy goes on, because the new process has not started: %v", err)
+		r.log.Warningf("The proxy keeps running, because the new process has not started: %v", err)
 		return nil
 	}
 	r.proxy.ReleaseListeners()

@@ -76,17 +76,17 @@ func (e Entry) String() string {
 // parseEntry reads the reply to HMGET of the fields entry and origin.
 func parseEntry(fields resp.Value) (e Entry, err error) {
 	if len(fields.Elems) != 2 {
-		return e, fmt.Errorf("the entry of the move cannot be read: %.100q", fields.Text())
+		return e, fmt.Errorf("the migration record cannot be read: %.100q", fields.Text())
 	}
 	text, origin := string(fields.Elems[0].Str), fields.Elems[1].Str
 	if e.text = text; text == "" {
 		return e, nil
 	}
 	if err := json.Unmarshal([]byte(text), &e); err != nil || !slices.Contains([]Step{Copying, Closing, Moved, GivenUp, Final}, e.Step) {
-		return Entry{}, fmt.Errorf("the entry of the move cannot be read: %.100q", text)
+		return Entry{}, fmt.Errorf("the migration record cannot be read: %.100q", text)
 	}
 	if len(origin) > 0 && json.Unmarshal(origin, &e.Origin) != nil {
-		return Entry{}, fmt.Errorf("the origin of the move cannot be read: %.100q", origin)
+		return Entry{}, fmt.Errorf("the origin of the migration cannot be read: %.100q", origin)
 	}
 	return e, nil
 }

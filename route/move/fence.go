@@ -47,7 +47,7 @@ func ReadSettings(d Do) (Settings, error) {
 		all[name] = value
 	}
 	if all[minReplicas] == tooMany {
-		return nil, fmt.Errorf("it refuses writes because of another move: %s is %s", minReplicas, tooMany)
+		return nil, fmt.Errorf("it refuses writes because of another migration: %s is %s", minReplicas, tooMany)
 	}
 	v, err := d.must("COMMAND", "INFO", "SLAVEOF")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {

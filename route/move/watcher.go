@@ -129,7 +129,7 @@ func (w *Watcher) Decided(most time.Duration) (Entry, error) {
 	if problem := w.Problem(); problem != "" {
 		return Entry{}, errors.New(problem)
 	}
-	return Entry{}, errors.New("the move to the cluster is not decided yet")
+	return Entry{}, errors.New("the migration to the cluster is not decided yet")
 }
 
 func (w *Watcher) run() {
@@ -173,7 +173,7 @@ func (w *Watcher) note(err error) bool {
 	defer w.mu.Unlock()
 	before := w.problem
 	if w.problem = ""; err != nil {
-		w.problem = "the cluster of moves_to does not tell where the keys are: " + err.Error()
+		w.problem = "the cluster of moves_to does not report where the keys are: " + err.Error()
 	}
 	if err != nil && before == "" {
 		w.Log.Warningf("%s: %s", w.Title, w.problem)
@@ -202,7 +202,7 @@ func (w *Watcher) look() error {
 	case e.Step == Closing && e.Is(w.entry) && time.Since(w.seenAt) >= e.Hold():
 		var changed bool
 		if e, changed, err = w.Store.Change(e, e.With(GivenUp)); changed {
-			w.Log.Warningf("%s: the import has not decided within %s, so the move is given up", w.Title, e.Hold())
+			w.Log.Warningf("%s: the import has not decided within %s, so the cutover is aborted", w.Title, e.Hold())
 		}
 	}
 	if err != nil || w.ctx.Err() != nil {
@@ -334,7 +334,7 @@ func (w *Watcher) reopen(seen Entry) {
 				return err == nil && !e.InCluster
 			})
 			if err != nil {
-				w.Log.Warningf("%s: server %s may still refuse clients because of a move: %s", w.Title, name, logx.Reason(err))
+				w.Log.Warningf("%s: server %s may still refuse clients because of a migration: %s", w.Title, name, logx.Reason(err))
 			} else if reopened {
 				w.Log.Noticef("%s: server %s serves clients again", w.Title, name)
 			}

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrUnasked says that a server has sent a reply for which there is no request.
-var ErrUnasked = errors.New("the server has sent a reply that nobody asked for")
+var ErrUnasked = errors.New("the server sent an unsolicited reply")
 
 // Observer sees the replies of a link.
 type Observer interface {

@@ -19,7 +19,7 @@ const (
 )
 
 // noPattern is the problem of a prefix that ends with a star.
-const noPattern = "%q must be the beginning of keys, not a pattern: leave the star out"
+const noPattern = "%q must be a key prefix, not a pattern: leave the star out"
 
 // addCachePrefix reads the beginning of keys whose replies are cached. A star alone stands for all keys.
 func (p *Pool) addCachePrefix(v string) string {

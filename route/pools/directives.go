@@ -248,5 +248,5 @@ func (p *Pool) addServer(v string) string {
 }
 
 func badServer(v string) string {
-	return fmt.Sprintf("%q must be HOST:PORT:WEIGHT or /PATH:WEIGHT, like 127.0.0.1:6379:1, and may have a name behind a space", v)
+	return fmt.Sprintf("%q must be HOST:PORT:WEIGHT or /PATH:WEIGHT, like 127.0.0.1:6379:1, and may have a name after a space", v)
 }

@@ -151,7 +151,7 @@ var mistakes = []struct{ lines, problem string }{
 
 	{"cache_prefixes: a" + oneServer, "line 3: cache_prefixes needs redis: true"},
 	{"redis: true\ncache_prefixes:\n- product:" + oneServer, "line 5: cache_prefixes: a prefix that ends with a colon must be in quotes"},
-	{"redis: true\ncache_prefixes: a:*" + oneServer, `line 4: cache_prefixes: "a:*" must be the beginning of keys, not a pattern`},
+	{"redis: true\ncache_prefixes: a:*" + oneServer, `line 4: cache_prefixes: "a:*" must be a key prefix, not a pattern`},
 	{"redis: true\ncache_prefixes: a b" + oneServer, `line 4: cache_prefixes: "a b" must be one prefix`},
 	{"redis: true\ncache_prefixes: [a, a]" + oneServer, `line 4: cache_prefixes: "a" is there twice`},
 	{"redis: true\ncache_prefixes: a\ncache_ttl: 0" + oneServer, `line 5: cache_ttl: "0" must be a number of milliseconds from 1`},
@@ -179,7 +179,7 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\ncommand_limits: keys requests_per_second=0" + oneServer, `line 4: command_limits: "keys requests_per_second=0" must be`},
 	{"redis: true\ncommand_limits: [get requests_per_second=1, GET requests_per_second=2]" + oneServer, `line 4: command_limits: "get" has two lines`},
 	{"redis: true\nprefix_limits:\n- cart: requests_per_second=1" + oneServer, "line 5: prefix_limits: a line whose prefix ends with a colon must be in quotes"},
-	{"redis: true\nprefix_limits: a* requests_per_second=1" + oneServer, `line 4: prefix_limits: "a*" must be the beginning of keys`},
+	{"redis: true\nprefix_limits: a* requests_per_second=1" + oneServer, `line 4: prefix_limits: "a*" must be a key prefix`},
 
 	{"keys_apart: first" + oneServer, `line 3: keys_apart: "first" is unknown: choose one of first_server, refuse`},
 	{"read_from: slaves" + oneServer, `line 3: read_from: "slaves" is unknown: choose one of master, replicas`},

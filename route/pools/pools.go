@@ -222,7 +222,7 @@ func newPool(e *entry) (Pool, error) {
 		if s.name == "servers" {
 			name := p.Servers[len(p.Servers)-1].Name
 			if first := servers[name]; first > 0 {
-				return p, &Error{s.line, fmt.Sprintf("the server in line %d is called %q too: write a name behind one of them, as in HOST:PORT:WEIGHT NAME", first, name)}
+				return p, &Error{s.line, fmt.Sprintf("the server in line %d is called %q too: write a name after one of them, as in HOST:PORT:WEIGHT NAME", first, name)}
 			}
 			servers[name] = s.line
 		}
@@ -286,7 +286,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"redis", !p.Redis && (p.Cluster || len(p.Sentinels) > 0), "must be true in a pool with sentinels or cluster: true, since memcached has neither"},
 		{"redis_auth", !p.Redis, "needs redis: true in the same pool, since memcached has no such password"},
 		{"redis_user", p.RedisAuth == "", "needs redis_auth in the same pool: add the password of the user"},
-		{"sentinels", p.Cluster, "cannot be used with cluster: true, since a cluster replaces its masters by itself: remove one of the two"},
+		{"sentinels", p.Cluster, "cannot be used with cluster: true, since a cluster performs its own failovers: remove one of the two"},
 		{"sentinel_auth", len(p.Sentinels) == 0, needsSentinel},
 		{"sentinel_user", len(p.Sentinels) == 0, needsSentinel},
 		{"sentinel_user", p.SentinelAuth == "", "needs sentinel_auth in the same pool: add the password of the user"},
@@ -300,7 +300,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"moves_to_auth", !moves, needsMove},
 		{"moves_to_tls", !moves, needsMove},
 		{"moves_to_user", p.MovesToAuth == "", "needs moves_to_auth in the same pool: add the password of the user"},
-		{"auto_eject_hosts", moves && p.AutoEjectHosts, "must be false with moves_to, since each key has to stay on one server during the move"},
+		{"auto_eject_hosts", moves && p.AutoEjectHosts, "must be false with moves_to, since each key has to stay on one server during the migration"},
 		{"distribution", moves && p.Distribution == "random", "cannot be random with moves_to, since no server is the home of a key then"},
 		{"read_from", moves && p.ReadReplicas, "must be master with moves_to, since the old replicas would go on serving old values"},
 		{"client_auth", moves && p.ServerUsers, "must be proxy with moves_to, since the cluster has users of its own: use aclfile meanwhile"},
@@ -310,8 +310,8 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"eject_policy", !p.AutoEjectHosts, "needs auto_eject_hosts: true in the same pool: add that line, or remove this one"},
 		{"eject_policy", p.EjectPolicy == "replica" && !p.Redis, "cannot be replica without redis: true, since memcached has no replicas"},
 		{"eject_policy", p.EjectPolicy != "rehash" && p.Distribution == "random", "must be rehash with distribution: random, since any server may get any key then"},
-		{"forward_client_names", moves && p.ForwardNames, "must be false with moves_to, since the move finds the proxy's connections by their names"},
-		{"cache_prefixes", moves, "cannot be used with moves_to, since the proxy would not hear of changes in the cluster: remove the line until the move is closed"},
+		{"forward_client_names", moves && p.ForwardNames, "must be false with moves_to, since the migration finds the proxy's connections by their names"},
+		{"cache_prefixes", moves, "cannot be used with moves_to, since the proxy would not hear of changes in the cluster: remove the line until the migration is closed"},
 		{"cache_prefixes", p.Distribution == "random", "cannot be used with distribution: random, since no server is the home of a key then"},
 		{"cache_ttl", p.CachePrefixes == nil, needsPrefixes},
 		{"cache_memory", p.CachePrefixes == nil, needsPrefixes},

@@ -45,7 +45,7 @@ const (
 	unknownDB      = -1
 )
 
-var errUnasked = errors.New("the server has sent a reply that nobody asked for")
+var errUnasked = errors.New("the server sent an unsolicited reply")
 
 func newTrunk() *trunk {
 	t := &trunk{}

@@ -222,7 +222,7 @@ func (all *sentinels) choose(w *watch, reports []report) {
 	confirmed := slices.ContainsFunc(reports, func(r report) bool { return r.master == w.chosen && r.epoch == w.epoch })
 	backed := slices.IndexFunc(reports, func(r report) bool { return r.backed })
 	if w.doubt(!confirmed && backed >= 0) {
-		all.f.logf(logx.LevelWarning, "the Sentinels were set up anew: the epoch of %s was %d and is %d", w.name, w.epoch, reports[backed].epoch)
+		all.f.logf(logx.LevelWarning, "the Sentinels were reset: the epoch of %s was %d and is %d", w.name, w.epoch, reports[backed].epoch)
 		w.adopt(reports[backed])
 	}
 	if at := slices.IndexFunc(reports, func(r report) bool { return r.master == w.master }); at >= 0 {

@@ -225,14 +225,14 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 	for name, bad := range map[string]struct{ path, says string }{
 		"missing":                  {filepath.Join(dir, "nothing"), "No such file or directory"},
 		"empty":                    {file("empty", nil), "is empty"},
-		"text":                     {file("text", []byte("hello\n")), "neither an RDB file nor an append-only log"},
-		"UTF-8 mark":               {file("mark", append([]byte("\xef\xbb\xbf"), log...)), "neither an RDB file nor an append-only log"},
+		"text":                     {file("text", []byte("hello\n")), "neither an RDB file nor an AOF"},
+		"UTF-8 mark":               {file("mark", append([]byte("\xef\xbb\xbf"), log...)), "neither an RDB file nor an AOF"},
 		"RDB file without its end": {file("short.rdb", rdb[:len(rdb)/2]), "Unexpected EOF reading RDB file"},
 		"RDB file with a flip":     {file("flip.rdb", flipped), "is damaged"},
 		"log without its end":      {file("short.aof", log[:len(log)-3]), "Unexpected end of file reading the append only file"},
 		"log with other line ends": {file("lines.aof", bytes.ReplaceAll(log, []byte("\r\n"), []byte("\n"))), "Bad file format"},
 		"log with an unknown word": {file("word.aof", append(bytes.Clone(log), "*1\r\n$7\r\nnothing\r\n"...)), "Unknown command 'nothing'"},
-		"folder without a log":     {t.TempDir(), "has no append-only log"},
+		"folder without a log":     {t.TempDir(), "has no AOF"},
 		"manifest of lost files":   {file("lost.manifest", []byte("file lost.aof seq 1 type i\n")), "is missing"},
 		"manifest of nonsense":     {file("wrong.manifest", []byte("file\n")), "is damaged"},
 	} {

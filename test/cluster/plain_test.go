@@ -135,8 +135,8 @@ func TestPlainPortShowsOneServer(t *testing.T) {
 		NOSUCH {b}k => -ERR unknown command
 		DBSIZE => :2
 		CLUSTER SLOTS => -ERR This instance has cluster support disabled
-		DEBUG SLEEP 0 => -ERR the proxy does not pass
-		CONFIG SET dir /tmp => -ERR the proxy does not pass
+		DEBUG SLEEP 0 => -ERR DEBUG is not supported by the proxy
+		CONFIG SET dir /tmp => -ERR CONFIG SET is not supported by the proxy
 		SELECT 1 => +OK
 		GET {b}k => $-1
 		HSET {b}h f v => :1
@@ -216,9 +216,9 @@ func TestPlainPortIsProtectedAsTheNode(t *testing.T) {
 		LENGTH {a}k => :1
 		LENGTH {b}k => :2
 		MULTI => +OK
-		MODULE LOAD /nosuch.so => -ERR the proxy does not pass
-		DEBUG SLEEP 0 => -ERR the proxy does not pass
-		CONFIG SET dir /tmp => -ERR the proxy does not pass
+		MODULE LOAD /nosuch.so => -ERR MODULE LOAD is not supported by the proxy
+		DEBUG SLEEP 0 => -ERR DEBUG is not supported by the proxy
+		CONFIG SET dir /tmp => -ERR CONFIG SET is not supported by the proxy
 		EXEC => -EXECABORT
 		SUBSCRIBE news => *3
 		RESET => +RESET

@@ -111,7 +111,7 @@ var forOneServer = map[string]string{
 }
 
 // refusals matches the lines in which a single call is refused, but its scenario goes on as at a real server.
-var refusals = regexp.MustCompile(`the proxy does not pass (CONFIG SET|DEBUG|CLIENT (UN)?PAUSE|LATENCY \w+) on: it administers one server|` +
+var refusals = regexp.MustCompile(`(CONFIG SET|DEBUG|CLIENT (UN)?PAUSE|LATENCY \w+) is not supported by the proxy: it administers one server|` +
 	`^bitop not c a a => error CROSSSLOT |^swapdb 0 99 => error ERR SWAPDB is not allowed in cluster mode`)
 
 // The program of each library sees no difference between a real server and a proxy, before one real server and before

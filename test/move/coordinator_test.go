@@ -106,7 +106,7 @@ func TestProxyFindsTheDashboardInTheCoordinator(t *testing.T) {
 			c.run(store.command())
 			c.awaitLog(stranger, "There is no such entry")
 			store.guard(topomPath, c.topomEntry())
-			c.awaitLog(stranger, map[string]string{"--zookeeper": "user and password with the right", "--etcd": "401 Unauthorized"}[option])
+			c.awaitLog(stranger, map[string]string{"--zookeeper": "user and password with permission", "--etcd": "401 Unauthorized"}[option])
 			p := c.startMember("", option+"="+store.addresses, option+"-auth=jodis:word")
 			c.connect(p.sock).Want("SET a 1", "OK")
 		})

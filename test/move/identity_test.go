@@ -59,7 +59,7 @@ func TestPoolsOfTheSameNameAreToldApart(t *testing.T) {
 	w.write(filepath.Base(p.args[1]), strings.Replace(w.read(p.args[1]), w.old[0].Sock(), filepath.Join(w.dir, "gone"), 1))
 	w.restart(p).Want("GET key", "first")
 	w.from = own
-	w.imports("--close", 0, "The way back is closed")
+	w.imports("--close", 0, "The migration is closed")
 }
 
 // A pool that gets moves_to only after its namesake has moved is told apart by the uptime of its server, even at the namesake's address.

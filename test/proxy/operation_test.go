@@ -95,7 +95,7 @@ func TestReload(t *testing.T) {
 
 	next := write(t, filepath.Join(t.TempDir(), "next.yml"), three+two)
 	out, err := exec.Command(peer.Binary(t), "proxy", "--instead-of", r.file, next).CombinedOutput()
-	if !regexp.MustCompile(`^pool main: server server2 is new, about [234]\d % of the keys are looked for on another server\npool second is new\n$`).Match(out) {
+	if !regexp.MustCompile(`^pool main: server server2 is new, about [234]\d % of the keys hash to another server\npool second is new\n$`).Match(out) {
 		t.Errorf("--instead-of says %q, error %v", out, err)
 	}
 	r.reload(three+"  timeout: soon\n", "The pools stay as they are: configuration file")
@@ -289,9 +289,9 @@ func TestProxyProtocol(t *testing.T) {
 		"PROXY UNKNOWN\r\n": "addr=" + sock,
 		signature + "\x21\x11\x00\x0f\xc0\x00\x02\x07\xc0\x00\x02\x02\x04\xd2\x18\xeb\x04\x00\x00": "addr=192.0.2.7:1234 ",
 		signature + "\x20\x00\x00\x00":   "addr=" + sock,
-		signature + "\x21\x11\x00\x02ab": "does not begin with a header of the PROXY protocol",
-		"PROXY TCP4 here there 1 2\r\n":  "does not begin with a header of the PROXY protocol",
-		"":                               "does not begin with a header of the PROXY protocol",
+		signature + "\x21\x11\x00\x02ab": "does not begin with a PROXY protocol header",
+		"PROXY TCP4 here there 1 2\r\n":  "does not begin with a PROXY protocol header",
+		"":                               "does not begin with a PROXY protocol header",
 	} {
 		for _, cut := range []int{0, min(3, len(header)), len(header) / 2} {
 			c := clientOn(t, connect(t, sock))
@@ -381,7 +381,7 @@ func TestCommandsThatKvorumLacks(t *testing.T) {
 	c.awaitWaiting(1)
 	c.Want("RPUSH l a", "1")
 	waiter.WantNext("[l a]")
-	c.Want("X.SAVE", "-ERR the proxy does not pass X.SAVE on")
+	c.Want("X.SAVE", "-ERR X.SAVE is not supported by the proxy")
 	c.Want("X.NONE k", "-ERR unknown command 'X.NONE'")
 	c.Want("PING", "PONG")
 }

@@ -246,7 +246,7 @@ func TestPoolThatEndsAnswersFirst(t *testing.T) {
 	direct.Want("CLIENT PAUSE 600000 WRITE", "OK")
 	writer.Say("INCR n")
 	direct.Await("INFO clients", "blocked_clients:2")
-	r.reload(poolText("other", filepath.Join(shortDir(t), "other"), all), "Pool main has ended")
+	r.reload(poolText("other", filepath.Join(shortDir(t), "other"), all), "Pool main has stopped")
 	direct.Want("CLIENT UNPAUSE", "OK")
 	writer.WantNext("1")
 	for _, c := range []client{writer, waiter} {

@@ -513,7 +513,7 @@ func TestTakeoverThatFails(t *testing.T) {
 		r.install(c.binary)
 		r.configure(c.pools)
 		r.signal(r.first, syscall.SIGUSR2)
-		const goesOn = "The proxy goes on, because"
+		const goesOn = "The proxy keeps running, because"
 		if r.awaitLog(goesOn, i+1); !strings.Contains(strings.Split(r.log(), goesOn)[i+1], c.why) {
 			t.Errorf("the log does not say %q", c.why)
 		}

@@ -88,7 +88,7 @@ func (j *Job) cutOver() error {
 			return nil
 		}
 		if done {
-			j.Out.Good("[OK] All keys are in the cluster. Writers waited for %d ms.\n", waited.Milliseconds())
+			j.Out.Good("[OK] All keys are in the cluster. Writers were paused for %d ms.\n", waited.Milliseconds())
 			j.tellMissing()
 			return j.tellWrites()
 		}

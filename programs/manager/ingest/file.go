@@ -70,7 +70,7 @@ func (j *Job) openOne(path string) (*File, error) {
 	case head[0] == '*' || head[0] == '#':
 		return &File{Log: &Log{Files: []string{path}}}, nil
 	}
-	return nil, fmt.Errorf("[ERR] The file %s is neither an RDB file nor an append-only log: it begins with %q.", path, head)
+	return nil, fmt.Errorf("[ERR] The file %s is neither an RDB file nor an AOF: it begins with %q.", path, head)
 }
 
 func unreadable(path string, err error) error {
@@ -81,11 +81,11 @@ func unreadable(path string, err error) error {
 func openFolder(path string) (*File, error) {
 	switch names := manifests(path); {
 	case len(names) > 1:
-		return nil, fmt.Errorf("[ERR] The folder %s has the manifests of several logs: name one of them.", filepath.Dir(names[0]))
+		return nil, fmt.Errorf("[ERR] The directory %s has the manifests of several AOFs: name one of them.", filepath.Dir(names[0]))
 	case len(names) == 1:
 		return openManifest(names[0])
 	}
-	return nil, fmt.Errorf("[ERR] The folder %s has no append-only log: there is no file whose name ends in %s. Nor is it a complete cluster backup: there is no %s.",
+	return nil, fmt.Errorf("[ERR] The directory %s has no AOF: there is no file whose name ends in %s. Nor is it a complete cluster backup: there is no %s.",
 		path, manifestEnd, BackupIndex)
 }
 

@@ -143,7 +143,7 @@ func (j *Job) begin() (err error) {
 		return err
 	}
 	if !j.Replace && Exists(j.Journal) && !wentElsewhere(j.Journal, j.Masters) {
-		return errors.New("[ERR] There was an import with this source and this cluster that is not complete. --resume continues it; --cluster-replace begins anew, and overwrites keys of the cluster.")
+		return errors.New("[ERR] There was an import with this source and this cluster that is not complete. --resume continues it; --cluster-replace starts over, and overwrites keys of the cluster.")
 	}
 	var own []uint64
 	if !j.Replace { // else every key may be overwritten
@@ -192,7 +192,7 @@ func (j *Job) finish(err error) error {
 		return errors.Join(err, j.journal.remove())
 	}
 	if stopped {
-		err = fmt.Errorf("*** Interrupted after %d keys. The same command with --resume goes on.", j.copied.Load())
+		err = fmt.Errorf("*** Interrupted after %d keys. The same command with --resume continues.", j.copied.Load())
 	}
 	return errors.Join(err, j.journal.close())
 }
@@ -429,7 +429,7 @@ func (j *Job) functions() error {
 	var reply *wire.ReplyError
 	if errors.As(err, &reply) {
 		if !strings.Contains(reply.Text, "unknown command") { // Redis before 7.0 has no functions
-			j.Out.Warn("*** Libraries of functions are not copied: %s\n", reply.Text)
+			j.Out.Warn("*** Function libraries are not copied: %s\n", reply.Text)
 		}
 		return nil
 	}
@@ -459,7 +459,7 @@ func (j *Job) function(code string) error {
 		_, err := k.to.Do(words...)
 		var reply *wire.ReplyError
 		if errors.As(err, &reply) {
-			j.Out.Warn("*** A library of functions stays as it is in %s: %s\n", k.to.Address, reply.Text)
+			j.Out.Warn("*** A function library is unchanged in %s: %s\n", k.to.Address, reply.Text)
 		} else if err != nil {
 			return err
 		}

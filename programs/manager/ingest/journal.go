@@ -171,7 +171,7 @@ func (j *Journal) read(masters []*Server) error {
 		return j.damaged()
 	}
 	if !knownIn(lines[2], masters) {
-		return errors.New("[ERR] The interrupted import went to another cluster. Leave out --resume to begin anew.")
+		return errors.New("[ERR] The interrupted import went to another cluster. Leave out --resume to start over.")
 	}
 	data, err := io.ReadAll(in)
 	if err != nil {
@@ -196,7 +196,7 @@ func (j *Journal) read(masters []*Server) error {
 }
 
 func (j *Journal) damaged() error {
-	return fmt.Errorf("[ERR] The notes about the interrupted import are damaged. Remove %s, and import with --replace.", j.path)
+	return fmt.Errorf("[ERR] The journal of the interrupted import is damaged. Remove %s, and import with --replace.", j.path)
 }
 
 // had reports whether the cluster had a key before the import.
@@ -248,7 +248,7 @@ func (j *Journal) flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err := j.out.Flush(); err != nil {
-		return fmt.Errorf("[ERR] The notes about this import cannot be written: %w", err)
+		return fmt.Errorf("[ERR] The journal of this import cannot be written: %w", err)
 	}
 	return nil
 }

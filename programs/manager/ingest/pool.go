@@ -49,7 +49,7 @@ func patiently(f func() error) error {
 		if err := f(); err == nil {
 			return nil
 		} else if time.Now().After(end) {
-			return fmt.Errorf("[ERR] The entry of the move cannot be used: %w", err)
+			return fmt.Errorf("[ERR] The migration record cannot be used: %w", err)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (p *Pool) awaitStore() error {
 }
 
 // errOvertaken says that somebody else has changed the entry.
-var errOvertaken = errors.New("[ERR] Another import of this pool has begun, or the entry of the move was deleted.")
+var errOvertaken = errors.New("[ERR] Another import of this pool has begun, or the migration record was deleted.")
 
 // change replaces the entry that was read or written last.
 func (p *Pool) change(to move.Entry) error {

@@ -105,7 +105,7 @@ func (p *Private) await(ctx context.Context) error {
 	for pause := loadEvery; ; pause = min(2*pause, loadMost) {
 		select {
 		case <-p.done:
-			return fmt.Errorf("[ERR] The log cannot be loaded, and nothing was imported:\n%s", p.reason())
+			return fmt.Errorf("[ERR] The AOF cannot be loaded, and nothing was imported:\n%s", p.reason())
 		case <-ctx.Done():
 			return errUntouched
 		case <-time.After(pause):

@@ -38,9 +38,9 @@ func (p *part) mayPause() error {
 	switch {
 	case refused(err):
 		errors.As(err, &reply)
-		p.noPause = fmt.Sprintf("%s refuses CLIENT PAUSE (%s), so writers do not wait.", p.src.asks.Address, reply.Text)
+		p.noPause = fmt.Sprintf("%s refuses CLIENT PAUSE (%s), so writers are not paused.", p.src.asks.Address, reply.Text)
 	case errors.As(err, &reply):
-		p.noPause = "Redis before 6.2 cannot let them wait."
+		p.noPause = "Redis before 6.2 cannot pause them."
 	default:
 		return err
 	}

@@ -38,7 +38,7 @@ func (src *source) scans() bool { return !src.compared.IsZero() }
 func (p *part) copyByScan(reply string) error {
 	address := p.src.asks.Address
 	if p.inPool {
-		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the move.", address, reply)
+		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the migration.", address, reply)
 	}
 	if p.Move {
 		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\n"+

@@ -100,7 +100,7 @@ func (src *source) follow() {
 				return
 			}
 			if err != nil {
-				src.fail(fmt.Errorf("%w\nIf its log says that the output buffer of a replica was full: raise client-output-buffer-limit there", src.link.Failed(nil, err)))
+				src.fail(fmt.Errorf("%w\nIf its log file says that the output buffer of a replica was full: raise client-output-buffer-limit there", src.link.Failed(nil, err)))
 				return
 			}
 			db = src.note(db, &v, src.start+count.n-int64(replies.Buffered()))
@@ -272,7 +272,7 @@ func (src *source) reachOffset(offset int64) error {
 		case at >= offset:
 			return nil
 		case ended:
-			return fmt.Errorf("[ERR] Node %s has ended its stream before the last writes.", src.asks.Address)
+			return fmt.Errorf("[ERR] Node %s closed its replication stream before the last writes.", src.asks.Address)
 		case time.Now().After(end):
 			return fmt.Errorf("[ERR] Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
 		}
@@ -297,7 +297,7 @@ func (src *source) unmoved() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("[ERR] Slots of %s are being moved, or have moved during the import. Repeat the command when all have moved.", src.asks.Address)
+	return fmt.Errorf("[ERR] Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
 }
 
 // snapshot begins replication and returns the data as an RDB file.

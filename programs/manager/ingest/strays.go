@@ -120,7 +120,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 			_, err = at.Do("DEL", s.Key)
 		}
 		if err != nil {
-			return fmt.Errorf("[ERR] The key %s cannot be brought home: %w", s, err)
+			return fmt.Errorf("[ERR] The key %s cannot be moved to the server that it hashes to: %w", s, err)
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ type mover struct {
 }
 
 // errTooSlow ends an attempt whose time is over.
-var errTooSlow = errors.New("[ERR] The end of the move has taken longer than --hold allows.")
+var errTooSlow = errors.New("[ERR] The cutover has taken longer than --hold allows.")
 
 func (m *mover) ownsEntry() bool { return strings.HasPrefix(m.entry.Attempt, m.name) }
 
@@ -81,13 +81,13 @@ func (m *mover) switchOver() error {
 			if m.back {
 				result = "The old servers have all keys, and the proxies use them"
 			}
-			m.job.Out.Good("[OK] %s. Requests waited for %d ms.\n", result, time.Since(began).Milliseconds())
+			m.job.Out.Good("[OK] %s. Requests were paused for %d ms.\n", result, time.Since(began).Milliseconds())
 			return nil
 		}
 		if !again || attempt == attemptsMost {
 			return err
 		}
-		m.job.Out.Warn("*** The end of the move has taken longer than %s, so clients go on, and it is tried again.\n", m.Hold)
+		m.job.Out.Warn("*** The cutover has taken longer than %s: clients are resumed, and it is retried.\n", m.Hold)
 		if err := m.reopen(); err != nil {
 			return err
 		}
@@ -326,13 +326,13 @@ func (m *mover) giveUp(cause error) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w\n%w\nThe proxies follow the entry as soon as the cluster answers. The same command tells then where the keys are.", cause, err)
+		return fmt.Errorf("%w\n%w\nThe proxies follow the migration record as soon as the cluster answers. The same command then reports where the keys are.", cause, err)
 	case !m.ownsEntry():
 		return cause
 	case m.entry.InCluster != m.back:
 		return fmt.Errorf("%w\nThe keys have moved all the same.", cause)
 	case m.back:
-		return fmt.Errorf("%w\nThe move back is given up: clients go on with the cluster. The same command, without --resume, begins anew.", cause)
+		return fmt.Errorf("%w\nThe rollback is aborted: clients continue with the cluster. The same command, without --resume, starts over.", cause)
 	}
-	return errors.Join(fmt.Errorf("%w\nThe move is given up: clients go on with the old servers. The same command with --resume tries again.", cause), m.reopen())
+	return errors.Join(fmt.Errorf("%w\nThe migration is aborted: clients continue with the old servers. The same command with --resume tries again.", cause), m.reopen())
 }

@@ -42,7 +42,7 @@ type zooError int32
 
 func (e zooError) Error() string {
 	if e == errNoAuth {
-		return "a user and password with the right to the entry are needed"
+		return "a user and password with permission for the entry are needed"
 	}
 	return fmt.Sprintf("ZooKeeper's error %d", int32(e))
 }

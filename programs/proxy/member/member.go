@@ -136,7 +136,7 @@ func (m *Member) Start() {
 			m.proxy.GoOnline()
 		}
 	default:
-		m.Log.Noticef("Clients are turned away until a dashboard has added the proxy: codis-admin --dashboard=HOST:PORT --create-proxy --addr=%s", m.model.Admin)
+		m.Log.Noticef("Clients are rejected until a dashboard has added the proxy: codis-admin --dashboard=HOST:PORT --create-proxy --addr=%s", m.model.Admin)
 	}
 	if m.model.JodisPath != "" {
 		m.left.Go(m.register)
