@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
-	"kvorum/base/slot"
 
 	"kvorum/command"
 	"kvorum/resp"
@@ -188,9 +187,6 @@ func (s *session) bundles(again order.Again) bool {
 
 // linkFor returns the link that carries a request to a place, or an error reply, and says when the request is sent again.
 func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, problem []byte) {
-	if used := s.publisher.used; used != nil && r.way != published && uint(place) < slot.Count {
-		used.Add(place)
-	}
 	b, o := s.branch, s.layout.options
 	if !s.Owed() { // requests keep their order only on one link
 		s.kind.use, s.writes, s.resends, s.atReplica = r.use, false, false, false

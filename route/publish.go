@@ -1,34 +1,19 @@
 package route
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
-	"kvorum/base/slot"
 	"kvorum/resp"
 	"kvorum/route/order"
 )
 
-// Each channel has one master for its messages, and so one order, whoever publishes. Messages of different masters have no order: the
-// proxy would have to wait for round trips after each one, and the cluster bus would still not confirm that it has arrived.
+// A message goes to the master of its channel. So a channel has one order, whoever publishes, and without a cluster the message reaches
+// the subscribers that listen directly at that server. The proxies subscribe at all masters, so another one takes the message while that
+// master has failed: see liveOutletFor.
 //
-// A cluster broadcasts messages, so all channels share one master there, and a publisher keeps its order across channels. A channel with a
-// hash tag stays with the keys of that tag, whose scripts may publish on it. Without a cluster the channel is routed as a key, because
-// subscribers may listen directly at that server.
-//
-// The proxies subscribe at all masters, so another one takes a message while its master has failed: see liveOutletFor.
-
-// commonOutlet is a key of slot 0, whose master publishes for a cluster.
-var commonOutlet = []byte("06S")
-
-// outletOf returns the key whose master gets the messages of a channel while it is healthy.
-func (l *layout) outletOf(r *rule, channel []byte) []byte {
-	if l.options.Kind == Cluster && !l.pins(r) && len(slot.Tag(channel)) == len(channel) {
-		return commonOutlet
-	}
-	return channel
-}
+// Messages of different masters have no order, like the keys of different masters. To give them one, the proxy would have to wait for
+// round trips after each message, and the cluster bus would still not confirm that a message has arrived.
 
 // busTime is what a message gets to cross the cluster bus, beyond the round trips of awaitBus.
 const busTime = time.Millisecond
@@ -43,9 +28,6 @@ type publisher struct {
 	next         uint64 // number of the request after the newest message
 	behindOthers bool   // other requests than messages may be in flight
 
-	// used has, in a cluster, the slots of the other requests that may be in flight; nil before the first message.
-	used *slot.Set
-
 	// detour has taken a message for a failed master, at detourAt. The channel's next message must not overtake that one.
 	detour   *server
 	detourAt int64
@@ -56,33 +38,16 @@ func (p *publisher) mayOvertake(to *server, now int64) bool {
 	return p.detour != nil && p.detour != to && now-p.detourAt < int64(silenceShort)
 }
 
-// awaitsKey reports whether a message for the common outlet must wait for the client's requests in flight: a channel is often named
-// after the key whose change it announces.
-func (s *session) awaitsKey(channel []byte) bool {
-	p := &s.publisher
-	switch {
-	case !s.Idle():
-		return p.used == nil || p.used.Has(slot.Of(channel))
-	case p.used == nil:
-		p.used = new(slot.Set)
-	default:
-		*p.used = slot.Set{}
-	}
-	return false
-}
-
 // liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake a diverted one.
 func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
-	b, p := j.branch, &j.publisher
+	b, p, key := j.branch, &j.publisher, channel
 	if b.layout.pins(r) {
-		return channel
+		return key
 	}
-	outlet := b.layout.outletOf(r, channel)
-	key := outlet
-	if b.layout.options.Kind == Cluster || b.hasChoice() && j.hasFailed(b.masterOf(outlet)) {
-		key = j.liveKey(j.kind, outlet)
+	if b.layout.options.Kind == Cluster || b.hasChoice() && j.hasFailed(b.masterOf(channel)) {
+		key = j.liveKey(j.kind, channel)
 	}
-	to, own := b.masterOf(key).server, b.masterOf(outlet).server
+	to, own := b.masterOf(key).server, b.masterOf(channel).server
 	if p.mayOvertake(to, j.loop.now()) {
 		if b.layout.options.Kind == Cluster {
 			j.awaitBus(b.peers[p.detour])
@@ -118,12 +83,8 @@ func (j *job) hasFailed(master *peer) bool {
 // wait, and is to be served once more.
 func (s *session) publish(r *rule, in []byte, from, to int) bool {
 	b, p, args, now := s.branch, &s.publisher, s.loop.request.Args, s.loop.net.Now
-	outlet := s.layout.outletOf(r, args[1])
-	place := s.layout.placeOf(outlet)
+	place := s.layout.placeOf(args[1])
 	if len(b.all) > 1 && !s.layout.pins(r) {
-		if !bytes.Equal(outlet, args[1]) && s.awaitsKey(args[1]) && !s.alone() {
-			return false
-		}
 		if now-p.sentAt >= int64(freshFor) {
 			p.burstAt, p.stops = now, 0
 		}

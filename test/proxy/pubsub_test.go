@@ -28,11 +28,10 @@ type newsroom struct {
 	publisher, subscriber client
 	channels              []string
 	sent                  int
-	ordered               bool // messages keep their order across channels
 }
 
 func openNewsroom(t *testing.T, d *deployment) *newsroom {
-	n := &newsroom{publisher: d.client(t), subscriber: d.client(t), ordered: d.cluster}
+	n := &newsroom{publisher: d.client(t), subscriber: d.client(t)}
 	masters := map[string]bool{}
 	for i := 0; len(masters) < len(d.masters); i++ {
 		channel := fmt.Sprint("room", i)
@@ -44,7 +43,7 @@ func openNewsroom(t *testing.T, d *deployment) *newsroom {
 	return n
 }
 
-// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in order: outside a cluster, in that of its channel.
+// exchange publishes a pipeline of messages on all channels. The subscriber must get each one once, in the order of its channel.
 func (n *newsroom) exchange(count int) {
 	n.publisher.T.Helper()
 	var pipeline []byte
@@ -62,11 +61,9 @@ func (n *newsroom) exchange(count int) {
 		n.publisher.WantNext("1")
 		have = append(have, n.subscriber.Next())
 	}
-	if !n.ordered {
-		byChannel := func(a, b string) int { return strings.Compare(strings.Fields(a)[1], strings.Fields(b)[1]) }
-		slices.SortStableFunc(have, byChannel)
-		slices.SortStableFunc(want, byChannel)
-	}
+	byChannel := func(a, b string) int { return strings.Compare(strings.Fields(a)[1], strings.Fields(b)[1]) }
+	slices.SortStableFunc(have, byChannel)
+	slices.SortStableFunc(want, byChannel)
 	for i := range want {
 		if have[i] != want[i] {
 			n.publisher.T.Fatalf("message %d: have %s, want %s", i, have[i], want[i])
@@ -79,7 +76,7 @@ func awaitIdle(t *testing.T, master *peer.Server) {
 	expect(t, connect(t, master.Sock()), "WAIT 1 50", ":0")
 }
 
-// Messages go on, in order and each once, whichever master hangs. So do subscriptions of new clients.
+// Messages go on, in the order of their channels and each once, whichever master hangs. So do subscriptions of new clients.
 func TestMessagesWhileAMasterHangs(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
@@ -192,8 +189,7 @@ func TestMessageGoesToTheServerOfItsChannel(t *testing.T) {
 	}
 }
 
-// In a cluster, too, one master gets all messages of a channel, whatever their connections have published before. With a hash tag it is
-// the master of that tag.
+// In a cluster, too, one master gets all messages of a channel, whatever their connections have published before.
 func TestChannelOfAClusterHasOneMaster(t *testing.T) {
 	t.Parallel()
 	d := threeMasters["cluster"](t)
@@ -202,7 +198,7 @@ func TestChannelOfAClusterHasOneMaster(t *testing.T) {
 		direct := clientOn(t, connect(t, master.Sock()))
 		for _, channel := range n.channels {
 			if direct.Ask("EXISTS "+channel) == "0" {
-				direct.Want("SUBSCRIBE {"+channel+"}", "[subscribe {"+channel+"} 1]")
+				direct.Want("SUBSCRIBE "+channel, "[subscribe "+channel+" 1]")
 				break
 			}
 		}
@@ -210,7 +206,7 @@ func TestChannelOfAClusterHasOneMaster(t *testing.T) {
 	for first := range n.channels {
 		publisher := d.client(t)
 		for i := range n.channels {
-			publisher.Want("PUBLISH {"+n.channels[(first+i)%len(n.channels)]+"} x", "1")
+			publisher.Want("PUBLISH "+n.channels[(first+i)%len(n.channels)]+" x", "2")
 		}
 	}
 }
@@ -257,12 +253,11 @@ func TestMessageDoesNotWaitForAnotherMaster(t *testing.T) {
 	d := threeMasters["cluster"](t)
 	n := openNewsroom(t, d)
 	n.exchange(len(n.channels))
-	hanging := d.masters[2] // the first master publishes
-	direct := clientOn(t, connect(t, hanging.Sock()))
+	direct := clientOn(t, connect(t, d.masters[0].Sock()))
 	own := slices.IndexFunc(n.channels, func(channel string) bool { return direct.Ask("EXISTS "+channel) == "0" })
 	key, channel := n.channels[own], n.channels[(own+1)%3]
-	must(t, hanging.Pause())
-	defer hanging.Resume()
+	must(t, d.masters[0].Pause())
+	defer d.masters[0].Resume()
 	awaitIdle(t, d.masters[1])
 	must(t, n.publisher.Send(slices.Concat(request("GET", key), request("PUBLISH", channel, "x"))))
 	n.subscriber.WantNext("[message " + channel + " x]")
@@ -296,7 +291,7 @@ func TestMessageWaitsForAServerThatPauses(t *testing.T) {
 	}
 }
 
-// A message does not overtake a write that its client has pipelined before it for a key with the name of the channel.
+// A message does not overtake a write that its client has pipelined before it for the same master.
 func TestMessageWaitsForEarlierWrites(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
