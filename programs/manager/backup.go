@@ -29,17 +29,35 @@ func (s *session) backup(words []string) error {
 		return nil
 	}
 	var parts []string
+	fetched := map[string]string{} // temporary files by their final paths
+	defer func() {
+		for _, temp := range fetched {
+			_ = os.Remove(temp) // it is gone if all went well
+		}
+	}()
 	for _, n := range s.nodes {
 		parts = append(parts, s.nodeJSON(n, !healthy))
 		if n.MasterID != "" {
 			continue
 		}
 		s.step(">>> Node %s -> Saving RDB...\n", n.address())
-		if err := s.fetchRDB(n, filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))); err != nil {
+		path := filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))
+		temp, err := s.fetchTemp(n, path)
+		if err != nil {
+			return err
+		}
+		fetched[path] = temp
+	}
+	// An earlier backup in the directory stays whole until all data have come. A mix of both has no index, and is not imported.
+	path := filepath.Join(dir, ingest.BackupIndex)
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	for final, temp := range fetched {
+		if err := os.Rename(temp, final); err != nil {
 			return err
 		}
 	}
-	path := filepath.Join(dir, ingest.BackupIndex)
 	s.step("Saving cluster configuration to: %s\n", path)
 	if err := os.WriteFile(path, []byte("[\n"+strings.Join(parts, ",\n")+"\n]"), 0o644); err != nil {
 		return err
@@ -86,15 +104,27 @@ func (s *session) nodeJSON(n *node, withErrors bool) string {
 }
 
 // fetchRDB saves the data of a node in a file. The file appears when it is complete.
-func (s *session) fetchRDB(n *node, path string) (err error) {
+func (s *session) fetchRDB(n *node, path string) error {
+	temp, err := s.fetchTemp(n, path)
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(temp, path); err != nil {
+		return errors.Join(err, os.Remove(temp))
+	}
+	return nil
+}
+
+// fetchTemp saves the data of a node in a temporary file next to path.
+func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 	from := &node{Node: n.Node}
 	if err := from.connect(s.options); err != nil {
-		return err
+		return "", err
 	}
 	defer from.close()
 	out, err := os.CreateTemp(filepath.Dir(path), "backup-*.tmp")
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer func() {
 		if err != nil {
@@ -103,7 +133,7 @@ func (s *session) fetchRDB(n *node, path string) (err error) {
 	}()
 	data, err := from.conn.Snapshot("SYNC\r\n")
 	if err != nil {
-		return err
+		return "", err
 	}
 	if data.Size >= 0 {
 		fmt.Fprintf(s.errOut, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
@@ -111,14 +141,11 @@ func (s *session) fetchRDB(n *node, path string) (err error) {
 		fmt.Fprintf(s.errOut, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
 	}
 	if _, err := io.Copy(out, data); err != nil {
-		return fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
+		return "", fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
 	}
 	fmt.Fprintf(s.errOut, "Transfer finished with success.\n")
 	if err := errors.Join(out.Chmod(0o644), out.Sync()); err != nil {
-		return err
+		return "", err
 	}
-	if err := out.Close(); err != nil {
-		return err
-	}
-	return os.Rename(out.Name(), path)
+	return out.Name(), out.Close()
 }

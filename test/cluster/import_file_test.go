@@ -250,7 +250,9 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 func TestImportRestoresABackup(t *testing.T) {
 	t.Parallel()
 	from, to := Start(t, "kkk", ""), Start(t, "kk", "")
+	const record = "__kvorum_move__:users"
 	for i, m := range from.Masters {
+		m.Ask("SET", record, "older") // one master has its slot
 		m.Must("SET", from.keyOf(i), strconv.Itoa(i))
 		m.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 'called' end)")
 	}
@@ -264,8 +266,19 @@ func TestImportRestoresABackup(t *testing.T) {
 		to.flush()
 		to.Masters[1].Must("FUNCTION", "FLUSH")
 		mustManage(t, true, "import", to.Masters[0].address(), "--from-file", dir)
-		if got := to.Masters[1].Ask("FCALL", "f", "0"); keys(to) != 3 || !strings.Contains(got, "called") {
+		if got := to.Masters[1].Ask("FCALL", "f", "0"); keys(to) < 3 || !strings.Contains(got, "called") {
 			t.Errorf("%d keys, and the function says %s", keys(to), got)
+		}
+
+		for _, m := range to.Masters {
+			m.Ask("SET", record, "newer")
+		}
+		mustManage(t, true, "import", to.Masters[0].address(), "--from-file", dir, "--replace")
+		if !slices.ContainsFunc(to.Masters, func(m *Node) bool { return strings.Contains(m.Ask("GET", record), "newer") }) {
+			t.Error("the backup has replaced the record of a migration")
+		}
+		for _, m := range to.Masters {
+			m.Ask("DEL", record)
 		}
 
 		to.flush()
@@ -275,6 +288,24 @@ func TestImportRestoresABackup(t *testing.T) {
 		if out, status := manage(t, true, "import", to.Masters[0].address(), "--from-file", dir); status != 1 || !strings.Contains(out, files[2]) || keys(to) != 0 {
 			t.Errorf("a file is missing: status %d, %d keys\n%s", status, keys(to), out)
 		}
+	}
+}
+
+// The last master refuses the second backup into a directory, which must not become a mix of both.
+func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
+	t.Parallel()
+	c, dir := Start(t, "kk", ""), t.TempDir()
+	c.Masters[0].Must("SET", c.keyOf(0), "earlier")
+	mustManage(t, true, "backup", c.Masters[0].address(), dir)
+	c.Masters[0].Must("SET", c.keyOf(0), "later")
+	c.Masters[1].Must("ACL", "SETUSER", "default", "-sync", "-psync")
+	if out, status := manage(t, true, "backup", c.Masters[0].address(), dir); status == 0 {
+		t.Fatal(out)
+	}
+	mustManage(t, true, "import", c.Masters[0].address(), "--from-file", dir, "--replace")
+	files, _ := os.ReadDir(dir)
+	if got := c.Masters[0].Ask("GET", c.keyOf(0)); !strings.Contains(got, "earlier") || len(files) != 3 {
+		t.Errorf("the backup has %s, in %d files", got, len(files))
 	}
 }
 

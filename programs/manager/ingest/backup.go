@@ -59,3 +59,24 @@ func (j *Job) openBackup(dir string) (*File, error) {
 	}
 	return all, nil
 }
+
+// keepsRecord reports whether the cluster has the migration record that a file has, too. Running proxies follow that record, so an
+// older one must not replace it.
+func (j *Job) keepsRecord(key string) (bool, error) {
+	for _, m := range j.Masters {
+		if !m.Slots.Has(slot.Of([]byte(key))) {
+			continue
+		}
+		r, err := m.dial()
+		if err != nil {
+			return false, err
+		}
+		defer r.Close()
+		v, err := r.Do("EXISTS", key)
+		if err != nil || v.Int == 1 {
+			return true, err
+		}
+	}
+	j.Out.Warn("*** The migration record %s is restored, too. Proxies of that pool with moves_to follow it.\n", key)
+	return false, nil
+}

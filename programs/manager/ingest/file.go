@@ -35,8 +35,11 @@ const (
 // OpenFile finds out what a file is, and reads an RDB file to its end, so that damage is noticed before anything is
 // copied. path may also be the folder or the manifest of a log, or the folder of a backup of a cluster.
 func (j *Job) OpenFile(path string) (*File, error) {
-	if _, err := os.Stat(filepath.Join(path, BackupIndex)); err == nil && manifests(path) == nil {
-		return j.openBackup(path)
+	if _, err := os.Stat(filepath.Join(path, BackupIndex)); err == nil {
+		if manifests(path) == nil {
+			return j.openBackup(path)
+		}
+		j.Out.Warn("*** %s has an AOF and a cluster backup. The AOF is imported; move it away to import the backup.\n", path)
 	}
 	return j.openOne(path)
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/data/rdb"
+	"kvorum/route/move"
 )
 
 // load copies the keys of an RDB file. If file is not nil it has the same bytes as data, and gives the values that are
@@ -56,6 +58,11 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 		return nil
 	}
 	n := name{p.Layout.into(it.DB), string(it.Key)}
+	if p.src == nil && strings.HasPrefix(n.key, move.Key("")) {
+		if kept, err := p.keepsRecord(n.key); kept || err != nil {
+			return err
+		}
+	}
 	if err := it.Lacks(); err != nil && p.ownerOf(it.Key).kvorum { // another server may have the type
 		p.left++
 		if p.leftFor == nil {
