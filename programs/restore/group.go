@@ -76,7 +76,8 @@ func refuseFileOfOtherPort(other, own string) error {
 
 // hasPort reports whether a server with a configuration listens on a port, or announces it.
 func hasPort(cfg *config.Config, port int) bool {
-	return slices.ContainsFunc([]string{"port", "tls-port", "replica-announce-port"}, func(name string) bool { return cfg.Int(name) == int64(port) })
+	names := []string{"port", "tls-port", "replica-announce-port", "cluster-announce-port", "cluster-announce-tls-port"}
+	return slices.ContainsFunc(names, func(name string) bool { return cfg.Int(name) == int64(port) })
 }
 
 // mark replaces the file of the stopped server by a marked one. A copy is marked, so that the file has its owner at every moment.

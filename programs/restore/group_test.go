@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -187,6 +188,26 @@ func TestOnlyOneOfTwoPendingRestoresApplies(t *testing.T) {
 		return false
 	})
 	g.await(master, "later")
+}
+
+// A member is down while a backup is restored. The operator repeats the command there, as one would with etcd.
+func TestRestoreIsNotRepeatedByAMemberThatHasMissedIt(t *testing.T) {
+	g, backup := startGroup(t, "appendonly yes\n")
+	for _, m := range g { // then one member that has not restarted is a quorum
+		m.dial().Want("+OK", "CONFIG", "SET", "min-sync-replicas", "2")
+	}
+	wait.For(t, "all know the new value", func() bool {
+		return !slices.ContainsFunc(g, func(m *member) bool {
+			return m.info()["sync_replicas_needed"] != "2" || m.info()["sync_members_changing"] != "0"
+		})
+	})
+	g[2].stop()
+	g[0].stop()
+	g[1].dial().Want("+OK", "CONFIG", "SET", "min-sync-replicas", "1")
+	g[0].want(backup, 0, "serves the data of the backup", patient...)
+	g[0].dial().Want("+OK", "SET", "a", "later")
+	g[2].want(backup, 1, "the server follows", patient...)
+	g.await(g[0], "later")
 }
 
 // A restore that was given up must not strike at a later start.

@@ -171,6 +171,10 @@ func (c *campaign) take(m *Machine, e *Answered) {
 	case a.Twin || a.Promise.By == m.state.ID && a.Promise.compare(m.state.Promise) > 0: // this server has never asked for that
 		m.yieldID()
 		return
+	case m.restored && a.Group.Restored > m.state.Group.Epoch.Number:
+		m.cancelRestore()
+		m.lose("the group has the data of another backup")
+		return
 	case c.stage == surveying && a.Unsaved != "":
 		v.reason = "it cannot save its promise: " + a.Unsaved
 	case c.stage != surveying && a.Promise.compare(c.epoch) > 0:
@@ -488,9 +492,8 @@ func (m *Machine) fenced(e Asked) {
 	default:
 		m.notice("%s holds an election for epoch %d of the group. This server no longer accepts data from older epochs.", a.At, a.Promise.Number)
 		m.endCampaign(a.At.String() + " holds a newer election")
-		if m.restored && a.Restores { // a second restore would drop the writes that follow the first
-			m.warn("A backup has been restored on %s, too. The group takes that one, and the restore on this server is canceled.", a.At)
-			m.restored = false
+		if m.restored && a.Restores {
+			m.cancelRestore()
 		}
 		if f := &m.following; !m.inTransit() {
 			f.heir = f.heir || m.leading != nil
@@ -597,6 +600,9 @@ func (m *Machine) win() {
 		if c.salvage && !c.knowsSettledNotes(&own) { // an outdated note would claim slots that other shards have got since
 			g.Note = ""
 		}
+	}
+	if m.restored {
+		g.Restored = c.epoch.Number
 	}
 	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
 		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress(), m.view.Node})

@@ -98,6 +98,12 @@ func (m *Machine) yieldID() {
 	m.enlist(m.state.Group)
 }
 
+// cancelRestore gives way to a restore on another member. A second one would drop the writes that follow the first.
+func (m *Machine) cancelRestore() {
+	m.warn("A backup has been restored on another member, too. The group takes that one, and the restore on this server is canceled.")
+	m.restored = false
+}
+
 // detach makes a new server of one with data that were restored or copied. The server is no member of the old group, and neither must
 // replace the data of the other: it is a spare machine, or somebody rehearses a restore or looks into a backup.
 func (m *Machine) detach() {

@@ -74,6 +74,8 @@ type Group struct {
 	Members []Member `json:"members,omitempty"` // all servers in Lists, and the master, with their addresses
 	Shard   string   `json:"shard,omitempty"`   // ID of its shard in a cluster: see shard.go
 	Note    string   `json:"note,omitempty"`    // what the master wants all later masters to know
+
+	Restored uint64 `json:"restored,omitempty"` // number of the last epoch whose master has brought the data of a backup
 }
 
 // compare orders two versions of a group as cmp.Compare does.
