@@ -71,9 +71,12 @@ func deadMachine(s *site, b *browser) {
 	b.sees(s.writer().address() + " was promoted to master, replacing " + old.address())
 	b.until("no master is down", "!/Master \\S+ (is unreachable|has failed)/.test(document.querySelector('.status').textContent)")
 	for _, n := range dead {
-		b.remove(n)
+		if !slices.Contains(s.sentinels, n) { // removing the server resets the Sentinels, which forget the dead one, too
+			b.remove(n)
+		}
 	}
 	if !s.clustered {
+		b.sees("2 of 2 Sentinels up")
 		b.add(s.newSentinel(4), "sentinel")
 		b.sees("3 of 3 Sentinels up")
 		return
