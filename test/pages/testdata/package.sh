@@ -36,7 +36,7 @@ install_package /box/kvorum.deb
 echo "- data are where the configuration says, and stay where a service of an earlier package had them"
 mkdir /srv/data
 sed -i 's|^dir .*|dir /srv/data|' /etc/kvorum/kvorum.conf
-sudo -u kvorum kvorum server --check-config /etc/kvorum/kvorum.conf | grep '/srv/data cannot be written' || fail "nobody says that nothing can be saved"
+sudo -u kvorum kvorum server --check-config /etc/kvorum/kvorum.conf | grep '/srv/data is not writable' || fail "nobody says that nothing can be saved"
 chown kvorum:kvorum /srv/data
 systemctl start kvorum
 redis-cli SET a 1
