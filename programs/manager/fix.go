@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,12 +26,35 @@ func (s *session) fix(words []string) error {
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
 // would give them away without their keys.
 func (s *session) mayFix(what string) error {
-	if s.unreachable == 0 || s.force {
+	covered := s.covered()
+	if s.unreachable == 0 || s.force || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
 		return nil
 	}
 	return fmt.Errorf("*** Fixing %s with %d unreachable masters is dangerous: redis-cli will assume that slots about masters that are not reachable are not covered, "+
 		"and will try to reassign them to the reachable nodes. This can cause data loss and is rarely what you want to do. "+
 		"If you really want to proceed use the --cluster-fix-with-unreachable-masters option.", what, s.unreachable)
+}
+
+// isMissed reports whether a node that cannot be reached may be the only one with some keys. A master that a failover has replaced is not.
+//
+// COMPAT: fix-replaced-master: redis-cli refuses while any master is unreachable.
+func (s *session) isMissed(gone *node) bool {
+	isPeer := func(o plan.OpenSlot) bool { return o.Peer == gone.ID }
+	return !gone.IsReplica() && (gone.Slots.Len() > 0 || slices.ContainsFunc(s.masters(), func(n *node) bool {
+		return slices.ContainsFunc(n.Migrating, isPeer) || slices.ContainsFunc(n.Importing, isPeer)
+	}))
+}
+
+// awaitsFailover returns an error if a replica knows of the migration of a slot, and its master cannot be reached. The replica has keys
+// of the slot, which closing it would hide.
+func (s *session) awaitsFailover(number int) error {
+	for _, n := range s.nodes {
+		if isOpen(n.Importing, number) && slices.ContainsFunc(s.lost, func(gone *node) bool { return gone.ID == n.MasterID }) {
+			return fmt.Errorf("[ERR] Slot %d stays open: its keys are migrating to the master of %s, which is unreachable. "+
+				"Wait for the failover, or run CLUSTER FAILOVER TAKEOVER on that replica, and then run fix again.", number, n.address())
+		}
+	}
+	return nil
 }
 
 // broken is an open slot, and what the masters say about it.
@@ -142,7 +166,7 @@ func (s *session) fixAllOpen(open []int) error {
 
 // fixOpen closes an open slot.
 func (s *session) fixOpen(number int) error {
-	if err := s.mayFix("open slots"); err != nil {
+	if err := cmp.Or(s.mayFix("open slots"), s.awaitsFailover(number)); err != nil {
 		return err
 	}
 	s.shareEpoch()

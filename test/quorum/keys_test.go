@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/internal/wait"
+	"kvorum/test/peer"
 )
 
 // Slots that move key by key: CLUSTER SETSLOT and MIGRATE.
@@ -156,6 +158,33 @@ func TestOpenSlotSurvivesFailovers(t *testing.T) {
 	manage(t, "fix", from.address(), "--cluster-yes")
 	to.want("MGET {b}moved {b}both {b}stays", "confirmed 1 1")
 	source.awaitWhole()
+}
+
+// The target of a migration dies. kvorum cluster fix waits for its successor, and then does not mind the dead node.
+func TestFixAfterTheDeathOfTheTarget(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 3)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.await("MSET {b}moved 1 {b}stays 1", "OK")
+	to.setSlot("IMPORTING " + from.id())
+	from.setSlot("MIGRATING " + to.id())
+	from.want(migrateTo(to, "{b}moved"), "OK")
+	for _, m := range target[1:] {
+		wait.For(t, "the replica knows of the migration", func() bool { return strings.Contains(m.ask("CLUSTER NODES"), "-<-") }, m.explain)
+	}
+	to.must(to.Kill())
+	out, err := exec.Command(peer.Binary(t), "cluster", "fix", from.address(), "--yes", "--fix-with-unreachable-masters").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "stays open") {
+		t.Errorf("before the failover: %v\n%s", err, out)
+	}
+	target[1].takeOver()
+	from.await("GET {b}moved", "-ASK "+movedSlot+" "+target[1].address())
+	wait.For(t, "all nodes agree", func() bool {
+		return !slices.ContainsFunc(append(source[:2:2], target[2]), func(m *member) bool { return m.roles() != target[1].roles() })
+	}, from.explain)
+	manage(t, "fix", from.address(), "--yes")
+	target[1].await("MGET {b}moved {b}stays", "1 1")
 }
 
 // A master that has been replaced, and has not heard of it, does not claim a slot.
