@@ -1,7 +1,9 @@
 package interop
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -48,7 +50,7 @@ func TestLibrariesAreToldOfMissingReplicas(t *testing.T) {
 			if err == nil {
 				defer c.Close()
 			}
-			for err == nil {
+			for err == nil || c != nil && errors.Is(err, io.EOF) { // it caches keys, so another writer's timeout may close its connection
 				err = c.Do(ctx, c.B().Incr().Key("rueidis").Build()).Error()
 			}
 			return err.Error()
