@@ -28,6 +28,9 @@ func (k *link) Answered(cl *order.Client, command uint16, count int, since int64
 func (j *job) record(r *rule, args [][]byte, since int64) {
 	took := j.loop.now() - since
 	if j.waiter != nil {
+		if j.served != nil {
+			j.branch.noteServed(r.id)
+		}
 		return
 	}
 	if j.served != nil {
@@ -45,6 +48,7 @@ func (p *peer) time(command uint16, count int, took int64) {
 	}
 	if p.latency[command] == nil {
 		p.latency[command] = hist.New()
+		p.branch.noteServed(command) // once for each command is enough, and costs later requests nothing
 	}
 	p.latency[command].Add(took/int64(time.Microsecond), uint64(count))
 }

@@ -65,6 +65,7 @@ func (pool *Pool) watchMove() {
 		Store:     move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
 		Changed:   func(e move.Entry) { pool.followEntry(ctx, e) },
 		Reopened:  pool.release,
+		Hold:      func() { pool.awaitEntry(ctx) },
 		Report:    pool.moveReport,
 		Identity:  pool.identity,
 		AddressOf: pool.masterCalled,
@@ -115,6 +116,16 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	}
 }
 
+// awaitEntry holds the requests until the next call of followEntry, unless ctx has ended.
+func (pool *Pool) awaitEntry(ctx context.Context) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if ctx.Err() == nil && !pool.entryAwaited {
+		pool.entryAwaited = true
+		pool.change()
+	}
+}
+
 // release lets the requests go on that wait for the end of a move, unless another attempt than that of an entry holds them now.
 func (pool *Pool) release(e move.Entry) {
 	pool.mu.Lock()
@@ -153,8 +164,16 @@ func (pool *Pool) identity() move.Identity {
 		id = move.Identity{Names: masters, Addresses: masters}
 	}
 	id.InCluster = pool.entry.InCluster // no reload takes a pool out of the cluster
-	id.Serving = !pool.entryAwaited
+	id.Served = pool.servedKeys.Load()
 	return id
+}
+
+// noteServed records that a server has answered a command, if the command shows that clients use its keys. A health check does not.
+func (b *branch) noteServed(command uint16) {
+	rules := b.loop.proxy.rules
+	if int(command) >= len(rules) || rules[command].keyed || b.loop.names[command] == "exec" { // commands of modules have no fixed rule
+		b.pool.servedKeys.Store(true)
+	}
 }
 
 func (pool *Pool) moveReport() move.Report {

@@ -34,6 +34,7 @@ type Pool struct {
 
 	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
 	checksLinks atomic.Bool                  // a new link waits for a look at the entry of the move
+	servedKeys  atomic.Bool                  // see move.Identity.Served
 	refused     refusedCommands
 
 	scripts  scriptTexts
@@ -61,7 +62,7 @@ type Pool struct {
 	scriptHolders map[scriptHolder]bool // the servers of view that have been sent the loaded scripts
 
 	entry        move.Entry         // what the watcher has told last
-	entryAwaited bool               // the pool has begun with PoolOptions.Move, and the watcher has told nothing yet
+	entryAwaited bool               // the pool has begun with PoolOptions.Move and the watcher has told nothing yet, or see awaitEntry
 	holding      bool               // requests wait for the end of a move
 	endWatch     context.CancelFunc // ends the watcher; nil if there has been none
 

@@ -154,7 +154,7 @@ func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
-	case verdict == move.Doubtful:
+	case verdict == move.Doubtful, verdict == move.Disputed:
 		return fmt.Errorf("[ERR] The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
 			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies.", e.DescribeServers(), p.Name)
 	case verdict == move.Other:

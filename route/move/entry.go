@@ -102,7 +102,8 @@ type Report struct {
 	Names     []string `json:"names,omitempty"`     // Identity.Names
 	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
-	Apart     string   `json:"apart,omitempty"`     // Entry.apartMark of a record that is another pool's
+	Apart     string   `json:"apart,omitempty"`     // Entry.apartMark of a record that the proxy does not follow
+	Unsure    bool     `json:"unsure,omitempty"`    // the reason for Apart is the verdict Unsure, not Other
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports
 }

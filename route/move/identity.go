@@ -23,13 +23,18 @@ import (
 //	the proxy uses the cluster, or did so with these addresses before its restart      Same
 //	a server has a recorded run_id                                                     Same
 //	the cutover is still to come, and the run_ids or all names differ                  Other
-//	a proxy with these addresses has found the record to be another pool's             Other
-//	the servers do not fit, have keys, and the proxy already serves them               Other
 //	the servers are in use, and all their configured names and addresses differ        Other
+//	a proxy with these addresses reports Other                                         Other
+//	the proxy has served keys; the servers have keys and do not fit, or the next line  Unsure
+//	a proxy with these addresses reports Unsure                                        Disputed
 //	the servers do not fit: all names differ, or Origin.Excludes one                   Doubtful
 //	anything else                                                                      Assumed
 //
-// The operator overrules Other and settles Doubtful with Entry.Adopt. A pool that wrongly follows a record has to be renamed and restarted.
+// That a proxy has served keys proves nothing about the servers: it may have run from an outdated file without moves_to. So Unsure keeps
+// only that process where it is. But clients have now used both sides, and either choice may lose writes, so the other proxies serve neither.
+//
+// The operator overrules Other and settles Unsure, Disputed and Doubtful with Entry.Adopt. A pool that wrongly follows a record has to be
+// renamed and restarted.
 
 // Verdict says whether a record is about a pool.
 type Verdict uint8
@@ -37,10 +42,15 @@ type Verdict uint8
 // The verdicts.
 const (
 	Other    Verdict = iota
+	Unsure           // another pool, or outdated copies: the proxy stays on the servers, because its clients have used them
+	Disputed         // another proxy is or was Unsure about these servers: requests fail until the operator decides
 	Doubtful         // the servers do not fit, but may be outdated copies: a proxy follows the record, and the import needs the operator's word
 	Assumed          // the names fit, but other processes answer: the servers have restarted, or another pool has the same names
 	Same
 )
+
+// follows reports whether a proxy with the verdict acts on the record.
+func (v Verdict) follows() bool { return v >= Doubtful }
 
 // Origin is what the import has recorded about the pool. It is stored next to the entry, not in it: proxies of version 4044435a rewrite
 // the entry, and drop the fields that they do not know. Records of that version have the zero value.
@@ -61,7 +71,7 @@ type Identity struct {
 	Addresses []string // sorted
 	Proxies   []string // names of proxies that certainly belong to the pool
 	InCluster bool     // the proxy already sends requests to the cluster
-	Serving   bool     // the proxy does not wait for its first look at the record: it already serves clients
+	Served    bool     // a server has answered a request for keys that this process of the proxy has forwarded
 }
 
 // IdentityOf returns the identity of a pool of twemproxy. A master that Sentinels may replace is identified by its name at the Sentinels.
@@ -116,6 +126,7 @@ type history struct {
 	followed  bool     // a proxy of the pool has followed the record
 	unchanged bool     // it had the pool's present addresses then
 	apart     bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
+	disputed  bool     // as apart, for the verdict Unsure
 }
 
 func recall(e Entry, id Identity, reports map[string]Report) history {
@@ -131,7 +142,8 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 		// An address such as 127.0.0.1:6379 may mean the recorded server here, and another one at the proxy of the report.
 		sameServers := sameAddresses && (own || !Overlap(id.Addresses, e.Origin.Addresses))
 		if e.InCluster && r.Apart == e.apartMark() && (sameServers || len(id.Addresses) == 0) {
-			h.apart = true
+			h.apart = h.apart || !r.Unsure
+			h.disputed = h.disputed || r.Unsure
 		}
 	}
 	return h
@@ -158,8 +170,12 @@ func (h history) verdict(e Entry, id Identity, running []Process, now time.Time)
 	}
 	unrelated := otherNames && areConfigured(id.Names) && areConfigured(e.Names()) && !Overlap(id.Addresses, e.Origin.Addresses)
 	switch {
-	case h.apart, misfit && hasKeys && id.Serving, unrelated && (hasKeys || id.Serving):
+	case h.apart, unrelated && (hasKeys || id.Served):
 		return Other
+	case id.Served && (misfit && hasKeys || h.disputed):
+		return Unsure
+	case h.disputed:
+		return Disputed
 	case misfit:
 		return Doubtful
 	case len(running) == 0 || len(e.Origin.RunIDs) == 0: // nothing speaks against the names

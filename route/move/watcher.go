@@ -40,6 +40,8 @@ type Proxy struct {
 	Changed func(Entry)
 	// Reopened gets an entry that leaves the keys on the old servers, when those that can be reached serve clients.
 	Reopened func(Entry)
+	// Hold makes requests wait, and fail with Watcher.Problem, until the next call of Changed.
+	Hold     func()
 	Report   func() Report
 	Identity func() Identity // has no names while a proxy for Codis has no slots
 	// AddressOf returns the present address of the old server with a name.
@@ -64,16 +66,15 @@ type Watcher struct {
 
 	// Only the goroutine of run uses these fields.
 	entry    Entry
-	known    bool      // a look has succeeded
+	known    bool      // Changed has got entry, and Hold has not been called since
 	seenAt   time.Time // when entry was seen first
 	lookedAt time.Time // start of the newest look that has succeeded
 	toldAt   time.Time // when the newest report was written
 	began    time.Time
-	judged   Entry // the newest entry that was identified
-	ours     bool  // that entry is about this pool
-	slotless bool  // the newest verdict was put off, because a proxy for Codis had no slots and so has served nobody
-	blind    bool  // no server answered then, so the entry is identified again when one does
-	warned   bool  // the log says that the entry is another pool's
+	judged   Entry   // the newest entry that was identified
+	verdict  Verdict // about that entry
+	blind    bool    // no server answered then, so the entry is identified again when one does
+	warned   bool    // the log says that the entry is another pool's
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -167,15 +168,21 @@ func (w *Watcher) run() {
 	}
 }
 
-// note records how a look has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged.
+// note records how a look has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged,
+// and errDisputed.
 func (w *Watcher) note(err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.problem
-	if w.problem = ""; err != nil {
+	switch {
+	case err == nil:
+		w.problem = ""
+	case errors.Is(err, errDisputed):
+		w.problem = err.Error()
+	default:
 		w.problem = "the cluster of moves_to does not report where the keys are: " + err.Error()
 	}
-	if err != nil && before == "" {
+	if err != nil && (before == "" || errors.Is(err, errDisputed) && before != w.problem) {
 		w.Log.Warningf("%s: %s", w.Title, w.problem)
 	} else if err == nil && before != "" {
 		w.Log.Noticef("%s: the cluster of moves_to answers again", w.Title)
@@ -183,18 +190,26 @@ func (w *Watcher) note(err error) bool {
 	return err == nil
 }
 
+// errDisputed is the problem of a proxy with the verdict Disputed.
+var errDisputed = errors.New("a pool with this name has moved to the cluster of moves_to, but a proxy has also served keys from this pool's " +
+	"servers, so requests are refused. If it is the same pool, run kvorum cluster import with --same-pool. " +
+	"Otherwise remove moves_to, or rename the pool and restart the proxy")
+
 // look reads the entry and does what it asks for.
 func (w *Watcher) look() error {
 	refused := w.refused.Swap(false)
 	began := time.Now()
 	e, err := w.Store.Look()
-	ours, apart := true, ""
+	verdict, apart := Same, ""
 	if err == nil && e.Step != "" {
-		ours, err = w.identify(e)
+		verdict, err = w.identify(e)
 	}
 	switch {
 	case err != nil:
-	case !ours: // for this pool, no migration has begun
+	case verdict == Disputed: // the proxy writes no report, which might replace the one that it goes by
+		w.known, err = false, errDisputed
+		w.Hold()
+	case !verdict.follows(): // for this pool, no migration has begun
 		apart = e.apartMark()
 		e = Entry{}
 	case e.Step == "" && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) && time.Since(w.lookedAt) < restoreWithin:
@@ -223,7 +238,7 @@ func (w *Watcher) look() error {
 	}
 	r := w.Report()
 	id := w.Identity()
-	r.Seen, r.Names, r.Addresses, r.Apart = e.Attempt, id.Names, id.Addresses, apart
+	r.Seen, r.Names, r.Addresses, r.Apart, r.Unsure = e.Attempt, id.Names, id.Addresses, apart, verdict == Unsure
 	if runID := w.runID.Load(); runID != nil {
 		r.RunID = *runID
 	}
@@ -233,16 +248,15 @@ func (w *Watcher) look() error {
 	return nil
 }
 
-// identify reports whether the proxy follows an entry.
-func (w *Watcher) identify(e Entry) (bool, error) {
+// identify returns the proxy's verdict about an entry.
+func (w *Watcher) identify(e Entry) (Verdict, error) {
 	runID := w.runID.Load()
 	switch {
 	case runID != nil && slices.Contains(e.Origin.RunIDs, *runID): // also corrects an earlier verdict
-		w.ours, w.blind = true, false
+		w.verdict, w.blind = Same, false
 	case !w.verdictHolds(e) || w.blind && runID != nil:
 		id := w.Identity()
 		id.Proxies = []string{w.Name}
-		id.Serving = id.Serving && !w.slotless
 		silent := false
 		verdict, err := w.Store.Identify(e, id, func() []Process {
 			running := Probe(id.Names, w.AddressOf, w.DialOld)
@@ -250,29 +264,31 @@ func (w *Watcher) identify(e Entry) (bool, error) {
 			return running
 		})
 		if err != nil {
-			return false, err
+			return Other, err
 		}
-		w.slotless = verdict == Other && len(id.Names) == 0 && (!e.InCluster || time.Since(w.began) < serversWithin)
-		if w.slotless {
-			return false, nil
-		}
-		if len(id.Names) == 0 {
+		if len(id.Names) == 0 { // a proxy for Codis without slots
+			if !verdict.follows() && (!e.InCluster || time.Since(w.began) < serversWithin) {
+				return Other, nil // the next look decides
+			}
 			verdict = Same
 		}
 		if (verdict == Doubtful || verdict == Assumed) && e.InCluster {
 			w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. If that was another "+
 				"pool with the same name, rename this pool and restart the proxy now: it uses that pool's keys.", w.Title, e.DescribeServers())
 		}
-		w.ours, w.blind, w.warned = verdict != Other, silent && runID == nil, false
+		w.verdict, w.blind, w.warned = verdict, silent && runID == nil, false
 	}
 	w.judged = e
-	if !w.ours && e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
+	if (w.verdict == Other || w.verdict == Unsure) && e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
 		w.warned = true
 		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
 			"This pool stays on its own servers: remove moves_to, or rename the pool and restart the proxy. If it is the same pool, "+
 			"its servers are outdated: run kvorum cluster import with --same-pool.", w.Title, e.DescribeServers())
+		if w.verdict == Unsure {
+			w.Log.Warningf("%s: until then, proxies that start with these servers and moves_to refuse requests.", w.Title)
+		}
 	}
-	return w.ours, nil
+	return w.verdict, nil
 }
 
 // verdictHolds reports whether the newest verdict also applies to an entry.
@@ -281,9 +297,12 @@ func (w *Watcher) verdictHolds(e Entry) bool {
 	if was.Step == "" || e.subject() != was.subject() {
 		return false
 	}
+	if w.verdict == Disputed { // a rollback ends the dispute
+		return e.Is(was)
+	}
 	// An import of version 4044435a leaves Origin as it is, even if it has other sources. So the verdict Other lasts only for the import that
 	// has written Origin, and for as long as the keys stay in the cluster.
-	return w.ours || e.Is(was) || e.isOfOrigin() || was.InCluster && e.InCluster
+	return w.verdict.follows() || e.Is(was) || e.isOfOrigin() || was.InCluster && e.InCluster
 }
 
 // trackRunID keeps the run_id of one old server up to date. By it the import recognizes a proxy that uses other addresses for the same servers.

@@ -63,7 +63,7 @@ func TestPoolsOfTheSameNameAreToldApart(t *testing.T) {
 }
 
 // A pool that gets moves_to only after its namesake has moved is told apart by the uptime of its server, even at the namesake's address.
-// Its proxy remembers this when the server is replaced.
+// After a restart of both, its proxy does not use the namesake's keys, and serves its own when moves_to is removed.
 func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
 	w, _, first := newSmallWorld(t)
 	other := w.oldServerWith("second")
@@ -77,6 +77,7 @@ func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
 	}
 	pointTo(other)
 	p := w.startPoolWith("shop", address, "server0")
+	w.connect(p.sock).Want("GET key", "second")
 	w.addMovesTo(p)
 	w.awaitLog(p, "another pool with this name")
 	w.awaitReport("shop", `-true"`)
@@ -84,7 +85,11 @@ func TestOlderServerOfTheSameNameAndAddressIsAnotherPool(t *testing.T) {
 	w.importsFor(p)
 	w.imports("--back --yes", 1, "another pool called shop")
 	pointTo(w.oldServerWith("restarted"))
-	w.restart(p).Want("GET key", "restarted")
+	second := w.restart(p)
+	w.awaitLog(p, "requests are refused")
+	second.Say("GET key")
+	w.reload(p, strings.Replace(w.read(p.args[1]), "moves_to", "# moves_to", 1), "has been read again")
+	second.WantNext("restarted")
 	first.Want("GET key", "first")
 }
 
@@ -210,10 +215,75 @@ func TestServingProxyStaysOnOtherServers(t *testing.T) {
 	w, _, first := newSmallWorld(t)
 	first.Want("SET key first", "OK")
 	w.imports("", 0, "The cluster has all keys")
-	p := w.startPoolWith("shop", w.oldServerWith("second").Sock(), "")
-	w.addMovesTo(p)
-	w.awaitLog(p, "another pool with this name")
-	w.connect(p.sock).Want("GET key", "second")
+	for _, requests := range []string{"GET key", "MGET key other", "MULTI,GET key,EXEC", "BLPOP list 0.01"} {
+		p := w.startPoolWith("shop", w.oldServerWith("second").Sock(), "")
+		c := w.connect(p.sock)
+		for request := range strings.SplitSeq(requests, ",") {
+			c.Ask(request)
+		}
+		w.addMovesTo(p)
+		w.awaitLog(p, "another pool with this name")
+		c.Want("GET key", "second")
+	}
+}
+
+// afterMove calls a test with a pool that has moved, no proxy, and a server that has the key "key" as it was before the migration.
+func afterMove(t *testing.T, test func(w *world, outdated, serverName string)) {
+	for kind, serverName := range map[string]string{"standby": "server0", "unnamed": ""} {
+		t.Run(kind, func(t *testing.T) {
+			w, _, c := newSmallWorld(t)
+			outdated := w.oldServerWith("before")
+			c.Want("SET key after", "OK")
+			w.imports("", 0, "The cluster has all keys")
+			w.stopPool()
+			test(w, outdated.Sock(), serverName)
+		})
+	}
+}
+
+// A proxy that has run without moves_to and has served no keys knows no more than one that starts.
+func TestIdleProxyFollowsTheRecordAfterAReload(t *testing.T) {
+	afterMove(t, func(w *world, outdated, serverName string) {
+		p := w.startPoolWith("shop", outdated, serverName)
+		c := w.connect(p.sock)
+		c.Want("PING", "PONG")
+		c.Want("DBSIZE", "1")
+		w.addMovesTo(p)
+		w.awaitReport("shop", p.sock)
+		c.Want("GET key", "after")
+		_, c = w.startPoolOf("shop", outdated, serverName)
+		c.Want("GET key", "after")
+	})
+}
+
+// A proxy that has served keys without moves_to sends no other proxy to its servers, whether it still runs or not.
+func TestProxiesRefuseServersThatAnotherHasServedAfterTheMigration(t *testing.T) {
+	afterMove(t, func(w *world, outdated, serverName string) {
+		stray := w.startPoolWith("shop", outdated, serverName)
+		w.connect(stray.sock).Want("GET key", "before")
+		w.addMovesTo(stray)
+		w.awaitReport("shop", `"apart"`)
+
+		// This one gets moves_to by a reload, and a timeout that a test can wait for.
+		idle := w.startPoolWith("shop", outdated, serverName)
+		text := w.read(stray.args[1])
+		w.reload(idle, strings.NewReplacer(stray.sock, idle.sock, "timeout: 120000", "timeout: 100").Replace(text), "has been read again")
+		w.connect(idle.sock).Await("INFO proxy", "requests are refused")
+		w.connect(idle.sock).Await("GET key", "--same-pool")
+
+		restarted := w.restart(stray)
+		w.awaitLog(stray, "requests are refused")
+		restarted.Say("APPEND key -restarted")
+		fresh := w.startPoolWith("shop", outdated, serverName, "moves_to: "+w.nodes())
+		w.awaitLog(fresh, "requests are refused")
+		w.importsFor(fresh)
+		w.imports("--back --yes", 1, "--same-pool")
+		w.imports("--same-pool --yes", 0, "now has this pool's servers")
+		restarted.WantNext("15")
+		w.connect(fresh.sock).AwaitIs("GET key", "after-restarted")
+		w.connect(idle.sock).AwaitIs("GET key", "after-restarted")
+		w.connect(outdated).Want("GET key", "before")
+	})
 }
 
 // The import of version 4044435a changes the entry and leaves its origin, which then names the servers of an earlier attempt.
