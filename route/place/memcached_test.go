@@ -44,7 +44,7 @@ func TestMemcachedKeysAreWhereNutcrackerHasThem(t *testing.T) {
 		})
 		list += fmt.Sprintf("  - %s:%d\n", address, 1+i%3)
 	}
-	file := []byte(strings.ReplaceAll(string(poolsFile(dir, list, "{}")), "redis: true", "redis: false"))
+	file := []byte(strings.ReplaceAll(string(poolsFile(dir, list, "{}", false)), "redis: true", "redis: false"))
 	all, err := pools.Read(file)
 	if err != nil {
 		t.Fatal(err)

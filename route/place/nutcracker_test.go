@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -133,11 +134,15 @@ func TestRandomIsNutcrackers(t *testing.T) {
 
 // poolsFile returns a file with a pool for each hash and distribution over the same servers. One more has
 // neither directive.
-func poolsFile(dir, servers, tag string) []byte {
+//
+// Twemproxy ejects a server when it fails to connect, and the ring of the others depends on how many are left. With
+// preconnect it tries all servers at its start, also those to which no key leads, as with crc32 and ketama.
+func poolsFile(dir, servers, tag string, preconnect bool) []byte {
 	var file []byte
 	add := func(name, directives string) {
 		file = fmt.Appendf(file, "%s:\n  listen: %s\n  redis: true\n%s", name, filepath.Join(dir, name), directives)
 		file = append(file, "  auto_eject_hosts: true\n  server_failure_limit: 1\n  server_retry_timeout: 2000000000\n"...)
+		file = fmt.Appendf(file, "  preconnect: %v\n", preconnect)
 		if tag != "" {
 			file = fmt.Appendf(file, "  hash_tag: %q\n", tag)
 		}
@@ -154,7 +159,7 @@ func poolsFile(dir, servers, tag string) []byte {
 
 // comparePools compares all hashes and distributions over the same servers.
 func comparePools(t *testing.T, r *rand.Rand, dir, servers, tag string, ejected []bool) {
-	file := poolsFile(dir, servers, tag)
+	file := poolsFile(dir, servers, tag, slices.Contains(ejected, true))
 	all, err := pools.Read(file)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)
@@ -196,8 +201,7 @@ func randomKey(r *rand.Rand, tag string) []byte {
 	return key
 }
 
-// ask returns the number of the server that has each key. Twemproxy answers with errors, or closes the
-// connection, as long as it has not ejected all servers that are down.
+// ask returns the number of the server that has each key.
 func ask(t *testing.T, pool string, keys [][]byte) []int {
 	t.Helper()
 	request := fmt.Appendf(nil, "*%d\r\n$4\r\nMGET\r\n", len(keys)+1)

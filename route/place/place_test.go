@@ -48,7 +48,7 @@ func TestKnownKeysStayWhereTheyAre(t *testing.T) {
 		}
 		fmt.Fprintf(&servers, "  - %s:%s\n", address, weightAndName)
 	}
-	file := poolsFile(dir, servers.String(), "{}")
+	file := poolsFile(dir, servers.String(), "{}", false)
 	all, err := pools.Read(file)
 	if err != nil {
 		t.Fatal(err)
