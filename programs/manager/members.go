@@ -153,6 +153,9 @@ func (s *session) delNode(words []string) error {
 	switch {
 	case gone == nil:
 		return fmt.Errorf("[ERR] No such node ID %s", words[1])
+	case gone.Slots.Len() > 0 && down && slices.ContainsFunc(s.nodes, func(n *node) bool { return n.MasterID == gone.ID }):
+		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has taken over its %d slots yet. Wait for the failover; "+
+			"kvorum cluster check and the replicas' logs say what delays it.", gone.address(), gone.Slots.Len())
 	case gone.Slots.Len() > 0 && down:
 		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
 			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())

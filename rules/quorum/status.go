@@ -57,6 +57,9 @@ func (m *Machine) Status() Status {
 		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s", c.source.at)
 	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):
 		st.Trouble = "this server holds an election"
+		if c.stage == surveying && m.bound() && !m.seesQuorum() { // a cluster repeats a hopeless election every few seconds
+			st.Trouble += salvageStep
+		}
 	case c != nil:
 		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
 	default:

@@ -276,6 +276,27 @@ func TestSalvagedShardClaimsNoSlotOfAnother(t *testing.T) {
 	sound[0].want("GET b", "new")
 }
 
+// The master is gone, and one replica has restarted. The status names the step that helps also while an election is tried in vain.
+func TestStatusNamesSalvageThroughoutAHopelessElection(t *testing.T) {
+	t.Parallel()
+	sound, lost := startNodes(t, 2), startNodes(t, 3)
+	formCluster(sound, lost)
+	lost.awaitWhole()
+	lost[0].must(lost[0].Kill())
+	lost[2].must(lost[2].Kill())
+	lost[2].must(lost[2].StartAgain())
+	namesSalvage := func() bool { return strings.Contains(lost[2].info()["sync_promise_reason"], "SYNCGROUP SALVAGE") }
+	wait.For(t, "the status names the step", namesSalvage, lost[2].explain)
+	wait.For(t, "an election has lacked members", func() bool {
+		lost[2].ask("CLUSTER FAILOVER FORCE")
+		reason := lost[2].info()["sync_promise_reason"]
+		if !strings.Contains(reason, "SYNCGROUP SALVAGE") {
+			t.Fatalf("the status says %q", reason)
+		}
+		return strings.Contains(reason, "an election needs")
+	}, lost[2].explain)
+}
+
 // A sole member has no lease, and must get the slots all the same: nobody can add a replica before that.
 func TestSalvagedShardOfTwoKeepsTheSlotsThatItHasTaken(t *testing.T) {
 	t.Parallel()
