@@ -41,18 +41,16 @@ func (p *set) clusterNode(s *container.Setup) error {
 	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
 		return err
 	}
-	ending, release, err := awaitEnding()
+	own := health.NoteOf(s.Config)
+	err := whenEnding(func() {
+		together := endTogether(own, s.Log, stepsDown, deletionSkewMax)
+		if stepsDown && !together {
+			c.StepDown(index)
+		}
+	})
 	if err != nil {
 		return err
 	}
-	own := health.NoteOf(s.Config)
-	go func() {
-		defer release()
-		<-ending.Done()
-		if together := endTogether(own, s.Log, stepsDown, deletionSkewMax); stepsDown && !together {
-			c.StepDown(index)
-		}
-	}()
 	note := own
 	note.Joining = true
 	s.Then(note, func() {

@@ -56,6 +56,20 @@ func awaitEnding() (ctx context.Context, release func(), err error) {
 	return ctx, func() { cancel(); close(released) }, nil
 }
 
+// whenEnding calls work when the pod begins to end. The data server gets SIGTERM after that, or when the time of the hook is over.
+func whenEnding(work func()) error {
+	ending, release, err := awaitEnding()
+	if err != nil {
+		return err
+	}
+	go func() {
+		defer release()
+		<-ending.Done()
+		work()
+	}()
+	return nil
+}
+
 // pause waits for some time, and reports whether ctx is still not done.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {

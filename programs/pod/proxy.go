@@ -132,9 +132,12 @@ func outlive(args []string) error {
 		return errors.Join(p.err, errors.New("usage: kvorum pod outlive SECONDS"))
 	}
 	for end := time.Now().Add(time.Duration(seconds) * time.Second); ; time.Sleep(lookEvery) {
-		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
+		conn, err := net.DialTimeout("tcp", address, time.Second)
+		switch {
+		case err == nil:
 			_ = conn.Close() // nothing was sent
-		} else if !time.Now().Before(end) {
+		case os.IsTimeout(err): // a busy server has not exited
+		case !time.Now().Before(end):
 			return nil
 		}
 	}

@@ -175,17 +175,8 @@ func (p *set) node(s *container.Setup) error {
 	if err := p.chooseRole(s); err != nil {
 		return err
 	}
-	ending, release, err := awaitEnding()
-	if err != nil {
-		return err
-	}
 	own := health.NoteOf(s.Config)
-	go func() {
-		defer release()
-		<-ending.Done()
-		endTogether(own, s.Log, handsOver, deletionSkewMax)
-	}()
-	return nil
+	return whenEnding(func() { endTogether(own, s.Log, handsOver, deletionSkewMax) })
 }
 
 // chooseRole returns when a data server among Sentinels may start: as the master, or with the line replicaof.
