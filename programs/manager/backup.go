@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"kvorum/base/logx"
+	"kvorum/base/slot"
+	"kvorum/base/vfs"
 	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/plan"
 )
@@ -23,6 +25,12 @@ func (s *session) backup(words []string) error {
 	dir := words[1]
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Errorf("Could not write into the directory %s: it does not exist", dir)
+	}
+	// COMPAT: backup-without-a-master: redis-cli only warns, exits with 0, and overwrites an earlier backup.
+	index, missing := filepath.Join(dir, ingest.BackupIndex), s.lostOwner()
+	if missing != nil && vfs.Exists(vfs.OS{}, index) {
+		return fmt.Errorf("[ERR] The master %s does not answer, so the earlier backup in %s is not replaced. To save the other masters, "+
+			"use an empty directory.", missing.address(), dir)
 	}
 	if s.dryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
@@ -48,9 +56,44 @@ func (s *session) backup(words []string) error {
 		}
 		fetched[path] = temp
 	}
-	// An earlier backup in the directory stays whole until all data have come. A mix of both has no index, and is not imported.
-	path := filepath.Join(dir, ingest.BackupIndex)
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	s.step("Saving cluster configuration to: %s\n", index)
+	if err := commitBackup(index, "[\n"+strings.Join(parts, ",\n")+"\n]", fetched); err != nil {
+		return err
+	}
+	if missing != nil {
+		return fmt.Errorf("[ERR] The backup in %s is incomplete: the master %s does not answer.", dir, missing.address())
+	}
+	if !healthy {
+		s.warn("*** Cluster seems to have some problems, please be aware of it if you're going to restore this backup.\n")
+	}
+	s.good("[OK] Backup created into: %s\n", dir)
+	return nil
+}
+
+// lostOwner returns a master that does not answer, and whose slots no other master serves. It returns nil if there is none.
+func (s *session) lostOwner() *node {
+	for _, n := range s.lost {
+		for number := range slot.Count {
+			if n.Slots.Has(number) && s.ownerOf(number) == nil {
+				return n
+			}
+		}
+	}
+	return nil
+}
+
+// commitBackup gives the fetched files their final paths, and writes their index. An earlier backup stays whole until all new files
+// are on disk. A crash between the renames leaves a mix of both without an index, which is not imported.
+func commitBackup(index, text string, fetched map[string]string) error {
+	disk, dir, temp := vfs.OS{}, filepath.Dir(index), index+".tmp"
+	defer os.Remove(temp) // it is gone if all went well
+	if err := vfs.WriteFile(disk, temp, []byte(text)); err != nil {
+		return err
+	}
+	if err := os.Remove(index); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := disk.SyncDir(dir); err != nil {
 		return err
 	}
 	for final, temp := range fetched {
@@ -58,15 +101,13 @@ func (s *session) backup(words []string) error {
 			return err
 		}
 	}
-	s.step("Saving cluster configuration to: %s\n", path)
-	if err := os.WriteFile(path, []byte("[\n"+strings.Join(parts, ",\n")+"\n]"), 0o644); err != nil {
+	if err := disk.SyncDir(dir); err != nil {
 		return err
 	}
-	if !healthy {
-		s.warn("*** Cluster seems to have some problems, please be aware of it if you're going to restore this backup.\n")
+	if err := os.Rename(temp, index); err != nil {
+		return err
 	}
-	s.good("[OK] Backup created into: %s\n", dir)
-	return nil
+	return disk.SyncDir(dir)
 }
 
 // nodeJSON returns the entry of a node in nodes.json.

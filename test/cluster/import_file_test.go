@@ -309,6 +309,28 @@ func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
 	}
 }
 
+// A nightly backup while a master is down does not report success, keeps the earlier backup, and is not restored as a whole.
+func TestBackupWithoutAMasterFails(t *testing.T) {
+	t.Parallel()
+	c, to, earlier, partial := Start(t, "kk", ""), Start(t, "k", ""), t.TempDir(), t.TempDir()
+	c.Masters[0].Must("SET", c.keyOf(0), "v")
+	c.Masters[1].Must("SET", c.keyOf(1), "v")
+	mustManage(t, true, "backup", c.Masters[0].address(), earlier)
+	must(t, c.Masters[1].Kill())
+	for _, dir := range []string{earlier, partial} {
+		if out, status := manage(t, true, "backup", c.Masters[0].address(), dir); status != 1 || !strings.Contains(out, "does not answer") {
+			t.Errorf("status %d\n%s", status, out)
+		}
+	}
+	if out, status := manage(t, true, "import", to.Masters[0].address(), "--from-file", partial); status != 1 || !strings.Contains(out, "covers only") {
+		t.Errorf("the import of the partial backup: status %d\n%s", status, out)
+	}
+	mustManage(t, true, "import", to.Masters[0].address(), "--from-file", earlier)
+	if files, _ := filepath.Glob(filepath.Join(partial, "*.rdb")); len(files) != 1 || keys(to) != 2 {
+		t.Errorf("the partial backup has %v, and the earlier one %d keys", files, keys(to))
+	}
+}
+
 // Keys that several databases have cannot all go to a cluster with one database, and the import says so first.
 func TestImportRefusesKeysOfTwoDatabases(t *testing.T) {
 	t.Parallel()

@@ -55,7 +55,8 @@ func (j *Job) openBackup(dir string) (*File, error) {
 		return nil, fmt.Errorf("[ERR] The file %s lists no master.", index)
 	}
 	if slots < slot.Count {
-		j.Out.Warn("*** The backup covers only %d of %d slots.\n", slots, slot.Count)
+		return nil, fmt.Errorf("[ERR] The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+
+			"import its RDB files one by one.", dir, slots, slot.Count)
 	}
 	return all, nil
 }
