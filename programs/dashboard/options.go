@@ -38,7 +38,7 @@ type commandLine struct {
 func optionGroups() []usage.Group[commandLine] {
 	text := func(name, value, help string, common bool, field func(*commandLine) *string) usage.Setting[commandLine] {
 		return usage.Setting[commandLine]{
-			Option: usage.Option{Names: strings.Fields(name), Value: value, Help: help, Common: common, File: value == "FILE" || value == "FOLDER"},
+			Option: usage.Option{Names: strings.Fields(name), Value: value, Help: help, Common: common, File: value == "FILE" || value == "DIR"},
 			Set:    func(c *commandLine, v string) error { *field(c) = v; return nil },
 		}
 	}
@@ -56,7 +56,7 @@ func optionGroups() []usage.Group[commandLine] {
 			text("--url", "URL", "public https://HOST/PATH of the dashboard; every user must then log in", true, func(c *commandLine) *string { return &c.URL }),
 			text("--https-cert", "FILE", "TLS certificate; without it, a reverse proxy must terminate TLS", false, func(c *commandLine) *string { return &c.CertFile }),
 			text("--https-key", "FILE", "key of that certificate", false, func(c *commandLine) *string { return &c.KeyFile }),
-			text("--backup-dir", "FOLDER", "directory for backups; without it, backups are disabled", false, func(c *commandLine) *string { return &c.BackupDir }),
+			text("--backup-dir", "DIR", "directory for backups; without it, backups are disabled", false, func(c *commandLine) *string { return &c.BackupDir }),
 			text("--log", "FILE", "audit log of logins and changes (default: standard output)", false, func(c *commandLine) *string { return &c.logFile }),
 		}},
 		{Title: "TLS connections to servers", Rows: link.SecurityOptions(func(c *commandLine) *link.Security { return &c.security })},

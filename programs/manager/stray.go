@@ -126,7 +126,7 @@ func (s *session) rescue(from, owner *node, number int) (whole bool, err error) 
 		}
 		s.warn("*** %d keys are on both nodes, such as %q. Clients see those of %s.\n", len(double), double[0], owner.address())
 		if !s.confirm(fmt.Sprintf("Delete those of %s?", from.address())) {
-			s.printf("\nThey stay. To have them in place of those that clients see, add --cluster-replace.\n")
+			s.printf("\nThey stay. To have them in place of those that clients see, add --replace.\n")
 			whole = false
 			return nil
 		}

@@ -295,7 +295,7 @@ func (h *standIn) handOver() error {
 	if err := h.failOver(); err != nil {
 		return err
 	}
-	h.log.Noticef("%s stands in until the master's next pod is in step.", h.host(0))
+	h.log.Noticef("%s stands in until the master's next pod is in sync.", h.host(0))
 	return send(h.note.Access, h.note.Host, "CLIENT", "KILL", "TYPE", "normal") // the clients connect again, to the stand-in
 }
 
@@ -306,7 +306,7 @@ func (h *standIn) checkServers() error {
 	case own["role"] != "master":
 		return errors.New("the server of this pod is not a master")
 	case other["role"] != "slave" || other["master_replid"] != own["master_replid"]:
-		return fmt.Errorf("%s is not in step", h.host(0))
+		return fmt.Errorf("%s is not in sync", h.host(0))
 	case own["aof_enabled"] != "1" || other["aof_enabled"] != "1":
 		return errors.New("a handover needs appendonly yes on both servers")
 	case limit > 0 && limit != own.Number("maxmemory") && other.Number("used_memory") > limit/5*4:

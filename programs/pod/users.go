@@ -23,7 +23,7 @@ func addUsers(s *container.Setup) {
 			return
 		}
 		if password, err := os.ReadFile(usersFolder + words[0]); err != nil || len(password) == 0 {
-			s.Log.Warningf("The user %s cannot log in: the secret auth.acl.userSecret has no password under this name.", words[0])
+			s.Log.Warningf("The user %s cannot authenticate: the secret auth.acl.userSecret has no password under this name.", words[0])
 		} else {
 			words = slices.Insert(words, 1, fmt.Sprintf("#%x", sha256.Sum256(password)))
 		}

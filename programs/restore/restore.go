@@ -33,7 +33,7 @@ const Help = `usage: kvorum restore FILE [--config CONFIGURATION] [--service NAM
 
 Gives a server the data of a backup: checks the RDB file, stops the server, puts
 the file in place and starts the server. The data that the server had are kept
-in a folder beside the new ones.
+in a directory next to the new ones.
 
 With min-sync-replicas, run it on one member of the group, master or replica.
 That member becomes the master, and the backup replaces the data of all members.
@@ -160,7 +160,7 @@ func (r *request) run(server Server, out io.Writer) error {
 // checkBackup returns an error if the server could not load the backup.
 func (r *request) checkBackup(cfg *config.Config, out io.Writer) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a folder; an RDB file can be restored, such as dump.rdb", r.backup)
+		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb", r.backup)
 	}
 	keys, lacking, right, err := check.Sound(r.backup, out)
 	switch {

@@ -123,7 +123,7 @@ func TestRefusals(t *testing.T) {
 	}
 	b.want("bad.rdb", 1, `bad\.rdb is damaged, and nothing was changed`)
 	b.want("none.rdb", 1, `cannot read .*none\.rdb: No such file or directory`)
-	b.want(".", 1, `is a folder; an RDB file can be restored`)
+	b.want(".", 1, `is a directory; an RDB file can be restored`)
 	replica := newBox(t, "replicaof 127.0.0.1 1\n")
 	replica.want("x", 1, `this server follows 127\.0\.0\.1:1`)
 	if text, err := os.ReadFile(b.dir + "/dump.rdb"); err != nil || string(text) != "old data" {

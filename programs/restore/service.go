@@ -80,7 +80,7 @@ func (s *service) stop() error {
 		}
 	}
 	if at := s.answers(); at != "" {
-		return fmt.Errorf("a server still runs at %s, and nothing was changed. End it first: kvorum cli SHUTDOWN", at)
+		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: kvorum cli SHUTDOWN", at)
 	}
 	return nil
 }

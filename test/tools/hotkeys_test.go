@@ -40,7 +40,7 @@ func TestHotKeysNeedNoPolicy(t *testing.T) {
 	// The client shows the counting of somebody else, and lets it go on.
 	do("SET", "large", strings.Repeat("v", 1000))
 	do("SET", "small", "v")
-	if out, want := cli(), regexp.MustCompile(`(?s)processor time.* us  "large".*network traffic.* 1038 bytes  "large"\n.* 36 bytes  "small"\n$`); !want.MatchString(out) {
+	if out, want := cli(), regexp.MustCompile(`(?s)CPU time.* us  "large".*network traffic.* 1038 bytes  "large"\n.* 36 bytes  "small"\n$`); !want.MatchString(out) {
 		t.Errorf("it prints\n%swant %s", out, want)
 	}
 	if out := cli("--pattern", "s*"); strings.Contains(out, "large") || !strings.Contains(out, "small") {

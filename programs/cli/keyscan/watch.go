@@ -61,7 +61,7 @@ func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
 		return err
 	}
 	rankings := []*ranking{
-		{title: "processor time", unit: "us", list: "by-cpu-time-us", sum: "all-commands-all-slots-us"},
+		{title: "CPU time", unit: "us", list: "by-cpu-time-us", sum: "all-commands-all-slots-us"},
 		{title: "network traffic", unit: "bytes", list: "by-net-bytes", sum: "net-bytes-all-commands-all-slots"},
 	}
 	for _, n := range nodes {

@@ -312,7 +312,7 @@ func (p *Pool) objection(c *Census) error {
 			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+
 			"--leftovers delete is right if only this pool has used the cluster; %s", doubts, c.list(doubtful), keep)
 	}
-	advice := "--cluster-replace overwrites keys of the cluster."
+	advice := "--replace overwrites keys of the cluster."
 	if c.shared {
 		advice = "They may be live data of the cluster's other users: delete each of these keys on the side that does not need it, or use a cluster of its own for this pool."
 	}

@@ -113,7 +113,7 @@ func (k *sink) send(b *batch) error {
 		if first == nil && bytes.HasPrefix(line, []byte("-")) {
 			first = fmt.Errorf("[ERR] Node %s has refused the key %q: %s", k.to.Address, key, line[1:])
 			if bytes.HasPrefix(line, []byte("-BUSYKEY")) {
-				first = fmt.Errorf("%w --cluster-replace overwrites keys of the cluster.", first)
+				first = fmt.Errorf("%w --replace overwrites keys of the cluster.", first)
 			}
 		}
 	}

@@ -182,7 +182,7 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		}
 	}
 	if emptied && src.err == nil {
-		src.err = fmt.Errorf("[ERR] A database of %s was emptied or exchanged during the import. --resume brings the cluster to the present state of the server.", src.asks.Address)
+		src.err = fmt.Errorf("[ERR] A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.asks.Address)
 	}
 	spec := src.table.Lookup(args[0])
 	if spec == nil {
