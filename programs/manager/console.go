@@ -64,7 +64,7 @@ func (c *console) bad(format string, args ...any) { c.colored(red, format, args.
 func (c *console) wouldDo(format string, args ...any) { c.step(">>> Dry run: "+format+"\n", args...) }
 
 // errEnd says that a question got no answer.
-var errEnd = errors.New("standard input has ended before the answer; --cluster-yes answers questions")
+var errEnd = errors.New("standard input has ended before the answer; --yes answers questions")
 
 // answer reads a line.
 func (c *console) answer() (string, error) {

@@ -88,11 +88,11 @@ func (s *session) checkImport() error {
 	case given == 0:
 		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
 	case given > 1:
-		return usageError("[ERR] Options --cluster-from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
+		return usageError("[ERR] Options --from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
 	case (s.fromMaster == "") != (s.fromSentinels == ""):
 		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
 	case s.pattern != "" && s.fromFile == "" && !s.copy:
-		return usageError("[ERR] Only all keys can be moved: --pattern needs --cluster-copy.")
+		return usageError("[ERR] Only all keys can be moved: --pattern needs --copy.")
 	}
 	return s.checkPoolOptions()
 }

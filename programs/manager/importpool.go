@@ -85,7 +85,7 @@ func (s *session) checkPoolOptions() error {
 		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
-		return usageError("[ERR] A pool cannot be copied, only moved: leave out --cluster-copy. The old servers keep their keys all the same.")
+		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
 	case o.back && o.close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
 	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):

@@ -216,7 +216,7 @@ func (p *pair) failure(j job, what string) error {
 		}
 	}
 	return fmt.Errorf("*** %s has failed, and the slots are where they were: %s\n"+
-		"Call the command again, or add --cluster-key-by-key to move them with MIGRATE.", what, message)
+		"Call the command again, or add --key-by-key to move them with MIGRATE.", what, message)
 }
 
 // mustRest returns an error if one of the nodes still moves slots by itself: then it refuses other moves.

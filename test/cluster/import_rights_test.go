@@ -50,7 +50,7 @@ func TestImportWithoutPSYNC(t *testing.T) {
 		copied := client(t, c)
 		copied.Set(ctx, "own", "stays", 0)
 		args := []string{"import", c.Masters[0].address(), "--from", from.address()}
-		if out, status := manage(t, true, args...); status != 1 || !strings.Contains(out, "add --cluster-copy") || keys(c) != 1 {
+		if out, status := manage(t, true, args...); status != 1 || !strings.Contains(out, "add --copy") || keys(c) != 1 {
 			t.Errorf("keys cannot move: status %d, %d keys\n%s", status, keys(c), out)
 		}
 		args = append(args, "--copy")

@@ -49,7 +49,7 @@ func (p *part) mayPause() error {
 
 // mayMove returns an error if the server refuses the request that would empty it.
 func (src *source) mayMove() error {
-	const advice = "Add --cluster-copy, and empty it when nobody uses it any more."
+	const advice = "Add --copy, and empty it when nobody uses it any more."
 	// The script asks for this right only in Redis 7. A renamed command has no description.
 	v, err := src.asks.Do("COMMAND", "INFO", "FLUSHDB")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {

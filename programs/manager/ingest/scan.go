@@ -42,7 +42,7 @@ func (p *part) copyByScan(reply string) error {
 	}
 	if p.Move {
 		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\n"+
-			"Without it nobody knows when the cluster has all keys, so they cannot be moved, only copied: add --cluster-copy.", address, reply)
+			"Without it nobody knows when the cluster has all keys, so they cannot be moved, only copied: add --copy.", address, reply)
 	}
 	p.src.compared = time.Now()
 	p.journal.remember()
