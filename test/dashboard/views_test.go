@@ -161,3 +161,38 @@ func TestBrowserValues(t *testing.T) {
 	b.sees("KEEPTTL")
 	b.reviewBoth("console-help")
 }
+
+// A dialog belongs to the key for which it was opened, also if the browser's Back shows another key, or none.
+func TestBrowserBackLeavesADialog(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	s.want("1", "HSET", "precious", "f", "kept")
+	s.want("1", "HSET", "junk", "f", "v")
+	b := openBrowser(t, startPage(t, "--connect", s.address()))
+	shows := func(key string) {
+		t.Helper()
+		b.until("the key is open", "document.querySelector('.value h2').textContent === args[0] && !!document.querySelector('.value .about')", key)
+	}
+	back := func(dialog string) {
+		t.Helper()
+		b.click("junk")
+		shows("junk")
+		b.click(dialog)
+		b.until("the dialog is open", "!!(window.stale = scope.closest('dialog').querySelector('form'))")
+		b.eval("history.back()")
+	}
+	b.click("Keys")
+	back("Edit: f")
+	b.until("neither a key nor a dialog is open", "scope === document.body && scope.innerText.includes('Select a key')")
+
+	b.click("precious")
+	shows("precious")
+	back("Delete key")
+	shows("precious")
+	b.until("the dialog is closed", "scope === document.body")
+	// Even a dialog that is sent in spite of this keeps to its key.
+	b.eval("window.stale.dispatchEvent(new Event('submit'))")
+	b.until("the list has lost the key", "!!named('precious') && !named('junk')")
+	shows("precious")
+	s.want("kept", "HGET", "precious", "f")
+}

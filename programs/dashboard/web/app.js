@@ -5,7 +5,7 @@ import { consoleView } from './console.js';
 import { keysView } from './keys.js';
 import { leaveNode, nodeView } from './node.js';
 import { overview, status, verdict } from './overview.js';
-import { button, dialog, failure, field, form } from './parts.js';
+import { button, closeDialog, dialog, failure, field, form } from './parts.js';
 import { keysAddress } from './value.js';
 import { language, speak, t } from './words.js';
 
@@ -57,7 +57,7 @@ function page() {
   ];
 }
 
-addEventListener('hashchange', () => { leaveNode(); scrollTo(0, 0); redraw(); });
+addEventListener('hashchange', () => { closeDialog(); leaveNode(); scrollTo(0, 0); redraw(); });
 dark.addEventListener('change', redraw);
 follow();
 await speak(language);

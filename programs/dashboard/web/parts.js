@@ -5,7 +5,8 @@ import { t, phrase } from './words.js';
 
 export const button = (label, onclick, more = {}) => h('button', { type: 'button', onclick, ...more }, label);
 
-export const failure = (error) => error && h('p.failure', { role: 'alert' }, phrase(error));
+// failure shows a phrase, or an exception of the page's own scripts.
+export const failure = (error) => error && h('p.failure', { role: 'alert' }, error.key ? phrase(error) : String(error));
 
 export const nodeLink = (address) => h('a.address', { href: `#node/${encodeURIComponent(address)}` }, address);
 
@@ -43,7 +44,10 @@ export function databaseField(state, more) {
 // The page has one dialog at a time. The browser keeps the focus inside of it, and gives it back afterwards.
 let shown = null;
 
-export function openDialog(title, view) { shown = { title, view }; }
+export function openDialog(title, view) {
+  shown = { title, view };
+  return shown;
+}
 
 export function closeDialog() {
   document.querySelector('dialog')?.close();
@@ -63,9 +67,10 @@ export function askFor(title, fields, verb, submit, grave = false) {
   const send = async () => {
     if (busy) return;
     [busy, error] = [true, null];
-    try { await submit(); closeDialog(); } catch (e) { error = e; }
+    try { await submit(); } catch (e) { error = e; }
+    if (!error && shown === own) closeDialog(); // another dialog may have been opened meanwhile
     busy = false;
   };
-  openDialog(title, () => form(send, fields(), failure(error),
+  const own = openDialog(title, () => form(send, fields(), failure(error),
     h('div.buttons', button(t('cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
 }

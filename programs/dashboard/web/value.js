@@ -58,12 +58,20 @@ async function load() {
   if (own.request === request) Object.assign(own, { page, error });
 }
 
-async function change(what) {
-  try {
-    return await ask('change', { ...open.place, type: open.page.type, ...what });
-  } finally {
-    if (what.do !== 'delete' && what.do !== 'rename') load();
-  }
+// askForChange opens a dialog that changes the key that is open now, whichever is open when the dialog is sent or answered.
+// what returns the change. done is called with the key's new place, unless the person has gone on to another key.
+function askForChange(title, fields, verb, what, { grave, done } = {}) {
+  const own = open;
+  const key = { ...own.place, type: own.page.type };
+  askFor(title, fields, verb, async () => {
+    try {
+      const place = await ask('change', { ...key, ...what() });
+      if (done && open === own) done({ ...own.place, ...place }, own.listChanged);
+      if (done) own.listChanged();
+    } finally {
+      if (!done && open === own) load();
+    }
+  }, grave);
 }
 
 // bare returns the parts of a datum that the dashboard needs for a change.
@@ -98,51 +106,44 @@ export function createKey(database, listChanged) {
 function add() {
   const s = { escaped: false };
   const { type } = open.page;
-  askFor(t('value.add'), () => elementFields(type, s, true), t('save'), () => change({ do: 'add', ...typed(s) }));
+  askForChange(t('value.add'), () => elementFields(type, s, true), t('save'), () => ({ do: 'add', ...typed(s) }));
 }
 
 function edit(element) {
-  const { type, length } = open.page;
+  const { type, length, fieldTTLs } = open.page;
   const piece = type === 'string' && element.value.size < length;
   const s = { text: element.value.cut ? '' : element.value.text, escaped: Boolean(element.value.escaped), score: element.score, whole: !piece };
-  askFor(t('edit'), () => [
+  askForChange(t('edit'), () => [
     element.value.cut && h('p.risk', t('value.replace')),
-    open.page.fieldTTLs === 'denied' && h('p.risk', t('value.ttl.denied')),
+    fieldTTLs === 'denied' && h('p.risk', t('value.ttl.denied')),
     piece && [h('p.quiet', t('value.piece', whole(element.value.size))), check(t('value.whole'), s.whole, (on) => { s.whole = on; }, 'whole')],
     elementFields(type, s, false),
-  ], t('save'), () => change({ do: 'set', ...typed(s), name: bare(element.name), old: { ...bare(element.value), cut: element.value.cut || piece }, whole: s.whole }));
+  ], t('save'), () => ({ do: 'set', ...typed(s), name: bare(element.name), old: { ...bare(element.value), cut: element.value.cut || piece }, whole: s.whole }));
 }
 
 function remove(element) {
-  askFor(t('value.remove'), () => h('p.data', h('bdi', (element.name ?? element.value).text.slice(0, 300))), t('delete'),
-    () => change({ do: 'remove', name: bare(element.name), old: bare(element.value), value: element.name ? undefined : bare(element.value) }), true);
+  askForChange(t('value.remove'), () => h('p.data', h('bdi', (element.name ?? element.value).text.slice(0, 300))), t('delete'),
+    () => ({ do: 'remove', name: bare(element.name), old: bare(element.value), value: element.name ? undefined : bare(element.value) }), { grave: true });
 }
 
 // expire changes the TTL of the key, or of a field of a hash.
 function expire(element) {
   const ttl = (element ?? open.page).ttl ?? 0;
   const s = { seconds: ttl > 0 ? String(Math.ceil(ttl / 1000)) : '' };
-  askFor(t('value.expire'), () => [element && h('p.data', h('bdi', element.name.text.slice(0, 300))), field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 })], t('save'),
-    () => change({ do: element ? 'expire-field' : 'expire', name: bare(element?.name), seconds: s.seconds }));
+  askForChange(t('value.expire'), () => [element && h('p.data', h('bdi', element.name.text.slice(0, 300))), field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 })], t('save'),
+    () => ({ do: element ? 'expire-field' : 'expire', name: bare(element?.name), seconds: s.seconds }));
 }
 
 function rename() {
   const s = { key: open.place.key };
   const sharded = live.picture.cluster || live.picture.nodes.some((n) => n.role === 'proxy');
-  askFor(t('value.rename'), () => [field(t('column.name'), s, 'key'), sharded && h('p.quiet', t('value.rename.copy'))], t('save'), async () => {
-    const place = await change({ do: 'rename', name: { text: s.key, escaped: true } });
-    openKey({ ...open.place, ...place }, open.listChanged);
-    open.listChanged();
-  });
+  askForChange(t('value.rename'), () => [field(t('column.name'), s, 'key'), sharded && h('p.quiet', t('value.rename.copy'))], t('save'),
+    () => ({ do: 'rename', name: { text: s.key, escaped: true } }), { done: openKey });
 }
 
 function deleteKey() {
   const { key } = open.place;
-  askFor(t('value.delete'), () => h('p.data', h('bdi', key)), t('delete'), async () => {
-    await change({ do: 'delete' });
-    open.listChanged();
-    closeKey();
-  }, true);
+  askForChange(t('value.delete'), () => h('p.data', h('bdi', key)), t('delete'), () => ({ do: 'delete' }), { grave: true, done: closeKey });
 }
 
 const datum = (d) => h('pre', { dir: 'ltr' }, !open.raw && d.readable ? d.readable : [d.text, d.cut && h('span.quiet', ` … ${bytes(d.size)}`)]);
