@@ -111,6 +111,13 @@ func TestPlansNameTheirRisks(t *testing.T) {
 		setting("min-replicas-to-write", "2", ""):      "risk.replicas",
 		setting("min-replicas-to-write", "1", ""):      "",
 		setting("appendfsync", "no", ""):               "risk.persistence",
+		setting("maxmemory", "1kb", replica.address()): "risk.maxmemory.replica",
+		setting("maxmemory-clients", "1", ""):          "risk.disconnect",
+		setting("repl-timeout", "1", ""):               "risk.disconnect",
+		setting("replica-priority", "0", ""):           "risk.no.failover",
+		setting("shutdown-on-sigterm", "nosave", ""):   "risk.persistence",
+		setting("replica-ignore-maxmemory", "no", ""):  "risk.unjudged",
+		setting("slowlog-max-len", "5", ""):            "",
 		{Action: "remove", Node: replica.address()}:    "risk.last.replica",
 	} {
 		var plan shownPlan

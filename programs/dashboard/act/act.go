@@ -72,9 +72,10 @@ type Plan struct {
 	Risks   []text.Phrase `json:"risks,omitempty"`
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
-	scene  Scene
-	layout string // the masters and their slots when the plan was made
-	work   []func(ctx context.Context, progress Progress) error
+	scene   Scene
+	layout  string // the masters and their slots when the plan was made
+	work    []func(ctx context.Context, progress Progress) error
+	unsaved []error // why configuration files could not be rewritten
 }
 
 // planner makes a plan.
@@ -125,7 +126,7 @@ func (p *Plan) Outdated() bool {
 	return layoutOf(picture) != p.layout
 }
 
-// Run carries the plan out, up to the first step that fails. The end of ctx stops it as soon as this is safe.
+// Run carries the plan out, up to the first step that fails, other than a rewrite. The end of ctx stops it as soon as this is safe.
 func (p *Plan) Run(ctx context.Context, progress Progress) error {
 	for i, work := range p.work {
 		if ctx.Err() != nil {
@@ -139,6 +140,9 @@ func (p *Plan) Run(ctx context.Context, progress Progress) error {
 		if err != nil {
 			return err
 		}
+	}
+	if len(p.unsaved) > 0 {
+		return text.Say("error.unsaved", len(p.unsaved), p.unsaved[0])
 	}
 	return nil
 }
@@ -166,6 +170,20 @@ func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
 	})
 }
 
+// maybeRewrite adds a step that keeps a change over a restart, if the server has a configuration file. A failure is reported at the end
+// of the action: the change is in effect, and the deployment must not be left with half of it.
+func (p *planner) maybeRewrite(address string, hasFile bool, login reach.Login) {
+	if !hasFile {
+		return
+	}
+	p.step(text.Say("step.rewrite", address), func(ctx context.Context, _ Progress) error {
+		if _, err := reach.Once(ctx, address, login, "CONFIG", "REWRITE"); err != nil {
+			p.unsaved = append(p.unsaved, err)
+		}
+		return nil
+	})
+}
+
 const (
 	awaitMost  = 90 * time.Second
 	awaitEvery = 100 * time.Millisecond
@@ -187,6 +205,21 @@ func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, 
 func (p *planner) info(ctx context.Context, address string) (client.Info, error) {
 	v, err := reach.Once(ctx, address, p.Login, "INFO")
 	return client.ParseInfo(string(v.Str)), err
+}
+
+// settings returns some settings of a server, for finding risks. One that the server lacks, or the person may not read, is "".
+func (p *planner) settings(address string, names ...string) client.Info {
+	values := client.Info{}
+	c, err := reach.Dial(p.ctx, address, p.Login)
+	if err != nil {
+		return values
+	}
+	defer c.Close()
+	for _, name := range names { // Redis 6 takes only one
+		v, _ := c.Do("CONFIG", "GET", name)
+		values[name] = reach.Fields(v)[name]
+	}
+	return values
 }
 
 func (p *planner) node(address string) (*survey.Node, error) {

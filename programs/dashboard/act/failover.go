@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"kvorum/base/num"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -29,6 +30,11 @@ func (p *planner) failover() error {
 	alive := old.State != survey.Silent && !old.Failed
 	if !alive && !heir.Promises { // with min-sync-replicas the heir first gets every confirmed write
 		p.risk("risk.writes", old.Address)
+	}
+	for _, address := range g.Replicas {
+		if n := p.picture.Node(address); n == heir || len(g.Sentinels) > 0 && n.Works() { // Sentinels make their own choice
+			p.risksOfPromotion(g, n)
+		}
 	}
 	switch {
 	case len(g.Sentinels) > 0:
@@ -64,7 +70,7 @@ func (p *planner) failover() error {
 		changed = append(changed, old.Address)
 	}
 	for _, address := range changed {
-		p.maybeRewrite(address, p.picture.Node(address).HasFile)
+		p.maybeRewrite(address, p.picture.Node(address).HasFile, p.Login)
 	}
 	p.risk("risk.clients", heir.Address)
 	return nil
@@ -75,10 +81,46 @@ func (p *planner) follow(replica, master string) {
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
 }
 
-// maybeRewrite adds a step that keeps a change over a restart, if the server has a configuration file.
-func (p *planner) maybeRewrite(address string, hasFile bool) {
-	if hasFile {
-		p.send(text.Say("step.rewrite", address), address, []string{"CONFIG", "REWRITE"})
+// risksOfPromotion names the settings that do no harm while heir is a replica, and will when it is the master of its group.
+func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
+	old := p.picture.Node(g.Master)
+	followers := slices.DeleteFunc(p.answering(append([]string{g.Master}, g.Replicas...)), func(address string) bool {
+		return address == heir.Address || address != g.Master && p.picture.Node(address).Master != g.Master
+	})
+	for _, address := range followers {
+		if p.lockedOut(address, heir.Address) {
+			p.risk("risk.heir.auth", address, heir.Address)
+		}
+	}
+	// A cache is always at its limit, so the master's own limit is no news.
+	if limit := heir.MemoryMost; limit > 0 && limit <= heir.Memory && (old.MemoryMost == 0 || limit < old.MemoryMost) {
+		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(heir.Memory), num.HumanBytes(limit))
+	}
+	p.riskOfFewReplicas(heir.Address, len(followers))
+}
+
+// lockedOut reports whether a master rejects the credentials with which a server would replicate from it. They are tried, because the
+// master's password need not be its requirepass.
+func (p *planner) lockedOut(replica, master string) bool {
+	v, err := reach.Once(p.ctx, replica, p.Login, "CONFIG", "GET", "master*")
+	own := reach.Fields(v)
+	password, readable := own["masterauth"]
+	if err != nil || !readable {
+		return false
+	}
+	_, err = reach.Once(p.ctx, master, reach.Login{User: own["masteruser"], Password: password, On: password != "", TLS: p.Login.TLS}, "PING")
+	return reach.Refused(err, "NOAUTH", "WRONGPASS", "ERR AUTH")
+}
+
+// riskOfFewReplicas warns if a master needs more replicas for writes than it is about to have.
+func (p *planner) riskOfFewReplicas(master string, count int) {
+	s := p.settings(master, "min-replicas-to-write", "min-replicas-max-lag", "min-sync-replicas")
+	needed := s.Number("min-sync-replicas")
+	if s.Number("min-replicas-max-lag") > 0 { // 0 turns min-replicas-to-write off
+		needed = max(needed, s.Number("min-replicas-to-write"))
+	}
+	if int64(count) < needed {
+		p.risk("risk.replicas", master, count)
 	}
 }
 

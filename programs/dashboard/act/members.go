@@ -2,10 +2,12 @@ package act
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -59,9 +61,6 @@ func (p *planner) mustBeAdministrator() error {
 }
 
 func (p *planner) addReplica(g *survey.Group, address string) error {
-	if n := p.picture.GroupOf(address); n == g || n != nil && len(n.Sentinels) > 0 {
-		return text.Say("error.member", address)
-	}
 	info, err := p.info(p.ctx, address)
 	if err != nil {
 		return err
@@ -69,15 +68,33 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if info["role"] == "" || info["cluster_enabled"] == "1" || info["pool_kind"] != "" {
 		return text.Say("error.server", address)
 	}
-	if info.Keys() > 0 {
-		p.risk("risk.replace", address, info.Keys())
-	}
 	before, err := p.info(p.ctx, g.Master)
 	if err != nil {
 		return err
 	}
+	// A server has many addresses, and one run_id.
+	if id := info["run_id"]; id != "" && id == before["run_id"] {
+		return text.Say("error.member", g.Master)
+	}
+	for _, n := range p.picture.Nodes {
+		own := p.picture.GroupOf(n.Address)
+		same := n.Address == address || n.RunID != "" && n.RunID == info["run_id"]
+		// Only a master without Sentinels may change its group: that is how a split brain ends.
+		if same && (n.Role != survey.Master || own == g || own != nil && len(own.Sentinels) > 0) {
+			return text.Say("error.member", n.Address)
+		}
+	}
+	if info.Keys() > 0 {
+		p.risk("risk.replace", address, info.Keys())
+	}
+	if replicas := replicasIn(info); len(replicas) > 0 {
+		p.risk("risk.replace.replicas", address, strings.Join(replicas, ", "))
+	}
+	if master := reach.Join(info["master_host"], info["master_port"]); master != "" && master != g.Master {
+		p.risk("risk.leaves", address, master)
+	}
 	p.follow(address, g.Master)
-	p.maybeRewrite(address, info["config_file"] != "")
+	p.maybeRewrite(address, info["config_file"] != "", p.Login)
 	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, address)
 		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
@@ -130,6 +147,7 @@ func (p *planner) remove() error {
 	}
 	g := p.picture.GroupOf(n.Address)
 	p.risksOfRemoval(n, g)
+	gone := []string{n.Address}
 	switch {
 	case n.ID != "" && n.SlotCount > 0:
 		return text.Say("error.has.slots", n.Address, n.SlotCount)
@@ -157,7 +175,17 @@ func (p *planner) remove() error {
 		return text.Say("error.promises", n.Address)
 	case n.Role == survey.Replica && n.State != survey.Silent:
 		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
-		p.maybeRewrite(n.Address, n.HasFile)
+		p.maybeRewrite(n.Address, n.HasFile, p.Login)
+		if below := p.picture.ReplicasOf(n.Address); len(below) > 0 {
+			p.risk("risk.chain", n.Address, strings.Join(below, ", "))
+			gone = append(gone, below...)
+		}
+		if slices.ContainsFunc(gone, func(address string) bool { return p.picture.Node(address).Seed }) {
+			p.risk("risk.seed", n.Address)
+		}
+		if g == nil || len(g.Sentinels) == 0 { // otherwise reset waits
+			p.maybeAwaitUnlisted(n)
+		}
 	default:
 		if err := p.mustBeAdministrator(); err != nil { // no command is sent that a server could refuse
 			return err
@@ -171,8 +199,8 @@ func (p *planner) remove() error {
 			return err
 		}
 	}
-	p.step(text.Say("step.forget", n.Address), func(context.Context, Progress) error {
-		p.Survey.Forget(n.Address)
+	p.step(text.Say("step.forget", strings.Join(gone, ", ")), func(context.Context, Progress) error {
+		p.Survey.Forget(gone...)
 		return nil
 	})
 	return nil
@@ -185,6 +213,10 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	}
 	if n.Role == survey.Replica && slices.Equal(p.answering(g.Replicas), []string{n.Address}) {
 		p.risk("risk.last.replica", g.Master)
+	}
+	if n.Role == survey.Replica && n.Master == g.Master && p.picture.Node(g.Master).Works() {
+		others := p.picture.Where(func(o *survey.Node) bool { return o != n && o.Master == g.Master && o.Link == "up" })
+		p.riskOfFewReplicas(g.Master, len(others))
 	}
 	if n.ID != "" && n.Role == survey.Replica {
 		p.risk("risk.reset", n.Address)
@@ -230,7 +262,7 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 	}
 	if gone.Role == survey.Replica {
 		// A Sentinel that still knows a replica makes it follow the master again, so all must forget it within some seconds.
-		p.awaitUnlisted(g, gone)
+		p.awaitUnlisted(g.Master, gone)
 	}
 	for _, address := range sentinels {
 		p.send(text.Say("step.reset", address, gone.Address), address, []string{"SENTINEL", "RESET", watchedName(g)})
@@ -245,15 +277,32 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 	return nil
 }
 
-// awaitUnlisted adds a step that waits until a master no longer names a replica, for Sentinels learn of replicas from the master.
-func (p *planner) awaitUnlisted(g *survey.Group, gone *survey.Node) {
-	p.await(text.Say("step.await.unlisted", g.Master, gone.Address), func(ctx context.Context) (bool, error) {
-		info, err := p.info(ctx, g.Master)
-		for name, value := range info {
-			if pairs := reach.Pairs(value); strings.HasPrefix(name, "slave") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
-				return false, nil
-			}
-		}
-		return err == nil, err
+// awaitUnlisted adds a step that waits until a master no longer names a replica, for Sentinels and the dashboard learn of replicas
+// from the master.
+func (p *planner) awaitUnlisted(master string, gone *survey.Node) {
+	p.await(text.Say("step.await.unlisted", master, gone.Address), func(ctx context.Context) (bool, error) {
+		info, err := p.info(ctx, master)
+		return err == nil && !slices.Contains(replicasIn(info), gone.Address), err
 	})
+}
+
+// maybeAwaitUnlisted is awaitUnlisted for the server that a replica follows, if that server answers the person.
+func (p *planner) maybeAwaitUnlisted(gone *survey.Node) {
+	if master := p.picture.Node(gone.Master); master == nil || master.State != survey.Answers {
+		return
+	}
+	if _, err := p.info(p.ctx, gone.Master); err == nil {
+		p.awaitUnlisted(gone.Master, gone)
+	}
+}
+
+// replicasIn returns the addresses of the replicas that INFO lists, sorted.
+func replicasIn(info client.Info) (addresses []string) {
+	for name, value := range info {
+		if pairs := reach.Pairs(value); strings.TrimRight(name, "0123456789") == "slave" {
+			addresses = append(addresses, net.JoinHostPort(pairs["ip"], pairs["port"]))
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
 }

@@ -19,6 +19,7 @@ type target struct {
 	*survey.Node
 	old        string // current value of the setting
 	masterUser string // masteruser; read only for a change of requirepass
+	hasACLFile bool   // read only for a change of requirepass
 }
 
 // setting changes a setting on one server, or on all masters and replicas. Configuration files are rewritten when all servers have
@@ -39,7 +40,7 @@ func (p *planner) setting() error {
 	}
 	withoutFile := 0
 	for _, t := range targets {
-		p.maybeRewrite(t.Address, t.HasFile && name != "requirepass")
+		p.maybeRewrite(t.Address, t.HasFile, p.loginAfter(name))
 		if !t.HasFile {
 			withoutFile++
 		}
@@ -49,6 +50,15 @@ func (p *planner) setting() error {
 		p.risk("risk.file", withoutFile)
 	}
 	return nil
+}
+
+// loginAfter returns the login that works once a setting has its new value: requirepass is the password of the default user.
+func (p *planner) loginAfter(name string) reach.Login {
+	login := p.Login
+	if name == "requirepass" && (!login.On || login.User == "" || login.User == "default") {
+		login.User, login.Password, login.On = "", p.Value, p.Value != ""
+	}
+	return login
 }
 
 // targets returns the servers that get the setting, in the order in which they get it.
@@ -94,6 +104,8 @@ func (p *planner) examine(t *target, name string) error {
 	if name == "requirepass" {
 		v, _ := c.Do("CONFIG", "GET", "masteruser") // a server without the setting authenticates as the default user
 		t.masterUser = reach.Fields(v)["masteruser"]
+		v, _ = c.Do("CONFIG", "GET", "aclfile")
+		t.hasACLFile = reach.Fields(v)["aclfile"] != ""
 	}
 	if name == "dir" { // parsing a new value would change the working directory for a moment
 		return validate(c, name, old)
@@ -135,20 +147,23 @@ func (p *planner) set(t target, name string, withOthers bool) {
 	}
 	says := text.Say("step.set", t.Address, name, old, p.Request.ForLog().Value)
 	commands := [][]string{{"CONFIG", "SET", name, p.Value}}
-	if name == "requirepass" {
-		// Without masterauth, replication would go on until a link breaks, and then never resume. Masters need it after a failover.
-		if withOthers && (t.masterUser == "" || t.masterUser == "default") {
-			says = text.Say("step.password", t.Address)
-			commands = append(commands, []string{"CONFIG", "SET", "masterauth", p.Value})
-		}
-		if t.HasFile { // a later connection could not authenticate
-			commands = append(commands, []string{"CONFIG", "REWRITE"})
-		}
+	// Without masterauth, replication would go on until a link breaks, and then never resume. Masters need it after a failover.
+	if name == "requirepass" && withOthers && (t.masterUser == "" || t.masterUser == "default") {
+		says = text.Say("step.password", t.Address)
+		commands = append(commands, []string{"CONFIG", "SET", "masterauth", p.Value})
 	}
 	p.send(says, t.Address, commands...)
 }
 
-// risksOfSetting names the ways in which a valid value can lose data, lock clients out or break replication.
+var (
+	// connectionLimits are the settings at which a server closes connections.
+	connectionLimits = []string{"maxmemory-clients", "client-output-buffer-limit", "client-query-buffer-limit", "proto-max-bulk-len", "timeout", "repl-timeout"}
+	// countedLimits are the settings that riskOfLimit compares with what a server has.
+	countedLimits = []string{"maxmemory", "maxclients", "min-replicas-to-write", "min-slaves-to-write", "min-sync-replicas"}
+)
+
+// risksOfSetting names the ways in which a valid value can lose data, lock clients out or break replication. Of a setting
+// that it cannot judge, it says so.
 func (p *planner) risksOfSetting(name string, targets []target) {
 	if reach.PerServer(name) && len(targets) > 1 {
 		p.risk("risk.per.server", name, len(targets))
@@ -164,7 +179,9 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.risk("risk.masterauth")
 	case name == "port", name == "bind", name == "protected-mode", strings.HasPrefix(name, "tls-"), strings.Contains(name, "-announce-"):
 		p.risk("risk.address", name)
-	case name == "appendonly" && value == "no", name == "save" && value == "", name == "appendfsync" && value != "always":
+	case name == "appendonly" && value == "no", name == "save" && value == "", name == "appendfsync" && value != "always",
+		strings.HasPrefix(name, "shutdown-on-") && (strings.Contains(value, "nosave") || strings.Contains(value, "force") || strings.Contains(value, "now")),
+		name == "no-appendfsync-on-rewrite" && value == "yes", name == "stop-writes-on-bgsave-error" && value == "no":
 		p.risk("risk.persistence")
 	case name == "dir", name == "dbfilename":
 		p.risk("risk.files")
@@ -172,10 +189,18 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.risk("risk.async")
 	case name == "maxmemory-policy" && value != "noeviction":
 		p.risk("risk.policy")
-	default:
+	case name == "replica-priority" && value == "0", name == "slave-priority" && value == "0",
+		strings.HasSuffix(name, "-no-failover") && value == "yes":
+		p.risk("risk.no.failover")
+	case slices.Contains(connectionLimits, name) && value != "0":
+		p.risk("risk.disconnect", name)
+	case slices.Contains(countedLimits, name):
 		for _, t := range targets {
 			p.riskOfLimit(name, t.Node)
 		}
+	case name == "appendonly", name == "appendfsync", reach.Harmless(name):
+	default:
+		p.risk("risk.unjudged", name)
 	}
 }
 
@@ -187,6 +212,15 @@ func (p *planner) risksOfPassword(targets []target) {
 	}
 	if len(targets) == 1 && len(p.picture.Where((*survey.Node).HasData)) > 1 {
 		p.risk("risk.password.one", targets[0].Address)
+	}
+	var withACLFile []string
+	for _, t := range targets {
+		if t.hasACLFile {
+			withACLFile = append(withACLFile, t.Address)
+		}
+	}
+	if withACLFile != nil {
+		p.risk("risk.password.aclfile", strings.Join(withACLFile, ", "))
 	}
 	for _, g := range p.picture.Groups {
 		if len(g.Sentinels) > 0 {
@@ -200,8 +234,12 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 	count, _ := strconv.ParseInt(p.Value, 10, 64) // 0 for the settings that are no counts
 	switch name {
 	case "maxmemory":
-		if limit := bytesOf(p.Value); limit > 0 && limit <= n.Memory && n.Role == survey.Master {
+		switch limit := bytesOf(p.Value); {
+		case limit == 0 || limit > n.Memory:
+		case n.Role == survey.Master:
 			p.risk("risk.maxmemory", n.Address, num.HumanBytes(n.Memory))
+		case p.Node != "": // otherwise its master gets the same limit, and a warning
+			p.risk("risk.maxmemory.replica", n.Address, num.HumanBytes(n.Memory), num.HumanBytes(limit))
 		}
 	case "maxclients":
 		if count <= n.Clients {

@@ -322,3 +322,14 @@ var perServer = []string{
 func PerServer(setting string) bool {
 	return slices.Contains(perServer, setting) || strings.Contains(setting, "-announce-")
 }
+
+// harmless lists the beginnings of the names of settings that only tune logging, statistics or encodings.
+var harmless = []string{
+	"loglevel", "log-", "slowlog-", "commandlog-", "latency-", "acllog-", "lazyfree-", "lfu-", "maxmemory-samples", "hz", "dynamic-hz",
+	"hash-max-", "list-max-", "set-max-", "zset-max-", "stream-node-max-", "hll-", "list-compress-depth", "rdbcompression",
+}
+
+// Harmless reports whether no value of a setting, whose name is in lower case, loses data or interrupts clients or replication.
+func Harmless(setting string) bool {
+	return slices.ContainsFunc(harmless, func(prefix string) bool { return strings.HasPrefix(setting, prefix) })
+}

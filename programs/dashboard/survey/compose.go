@@ -11,11 +11,19 @@ import (
 
 // compose returns the nodes and groups as the members describe them.
 func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
-	p := &Picture{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}}
+	p := &Picture{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}, byAlias: map[string]*Node{}}
 	for _, m := range s.sorted {
 		n := m.node()
 		n.Master = s.canonical(n.Master)
 		p.Nodes, p.byAddress[n.Address] = append(p.Nodes, n), n
+	}
+	for address, a := range s.aliases {
+		p.byAlias[address] = p.Node(a.member.address)
+	}
+	for _, seed := range s.options.Seeds {
+		if n := p.Resolve(seed); n != nil {
+			n.Seed = true
+		}
 	}
 	p.Ready = before != nil && before.Ready || !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
 	s.groupsOfRings(p, rings)
@@ -81,6 +89,9 @@ func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
 	n.Promises = info["sync_promise"] != ""
+	if !isProxy(info) {
+		n.RunID = info["run_id"]
+	}
 	switch {
 	case isProxy(info):
 		n.Role = Proxy

@@ -83,8 +83,11 @@ func (s *Survey) find() []*ring {
 	for _, m := range s.sorted {
 		if m.state == Answers {
 			anybody = true
+			stale := m.at.Add(-m.took).Before(s.forgotAt) // the answer may name a server that has been removed since
 			for _, address := range neighbours(m.info) {
-				name(address, false, false)
+				if !stale || s.members[s.canonical(address)] != nil {
+					name(address, false, false)
+				}
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"slices"
 
 	"kvorum/programs/dashboard/text"
@@ -36,6 +37,7 @@ type Picture struct {
 	Total    Figures   `json:"total"`
 
 	byAddress map[string]*Node
+	byAlias   map[string]*Node
 }
 
 // Figures are the numbers of a server, or of all servers together. Rates are per second.
@@ -84,6 +86,8 @@ type Node struct {
 	ID          string        `json:"-"`                   // ID of the node in a cluster
 	Promises    bool          `json:"-"`                   // the server has min-sync-replicas
 	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
+	RunID       string        `json:"-"`                   // run_id; a proxy has none of its own
+	Seed        bool          `json:"-"`                   // the dashboard was started with an address of this node
 
 	offset   int64   // how far a replica has followed its master
 	unwanted bool    // replica-priority is 0
@@ -126,6 +130,24 @@ type Event struct {
 
 // Node returns the node with an address, or nil.
 func (p *Picture) Node(address string) *Node { return p.byAddress[address] }
+
+// Resolve is Node for an address that may also be another name of a node, as localhost is for 127.0.0.1.
+func (p *Picture) Resolve(address string) *Node {
+	return cmp.Or(p.byAddress[address], p.byAlias[address])
+}
+
+// ReplicasOf returns the addresses of the nodes that replicate from an address, directly or through others.
+func (p *Picture) ReplicasOf(address string) []string {
+	found := []string{address}
+	for i := 0; i < len(found); i++ {
+		for _, n := range p.Nodes {
+			if n.Master == found[i] && n.Address != address { // replicas may follow each other in a circle
+				found = append(found, n.Address)
+			}
+		}
+	}
+	return found[1:]
+}
 
 // Group returns the group with a name, or nil.
 func (p *Picture) Group(name string) *Group {

@@ -33,7 +33,7 @@ type Survey struct {
 	ctx          context.Context
 	running      sync.WaitGroup
 	reports      chan *report
-	forgotten    chan string
+	forgotten    chan []string
 	memberCount  atomic.Int64
 	hurriedAtMs  atomic.Int64
 	hasSentinels atomic.Bool
@@ -50,6 +50,8 @@ type Survey struct {
 	view    *clusterView      // the view of a cluster that is shown; nil without a cluster
 	viewAt  time.Time
 	journal journal
+
+	forgotAt time.Time // when Forget was last called
 }
 
 // member is a server that is watched.
@@ -79,7 +81,7 @@ type member struct {
 func Start(ctx context.Context, o Options) *Survey {
 	o.Login.Name, o.SentinelLogin.Name = client.DashboardName, client.DashboardName
 	s := &Survey{
-		options: o, ctx: ctx, reports: make(chan *report), forgotten: make(chan string), next: make(chan struct{}),
+		options: o, ctx: ctx, reports: make(chan *report), forgotten: make(chan []string), next: make(chan struct{}),
 		members: map[string]*member{}, aliases: map[string]*alias{},
 	}
 	s.publish()
@@ -100,10 +102,10 @@ func (s *Survey) Picture() (*Picture, <-chan struct{}) {
 // Hurry says that the deployment is changing: for some seconds the lists of nodes and slots are asked for more often.
 func (s *Survey) Hurry() { s.hurriedAtMs.Store(time.Now().UnixMilli()) }
 
-// Forget ends the watching of a server. It is found again if another server names it.
-func (s *Survey) Forget(address string) {
+// Forget ends the watching of servers. One is found again if another server names it when it is next asked.
+func (s *Survey) Forget(addresses ...string) {
 	select {
-	case s.forgotten <- address:
+	case s.forgotten <- addresses:
 	case <-s.ctx.Done():
 	}
 }
@@ -135,9 +137,11 @@ func (s *Survey) own() {
 			return
 		case r := <-s.reports:
 			news = s.take(r)
-		case address := <-s.forgotten:
-			s.drop(address)
-			news = true
+		case addresses := <-s.forgotten:
+			for _, address := range addresses {
+				s.drop(address)
+			}
+			s.forgotAt, news = time.Now(), true
 		case <-due.C:
 			s.publish()
 			soon = false

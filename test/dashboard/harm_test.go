@@ -1,0 +1,139 @@
+package dashboard
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/act"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/test/cluster"
+	"kvorum/test/peer"
+)
+
+func (s *server) startReplica(args ...string) *server {
+	s.t.Helper()
+	replica := startServer(s.t, here, true, append([]string{"--replicaof", s.host, s.port}, args...)...)
+	wait.For(s.t, "the replica follows", func() bool { return replica.follows(s) })
+	return replica
+}
+
+func (p *page) wantRisks(want string, r act.Request) {
+	p.t.Helper()
+	var plan shownPlan
+	if p.must("plan", r, &plan); keysOf(plan.Risks) != want {
+		p.t.Errorf("%+v has the risks %q, want %q", r, keysOf(plan.Risks), want)
+	}
+}
+
+func TestRemovedReplicaStaysForgotten(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true, "--min-replicas-to-write", "2")
+	stays, leaves := master.startReplica(), master.startReplica()
+	below := leaves.startReplica()
+	p := startPage(t, "--connect", master.address()+",localhost:"+stays.port)
+	p.awaitWell(group(master.address(), stays.address(), leaves.address(), below.address()))
+	p.wantRisks("risk.replicas risk.seed", act.Request{Action: "remove", Node: stays.address()})
+	p.wantRisks("", act.Request{Action: "remove", Node: below.address()})
+	if plan := p.act(act.Request{Action: "remove", Node: leaves.address()}); keysOf(plan.Risks) != "risk.replicas risk.chain" {
+		t.Errorf("the risks are %v", plan.Risks)
+	}
+	// A picture with this key comes from answers after the removal.
+	master.want("OK", "CONFIG", "SET", "min-replicas-to-write", "0")
+	master.want("OK", "SET", "later", "1")
+	now := p.await("the master has the key", func(now *survey.Picture) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.Keys == 1 })) == 2
+	})
+	if have := layout(now); have != group(master.address(), stays.address()) {
+		t.Errorf("the deployment is\n%s", have)
+	}
+}
+
+func TestAddingAReplicaNamesWhatIsLost(t *testing.T) {
+	t.Parallel()
+	p, master, replica := startPair(t)
+	add := func(address string) act.Request {
+		return act.Request{Action: "add", Role: "replica", Group: master.address(), Address: address}
+	}
+	for _, member := range []*server{master, replica} {
+		p.refuses(member.address()+" is already part", "plan", add("localhost:"+member.port))
+	}
+	other := startServer(t, here, true)
+	copied := other.startReplica()
+	p.wantRisks("risk.replace.replicas", add(other.address()))
+	p.wantRisks("risk.leaves", add(copied.address()))
+}
+
+// The replica comes first, and its file cannot be rewritten. The master still gets the password, and saves it.
+func TestPasswordReachesAllNodesThoughAFileIsLost(t *testing.T) {
+	t.Parallel()
+	write := func(name, content string) string {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	start := func(file string, args ...string) *server {
+		s := &server{t: t, host: here, port: strconv.Itoa(peer.ReservePort(t))}
+		s.Server = peer.StartKvorum(t, append([]string{file, "--bind", here, "--port", s.port, "--repl-diskless-sync-delay", "0"}, args...)...)
+		return s
+	}
+	kept, lost := write("master.conf", ""), write("replica.conf", "")
+	master := start(kept)
+	replica := start(lost, "--replicaof", here, master.port, "--aclfile", write("users.acl", "user default on nopass ~* &* +@all\n"))
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), replica.address()))
+	if err := os.RemoveAll(filepath.Dir(lost)); err != nil {
+		t.Fatal(err)
+	}
+	plan, failure := p.attempt(act.Request{Action: "setting", Name: "requirepass", Value: "sesame"})
+	if keysOf(plan.Risks) != "risk.password risk.password.aclfile" {
+		t.Errorf("the risks are %v", plan.Risks)
+	}
+	if !strings.Contains(failure, "is in effect") || !strings.Contains(failure, replica.address()) {
+		t.Errorf("the action ends with %q", failure)
+	}
+	if file, _ := os.ReadFile(kept); !strings.Contains(string(file), `requirepass "sesame"`) {
+		t.Errorf("the master's file is\n%s", file)
+	}
+}
+
+func TestFailoverNamesSettingsThatWillDoHarm(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	heir := master.startReplica()
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), heir.address()))
+	failover := act.Request{Action: "failover", Group: master.address()}
+	p.wantRisks("risk.clients", failover)
+	heir.want("OK", "CONFIG", "SET", "maxmemory", "1kb", "min-replicas-to-write", "2")
+	p.await("the limit is known", func(now *survey.Picture) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.MemoryMost > 0 })) == 1
+	})
+	p.wantRisks("risk.maxmemory.replica risk.replicas risk.clients", failover)
+}
+
+// masterauth is set on the replica only.
+func TestFailoverNamesAMissingMasterauth(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "k", "k")
+	master, heir := c.Masters[0], c.Replicas[0]
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	for _, n := range []*cluster.Node{master, heir} {
+		n.Must("ACL", "SETUSER", "admin", "on", ">rules", "~*", "&*", "+@all")
+	}
+	p := startPage(t, "--connect", address(master), "--user", "admin", "--pass", "rules")
+	failover := act.Request{Action: "failover", Group: p.awaitWell(group(address(master), address(heir))).Groups[0].Name}
+	p.logIn("admin", "rules")
+	p.wantRisks("", failover)
+	heir.Must("CONFIG", "SET", "requirepass", "sesame")
+	p.wantRisks("risk.heir.auth", failover)
+	master.Must("CONFIG", "SET", "masterauth", "wrong")
+	p.wantRisks("risk.heir.auth", failover)
+	master.Must("CONFIG", "SET", "masterauth", "sesame")
+	p.wantRisks("", failover)
+}
