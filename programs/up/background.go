@@ -5,8 +5,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
+	"kvorum/base/quote"
 	"kvorum/process/child"
 )
 
@@ -19,16 +21,26 @@ import (
 //
 // Later messages go to a file in the folder of the deployment.
 
-// backgroundEnv marks the child.
-const backgroundEnv = "KVORUM_UP_BACKGROUND"
+const (
+	// backgroundEnv marks the child.
+	backgroundEnv = "KVORUM_UP_BACKGROUND"
+	// directivesEnv has the child's directives, quoted. They may contain passwords, and every user can read a command line.
+	directivesEnv = "KVORUM_UP_DIRECTIVES"
+)
+
+// inheritedDirectives returns the directives that detach has passed to this process.
+func inheritedDirectives() []string {
+	words, _ := quote.Words(os.Getenv(directivesEnv)) // detach has quoted them
+	return words
+}
 
 func isBackground() bool { return os.Getenv(backgroundEnv) != "" }
 
 // errBackground has no text of its own: the child has told the reason.
-var errBackground = errors.New("the deployment has not started")
+var errBackground = errors.New("the deployment failed to start")
 
-// detach starts the child and waits until it is healthy.
-func detach(dir string, out io.Writer) error {
+// detach starts the child and waits until it is healthy. directives are the words after -- in the command line.
+func detach(dir string, directives []string, out io.Writer) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -52,10 +64,18 @@ func detach(dir string, out io.Writer) error {
 		return errors.Join(err, tell.Close())
 	}
 	defer healthy.Close()
+	args := os.Args
+	if at := slices.Index(args, "--"); at >= 0 {
+		args = args[:at]
+	}
+	var quoted []byte
+	for _, word := range directives {
+		quoted = append(quote.Append(quoted, word), ' ')
+	}
 	path, err := child.Self()
 	if err == nil {
-		_, err = os.StartProcess(path, os.Args, &os.ProcAttr{
-			Env: append(os.Environ(), backgroundEnv+"=1"), Files: []*os.File{null, log, log, tell, report},
+		_, err = os.StartProcess(path, args, &os.ProcAttr{
+			Env: append(os.Environ(), backgroundEnv+"=1", directivesEnv+"="+string(quoted)), Files: []*os.File{null, log, log, tell, report},
 			Sys: &syscall.SysProcAttr{Setsid: true},
 		})
 	}

@@ -8,34 +8,46 @@ import (
 
 // ways says how programs reach the running deployment: first the way that every program can take.
 func (r *run) ways() string {
+	if !r.requiresAuth() {
+		return r.endpoints("")
+	}
+	return r.endpoints(" --askpass") + "\nClients must authenticate: add the password to these calls, as in password=... for Python.\n"
+}
+
+// endpoints lists the ways to connect. auth is the option by which kvorum cli authenticates to a server.
+func (r *run) endpoints(auth string) string {
 	lines := func(d *deployment) string {
-		if d.TLS {
-			return d.connectTLS(r.dir)
+		option := auth
+		if d.Kind == sentinel { // the shell example talks to a Sentinel, which has no password
+			option = ""
 		}
-		return d.connect()
+		if d.TLS {
+			return d.connectTLS(r.dir, option)
+		}
+		return d.connect(option)
 	}
 	plain := &deployment{Kind: single, Port: r.d.Port + plainOffset, TLS: r.d.TLS}
-	const following = "Connect, as to one server (port %d follows the master):\n%s"
+	const following = "Connect with any client (port %d always leads to the current master):\n%s"
 	switch {
 	case r.proxy != nil && r.d.Kind == sentinel:
-		return fmt.Sprintf(following+"\nOr with a client that knows Sentinels:\n%s", plain.Port, lines(plain), lines(r.d))
+		return fmt.Sprintf(following+"\nOr with a Sentinel-aware client:\n%s", plain.Port, lines(plain), lines(r.d))
 	case r.proxy != nil:
 		master := &deployment{Kind: single, Port: r.proxy.master, TLS: r.d.TLS}
-		return fmt.Sprintf(following+"\nOr to the present master itself, which is faster:\n%s", plain.Port, lines(plain), lines(master))
+		return fmt.Sprintf(following+"\nOr directly to the current master, which is faster:\n%s", plain.Port, lines(plain), lines(master))
 	case !r.plain:
 		return "Connect:\n" + lines(r.d)
 	}
-	return fmt.Sprintf("Connect, as to one server (any of the ports %d to %d):\n%s\nOr with a client that knows clusters, which is faster:\n%s",
+	return fmt.Sprintf("Connect with any client (proxy ports %d to %d):\n%s\nOr with a cluster-aware client, which is faster:\n%s",
 		plain.Port, plain.Port+len(r.nodes)-1, lines(plain), lines(r.d))
 }
 
 // connect says how programs reach the deployment.
-func (d *deployment) connect() string {
+func (d *deployment) connect(auth string) string {
 	var b strings.Builder
 	line := func(name, code string) { fmt.Fprintf(&b, "  %-11s %s\n", name, code) }
 	switch d.Kind {
 	case clustered:
-		line("shell", fmt.Sprintf("%s cli -c -p %d", os.Args[0], d.Port))
+		line("shell", fmt.Sprintf("%s cli -c -p %d%s", os.Args[0], d.Port, auth))
 		line("Python", fmt.Sprintf("redis.cluster.RedisCluster(host=%q, port=%d)", host, d.Port))
 		line("Node.js", fmt.Sprintf("new Redis.Cluster([{ host: '%s', port: %d }])   // ioredis", host, d.Port))
 		line("Go", fmt.Sprintf("redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{\"%s:%d\"}})", host, d.Port))
@@ -48,7 +60,7 @@ func (d *deployment) connect() string {
 		line("Go", fmt.Sprintf("redis.NewFailoverClient(&redis.FailoverOptions{MasterName: %q,\n%14sSentinelAddrs: []string{\"%s:%d\"}})", masterName, "", host, first))
 		line("Java", fmt.Sprintf("new JedisSentinelPool(%q, Set.of(\"%s:%d\"))", masterName, host, first))
 	default:
-		line("shell", fmt.Sprintf("%s cli -p %d", os.Args[0], d.Port))
+		line("shell", fmt.Sprintf("%s cli -p %d%s", os.Args[0], d.Port, auth))
 		line("Python", fmt.Sprintf("redis.Redis(host=%q, port=%d)", host, d.Port))
 		line("Node.js", fmt.Sprintf("new Redis(%d, '%s')   // ioredis", d.Port, host))
 		line("Go", fmt.Sprintf("redis.NewClient(&redis.Options{Addr: \"%s:%d\"})", host, d.Port))
@@ -68,7 +80,7 @@ func (d *deployment) describe() string {
 func (d *deployment) describeNodes() string {
 	switch d.Kind {
 	case single:
-		return fmt.Sprintf("one server on port %d", d.Port)
+		return fmt.Sprintf("a standalone server on port %d", d.Port)
 	case replication:
 		return fmt.Sprintf("a master on port %d and %s", d.Port, count(d.Replicas, "replica"))
 	case sentinel:
@@ -77,10 +89,10 @@ func (d *deployment) describeNodes() string {
 	text := fmt.Sprintf("a cluster of %s with %s each, on ports %d to %d", count(d.Masters, "master"), count(d.Replicas, "replica"),
 		d.firstPort(), d.firstPort()+d.Masters*(1+d.Replicas)-1)
 	if d.Kind == proxied {
-		text = fmt.Sprintf("a proxy on port %d before %s", d.Port, text)
+		text = fmt.Sprintf("a proxy on port %d in front of %s", d.Port, text)
 	}
 	if d.Masters < 3 && d.Replicas > 0 {
-		text += " (replicas take over by themselves only if there are 3 masters)"
+		text += " (automatic failover needs at least 3 masters)"
 	}
 	return text
 }

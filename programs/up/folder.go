@@ -37,7 +37,7 @@ func home() (string, error) {
 	}
 	dir, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("no folder for the data: %w; --dir names one", err)
+		return "", fmt.Errorf("no data directory: %w; specify one with --dir", err)
 	}
 	return filepath.Join(dir, ".local", "share", "kvorum"), nil
 }
@@ -141,7 +141,7 @@ func runningAs(dir string) (pid int, err error) {
 func checkIdle(dir string) error {
 	pid, err := runningAs(dir)
 	if err == nil && pid != 0 {
-		err = fmt.Errorf("the deployment in %s runs already, as process %d", dir, pid)
+		err = fmt.Errorf("the deployment in %s is already running as process %d", dir, pid)
 	}
 	return err
 }
@@ -157,7 +157,7 @@ func lockFolder(dir string, say func(string, ...any)) (*locks, error) {
 		return nil, err
 	}
 	if program == nil {
-		return nil, cmp.Or(checkIdle(dir), fmt.Errorf("another program starts or ends the deployment in %s", dir))
+		return nil, cmp.Or(checkIdle(dir), fmt.Errorf("another process is starting or stopping the deployment in %s", dir))
 	}
 	id := strconv.Itoa(os.Getpid()) + "\n"
 	if _, err := program.WriteAt([]byte(id), 0); err != nil {
@@ -173,10 +173,10 @@ func lockFolder(dir string, say func(string, ...any)) (*locks, error) {
 			return &locks{program, nodes}, err
 		}
 		if time.Now().After(end) {
-			return nil, fmt.Errorf("nodes of an earlier start still run in %s", dir)
+			return nil, fmt.Errorf("nodes from a previous run are still running in %s", dir)
 		}
 		if !said {
-			say("Nodes of an earlier start are still saving their data.")
+			say("Waiting for nodes from a previous run to save their data.")
 			said = true
 		}
 	}

@@ -82,6 +82,12 @@ func (l *healthConn) send(words []string) (resp.Value, error) {
 	return v, err
 }
 
+// The troubles of a node that says nothing about itself.
+const (
+	unresponsive = "is not responding"
+	notRunning   = "is not running"
+)
+
 // state is what a node says about itself.
 type state struct {
 	trouble string // why the node is not healthy; "" if it is
@@ -103,7 +109,7 @@ func unanswered(err error) state {
 	if refusesLogin(err.Error()) {
 		return state{trouble: locked}
 	}
-	return state{trouble: "does not answer", refused: errors.Is(err, syscall.ECONNREFUSED)}
+	return state{trouble: unresponsive, refused: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
 // look asks a node how it is.
@@ -122,14 +128,14 @@ func (n *node) look(d *deployment) state {
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
 	switch {
 	case f["loading"] == "1":
-		s.trouble, s.loading = "loads its data", true
+		s.trouble, s.loading = "is loading its dataset", true
 		if p := f["loading_loaded_perc"]; p != "" {
 			s.trouble += " (" + p + " %)"
 		}
 	case f["role"] == "slave":
 		s.master, _ = strconv.Atoi(f["master_port"]) // always a number
 		if f["master_link_status"] != "up" {
-			s.trouble = fmt.Sprintf("is not synchronized with %d", s.master)
+			s.trouble = fmt.Sprintf("is not in sync with %d", s.master)
 		}
 	}
 	if d.isCluster() {
@@ -146,14 +152,14 @@ func (n *node) look(d *deployment) state {
 func (n *node) lookAtCluster(s *state) {
 	info, err := n.health.ask(n.port, "CLUSTER", "INFO")
 	if err != nil {
-		s.trouble = "does not answer"
+		s.trouble = unresponsive
 		return
 	}
 	f := client.ParseInfo(info)
 	if s.trouble == "" && (f["cluster_state"] != "ok" || f["cluster_slots_ok"] != strconv.Itoa(slot.Count)) {
-		s.trouble = fmt.Sprintf("sees only %s of %d slots served", f["cluster_slots_ok"], slot.Count)
+		s.trouble = fmt.Sprintf("reports only %s of %d slots covered", f["cluster_slots_ok"], slot.Count)
 		if f["cluster_slots_ok"] == strconv.Itoa(slot.Count) {
-			s.trouble = "does not reach most masters yet"
+			s.trouble = "cannot reach a majority of the masters yet"
 		}
 	}
 	text, err := n.health.ask(n.port, "CLUSTER", "NODES")
@@ -172,7 +178,7 @@ func (n *node) lookAtProxy() state {
 		return unanswered(err)
 	}
 	if problem := client.ParseInfo(text)["problem"]; problem != "" {
-		return state{trouble: "does not know all masters: " + problem}
+		return state{trouble: "has not discovered all masters: " + problem}
 	}
 	return state{}
 }

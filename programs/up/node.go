@@ -37,6 +37,9 @@ type node struct {
 	endsAt time.Time // when the end of the process was noticed
 	down   bool      // the process has ended, and this was told
 	stays  bool      // the user has shut the node down
+
+	passwordAt time.Time // when health.password last changed
+	noConfig   bool      // the process does not support CONFIG GET
 }
 
 // start starts the process of a node.
@@ -66,7 +69,7 @@ func (n *node) start(s child.Starter) error {
 	// Without this file, status does not name the process.
 	_ = os.WriteFile(filepath.Join(n.dir, processFile), []byte(strconv.Itoa(n.cmd.Process.Pid)), 0o644)
 	done := make(chan struct{})
-	n.done, n.down, n.stays = done, false, false
+	n.done, n.down, n.stays, n.noConfig = done, false, false, false
 	cmd := n.cmd
 	go func() {
 		_ = cmd.Wait() // ProcessState has the result
@@ -117,10 +120,10 @@ func (n *node) ended() bool {
 // how says how the process has ended.
 func (n *node) how() string {
 	if status, ok := n.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return fmt.Sprintf("was killed by the signal %q", status.Signal())
+		return fmt.Sprintf("was killed by signal %q", status.Signal())
 	}
 	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-		return fmt.Sprintf("has ended with status %d", code)
+		return fmt.Sprintf("exited with status %d", code)
 	}
 	return "was shut down"
 }

@@ -2,6 +2,7 @@ package up
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -10,8 +11,8 @@ import (
 	"kvorum/client"
 )
 
-// occupant says what listens on ports that a deployment needs. It sends no password, because the program may be anybody's.
-func occupant(d *deployment, used []int) string {
+// occupant says what listens on ports that the deployment in dir needs. It sends no password, because the program may be anybody's.
+func occupant(d *deployment, dir string, used []int) string {
 	names := make([]string, len(used))
 	for i, p := range used {
 		names[i] = strconv.Itoa(p)
@@ -26,6 +27,14 @@ func occupant(d *deployment, used []int) string {
 	defer conn.close()
 	text, err := conn.ask(nodes[first].port, "INFO", "server")
 	info := client.ParseInfo(text)
+	named := func(owner string) string {
+		return fmt.Sprintf("a running kvorum deployment (%s) %s", command("status", "--dir", owner), listens)
+	}
+	if err != nil { // a password or TLS keeps the server from telling
+		if owner := ownerOf(nodes[first].port, dir); owner != "" {
+			return named(owner)
+		}
+	}
 	switch {
 	case err != nil && refusesLogin(err.Error()):
 		return "a server that requires a password " + listens
@@ -33,10 +42,32 @@ func occupant(d *deployment, used []int) string {
 		return "another program " + listens
 	}
 	if file := info["config_file"]; filepath.IsAbs(file) {
-		dir := filepath.Dir(filepath.Dir(file))
-		if pid, _ := runningAs(dir); pid != 0 { // after an error it counts as a server of its own
-			return fmt.Sprintf("a running deployment of kvorum (%s) %s", command("status", "--dir", dir), listens)
+		owner := filepath.Dir(filepath.Dir(file))
+		if pid, _ := runningAs(owner); pid != 0 { // after an error it counts as a server of its own
+			return named(owner)
 		}
 	}
 	return fmt.Sprintf("a running kvorum (process %s) %s", info["process_id"], listens)
+}
+
+// ownerOf returns the directory of another running deployment that has a node on a port, or "". It searches the default location and
+// the siblings of dir.
+func ownerOf(port int, dir string) string {
+	parents := []string{filepath.Dir(dir)}
+	if base, err := home(); err == nil {
+		parents = append(parents, base)
+	}
+	for _, parent := range parents {
+		entries, _ := os.ReadDir(parent) // what cannot be read is not named
+		for _, e := range entries {
+			other := filepath.Join(parent, e.Name())
+			if other == dir || processOf(filepath.Join(other, strconv.Itoa(port))) == "" {
+				continue
+			}
+			if pid, _ := runningAs(other); pid != 0 { // after an error it counts as stopped
+				return other
+			}
+		}
+	}
+	return ""
 }

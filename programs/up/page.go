@@ -4,10 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"time"
 
+	"kvorum/certs"
 	"kvorum/client"
 	"kvorum/programs/dashboard"
 )
@@ -25,26 +29,44 @@ const (
 // checkPagePort says what is wrong with the value of --dashboard.
 func checkPagePort(value string) error {
 	if port, err := strconv.Atoi(value); value != noPage && (err != nil || port < 1 || port > portMax) {
-		return fmt.Errorf("--dashboard wants a port or the word %s, not %q", noPage, value)
+		return fmt.Errorf("--dashboard must be a port or %s, not %q", noPage, value)
 	}
 	return nil
 }
 
-// openPage starts the dashboard in this process, says its address, and returns what ends it. port is the value of --dashboard. A
-// deployment works without the page, so nothing that goes wrong here keeps it from running.
-func (r *run) openPage(port string) (end func()) {
+// loginURL, as Options.URL, makes every user of the dashboard log in. The dashboard still listens on loopback only, and there it serves
+// plain HTTP under any loopback name.
+const loginURL = "https://localhost/"
+
+// page is the running dashboard.
+type page struct {
+	*dashboard.Dashboard
+	log      *os.File
+	password string // the monitoring credential
+}
+
+// openPage starts the dashboard in this process, and prints its URL. port is the value of --dashboard. A deployment works without the
+// dashboard, so nothing that goes wrong here keeps it from running.
+func (r *run) openPage(port string) {
+	if err := r.startPage(port); err != nil {
+		r.say("The dashboard is disabled: %v", err)
+	}
+}
+
+func (r *run) startPage(port string) error {
 	address := filepath.Join(r.dir, pageFile)
 	if err := os.Remove(address); err != nil && !errors.Is(err, fs.ErrNotExist) { // a program that was killed has left its file
-		r.say("There is no dashboard: %v.", err)
-		return func() {}
+		return err
 	}
 	if port == noPage {
-		return func() {}
+		return nil
+	}
+	if !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.hasData() && !n.isLocked() }) {
+		return fmt.Errorf("it needs credentials for the servers. Start it with a user's password in REDISCLI_AUTH:\n  %s", r.dashboardCommand())
 	}
 	log, err := openLog(filepath.Join(r.dir, pageLog))
 	if err != nil {
-		r.say("There is no dashboard: %v.", err)
-		return func() {}
+		return err
 	}
 	o := dashboard.Options{Listen: client.Address(host, r.d.Port+pageOffset), BackupDir: filepath.Join(r.dir, backupFolder), Log: log}
 	if port != "" {
@@ -55,22 +77,62 @@ func (r *run) openPage(port string) (end func()) {
 		o.Survey.Seeds = append(o.Survey.Seeds, client.Address(host, n.port))
 		o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = n.health.trust, n.health.trust
 	}
-	page, err := dashboard.Start(o)
+	password, agreed := r.commonPassword()
 	remark := ""
+	if !agreed {
+		remark = "   (the servers' passwords differ, so it monitors only those without one)"
+	} else if password != "" && r.requiresAuth() {
+		o.URL, o.Survey.Login.Password, o.Survey.Login.On = loginURL, password, true
+		remark = "   (log in with the servers' password)"
+	}
+	started, err := dashboard.Start(o)
 	if err != nil {
-		remark, o.Listen = fmt.Sprintf("   (%s is not free)", o.Listen), host+":0"
-		page, err = dashboard.Start(o)
+		remark += fmt.Sprintf("   (%s is in use)", o.Listen)
+		o.Listen = host + ":0"
+		started, err = dashboard.Start(o)
 	}
 	if err != nil {
-		r.say("There is no dashboard: %v.", errors.Join(err, log.Close()))
-		return func() {}
+		return errors.Join(err, log.Close())
 	}
-	r.say("Dashboard: %s%s", page.URL(), remark)
-	_ = os.WriteFile(address, []byte(page.URL()), 0o644) // without this file, status does not name the page
-	return func() {
-		page.Close()
-		_, _ = os.Remove(address), log.Close() // the next start removes the file, too
+	r.page = &page{started, log, password}
+	r.say("Dashboard: %s%s", started.URL(), remark)
+	_ = os.WriteFile(address, []byte(started.URL()), 0o644) // without this file, status does not name the page
+	return nil
+}
+
+// dashboardCommand returns the command line of a separate dashboard for the deployment.
+func (r *run) dashboardCommand() string {
+	line := fmt.Sprintf("%s dashboard --connect %s --user NAME", os.Args[0], client.Address(host, r.d.Port))
+	if r.d.TLS {
+		line += " --tls --cacert " + shellWord(filepath.Join(r.dir, tlsFolder, certs.CreatedCA))
 	}
+	return line
+}
+
+// closePage stops the dashboard, if there is one.
+func (r *run) closePage() {
+	if r.page == nil {
+		return
+	}
+	r.page.Close()
+	_, _ = os.Remove(filepath.Join(r.dir, pageFile)), r.page.log.Close() // the next start removes the file, too
+	r.page = nil
+}
+
+// renewPage restarts the dashboard on its port when the servers have a new password, because its credential is fixed. It first lets the
+// passwords settle: the change may be an action of this very dashboard, which a restart would cancel.
+func (r *run) renewPage() {
+	password, agreed := r.commonPassword()
+	if r.page == nil || !agreed || password == r.page.password {
+		return
+	}
+	if slices.ContainsFunc(r.nodes, func(n *node) bool { return time.Since(n.passwordAt) < patience }) {
+		return
+	}
+	address, _ := url.Parse(r.page.URL()) // the URL is valid
+	r.event("the password has changed: restarting the dashboard")
+	r.closePage()
+	r.openPage(address.Port())
 }
 
 // pageOf returns the address of the dashboard of a running deployment, or "".

@@ -5,20 +5,22 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"kvorum/base/quote"
 	"kvorum/config"
 )
 
-// With requirepass, everybody who talks to the servers needs the password: this program, replicas, Sentinels and proxies. The dashboard
-// does not get it, because it would let in whoever opens the page.
+// With requirepass, everybody who talks to the servers needs the password: this program, replicas, Sentinels, proxies and the
+// dashboard. The dashboard uses it only for monitoring, and then requires a login for everything.
 
 // passwordFile is in the directory of a node that has a password. It is for up status, which does not get the directives.
 const passwordFile = "password"
 
 // locked is the trouble of a node that refuses this program, as with an ACL file in which the user default is off.
-const locked = "cannot be checked: it wants other credentials than requirepass"
+const locked = "cannot be checked: it requires credentials other than the requirepass known to kvorum up"
 
 func (n *node) isLocked() bool { return n.seen.trouble == locked }
 
@@ -55,7 +57,7 @@ func (n *node) passwordArgs(password string) []string {
 
 // usePassword notes the password of a node; "" for none.
 func (n *node) usePassword(password string) error {
-	n.health.password = password
+	n.health.password, n.passwordAt = password, time.Now()
 	path := filepath.Join(n.dir, passwordFile)
 	if password != "" {
 		return os.WriteFile(path, []byte(password), 0o600)
@@ -64,6 +66,75 @@ func (n *node) usePassword(password string) error {
 		return err
 	}
 	return nil
+}
+
+// learnPassword notes a requirepass that was changed at runtime. This program's connection stays authenticated then, so it can ask.
+func (n *node) learnPassword() {
+	if !n.hasData() || n.noConfig || silent(&n.seen) {
+		return
+	}
+	v, err := n.health.do(n.port, "CONFIG", "GET", "requirepass")
+	if err != nil {
+		n.noConfig = strings.HasPrefix(err.Error(), "ERR unknown") || strings.HasPrefix(err.Error(), "NOPERM")
+	} else if len(v.Elems) == 2 && string(v.Elems[1].Str) != n.health.password {
+		_ = n.usePassword(string(v.Elems[1].Str)) // without the file, status cannot check the node
+	}
+}
+
+// commonPassword returns the password of the running servers, or "" and false if they differ or none runs.
+func (r *run) commonPassword() (password string, agreed bool) {
+	var passwords []string
+	for _, n := range r.nodes {
+		if n.hasData() && !n.ended() {
+			passwords = append(passwords, n.health.password)
+		}
+	}
+	passwords = slices.Compact(passwords)
+	if len(passwords) != 1 {
+		return "", false
+	}
+	return passwords[0], true
+}
+
+// requiresAuth reports whether a server refuses clients without credentials. requirepass does not tell: ACL rules override it.
+func (r *run) requiresAuth() bool {
+	return slices.ContainsFunc(r.nodes, func(n *node) bool {
+		if !n.hasData() {
+			return false
+		}
+		anonymous := healthConn{trust: n.health.trust}
+		defer anonymous.close()
+		_, err := anonymous.ask(n.port, "PING")
+		return err != nil && (n.health.password != "" || refusesLogin(err.Error())) // a slow server has the password that it should have
+	})
+}
+
+// shownDirectives returns the user's directives as words for a shell, with a placeholder for each password.
+func shownDirectives(args []string) []string {
+	const placeholder = "<password>" // unquoted, so that a shell rejects the line instead of taking this as the password
+	var shown []string
+	name, secretNext := "", false
+	for _, word := range args {
+		switch {
+		case secretNext:
+			shown, secretNext = append(shown, placeholder), false
+		case strings.HasPrefix(word, "--"):
+			var value string
+			name, value, _ = strings.Cut(word[len("--"):], " ") // "--name value" may be one word
+			secret := config.Redact(name) && !strings.HasSuffix(strings.ToLower(name), "user")
+			secretNext = secret && value == ""
+			if value != "" && (secret || strings.EqualFold(name, "user") && strings.ContainsAny(value, "<>")) {
+				shown = append(shown, shellWord("--"+name), placeholder)
+			} else {
+				shown = append(shown, shellWord(word))
+			}
+		case strings.EqualFold(name, "user") && strings.ContainsAny(word, "<>"):
+			shown = append(shown, `\>`+placeholder)
+		default:
+			shown = append(shown, shellWord(word))
+		}
+	}
+	return shown
 }
 
 // passwordOf returns what usePassword has noted for the node in a directory.

@@ -88,7 +88,7 @@ func (r *request) choose(dir string) (*deployment, error) {
 			break
 		}
 	}
-	return nil, fmt.Errorf("%s has the data of another deployment, %s.\nThis starts it:       %s\nThis makes a new one: %s",
+	return nil, fmt.Errorf("%s holds the data of another deployment, %s.\nTo start it:         %s\nTo create a new one: %s",
 		dir, had.describe(), command(had.Kind, "--dir", dir), r.start(&r.want, beside(dir, other)))
 }
 
@@ -96,12 +96,17 @@ func (r *request) choose(dir string) (*deployment, error) {
 func command(words ...string) string {
 	line := os.Args[0] + " up"
 	for _, w := range words {
-		if strings.ContainsAny(w, " \t'\"\\$&;()<>|*?[]`#~!{}") {
-			w = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-		line += " " + w
+		line += " " + shellWord(w)
 	}
 	return line
+}
+
+// shellWord quotes a word for a shell, if necessary.
+func shellWord(w string) string {
+	if w == "" || strings.ContainsAny(w, " \t'\"\\$&;()<>|*?[]`#~!{}") {
+		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+	}
+	return w
 }
 
 // command returns the command line that does something else with the deployment of this request.
@@ -139,7 +144,7 @@ func (r *request) start(d *deployment, dir string) string {
 		words = append(words, "--detach")
 	}
 	if len(r.args) > 0 {
-		words = append(append(words, "--"), r.args...)
+		return command(words...) + " -- " + strings.Join(shownDirectives(r.args), " ")
 	}
 	return command(words...)
 }
@@ -150,7 +155,7 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 	if len(used) == 0 {
 		return nil
 	}
-	err := errors.New(occupant(d, used))
+	err := errors.New(occupant(d, dir, used))
 	had, errState := readState(dir)
 	if errState != nil {
 		return errState
@@ -166,15 +171,15 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 	}
 	switch {
 	case !found:
-		return fmt.Errorf("%w: end it", err)
+		return fmt.Errorf("%w: stop it", err)
 	case had == nil:
-		return fmt.Errorf("%w: end it, or choose other ports, for instance\n  %s", err, r.start(&other, r.dir))
+		return fmt.Errorf("%w: stop it, or choose other ports, for example\n  %s", err, r.start(&other, r.dir))
 	}
 	place := ""
 	if r.dir != "" {
 		place = beside(r.dir, other.Port)
 	}
-	return fmt.Errorf("%w: end it, or start another deployment, whose data are its own, for instance\n  %s", err, r.start(&other, place))
+	return fmt.Errorf("%w: stop it, or start another deployment with its own data, for example\n  %s", err, r.start(&other, place))
 }
 
 const (
@@ -200,5 +205,5 @@ func processOf(dir string) string {
 // howEnded says how the node of a folder has ended.
 func howEnded(dir string) string {
 	text, _ := os.ReadFile(filepath.Join(dir, endedFile)) // without the file nobody has noticed yet
-	return cmp.Or(string(text), "does not run")
+	return cmp.Or(string(text), notRunning)
 }

@@ -90,26 +90,26 @@ func (d *deployment) ports(s *spec) []int {
 func (d *deployment) check() error {
 	switch {
 	case d.Masters < 1 || d.Replicas < 0:
-		return fmt.Errorf("a deployment has at least one master, and no negative number of replicas")
+		return fmt.Errorf("a deployment needs at least one master, and --replicas cannot be negative")
 	case !d.isCluster() && d.Masters != 1:
-		return fmt.Errorf("%s has one master; several masters share the keys in a cluster: up cluster --masters %d", d.Kind, d.Masters)
+		return fmt.Errorf("%s has one master; for sharding, use a cluster: up cluster --masters %d", d.Kind, d.Masters)
 	case d.Sync && d.Kind == single:
 		return fmt.Errorf("--sync needs replicas, and a single server has none: up sentinel --sync")
 	case d.Sync && d.Replicas < syncReplicas:
-		return fmt.Errorf("--sync needs at least %d replicas of each master, or one failure would stop all writes: leave out --replicas %d", syncReplicas, d.Replicas)
+		return fmt.Errorf("--sync needs at least %d replicas per master, or one failure would stop all writes: omit --replicas %d", syncReplicas, d.Replicas)
 	case d.Kind == single && d.Replicas != 0:
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
 	case (d.Kind == replication || d.Kind == sentinel) && d.Replicas == 0:
 		return fmt.Errorf("%s needs at least one replica", d.Kind)
 	case d.Masters > mostNodes || d.Replicas > mostNodes || d.Masters*(1+d.Replicas) > mostNodes:
-		return fmt.Errorf("more than %d nodes on one machine", mostNodes)
+		return fmt.Errorf("more than %d nodes on one machine are not supported", mostNodes)
 	case d.Port < 1:
-		return fmt.Errorf("the port must be a number from 1 on")
+		return fmt.Errorf("--port must be a positive number")
 	}
 	for _, s := range d.nodes() {
 		for _, p := range d.ports(&s) {
 			if p > portMax {
-				return fmt.Errorf("port %d is too high: with it a node would have to listen on port %d, and %d is the last one", d.Port, p, portMax)
+				return fmt.Errorf("port %d is too high: a node would have to listen on port %d, and the maximum is %d", d.Port, p, portMax)
 			}
 		}
 	}
@@ -178,7 +178,7 @@ func (d *deployment) files(s *spec, all []spec, password string) map[string]stri
 }
 
 // writtenOnce is the first line of the configuration of a server or a proxy.
-const writtenOnce = "# Written once, when kvorum up made this node. Changes are kept."
+const writtenOnce = "# Generated when kvorum up created this node. Your changes are kept."
 
 // proxyConfig returns the configuration of the proxy. Its requests wait for longer than a replica needs to take over.
 func (d *deployment) proxyConfig(all []spec, password string) string {

@@ -55,7 +55,7 @@ func (r *run) openProxy() (end func()) {
 	}
 	end, err := r.startProxy()
 	if err != nil {
-		r.say("There is no address that follows the master: %v.", err)
+		r.say("The master endpoint is disabled: %v.", err)
 		return func() {}
 	}
 	return end
@@ -181,7 +181,7 @@ func (r *run) followMaster() {
 }
 
 // followPassword gives the proxy the password that the master has now. The proxy needs it for its own connections, such as those for
-// Pub/Sub. This program's connection stays authenticated when the password changes, so it can ask.
+// Pub/Sub.
 func (r *run) followPassword() {
 	p := r.proxy
 	if p == nil {
@@ -195,18 +195,12 @@ func (r *run) followPassword() {
 		return
 	}
 	password := master.health.password
-	if v, err := master.health.do(master.port, "CONFIG", "GET", "requirepass"); err == nil && len(v.Elems) == 2 { // CONFIG may be disabled
-		password = string(v.Elems[1].Str)
-	}
-	if password != master.health.password {
-		_ = master.usePassword(password) // without the file, status cannot check the node
-	}
 	if password == p.pool.Access.Password {
 		return
 	}
 	p.pool.Access.Password = password
 	if err := p.Reload([]route.PoolOptions{p.pool}); err != nil {
-		r.event("the address that follows the master cannot use the new password: %v", err)
+		r.event("the master endpoint cannot use the new password: %v", err)
 	} else if r.d.Kind == replication {
 		p.show()
 	}

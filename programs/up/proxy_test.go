@@ -16,11 +16,17 @@ import (
 // following connects to the address that follows the master, which the program has to name first.
 func following(t *testing.T, p *program, port int) (do func(words ...string) string) {
 	t.Helper()
-	p.await("Ctrl-C ends")
+	p.await("Ctrl-C stops")
 	if _, first, _ := strings.Cut(p.output(), " cli "); !strings.HasPrefix(first, fmt.Sprintf("-p %d\n", port+plainOffset)) {
 		t.Fatalf("the port that follows the master is not named first:\n%s", p.output())
 	}
-	raw, err := net.Dial("tcp", client.Address("127.0.0.1", port+plainOffset))
+	return connect(t, p, port+plainOffset)
+}
+
+// connect returns a function that sends commands on one connection.
+func connect(t *testing.T, p *program, port int) (do func(words ...string) string) {
+	t.Helper()
+	raw, err := net.Dial("tcp", client.Address("127.0.0.1", port))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,14 +62,14 @@ func TestOneAddressFollowsTheMaster(t *testing.T) {
 	if have := do("MSET", "a", "1", "b", "2") + do("RENAME", "a", "b") + do("SELECT", "1") + do("SELECT", "0"); have != "OKOKOKOK" {
 		t.Errorf("keys of any slots, and databases: %s", have)
 	}
-	if text, _ := run(t, "status", "--dir", dir); !strings.Contains(text, fmt.Sprintf("Follows the master: 127.0.0.1:%d\n", port+plainOffset)) {
+	if text, _ := run(t, "status", "--dir", dir); !strings.Contains(text, fmt.Sprintf("Master endpoint: 127.0.0.1:%d\n", port+plainOffset)) {
 		t.Errorf("the status lacks the address:\n%s", text)
 	}
 
 	wait.For(t, "that the failover begins", func() bool { return ask(t, port, "FAILOVER", "TO", "127.0.0.1", strconv.Itoa(port+1)) == "OK" })
 	awaitWritesAt(t, do, port+1)
-	p.await(fmt.Sprintf("%d is the master now", port+1))
-	p.await(fmt.Sprintf("%d is a replica of %d now", port, port+1))
+	p.await(fmt.Sprintf("%d was promoted to master", port+1))
+	p.await(fmt.Sprintf("%d is now a replica of %d", port, port+1))
 	p.stop()
 
 	p = start(t, args...)
@@ -97,7 +103,7 @@ func TestOneAddressFollowsTheSentinels(t *testing.T) {
 	}
 	defer other.Close()
 	p = start(t, "replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
-	p.await("There is no address that follows the master: ")
+	p.await("The master endpoint is disabled: ")
 	p.await(fmt.Sprintf("Connect:\n  shell       kvorum cli -p %d\n", port))
 }
 
@@ -105,7 +111,7 @@ func TestOneAddressFollowsTheSentinels(t *testing.T) {
 func TestOneAddressHasTheUsersOfTheMaster(t *testing.T) {
 	port := reserve(t, 2)
 	p := start(t, "replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
-	p.await("Ctrl-C ends")
+	p.await("Ctrl-C stops")
 	ask(t, port, "ACL", "SETUSER", "app", "on", ">p", "~app:*", "+@all")
 	do := following(t, p, port)
 	if have := do("AUTH", "app", "p") + do("SET", "app:k", "1") + do("SET", "k", "1"); !strings.HasPrefix(have, "OKOKNOPERM") {

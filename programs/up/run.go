@@ -35,6 +35,7 @@ type run struct {
 	signals chan os.Signal
 	watch   watcher
 	proxy   *masterProxy // nil unless there is an address that follows the master
+	page    *page        // nil unless the dashboard runs
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
 }
 
@@ -70,7 +71,7 @@ func (r *run) opensPlainPorts(args []string) bool {
 	}
 	for _, s := range r.d.nodes() {
 		if p := s.port + plainOffset; inUse(p) {
-			r.say("Another program listens on port %d of %s, so the nodes have no ports for programs that do not know clusters.", p, host)
+			r.say("Another program listens on port %d of %s, so the nodes' proxy ports are disabled.", p, host)
 			return false
 		}
 	}
@@ -153,12 +154,12 @@ func (r *run) startTrouble() (trouble string, err error) {
 	for _, n := range r.nodes {
 		switch {
 		case n.ended():
-			return "", fmt.Errorf("node %d %s. The end of its log, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
+			return "", fmt.Errorf("node %d %s. The last lines of its log file, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
 		case n.seen.tooFew != 0:
 			return "", fmt.Errorf("node %d: %w", n.port, r.d.tooFewReplicas(n.seen.tooFew))
 		case unchecked && (n.isLocked() || !silent(&n.seen)): // it answers, and the others may never get healthy without credentials
 		case n.role == isProxy && refusesLogin(n.seen.trouble):
-			return "", fmt.Errorf("the servers refuse the proxy: put their password into %s as redis_auth", filepath.Join(n.dir, proxyFile))
+			return "", fmt.Errorf("the proxy cannot authenticate to the servers: set redis_auth in %s to their password", filepath.Join(n.dir, proxyFile))
 		case trouble != "":
 		case n.seen.trouble != "":
 			trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
@@ -173,7 +174,7 @@ func (r *run) startTrouble() (trouble string, err error) {
 func (r *run) sayStarted(took time.Duration) {
 	word := "Healthy"
 	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
-		word = "Running, but not taking writes,"
+		word = "Running, but not accepting writes,"
 	}
 	if slices.ContainsFunc(r.nodes, (*node).isLocked) {
 		word = "Running"
@@ -201,8 +202,9 @@ func (r *run) look() {
 		wg.Go(func() {
 			if n.ended() {
 				n.health.close()
-				n.seen = state{trouble: "does not run"}
+				n.seen = state{trouble: notRunning}
 			} else {
+				n.learnPassword()
 				n.seen = n.look(r.d)
 			}
 		})
@@ -228,6 +230,7 @@ func (r *run) follow() {
 		r.look()
 		r.followMaster()
 		r.followPassword()
+		r.renewPage()
 		r.watch.compare(r)
 	}
 }
@@ -244,7 +247,7 @@ func (r *run) revive() (allDown bool) {
 		if !n.down {
 			n.down, n.endsAt = true, time.Now()
 			n.stays = n.cmd.ProcessState.Success()
-			then, later := fmt.Sprintf("it starts again in %.0f s", returnAfter.Seconds()), "it starts again soon"
+			then, later := fmt.Sprintf("restarting in %.0f s", returnAfter.Seconds()), "restarting soon"
 			if n.stays {
 				then = "it stays down until the next start"
 				later = then
@@ -265,7 +268,7 @@ func (r *run) revive() (allDown bool) {
 			n.endsAt = time.Now()
 			continue
 		}
-		r.event("%d starts again, pid %d", n.port, n.cmd.Process.Pid)
+		r.event("%d restarted, pid %d", n.port, n.cmd.Process.Pid)
 	}
 	return allDown
 }

@@ -48,7 +48,7 @@ func TestSyncGivesGroupsOfThree(t *testing.T) {
 				if written != 1 {
 					t.Errorf("start %d: %d servers have taken the write", start, written)
 				}
-				wantRun(t, 0, "Ended.", "down", "--dir", dir)
+				wantRun(t, 0, "Stopped.", "down", "--dir", dir)
 			}
 			wantRun(t, 1, "--min-sync-replicas 0 turns that off", "--dir", dir, "--", "--min-sync-replicas", "0")
 			wantRun(t, 1, "the data of another deployment", kind, "--sync=false", "--dir", dir)
@@ -60,8 +60,8 @@ func TestSyncGivesGroupsOfThree(t *testing.T) {
 func TestGroupThatLosesReplicas(t *testing.T) {
 	port, dir := reserve(t, 3), t.TempDir()
 	p := start(t, "replication", "--sync", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
-	p.await("Ctrl-C ends")
-	for i, says := range []string{"could not be replaced if it failed: ", "cannot commit writes: "} {
+	p.await("Ctrl-C stops")
+	for i, says := range []string{"cannot fail over: ", "cannot commit writes: "} {
 		shutDown(t, port+1+i)
 		p.await(fmt.Sprintf("  %d %s", port, says))
 		wait.For(t, "the status says "+says, func() bool {
@@ -86,14 +86,14 @@ func TestMasterWithoutEnoughReplicasIsNotHealthy(t *testing.T) {
 	port, dir := reserve(t, 1), t.TempDir()
 	defer run(t, "down", "--dir", dir)
 	args := []string{"single", "--port", strconv.Itoa(port), "--dir", dir, "--detach", "--dashboard", "off"}
-	const never = "it would never take a write: lower the setting, or use up replication --replicas 2"
+	const never = "it would never accept a write: lower the setting, or use up replication --replicas 2"
 	wantRun(t, 1, never, append(args, "--", "--min-sync-replicas", "1")...)
 
-	text := wantRun(t, 0, "refuses writes: min-replicas-to-write is 1", append(args, "--", "--min-replicas-to-write", "1")...)
+	text := wantRun(t, 0, "rejects writes: min-replicas-to-write is 1", append(args, "--", "--min-replicas-to-write", "1")...)
 	if strings.Contains(text, "Healthy after") {
 		t.Error(text)
 	}
-	wantRun(t, 0, "Ended.", "down", "--dir", dir)
+	wantRun(t, 0, "Stopped.", "down", "--dir", dir)
 
 	conf := filepath.Join(dir, strconv.Itoa(port), "kvorum.conf")
 	lines, err := os.ReadFile(conf)

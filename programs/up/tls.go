@@ -47,13 +47,13 @@ func (d *deployment) trust(dir string) (*tls.Config, error) {
 	}
 	authorities := x509.NewCertPool()
 	if !authorities.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate", path)
+		return nil, fmt.Errorf("%s contains no certificate", path)
 	}
 	return &tls.Config{RootCAs: authorities, ServerName: host}, nil
 }
 
 // connectTLS says how programs reach an encrypted deployment.
-func (d *deployment) connectTLS(dir string) string {
+func (d *deployment) connectTLS(dir, auth string) string {
 	ca, port, option, tail := filepath.Join(dir, tlsFolder, certs.CreatedCA), d.Port, "", ""
 	python, node := fmt.Sprintf("redis.Redis(host=%q, port=%d", host, port), fmt.Sprintf("new Redis({ host: '%s', port: %d, ", host, port)
 	switch d.Kind {
@@ -67,9 +67,9 @@ func (d *deployment) connectTLS(dir string) string {
 		node = fmt.Sprintf("new Redis({ sentinels: [{ host: '%s', port: %d }], name: '%s', enableTLSForSentinelMode: true, sentinelTLS: { ca }, ", host, port, masterName)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "  %-11s %s cli %s--tls --cacert %s -p %d\n", "shell", os.Args[0], option, ca, port)
+	fmt.Fprintf(&b, "  %-11s %s cli %s--tls --cacert %s -p %d%s\n", "shell", os.Args[0], option, ca, port, auth)
 	fmt.Fprintf(&b, "  %-11s CA = %q\n%14s%s, ssl=True, ssl_ca_certs=CA)\n", "Python", ca, "", python)
 	fmt.Fprintf(&b, "  %-11s const ca = fs.readFileSync('%s')\n%14s%stls: { ca } }%s)   // ioredis\n", "Node.js", ca, "", node, tail)
-	fmt.Fprintf(&b, "  %-11s turn TLS on, and trust the authority %s\n", "others", ca)
+	fmt.Fprintf(&b, "  %-11s enable TLS, with the CA certificate %s\n", "others", ca)
 	return b.String()
 }

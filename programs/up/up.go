@@ -19,31 +19,32 @@ const usage = `usage: kvorum up [cluster|proxy|sentinel|replication|single] [opt
        kvorum up down   [kind] [--dir DIR]
 
 Starts a complete deployment on this machine, waits until it is healthy, and
-tells what happens until Ctrl-C ends it. Data are kept for the next start.
+reports events until Ctrl-C stops it. Data persists across restarts.
 
-Each node of a cluster has a second port, 250 above its own, on which every
-program sees one plain server. The kind proxy is a cluster behind kvorum proxy.
-With sentinel and replication, the port 250 above the first one follows the master.
-The directive --requirepass also reaches replicas, Sentinels and a new proxy.
+Each cluster node has a proxy port (its port + 250) for clients that are not
+cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
+With sentinel and replication, the master endpoint (first port + 250) always
+leads to the current master. The directive --requirepass also configures
+replicas, Sentinels and a new proxy, and makes the dashboard require a login.
 
-  --masters N    masters of a cluster (3)
-  --replicas N   replicas of each master (2; in a cluster without --sync 1)
+  --masters N    number of masters in a cluster (3)
+  --replicas N   replicas per master (2; 1 in a cluster without --sync)
   --sync         synchronous replication: min-sync-replicas 1 in groups of three,
                  so that a failover loses no acknowledged write
   --port N       port of the proxy or the first node; the others follow (6379)
-  --tls          encrypt all connections, with certificates made for this
-  --dir DIR      folder for data (~/.local/share/kvorum/KIND; KIND-PORT for
+  --tls          use TLS for all connections, with generated certificates
+  --dir DIR      data directory (~/.local/share/kvorum/KIND; KIND-PORT for
                  another deployment of the same kind on another port)
-  --detach       go on in the background
-  --dashboard N  port of the web page (240 above the first port), or off
+  --detach       run in the background
+  --dashboard N  port of the dashboard (first port + 240), or off
 
 examples:
   kvorum up                                 3 masters, each with a replica
   kvorum up proxy                           the same behind a proxy on port 6379
-  kvorum up sentinel --port 7000            a master that is replaced if it fails
-  kvorum up cluster --sync                  3 groups of three that lose no write
-  kvorum up single -- --maxmemory 1gb       directives for every server
-  kvorum up down                            end what runs in the background
+  kvorum up sentinel --port 7000            a master with automatic failover
+  kvorum up cluster --sync                  3 shards with synchronous replication
+  kvorum up single -- --maxmemory 1gb       pass directives to every server
+  kvorum up down                            stop the running deployments
 `
 
 // defaults are the options that the user leaves out.
@@ -100,14 +101,14 @@ func parse(args []string) (*request, error) {
 		case slices.Contains(kinds, word) && r.kind == "":
 			r.kind = word
 		default:
-			return nil, fmt.Errorf("what is %q? The kinds are %s", word, strings.Join(kinds, ", "))
+			return nil, fmt.Errorf("unexpected argument %q; the kinds are %s", word, strings.Join(kinds, ", "))
 		}
 		rest = rest[1:]
 	}
 	set.Visit(func(f *flag.Flag) { r.given[f.Name] = true })
 	if r.action != "up" {
 		if len(r.args) > 0 || len(r.given) > 1 || len(r.given) == 1 && r.dir == "" {
-			return nil, fmt.Errorf("up %s has only the option --dir", r.action)
+			return nil, fmt.Errorf("up %s accepts only --dir", r.action)
 		}
 		return r, nil
 	}
@@ -144,6 +145,9 @@ func Main(args []string, out, errOut io.Writer) int {
 	}
 	status := 0
 	if err == nil {
+		if isBackground() {
+			r.args = inheritedDirectives()
+		}
 		switch r.action {
 		case "status":
 			status, err = r.status(out)
@@ -178,7 +182,7 @@ func (r *request) up(out io.Writer) (err error) {
 	}
 	inBackground := isBackground()
 	if r.detach && !inBackground {
-		return detach(dir, out)
+		return detach(dir, r.args, out)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -215,17 +219,18 @@ func (r *request) up(out io.Writer) (err error) {
 	}
 	defer run.openProxy()()
 	run.say("\n%s", run.ways())
-	defer run.openPage(r.page)()
-	run.say("Data are in %s and stay there.", dir)
+	run.openPage(r.page)
+	defer run.closePage()
+	run.say("Data directory: %s (kept after shutdown)", dir)
 	if inBackground {
-		run.say("%s shows the nodes, %s ends them.", r.command("status"), r.command("down"))
+		run.say("%s shows the nodes, %s stops them.", r.command("status"), r.command("down"))
 	} else {
-		run.say("Ctrl-C ends all nodes.")
+		run.say("Ctrl-C stops all nodes.")
 	}
 	ready(true)
 	run.say("")
 	run.follow()
-	run.say("Ending all nodes.")
+	run.say("Stopping all nodes.")
 	return nil
 }
 
@@ -250,7 +255,7 @@ func (r *request) status(out io.Writer) (int, error) {
 		}
 		if pid == 0 {
 			if r.dir != "" || r.kind != "" {
-				fmt.Fprintf(out, "%s in %s does not run.\n", d.describe(), dir)
+				fmt.Fprintf(out, "%s in %s is not running.\n", d.describe(), dir)
 			}
 			continue
 		}
@@ -264,7 +269,7 @@ func (r *request) status(out io.Writer) (int, error) {
 			result = 1
 		}
 		if address := proxyOf(dir); address != "" {
-			fmt.Fprintf(out, "  Follows the master: %s\n", address)
+			fmt.Fprintf(out, "  Master endpoint: %s\n", address)
 		}
 		if page := pageOf(dir); page != "" {
 			fmt.Fprintf(out, "  Dashboard: %s\n", page)
@@ -272,7 +277,7 @@ func (r *request) status(out io.Writer) (int, error) {
 	}
 	if !found {
 		if r.dir == "" && r.kind == "" {
-			fmt.Fprintln(out, "Nothing runs.")
+			fmt.Fprintln(out, "No deployment is running.")
 		}
 		return 1, nil
 	}
@@ -354,10 +359,10 @@ func (r *request) down(out io.Writer) error {
 				return err
 			}
 		}
-		fmt.Fprintf(out, "Ended. The data stay in %s.\n", dir)
+		fmt.Fprintf(out, "Stopped. The data remains in %s.\n", dir)
 	}
 	if !found {
-		fmt.Fprintln(out, "Nothing runs.")
+		fmt.Fprintln(out, "No deployment is running.")
 	}
 	return nil
 }

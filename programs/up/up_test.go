@@ -219,7 +219,7 @@ func TestClusterSurvives(t *testing.T) {
 	port, dir := reserve(t, 6), t.TempDir()
 	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", dir}
 	p := start(t, args...)
-	p.await("Ctrl-C ends")
+	p.await("Ctrl-C stops")
 	if v := ask(t, port+2, "SET", "a", "kept"); v != "OK" { // a is in slot 15495
 		t.Fatal(v)
 	}
@@ -234,9 +234,9 @@ func TestClusterSurvives(t *testing.T) {
 	if err := syscall.Kill(pid(t, port+1), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	p.await(fmt.Sprintf("%d is the master now, in place of %d", port+4, port+1))
-	p.await(fmt.Sprintf("%d took over 5461 slots of %d: 5461-10921", port+4, port+1))
-	p.await(fmt.Sprintf("%d is a replica of %d now", port+1, port+4))
+	p.await(fmt.Sprintf("%d was promoted to master, replacing %d", port+4, port+1))
+	p.await(fmt.Sprintf("%d now serves 5461 slots, previously on %d: 5461-10921", port+4, port+1))
+	p.await(fmt.Sprintf("%d is now a replica of %d", port+1, port+4))
 	p.await("all nodes are healthy again")
 	if text, status := run(t, "status", "--dir", dir); status != 0 || !strings.Contains(text, fmt.Sprintf("replica of %d", port+4)) {
 		t.Errorf("status %d:\n%s", status, text)
@@ -252,8 +252,8 @@ func TestClusterSurvives(t *testing.T) {
 	}
 	defer other.Close()
 	p = start(t, args...)
-	p.await("so the nodes have no ports for programs that do not know clusters")
-	p.await("Ctrl-C ends")
+	p.await("so the nodes' proxy ports are disabled")
+	p.await("Ctrl-C stops")
 	if v := ask(t, port+2, "GET", "a"); v != "kept" {
 		t.Errorf("after the next start the key has the value %q", v)
 	}
@@ -301,7 +301,7 @@ func TestOtherKinds(t *testing.T) {
 			if text, status := run(t, "status", "--dir", dir); status != 0 {
 				t.Errorf("status %d:\n%s", status, text)
 			}
-			if text, status := run(t, kind, "--dir", dir); status != 1 || !strings.Contains(text, "runs already") {
+			if text, status := run(t, kind, "--dir", dir); status != 1 || !strings.Contains(text, "is already running") {
 				t.Errorf("a second start: status %d:\n%s", status, text)
 			}
 			if text, status := run(t, "down", "--dir", dir); status != 0 || nodesRun(t, dir) {
@@ -377,7 +377,7 @@ func TestDashboard(t *testing.T) {
 	usual := client.Address("127.0.0.1", port+pageOffset)
 	up := func(options ...string) (text string, p *program) {
 		p = start(t, append([]string{"single", "--tls", "--port", strconv.Itoa(port), "--dir", dir}, options...)...)
-		p.await("Ctrl-C ends")
+		p.await("Ctrl-C stops")
 		return p.output(), p
 	}
 	text, p := up()
@@ -392,14 +392,14 @@ func TestDashboard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if text, p = up(); !strings.Contains(text, usual+" is not free") || !strings.HasPrefix(firstPicture(t, text), "data: ") {
+	if text, p = up(); !strings.Contains(text, usual+" is in use") || !strings.HasPrefix(firstPicture(t, text), "data: ") {
 		t.Errorf("there is no page on another port:\n%s", text)
 	}
 	p.stop()
 	if text, _ = up("--dashboard", "off"); strings.Contains(text, "Dashboard:") {
 		t.Errorf("the page is not off:\n%s", text)
 	}
-	if text, status := run(t, "--dashboard", "maybe", "--dir", dir); status != 1 || !strings.Contains(text, "wants a port or the word off") {
+	if text, status := run(t, "--dashboard", "maybe", "--dir", dir); status != 1 || !strings.Contains(text, "must be a port or off") {
 		t.Errorf("status %d:\n%s", status, text)
 	}
 }
@@ -408,7 +408,7 @@ func TestDashboard(t *testing.T) {
 func TestPollsHaveNamesAndAreNotSlow(t *testing.T) {
 	port := reserve(t, 1)
 	p := start(t, "single", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--", "--slowlog-log-slower-than", "0")
-	p.await("Ctrl-C ends")
+	p.await("Ctrl-C stops")
 	until(t, "both have polled", p, func() bool {
 		list := ask(t, port, "CLIENT", "LIST")
 		return regexp.MustCompile(`name=kvorum-up .*cmd=info`).MatchString(list) && regexp.MustCompile(`name=kvorum-dashboard .*cmd=info`).MatchString(list)
@@ -489,7 +489,7 @@ func TestAdviceWorks(t *testing.T) {
 			advised(t, text)
 		}
 	}
-	if text, _ := run(t, "status"); strings.Count(text, "one server on port") != 2 {
+	if text, _ := run(t, "status"); strings.Count(text, "a standalone server on port") != 2 {
 		t.Errorf("two servers should run:\n%s", text)
 	}
 	text, status := run(t, "single", "--tls", "--port", strconv.Itoa(reserve(t, 1)), "--dir", own)
@@ -497,7 +497,7 @@ func TestAdviceWorks(t *testing.T) {
 		t.Fatalf("status %d\n%s", status, text)
 	}
 	advised(t, text)
-	if text, _ := run(t, "down"); strings.Count(text, "Ended.") != 2 {
+	if text, _ := run(t, "down"); strings.Count(text, "Stopped.") != 2 {
 		t.Error(text)
 	}
 }
@@ -517,7 +517,7 @@ func TestStatusTellsHowNodesAre(t *testing.T) {
 	for end := time.Now().Add(patience); !strings.Contains(text, "was shut down") && time.Now().Before(end); {
 		text, _ = run(t, "status", "--dir", dir)
 	}
-	for want, at := range map[string]int{"was shut down: it stays down until the next start": port + 1, "does not answer": port + 2} {
+	for want, at := range map[string]int{"was shut down: it stays down until the next start": port + 1, "is not responding": port + 2} {
 		if _, rest, _ := strings.Cut(text, fmt.Sprintf("\n  %d ", at)); !strings.HasPrefix(strings.TrimSpace(rest), want) {
 			t.Errorf("no %q behind %d:\n%s", want, at, text)
 		}
@@ -539,7 +539,7 @@ func TestProcessesAreNamed(t *testing.T) {
 	}
 	wait.For(t, "the second deployment names the first", func() bool { // a slow server may miss a question
 		text, status = run(t, append(args, t.TempDir())...)
-		return status == 1 && strings.Contains(text, "a running deployment of kvorum") && strings.Contains(text, "status --dir "+dir)
+		return status == 1 && strings.Contains(text, "a running kvorum deployment") && strings.Contains(text, "status --dir "+dir)
 	}, func() { t.Log(text) })
 	if err := child.Pause(id); err != nil {
 		t.Fatal(err)
@@ -560,7 +560,7 @@ func TestStartBesideAnother(t *testing.T) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]string{"": "is being started", "12\n45\n": "runs already, as process 12"} {
+	for text, want := range map[string]string{"": "is being started", "12\n45\n": "is already running as process 12"} {
 		if err := os.WriteFile(f.Name(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -573,7 +573,7 @@ func TestStartBesideAnother(t *testing.T) {
 
 func TestWrongArguments(t *testing.T) {
 	for args, want := range map[string]string{
-		"clutser":                     `what is "clutser"? The kinds are single, replication, sentinel, cluster`,
+		"clutser":                     `unexpected argument "clutser"; the kinds are single, replication, sentinel, cluster`,
 		"single --replicas 1":         "a single server has no replicas: up replication --replicas 1",
 		"sentinel --masters 2":        "sentinel has one master",
 		"replication --replicas 0":    "replication needs at least one replica",
@@ -583,11 +583,11 @@ func TestWrongArguments(t *testing.T) {
 		"cluster --masters 200":       "more than 100 nodes",
 		"cluster --port 60000":        "port 60000 is too high",
 		"cluster --port x":            "invalid value",
-		"status --masters 2":          "up status has only the option --dir",
-		"down --detach":               "up down has only the option --dir",
-		"cluster single":              `what is "single"?`,
+		"status --masters 2":          "up status accepts only --dir",
+		"down --detach":               "up down accepts only --dir",
+		"cluster single":              `unexpected argument "single"`,
 		"cluster --unknown":           "not defined: -unknown",
-		"cluster --masters 3 extra":   `what is "extra"?`,
+		"cluster --masters 3 extra":   `unexpected argument "extra"`,
 	} {
 		var out, errOut bytes.Buffer
 		if status := up.Main(strings.Fields(args), &out, &errOut); status != 1 || !strings.Contains(errOut.String(), want) || out.Len() > 0 {

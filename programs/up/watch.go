@@ -43,7 +43,7 @@ func (w *watcher) compare(r *run) {
 	for i, n := range r.nodes {
 		old, now := &w.before[i], &n.seen
 		if n.stays {
-			all = "all nodes that run"
+			all = "all running nodes"
 		}
 		if now.trouble != "" {
 			trouble = trouble || !n.stays
@@ -65,10 +65,10 @@ func (w *watcher) compare(r *run) {
 		switch {
 		case old.master == now.master:
 		case now.master == 0:
-			r.event("%d is the master now, in place of %d", n.port, old.master)
+			r.event("%d was promoted to master, replacing %d", n.port, old.master)
 			w.keepRole(r, n)
 		default:
-			r.event("%d is a replica of %d now", n.port, now.master)
+			r.event("%d is now a replica of %d", n.port, now.master)
 			w.keepRole(r, n)
 		}
 	}
@@ -95,7 +95,7 @@ func compareGroup(r *run, n *node, old *state) {
 }
 
 func silent(s *state) bool {
-	return s.trouble == "does not answer" || s.trouble == "does not run" || s.trouble == locked
+	return s.trouble == unresponsive || s.trouble == notRunning || s.trouble == locked
 }
 
 // keepRole makes a node begin with its new role the next time. Nodes of a cluster and those that Sentinels
@@ -134,7 +134,7 @@ func (w *watcher) compareSlots(r *run) {
 	w.toldAt = time.Now()
 	for _, m := range slices.SortedFunc(maps.Keys(moved), func(a, b move) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) }) {
 		set := moved[m]
-		r.event("%s took over %d slots of %s: %s", m.to, set.Len(), cmp.Or(m.from, "nobody"), ranges(set))
+		r.event("%s now serves %d slots, previously on %s: %s", m.to, set.Len(), cmp.Or(m.from, "no node"), ranges(set))
 	}
 }
 

@@ -23,7 +23,7 @@ func (d *deployment) checkDirectives(args []string) error {
 	}
 	switch {
 	case d.Sync && needed == 0:
-		return fmt.Errorf("the deployment has --sync, and --min-sync-replicas 0 turns that off: leave out one of them")
+		return fmt.Errorf("the deployment has --sync, and --min-sync-replicas 0 turns that off: omit one of them")
 	case needed > d.Replicas:
 		return d.tooFewReplicas(needed)
 	}
@@ -36,7 +36,7 @@ func (d *deployment) tooFewReplicas(needed int) error {
 	if kind == single {
 		kind = replication
 	}
-	return fmt.Errorf("min-sync-replicas is %d, and a master has %s, so it would never take a write: lower the setting, or use up %s --replicas %d",
+	return fmt.Errorf("min-sync-replicas is %d, and a master has %s, so it would never accept a write: lower the setting, or use up %s --replicas %d",
 		needed, count(d.Replicas, "replica"), kind, 2*needed)
 }
 
@@ -57,9 +57,9 @@ func (s *state) judgeGroup(d *deployment, f client.Info) {
 	switch {
 	case !isMaster || f["sync_warning"] == "": // the master speaks for its group
 	case f["sync_failover_possible"] == "0":
-		s.warning = "could not be replaced if it failed: " + f["sync_warning"]
+		s.warning = "cannot fail over: " + f["sync_warning"]
 	default:
-		s.warning = "says: " + f["sync_warning"]
+		s.warning = "reports: " + f["sync_warning"]
 	}
 }
 
@@ -74,7 +74,7 @@ func (n *node) lookAtGoodReplicas(d *deployment, f client.Info, s *state) {
 	}
 	needed, _ := strconv.Atoi(string(v.Elems[1].Str)) // always a number
 	good := int(f.Number("min_slaves_good_slaves"))
-	text := fmt.Sprintf("refuses writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
+	text := fmt.Sprintf("rejects writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
 	switch {
 	case good >= needed:
 	case needed > d.Replicas:
