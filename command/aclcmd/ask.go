@@ -23,7 +23,7 @@ var dryrunSpec = &command.Spec{
 
 var genpassSpec = &command.Spec{
 	Name: "genpass", Since: "6.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Makes up a password that nobody can guess.",
+	Summary: "Generates a strong random password.",
 	Arity:   -2, Flags: common,
 	Args:    []command.Arg{{Name: "bits", Type: "integer", Optional: true}},
 	Handler: genpass,

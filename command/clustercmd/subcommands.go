@@ -6,7 +6,7 @@ import "kvorum/command"
 var subcommands = []*command.Spec{
 	{
 		Name: "addslots", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of hash slot arguments",
-		Summary: "Gives this node hash slots.",
+		Summary: "Assigns hash slots to this node.",
 		Arity:   -3, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "slot", Type: "integer", Multiple: true},
@@ -17,7 +17,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "addslotsrange", Since: "7.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of the slots between the start slot and end slot arguments.",
-		Summary: "Gives this node ranges of hash slots.",
+		Summary: "Assigns ranges of hash slots to this node.",
 		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "range", Type: "block", Multiple: true, Args: []command.Arg{
@@ -65,7 +65,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "delslots", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of hash slot arguments",
-		Summary: "Takes hash slots from this node.",
+		Summary: "Unassigns hash slots.",
 		Arity:   -3, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "slot", Type: "integer", Multiple: true},
@@ -76,7 +76,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "delslotsrange", Since: "7.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of the slots between the start slot and end slot arguments.",
-		Summary: "Takes ranges of hash slots from this node.",
+		Summary: "Unassigns ranges of hash slots.",
 		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "range", Type: "block", Multiple: true, Args: []command.Arg{
@@ -102,7 +102,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "flushslots", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
-		Summary: "Takes all hash slots from this node.",
+		Summary: "Unassigns all hash slots of this node.",
 		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Mode:      command.Exclusive,
 		BriefTask: true,
@@ -159,7 +159,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "links", Since: "7.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
-		Summary: "Lists the connections to other nodes.",
+		Summary: "Lists the cluster bus connections to other nodes.",
 		Arity:   2, Flags: command.Stale,
 		Tips:    []string{"nondeterministic_output"},
 		Handler: inCluster(links),
@@ -264,7 +264,7 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "setslot", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
-		Summary: "Says which node has a hash slot, or is to have it.",
+		Summary: "Sets the owner or the migration state of a hash slot.",
 		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "slot", Type: "integer"},

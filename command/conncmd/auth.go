@@ -7,7 +7,7 @@ import (
 
 var authSpec = &command.Spec{
 	Name: "auth", Since: "1.0.0", Group: "connection", Complexity: "O(N) where N is the number of passwords defined for the user",
-	Summary: "Proves with a password, or a user's name and password, who the client is.",
+	Summary: "Authenticates with a password, or as an ACL user.",
 	Arity:   -2, Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy, Categories: command.CatConnection,
 	History: []command.Change{
 		{Since: "6.0.0", Text: "Added ACL style (username and password)."},

@@ -22,7 +22,7 @@ var clientCachingSpec = &command.Spec{
 
 var clientGetredirSpec = &command.Spec{
 	Name: "getredir", Since: "6.0.0", Group: "connection", Complexity: "O(1)",
-	Summary: "Tells which client gets the connection's tracking messages.",
+	Summary: "Reports which client receives the connection's invalidation messages.",
 	Arity:   2, Flags: command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
 	Handler: clientGetredir,
 }

@@ -6,7 +6,7 @@ import (
 
 var clientNoEvictSpec = &command.Spec{
 	Name: "no-evict", Since: "7.0.0", Group: "connection", Complexity: "O(1)",
-	Summary: "Lets the connection stay when clients are closed for want of memory.",
+	Summary: "Exempts the connection from client eviction.",
 	Arity:   3, Flags: command.Admin | command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
 	Args: []command.Arg{
 		{Name: "enabled", Type: "oneof", Args: []command.Arg{

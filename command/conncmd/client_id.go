@@ -6,7 +6,7 @@ import (
 
 var clientIDSpec = &command.Spec{
 	Name: "id", Since: "5.0.0", Group: "connection", Complexity: "O(1)",
-	Summary: "Tells the number of the connection, which is never given twice.",
+	Summary: "Reports the connection's ID, which is never reused.",
 	Arity:   2, Flags: command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
 	Handler: clientID,
 }

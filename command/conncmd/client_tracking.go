@@ -12,7 +12,7 @@ import (
 
 var clientTrackingSpec = &command.Spec{
 	Name: "tracking", Since: "6.0.0", Group: "connection", Complexity: "O(1). Some options may introduce additional complexity.",
-	Summary: "Has the server tell the connection, or another one, when keys change that it may have cached.",
+	Summary: "Turns invalidation messages for client-side caching on or off.",
 	Arity:   -3, Flags: command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
 	Args: []command.Arg{
 		{Name: "status", Type: "oneof", Args: []command.Arg{

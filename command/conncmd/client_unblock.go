@@ -7,7 +7,7 @@ import (
 
 var clientUnblockSpec = &command.Spec{
 	Name: "unblock", Since: "5.0.0", Group: "connection", Complexity: "O(log N) where N is the number of client connections",
-	Summary: "Ends the wait of a client that blocks in a command.",
+	Summary: "Releases a client from a blocking command.",
 	Arity:   -3, Flags: command.Admin | command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
 	Args: []command.Arg{
 		{Name: "client-id", Type: "integer"},

@@ -9,7 +9,7 @@ import (
 
 var geoaddSpec = &command.Spec{
 	Name: "geoadd", Since: "3.2.0", Group: "geo", Complexity: "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
-	Summary: "Gives members of a sorted set their places.",
+	Summary: "Stores members with their coordinates in a geospatial index.",
 	Arity:   -5, Flags: command.Write | command.DenyOOM, Categories: command.CatGeo,
 	History: []command.Change{
 		{Since: "6.2.0", Text: "Added the `CH`, `NX` and `XX` options."},

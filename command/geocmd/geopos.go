@@ -7,7 +7,7 @@ import (
 
 var geoposSpec = &command.Spec{
 	Name: "geopos", Since: "3.2.0", Group: "geo", Complexity: "O(1) for each member requested.",
-	Summary: "Reads the places of members.",
+	Summary: "Reads the coordinates of members.",
 	Arity:   -2, Flags: command.ReadOnly, Categories: command.CatGeo,
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
 	Args:    []command.Arg{argKey, {Name: "member", Type: "string", Optional: true, Multiple: true}},
@@ -16,7 +16,7 @@ var geoposSpec = &command.Spec{
 
 var geohashSpec = &command.Spec{
 	Name: "geohash", Since: "3.2.0", Group: "geo", Complexity: "O(1) for each member requested.",
-	Summary: "Reads the places of members as standard geohash strings.",
+	Summary: "Reads the coordinates of members as standard geohash strings.",
 	Arity:   -2, Flags: command.ReadOnly, Categories: command.CatGeo,
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
 	Args:    []command.Arg{argKey, {Name: "member", Type: "string", Optional: true, Multiple: true}},

@@ -48,7 +48,7 @@ func storingKeys(from int) []command.KeySpec {
 
 var georadiusSpec = &command.Spec{
 	Name: "georadius", Since: "3.2.0", Group: "geo", Complexity: radiusComplexity,
-	Summary: "Finds members within a distance of a place, and optionally stores them.",
+	Summary: "Finds members within a radius of a position, and optionally stores them.",
 	Arity:   -6, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatGeo,
 	History:    []command.Change{anyAdded, unitsAdded},
 	Deprecated: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
@@ -59,7 +59,7 @@ var georadiusSpec = &command.Spec{
 
 var georadiusROSpec = &command.Spec{
 	Name: "georadius_ro", Since: "3.2.10", Group: "geo", Complexity: radiusComplexity,
-	Summary: "Finds members within a distance of a place.",
+	Summary: "Finds members within a radius of a position.",
 	Arity:   -6, Flags: command.ReadOnly, Categories: command.CatGeo,
 	History:    []command.Change{anyAdded},
 	Deprecated: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",

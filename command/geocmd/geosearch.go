@@ -40,7 +40,7 @@ var searchArgs = []command.Arg{
 
 var geosearchSpec = &command.Spec{
 	Name: "geosearch", Since: "6.2.0", Group: "geo", Complexity: searchComplexity,
-	Summary: "Finds members in a circle or a box around a place or a member.",
+	Summary: "Finds members in a circle or a box around a position or a member.",
 	Arity:   -7, Flags: command.ReadOnly, Categories: command.CatGeo,
 	History: []command.Change{unitsAdded},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
@@ -50,7 +50,7 @@ var geosearchSpec = &command.Spec{
 
 var geosearchstoreSpec = &command.Spec{
 	Name: "geosearchstore", Since: "6.2.0", Group: "geo", Complexity: searchComplexity,
-	Summary: "Stores the members in a circle or a box around a place or a member under a key.",
+	Summary: "Stores the members in a circle or a box around a position or a member under a key.",
 	Arity:   -8, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatGeo,
 	History: []command.Change{unitsAdded},
 	Keys: []command.KeySpec{

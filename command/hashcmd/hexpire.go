@@ -40,9 +40,9 @@ var argFields = command.Arg{
 }
 
 var (
-	hexpireSpec = hexpireRow("hexpire", "Gives fields of a hash a time to live in seconds.",
+	hexpireSpec = hexpireRow("hexpire", "Sets the TTL of hash fields in seconds.",
 		command.Arg{Name: "seconds", Type: "integer"}, hexpire)
-	hpexpireSpec = hexpireRow("hpexpire", "Gives fields of a hash a time to live in milliseconds.",
+	hpexpireSpec = hexpireRow("hpexpire", "Sets the TTL of hash fields in milliseconds.",
 		command.Arg{Name: "milliseconds", Type: "integer"}, hpexpire)
 	hexpireatSpec = hexpireRow("hexpireat", "Lets fields of a hash expire at a Unix time in seconds.",
 		command.Arg{Name: "unix-time-seconds", Type: "unix-time"}, hexpireat)

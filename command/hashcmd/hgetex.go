@@ -10,7 +10,7 @@ import (
 var hgetexSpec = &command.Spec{
 	Name: "hgetex", Since: "8.0.0", Group: "hash",
 	Complexity: fieldsComplexity,
-	Summary:    "Reads fields of a hash and gives them another time to live, or none.",
+	Summary:    "Reads fields of a hash and sets or removes their TTLs.",
 	Arity:      -5, Flags: command.Write | command.Fast, Categories: command.CatHash,
 	Keys: []command.KeySpec{{
 		Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1,

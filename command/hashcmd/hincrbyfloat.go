@@ -9,7 +9,7 @@ import (
 var hincrbyfloatSpec = &command.Spec{
 	Name: "hincrbyfloat", Since: "2.6.0", Group: "hash",
 	Complexity: "O(1)",
-	Summary:    "Adds a fraction to the number in a field; an absent field counts as 0.",
+	Summary:    "Adds a floating-point increment to the number in a field; an absent field counts as 0.",
 	Arity:      4, Flags: command.Write | command.DenyOOM | command.Fast, Categories: command.CatHash,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1}},
 	Args:    []command.Arg{argKey, {Name: "field", Type: "string"}, {Name: "increment", Type: "double"}},

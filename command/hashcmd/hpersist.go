@@ -8,7 +8,7 @@ import (
 var hpersistSpec = &command.Spec{
 	Name: "hpersist", Since: "7.4.0", Group: "hash",
 	Complexity: fieldsComplexity,
-	Summary:    "Takes the TTL of fields of a hash.",
+	Summary:    "Removes the TTL of hash fields.",
 	Arity:      -5, Flags: command.Write | command.Fast, Categories: command.CatHash,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}},
 	Args:    []command.Arg{argKey, argFields},

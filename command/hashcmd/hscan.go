@@ -10,7 +10,7 @@ import (
 var hscanSpec = &command.Spec{
 	Name: "hscan", Since: "2.8.0", Group: "hash",
 	Complexity: command.ElementScanComplexity,
-	Summary:    "Walks over the fields of a hash, some at each call.",
+	Summary:    "Iterates with a cursor over the fields of a hash, one batch per call.",
 	Arity:      -3, Flags: command.ReadOnly, Categories: command.CatHash,
 	Tips:    []string{"nondeterministic_output"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},

@@ -10,7 +10,7 @@ import (
 var hsetexSpec = &command.Spec{
 	Name: "hsetex", Since: "8.0.0", Group: "hash",
 	Complexity: "O(N) where N is the number of fields being set.",
-	Summary:    "Gives fields of a hash their values and a time to live, optionally with conditions.",
+	Summary:    "Gives fields of a hash their values and a TTL, optionally with conditions.",
 	Arity:      -6, Flags: command.Write | command.DenyOOM | command.Fast, Categories: command.CatHash,
 	Keys: []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}},
 	Args: []command.Arg{

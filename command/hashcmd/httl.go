@@ -20,8 +20,8 @@ func httlRow(name, summary string, handler command.Handler) *command.Spec {
 }
 
 var (
-	httlSpec         = httlRow("httl", "Tells how many seconds fields of a hash have left to live.", httl)
-	hpttlSpec        = httlRow("hpttl", "Tells how many milliseconds fields of a hash have left to live.", hpttl)
+	httlSpec         = httlRow("httl", "Reports the remaining TTL of hash fields in seconds.", httl)
+	hpttlSpec        = httlRow("hpttl", "Reports the remaining TTL of hash fields in milliseconds.", hpttl)
 	hexpiretimeSpec  = httlRow("hexpiretime", "Tells when fields of a hash expire, as Unix times in seconds.", hexpiretime)
 	hpexpiretimeSpec = httlRow("hpexpiretime", "Tells when fields of a hash expire, as Unix times in milliseconds.", hpexpiretime)
 )

@@ -9,7 +9,7 @@ import (
 var pfcountSpec = &command.Spec{
 	Name: "pfcount", Since: "2.8.9", Group: "hyperloglog",
 	Complexity: "O(1) with a very small average constant time when called with a single key. O(N) with N being the number of keys, and much bigger constant times, when called with multiple keys.",
-	Summary:    "Estimates how many distinct elements a HyperLogLog, or the union of several, has seen.",
+	Summary:    "Estimates the cardinality of a HyperLogLog, or of the union of several.",
 	Arity:      -2, Flags: command.ReadOnly | command.MayReplicate, Categories: command.CatHyperLogLog,
 	Keys: []command.KeySpec{{
 		Flags: command.RW | command.Access, Index: 1, LastKey: -1, Step: 1,

@@ -11,7 +11,7 @@ import (
 var clusterscanSpec = &command.Spec{
 	Name: "clusterscan", Since: "9.1.0", Group: "cluster",
 	Complexity: "O(N) where N is the number of elements returned.",
-	Summary:    "Walks over the keys of a cluster, some at each call; the cursor leads to the next node.",
+	Summary:    "Iterates with a cursor over the keys of a cluster, one batch per call; the cursor leads to the next node.",
 	Arity:      -2, Flags: command.ReadOnly, Categories: command.CatKeyspace,
 	Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 	Keys: []command.KeySpec{{Flags: command.NotKey, Index: 1, Step: 1}}, // a cursor has the slot of a key

@@ -14,7 +14,7 @@ var delSpec = &command.Spec{
 var unlinkSpec = &command.Spec{
 	Name: "unlink", Since: "4.0.0", Group: "generic",
 	Complexity: "O(1) for each key removed regardless of its size. Then the command does O(N) work in a different thread in order to reclaim memory, where N is the number of allocations the deleted objects where composed of.",
-	Summary:    "Removes keys; their memory is given back in the background.",
+	Summary:    "Removes keys; their memory is freed in the background.",
 	Arity:      -2, Flags: command.Write | command.Fast, Categories: command.CatKeyspace,
 	Tips: sumTips, Keys: allRemoved, Args: []command.Arg{argKeys},
 	Handler: del,

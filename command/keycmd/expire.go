@@ -31,9 +31,9 @@ var argCondition = command.Arg{
 }
 
 var (
-	expireSpec = expireRow("expire", "1.0.0", "Gives a key a time to live in seconds.",
+	expireSpec = expireRow("expire", "1.0.0", "Sets a key's TTL in seconds.",
 		command.Arg{Name: "seconds", Type: "integer"}, expire)
-	pexpireSpec = expireRow("pexpire", "2.6.0", "Gives a key a time to live in milliseconds.",
+	pexpireSpec = expireRow("pexpire", "2.6.0", "Sets a key's TTL in milliseconds.",
 		command.Arg{Name: "milliseconds", Type: "integer"}, pexpire)
 	expireatSpec = expireRow("expireat", "1.2.0", "Lets a key expire at a Unix time in seconds.",
 		command.Arg{Name: "unix-time-seconds", Type: "unix-time"}, expireat)

@@ -13,15 +13,15 @@ var objectSpec = &command.Spec{
 	Summary: "Groups the commands that look at how a value is stored.",
 	Arity:   -2,
 	Subs: []*command.Spec{
-		objectRow("encoding", "2.2.3", "Tells the representation of a value in memory.", objectEncoding),
-		objectRow("freq", "4.0.0", "Tells a key's counter of accesses, which grows with their logarithm.", objectFreq),
+		objectRow("encoding", "2.2.3", "Reports the encoding of a value in memory.", objectEncoding),
+		objectRow("freq", "4.0.0", "Reports a key's logarithmic LFU counter.", objectFreq),
 		{
 			Name: "help", Since: "6.2.0", Group: "generic", Complexity: "O(1)",
 			Summary: "Lists the subcommands.",
 			Arity:   2, Flags: command.Loading | command.Stale, Categories: command.CatKeyspace,
 			Handler: command.HelpOfRows,
 		},
-		objectRow("idletime", "2.2.3", "Tells how many seconds ago a key was last used.", objectIdletime),
+		objectRow("idletime", "2.2.3", "Reports a key's idle time in seconds.", objectIdletime),
 		objectRow("refcount", "2.2.3", "Tells the number of references to a value.", objectRefcount),
 	},
 }

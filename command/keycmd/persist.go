@@ -4,7 +4,7 @@ import "kvorum/command"
 
 var persistSpec = &command.Spec{
 	Name: "persist", Since: "2.2.0", Group: "generic", Complexity: "O(1)",
-	Summary: "Takes the time to live from a key.",
+	Summary: "Removes a key's TTL, so that it never expires.",
 	Arity:   2, Flags: command.Write | command.Fast, Categories: command.CatKeyspace,
 	Keys: oneUpdate, Args: []command.Arg{argKey},
 	Handler: persist,

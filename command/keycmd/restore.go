@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	restoreSpec       = restoreRow("restore", "2.6.0", "generic", "Makes a key of a value in the form that DUMP replies.", false)
+	restoreSpec       = restoreRow("restore", "2.6.0", "generic", "Deserializes a DUMP payload into a key.", false)
 	restoreAskingSpec = restoreRow("restore-asking", "3.0.0", "server", "Does what RESTORE does, for keys that move between nodes of a cluster.", true)
 )
 

@@ -13,7 +13,7 @@ import (
 var scanSpec = &command.Spec{
 	Name: "scan", Since: "2.8.0", Group: "generic",
 	Complexity: "O(1) for every call. O(N) for a complete iteration, including enough command calls for the cursor to return back to 0. N is the number of elements inside the collection.",
-	Summary:    "Walks over the keys of a database, some at each call.",
+	Summary:    "Iterates with a cursor over the keys of a database, one batch per call.",
 	Arity:      -2, Flags: command.ReadOnly, Categories: command.CatKeyspace,
 	History: []command.Change{{Since: "6.0.0", Text: "Added the `TYPE` subcommand."}},
 	Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},

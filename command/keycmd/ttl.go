@@ -23,8 +23,8 @@ func leftRow(name, since, summary string, handler command.Handler) *command.Spec
 }
 
 var (
-	ttlSpec         = leftRow("ttl", "1.0.0", "Tells how many seconds a key has left to live.", ttl)
-	pttlSpec        = leftRow("pttl", "2.6.0", "Tells how many milliseconds a key has left to live.", pttl)
+	ttlSpec         = leftRow("ttl", "1.0.0", "Reports a key's remaining TTL in seconds.", ttl)
+	pttlSpec        = leftRow("pttl", "2.6.0", "Reports a key's remaining TTL in milliseconds.", pttl)
 	expiretimeSpec  = ttlRow("expiretime", "7.0.0", "Tells when a key expires, as a Unix time in seconds.", expiretime)
 	pexpiretimeSpec = ttlRow("pexpiretime", "7.0.0", "Tells when a key expires, as a Unix time in milliseconds.", pexpiretime)
 )

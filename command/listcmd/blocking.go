@@ -14,7 +14,7 @@ var timeoutHistory = []command.Change{
 
 var blpopSpec = &command.Spec{
 	Name: "blpop", Since: "2.0.0", Group: "list", Complexity: "O(N) where N is the number of provided keys.",
-	Summary: "Takes the first element out of the first list among several keys that exists, and waits for one if none does.",
+	Summary: "Takes the first element out of the first list among several keys that exists, and blocks if none does.",
 	Arity:   -3, Flags: command.Write | command.Blocking, Categories: command.CatList,
 	History: timeoutHistory,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, LastKey: -2, Step: 1}},
@@ -24,7 +24,7 @@ var blpopSpec = &command.Spec{
 
 var brpopSpec = &command.Spec{
 	Name: "brpop", Since: "2.0.0", Group: "list", Complexity: "O(N) where N is the number of provided keys.",
-	Summary: "Takes the last element out of the first list among several keys that exists, and waits for one if none does.",
+	Summary: "Takes the last element out of the first list among several keys that exists, and blocks if none does.",
 	Arity:   -3, Flags: command.Write | command.Blocking, Categories: command.CatList,
 	History: timeoutHistory,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, LastKey: -2, Step: 1}},
@@ -34,7 +34,7 @@ var brpopSpec = &command.Spec{
 
 var blmpopSpec = &command.Spec{
 	Name: "blmpop", Since: "7.0.0", Group: "list", Complexity: "O(N+M) where N is the number of provided keys and M is the number of elements returned.",
-	Summary: "Takes elements out of the first list among several keys that exists, and waits for one if none does.",
+	Summary: "Takes elements out of the first list among several keys that exists, and blocks if none does.",
 	Arity:   -5, Flags: command.Write | command.Blocking, Categories: command.CatList,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 2, KeyNum: true, NumIndex: 0, FirstKey: 1, NumStep: 1}},
 	Args:    append([]command.Arg{command.ArgTimeout}, lmpopSpec.Args...),
@@ -52,7 +52,7 @@ var blmoveSpec = &command.Spec{
 
 var brpoplpushSpec = &command.Spec{
 	Name: "brpoplpush", Since: "2.2.0", Group: "list", Complexity: "O(1)",
-	Summary: "Moves the last element of a list to the start of another, and waits for one if there is none.",
+	Summary: "Moves the last element of a list to the start of another, and blocks if there is none.",
 	Arity:   4, Flags: command.Write | command.DenyOOM | command.Blocking, Categories: command.CatList,
 	Deprecated: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
 	History: timeoutHistory,

@@ -11,7 +11,7 @@ const publishing = command.PubSub | command.Loading | command.Stale | command.Fa
 var publishSpec = &command.Spec{
 	Name: "publish", Since: "2.0.0", Group: "pubsub",
 	Complexity: "O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).",
-	Summary:    "Sends a message to all who are subscribed to a channel.",
+	Summary:    "Publishes a message to the subscribers of a Pub/Sub channel.",
 	Arity:      3, Flags: publishing, Channels: command.OneChannel,
 	Args: []command.Arg{
 		{Name: "channel", Type: "string"},
@@ -24,7 +24,7 @@ var publishSpec = &command.Spec{
 var spublishSpec = &command.Spec{
 	Name: "spublish", Since: "7.0.0", Group: "pubsub",
 	Complexity: "O(N) where N is the number of clients subscribed to the receiving shard channel.",
-	Summary:    "Sends a message to all who are subscribed to a sharded channel.",
+	Summary:    "Publishes a message to the subscribers of a sharded Pub/Sub channel.",
 	Arity:      3, Flags: publishing, Channels: command.OneChannel,
 	Keys: []command.KeySpec{{Flags: command.NotKey, Index: 1, Step: 1}},
 	Args: []command.Arg{

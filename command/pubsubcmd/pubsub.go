@@ -15,7 +15,7 @@ var pubsubSpec = &command.Spec{
 		{
 			Name: "channels", Since: "2.8.0", Group: "pubsub",
 			Complexity: "O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)",
-			Summary:    "Lists the channels that have subscribers.",
+			Summary:    "Lists the Pub/Sub channels that have subscribers.",
 			Arity:      -2, Flags: telling,
 			Args:    []command.Arg{{Name: "pattern", Type: "pattern", Optional: true}},
 			Handler: func(c *command.Ctx) { channels(c, pubsub.Channel) },

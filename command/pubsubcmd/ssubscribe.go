@@ -11,7 +11,7 @@ var shardChannels = []command.KeySpec{{Flags: command.NotKey, Index: 1, LastKey:
 
 var ssubscribeSpec = &command.Spec{
 	Name: "ssubscribe", Since: "7.0.0", Group: "pubsub", Complexity: "O(N) where N is the number of shard channels to subscribe to.",
-	Summary: "Lets the client get the messages of sharded channels.",
+	Summary: "Subscribes to sharded Pub/Sub channels.",
 	Arity:   -2, Flags: subscribing, Channels: command.AllChannels, WhileSubscribed: true,
 	Keys:    shardChannels,
 	Args:    names("shardchannel", "string", false),
@@ -20,7 +20,7 @@ var ssubscribeSpec = &command.Spec{
 
 var sunsubscribeSpec = &command.Spec{
 	Name: "sunsubscribe", Since: "7.0.0", Group: "pubsub", Complexity: "O(N) where N is the number of shard channels to unsubscribe.",
-	Summary: "Ends subscriptions of sharded channels, all of them without arguments.",
+	Summary: "Unsubscribes from sharded Pub/Sub channels, all of them without arguments.",
 	Arity:   -1, Flags: subscribing, WhileSubscribed: true,
 	Keys:    shardChannels,
 	Args:    names("shardchannel", "string", true),

@@ -22,14 +22,14 @@ const (
 
 var syncSpec = &command.Spec{
 	Name: "sync", Since: "1.0.0", Group: "server",
-	Summary: "Asks for all data and the stream of effects, for replicas of old.",
+	Summary: "Requests a full resync and the replication stream, for legacy replicas.",
 	Arity:   1, Flags: internal, Categories: command.CatAdmin,
 	Handler: func(c *command.Ctx) { ask(c, command.StreamRequest{Old: true, ID: "?", Offset: -1}) },
 }
 
 var psyncSpec = &command.Spec{
 	Name: "psync", Since: "2.8.0", Group: "server",
-	Summary: "Asks for the stream of effects from an offset on, or for all data.",
+	Summary: "Requests a partial resync from a replication offset, or a full resync.",
 	Arity:   -3, Flags: internal, Categories: command.CatAdmin,
 	Args: []command.Arg{
 		{Name: "replicationid", Type: "string"},

@@ -13,7 +13,7 @@ import (
 
 var replconfSpec = &command.Spec{
 	Name: "replconf", Since: "3.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Tells a master about a replica, before it asks for the stream and with it.",
+	Summary: "Exchanges replication settings and acknowledgments between a replica and its master.",
 	Arity:   -1, Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
 	SysCmd: true, Categories: command.CatAdmin, Heartbeat: true,
 	Handler: replconf,

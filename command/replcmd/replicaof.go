@@ -79,7 +79,7 @@ func changeRole(c *command.Ctx, host string, port int) {
 
 var failoverSpec = &command.Spec{
 	Name: "failover", Since: "6.2.0", Group: "server", Complexity: "O(1)",
-	Summary: "Lets a replica and its master change places, without losing a write.",
+	Summary: "Performs a planned failover to a replica, without losing a write.",
 	Arity:   -1, Flags: operators, Categories: command.CatAdmin,
 	Args: []command.Arg{
 		{Name: "target", Type: "block", Token: "TO", Optional: true, Args: []command.Arg{

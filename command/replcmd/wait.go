@@ -10,7 +10,7 @@ import (
 
 var waitSpec = &command.Spec{
 	Name: "wait", Since: "3.0.0", Group: "generic", Complexity: "O(1)",
-	Summary: "Waits until replicas have what the client has written so far.",
+	Summary: "Blocks until enough replicas have acknowledged the client's earlier writes.",
 	Arity:   3, Categories: command.CatConnection, MayBlock: true,
 	Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 	Args: []command.Arg{
@@ -22,7 +22,7 @@ var waitSpec = &command.Spec{
 
 var waitaofSpec = &command.Spec{
 	Name: "waitaof", Since: "7.2.0", Group: "generic", Complexity: "O(1)",
-	Summary: "Waits until what the client has written so far is on disks, here and of replicas.",
+	Summary: "Blocks until the client's earlier writes are fsynced to the AOF, locally or on replicas.",
 	Arity:   4, Flags: command.NoScript, Categories: command.CatConnection, MayBlock: true,
 	Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 	Args: []command.Arg{

@@ -11,7 +11,7 @@ import (
 func evalRow(name string, sha, readOnly bool) *command.Spec {
 	s := &command.Spec{
 		Name: name, Since: "2.6.0", Group: "scripting", Complexity: "Depends on the script that is executed.",
-		Summary: "Runs a script on the server.",
+		Summary: "Runs a Lua script on the server.",
 		Arity:   -3, Flags: command.NoScript | command.SkipMonitor | command.MayReplicate | command.NoMandatoryKeys | command.Stale,
 		Categories: command.CatScripting,
 		Keys:       []command.KeySpec{{Flags: command.RW | command.Access | command.Update, Index: 2, KeyNum: true, FirstKey: 1, NumStep: 1}},
@@ -32,12 +32,12 @@ func evalRow(name string, sha, readOnly bool) *command.Spec {
 	if sha {
 		s.Keys[0].Notes = ""
 		s.Script = command.ScriptByName
-		s.Args[0].Name, s.Summary = "sha1", "Runs a script that the server knows by its SHA-1."
+		s.Args[0].Name, s.Summary = "sha1", "Runs a cached Lua script, given its SHA-1."
 	}
 	if readOnly {
 		s.Since, s.Flags = "7.0.0", s.Flags&^command.MayReplicate|command.ReadOnly
 		s.Keys[0].Flags = command.RO | command.Access
-		s.Summary = "Runs a script that only reads."
+		s.Summary = "Runs a Lua script in read-only mode."
 	}
 	return s
 }
@@ -94,18 +94,18 @@ var scriptSpec = &command.Spec{
 	Subs: []*command.Spec{
 		{
 			Name: "load", Since: "2.6.0", Group: "scripting", Complexity: "O(N) with N being the length in bytes of the script body.", Arity: 3,
-			Summary: "Keeps a script, to be run by EVALSHA.", Flags: command.NoScript | command.Stale, Categories: command.CatScripting,
+			Summary: "Adds a script to the script cache, for EVALSHA.", Flags: command.NoScript | command.Stale, Categories: command.CatScripting,
 			Args: []command.Arg{{Name: "script", Type: "string"}}, Tips: allNodes, Handler: scriptLoad,
 		},
 		{
 			Name: "exists", Since: "2.6.0", Group: "scripting", Complexity: "O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).", Arity: -3,
-			Summary: "Tells which scripts the server knows.", Flags: command.NoScript, Categories: command.CatScripting,
+			Summary: "Reports which scripts are in the script cache.", Flags: command.NoScript, Categories: command.CatScripting,
 			Args: []command.Arg{{Name: "sha1", Type: "string", Multiple: true}}, Handler: scriptExists,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
 		},
 		{
 			Name: "flush", Since: "2.6.0", Group: "scripting", Complexity: "O(N) with N being the number of scripts in cache", Arity: -2,
-			Summary: "Forgets all scripts.", Flags: command.NoScript, Categories: command.CatScripting,
+			Summary: "Empties the script cache.", Flags: command.NoScript, Categories: command.CatScripting,
 			Args: []command.Arg{{Name: "flush-type", Type: "oneof", Since: "6.2.0", Optional: true, Args: []command.Arg{
 				{Name: "async", Type: "pure-token", Token: "ASYNC"}, {Name: "sync", Type: "pure-token", Token: "SYNC"},
 			}}},
@@ -114,12 +114,12 @@ var scriptSpec = &command.Spec{
 		},
 		{
 			Name: "kill", Since: "2.6.0", Group: "scripting", Complexity: "O(1)", Arity: 2,
-			Summary: "Ends the script that runs, unless it has changed data.", Flags: command.NoScript | command.AllowBusy, Categories: command.CatScripting,
+			Summary: "Kills the running script, unless it has changed data.", Flags: command.NoScript | command.AllowBusy, Categories: command.CatScripting,
 			Tips: oneShard, Handler: func(c *command.Ctx) { kill(c, false) },
 		},
 		{
 			Name: "debug", Since: "3.2.0", Group: "scripting", Complexity: "O(1)", Arity: 3, More: 1,
-			Summary: "Says whether scripts of this connection run step by step.", Flags: command.NoScript, Categories: command.CatScripting,
+			Summary: "Turns the Lua debugger on or off for this connection.", Flags: command.NoScript, Categories: command.CatScripting,
 			Args: []command.Arg{{Name: "mode", Type: "oneof", Args: []command.Arg{
 				{Name: "yes", Type: "pure-token", Token: "YES"}, {Name: "sync", Type: "pure-token", Token: "SYNC"}, {Name: "no", Type: "pure-token", Token: "NO"},
 			}}},

@@ -67,7 +67,7 @@ var functionSpec = &command.Spec{
 		functionSub("stats", 2, command.AllowBusy, "Tells about the function that runs.", "O(1)", stats),
 		{
 			Name: "kill", Since: "7.0.0", Group: "scripting", Complexity: "O(1)", Arity: 2,
-			Summary: "Ends the function that runs, unless it has changed data.", Flags: command.NoScript | command.AllowBusy, Categories: command.CatScripting,
+			Summary: "Kills the running function, unless it has changed data.", Flags: command.NoScript | command.AllowBusy, Categories: command.CatScripting,
 			Tips: oneShard, Handler: func(c *command.Ctx) { kill(c, true) },
 		},
 		{

@@ -26,7 +26,7 @@ var configHelpSpec = &command.Spec{
 
 var configGetSpec = &command.Spec{
 	Name: "get", Since: "2.0.0", Group: "server", Complexity: "O(N) when N is the number of configuration parameters provided",
-	Summary: "Tells the values in force of the directives that match a pattern.",
+	Summary: "Reports the current values of the directives that match a pattern.",
 	Arity:   -3, Flags: command.Admin | command.NoScript | command.Loading | command.Stale,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the ability to pass multiple pattern parameters in one call"},

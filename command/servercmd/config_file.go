@@ -7,7 +7,7 @@ import (
 
 var configRewriteSpec = &command.Spec{
 	Name: "rewrite", Since: "2.8.0", Group: "server", Complexity: "O(1)",
-	Summary: "Writes the configuration in force into the file that the server was started with.",
+	Summary: "Writes the current configuration into the file that the server was started with.",
 	Arity:   2, Flags: command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Handler: configRewrite,

@@ -19,7 +19,7 @@ var hotkeysSpec = &command.Spec{
 	Subs: []*command.Spec{
 		{
 			Name: "get", Since: "8.6.0", Group: "server", Complexity: "O(K) where K is the number of hotkeys returned.",
-			Summary: "Tells the keys that have taken the most time and the most bytes.",
+			Summary: "Lists the hot keys by CPU time and by network traffic.",
 			Arity:   2, Flags: command.Admin | command.NoScript,
 			Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 			Handler: hotkeysGet,
@@ -32,14 +32,14 @@ var hotkeysSpec = &command.Spec{
 		},
 		{
 			Name: "reset", Since: "8.6.0", Group: "server", Complexity: "O(1)",
-			Summary: "Forgets the results of the counting that has ended.",
+			Summary: "Discards the results of hot key tracking.",
 			Arity:   2, Flags: command.Admin | command.NoScript,
 			Tips:    []string{"request_policy:special"},
 			Handler: hotkeysReset,
 		},
 		{
 			Name: "start", Since: "8.6.0", Group: "server", Complexity: "O(1)",
-			Summary: "Begins to count the load of keys.",
+			Summary: "Begins to track hot keys.",
 			Arity:   -2, Flags: command.Admin | command.NoScript,
 			Tips: []string{"request_policy:special"},
 			Args: []command.Arg{
@@ -60,7 +60,7 @@ var hotkeysSpec = &command.Spec{
 		},
 		{
 			Name: "stop", Since: "8.6.0", Group: "server", Complexity: "O(1)",
-			Summary: "Ends the counting, and keeps the results.",
+			Summary: "Stops tracking hot keys, and keeps the results.",
 			Arity:   2, Flags: command.Admin | command.NoScript,
 			Tips:    []string{"request_policy:special"},
 			Handler: hotkeysStop,

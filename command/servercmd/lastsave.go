@@ -4,7 +4,7 @@ import "kvorum/command"
 
 var lastsaveSpec = &command.Spec{
 	Name: "lastsave", Since: "1.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Tells the Unix time of the last successful save.",
+	Summary: "Reports the Unix time of the last successful RDB snapshot.",
 	Arity:   1, Flags: command.Loading | command.Stale | command.Fast,
 	Categories: command.CatAdmin | command.CatDangerous,
 	Tips:       []string{"nondeterministic_output"},

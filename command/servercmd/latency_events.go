@@ -16,7 +16,7 @@ var latencyGraphSpec = &command.Spec{
 
 var latencyHistorySpec = &command.Spec{
 	Name: "history", Since: "2.8.13", Group: "server", Complexity: "O(1)",
-	Summary: "Tells when an event was how slow.",
+	Summary: "Lists the latency spikes of an event with their times.",
 	Arity:   3, Flags: command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:    []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
 	Args:    []command.Arg{{Name: "event", Type: "string"}},

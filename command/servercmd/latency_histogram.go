@@ -9,7 +9,7 @@ import (
 
 var latencyHistogramSpec = &command.Spec{
 	Name: "histogram", Since: "7.0.0", Group: "server", Complexity: "O(N) where N is the number of commands with latency information being retrieved.",
-	Summary: "Tells how many calls of each command took up to how many microseconds.",
+	Summary: "Reports a cumulative latency histogram per command, in microseconds.",
 	Arity:   -2, Flags: command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips: []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
 	Args: []command.Arg{

@@ -7,14 +7,14 @@ import (
 
 var saveSpec = &command.Spec{
 	Name: "save", Since: "1.0.0", Group: "server", Complexity: "O(N) where N is the total number of keys in all databases",
-	Summary: "Writes all data to disk before it replies.",
+	Summary: "Writes an RDB snapshot, and blocks until it is on disk.",
 	Arity:   1, Flags: command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
 	Handler: save,
 }
 
 var bgsaveSpec = &command.Spec{
 	Name: "bgsave", Since: "1.0.0", Group: "server", Complexity: "O(1)",
-	Summary: "Saves the dataset to disk in the background.",
+	Summary: "Writes an RDB snapshot in the background.",
 	Arity:   -1, Flags: command.Admin | command.NoScript | command.NoAsyncLoading,
 	History: []command.Change{{Since: "3.2.2", Text: "Added the `SCHEDULE` option."}},
 	Args:    []command.Arg{{Name: "schedule", Type: "pure-token", Token: "SCHEDULE", Since: "3.2.2", Optional: true}},

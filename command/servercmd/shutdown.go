@@ -8,7 +8,7 @@ import (
 
 var shutdownSpec = &command.Spec{
 	Name: "shutdown", Since: "1.0.0", Group: "server", Complexity: "O(N) when saving, where N is the total number of keys in all databases when saving data, otherwise O(1)",
-	Summary: "Ends the server.",
+	Summary: "Shuts the server down.",
 	Arity:   -1, Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the `NOW`, `FORCE` and `ABORT` modifiers."},

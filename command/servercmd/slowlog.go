@@ -17,7 +17,7 @@ var slowlogSpec = &command.Spec{
 
 var slowlogGetSpec = &command.Spec{
 	Name: "get", Since: "2.2.12", Group: "server", Complexity: "O(N) where N is the number of entries returned",
-	Summary: "Tells the last entries, the newest first.",
+	Summary: "Lists the latest slow log entries, the newest first.",
 	Arity:   -2, Flags: command.Admin | command.Loading | command.Stale,
 	Tips: []string{"request_policy:all_nodes", "nondeterministic_output"},
 	History: []command.Change{
@@ -38,7 +38,7 @@ var slowlogHelpSpec = &command.Spec{
 
 var slowlogLenSpec = &command.Spec{
 	Name: "len", Since: "2.2.12", Group: "server", Complexity: "O(1)",
-	Summary: "Tells the number of entries.",
+	Summary: "Counts the slow log entries.",
 	Arity:   2, Flags: command.Admin | command.Loading | command.Stale,
 	Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
 	Handler: slowlogLen,
@@ -46,7 +46,7 @@ var slowlogLenSpec = &command.Spec{
 
 var slowlogResetSpec = &command.Spec{
 	Name: "reset", Since: "2.2.12", Group: "server", Complexity: "O(N) where N is the number of entries in the slowlog",
-	Summary: "Forgets all entries.",
+	Summary: "Empties the slow log.",
 	Arity:   2, Flags: command.Admin | command.Loading | command.Stale,
 	Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Handler: slowlogReset,
@@ -55,7 +55,7 @@ var slowlogResetSpec = &command.Spec{
 // COMPAT: slowlog-wait: Redis has no SLOWLOG WAIT.
 var slowlogWaitSpec = &command.Spec{
 	Name: "wait", Since: "7.2.4", Group: "server", Complexity: "O(N) where N is the number of entries returned",
-	Summary: "Tells the last entries, each with the microseconds that it waited for its turn.",
+	Summary: "Lists the latest slow log entries, each with its queueing time in microseconds.",
 	Arity:   -2, Flags: command.Admin | command.Loading | command.Stale,
 	Tips: []string{"request_policy:all_nodes", "nondeterministic_output"},
 	Args: []command.Arg{

@@ -9,7 +9,7 @@ import (
 var sdiffSpec = &command.Spec{
 	Name: "sdiff", Since: "1.0.0", Group: "set",
 	Complexity: "O(N) where N is the total number of elements in all given sets.",
-	Summary:    "Reads the members of a set that no other of several sets has.",
+	Summary:    "Reads the difference of sets: the members that only the first one has.",
 	Arity:      -2, Flags: command.ReadOnly, Categories: command.CatSet,
 	Tips:    []string{"nondeterministic_output_order"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, LastKey: -1, Step: 1}},
@@ -20,7 +20,7 @@ var sdiffSpec = &command.Spec{
 var sdiffstoreSpec = &command.Spec{
 	Name: "sdiffstore", Since: "1.0.0", Group: "set",
 	Complexity: "O(N) where N is the total number of elements in all given sets.",
-	Summary:    "Stores the members of a set that no other of several sets has as a set.",
+	Summary:    "Stores the difference of sets under a key.",
 	Arity:      -3, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSet,
 	Keys:    []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, Step: 1}, {Flags: command.RO | command.Access, Index: 2, LastKey: -1, Step: 1}},
 	Args:    []command.Arg{{Name: "destination", Type: "key", Key: 1}, {Name: "key", Type: "key", Key: 2, Multiple: true}},

@@ -9,7 +9,7 @@ import (
 var sinterSpec = &command.Spec{
 	Name: "sinter", Since: "1.0.0", Group: "set",
 	Complexity: "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
-	Summary:    "Reads the members that all sets have.",
+	Summary:    "Reads the intersection of sets.",
 	Arity:      -2, Flags: command.ReadOnly, Categories: command.CatSet,
 	Tips:    []string{"nondeterministic_output_order"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, LastKey: -1, Step: 1}},
@@ -20,7 +20,7 @@ var sinterSpec = &command.Spec{
 var sinterstoreSpec = &command.Spec{
 	Name: "sinterstore", Since: "1.0.0", Group: "set",
 	Complexity: "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
-	Summary:    "Stores the members that all sets have as a set.",
+	Summary:    "Stores the intersection of sets under a key.",
 	Arity:      -3, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSet,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}, {Flags: command.RO | command.Access, Index: 2, LastKey: -1, Step: 1}},
 	Args:    []command.Arg{{Name: "destination", Type: "key", Key: 1}, {Name: "key", Type: "key", Key: 2, Multiple: true}},

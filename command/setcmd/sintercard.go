@@ -9,7 +9,7 @@ import (
 var sintercardSpec = &command.Spec{
 	Name: "sintercard", Since: "7.0.0", Group: "set",
 	Complexity: "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
-	Summary:    "Counts the members that all sets have.",
+	Summary:    "Counts the members in the intersection of sets.",
 	Arity:      -3, Flags: command.ReadOnly, Categories: command.CatSet,
 	Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, KeyNum: true, FirstKey: 1, NumStep: 1}},
 	Args: []command.Arg{

@@ -8,7 +8,7 @@ import (
 var sscanSpec = &command.Spec{
 	Name: "sscan", Since: "2.8.0", Group: "set",
 	Complexity: command.ElementScanComplexity,
-	Summary:    "Walks over the members of a set, some at each call.",
+	Summary:    "Iterates with a cursor over the members of a set, one batch per call.",
 	Arity:      -3, Flags: command.ReadOnly, Categories: command.CatSet,
 	Tips:    []string{"nondeterministic_output"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},

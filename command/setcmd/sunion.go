@@ -9,7 +9,7 @@ import (
 var sunionSpec = &command.Spec{
 	Name: "sunion", Since: "1.0.0", Group: "set",
 	Complexity: "O(N) where N is the total number of elements in all given sets.",
-	Summary:    "Reads the members that any of several sets has.",
+	Summary:    "Reads the union of sets.",
 	Arity:      -2, Flags: command.ReadOnly, Categories: command.CatSet,
 	Tips:    []string{"nondeterministic_output_order"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, LastKey: -1, Step: 1}},
@@ -20,7 +20,7 @@ var sunionSpec = &command.Spec{
 var sunionstoreSpec = &command.Spec{
 	Name: "sunionstore", Since: "1.0.0", Group: "set",
 	Complexity: "O(N) where N is the total number of elements in all given sets.",
-	Summary:    "Stores the members that any of several sets has as a set.",
+	Summary:    "Stores the union of sets under a key.",
 	Arity:      -3, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSet,
 	Keys:    []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, Step: 1}, {Flags: command.RO | command.Access, Index: 2, LastKey: -1, Step: 1}},
 	Args:    []command.Arg{{Name: "destination", Type: "key", Key: 1}, {Name: "key", Type: "key", Key: 2, Multiple: true}},

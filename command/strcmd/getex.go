@@ -8,7 +8,7 @@ import (
 
 var getexSpec = &command.Spec{
 	Name: "getex", Since: "6.2.0", Group: "string", Complexity: "O(1)",
-	Summary: "Reads the string stored under a key and gives the key another time to live, or none.",
+	Summary: "Reads the string stored under a key and sets or removes its TTL.",
 	Arity:   -2, Flags: command.Write | command.Fast, Categories: command.CatString,
 	Keys: []command.KeySpec{{
 		Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1,

@@ -15,7 +15,7 @@ var incrSpec = countRow(command.Spec{
 
 var decrSpec = countRow(command.Spec{
 	Name: "decr", Since: "1.0.0", Arity: 2, Handler: decr,
-	Summary: "Takes one from the integer stored under a key; an absent key counts as 0.",
+	Summary: "Decrements the integer stored under a key by one; an absent key counts as 0.",
 })
 
 var incrbySpec = countRow(command.Spec{
@@ -25,7 +25,7 @@ var incrbySpec = countRow(command.Spec{
 
 var decrbySpec = countRow(command.Spec{
 	Name: "decrby", Since: "1.0.0", Arity: 3, Handler: decrby,
-	Summary: "Takes a number from the integer stored under a key; an absent key counts as 0.",
+	Summary: "Subtracts a number from the integer stored under a key; an absent key counts as 0.",
 }, command.Arg{Name: "decrement", Type: "integer"})
 
 // countRow completes the row of INCR and its variants.

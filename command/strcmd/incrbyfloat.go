@@ -8,7 +8,7 @@ import (
 
 var incrbyfloatSpec = countRow(command.Spec{
 	Name: "incrbyfloat", Since: "2.6.0", Arity: 3, Handler: incrbyfloat,
-	Summary: "Adds a fraction to the number stored under a key; an absent key counts as 0.",
+	Summary: "Adds a floating-point increment to the number stored under a key; an absent key counts as 0.",
 }, command.Arg{Name: "increment", Type: "double"})
 
 var zeroText = []byte("0")

@@ -12,7 +12,7 @@ import (
 // COMPAT: newer-commands: arguments and reply are those of Redis, which client libraries send and read.
 var increxSpec = &command.Spec{
 	Name: "increx", Since: "8.8.0", Group: "string", Complexity: "O(1)",
-	Summary: "Adds to the number stored under a key, within bounds, and gives the key a time to live.",
+	Summary: "Adds to the number stored under a key, within bounds, and sets the key's TTL.",
 	Arity:   -2, Flags: command.Write | command.DenyOOM | command.Fast, Categories: command.CatString,
 	Keys: keyUpdate,
 	Args: []command.Arg{

@@ -13,7 +13,7 @@ import (
 
 var lcsSpec = &command.Spec{
 	Name: "lcs", Since: "7.0.0", Group: "string", Complexity: "O(N*M) where N and M are the lengths of s1 and s2, respectively",
-	Summary: "Finds the longest sequence of bytes that two strings have in common, gaps allowed.",
+	Summary: "Computes the longest common subsequence of two strings.",
 	Arity:   -3, Flags: command.ReadOnly, Categories: command.CatString,
 	Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, LastKey: 1, Step: 1}},
 	Args: []command.Arg{

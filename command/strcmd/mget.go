@@ -7,7 +7,7 @@ import (
 
 var mgetSpec = &command.Spec{
 	Name: "mget", Since: "1.0.0", Group: "string", Complexity: "O(N) where N is the number of keys to retrieve.",
-	Summary: "Reads the strings stored under several keys at one moment.",
+	Summary: "Atomically reads the strings stored under several keys.",
 	Arity:   -2, Flags: command.ReadOnly | command.Fast, Categories: command.CatString,
 	Tips:    []string{"request_policy:multi_shard"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, LastKey: -1, Step: 1}},

@@ -7,7 +7,7 @@ import (
 
 var msetSpec = &command.Spec{
 	Name: "mset", Since: "1.0.1", Group: "string", Complexity: "O(N) where N is the number of keys to set.",
-	Summary: "Stores strings under several keys at one moment, whatever the keys held before.",
+	Summary: "Atomically stores strings under several keys, whatever the keys held before.",
 	Arity:   -3, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 	Keys:    []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, LastKey: -1, Step: 2}},
@@ -17,7 +17,7 @@ var msetSpec = &command.Spec{
 
 var msetnxSpec = &command.Spec{
 	Name: "msetnx", Since: "1.0.1", Group: "string", Complexity: "O(N) where N is the number of keys to set.",
-	Summary: "Stores strings under several keys at one moment, unless one of the keys exists.",
+	Summary: "Atomically stores strings under several keys, unless one of the keys exists.",
 	Arity:   -3, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	Keys:    []command.KeySpec{{Flags: command.OW | command.Insert, Index: 1, LastKey: -1, Step: 2}},
 	Args:    argPairs,

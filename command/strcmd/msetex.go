@@ -10,7 +10,7 @@ import (
 
 var msetexSpec = &command.Spec{
 	Name: "msetex", Since: "8.4.0", Group: "string", Complexity: "O(N) where N is the number of keys to set.",
-	Summary: "Stores strings under several keys at one moment, optionally with a condition and a time to live.",
+	Summary: "Atomically stores strings under several keys, optionally with a condition and a TTL.",
 	Arity:   -4, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 	Keys: []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, KeyNum: true, FirstKey: 1, NumStep: 2}},

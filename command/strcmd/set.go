@@ -12,7 +12,7 @@ import (
 
 var setSpec = &command.Spec{
 	Name: "set", Since: "1.0.0", Group: "string", Complexity: "O(1)",
-	Summary: "Stores a string under a key, whatever the key held before, optionally with conditions and a time to live.",
+	Summary: "Stores a string under a key, whatever the key held before, optionally with conditions and a TTL.",
 	Arity:   -3, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	History: []command.Change{
 		{Since: "2.6.12", Text: "Added the `EX`, `PX`, `NX` and `XX` options."},

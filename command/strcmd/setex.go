@@ -4,7 +4,7 @@ import "kvorum/command"
 
 var setexSpec = &command.Spec{
 	Name: "setex", Since: "2.0.0", Group: "string", Complexity: "O(1)",
-	Summary: "Stores a string under a key with a time to live in seconds.",
+	Summary: "Stores a string under a key with a TTL in seconds.",
 	Arity:   4, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	Deprecated: "2.6.12", ReplacedBy: "`SET` with the `EX` argument",
 	Keys:    keyStore,
@@ -14,7 +14,7 @@ var setexSpec = &command.Spec{
 
 var psetexSpec = &command.Spec{
 	Name: "psetex", Since: "2.6.0", Group: "string", Complexity: "O(1)",
-	Summary: "Stores a string under a key with a time to live in milliseconds.",
+	Summary: "Stores a string under a key with a TTL in milliseconds.",
 	Arity:   4, Flags: command.Write | command.DenyOOM, Categories: command.CatString,
 	Deprecated: "2.6.12", ReplacedBy: "`SET` with the `PX` argument",
 	Keys:    keyStore,

@@ -8,7 +8,7 @@ import (
 var xackSpec = &command.Spec{
 	Name: "xack", Since: "5.0.0", Group: "stream",
 	Complexity: "O(1) for each message ID processed.",
-	Summary:    "Marks entries as processed by a group: they are pending no more. Returns how many were.",
+	Summary:    "Acknowledges entries for a consumer group, so that they are no longer pending. Returns how many were.",
 	Arity:      -4, Flags: command.Write | command.Fast, Categories: command.CatStream,
 	Keys: []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}},
 	Args: []command.Arg{

@@ -19,7 +19,7 @@ var xdelexSpec = &command.Spec{
 var xackdelSpec = &command.Spec{
 	Name: "xackdel", Since: "8.2.0", Group: "stream",
 	Complexity: "O(1) for each message ID processed.",
-	Summary:    "Marks entries as processed by a group and removes them from the stream.",
+	Summary:    "Acknowledges entries for a consumer group and removes them from the stream.",
 	Arity:      -6, Flags: command.Write | command.Fast, Categories: command.CatStream,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Update | command.Delete, Index: 1, Step: 1}},
 	Args:    []command.Arg{argKey, argGroup, argReferences, argIDs},

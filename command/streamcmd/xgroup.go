@@ -26,7 +26,7 @@ var argSelector = command.Arg{Name: "id-selector", Type: "oneof", Args: []comman
 var xgroupcreateSpec = &command.Spec{
 	Name: "create", Since: "5.0.0", Group: "stream",
 	Complexity: "O(1)",
-	Summary:    "Creates a group of consumers.",
+	Summary:    "Adds a consumer group to a stream.",
 	Arity:      -5, Flags: command.Write | command.DenyOOM, Categories: command.CatStream,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the `entries_read` named argument."},
@@ -55,7 +55,7 @@ var xgroupcreateconsumerSpec = &command.Spec{
 var xgroupdelconsumerSpec = &command.Spec{
 	Name: "delconsumer", Since: "5.0.0", Group: "stream",
 	Complexity: "O(1)",
-	Summary:    "Removes a consumer from a group, with what is pending with it.",
+	Summary:    "Removes a consumer and its pending entries from a consumer group.",
 	Arity:      5, Flags: command.Write, Categories: command.CatStream,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Delete, Index: 2, Step: 1}},
 	Args:    []command.Arg{argKey, argGroup, argConsumer},
@@ -65,7 +65,7 @@ var xgroupdelconsumerSpec = &command.Spec{
 var xgroupdestroySpec = &command.Spec{
 	Name: "destroy", Since: "5.0.0", Group: "stream",
 	Complexity: "O(N) where N is the number of entries in the group's pending entries list (PEL).",
-	Summary:    "Removes a group of consumers with all that it knows.",
+	Summary:    "Removes a consumer group with its consumers and pending entries.",
 	Arity:      4, Flags: command.Write, Categories: command.CatStream,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Delete, Index: 2, Step: 1}},
 	Args:    []command.Arg{argKey, argGroup},
@@ -75,7 +75,7 @@ var xgroupdestroySpec = &command.Spec{
 var xgroupsetidSpec = &command.Spec{
 	Name: "setid", Since: "5.0.0", Group: "stream",
 	Complexity: "O(1)",
-	Summary:    "Sets the id of the entry that a group was last given.",
+	Summary:    "Moves a consumer group's last delivered ID.",
 	Arity:      -5, Flags: command.Write, Categories: command.CatStream,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the optional `entries_read` argument."},

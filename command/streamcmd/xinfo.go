@@ -30,7 +30,7 @@ var xinfoconsumersSpec = &command.Spec{
 var xinfogroupsSpec = &command.Spec{
 	Name: "groups", Since: "5.0.0", Group: "stream",
 	Complexity: "O(1)",
-	Summary:    "Lists the groups of a stream.",
+	Summary:    "Lists the consumer groups of a stream.",
 	Arity:      3, Flags: command.ReadOnly, Categories: command.CatStream,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the `entries-read` and `lag` fields"},

@@ -8,7 +8,7 @@ import (
 var xpendingSpec = &command.Spec{
 	Name: "xpending", Since: "5.0.0", Group: "stream",
 	Complexity: "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is O(1). O(M), where M is the total number of entries scanned when used with the IDLE filter. When the command returns just the summary and the list of consumers is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every consumer.",
-	Summary:    "Tells what is pending in a group: a summary, or the entries.",
+	Summary:    "Lists or summarizes the pending entries of a consumer group.",
 	Arity:      -3, Flags: command.ReadOnly, Categories: command.CatStream,
 	Tips: []string{"nondeterministic_output"},
 	History: []command.Change{

@@ -13,7 +13,7 @@ import (
 
 var xreadSpec = &command.Spec{
 	Name: "xread", Since: "5.0.0", Group: "stream",
-	Summary: "Returns the entries of streams after given ids, and may wait for some.",
+	Summary: "Returns the entries of streams after given ids, optionally blocking until some arrive.",
 	Arity:   -4, Flags: command.Blocking | command.ReadOnly, Categories: command.CatStream,
 	Keys: []command.KeySpec{{Flags: command.RO | command.Access, Keyword: "STREAMS", StartFrom: 1, LastKey: -1, Step: 1, Limit: 2}},
 	Args: []command.Arg{

@@ -8,7 +8,7 @@ import (
 var xreadgroupSpec = &command.Spec{
 	Name: "xreadgroup", Since: "5.0.0", Group: "stream",
 	Complexity: "For each stream mentioned: O(M) with M being the number of elements returned. If M is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to serve the N clients blocked on the stream getting new data.",
-	Summary:    "Returns entries of streams to a consumer of a group, new ones or its pending ones, and may wait for some.",
+	Summary:    "Returns entries of streams to a consumer of a group, new ones or its pending ones, optionally blocking until some arrive.",
 	Arity:      -7, Flags: command.Blocking | command.Write, Categories: command.CatStream,
 	Keys: []command.KeySpec{{Flags: command.RO | command.Access, Keyword: "STREAMS", StartFrom: 4, LastKey: -1, Step: 1, Limit: 2}},
 	Args: []command.Arg{

@@ -17,28 +17,28 @@ const control = command.NoScript | command.Loading | command.Stale | command.Fas
 
 var multiSpec = &command.Spec{
 	Name: "multi", Since: "1.2.0", Group: "transactions", Complexity: "O(1)",
-	Summary: "Begins a transaction: the commands that follow wait for EXEC.",
+	Summary: "Begins a transaction: the commands that follow are queued until EXEC.",
 	Arity:   1, Flags: control, Categories: command.CatTransaction, AtOnce: true,
 	Handler: multi,
 }
 
 var execSpec = &command.Spec{
 	Name: "exec", Since: "1.2.0", Group: "transactions", Complexity: "Depends on commands in the transaction",
-	Summary: "Runs the commands of a transaction, with nobody else's in between.",
+	Summary: "Runs the queued commands of a transaction atomically.",
 	Arity:   1, Flags: command.NoScript | command.Loading | command.Stale | command.SkipSlowlog, Categories: command.CatTransaction, AtOnce: true,
 	Mode: command.Transaction, Handler: func(*command.Ctx) {},
 }
 
 var discardSpec = &command.Spec{
 	Name: "discard", Since: "2.0.0", Group: "transactions", Complexity: "O(N), when N is the number of queued commands",
-	Summary: "Gives a transaction up, and what it watches.",
+	Summary: "Aborts a transaction and unwatches all keys.",
 	Arity:   1, Flags: control, Categories: command.CatTransaction, AtOnce: true,
 	Mode: command.LocksItself, Handler: discard,
 }
 
 var watchSpec = &command.Spec{
 	Name: "watch", Since: "2.2.0", Group: "transactions", Complexity: "O(1) for every key.",
-	Summary: "Lets the next transaction run only if keys stay as they are.",
+	Summary: "Aborts the next transaction if the keys change before it (optimistic locking).",
 	Arity:   -2, Flags: control, Categories: command.CatTransaction, AtOnce: true,
 	Keys:    []command.KeySpec{{Flags: command.RO, Index: 1, LastKey: -1, Step: 1}},
 	Args:    []command.Arg{{Name: "key", Type: "key", Key: 1, Multiple: true}},
@@ -47,7 +47,7 @@ var watchSpec = &command.Spec{
 
 var unwatchSpec = &command.Spec{
 	Name: "unwatch", Since: "2.2.0", Group: "transactions", Complexity: "O(1)",
-	Summary: "Forgets what WATCH was told.",
+	Summary: "Stops watching all keys.",
 	Arity:   1, Flags: control, Categories: command.CatTransaction,
 	Mode: command.LocksItself, Handler: unwatch,
 }

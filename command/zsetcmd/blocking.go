@@ -10,7 +10,7 @@ import (
 
 var bzpopminSpec = &command.Spec{
 	Name: "bzpopmin", Since: "5.0.0", Group: "sorted-set", Complexity: "O(log(N)) with N being the number of elements in the sorted set.",
-	Summary: "Takes the member with the lowest score out of the first sorted set among several keys that exists, and waits for one if none does.",
+	Summary: "Takes the member with the lowest score out of the first sorted set among several keys that exists, and blocks if none does.",
 	Arity:   -3, Flags: command.Write | command.Fast | command.Blocking, Categories: command.CatSortedSet,
 	History: []command.Change{{Since: "6.0.0", Text: "`timeout` is interpreted as a double instead of an integer."}},
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, LastKey: -2, Step: 1}},
@@ -20,7 +20,7 @@ var bzpopminSpec = &command.Spec{
 
 var bzpopmaxSpec = &command.Spec{
 	Name: "bzpopmax", Since: "5.0.0", Group: "sorted-set", Complexity: "O(log(N)) with N being the number of elements in the sorted set.",
-	Summary: "Takes the member with the highest score out of the first sorted set among several keys that exists, and waits for one if none does.",
+	Summary: "Takes the member with the highest score out of the first sorted set among several keys that exists, and blocks if none does.",
 	Arity:   -3, Flags: command.Write | command.Fast | command.Blocking, Categories: command.CatSortedSet,
 	History: bzpopminSpec.History,
 	Keys:    bzpopminSpec.Keys,
@@ -30,7 +30,7 @@ var bzpopmaxSpec = &command.Spec{
 
 var bzmpopSpec = &command.Spec{
 	Name: "bzmpop", Since: "7.0.0", Group: "sorted-set", Complexity: "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements in the sorted set, and M being the number of elements popped.",
-	Summary: "Takes members with the lowest or highest scores out of the first sorted set among several keys that exists, and waits for one if none does.",
+	Summary: "Takes members with the lowest or highest scores out of the first sorted set among several keys that exists, and blocks if none does.",
 	Arity:   -5, Flags: command.Write | command.Blocking, Categories: command.CatSortedSet,
 	Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 2, KeyNum: true, NumIndex: 0, FirstKey: 1, NumStep: 1}},
 	Args:    append([]command.Arg{command.ArgTimeout}, zmpopSpec.Args...),

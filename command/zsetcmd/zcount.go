@@ -17,7 +17,7 @@ var zcountSpec = &command.Spec{
 
 var zlexcountSpec = &command.Spec{
 	Name: "zlexcount", Since: "2.8.9", Group: "sorted-set", Complexity: "O(log(N)) with N being the number of elements in the sorted set.",
-	Summary: "Counts the members of a sorted set of equal scores in a range of names.",
+	Summary: "Counts the members of a sorted set of equal scores in a lexicographic range.",
 	Arity:   4, Flags: command.ReadOnly | command.Fast, Categories: command.CatSortedSet,
 	Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
 	Args: []command.Arg{

@@ -37,11 +37,11 @@ var (
 	zunionSpec = combineRow("zunion", "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M being the number of elements in the resulting sorted set.",
 		"Reads the union of sets and sorted sets.", zunion)
 	zinterSpec = combineRow("zinter", "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the number of input sorted sets and M being the number of elements in the resulting sorted set.",
-		"Reads the members that sets and sorted sets have in common.", zinter)
+		"Reads the intersection of sets and sorted sets.", zinter)
 	zunionstoreSpec = combineStoreRow("zunionstore", "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, and M being the number of elements in the resulting sorted set.",
 		"Stores the union of sets and sorted sets under a key.", zunionstore)
 	zinterstoreSpec = combineStoreRow("zinterstore", "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the number of input sorted sets and M being the number of elements in the resulting sorted set.",
-		"Stores the members that sets and sorted sets have in common under a key.", zinterstore)
+		"Stores the intersection of sets and sorted sets under a key.", zinterstore)
 )
 
 // combineRow makes the row of a command that reads the union or the intersection of sorted sets.
@@ -71,7 +71,7 @@ func combineStoreRow(name, complexity, summary string, handler command.Handler) 
 
 var zintercardSpec = &command.Spec{
 	Name: "zintercard", Since: "7.0.0", Group: "sorted-set", Complexity: "O(N*K) worst case with N being the smallest input sorted set, K being the number of input sorted sets.",
-	Summary: "Counts the members that sets and sorted sets have in common.",
+	Summary: "Counts the members in the intersection of sets and sorted sets.",
 	Arity:   -3, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Keys: countedSources,
 	Args: []command.Arg{
@@ -83,7 +83,7 @@ var zintercardSpec = &command.Spec{
 
 var zdiffSpec = &command.Spec{
 	Name: "zdiff", Since: "6.2.0", Group: "sorted-set", Complexity: "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N is the size of the first set, and K is the size of the result set.",
-	Summary: "Reads the members of the first of several sets and sorted sets that no other has.",
+	Summary: "Reads the difference of sets and sorted sets: the members that only the first one has.",
 	Arity:   -3, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Keys: countedSources,
 	Args: []command.Arg{
@@ -95,7 +95,7 @@ var zdiffSpec = &command.Spec{
 
 var zdiffstoreSpec = &command.Spec{
 	Name: "zdiffstore", Since: "6.2.0", Group: "sorted-set", Complexity: "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N is the size of the first set, and K is the size of the result set.",
-	Summary: "Stores the members of the first of several sets and sorted sets that no other has under a key.",
+	Summary: "Stores the difference of sets and sorted sets under a key.",
 	Arity:   -4, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSortedSet,
 	Keys: storedFrom,
 	Args: []command.Arg{

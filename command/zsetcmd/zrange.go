@@ -18,7 +18,7 @@ var (
 
 var zrangeSpec = &command.Spec{
 	Name: "zrange", Since: "1.2.0", Group: "sorted-set", Complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements returned.",
-	Summary: "Reads members of a sorted set by rank, score or name.",
+	Summary: "Reads members of a sorted set by rank, score or lexicographic range.",
 	Arity:   -4, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	History: []command.Change{
 		{Since: "6.2.0", Text: "Added the `REV`, `BYSCORE`, `BYLEX` and `LIMIT` options."},
@@ -97,7 +97,7 @@ var zrevrangebyscoreSpec = &command.Spec{
 
 var zrangebylexSpec = &command.Spec{
 	Name: "zrangebylex", Since: "2.8.9", Group: "sorted-set", Complexity: limitedComplexity,
-	Summary: "Reads members of a sorted set of equal scores in a range of names.",
+	Summary: "Reads members of a sorted set of equal scores in a lexicographic range.",
 	Arity:   -4, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Deprecated: "6.2.0", ReplacedBy: "`ZRANGE` with the `BYLEX` argument",
 	Keys: oneSource,
@@ -112,7 +112,7 @@ var zrangebylexSpec = &command.Spec{
 
 var zrevrangebylexSpec = &command.Spec{
 	Name: "zrevrangebylex", Since: "2.8.9", Group: "sorted-set", Complexity: limitedComplexity,
-	Summary: "Reads members of a sorted set of equal scores in a range of names, last first.",
+	Summary: "Reads members of a sorted set of equal scores in a lexicographic range, last first.",
 	Arity:   -4, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Deprecated: "6.2.0", ReplacedBy: "`ZRANGE` with the `REV` and `BYLEX` arguments",
 	Keys: oneSource,

@@ -7,7 +7,7 @@ import (
 
 var zrangestoreSpec = &command.Spec{
 	Name: "zrangestore", Since: "6.2.0", Group: "sorted-set", Complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements stored into the destination key.",
-	Summary: "Stores members of a sorted set by rank, score or name under another key.",
+	Summary: "Stores members of a sorted set by rank, score or lexicographic range under another key.",
 	Arity:   -5, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Flags: command.OW | command.Update, Index: 1, Step: 1},

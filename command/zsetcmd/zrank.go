@@ -6,8 +6,8 @@ import (
 )
 
 var (
-	zrankSpec    = rankRow("zrank", "Tells the place of a member in the order of its sorted set, from the lowest score on.", zrank)
-	zrevrankSpec = rankRow("zrevrank", "Tells the place of a member in the order of its sorted set, from the highest score on.", zrevrank)
+	zrankSpec    = rankRow("zrank", "Reports the rank of a member in its sorted set, from the lowest score on.", zrank)
+	zrevrankSpec = rankRow("zrevrank", "Reports the rank of a member in its sorted set, from the highest score on.", zrevrank)
 )
 
 // rankRow makes the row of a command that replies the rank of a member.

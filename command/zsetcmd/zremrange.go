@@ -34,7 +34,7 @@ var zremrangebyscoreSpec = &command.Spec{
 
 var zremrangebylexSpec = &command.Spec{
 	Name: "zremrangebylex", Since: "2.8.9", Group: "sorted-set", Complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements removed by the operation.",
-	Summary: "Removes members of a sorted set of equal scores in a range of names.",
+	Summary: "Removes members of a sorted set of equal scores in a lexicographic range.",
 	Arity:   4, Flags: command.Write, Categories: command.CatSortedSet,
 	Keys: []command.KeySpec{{Flags: command.RW | command.Delete, Index: 1, Step: 1}},
 	Args: []command.Arg{

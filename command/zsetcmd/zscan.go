@@ -8,7 +8,7 @@ import (
 
 var zscanSpec = &command.Spec{
 	Name: "zscan", Since: "2.8.0", Group: "sorted-set", Complexity: command.ElementScanComplexity,
-	Summary: "Walks over the members of a sorted set with their scores, some at each call.",
+	Summary: "Iterates with a cursor over the members of a sorted set with their scores, one batch per call.",
 	Arity:   -3, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Tips:    []string{"nondeterministic_output"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
