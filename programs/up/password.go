@@ -104,7 +104,7 @@ func (r *run) requiresAuth() bool {
 		}
 		anonymous := healthConn{trust: n.health.trust}
 		defer anonymous.close()
-		_, err := anonymous.ask(n.port, "PING")
+		_, err := anonymous.ask(n.port, "INFO", "server")
 		return err != nil && (n.health.password != "" || refusesLogin(err.Error())) // a slow server has the password that it should have
 	})
 }
