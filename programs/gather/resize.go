@@ -201,7 +201,7 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 		return changed(r.tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT"))
 	}
 	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
-		r.Log.Warningf("If this job is ended early, run kvorum cluster rebalance: %v", err)
+		r.Log.Warningf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
 	}
 	err := r.manage(words...)
 	r.uneven, r.divided = err != errChanged, err == errChanged

@@ -32,7 +32,7 @@ variables that they need. See docs/ops/kubernetes.md.
                     clients over, after SECONDS at the latest
   node, sentinel    a data server that Sentinels watch, and its Sentinel
   proxy             leads to the master of the Sentinels
-  outlive SECONDS   returns when the data server of this pod has ended, after
+  outlive SECONDS   returns when the data server of this pod has exited, after
                     SECONDS at the earliest
   cluster           a node of a cluster
   shrink, resize    change a cluster before and after an upgrade or rollback

@@ -41,12 +41,12 @@ func endTogether(own health.Note, log *logx.Logger, handsOver bool, skewMax time
 
 	subscription, err := access.Dial(host)
 	if err != nil {
-		log.Warningf("Cannot tell the master that this pod ends: %v", err)
+		log.Warningf("Cannot tell the master that this pod is terminating: %v", err)
 		return false
 	}
 	all, err := awaitAllEnding(subscription, access, host, skewMax)
 	if err != nil && isMaster { // a replica gets an error whenever the master is the first to count all, and exits
-		log.Warningf("Cannot find out whether the pods of the replicas end, too: %v", err)
+		log.Warningf("Cannot find out whether the pods of the replicas are terminating, too: %v", err)
 	}
 	if !all {
 		subscription.Close()
@@ -59,11 +59,11 @@ func endTogether(own health.Note, log *logx.Logger, handsOver bool, skewMax time
 		_, _ = io.Copy(io.Discard, subscription.Rest()) // the master's exit closes the connection; the hook has its own time limit
 	}
 	if !isMaster {
-		log.Noticef("The pods of the master and of all its replicas end: waiting for the master to exit first.")
+		log.Noticef("The pods of the master and of all its replicas are terminating: waiting for the master to exit first.")
 		awaitExit()
 		return true
 	}
-	log.Noticef("The pods of all replicas end, too: the master exits first.")
+	log.Noticef("The pods of all replicas are terminating, too: the master exits first.")
 	go awaitExit() // replicas that count later must find this subscription
 	if handsOver {
 		if err := send(access, host, "CONFIG", "SET", "shutdown-on-sigterm", "default"); err != nil {

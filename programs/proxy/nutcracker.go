@@ -43,8 +43,8 @@ func show(option usage.Shown, name, version string, out, problems io.Writer) {
 
 // statsDescription has the counters of the statistics port, in the form and the order in which nutcracker describes them.
 const statsDescription = `pool stats:
-  client_eof          "connections of clients that have ended"
-  client_err          "connections of clients that a wrong request has ended"
+  client_eof          "connections that clients have closed"
+  client_err          "client connections closed after an invalid request"
   client_connections  "connections of clients that are open"
   server_ejects       "how often a server was ejected"
   forward_error       "requests that could not be sent to a server"
@@ -52,7 +52,7 @@ const statsDescription = `pool stats:
 
 server stats:
   server_eof          "connections that the server has closed"
-  server_err          "connections that an error has ended"
+  server_err          "connections closed after an error"
   server_timedout     "connections that were closed because a reply was late"
   server_connections  "connections that are open"
   server_ejected_at   "when the server was ejected last, in microseconds since 1970"
