@@ -79,14 +79,14 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 
 // Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems. keys is
 // the number of its keys, and lacking of how many kvorum does not have the type: a server refuses such a file unless
-// rdb-skip-unreadable-keys is on.
-func Sound(file string, problems io.Writer) (keys, lacking int64, right bool, err error) {
+// rdb-skip-unreadable-keys is on. see gets the name of each key.
+func Sound(file string, problems io.Writer, see func(key []byte)) (keys, lacking int64, right bool, err error) {
 	f, err := vfs.OS{}.Open(file)
 	if err != nil {
 		return 0, 0, false, err
 	}
 	w := bufio.NewWriter(problems)
-	c := &rdbCheck{out: bufio.NewWriter(io.Discard), trouble: w, nowMs: time.Now().UnixMilli()}
+	c := &rdbCheck{out: bufio.NewWriter(io.Discard), trouble: w, nowMs: time.Now().UnixMilli(), see: see}
 	size, err := f.Size()
 	right = err == nil && c.run(file, io.NewSectionReader(f, 0, size))
 	return c.keys, c.lacking, right, errors.Join(err, w.Flush(), f.Close())
@@ -99,10 +99,11 @@ type rdbCheck struct {
 	nowMs                  int64
 	scan                   *rdb.Scanner
 	keys, expires, expired int64
-	damaged                int64   // keys that cannot be read, while the next key can be found
-	lacking                int64   // keys of types that kvorum does not have
-	err                    error   // the first error
-	report                 *report // nil without --report
+	damaged                int64            // keys that cannot be read, while the next key can be found
+	lacking                int64            // keys of types that kvorum does not have
+	err                    error            // the first error
+	report                 *report          // nil without --report
+	see                    func(key []byte) // may be nil
 }
 
 func (c *rdbCheck) say(format string, args ...any) {
@@ -195,6 +196,9 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		c.say("MODULE AUX for: %s", it.Name)
 	case it.Kind == rdb.KindKey:
 		c.keys++
+		if c.see != nil {
+			c.see(it.Key)
+		}
 		if it.Due >= 0 {
 			c.expires++
 			if it.Due < c.nowMs {

@@ -131,6 +131,14 @@ func (g *groupFile) hasChanged() bool {
 	return err != nil || !bytes.Equal(text, g.marked)
 }
 
+// wasApplied reports whether the server has won an election with a backup since mark.
+func (g *groupFile) wasApplied() bool {
+	text, errRead := os.ReadFile(g.path)
+	now, errNow := quorum.ParseState(text)
+	before, errBefore := quorum.ParseState(g.before)
+	return errors.Join(errRead, errNow, errBefore) == nil && now.Group.Restorer == g.id && now.Group.Restored > before.Group.Restored
+}
+
 // replace gives the file other contents in one step. The caller fsyncs the folder.
 func (g *groupFile) replace(text []byte) error {
 	temp, err := g.writeTemp(text)
@@ -170,17 +178,23 @@ func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer)
 			reason = err.Error()
 		case info["loading"] == "1":
 			reason, progressAt = "the server loads the backup", time.Now()
+		case marked && info["sync_id"] != "" && info["sync_id"] != file.id && !isMaster:
+			return errors.New("the server was no longer a member of its group. It joins the group again, whose data replace those of the backup. " +
+				"Run kvorum restore once more when it says sync_promise:holds")
 		case marked && info["sync_id"] != "" && info["sync_id"] != file.id:
 			return errors.New("the server was no longer a member of its group, or is a copy of one. It has founded a new group with the backup, " +
 				"and the old group is unchanged. To replace the data of that group, restore on one of its members")
 		case !marked && info.Number("sync_members") > 1 && info.Number("sync_epoch") != 1: // a founder has the first epoch
 			return errors.New("the server had no group file, so it has joined its former group as a new member, whose data replace those of the backup. " +
 				"Run kvorum restore once more when it says sync_promise:holds")
+		case isMaster && holds && marked && !file.wasApplied():
+			return errors.New("the restore was canceled by a restart, or by a restore on another member. The server is the master, " +
+				"with the data of its group and not those of this backup. To restore it, run kvorum restore once more")
 		case isMaster && holds:
 			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
 			return nil
 		case holds:
-			return fmt.Errorf("the server follows %s:%s now, and may have got the data from before the restore back. Look at the data, and if so, restore on that server",
+			return fmt.Errorf("the server follows %s:%s now, and may have the data from before the restore, or those of another restore. Look at the data, and if so, restore on that server",
 				info["master_host"], info["master_port"])
 		case resyncs:
 			progressAt = time.Now()

@@ -15,6 +15,7 @@ import (
 	"kvorum/config"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
+	"kvorum/programs/restore"
 	"kvorum/server/servertest"
 )
 
@@ -223,6 +224,29 @@ func TestRestartCallsARestoreOff(t *testing.T) {
 		m.mustStart()
 	}
 	g.await(g[0], "new")
+}
+
+// A restart cancels the restore while the command still waits. The server becomes the master all the same, with the data of its group.
+func TestCanceledRestoreReportsNoSuccess(t *testing.T) {
+	g, backup := startGroup(t, "appendonly yes\nappendfsync always\n")
+	for _, m := range g {
+		m.stop()
+	}
+	t.Chdir(g[0].dir)
+	var out child.Log
+	status := make(chan int, 1)
+	go func() {
+		status <- restore.Main(append([]string{backup, "--config", g[0].conf, "--service", "no-such-service"}, patient...), parts, &out, &out)
+	}()
+	wait.For(t, "the command waits for the group", func() bool { return strings.Contains(out.Text(), "Waiting: this server has the data of a backup") })
+	g[0].stop()
+	for _, m := range g {
+		m.mustStart()
+	}
+	g.await(g[0], "new")
+	if <-status != 1 {
+		t.Errorf("the command says:\n%s", out.Text())
+	}
 }
 
 // The backup on a spare machine, which was a member once, does not replace the data of the group.

@@ -4,6 +4,7 @@
 //
 //	restore.go  the steps              data.go   the exchange of the files, and its rollback
 //	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
+//	shard.go    whether a backup belongs to the shard of a cluster node
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
 // and the server starts with them. I1: the old data are never deleted. I2: files in the data folder belong to the owner
@@ -24,6 +25,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/slot"
 	"kvorum/config"
 	"kvorum/programs/check"
 )
@@ -139,8 +141,14 @@ func (r *request) run(server Server, out io.Writer) error {
 	if host, port, ok := cfg.ReplicaOf(); ok && d.group == nil {
 		return fmt.Errorf("this server follows %s:%d, whose data would replace those of the backup: restore there", host, port)
 	}
-	if err := r.checkBackup(cfg, out); err != nil {
+	var slots slot.Set // those of the backup's keys
+	if err := r.checkBackup(cfg, out, func(key []byte) { slots.Add(slot.Of(key)) }); err != nil {
 		return err
+	}
+	if d.group != nil && cfg.Bool("cluster-enabled") {
+		if err := refuseForeignSlots(d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
+			return err
+		}
 	}
 	if err := d.take(r.backup); err != nil {
 		return err
@@ -157,12 +165,12 @@ func (r *request) run(server Server, out io.Writer) error {
 	return nil
 }
 
-// checkBackup returns an error if the server could not load the backup.
-func (r *request) checkBackup(cfg *config.Config, out io.Writer) error {
+// checkBackup returns an error if the server could not load the backup. see gets the name of each key.
+func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte)) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb", r.backup)
 	}
-	keys, lacking, right, err := check.Sound(r.backup, out)
+	keys, lacking, right, err := check.Sound(r.backup, out, see)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %s", r.backup, logx.Reason(err))

@@ -602,7 +602,7 @@ func (m *Machine) win() {
 		}
 	}
 	if m.restored {
-		g.Restored = c.epoch.Number
+		g.Restored, g.Restorer = c.epoch.Number, m.state.ID
 	}
 	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
 		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress(), m.view.Node})

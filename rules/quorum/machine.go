@@ -35,24 +35,25 @@ type Machine struct {
 	next   func(Done) // what follows the action that is being carried out; nil: there is none
 	calls  Call       // number of the last Ask
 
-	state      State // state that the disk has
-	startedAt  int64
-	restored   bool    // the data are a backup, which is to replace those of all members
-	selfSurvey Call    // request to this server's own address, for whose end all else waits; 0: none
-	promisedTo string  // Run of the candidate that has got the present promise; "": it is not known
-	polledAt   int64   // when another server last took this one for its master
-	chosen     Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
-	listed     string  // last master of this node in its cluster that another member has listed
-	plain      string  // see State.Plain
-	probes     []probe
-	vetting    vetting
-	dismissed  []dismissal
-	data       data
-	rule       Rule
-	hints      []Member // addresses from which members have last been heard
-	held       []heldPoll
-	failed     string // why the last Save has failed; "": it has not
-	savedAt    int64  // when the last Save has ended
+	state       State // state that the disk has
+	startedAt   int64
+	firstMaster Address // the master that was named at the start
+	restored    bool    // the data are a backup, which is to replace those of all members
+	selfSurvey  Call    // request to this server's own address, for whose end all else waits; 0: none
+	promisedTo  string  // Run of the candidate that has got the present promise; "": it is not known
+	polledAt    int64   // when another server last took this one for its master
+	chosen      Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
+	listed      string  // last master of this node in its cluster that another member has listed
+	plain       string  // see State.Plain
+	probes      []probe
+	vetting     vetting
+	dismissed   []dismissal
+	data        data
+	rule        Rule
+	hints       []Member // addresses from which members have last been heard
+	held        []heldPoll
+	failed      string // why the last Save has failed; "": it has not
+	savedAt     int64  // when the last Save has ended
 
 	following following
 	campaign  *campaign // nil: the server holds no election

@@ -52,6 +52,7 @@ func (m *Machine) start(master Address) {
 func (m *Machine) resume(master Address) {
 	s := &m.state
 	m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
+	m.firstMaster = master
 	wasMaster, alone := s.Term.Epoch.By == s.ID, len(s.Group.Members) == 1
 	if s.Restored || wasMaster && alone && !s.isLone() && !m.cfg.Cluster {
 		master = Address{} // the line is from before the restore, or from before the salvage that has left it the only copy
@@ -110,7 +111,10 @@ func (m *Machine) detach() {
 	m.warn("The dataset of this server was restored or copied, and the server is not a member of the group that its file names. It starts without a group.")
 	m.endCampaign("it is not a member of the group")
 	master := m.following.master
-	if m.restored || m.following.redirected {
+	switch {
+	case m.restored && m.view.Replica: // a replica of a cluster cannot be a master on its own
+		master = m.firstMaster
+	case m.restored || m.following.redirected:
 		master = Address{}
 	}
 	m.state = State{Left: Departure{Group: m.state.Group.Name}}

@@ -76,6 +76,7 @@ type Group struct {
 	Note    string   `json:"note,omitempty"`    // what the master wants all later masters to know
 
 	Restored uint64 `json:"restored,omitempty"` // number of the last epoch whose master has brought the data of a backup
+	Restorer string `json:"restorer,omitempty"` // ID of that master
 }
 
 // compare orders two versions of a group as cmp.Compare does.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/internal/wait"
+	groupnode "kvorum/nodes/quorum"
 	"kvorum/test/peer"
 )
 
@@ -255,4 +256,21 @@ func TestNodeLeavesItsShardAtASoftReset(t *testing.T) {
 	if shard[2].ask("CLUSTER MYSHARDID") == id {
 		t.Error("the node has the ID of the shard that it has left")
 	}
+}
+
+// A backup is restored on a replica that its group has removed meanwhile. It cannot be a master on its own, and joins its shard again.
+func TestRestoreOnARemovedNode(t *testing.T) {
+	t.Parallel()
+	shard := startNodes(t, 3)
+	formCluster(shard)
+	master, removed := shard.awaitWhole(), shard[2]
+	group{removed}.stop()
+	master.await("SYNCGROUP FORGET "+removed.address(), "OK")
+	master.await("SET b later", "OK")
+	if member, err := groupnode.MarkRestored(filepath.Split(removed.stateFile())); !member || err != nil {
+		t.Fatal(member, err)
+	}
+	removed.must(removed.StartAgain())
+	shard.awaitWhole().want("GET b", "later")
+	removed.await("DBSIZE", "1")
 }

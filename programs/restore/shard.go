@@ -1,0 +1,42 @@
+package restore
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvorum/base/slot"
+	"kvorum/programs/manager/plan"
+)
+
+// refuseForeignSlots returns an error if a backup has keys in slots that the node's nodes.conf, at path, gives to another shard. The
+// node would mark them as importing, and kvorum cluster fix would mix outdated keys into a healthy shard.
+func refuseForeignSlots(dir, path string, slots *slot.Set) error {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(dir, path)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil // without this file the node knows no other shard
+	}
+	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.Contains(line, "connected") })
+	nodes, err := plan.ParseNodes(strings.Join(lines, "\n"))
+	own := slices.IndexFunc(nodes, func(n plan.Node) bool { return n.Is("myself") })
+	if err != nil || own < 0 {
+		return nil // the server judges a damaged file at its start, and the restore is rolled back
+	}
+	for _, n := range nodes {
+		if n.ID == nodes[own].ID || n.ID == nodes[own].MasterID {
+			continue
+		}
+		for number := slots.Next(0); number < slot.Count; number = slots.Next(number + 1) {
+			if n.Slots.Has(number) {
+				return fmt.Errorf("the backup has keys of slot %d, which the shard of %s:%d serves; nothing was changed. It is the file of another shard, "+
+					"or from before a resharding: kvorum cluster import --from-file puts each key where it belongs now", number, n.Host, n.Port)
+			}
+		}
+	}
+	return nil
+}
