@@ -95,7 +95,7 @@ func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
 	g.On, g.Name, g.Yields = status.Group.Name != "", status.Group.Name, status.Yields
 	g.Lone, g.Seeks, g.Shard, g.Lists = status.Lone, status.Seeks, status.Group.Shard, status.Group.ListsNode
-	g.Apart, g.Misled = status.Standing != quorum.Off && !g.On, status.Misled
+	g.Apart, g.Misled, g.Leader = status.Standing != quorum.Off && !g.On, status.Misled, status.Leader
 	g.Epoch, g.Taken = c.moves.Opening()
 	g.Followers = len(status.Group.Members) - 1 + status.Joining
 	if status.Deserted {

@@ -49,8 +49,8 @@ func (s *session) isMissed(gone *node) bool {
 // of the slot, which closing it would hide.
 func (s *session) awaitsFailover(number int) error {
 	for _, n := range s.nodes {
-		if isOpen(n.Importing, number) && slices.ContainsFunc(s.lost, func(gone *node) bool { return gone.ID == n.MasterID }) {
-			return fmt.Errorf("[ERR] Slot %d stays open: its keys are migrating to the master of %s, which is unreachable. "+
+		if (isOpen(n.Importing, number) || isOpen(n.Migrating, number)) && withID(s.lost, n.MasterID) != nil {
+			return fmt.Errorf("[ERR] Slot %d stays open: the master of %s takes part in its migration, and is unreachable. "+
 				"Wait for the failover, or run CLUSTER FAILOVER TAKEOVER on that replica, and then run fix again.", number, n.address())
 		}
 	}
@@ -126,6 +126,11 @@ func (s *session) look(number int) (*broken, error) {
 // fixAllOpen closes open slots. Nodes refuse to move keys as long as any slot has no owner, so every slot gets one
 // first.
 func (s *session) fixAllOpen(open []int) error {
+	for _, number := range open { // before any slot gets another owner
+		if err := s.awaitsFailover(number); err != nil {
+			return cmp.Or(s.mayFix("open slots"), err)
+		}
+	}
 	s.shareEpoch()
 	served := s.covered()
 	var unserved []int // open slots without an owner

@@ -162,6 +162,9 @@ func (s *session) delNode(words []string) error {
 	case gone.Slots.Len() > 0:
 		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
 	}
+	if err := s.checkNoImportedKeys(gone); err != nil {
+		return err
+	}
 	membership := s.membershipOf(gone)
 	if membership != nil {
 		if err := membership.checkCanLeave(gone); err != nil {
@@ -176,6 +179,27 @@ func (s *session) delNode(words []string) error {
 		return err
 	}
 	return membership.awaitLeft(gone)
+}
+
+// checkNoImportedKeys returns an error if replicas of a master without slots have keys of a slot that is migrating to it. They would
+// drop these keys for the data of another master, and the source has deleted them.
+func (s *session) checkNoImportedKeys(gone *node) error {
+	for _, n := range s.nodes {
+		if n.MasterID != gone.ID {
+			continue
+		}
+		for _, open := range n.Importing {
+			keys, err := n.count(open.Slot)
+			if err != nil {
+				return err
+			}
+			if keys > 0 {
+				return fmt.Errorf("[ERR] Node %s is not empty: its replica %s has %d keys of the migrating slot %d. If the node is down, "+
+					"wait for the failover. Then finish the migration with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
+			}
+		}
+	}
+	return nil
 }
 
 // unknownNode is the reply of a node that has not heard of the one that it is to forget.

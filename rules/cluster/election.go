@@ -51,7 +51,7 @@ func (m *Machine) elect() {
 	m.checkOffset()
 	m.followGroup()
 	isManual, grouped := m.manual.isReady(), m.sight.Group.On // the group gives its master the newest data
-	if master == nil || master.slotCount == 0 || !isManual && (!master.is(bus.Down) || m.settings.NoFailover) {
+	if master == nil || !m.canReplace(master) || !isManual && (!master.is(bus.Down) || m.settings.NoFailover) {
 		m.election.reason = ""
 		return
 	}

@@ -36,6 +36,7 @@ type GroupSight struct {
 	Apart  bool                   // the node has the setting and no group
 	Misled bool                   // another node answers at the address of the node's master
 	Shard  string                 // ID of the shard that the group names; "": none
+	Leader string                 // ID of the node that this one follows in its group, and hears; "": none
 	Lists  func(node string) bool // reports whether the node with an ID is a member; nil: none is
 	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
 	Voters int
@@ -110,9 +111,28 @@ func (m *Machine) resolveShardCollision(n *Node) {
 	}
 }
 
+// canReplace reports whether there is a point in replacing this replica's master. A master without slots may have keys of the first
+// slot that comes to its shard, or its group may have taken that slot. So a group replaces it, unless the shard has another master.
+func (m *Machine) canReplace(master *Node) bool {
+	return master.slotCount > 0 || m.sight.Group.On && m.isMember(master) && !m.memberServes()
+}
+
+// followLeader makes a member of a shard without slots follow the master that has won the election of its group. No claim tells of
+// such a failover.
+func (m *Machine) followLeader() {
+	g, own := &m.sight.Group, m.self.leader()
+	if g.Leader == "" || g.Epoch != 0 || own.slotCount > 0 {
+		return
+	}
+	if n := m.Find([]byte(g.Leader)); n != nil && n != own && n != m.self && n.is(bus.Master) && n.Shard == m.self.Shard {
+		m.log(logx.LevelNotice, "Master %s has won the election of this shard's group. Reconfiguring myself as its replica.", n.describe())
+		m.follow(n)
+	}
+}
+
 // followGroup begins a forced failover on a replica that leads its group.
 func (m *Machine) followGroup() {
-	if master := m.self.master; master != nil && master.slotCount > 0 && m.leadsGroup() && !m.manual.isReady() {
+	if master := m.self.master; master != nil && m.canReplace(master) && m.leadsGroup() && !m.manual.isReady() {
 		m.log(logx.LevelNotice, "This replica is the master of its group now, and asks for the slots.")
 		m.election = election{}
 		m.manual.until, m.manual.ready = m.now+m.settings.ManualTimeout, true

@@ -112,6 +112,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.awaitSuccessor()
 	m.resign()
 	m.watchStrangers()
+	m.followLeader()
 	m.followMaster()
 	m.judgeLate()
 	m.forgetLongest()

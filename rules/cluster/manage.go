@@ -277,7 +277,7 @@ func (m *Machine) Failover(force, takeover bool) error {
 	m.election = election{}
 	m.manual.until = m.now + m.settings.ManualTimeout
 	switch {
-	case takeover && m.sight.Group.On && master.slotCount > 0:
+	case takeover && m.sight.Group.On && m.canReplace(master):
 		m.log(logx.LevelNotice, "Taking over the master (user request), after an election in the group.")
 		m.manual.ready, m.manual.unvoted = true, true
 		m.todo |= doElection

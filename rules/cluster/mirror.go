@@ -88,11 +88,13 @@ func (m *Machine) mayClaim(master *Node, s int) bool {
 	return from == nil || from.Shard == master.Shard || master == m.self.master
 }
 
-// redirectMoves has moves of slots go on with a master that has taken the place of the other side.
+// redirectMoves has moves of slots go on with a master that has taken the place of the other side. A master without slots
+// has done so only if the other one is gone: nothing else says which of the two is the newer one.
 func (m *Machine) redirectMoves(master *Node) {
 	for _, moves := range []map[int]*Node{m.slots.migrating, m.slots.importing} {
 		for s, other := range moves {
-			if other != master && other.Shard == master.Shard && (other.slotCount == 0 || other.is(bus.Replica)) {
+			replaced := other.is(bus.Replica) || other.slotCount == 0 && (master.slotCount > 0 || other.IsDown())
+			if other != master && other.Shard == master.Shard && replaced {
 				m.log(logx.LevelNotice, "The migration of slot %d continues with %s, which has replaced %s", s, master.describe(), other.ID)
 				moves[s] = master
 				m.changed(doState)

@@ -163,6 +163,9 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 		m.learnRole(sender)
 		m.compareSlots(sender)
 		m.leaveReplica()
+		if sender.is(bus.Master) && sender.slotCount == 0 { // it makes no claim
+			m.redirectMoves(sender)
+		}
 	}
 	if sender.is(bus.Master) && m.self.is(bus.Master) && p.ConfigEpoch == m.self.ConfigEpoch {
 		m.resolveCollision(sender)

@@ -14,6 +14,7 @@ type Status struct {
 	Epoch       uint64 // number of the term that the server leads or has joined last
 	Group       Group
 	Master      Address   // whom the server follows; zero: it is the master, or wants to be
+	Leader      string    // in a cluster: the node whose term this server has joined, while it answers
 	Complete    bool      // the server has all that it has ever confirmed
 	Settled     bool      // the server is the master, and all later masters will know Group
 	Established bool      // the server is the master, and a version of the group has been settled in its term
@@ -64,6 +65,9 @@ func (m *Machine) Status() Status {
 		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
 	default:
 		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
+		if leader := s.Group.member(s.Term.Epoch.By); leader != nil && f.joined && f.trouble == "" && m.hearsMaster() {
+			st.Leader = leader.Node
+		}
 	}
 	if m.restored {
 		st.Trouble = "this server has the data of a backup, which replaces that of its group unless it is restarted first, and " + st.Trouble

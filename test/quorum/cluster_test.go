@@ -30,10 +30,14 @@ func (m *member) meet(other *member) {
 }
 
 // formCluster makes one cluster of groups of new nodes. The first node of each group is the master of an equal part of the slots.
-func formCluster(groups ...group) {
+func formCluster(groups ...group) { formClusterWith(groups) }
+
+// formClusterWith is formCluster with further shards that get no slots.
+func formClusterWith(serving []group, empty ...group) {
+	groups := slices.Concat(serving, empty)
 	all, first := slices.Concat(groups...), groups[0][0]
-	for n, g := range groups {
-		g[0].await(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", n*slot.Count/len(groups), " ", (n+1)*slot.Count/len(groups)-1), "OK")
+	for n, g := range serving {
+		g[0].await(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", n*slot.Count/len(serving), " ", (n+1)*slot.Count/len(serving)-1), "OK")
 		g[0].want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", n+1), "OK")
 	}
 	wait.For(first.t, "all nodes know each other", func() bool {

@@ -187,6 +187,61 @@ func TestFixAfterTheDeathOfTheTarget(t *testing.T) {
 	target[1].await("MGET {b}moved {b}stays", "1 1")
 }
 
+// The source dies. Even a forced fix gives the open slot to nobody else while a replica of the source has its keys.
+func TestFixAfterTheDeathOfTheSource(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 3), startNodes(t, 2)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.await("SET {b}stays 1", "OK")
+	to.setSlot("IMPORTING " + from.id())
+	from.setSlot("MIGRATING " + to.id())
+	for _, m := range source[1:] {
+		wait.For(t, "the replica knows of the migration", func() bool { return strings.Contains(m.ask("CLUSTER NODES"), "->-") }, m.explain)
+	}
+	from.must(from.Kill())
+	out, err := exec.Command(peer.Binary(t), "cluster", "fix", to.address(), "--yes", "--fix-with-unreachable-masters").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "stays open") {
+		t.Errorf("before the failover: %v\n%s", err, out)
+	}
+	source[1].takeOver()
+	source[1].await("GET {b}stays", "1")
+}
+
+// The master of a new shard dies while its first slot comes. A replica replaces it although it has no slots, and all nodes follow.
+func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 3)
+	formClusterWith([]group{source}, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.await("MSET {b}moved 1 {b}stays 1", "OK")
+	to.setSlot("IMPORTING " + from.id())
+	from.setSlot("MIGRATING " + to.id())
+	from.want(migrateTo(to, "{b}moved"), "OK")
+	wait.For(t, "a replica has the key, and knows of the migration", func() bool {
+		return target[1].ask("DBSIZE") == "1" && strings.Contains(target[1].ask("CLUSTER NODES"), "-<-")
+	}, target.explain)
+	heir, dead := target[1], to.id()
+	to.must(to.Kill())
+	out, err := exec.Command(peer.Binary(t), "cluster", "del-node", from.address(), dead).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "is not empty") {
+		t.Fatalf("del-node before the failover: %v\n%s", err, out)
+	}
+	heir.await("CLUSTER FAILOVER FORCE", "OK")
+	for _, m := range []*member{target[2], to} {
+		if m == to {
+			to.must(to.StartAgain())
+		}
+		wait.For(t, "the member follows the new master", func() bool {
+			return strings.Contains(m.ask("CLUSTER NODES"), "myself,slave "+heir.id())
+		}, target.explain)
+	}
+	from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
+	slices.Concat(source, target).awaitAgreement()
+	manage(t, "fix", from.address(), "--yes")
+	heir.await("MGET {b}moved {b}stays", "1 1")
+}
+
 // A master that has been replaced, and has not heard of it, does not claim a slot.
 func TestReplacedMasterTakesNoSlot(t *testing.T) {
 	t.Parallel()
