@@ -137,3 +137,18 @@ func TestFailoverNamesAMissingMasterauth(t *testing.T) {
 	master.Must("CONFIG", "SET", "masterauth", "sesame")
 	p.wantRisks("", failover)
 }
+
+func TestConsoleAsksBeforeItChangesTheDeployment(t *testing.T) {
+	t.Parallel()
+	p, master, _ := startPair(t)
+	for _, line := range []string{
+		"CONFIG SET requirepass x", "config set loglevel notice MaxMemory 1", "ACL DELUSER x", "SCRIPT FLUSH", "FUNCTION RESTORE x FLUSH",
+		"CLUSTER SETSLOT 1 NODE x", "SYNCGROUP FORGET x", "SENTINEL REMOVE x", "SENTINEL CONFIG SET sentinel-pass x", "FLUSHALL", "DEBUG HELP",
+	} {
+		p.refuses("can lose data", "console", fields{"text": line})
+	}
+	for _, line := range []string{"CONFIG SET slowlog-max-len 5", "CONFIG GET maxmemory", "CONFIG", "ACL LIST", "SENTINEL CONFIG GET x", "GET flushall"} {
+		p.must("console", fields{"text": line}, nil)
+	}
+	master.want("slowlog-max-len 5", "CONFIG", "GET", "slowlog-max-len")
+}

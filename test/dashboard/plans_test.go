@@ -225,3 +225,29 @@ func TestFullServerIsNamed(t *testing.T) {
 	}
 	startPage(t, "--connect", s.address()).awaitProblem("rejects new connections, including")
 }
+
+func TestClientListTellsReplicasApart(t *testing.T) {
+	t.Parallel()
+	p, master, replica := startPair(t)
+	replica.connect() // a client without a last command
+	for s, want := range map[*server]string{master: "replica", replica: "master"} {
+		types := map[string]int{}
+		for _, row := range p.rows(s.address(), "clients") {
+			types[row[7]]++
+			if row[6] == "NULL" {
+				t.Errorf("a client is shown as %q", row)
+			}
+		}
+		if len(types) != 2 || types[want] != 1 || types["normal"] == 0 {
+			t.Errorf("the clients of %s have the types %v", s.address(), types)
+		}
+	}
+}
+
+func TestUnreadableMasterIsNotSeveral(t *testing.T) {
+	t.Parallel()
+	p := startPage(t, "--connect", startServer(t, here, true, "--requirepass", "sesame").address())
+	p.await("the server refuses", func(now *survey.Picture) bool { return len(now.Problems) > 0 })
+	p.refuses("cannot read any master", "read", fields{"key": "a"})
+	p.refuses("cannot read any master", "console", fields{"text": "GET a"})
+}

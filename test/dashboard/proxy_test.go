@@ -21,11 +21,14 @@ import (
 	"kvorum/test/peer"
 )
 
-// startProxy starts a proxy with the pool shop in front of two servers.
-func startProxy(t *testing.T, a, b *server) (address string, proxy *child.Process) {
+// startProxy starts a proxy with the pool shop in front of two servers. lines are further settings of the pool.
+func startProxy(t *testing.T, a, b *server, lines ...string) (address string, proxy *child.Process) {
 	t.Helper()
 	address, file := here+":"+strconv.Itoa(peer.ReservePort(t)), filepath.Join(t.TempDir(), "pool.yml")
 	pool := fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  slowlog_log_slower_than: 0\n  servers:\n   - %s:1\n   - %s:1\n", address, a.address(), b.address())
+	for _, line := range lines {
+		pool += "  " + line + "\n"
+	}
 	if err := os.WriteFile(file, []byte(pool), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -100,4 +103,44 @@ func checkMetricsOfProxy(t *testing.T, p *page, proxy string) {
 	} {
 		wait.For(t, "the requests show in the part "+part, func() bool { return slices.ContainsFunc(p.rows(proxy, part), fits) })
 	}
+}
+
+// A key is renamed to where its readers look for it, or the person is asked.
+func TestRenameInAPoolWithItsOwnDatabase(t *testing.T) {
+	t.Parallel()
+	a, b := startServer(t, here, true), startServer(t, here, true)
+	listen, proxy := startProxy(t, a, b, "redis_db: 3")
+	p := startPage(t, "--connect", listen)
+	p.awaitWell("proxy "+listen, group(a.address()), group(b.address()))
+	ask := connectProxy(t, listen)
+	nameAt := func(s *server, name string) string {
+		for i := 0; ask("PROXY", "WHERE", name) != s.address(); i++ {
+			name = strconv.Itoa(i) + name
+		}
+		return name
+	}
+	first, second, third := nameAt(a, "first"), nameAt(b, "second"), nameAt(a, "third")
+	rename := func(at *server, database int, from, to string) fields {
+		return fields{"do": "rename", "group": at.address(), "database": database, "key": from, "name": fields{"text": to}}
+	}
+	ask("SET", first, "pooled")
+	a.want("OK", "SET", first, "foreign")
+	p.must("change", rename(a, 0, first, second), nil)
+	a.want("foreign", "GET", second)
+	var place keys.Place
+	p.must("change", rename(a, 3, first, second), &place)
+	if have := ask("GET", first) + "," + ask("GET", second); have != ",pooled" || place.Group != b.address() {
+		t.Errorf("the old and the new name have %q, at %v", have, place)
+	}
+
+	if err := proxy.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	change := rename(b, 3, second, third)
+	p.refuses("may not find it", "change", change)
+	p.awaitProblem("Proxy " + listen + " is unreachable")
+	p.refuses("may not find it", "change", change)
+	change["confirmed"] = true
+	p.must("change", change, nil)
+	p.must("read", fields{"key": third, "group": b.address(), "database": 3}, nil)
 }

@@ -167,7 +167,7 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 	p.logIn("admin", "rules")
 	p.act(act.Request{Action: "setting", Name: "masterauth", Value: "secret-1"})
 	p.act(act.Request{Action: "setting", Name: "masterauth ", Value: "secret-1"}) // a phone's keyboard adds such a space
-	p.must("console", fields{"text": "ACL SETUSER new >secret-2"}, nil)
+	p.must("console", fields{"text": "ACL SETUSER new >secret-2", "confirmed": true}, nil)
 	var tables []inspect.Table
 	p.must("details", fields{"node": s.address(), "part": "config"}, &tables)
 	for _, row := range tables[0].Rows {

@@ -135,3 +135,36 @@ func TestRenameAcrossSlots(t *testing.T) {
 	p.refuses("NOPERM", "change", rename("{a}new", "{b}copy"))
 	p.refuses("does not exist", "read", fields{"key": "{b}copy"})
 }
+
+func TestOtherMemberIsOverwrittenOnlyIfConfirmed(t *testing.T) {
+	withBoth(t, func(t *testing.T, p *page, s *server) {
+		for do, want := range map[string]string{"add": "anna 1 bob 5", "set": "anna 1"} {
+			s.ask("ZADD", "z", "100", "anna", "5", "bob")
+			change := fields{"key": "z", "type": "zset", "do": do, "old": fields{"text": "bob"}, "value": fields{"text": "anna"}, "score": "1"}
+			p.refuses("member already exists", "change", change)
+			s.want("bob 5 anna 100", "ZRANGE", "z", "0", "-1", "WITHSCORES")
+			change["confirmed"] = true
+			p.must("change", change, nil)
+			s.want(want, "ZRANGE", "z", "0", "-1", "WITHSCORES")
+		}
+	})
+}
+
+func TestMissingKeyIsRecreatedOnlyIfConfirmed(t *testing.T) {
+	withBoth(t, func(t *testing.T, p *page, s *server) {
+		for _, kind := range []string{"hash", "list", "set", "zset", "stream"} {
+			change := fields{"key": kind, "type": kind, "do": "add", "name": fields{"text": "f"}, "value": fields{"text": "v"}, "score": "1"}
+			p.refuses("without a TTL", "change", change)
+			s.want("none", "TYPE", kind)
+			change["confirmed"] = true
+			p.must("change", change, nil)
+			s.want(kind, "TYPE", kind)
+		}
+		s.want("OK", "SET", "empty", "")
+		e := p.read("empty", "").Elements[0]
+		edit := keys.Change{Place: keys.Place{Key: "empty"}, Do: "set", Type: "string", Whole: true, Name: *e.Name, Old: e.Value}
+		p.must("change", edit, nil)
+		s.want("1", "DEL", "empty")
+		p.refuses("does not exist", "change", edit)
+	})
+}

@@ -196,3 +196,38 @@ func TestBrowserBackLeavesADialog(t *testing.T) {
 	shows("precious")
 	s.want("kept", "HGET", "precious", "f")
 }
+
+func TestBrowserAsksBeforeItOverwritesAMember(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	s.want("2", "ZADD", "scores", "100", "anna", "5", "bob")
+	b := openBrowser(t, startPage(t, "--connect", s.address()))
+	b.click("Keys")
+	b.click("scores")
+	b.click("Edit: bob")
+	b.fill("Value", "anna")
+	b.click("Save")
+	b.sees("This member already exists")
+	b.reviewBoth("member")
+	s.want("100", "ZSCORE", "scores", "anna")
+	b.click("Save")
+	b.sees("Elements: 1")
+	s.want("5", "ZSCORE", "scores", "anna")
+}
+
+// A phone has room for the name of a field, and metrics that nobody has measured are not shown as 0.
+func TestBrowserShowsOnlyWhatCanBeRead(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	s.want("1", "HSET", "article", "description", strings.Repeat("lorem ipsum ", 50))
+	b := openBrowser(t, startPage(t, "--connect", s.address()))
+	b.look(narrow, "light")
+	b.click("Keys")
+	b.click("article")
+	b.until("the field's name takes one line", "all('.elements td.data bdi')[0].getClientRects().length === 1")
+	b.review("long-field")
+	b.click("Overview")
+	b.sees("AOF off")
+	s.kill()
+	b.until("no tile has a value", `all('.big').length === 12 && all('.big').every((e) => !/\d|AOF/.test(e.textContent))`)
+}

@@ -154,12 +154,25 @@ func clients(c *reach.Conn) ([]*Table, error) {
 		all = append(all, entry{line, reach.ClientFields(line).Number("tot-mem")})
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return cmp.Compare(b.memory, a.memory) })
-	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last", "column.id"}}
+	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last", "column.type", "column.id"}}
 	for _, e := range all[:min(len(all), rowsMax)] {
 		f := reach.ClientFields(e.line)
-		t.add(f["addr"], f["name"], f["user"], f["age"], f["idle"], f["tot-mem"], f["cmd"], f["id"])
+		if f["cmd"] == "NULL" { // the client has sent nothing yet
+			f["cmd"] = ""
+		}
+		t.add(f["addr"], f["name"], f["user"], f["age"], f["idle"], f["tot-mem"], f["cmd"], clientType(f["flags"]), f["id"])
 	}
 	return []*Table{t}, nil
+}
+
+// clientType returns the type of a client with some flags, in the words of CLIENT LIST TYPE; or "monitor".
+func clientType(flags string) string {
+	for _, t := range [][2]string{{"O", "monitor"}, {"S", "replica"}, {"M", "master"}, {"P", "pubsub"}} {
+		if strings.Contains(flags, t[0]) {
+			return t[1]
+		}
+	}
+	return "normal"
 }
 
 // config returns the settings of a server, first those in which other servers differ from it.

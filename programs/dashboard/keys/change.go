@@ -22,6 +22,8 @@ type Change struct {
 	Old   Datum  `json:"old"`     // the element's value as the person has seen it
 	TTL   string `json:"seconds"` // seconds for expire and expire-field; "" removes the TTL
 	Whole bool   `json:"whole"`   // set replaces a whole string, not a piece of it
+	// Confirmed says that the person has agreed to a question: an error whose key begins with "ask.".
+	Confirmed bool `json:"confirmed"`
 }
 
 // bytes returns what the text of a datum stands for.
@@ -123,11 +125,25 @@ func (e *edit) add() error {
 			}
 			return err
 		}, write)
+	}
+	// Without WATCH, which would keep failing on a busy queue.
+	if !e.Confirmed && e.gone() {
+		return text.Say("ask.gone")
+	}
+	switch {
 	case e.Type == "hash":
 		return e.wantOne("error.exists", "HSETNX", e.name, e.value)
+	case e.Type == "zset" && !e.Confirmed:
+		return e.wantOne("ask.member", "ZADD", "NX", e.Score, e.value)
 	}
 	_, err := e.send(write...)
 	return err
+}
+
+// gone reports whether the server says that the key does not exist. Other errors are left to the write.
+func (e *edit) gone() bool {
+	v, err := e.about("TYPE")
+	return err == nil && string(v.Str) == "none"
 }
 
 func (e *edit) set() error {
@@ -164,6 +180,13 @@ func (e *edit) replaceMember(ask, old string, add, remove []string) error {
 		v, err := e.about(ask, old)
 		if err == nil && (v.Null || v.Type == ':' && v.Int == 0) {
 			return text.Say("error.changed")
+		}
+		if err != nil || e.Type != "zset" || old == e.value || e.Confirmed {
+			return err
+		}
+		v, err = e.about(ask, e.value)
+		if err == nil && !v.Null {
+			return text.Say("ask.member")
 		}
 		return err
 	}, writes...)
@@ -211,6 +234,9 @@ func (e *edit) unchanged(command string, rest ...string) func() error {
 		v, err := e.elements(command, rest...)
 		if err == nil && (v.Null || reach.Digest(&v) != e.Old.Digest) {
 			return text.Say("error.changed")
+		}
+		if err == nil && len(v.Str) == 0 && e.gone() { // GETRANGE does not tell a missing key from an empty string
+			return text.Say("error.gone")
 		}
 		return err
 	}

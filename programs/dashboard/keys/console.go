@@ -54,10 +54,34 @@ var (
 	grave = []string{
 		"flushall", "flushdb", "swapdb", "shutdown", "debug", "keys", "replicaof", "slaveof", "failover", "cluster|reset", "cluster|flushslots",
 		"cluster|failover", "cluster|forget", "cluster|delslots", "cluster|delslotsrange", "function|flush", "client|pause", "client|kill",
+		"cluster|setslot", "cluster|replicate", "cluster|addslots", "cluster|addslotsrange", "cluster|meet", "cluster|bumpepoch",
+		"cluster|set-config-epoch", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|syncslots", "cluster|flushslot",
+		"acl|setuser", "acl|deluser", "acl|load", "script|flush", "function|restore", "function|delete", "module|load", "module|loadex", "module|unload",
+		"syncgroup|forget", "syncgroup|leave", "syncgroup|salvage",
+		"sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
 	}
 	// once lists commands without keys that go to one master, not to each.
 	once = []string{"publish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 )
+
+// isGrave reports whether a command needs a confirmation. It goes by the words, because the table of commands lacks those of Sentinels
+// and of other servers.
+func isGrave(words []string) bool {
+	word := func(i int) string { return strings.ToLower(words[min(i, len(words)-1)]) }
+	switch name := word(0) + "|" + word(1); name {
+	case "config|set":
+		for i := 2; i < len(words); i += 2 {
+			if !reach.Harmless(word(i)) {
+				return true
+			}
+		}
+		return false
+	case "sentinel|config":
+		return word(2) == "set"
+	default:
+		return slices.Contains(grave, word(0)) || slices.Contains(grave, name)
+	}
+}
 
 // Line is a line of the console.
 type Line struct {
@@ -113,7 +137,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(grave, name) && !l.Confirmed {
+	if isGrave(words) && !l.Confirmed {
 		return nil, text.Say("ask.grave", shown, strings.Join(addresses, ", "))
 	}
 	answers, errs := make([]Answer, len(addresses)), make([]error, len(addresses))

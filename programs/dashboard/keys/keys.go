@@ -63,6 +63,9 @@ func (s Store) place(key, group string) (string, error) {
 	if proxies := p.Where(func(n *survey.Node) bool { return n.Role == survey.Proxy && n.Works() }); len(proxies) > 0 && group == "" {
 		return proxies[0].Address, nil
 	}
+	if len(p.Groups) == 0 {
+		return "", text.Say("error.masterless")
+	}
 	return "", text.Say("error.where")
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 
 	"kvorum/base/slot"
@@ -31,10 +32,14 @@ const copiedBytesMax = 16 << 20
 // rename gives the key of an edit its new name, and returns its new place.
 func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 	to := Place{Key: text.Escape(e.name), Group: e.Group}
-	if !s.apart(ctx, e) {
+	group, apart, err := s.destination(ctx, e)
+	if err != nil {
+		return to, err
+	}
+	if !apart {
 		return to, e.wantOne("error.exists", "RENAMENX", e.name)
 	}
-	to.Group = "" // the cluster or the proxy knows where the new name belongs
+	to.Group = group
 	payload, ttlMs, err := e.dump()
 	if err != nil {
 		return to, err
@@ -54,26 +59,61 @@ func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 	return to, err
 }
 
-// apart reports whether the new name of a key belongs to another slot, or to another backend of a proxy.
-func (s Store) apart(ctx context.Context, e *edit) bool {
+// destination reports whether the new name of a key belongs to another slot, or to another backend of a proxy. group is then the master
+// that gets the copy, or "" if the cluster or the proxy takes it there.
+func (s Store) destination(ctx context.Context, e *edit) (group string, apart bool, err error) {
 	if s.Picture.Cluster {
-		return slot.Of([]byte(e.key)) != slot.Of([]byte(e.name))
+		return "", slot.Of([]byte(e.key)) != slot.Of([]byte(e.name)), nil
 	}
-	proxy, err := s.place(e.name, "")
-	if err != nil || s.Picture.Node(proxy).Role != survey.Proxy {
-		return false
+	proxies := s.Picture.Where(func(n *survey.Node) bool { return n.Role == survey.Proxy })
+	if len(proxies) == 0 || len(s.Picture.Groups) == 1 {
+		return "", false, nil
 	}
-	backendOf := func(key string) string {
-		v, err := reach.Once(ctx, proxy, s.Login, "PROXY", "WHERE", key)
-		if err != nil {
-			return ""
+	proxy := proxies[max(slices.IndexFunc(proxies, (*survey.Node).Works), 0)] // the one that place chooses
+	if proxy.Works() {
+		group, apart, err = s.destinationInPool(ctx, e, proxy.Address)
+		if err == nil {
+			return group, apart, nil
 		}
-		return string(v.Str)
 	}
-	from, to := backendOf(e.key), backendOf(e.name)
-	inPool := e.Address == proxy || e.Address == from // a key that the proxy would not find is not the proxy's to place
-	return inPool && from != "" && to != "" && from != to
+	if e.Confirmed || e.Address == proxy.Address { // a proxy checks RENAMENX itself
+		return "", false, nil
+	}
+	return "", false, text.Say("ask.unplaced", proxy.Address, e.Address)
 }
+
+// destinationInPool is destination as a proxy sees it. A key that the proxy would not find is not the proxy's to place.
+func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (group string, apart bool, err error) {
+	c, err := reach.Dial(ctx, proxy, s.Login)
+	if err != nil {
+		return "", false, err
+	}
+	defer c.Close()
+	replies, err := c.Batch([]string{"PROXY", "WHERE", e.key}, []string{"PROXY", "WHERE", e.name})
+	if err := cmp.Or(err, c.Failed(replies...)); err != nil {
+		return "", false, err
+	}
+	from, to := string(replies[0].Str), string(replies[1].Str)
+	if from == to || e.Address == proxy {
+		return "", from != to, nil
+	}
+	source, target := s.Picture.Resolve(from), s.Picture.Resolve(to)
+	if source == nil || target == nil || s.Picture.GroupOf(target.Address) == nil {
+		return "", false, text.Say("error.node", to)
+	}
+	if source.Address != e.Address {
+		return "", false, nil
+	}
+	if _, err := c.Do("SELECT", "1"); !reach.Refused(err, oneDatabase) {
+		return "", true, nil
+	}
+	// The pool has a redis_db, which is not 0 and which the proxy calls 0. So the copy goes to the backend directly.
+	v, err := c.Do("EXISTS", e.key)
+	return s.Picture.GroupOf(target.Address).Name, s.Database != 0 && v.Int == 1, err
+}
+
+// oneDatabase is how a pool with redis_db refuses SELECT.
+const oneDatabase = "ERR DB index is out of range: clients of this pool have only database 0"
 
 // dump watches the key, and returns its serialized value and its TTL for RESTORE.
 func (c keyConn) dump() (payload string, ttlMs int64, err error) {

@@ -96,8 +96,8 @@ const mouse = pointer(); // of all small charts at once
 function tile(figure, node, now) {
   const c = courseOf(figure, node);
   const pointed = c && mouse.at !== null;
-  const values = figure.series.map((s, i) => text(figure, pointed ? c.lines[i].values[mouse.at] : s.now(now)));
-  const [level, state] = figure.state?.(now) ?? [];
+  const values = figure.series.map((s, i) => text(figure, pointed ? c.lines[i].values[mouse.at] : now && s.now(now)));
+  const [level, state] = (now && figure.state?.(now)) ?? [];
   const title = t(`figure.${figure.name}`);
   return h('div.tile', { key: figure.name },
     h('h3', button([title, h('span', { 'aria-hidden': 'true' }, ' ⤢')], () => enlarge(figure, node), { 'aria-label': t('chart.enlarge', title) })),
@@ -106,7 +106,8 @@ function tile(figure, node, now) {
     c ? plotOf(figure, c, { point: mouse.set, sync: 'tiles' }) : h('div.plot', { key: 'empty' }));
 }
 
-// charts shows some figures of a node, or for '' of the whole deployment. now has their current values.
+// charts shows some figures of a node, or for '' of the whole deployment. now has their current values, or is null if they
+// are unknown.
 export function charts(names, node, now) {
   const c = mouse.at !== null && courseOf(figures[names[0]], node);
   return h('section', { 'aria-labelledby': 'figures', onpointerleave: (e) => { if (e.pointerType === 'mouse') mouse.at = null; } },

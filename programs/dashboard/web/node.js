@@ -71,7 +71,7 @@ export function nodeView(address) {
   return [
     h('div.heading.title', h('h2.address', address), n.role && h('span', t(`role.${n.role}`)), n.master && h('span', t('node.follows'), ' ', nodeLink(n.master)), stateOf(n),
       h('bdi.quiet', n.version), h('div.buttons', actionsOf(n))),
-    n.role !== 'sentinel' && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n),
+    n.role !== 'sentinel' && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n.state === 'ok' ? n : null),
     h('section', { 'aria-label': t('details') },
       h('div.controls', switches(t('details'), shown.part, parts.map((part) => [part, t(`part.${part}`)]), (part) => load(address, part)),
         field(t('filter'), shown, 'filter', { type: 'search' }), button(t('reload'), () => load(address, shown.part))),

@@ -134,5 +134,6 @@ const events = (p) => h('section', { 'aria-labelledby': 'events' }, h('div.headi
 
 export function overview() {
   const p = live.picture;
-  return [charts(ofServers, '', p.total), p.cluster && slots(p), servers(p), events(p)];
+  const known = p.nodes.some((n) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica'));
+  return [charts(ofServers, '', known ? p.total : null), p.cluster && slots(p), servers(p), events(p)];
 }

@@ -25,8 +25,9 @@ function options(spec, size) {
   const line = ({ band }, i) => (band
     ? { scale: 'band', width: 0, fill: `${text}40`, paths: uPlot.paths.stepped({ align: 1 }), points: { show: false } }
     : { stroke: lineColor(i), width: 1.5, fill: spec.lines.length < 3 && i === 0 ? `${lineColor(i)}1f` : null, points: { show: false, size: 4, fill: lineColor(i), filter: isolated } });
+  // The padding on the right has room for half a time label.
   return {
-    ...size, padding: [8, 14, 0, 0], legend: { show: false },
+    ...size, padding: [8, 26, 0, 0], legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 }, sync: spec.sync ? { key: spec.sync } : undefined },
     scales: { y: { range: (_plot, _least, most) => [0, spec.top ?? Math.max((most ?? 0) * 1.1, spec.ticks[0])] }, band: { range: [0, 1] } },
     axes: [

@@ -3,7 +3,7 @@ import { h } from './dom.js';
 import { ask, live } from './api.js';
 import { groupsView, reloadGroup, streamID } from './groups.js';
 import { area, askFor, button, check, choice, failure, field, form, nodeLink, switches } from './parts.js';
-import { t, whole, bytes, duration } from './words.js';
+import { t, phrase, whole, bytes, duration } from './words.js';
 
 export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
 const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
@@ -63,15 +63,19 @@ async function load() {
 function askForChange(title, fields, verb, what, { grave, done } = {}) {
   const own = open;
   const key = { ...own.place, type: own.page.type };
-  askFor(title, fields, verb, async () => {
+  const send = async (change) => {
     try {
-      const place = await ask('change', { ...key, ...what() });
+      const place = await ask('change', { ...key, ...change });
       if (done && open === own) done({ ...own.place, ...place }, own.listChanged);
       if (done) own.listChanged();
+    } catch (error) {
+      if (!error.key?.startsWith('ask.') || open !== own) throw error;
+      askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: true }), true);
     } finally {
       if (!done && open === own) load();
     }
-  }, grave);
+  };
+  askFor(title, fields, verb, () => send(what()), grave);
 }
 
 // bare returns the parts of a datum that the dashboard needs for a change.
@@ -81,7 +85,7 @@ function elementFields(type, s, named) {
   return [
     named && (type === 'hash' || type === 'stream') && field(t('column.field'), s, 'name', { required: true }),
     type === 'zset' && field(t('column.score'), s, 'score', { required: true }),
-    area(t('column.value'), s, 'text'),
+    area(t('column.value'), s, 'text', { required: s.cut }), // a value that is cut begins as an empty field
     check(t('value.escaped'), s.escaped, (on) => { s.escaped = on; }, 'escaped'),
   ];
 }
@@ -112,7 +116,7 @@ function add() {
 function edit(element) {
   const { type, length, fieldTTLs } = open.page;
   const piece = type === 'string' && element.value.size < length;
-  const s = { text: element.value.cut ? '' : element.value.text, escaped: Boolean(element.value.escaped), score: element.score, whole: !piece };
+  const s = { text: element.value.cut ? '' : element.value.text, escaped: Boolean(element.value.escaped), score: element.score, whole: !piece, cut: element.value.cut };
   askForChange(t('edit'), () => [
     element.value.cut && h('p.risk', t('value.replace')),
     fieldTTLs === 'denied' && h('p.risk', t('value.ttl.denied')),
