@@ -48,11 +48,11 @@ func TestDirectiveTablesAreFresh(t *testing.T) {
 	ignored := header("Directive", "Why it has no effect")
 	byName := func(a, b *config.Directive) int { return strings.Compare(a.Name, b.Name) }
 	for _, d := range slices.SortedFunc(config.Directives, byName) {
+		aliases := slices.DeleteFunc([]string{d.Alias, d.Newer}, func(name string) bool { return name == "" })
 		if !d.Effective() {
-			ignored += row(code(d.Name), d.NoEffect)
+			ignored += row(code(append([]string{d.Name}, aliases...)...), d.NoEffect)
 			continue
 		}
-		aliases := slices.DeleteFunc([]string{d.Alias, d.Newer}, func(name string) bool { return name == "" })
 		name := code(d.Name)
 		if d.Flags&config.Hidden != 0 {
 			name += " (hidden)"
