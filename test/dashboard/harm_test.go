@@ -12,6 +12,7 @@ import (
 	"kvorum/programs/dashboard/survey"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
+	"kvorum/test/ring"
 )
 
 func (s *server) startReplica(args ...string) *server {
@@ -50,6 +51,26 @@ func TestRemovedReplicaStaysForgotten(t *testing.T) {
 	if have := layout(now); have != group(master.address(), stays.address()) {
 		t.Errorf("the deployment is\n%s", have)
 	}
+}
+
+func TestRemovedReplicaOfSentinelsStaysForgotten(t *testing.T) {
+	t.Parallel()
+	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
+	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	master, leaves := r.Nodes[0][0], r.Nodes[0][1]
+	below := startServer(t, here, true, "--replicaof", leaves.Host, strconv.Itoa(leaves.Port))
+	p := startPage(t, "--connect", address(r.Sentinels[0]))
+	lines := []string{group(address(master), address(leaves), below.address())}
+	for _, s := range r.Sentinels {
+		lines = append(lines, "sentinel "+address(s))
+	}
+	p.awaitWell(lines...)
+	p.act(act.Request{Action: "remove", Node: address(leaves)})
+	master.Ask("SET", "later", "1")
+	p.await("only the master has data", func(now *survey.Picture) bool {
+		nodes := now.Where((*survey.Node).HasData)
+		return len(nodes) == 1 && nodes[0].Keys > 0
+	})
 }
 
 func TestAddingAReplicaNamesWhatIsLost(t *testing.T) {

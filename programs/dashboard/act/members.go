@@ -198,6 +198,13 @@ func (p *planner) remove() error {
 		if err := p.reset(g, n); err != nil {
 			return err
 		}
+		if len(gone) > 1 { // an older list of a Sentinel would bring the node back, and its replicas would keep it in the picture
+			p.await(text.Say("step.await.unlisted", "Sentinel", n.Address), func(context.Context) (bool, error) {
+				now, _ := p.Survey.Picture()
+				own := now.GroupOf(n.Address)
+				return own == nil || len(own.Sentinels) == 0, nil
+			})
+		}
 	}
 	p.step(text.Say("step.forget", strings.Join(gone, ", ")), func(context.Context, Progress) error {
 		p.Survey.Forget(gone...)

@@ -159,7 +159,7 @@ function columnsOf(page) {
   const degrees = (i) => (e) => e.position?.[i].toFixed(5);
   const ttl = (e) => button(e.ttl ? duration(e.ttl * 1000) : '∞', () => expire(e), about(t('value.expire'), e));
   return [
-    nameTitles[page.type] && [nameTitles[page.type], 'data', name],
+    nameTitles[page.type] && [nameTitles[page.type], page.type === 'hash' ? 'data field' : 'data', name],
     ...page.type !== 'zset' ? [] : open.geo ? [['column.longitude', 'data', degrees(0)], ['column.latitude', 'data', degrees(1)]] : [['column.score', 'data', (e) => e.score]],
     [page.type === 'zset' || page.type === 'set' ? 'column.member' : 'column.value', 'wide', (e) => datum(e.value)],
     page.fieldTTLs === 'shown' && ['column.ttl', 'number', ttl],
