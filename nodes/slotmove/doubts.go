@@ -74,6 +74,10 @@ func (m *Mover) Doubts(s int) bool {
 
 // Trouble says why this master with min-sync-replicas refuses some writes; "": it does not. Any goroutine.
 func (m *Mover) Trouble() string {
+	if granted, _ := m.undecided.Load().([]slot.Range); granted != nil {
+		return "the slots " + rules.Text(granted) + " are blocked until the target of their migration says whether it has taken them. " +
+			"Start its shard. If that is gone for good, turn min-sync-replicas off on this shard, and on again"
+	}
 	slots := m.doubts.slots.Load()
 	if slots == nil {
 		return ""

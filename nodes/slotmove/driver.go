@@ -100,6 +100,8 @@ type Mover struct {
 
 	lateView atomic.Bool // for tests: commands learn late who serves which slot, as on a busy machine
 
+	undecided atomic.Value // the last result of the machine's Undecided, for those who must not wait for mu
+
 	holdMu sync.Mutex
 	held   *slot.Set // slots whose requests wait; guarded by holdMu
 
@@ -158,6 +160,7 @@ func (m *Mover) tick() {
 
 // unlock gives the mutex back, and writes into the log what the machine has to say.
 func (m *Mover) unlock() {
+	m.undecided.Store(m.machine.Undecided())
 	notices := m.notices
 	m.notices = nil
 	m.mu.Unlock()

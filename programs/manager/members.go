@@ -153,9 +153,9 @@ func (s *session) delNode(words []string) error {
 	switch {
 	case gone == nil:
 		return fmt.Errorf("[ERR] No such node ID %s", words[1])
-	case gone.Slots.Len() > 0 && down && slices.ContainsFunc(s.nodes, func(n *node) bool { return n.MasterID == gone.ID }):
-		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has taken over its %d slots yet. Wait for the failover; "+
-			"kvorum cluster check and the replicas' logs say what delays it.", gone.address(), gone.Slots.Len())
+	case down && s.expectsFailover(gone):
+		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
+			"kvorum cluster check and the replicas' logs say what delays it.", gone.address())
 	case gone.Slots.Len() > 0 && down:
 		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
 			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
@@ -181,11 +181,19 @@ func (s *session) delNode(words []string) error {
 	return membership.awaitLeft(gone)
 }
 
-// checkNoImportedKeys returns an error if replicas of a master without slots have keys of a slot that is migrating to it. They would
-// drop these keys for the data of another master, and the source has deleted them.
+// expectsFailover reports whether a replica should replace a master that is down. A group with min-sync-replicas does so also without
+// slots: it may have taken some that no other node has heard of.
+func (s *session) expectsFailover(gone *node) bool {
+	return slices.ContainsFunc(s.nodes, func(n *node) bool {
+		return n.MasterID == gone.ID && (gone.Slots.Len() > 0 || n.memberID() != "")
+	})
+}
+
+// checkNoImportedKeys returns an error if a master without slots, or its replicas, have keys of a slot that is migrating to it. The
+// source has deleted these keys.
 func (s *session) checkNoImportedKeys(gone *node) error {
 	for _, n := range s.nodes {
-		if n.MasterID != gone.ID {
+		if n.MasterID != gone.ID && (n != gone || n.IsReplica()) {
 			continue
 		}
 		for _, open := range n.Importing {
@@ -194,8 +202,8 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 				return err
 			}
 			if keys > 0 {
-				return fmt.Errorf("[ERR] Node %s is not empty: its replica %s has %d keys of the migrating slot %d. If the node is down, "+
-					"wait for the failover. Then finish the migration with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
+				return fmt.Errorf("[ERR] Node %s is not empty: %s has %d keys of the migrating slot %d. Finish the migration first, "+
+					"with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
 			}
 		}
 	}

@@ -352,6 +352,16 @@ func (m *Machine) watch(x *exportJob, e *Looked) {
 	}
 }
 
+// Undecided returns slots that this node has granted to a target that does not say whether it has taken them; nil if there are none.
+func (m *Machine) Undecided() []slot.Range {
+	for _, j := range m.jobs {
+		if j.exported != nil && j.exported.stage == inquiring {
+			return j.Slots
+		}
+	}
+	return nil
+}
+
 // OutcomeRequest returns the request that asks a target whether it has taken the slots of a move.
 func OutcomeRequest(name string, slots []slot.Range) []string {
 	return append([]string{"CLUSTER", "SYNCSLOTS", "OUTCOME", name}, Words(slots)...)

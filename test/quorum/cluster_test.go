@@ -250,6 +250,28 @@ func TestSuccessorDeletesKeysThatHaveMoved(t *testing.T) {
 	source[1].await("DBSIZE", "0")
 }
 
+// The target shard dies at the last step of a migration. The source says that the slot is blocked, until that shard is back.
+func TestSourceTellsOfAnUndecidedMigration(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formCluster(source, target)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.want("SET {b}x 1", "OK")
+	to.want("DEBUG SLOTMIGRATION PREVENT-FAILOVER 1", "OK")
+	from.want("CLUSTER MIGRATESLOTS SLOTSRANGE "+movedSlot+" "+movedSlot+" NODE "+to.id(), "OK")
+	wait.For(t, "the slot is granted", func() bool { return strings.Contains(to.ask("CLUSTER GETSLOTMIGRATIONS"), "failover-granted") }, from.explain)
+	for _, m := range target {
+		m.must(m.Kill())
+	}
+	wait.For(t, "the status tells of the slot", func() bool {
+		return strings.Contains(from.info()["sync_promise_reason"], "the slots "+movedSlot)
+	}, from.explain)
+	for _, m := range target {
+		m.must(m.StartAgain())
+	}
+	source.awaitWhole()
+}
+
 // moveOneSlot moves movedSlot from this master to another one.
 func (m *member) moveOneSlot(to *member) {
 	m.t.Helper()

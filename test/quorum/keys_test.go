@@ -218,26 +218,32 @@ func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
 	to.setSlot("IMPORTING " + from.id())
 	from.setSlot("MIGRATING " + to.id())
 	from.want(migrateTo(to, "{b}moved"), "OK")
-	wait.For(t, "a replica has the key, and knows of the migration", func() bool {
-		return target[1].ask("DBSIZE") == "1" && strings.Contains(target[1].ask("CLUSTER NODES"), "-<-")
-	}, target.explain)
-	heir, dead := target[1], to.id()
-	to.must(to.Kill())
-	out, err := exec.Command(peer.Binary(t), "cluster", "del-node", from.address(), dead).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "is not empty") {
-		t.Fatalf("del-node before the failover: %v\n%s", err, out)
-	}
-	heir.await("CLUSTER FAILOVER FORCE", "OK")
-	for _, m := range []*member{target[2], to} {
-		if m == to {
-			to.must(to.StartAgain())
+	heir, id := target[1], to.id()
+	wantNoRemoval := func(reason string) {
+		out, err := exec.Command(peer.Binary(t), "cluster", "del-node", from.address(), id).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), reason) {
+			t.Fatalf("del-node: %v\n%s", err, out)
 		}
+	}
+	wantNoRemoval("is not empty")
+	to.must(to.Kill())
+	wantNoRemoval("Wait for the failover")
+	heir.takeOver()
+	awaitFollows := func(m *member) {
 		wait.For(t, "the member follows the new master", func() bool {
 			return strings.Contains(m.ask("CLUSTER NODES"), "myself,slave "+heir.id())
-		}, target.explain)
+		}, m.explain)
 	}
+	awaitFollows(target[2])
+	to.must(to.StartAgain())
+	awaitFollows(to)
 	from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
-	slices.Concat(source, target).awaitAgreement()
+	target.awaitWhole()
+	all := slices.Concat(source, target)
+	for _, m := range all { // CLUSTER SLOTS does not show a shard without slots
+		wait.For(t, "the node knows the new roles", func() bool { return strings.Count(m.ask("CLUSTER NODES"), "slave "+heir.id()) == 2 }, m.explain)
+	}
+	all.awaitAgreement()
 	manage(t, "fix", from.address(), "--yes")
 	heir.await("MGET {b}moved {b}stays", "1 1")
 }
