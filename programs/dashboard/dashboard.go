@@ -25,6 +25,7 @@ type Options struct {
 	Survey            survey.Options
 	Listen            string    // HOST:PORT; the port 0 is any free one
 	URL               string    // the page's address in browsers of other machines; with a URL everybody has to log in
+	RequireLogin      bool      // everybody has to log in also without a URL
 	CertFile, KeyFile string    // certificate and key with which the page speaks TLS itself
 	BackupDir         string    // "": no backups
 	Log               io.Writer // the log gets a line of JSON for each login and each change

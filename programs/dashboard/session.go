@@ -99,10 +99,13 @@ func (d *Dashboard) stranger(r *http.Request) *person {
 
 var errLogin = text.Say("error.login")
 
+// requiresLogin reports whether even the overview is only for those who have logged in.
+func (d *Dashboard) requiresLogin() bool { return d.public != nil || d.options.RequireLogin }
+
 // identify returns the sender of a request. The error is errLogin if a login is needed, or has ended.
 func (d *Dashboard) identify(r *http.Request) (*person, error) {
 	p := d.stranger(r)
-	if p.token = r.Header.Get(sessionHeader); p.token == "" && d.public == nil {
+	if p.token = r.Header.Get(sessionHeader); p.token == "" && !d.requiresLogin() {
 		return p, nil
 	}
 	login, due, ok := d.sessions.find(p.token)
@@ -130,7 +133,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 	who := d.stranger(r)
 	who.login.User, who.login.Password, who.login.On = cmp.Or(text.Head(c.User, 200), "default"), c.Password, true
 	err := d.verify(r.Context(), who.login)
-	if err == nil && d.public != nil {
+	if err == nil && d.requiresLogin() {
 		// A user without a password accepts any. It is meant for a closed network, which the page would open.
 		guess := who.login
 		guess.Password = rand.Text()

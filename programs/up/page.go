@@ -34,10 +34,6 @@ func checkPagePort(value string) error {
 	return nil
 }
 
-// loginURL, as Options.URL, makes every user of the dashboard log in. The dashboard still listens on loopback only, and there it serves
-// plain HTTP under any loopback name.
-const loginURL = "https://localhost/"
-
 // page is the running dashboard.
 type page struct {
 	*dashboard.Dashboard
@@ -82,7 +78,7 @@ func (r *run) startPage(port string) error {
 	if !agreed {
 		remark = "   (the servers' passwords differ, so it monitors only those without one)"
 	} else if password != "" && r.requiresAuth() {
-		o.URL, o.Survey.Login.Password, o.Survey.Login.On = loginURL, password, true
+		o.RequireLogin, o.Survey.Login.Password, o.Survey.Login.On = true, password, true
 		remark = "   (log in with the servers' password)"
 	}
 	started, err := dashboard.Start(o)
