@@ -113,8 +113,9 @@ func (m *Machine) resolveShardCollision(n *Node) {
 
 // canReplace reports whether there is a point in replacing this replica's master. A master without slots may have keys of the first
 // slot that comes to its shard, or its group may have taken that slot. So a group replaces it, unless the shard has another master.
+// After a salvage the master is no member any more.
 func (m *Machine) canReplace(master *Node) bool {
-	return master.slotCount > 0 || m.sight.Group.On && m.isMember(master) && !m.memberServes()
+	return master.slotCount > 0 || m.sight.Group.On && (m.isMember(master) || m.leadsGroup()) && !m.memberServes()
 }
 
 // followLeader makes a member of a shard without slots follow the master that has won the election of its group. No claim tells of

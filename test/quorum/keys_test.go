@@ -248,6 +248,18 @@ func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
 	heir.await("MGET {b}moved {b}stays", "1 1")
 }
 
+// The only replica of a new shard's dead master is salvaged. It takes over although there are no slots yet.
+func TestSalvagedShardWithoutSlotsGetsAMaster(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formClusterWith([]group{source}, target)
+	source.awaitWhole()
+	target.awaitWhole()
+	target[0].must(target[0].Kill())
+	target[1].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	wait.For(t, "the replica takes over", func() bool { return strings.Contains(target[1].ask("CLUSTER NODES"), "myself,master") }, target[1].explain)
+}
+
 // A master that has been replaced, and has not heard of it, does not claim a slot.
 func TestReplacedMasterTakesNoSlot(t *testing.T) {
 	t.Parallel()
