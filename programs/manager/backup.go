@@ -32,6 +32,9 @@ func (s *session) backup(words []string) error {
 		return fmt.Errorf("[ERR] The master %s does not answer, so the earlier backup in %s is not replaced. To save the other masters, "+
 			"use an empty directory.", missing.address(), dir)
 	}
+	if covered := s.covered(); covered.Len() < slot.Count && ingest.IsCompleteBackup(dir) {
+		return fmt.Errorf("[ERR] Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
+	}
 	if s.dryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
 		return nil

@@ -322,6 +322,10 @@ func TestBackupWithoutAMasterFails(t *testing.T) {
 			t.Errorf("status %d\n%s", status, out)
 		}
 	}
+	c.Masters[0].Must("CLUSTER", "FORGET", c.Masters[1].ID)
+	if out, status := manage(t, true, "backup", c.Masters[0].address(), earlier); status != 1 || !strings.Contains(out, "is not replaced") {
+		t.Errorf("after the master is forgotten: status %d\n%s", status, out)
+	}
 	if out, status := manage(t, true, "import", to.Masters[0].address(), "--from-file", partial); status != 1 || !strings.Contains(out, "covers only") {
 		t.Errorf("the import of the partial backup: status %d\n%s", status, out)
 	}

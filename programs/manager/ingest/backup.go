@@ -17,21 +17,41 @@ func BackupFile(host string, port int, id string) string {
 	return fmt.Sprintf("redis-node-%s-%d-%s.rdb", host, port, id)
 }
 
+// IsCompleteBackup reports whether a directory has the index of a backup whose masters have all slots.
+func IsCompleteBackup(dir string) bool {
+	nodes, _ := readIndex(filepath.Join(dir, BackupIndex)) // none after an error
+	slots := 0
+	for _, n := range nodes {
+		slots += n.Slots
+	}
+	return slots >= slot.Count
+}
+
+// indexedNode is an entry of BackupIndex.
+type indexedNode struct {
+	Name, Host, Replicate string
+	Port                  int
+	Slots                 int `json:"slots_count"`
+}
+
+func readIndex(path string) (nodes []indexedNode, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, unreadable(path, err)
+	}
+	if err := json.Unmarshal(text, &nodes); err != nil {
+		return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", path, err)
+	}
+	return nodes, nil
+}
+
 // openBackup reads the RDB files of a backup of a cluster to their ends. Only the masters that the index lists count: the directory may
 // also have files of an earlier backup.
 func (j *Job) openBackup(dir string) (*File, error) {
 	index := filepath.Join(dir, BackupIndex)
-	text, err := os.ReadFile(index)
+	nodes, err := readIndex(index)
 	if err != nil {
-		return nil, unreadable(index, err)
-	}
-	var nodes []struct {
-		Name, Host, Replicate string
-		Port                  int
-		Slots                 int `json:"slots_count"`
-	}
-	if err := json.Unmarshal(text, &nodes); err != nil {
-		return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", index, err)
+		return nil, err
 	}
 	all, slots := &File{Keys: map[int]int64{}}, 0
 	for _, n := range nodes {
