@@ -156,6 +156,9 @@ func (s *session) delNode(words []string) error {
 	case down && s.expectsFailover(gone):
 		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
 			"kvorum cluster check and the replicas' logs say what delays it.", gone.address())
+	case !down && s.isNeededForElection(gone):
+		return fmt.Errorf("[ERR] The master of %s does not answer, and the election of another one may need this member "+
+			"(min-sync-replicas). Wait until its shard has a master.", gone.address())
 	case gone.Slots.Len() > 0 && down:
 		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
 			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
@@ -163,6 +166,9 @@ func (s *session) delNode(words []string) error {
 		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
 	}
 	if err := s.checkNoImportedKeys(gone); err != nil {
+		return err
+	}
+	if err := s.redirectMoves(gone); err != nil {
 		return err
 	}
 	membership := s.membershipOf(gone)
@@ -189,6 +195,12 @@ func (s *session) expectsFailover(gone *node) bool {
 	})
 }
 
+// isNeededForElection reports whether a node is a member of a group that has slots and no master. A reset would make it a lost disk.
+func (s *session) isNeededForElection(n *node) bool {
+	master := withID(s.lost, n.MasterID)
+	return master != nil && master.Slots.Len() > 0 && n.memberID() != ""
+}
+
 // checkNoImportedKeys returns an error if a master without slots, or its replicas, have keys of a slot that is migrating to it. The
 // source has deleted these keys.
 func (s *session) checkNoImportedKeys(gone *node) error {
@@ -204,6 +216,25 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 			if keys > 0 {
 				return fmt.Errorf("[ERR] Node %s is not empty: %s has %d keys of the migrating slot %d. Finish the migration first, "+
 					"with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
+			}
+		}
+	}
+	return nil
+}
+
+// redirectMoves tells masters that still migrate keys to a replaced node who its successor is. Forgetting the node would close their
+// slots, and hide the keys that have moved.
+func (s *session) redirectMoves(gone *node) error {
+	masters := s.masters()
+	for _, source := range masters {
+		for _, open := range source.Migrating {
+			heir := slices.IndexFunc(masters, func(n *node) bool { return n != gone && isOpen(n.Importing, open.Slot) })
+			if open.Peer != gone.ID || heir < 0 || s.dryRun {
+				continue
+			}
+			s.step(">>> Slot %d goes on migrating to %s\n", open.Slot, masters[heir].address())
+			if err := source.setSlots([]int{open.Slot}, "MIGRATING", masters[heir].ID); err != nil {
+				return err
 			}
 		}
 	}

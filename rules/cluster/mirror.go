@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
@@ -98,6 +99,25 @@ func (m *Machine) redirectMoves(master *Node) {
 				m.log(logx.LevelNotice, "The migration of slot %d continues with %s, which has replaced %s", s, master.describe(), other.ID)
 				moves[s] = master
 				m.changed(doState)
+			}
+		}
+	}
+}
+
+// handOverMoves has moves of slots go on with the master that is left in the shard of a node that is forgotten. That master has the
+// keys that have moved, and may have replaced the node a moment ago.
+func (m *Machine) handOverMoves(gone *Node) {
+	i := slices.IndexFunc(m.list, func(n *Node) bool {
+		return n != gone && n.Shard == gone.Shard && n.Shard != m.self.Shard && n.is(bus.Master) && n.slotCount == 0 && !n.IsDown()
+	})
+	if i < 0 {
+		return
+	}
+	for _, moves := range []map[int]*Node{m.slots.migrating, m.slots.importing} {
+		for s, other := range moves {
+			if other == gone {
+				m.log(logx.LevelNotice, "The migration of slot %d continues with %s, which has replaced %s", s, m.list[i].describe(), gone.ID)
+				moves[s] = m.list[i]
 			}
 		}
 	}

@@ -131,6 +131,7 @@ func (m *Machine) setShard(n *Node, shard bus.ID) {
 // remove forgets a node, its slots, and what it has said about others.
 func (m *Machine) remove(n *Node) {
 	m.releaseAll(n)
+	m.handOverMoves(n)
 	m.slots.endMovesWith(n)
 	for _, other := range m.list {
 		if other.successor == n {

@@ -248,6 +248,38 @@ func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
 	heir.await("MGET {b}moved {b}stays", "1 1")
 }
 
+// The replaced master of a new shard is forgotten before the source has marked it as failed. The source must not close the slot.
+func TestMigrationOutlastsTheRemovalOfItsFirstTarget(t *testing.T) {
+	t.Parallel()
+	for _, way := range []string{"del-node", "CLUSTER FORGET"} {
+		t.Run(way, func(t *testing.T) {
+			source, target := startNodes(t, 2), startNodes(t, 3)
+			formClusterWith([]group{source}, target)
+			from, to := source.awaitWhole(), target.awaitWhole()
+			from.await("SET {b}moved 1", "OK")
+			to.setSlot("IMPORTING " + from.id())
+			from.setSlot("MIGRATING " + to.id())
+			from.want(migrateTo(to, "{b}moved"), "OK")
+			heir, dead := target[1], to.id()
+			to.must(to.Kill())
+			heir.takeOver()
+			for _, m := range append(source[:2:2], heir, target[2]) {
+				wait.For(t, "the node knows the new roles", func() bool {
+					nodes := m.ask("CLUSTER NODES")
+					return strings.Contains(nodes, "slave "+heir.id()) && !strings.Contains(nodes, "slave "+dead)
+				}, m.explain)
+			}
+			wait.For(t, "the new master imports", func() bool { return strings.Contains(heir.ask("CLUSTER NODES"), "-<-") }, heir.explain)
+			if way == "del-node" {
+				manage(t, way, from.address(), dead)
+			} else {
+				from.want(way+" "+dead, "OK")
+			}
+			from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
+		})
+	}
+}
+
 // The only replica of a new shard's dead master is salvaged. It takes over although there are no slots yet.
 func TestSalvagedShardWithoutSlotsGetsAMaster(t *testing.T) {
 	t.Parallel()

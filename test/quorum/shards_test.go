@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -273,4 +274,17 @@ func TestRestoreOnARemovedNode(t *testing.T) {
 	removed.must(removed.StartAgain())
 	shard.awaitWhole().want("GET b", "later")
 	removed.await("DBSIZE", "1")
+}
+
+// del-node does not reset a member while its group has no master: the election would lack its answer.
+func TestNoMemberIsDeletedFromAShardWithoutAMaster(t *testing.T) {
+	t.Parallel()
+	sound, shard := startNodes(t, 2), startNodes(t, 3)
+	formCluster(sound, shard)
+	shard.awaitWhole()
+	shard[0].must(shard[0].Kill())
+	out, err := exec.Command(peer.Binary(t), "cluster", "del-node", sound[0].address(), shard[2].id()).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "Wait until its shard has a master") {
+		t.Errorf("%v\n%s", err, out)
+	}
 }
