@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"kvorum/base/logx"
@@ -42,8 +43,8 @@ type masterProxy struct {
 type claim uint8
 
 const (
-	noClaim    claim = iota // never: it has not been a replica since it last got the requests, so it has old data
-	whenEnded               // when the present master has ended or is a replica: it was promoted while that one worked
+	noClaim    claim = iota // never: it has been a master beside the present one, so it has old data
+	whenEnded               // when the present master has ended or is a replica: one look has seen both as masters, at different moments
 	whenSilent              // also when the present master does not answer: it was a replica when that one last answered
 )
 
@@ -147,7 +148,8 @@ func (r *run) mostFollowed() (port int) {
 }
 
 // followMaster tells the proxy of a deployment without Sentinels when the newest look has found another master. The proxy stays with its
-// node for as long as this is a master, and then turns to a replica that has been promoted, or to the master that its node follows.
+// node for as long as this is a master, and then turns to a replica that is promoted afterwards, to the master that its node follows, or
+// to the one that has got its replicas. A replica that was detached earlier lacks the later writes.
 func (r *run) followMaster() {
 	p := r.proxy
 	if p == nil || r.d.Kind != replication {
@@ -157,8 +159,8 @@ func (r *run) followMaster() {
 	for _, n := range r.nodes {
 		if n.seen.master != 0 {
 			p.claims[n.port] = whenSilent
-		} else if n.servesAsMaster() && present.servesAsMaster() {
-			p.claims[n.port] = min(p.claims[n.port], whenEnded)
+		} else if n.servesAsMaster() && present.servesAsMaster() && p.claims[n.port] > noClaim {
+			p.claims[n.port]--
 		}
 	}
 	if present.servesAsMaster() {
@@ -168,8 +170,12 @@ func (r *run) followMaster() {
 	if present.ended() || present.seen.master != 0 {
 		needed = whenEnded
 	}
+	isFollowed := func(master *node) bool {
+		return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.master == master.port })
+	}
 	for _, n := range r.nodes {
-		if n.servesAsMaster() && (n.port == present.seen.master || next == 0 && p.claims[n.port] >= needed) {
+		hasItsReplicas := present.ended() && isFollowed(n) && !isFollowed(present)
+		if n.servesAsMaster() && (n.port == present.seen.master || next == 0 && (p.claims[n.port] >= needed || hasItsReplicas)) {
 			next = n.port
 		}
 	}

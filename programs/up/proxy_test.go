@@ -85,6 +85,32 @@ func TestOneAddressFollowsTheMaster(t *testing.T) {
 	awaitWritesAt(t, do, port)
 }
 
+// A replica is detached while the master works. After the master's crash the address goes to the promoted replica, not to the detached one.
+func TestOneAddressAvoidsADetachedReplica(t *testing.T) {
+	port := reserve(t, 3)
+	p := start(t, "replication", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
+	do := following(t, p, port)
+	awaitWritesAt(t, do, port)
+	detach := func(replica int) {
+		if have := ask(t, replica, "REPLICAOF", "NO", "ONE"); have != "OK" {
+			t.Fatal(have)
+		}
+		p.await(fmt.Sprintf("%d was promoted to master", replica))
+	}
+	detach(port + 1)
+	detach(port + 2) // this takes another look
+	wait.For(t, "the replica is attached again", func() bool { return ask(t, port+2, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)) == "OK" })
+	p.await(fmt.Sprintf("%d is now a replica of %d", port+2, port))
+	if err := syscall.Kill(pid(t, port), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	p.await(fmt.Sprintf("%d was killed", port))
+	if have := ask(t, port+2, "REPLICAOF", "NO", "ONE"); have != "OK" {
+		t.Fatal(have)
+	}
+	awaitWritesAt(t, do, port+2)
+}
+
 // With Sentinels the address follows the master that they name. If its port is in use, the deployment starts without it.
 func TestOneAddressFollowsTheSentinels(t *testing.T) {
 	port, dir := reserve(t, 3), t.TempDir()
