@@ -76,7 +76,7 @@ func (m *Mover) Doubts(s int) bool {
 func (m *Mover) Trouble() string {
 	if granted, _ := m.undecided.Load().([]slot.Range); granted != nil {
 		return "the slots " + rules.Text(granted) + " are blocked until the target of their migration says whether it has taken them. " +
-			"Start its shard. If that is gone for good, turn min-sync-replicas off on this shard, and on again"
+			"Start its shard. If that is gone for good, set min-sync-replicas 0 on all nodes of this shard, and turn it on again once the slots take writes"
 	}
 	slots := m.doubts.slots.Load()
 	if slots == nil {

@@ -95,7 +95,7 @@ func (s *session) membershipOf(n *node) *membership {
 // checkCanLeave returns an error if the shard could acknowledge no writes without the member.
 func (ms *membership) checkCanLeave(n *node) error {
 	g := &ms.group
-	if g.master.Slots.Len() == 0 {
+	if g.master.Slots.Len() == 0 && len(g.master.Importing) == 0 {
 		return nil
 	}
 	// The removal of a member that is away stops nothing now, so then those count that may come back.

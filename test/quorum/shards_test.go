@@ -276,6 +276,19 @@ func TestRestoreOnARemovedNode(t *testing.T) {
 	removed.await("DBSIZE", "1")
 }
 
+// A new shard that imports its first slot needs its replica as any other shard does.
+func TestReplicaOfAnImportingShardIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	source, target := startNodes(t, 2), startNodes(t, 2)
+	formClusterWith([]group{source}, target)
+	from := source.awaitWhole()
+	target.awaitWhole().setSlot("IMPORTING " + from.id())
+	out, err := exec.Command(peer.Binary(t), "cluster", "del-node", from.address(), target[1].id()).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "it would refuse all writes") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // del-node does not reset a member while its group has no master: the election would lack its answer.
 func TestNoMemberIsDeletedFromAShardWithoutAMaster(t *testing.T) {
 	t.Parallel()
