@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"kvorum/client"
@@ -156,13 +157,16 @@ func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
 	case verdict == move.Doubtful, verdict == move.Disputed:
 		return fmt.Errorf("[ERR] The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
-			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies.", e.DescribeServers(), p.Name)
-	case verdict == move.Other:
+			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies. %s",
+			e.DescribeServers(), p.Name, p.Store.RehearsalAdvice())
+	case verdict == move.Other, verdict == move.Pending:
 		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
-			"Use another cluster, or rename this pool and restart its proxies. If it is the same pool, add --same-pool.", p.Name, e.DescribeServers())
+			"Use another cluster, or rename this pool and restart its proxies. If it is the same pool, add --same-pool. %s",
+			p.Name, e.DescribeServers(), p.Store.RehearsalAdvice())
 	case verdict == move.Assumed:
 		s.warn("*** The servers have restarted or were replaced since the migration from %s. If that was another pool with the same names, "+
-			"this pool's keys have not moved and --back would delete them: rename this pool and restart its proxies.\n", e.DescribeServers())
+			"this pool's keys have not moved and --back would delete them: rename this pool and restart its proxies. %s\n",
+			e.DescribeServers(), p.Store.RehearsalAdvice())
 	}
 	return nil
 }
@@ -275,12 +279,10 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
 func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
-	for _, running := range p.Probe() {
-		p.Origin.RunIDs = append(p.Origin.RunIDs, running.RunID)
-		p.Origin.Replicas = append(p.Origin.Replicas, running.Replicas...)
-	}
+	p.Origin = p.Origin.With(p.Probe())
+	var others map[string]move.Report
 	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
-		if reports, err = p.Reports(); err != nil {
+		if reports, others, err = p.Reports(); err != nil {
 			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
 		}
 		if err = p.judge(reports); err == nil {
@@ -301,6 +303,13 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 			}
 		}
 	}
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if r := others[name]; r.Age < ingest.ReportMost {
+			lines = append(lines, name+" with "+strings.Join(r.Addresses, ", "))
+		}
+	}
+	s.warnOf("These proxies have a pool of this name with other servers. Unless those are replicas of the old servers, the proxies stay on them:", lines)
 	return reports, nil
 }
 

@@ -17,7 +17,7 @@ import (
 //	Freeze         it is the replica of a master that is none    READONLY, also for scripts of Redis before 7.0
 //	RefuseReads    it does not serve stale data                  MASTERDOWN
 //
-// None of this is written to the server's file.
+// The import writes none of this to the server's file. A Sentinel or Codis that changes the server's role does: see Unfence.
 
 const (
 	minReplicas = "min-slaves-to-write"
@@ -202,6 +202,29 @@ func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reop
 		}
 	}
 	return err == nil, err
+}
+
+// Unfence restores the settings of a server that refuses writes although somebody has changed its role since Freeze, and rewrites its
+// file, as that somebody has done with the refusal in it. It changes no other server. The entry must say that the keys are in the cluster.
+func Unfence(c *client.Conn, was Settings) error {
+	wants, err := setting(c.Do, minReplicas)
+	if err != nil || wants != tooMany {
+		return err
+	}
+	master, err := setting(c.Do, "slaveof")
+	if err != nil || master == noMasterHost+" "+noMasterPort {
+		return err
+	}
+	if was == nil {
+		return errors.New("the record does not have its former settings")
+	}
+	if _, err := Reopen(c, was, false, func() bool { return true }); err != nil {
+		return err
+	}
+	if _, err := do(c, "CONFIG", "REWRITE"); err != nil && !strings.Contains(err.Error(), "without a config file") {
+		return err
+	}
+	return nil
 }
 
 // Disconnect ends the connections of a server that match. matches gets the fields of a line of CLIENT LIST.

@@ -21,14 +21,19 @@ import (
 // follows the record, as version 4044435a always does: outdated servers would lose its writes unnoticed. The evidence counts in this order:
 //
 //	the proxy uses the cluster, or did so with these addresses before its restart      Same
-//	a server has a recorded run_id                                                     Same
-//	the cutover is still to come, and the run_ids or all names differ                  Other
+//	a server has a recorded run_id, or is a replica with a recorded replication ID     Same
+//	the cutover is still to come, and all names differ or a server is foreign          Other
 //	the servers are in use, and all their configured names and addresses differ        Other
 //	a proxy with these addresses reports Other                                         Other
+//	the cluster is empty, and a server with keys is older than the cutover             Other
 //	the proxy has served keys; the servers have keys and do not fit, or the next line  Unsure
 //	a proxy with these addresses reports Unsure                                        Disputed
 //	the servers do not fit: all names differ, or Origin.Excludes one                   Doubtful
 //	anything else                                                                      Assumed
+//
+// The empty cluster is what a rehearsal and FLUSHALL leave. It does not count once a proxy with these addresses has followed the record.
+//
+// A proxy for Codis knows no servers until it gets its slots, and after a migration it may never get any. See history.withoutServers.
 //
 // That a proxy has served keys proves nothing about the servers: it may have run from an outdated file without moves_to. So Unsure keeps
 // only that process where it is. But clients have now used both sides, and either choice may lose writes, so the other proxies serve neither.
@@ -42,6 +47,7 @@ type Verdict uint8
 // The verdicts.
 const (
 	Other    Verdict = iota
+	Pending          // a proxy for Codis waits for its slots
 	Unsure           // another pool, or outdated copies: the proxy stays on the servers, because its clients have used them
 	Disputed         // another proxy is or was Unsure about these servers: requests fail until the operator decides
 	Doubtful         // the servers do not fit, but may be outdated copies: a proxy follows the record, and the import needs the operator's word
@@ -61,8 +67,25 @@ type Origin struct {
 	Addresses []string `json:"addresses"`            // Identity.Addresses of the import and of the proxies
 	Replicas  []string `json:"replicas,omitempty"`   // addresses; after a promotion they are the names of servers that have no other
 	RunIDs    []string `json:"run_ids"`              // of the old servers
+	ReplIDs   []string `json:"repl_ids,omitempty"`   // their replication IDs, which their replicas have, too
 	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
 	Shared    bool     `json:"shared,omitempty"`     // the cluster had keys that are not the pool's
+}
+
+// With returns the origin with some running servers, and their replicas, among those that it is about.
+func (o Origin) With(running []Process) Origin {
+	for _, p := range running {
+		o.RunIDs, o.Replicas = Union(o.RunIDs, []string{p.RunID}), Union(o.Replicas, p.Replicas)
+		if p.ReplID != "" {
+			o.ReplIDs = Union(o.ReplIDs, []string{p.ReplID})
+		}
+	}
+	return o
+}
+
+// Has reports whether a server is a recorded one, or replicates one. masterID is the replication ID of a replica, and "" for a master.
+func (o Origin) Has(runID, masterID string) bool {
+	return slices.Contains(o.RunIDs, runID) || slices.Contains(o.ReplIDs, masterID)
 }
 
 // Identity is what a proxy or the import knows about its pool without asking a server.
@@ -72,6 +95,7 @@ type Identity struct {
 	Proxies   []string // names of proxies that certainly belong to the pool
 	InCluster bool     // the proxy already sends requests to the cluster
 	Served    bool     // a server has answered a request for keys that this process of the proxy has forwarded
+	Waited    bool     // a proxy for Codis has waited long enough for its slots
 }
 
 // IdentityOf returns the identity of a pool of twemproxy. A master that Sentinels may replace is identified by its name at the Sentinels.
@@ -112,12 +136,15 @@ func (s *Store) Identify(e Entry, id Identity, probe func() []Process) (Verdict,
 	if known.unchanged && e.InCluster {
 		return Same, nil
 	}
+	if len(id.Names) == 0 {
+		return known.withoutServers(e, id, s.isEmpty), nil
+	}
 	running := probe()
 	now, err := s.Now() // after the probe, so that the cutover seems older rather than newer
 	if err != nil {
 		return Other, err
 	}
-	return known.verdict(e, id, running, now), nil
+	return known.verdict(e, id, running, now, s.isEmpty), nil
 }
 
 // history is what a record and the reports in it say about a pool.
@@ -125,8 +152,10 @@ type history struct {
 	names     []string // server names of the record, of its replicas, and of the proxies that follow it
 	followed  bool     // a proxy of the pool has followed the record
 	unchanged bool     // it had the pool's present addresses then
+	joined    bool     // any proxy with these addresses has followed the record
 	apart     bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
 	disputed  bool     // as apart, for the verdict Unsure
+	ownApart  bool     // one of these two findings is the proxy's own
 }
 
 func recall(e Entry, id Identity, reports map[string]Report) history {
@@ -138,39 +167,61 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 			h.names = append(h.names, r.Names...)
 			h.followed = h.followed || own
 			h.unchanged = h.unchanged || own && sameAddresses
+			h.joined = h.joined || sameAddresses
 		}
 		// An address such as 127.0.0.1:6379 may mean the recorded server here, and another one at the proxy of the report.
 		sameServers := sameAddresses && (own || !Overlap(id.Addresses, e.Origin.Addresses))
 		if e.InCluster && r.Apart == e.apartMark() && (sameServers || len(id.Addresses) == 0) {
 			h.apart = h.apart || !r.Unsure
 			h.disputed = h.disputed || r.Unsure
+			h.ownApart = h.ownApart || own
 		}
 	}
 	return h
 }
 
-func (h history) verdict(e Entry, id Identity, running []Process, now time.Time) Verdict {
-	if Overlap(RunIDs(running), e.Origin.RunIDs) {
+// withoutServers returns the verdict of a proxy for Codis that has no slots. It waits for them if the record may be another pool's: for a
+// while, or without a limit if it has found that out itself before a restart.
+func (h history) withoutServers(e Entry, id Identity, isEmpty func() bool) Verdict {
+	if !e.InCluster && !h.followed || h.ownApart {
+		return Pending
+	}
+	inDoubt := e.InCluster && (h.apart || h.disputed || !h.followed && isEmpty())
+	switch {
+	case !inDoubt:
+		return Same
+	case !id.Waited:
+		return Pending
+	}
+	return Doubtful
+}
+
+func (h history) verdict(e Entry, id Identity, running []Process, now time.Time, isEmpty func() bool) Verdict {
+	if slices.ContainsFunc(running, func(p Process) bool { return e.Origin.Has(p.RunID, p.masterID()) }) {
 		return Same
 	}
 	sameNames := Overlap(id.Names, h.names)
 	otherNames := !sameNames && !h.followed
 	if !e.InCluster && e.Step != Closing {
 		// A source that restarts before the step Closing ends its import. So either these are other servers, or that import never cuts over.
-		if e.isOfOrigin() && len(running) > 0 || otherNames {
+		switch {
+		case otherNames, e.isOfOrigin() && slices.ContainsFunc(running, e.Origin.isForeign):
 			return Other
+		case e.isOfOrigin() && len(running) > 0:
+			return Assumed
 		}
 		return Same
 	}
-	misfit, hasKeys := otherNames, false
+	misfit, hasKeys, older := otherNames, false, false
 	for _, p := range running {
 		added := sameNames && !slices.Contains(h.names, p.Name) // says nothing about the pool's other servers
 		misfit = misfit || !added && e.Origin.Excludes(p, now)
+		older = older || !added && e.Origin.predates(p, now)
 		hasKeys = hasKeys || p.HasKeys
 	}
 	unrelated := otherNames && areConfigured(id.Names) && areConfigured(e.Names()) && !Overlap(id.Addresses, e.Origin.Addresses)
 	switch {
-	case h.apart, unrelated && (hasKeys || id.Served):
+	case h.apart, unrelated && (hasKeys || id.Served), older && !h.followed && !h.joined && !h.disputed && isEmpty():
 		return Other
 	case id.Served && (misfit && hasKeys || h.disputed):
 		return Unsure
@@ -194,19 +245,33 @@ func (e Entry) isOfOrigin() bool {
 	return e.Origin.Import != "" && strings.HasPrefix(e.Attempt, e.Origin.Import)
 }
 
-// Excludes reports whether a process without a recorded run_id is no successor of an old server: not a restart, not a promoted
-// replica, and not an empty replacement. now is Store.Now.
-func (o Origin) Excludes(p Process, now time.Time) bool {
-	if o.CutoverMs == 0 || !p.HasKeys || slices.Contains(o.Replicas, p.Address) {
-		return false
+// isForeign reports whether a process that the origin does not have cannot be a replica of the sources of a running import either. A replica
+// may lose its link, or be promoted, and Redis before 4.0 does not tell whose replica it is.
+func (o Origin) isForeign(p Process) bool {
+	if p.IsReplica {
+		return p.InSync && p.ReplID != "" && len(o.ReplIDs) > 0
 	}
-	return p.MasterFor > max(now.Sub(time.UnixMilli(o.CutoverMs)), 0)
+	return !p.WasReplica || !slices.Contains(o.Replicas, p.Address)
 }
 
+// predates reports whether a process that the origin does not have has keys, was running at the cutover, and is not known to have been a
+// replica of an old server. now is Store.Now.
+func (o Origin) predates(p Process, now time.Time) bool {
+	if o.CutoverMs == 0 || !p.HasKeys || slices.Contains(o.Replicas, p.Address) || slices.Contains(o.ReplIDs, p.FormerReplID) {
+		return false
+	}
+	return p.Uptime > max(now.Sub(time.UnixMilli(o.CutoverMs)), 0)
+}
+
+// Excludes reports whether a process without a recorded run_id is no successor of an old server: not a restart, not a promoted
+// replica, and not an empty replacement. now is Store.Now.
+func (o Origin) Excludes(p Process, now time.Time) bool { return !p.WasReplica && o.predates(p, now) }
+
 // Adopt returns the entry with the present servers of a pool among those that it is about.
-func (e Entry) Adopt(id Identity, runIDs []string) Entry {
-	o := &e.Origin
-	o.Names, o.Addresses, o.RunIDs = Union(o.Names, id.Names), Union(o.Addresses, id.Addresses), Union(o.RunIDs, runIDs)
+func (e Entry) Adopt(id Identity, running []Process) Entry {
+	o := e.Origin.With(running)
+	o.Names, o.Addresses = Union(o.Names, id.Names), Union(o.Addresses, id.Addresses)
+	e.Origin = o
 	return e
 }
 

@@ -10,7 +10,7 @@ import (
 	"kvorum/client"
 )
 
-// UptimeError is by how much Process.MasterFor may fall short since Redis 6.2: a server counts its uptime in whole seconds, by a cached clock.
+// UptimeError is by how much Process.Uptime may fall short since Redis 6.2: a server counts its uptime in whole seconds, by a cached clock.
 const UptimeError = 1200 * time.Millisecond
 
 // Process is what a running old server tells about itself.
@@ -19,10 +19,25 @@ type Process struct {
 	Address  string
 	RunID    string
 	HasKeys  bool
-	Replicas []string // their addresses
-	// MasterFor is a lower bound of the uptime. It is 0 for a process that is or has been a replica, and so may have the keys of any server.
-	MasterFor time.Duration
+	Uptime   time.Duration // a lower bound
+	Replicas []string      // their addresses
+
+	ReplID, FormerReplID string // the replication IDs; Redis before 4.0 has none
+	IsReplica            bool
+	InSync               bool // it is a replica whose link is up
+	WasReplica           bool // it is or has been a replica, and so may have the keys of any server
 }
+
+// masterID returns the replication ID of the master of a replica, "" for a master.
+func (p Process) masterID() string {
+	if p.IsReplica {
+		return p.ReplID
+	}
+	return ""
+}
+
+// isSettled reports whether the process is a master, or a replica whose replication ID is known to be that of its master.
+func (p Process) isSettled() bool { return !p.IsReplica || p.InSync }
 
 // Probe returns the process of each named server that answers. All are asked at the same time.
 func Probe(names []string, address func(name string) string, dial func(name string) (*client.Conn, error)) []Process {
@@ -54,30 +69,21 @@ func processOf(name string, info client.Info) Process {
 			p.Replicas = append(p.Replicas, client.Address(host, port))
 		}
 	}
+	p.ReplID, p.FormerReplID = info["master_replid"], info["master_replid2"]
+	p.IsReplica, p.InSync = info["role"] != "master", info["master_link_status"] == "up"
 	// A server forgets its former replication ID with its backlog, and the calls of a command with CONFIG RESETSTAT.
-	promoted := strings.Trim(info["master_replid2"], "0") != "" || info["cmdstat_slaveof"] != "" || info["cmdstat_replicaof"] != ""
-	if info["role"] != "master" || promoted {
-		return p
-	}
-	p.MasterFor = time.Duration(info.Number("uptime_in_seconds")) * time.Second
+	p.WasReplica = p.IsReplica || strings.Trim(p.FormerReplID, "0") != "" || info["cmdstat_slaveof"] != "" || info["cmdstat_replicaof"] != ""
+	p.Uptime = time.Duration(info.Number("uptime_in_seconds")) * time.Second
 	if info["kvorum_version"] == "" {
 		// The uptime of Redis is the difference of two truncated times. Before 6.2 it does not tell the fraction of the present second.
 		fraction := time.Duration(info.Number("server_time_usec")) * time.Microsecond % time.Second
-		p.MasterFor = max(p.MasterFor-time.Second+fraction, 0)
+		p.Uptime = max(p.Uptime-time.Second+fraction, 0)
 	}
 	return p
 }
 
-// RunIDs returns the run_id of each process.
-func RunIDs(running []Process) (all []string) {
-	for _, p := range running {
-		all = append(all, p.RunID)
-	}
-	return all
-}
-
-// runIDOf returns the run_id of a server, "" if the server does not tell it.
-func runIDOf(c *client.Conn) string {
-	v, _ := c.Do("INFO", "server") // an error has no fields
-	return client.ParseInfo(string(v.Str))["run_id"]
+// ProcessAt returns what the default sections of INFO tell about a server. RunID is "" if the server does not tell it.
+func ProcessAt(c *client.Conn) Process {
+	v, _ := c.Do("INFO") // an error has no fields
+	return processOf("", client.ParseInfo(string(v.Str)))
 }

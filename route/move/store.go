@@ -71,6 +71,11 @@ func (s *Store) OfPool(pool string) *Store {
 	return other
 }
 
+// RehearsalAdvice returns the sentence that tells an operator how to get rid of a record that nobody needs.
+func (s *Store) RehearsalAdvice() string {
+	return "If the record is left from a rehearsal whose proxies have stopped, run DEL " + s.key + " in the cluster: FLUSHALL keeps it."
+}
+
 // Close ends the connection. The store makes a new one if it is used again.
 func (s *Store) Close() {
 	if s.conn != nil {
@@ -207,6 +212,33 @@ func timeAt(c *client.Conn) (time.Time, error) {
 	seconds, _ := strconv.ParseInt(string(v.Elems[0].Str), 10, 64) // a node sends numbers
 	micros, _ := strconv.ParseInt(string(v.Elems[1].Str), 10, 64)
 	return time.Unix(seconds, micros*int64(time.Microsecond)), nil
+}
+
+// isEmpty reports whether all masters of the cluster answer and have no keys. Nodes of kvorum do not count the records.
+func (s *Store) isEmpty() bool {
+	var nodes []plan.Node
+	if s.use(func(c *client.Conn) (err error) { nodes, err = nodesOf(c.Do); return err }) != nil {
+		return false
+	}
+	for _, n := range nodes {
+		if n.Slots.Len() == 0 {
+			continue
+		}
+		address := client.Address(strings.Trim(n.Host, "[]"), n.Port)
+		if n.Is("myself") { // a node may not know its own host
+			address = s.at
+		}
+		c, err := s.dial(address)
+		if err != nil {
+			return false
+		}
+		v, err := do(c, "INFO", "keyspace")
+		_ = c.Close() // nothing is left to send
+		if err != nil || client.ParseInfo(string(v.Str)).Keys() > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // Reports returns the newest report of each proxy, by its name.

@@ -24,8 +24,8 @@ const (
 // back can have passed unseen in this time: the import waits for longer until the proxies have seen it begin.
 const restoreWithin = 3 * time.Second
 
-// serversWithin is how long a proxy for Codis waits for its slots before it follows an entry that another proxy has found not to be its
-// own. After the migration there may be no dashboard any more.
+// serversWithin is how long a proxy for Codis waits for its slots before it follows an entry that may be another product's.
+// After the migration there may be no dashboard any more.
 const serversWithin = 5 * time.Second
 
 // Proxy is what a Watcher needs of the pool of a proxy.
@@ -57,8 +57,8 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
-	inCluster atomic.Bool            // the keys are in the cluster, so the old servers may be gone
-	runID     atomic.Pointer[string] // for Report.RunID
+	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
+	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
 
 	mu      sync.Mutex
 	askers  []chan Entry // callers of Decided who wait for the next look
@@ -73,8 +73,8 @@ type Watcher struct {
 	began    time.Time
 	judged   Entry   // the newest entry that was identified
 	verdict  Verdict // about that entry
-	blind    bool    // no server answered then, so the entry is identified again when one does
-	warned   bool    // the log says that the entry is another pool's
+	blind    bool    // no settled server answered then, so the entry is identified again when one does
+	warned   bool    // the log has the warning about the verdict
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -87,7 +87,7 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 		defer p.Store.Close()
 		w.run()
 	}()
-	go w.trackRunID()
+	go w.trackServers()
 	return w
 }
 
@@ -178,7 +178,7 @@ func (w *Watcher) note(err error) bool {
 	case err == nil:
 		w.problem = ""
 	case errors.Is(err, errDisputed):
-		w.problem = err.Error()
+		w.problem = err.Error() + ". " + w.Store.RehearsalAdvice()
 	default:
 		w.problem = "the cluster of moves_to does not report where the keys are: " + err.Error()
 	}
@@ -233,14 +233,15 @@ func (w *Watcher) look() error {
 	if (isNew || refused && len(e.Servers) > 0) && !e.InCluster && e.Step != Closing && !w.reopening.Swap(true) {
 		go w.reopen(e)
 	}
-	if e.Step == Final || !isNew && time.Since(w.toldAt) < idleEvery {
+	// A proxy without slots would replace its report from before a restart, by which it has to go when the slots come.
+	if e.Step == Final || verdict == Pending || !isNew && time.Since(w.toldAt) < idleEvery {
 		return nil
 	}
 	r := w.Report()
 	id := w.Identity()
 	r.Seen, r.Names, r.Addresses, r.Apart, r.Unsure = e.Attempt, id.Names, id.Addresses, apart, verdict == Unsure
-	if runID := w.runID.Load(); runID != nil {
-		r.RunID = *runID
+	if server := w.server.Load(); server != nil {
+		r.RunID, r.MasterID = server.RunID, server.masterID()
 	}
 	if w.Store.Tell(w.Name, r) == nil { // the import names the proxies whose reports are old
 		w.toldAt = time.Now()
@@ -250,51 +251,56 @@ func (w *Watcher) look() error {
 
 // identify returns the proxy's verdict about an entry.
 func (w *Watcher) identify(e Entry) (Verdict, error) {
-	runID := w.runID.Load()
+	server := w.server.Load()
 	switch {
-	case runID != nil && slices.Contains(e.Origin.RunIDs, *runID): // also corrects an earlier verdict
+	case server != nil && e.Origin.Has(server.RunID, server.masterID()): // also corrects an earlier verdict
 		w.verdict, w.blind = Same, false
-	case !w.verdictHolds(e) || w.blind && runID != nil:
+	case !w.verdictHolds(e) || w.blind && server != nil && server.isSettled():
 		id := w.Identity()
-		id.Proxies = []string{w.Name}
-		silent := false
+		id.Proxies, id.Waited = []string{w.Name}, time.Since(w.began) >= serversWithin
+		blind := false
 		verdict, err := w.Store.Identify(e, id, func() []Process {
 			running := Probe(id.Names, w.AddressOf, w.DialOld)
-			silent = len(running) == 0
+			blind = !slices.ContainsFunc(running, Process.isSettled)
 			return running
 		})
 		if err != nil {
 			return Other, err
 		}
-		if len(id.Names) == 0 { // a proxy for Codis without slots
-			if !verdict.follows() && (!e.InCluster || time.Since(w.began) < serversWithin) {
-				return Other, nil // the next look decides
-			}
-			verdict = Same
-		}
-		if (verdict == Doubtful || verdict == Assumed) && e.InCluster {
-			w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. If that was another "+
-				"pool with the same name, rename this pool and restart the proxy now: it uses that pool's keys.", w.Title, e.DescribeServers())
-		}
-		w.verdict, w.blind, w.warned = verdict, silent && runID == nil, false
+		w.warned = w.warned && verdict == Pending && w.verdict == Pending
+		w.verdict, w.blind = verdict, blind && (server == nil || !server.isSettled())
 	}
 	w.judged = e
-	if (w.verdict == Other || w.verdict == Unsure) && e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
+	if e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
 		w.warned = true
+		w.warn(e)
+	}
+	return w.verdict, nil
+}
+
+// warn logs what the operator has to know about the verdict.
+func (w *Watcher) warn(e Entry) {
+	switch w.verdict {
+	case Pending:
+		w.Log.Warningf("%s: the migration record may be that of another product with this name, so the proxy waits for its slots.", w.Title)
+	case Doubtful, Assumed:
+		w.Log.Warningf("%s: its servers have restarted or were replaced since its keys moved to the cluster from %s. If that was another "+
+			"pool with the same name, rename this pool and restart the proxy now: it uses that pool's keys. %s",
+			w.Title, e.DescribeServers(), w.Store.RehearsalAdvice())
+	case Other, Unsure:
 		w.Log.Warningf("%s: the cluster of moves_to has the migration record of another pool with this name, whose servers are %s. "+
 			"This pool stays on its own servers: remove moves_to, or rename the pool and restart the proxy. If it is the same pool, "+
-			"its servers are outdated: run kvorum cluster import with --same-pool.", w.Title, e.DescribeServers())
+			"its servers are outdated: run kvorum cluster import with --same-pool. %s", w.Title, e.DescribeServers(), w.Store.RehearsalAdvice())
 		if w.verdict == Unsure {
 			w.Log.Warningf("%s: until then, proxies that start with these servers and moves_to refuse requests.", w.Title)
 		}
 	}
-	return w.verdict, nil
 }
 
 // verdictHolds reports whether the newest verdict also applies to an entry.
 func (w *Watcher) verdictHolds(e Entry) bool {
 	was := w.judged
-	if was.Step == "" || e.subject() != was.subject() {
+	if was.Step == "" || w.verdict == Pending || e.subject() != was.subject() {
 		return false
 	}
 	if w.verdict == Disputed { // a rollback ends the dispute
@@ -305,8 +311,8 @@ func (w *Watcher) verdictHolds(e Entry) bool {
 	return w.verdict.follows() || e.Is(was) || e.isOfOrigin() || was.InCluster && e.InCluster
 }
 
-// trackRunID keeps the run_id of one old server up to date. By it the import recognizes a proxy that uses other addresses for the same servers.
-func (w *Watcher) trackRunID() {
+// trackServers keeps the IDs of one old server up to date. By them the import recognizes a proxy that uses other addresses for the same servers.
+func (w *Watcher) trackServers() {
 	for turn := 0; w.ctx.Err() == nil; turn++ {
 		if names := w.Identity().Names; len(names) > 0 && !w.inCluster.Load() {
 			w.trackServer(names[turn%len(names)])
@@ -315,16 +321,16 @@ func (w *Watcher) trackRunID() {
 	}
 }
 
-// trackServer asks one server for its run_id for as long as it answers.
+// trackServer asks one server for its IDs for as long as it answers.
 func (w *Watcher) trackServer(name string) {
 	c, err := w.DialOld(name)
 	if err != nil {
 		return // the requests for this server tell what is wrong
 	}
 	defer c.Close()
-	defer w.runID.Store(nil)
-	for id := runIDOf(c); id != "" && w.ctx.Err() == nil && !w.inCluster.Load(); id = runIDOf(c) {
-		w.runID.Store(new(id))
+	defer w.server.Store(nil)
+	for p := ProcessAt(c); p.RunID != "" && w.ctx.Err() == nil && !w.inCluster.Load(); p = ProcessAt(c) {
+		w.server.Store(new(p))
 		w.pause()
 	}
 }

@@ -291,6 +291,32 @@ func TestImportRestoresABackup(t *testing.T) {
 	}
 }
 
+// Proxies report to a cluster that was rebuilt, under the key of the record. A restore replaces that key, but never a record.
+func TestRestoreBringsBackALostMigrationRecord(t *testing.T) {
+	t.Parallel()
+	const record = "__kvorum_move__:users"
+	c, backup := Start(t, "k", "", "--appendonly", "yes", "--appendfsync", "always"), t.TempDir()
+	to := Start(t, "k", "").Masters[0]
+	from := c.Masters[0]
+	from.Must("HSET", record, "entry", "saved")
+	from.Must("SET", "key", "value")
+	mustManage(t, true, "backup", from.address(), backup)
+	for _, dir := range []string{backup, filepath.Join(filepath.Dir(from.Sock()), "appendonlydir")} {
+		to.Must("DEL", record)
+		to.Must("DEL", "key")
+		to.Must("HSET", record, "proxy:one", "report")
+		mustManage(t, true, "import", to.address(), "--from-file", dir)
+		if got := to.Ask("HGET", record, "entry") + to.Ask("GET", "key"); got != "savedvalue" {
+			t.Errorf("%s: the record and the key are %q", dir, got)
+		}
+		to.Must("HSET", record, "entry", "live")
+		out, status := manage(t, true, "import", to.address(), "--from-file", dir, "--replace")
+		if got := to.Ask("HGET", record, "entry"); status != 0 || got != "live" || !strings.Contains(out, "is not restored") {
+			t.Errorf("%s: status %d, the record is %q\n%s", dir, status, got, out)
+		}
+	}
+}
+
 // The last master refuses the second backup into a directory, which must not become a mix of both.
 func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
 	t.Parallel()

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/test/cluster"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
 	"kvorum/test/talk"
@@ -476,6 +477,38 @@ func TestProductsOfTheSameNameAreToldApart(t *testing.T) {
 	w.imports("--back --yes", 1, "another pool called "+product)
 	first.Want("GET key", "first")
 	deployments[1].has(deployments[1].servers[0], "key")
+}
+
+// A proxy that restarts has no slots at first. It still goes by what it has found out before, however late the slots come.
+func TestProxyWithoutSlotsKeepsItsFinding(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("CODIS_BIN") != "" {
+		t.Skip("two real dashboards would share their directory")
+	}
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "k", "", "--repl-diskless-sync-delay", "0")
+	movesTo := "moves_to = '" + w.nodes() + "'\n"
+	start := func(value string) (*codis, *proxy) {
+		c := w.startCodis("sync", 1)
+		c.assign()
+		p := c.startMember(movesTo, "--dashboard", c.dashboard)
+		w.connect(p.sock).Want("SET key "+value, "OK")
+		return c, p
+	}
+	staying, p := start("stays")
+	start("moves")
+	w.imports("", 0, "The cluster has all keys")
+	w.awaitReport(product, `-true"`)
+
+	p.args = p.args[:2] // the operator adds the proxy to the dashboard
+	w.restart(p)
+	w.awaitLog(p, "waits for its slots")
+	var slots json.RawMessage
+	w.must(rest("GET", staying.dashboard+"/topom/slots", nil, &slots))
+	wait.For(t, "the admin port answers", func() bool { return rest("GET", staying.admins[p]+"/proxy/model", nil, nil) == nil })
+	w.must(staying.put(p, "fillslots", slots))
+	w.must(staying.put(p, "start", nil))
+	w.connect(p.sock).Want("GET key", "stays")
 }
 
 // slotsFile returns a file for --fillslots with the slots of the dashboard.

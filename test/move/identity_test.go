@@ -306,6 +306,46 @@ func TestProxyFollowsAnOlderImportAfterARestartOfTheServers(t *testing.T) {
 	c.AwaitIs("GET key", "moved")
 }
 
+// A rehearsal with a copy of the pool, and FLUSHALL, leave a record in an empty cluster. It takes no client away from the real pool.
+func TestRecordOfARehearsalIsNotFollowed(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	production := w.oldServerWith("production")
+	w.connect(production.Sock()).Want("REPLICAOF 127.0.0.1 0", "OK") // it has been through a failover
+	w.connect(production.Sock()).Want("REPLICAOF NO ONE", "OK")
+	reloaded := w.startPoolWith("shop", production.Sock(), "server0")
+	w.connect(reloaded.sock).Want("GET key", "production")
+	c.Want("SET key test", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	w.stopPool()
+	node.Must("FLUSHALL")
+
+	w.addMovesTo(reloaded)
+	w.awaitReport("shop", reloaded.sock)
+	w.connect(reloaded.sock).Want("GET key", "production")
+	p, c := w.startOtherPool("shop", w.relay("respelled", production.Sock()))
+	c.Want("GET key", "production")
+	w.restart(reloaded).Want("GET key", "production")
+	w.importsFor(p)
+	w.imports("", 1, "DEL "+record)
+	node.Must("DEL", record)
+	w.imports("", 0, "The cluster has all keys")
+	node.Must("SET", "key", "moved")
+	c.AwaitIs("GET key", "moved")
+}
+
+// A proxy that has followed the record keeps the pool in the cluster when that is flushed, and so do servers that have restarted.
+func TestFlushedClusterKeepsItsPool(t *testing.T) {
+	afterMove(t, func(w *world, outdated, serverName string) {
+		_, c := w.startPoolOf("shop", outdated, serverName)
+		c.Want("GET key", "after")
+		w.cluster.Masters[0].Must("FLUSHALL")
+		for _, server := range []string{outdated, w.oldServerWith("restarted").Sock()} {
+			_, c = w.startPoolOf("shop", server, serverName)
+			c.Want("GET key", "nil")
+		}
+	})
+}
+
 // Servers with other names are another pool until the operator confirms that they are not.
 func TestOperatorSaysThatItIsTheSamePool(t *testing.T) {
 	w, _, c := newSmallWorld(t)

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -315,5 +316,17 @@ func TestLossInTheClusterGivesTheMigrationUp(t *testing.T) {
 			}
 			c.Want("GET kept", "1")
 		})
+	}
+}
+
+// Function libraries go with the keys: back, and to the cluster again.
+func TestLibrariesFollowARollbackAndARetry(t *testing.T) {
+	w, _, c := newSmallWorld(t)
+	for version, options := range []string{"", "--back --yes", "--leftovers delete"} {
+		code := fmt.Sprintf("#!lua name=l\nredis.register_function('f', function() return %d end)", version)
+		_, err := c.Do("FUNCTION", "LOAD", "REPLACE", code)
+		w.must(err)
+		w.imports(options, 0)
+		c.Want("FCALL f 1 key", fmt.Sprint(version))
 	}
 }

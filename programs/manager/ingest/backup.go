@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"kvorum/base/slot"
 )
@@ -82,7 +83,7 @@ func (j *Job) openBackup(dir string) (*File, error) {
 }
 
 // keepsRecord reports whether the cluster has the migration record that a file has, too. Running proxies follow that record, so an
-// older one must not replace it.
+// older one must not replace it. A key without an entry is no record: proxies write their reports into an empty cluster, too.
 func (j *Job) keepsRecord(key string) (bool, error) {
 	for _, m := range j.Masters {
 		if !m.Slots.Has(slot.Of([]byte(key))) {
@@ -93,9 +94,13 @@ func (j *Job) keepsRecord(key string) (bool, error) {
 			return false, err
 		}
 		defer r.Close()
-		v, err := r.Do("EXISTS", key)
-		if err != nil || v.Int == 1 {
+		v, err := r.Do("HEXISTS", key, "entry")
+		if err != nil && !strings.Contains(err.Error(), "WRONGTYPE") {
 			return true, err
+		}
+		if err != nil || v.Int == 1 {
+			j.Out.Warn("*** The migration record %s is not restored: the cluster keeps its own.\n", key)
+			return true, nil
 		}
 	}
 	j.Out.Warn("*** The migration record %s is restored, too. Proxies of that pool with moves_to follow it.\n", key)

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"kvorum/data/rdb"
-	"kvorum/route/move"
 )
 
 // load copies the keys of an RDB file. If file is not nil it has the same bytes as data, and gives the values that are
@@ -58,7 +56,8 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 		return nil
 	}
 	n := name{p.Layout.into(it.DB), string(it.Key)}
-	if p.src == nil && strings.HasPrefix(n.key, move.Key("")) {
+	record := p.isRecordOfFile(it.Key)
+	if record {
 		if kept, err := p.keepsRecord(n.key); kept || err != nil {
 			return err
 		}
@@ -88,15 +87,21 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	if cap(p.value) > keepBytes {
 		defer func() { p.value = nil }()
 	}
-	return p.restore(n, p.value, it.Due, p.Replace || p.journal.hasBrought(n))
+	return p.restore(n, p.value, it.Due, record || p.Replace || p.journal.hasBrought(n))
 }
 
 // absent reports whether a key of a snapshot is due, or was a copy of a key that another server had.
 func absent(it *rdb.Item) bool { return it.Moving || it.Due >= 0 && it.Due <= time.Now().UnixMilli() }
 
+// isRecordOfFile reports whether a key is a migration record that comes from an RDB file or an AOF, not from a live server.
+func (p *part) isRecordOfFile(key []byte) bool {
+	return (p.src == nil || p.src.server.private) && isRecord(string(key))
+}
+
 // loads reports whether a key of a snapshot is copied.
 func (p *part) loads(it *rdb.Item) bool {
-	if absent(it) || !p.wants(it.Key) {
+	wanted := p.wants(it.Key) || p.Pattern == "" && p.isRecordOfFile(it.Key)
+	if absent(it) || !wanted {
 		return false
 	}
 	if p.src != nil {

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"kvorum/base/checksum"
+	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
@@ -85,18 +88,24 @@ func (p *Pool) Probe() []move.Process {
 }
 
 // Adopt records that the entry is about the present servers of the pool. Its proxies then follow the entry.
-func (p *Pool) Adopt() error { return p.change(p.entry.Adopt(p.Identity, move.RunIDs(p.Probe()))) }
+func (p *Pool) Adopt() error { return p.change(p.entry.Adopt(p.Identity, p.Probe())) }
 
-// Reports returns the reports of the proxies, without those that certainly serve another pool of the same name.
-func (p *Pool) Reports() (map[string]move.Report, error) {
-	reports, err := p.Store.Reports()
-	maps.DeleteFunc(reports, func(_ string, r move.Report) bool { return r.RunID != "" && !p.serves(r) })
-	return reports, err
+// Reports returns the reports of the pool's proxies, and those of proxies that have other servers under the same name.
+func (p *Pool) Reports() (own, others map[string]move.Report, err error) {
+	own, err = p.Store.Reports()
+	others = map[string]move.Report{}
+	for name, r := range own {
+		if r.RunID != "" && !p.serves(r) {
+			others[name] = r
+			delete(own, name)
+		}
+	}
+	return own, others, err
 }
 
 // serves reports whether the proxy of a report seems to serve this pool. One with an unknown run_id may have a server too many in its file.
 func (p *Pool) serves(r move.Report) bool {
-	if slices.Contains(p.Origin.RunIDs, r.RunID) {
+	if p.Origin.Has(r.RunID, r.MasterID) {
 		return true
 	}
 	return r.Apart == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
@@ -230,6 +239,7 @@ func (p *Pool) sources() (all []*Server) {
 // Inspect must have found no objection.
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
 	j.inPool, j.Move, j.Sources = true, false, p.sources()
+	j.retry = p.past.attempted && !p.Origin.Shared
 	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings, Origin: p.Origin}, func(m *mover) []func() error {
 		return []func() error{j.connect, p.checkRunIDs, m.excludeOthers, func() error { return p.deleteLeftovers(j) }}
 	})
@@ -271,13 +281,46 @@ func (p *Pool) MoveBack(j *Job) error {
 		return err
 	}
 	emptyAll := func() error {
+		if err := eachOf(p.Servers, func(s *Server) error { return p.unfence(s, conns[s]) }); err != nil {
+			j.Out.Warn("*** If one of these servers was a master at the cutover and has had a failover since, restore its "+
+				"min-slaves-to-write and slave-serve-stale-data, also in its configuration file:\n%s\n", err)
+		}
 		return eachOf(p.Servers, func(s *Server) error {
 			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
 		})
 	}
-	first := p.entry.Adopt(p.Identity, p.Origin.RunIDs)
+	first := p.entry.Adopt(p.Identity, p.Probe())
 	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
 	return p.run(j, first, func(m *mover) []func() error { return []func() error{emptyAll, j.connect, m.excludeOthers} })
+}
+
+// unfence takes back a refusal that a failover has made permanent, at an old server and its replicas: the master of the cutover may be any
+// of them by now, and would refuse all writes after its next promotion or restart. The error names the servers that may still have it.
+func (p *Pool) unfence(s *Server, master *wire.Conn) error {
+	errMaster := move.Unfence(master.Conn, p.entry.Servers[s.Name])
+	errReplicas := eachOf(move.ProcessAt(master.Conn).Replicas, func(address string) error {
+		was := p.entry.Servers[address] // Codis names its servers by their addresses
+		if was == nil {
+			was = p.entry.Servers[s.Name]
+		}
+		host, port, _ := net.SplitHostPort(address) // package move has joined them
+		number, _ := strconv.Atoi(port)
+		c, err := wire.Dial(host, number, s.Login)
+		if err == nil {
+			defer c.Close()
+			err = move.Unfence(c.Conn, was)
+		}
+		return listed(address, err)
+	})
+	return errors.Join(listed(master.Address, errMaster), errReplicas)
+}
+
+// listed returns an error as a line in a list of servers; nil if err is nil.
+func listed(address string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("    %s: %s", address, logx.Reason(err))
 }
 
 // empty makes an old server a master without clients and without the keys of the pool.

@@ -50,7 +50,8 @@ func (l *Log) Load(ctx context.Context) (*Private, error) {
 		return nil, err
 	}
 	p := &Private{done: make(chan struct{})}
-	if p.dir, err = os.MkdirTemp("", "kvorum"); err != nil { // short: the path of a socket has at most 107 bytes
+	p.private, p.has = true, func(key []byte) bool { return !isRecord(string(key)) } // only loadKey deals with a migration record
+	if p.dir, err = os.MkdirTemp("", "kvorum"); err != nil {                         // short: the path of a socket has at most 107 bytes
 		return nil, err
 	}
 	p.Host = filepath.Join(p.dir, "s")

@@ -32,6 +32,8 @@ type Server struct {
 	Name string                // name of an old server in its pool
 	DB   int                   // the server's database that stands for database 0
 	has  func(key []byte) bool // reports whether a key of the server is copied; nil for all keys
+
+	private bool // the server stands for an AOF: see Private
 }
 
 // reader is a connection to a server whose keys are read. It stays open however long nobody uses it.

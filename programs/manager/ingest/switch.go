@@ -64,7 +64,12 @@ func (m *mover) switchOver() error {
 			defer r.Close()
 			m.all = append(m.all, r)
 		}
-	} else if err := m.job.functions(); err != nil { // the old servers keep their libraries for the way back
+	} else {
+		// Replicas may have come since the checks, and a server that had none has got a new replication ID for the import.
+		now := m.Origin.With(m.Probe())
+		m.Origin.Replicas, m.Origin.ReplIDs = now.Replicas, now.ReplIDs
+	}
+	if err := m.job.functions(); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -123,7 +128,7 @@ func (m *mover) prepareEnd() error {
 // late: its requests are refused.
 func (m *mover) awaitProxies(most time.Duration, holds func(move.Report) bool) {
 	for end := time.Now().Add(most); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		reports, err := m.Reports()
+		reports, _, err := m.Reports()
 		all := err == nil
 		for _, r := range reports {
 			all = all && (r.Age >= ReportMost || holds(r))
@@ -161,6 +166,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	closing := m.entry.With(move.Closing)
 	closing.Attempt = attempt
 	if !m.back {
+		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
 		if err := patiently(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
