@@ -109,13 +109,16 @@ func (d *Dashboard) identify(r *http.Request) (*person, error) {
 		return p, nil
 	}
 	login, due, ok := d.sessions.find(p.token)
-	if !ok || due && reach.Refused(d.verify(d.ctx, login), "WRONGPASS") { // the user may have been deleted
+	if !ok || due && isWrongPassword(d.verify(d.ctx, login)) { // the user may have been deleted
 		d.sessions.end(p.token)
 		return nil, errLogin
 	}
 	p.login = login
 	return p, nil
 }
+
+// isWrongPassword reports whether a login was rejected. A proxy with redis_auth answers as twemproxy does.
+func isWrongPassword(err error) bool { return reach.Refused(err, "WRONGPASS", "ERR invalid password") }
 
 type credentials struct {
 	User     string `json:"user"`
@@ -139,14 +142,14 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 		guess.Password = rand.Text()
 		if err = d.verify(r.Context(), guess); err == nil {
 			err = text.Say("error.nopass", who.name())
-		} else if reach.Refused(err, "WRONGPASS") {
+		} else if isWrongPassword(err) {
 			err = nil
 		}
 	}
 	if err != nil {
 		_ = d.record(who, "login refused", "error", err.Error()) // the login fails anyway
 		time.Sleep(failurePause)
-		if reach.Refused(err, "WRONGPASS") {
+		if isWrongPassword(err) {
 			return nil, text.Say("error.password")
 		}
 		if refusal, ok := errors.AsType[*reach.Refusal](err); ok {

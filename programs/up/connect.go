@@ -11,7 +11,11 @@ func (r *run) ways() string {
 	if !r.requiresAuth() {
 		return r.endpoints("")
 	}
-	return r.endpoints(" --askpass") + "\nClients must authenticate: add the password to these calls, as in password=... for Python.\n"
+	text := r.endpoints(" --askpass") + "\nClients must authenticate: add the password to these calls, as in password=... for Python.\n"
+	if r.d.Kind == sentinel {
+		text += "The Sentinels require no password: whoever reaches them can start a failover.\n"
+	}
+	return text
 }
 
 // endpoints lists the ways to connect. auth is the option by which kvorum cli authenticates to a server.
