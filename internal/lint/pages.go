@@ -33,8 +33,8 @@ func CheckPages(root fs.FS, t *Tree) []Finding {
 			}
 		}
 		for _, m := range pagePath.FindAllStringSubmatch(text, -1) {
-			first, _, _ := strings.Cut(m[1], "/")
-			if isRepositoryPath(root, first, m[1]) && !exists(root, m[1]) {
+			first, _, _ := strings.Cut(m[1], "/") // dist and bin have what the last make has left
+			if first != "dist" && first != "bin" && isRepositoryPath(root, first, m[1]) && !exists(root, m[1]) {
 				out = append(out, Finding{name, "page", fmt.Sprintf("`%s` does not exist", m[1])})
 			}
 		}
