@@ -117,17 +117,36 @@ func (d *Dashboard) plan(ctx context.Context, who *person, r act.Request) (any, 
 	}{plan, id}, nil
 }
 
-// run begins to carry out a plan that the person has been shown. The action goes on if the browser is closed.
-func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (any, error) {
+// runnable returns an offer that the person may apply now. The caller holds d.jobs.mu.
+func (d *Dashboard) runnable(who *person, id string) (*offer, error) {
 	js := &d.jobs
-	js.mu.Lock()
-	defer js.mu.Unlock()
-	o := js.offers[r.ID]
+	o := js.offers[id]
 	switch {
 	case js.newest != nil && js.newest.runs():
 		return nil, text.Say("error.busy", js.newest.User)
 	case o == nil || o.token != who.token || time.Since(o.madeAt) > planAge || o.plan.Outdated() || d.ctx.Err() != nil:
 		return nil, text.Say("error.outdated")
+	}
+	return o, nil
+}
+
+// run begins to carry out a plan that the person has been shown. The action goes on if the browser is closed.
+func (d *Dashboard) run(asking context.Context, who *person, r struct{ ID string }) (any, error) {
+	js := &d.jobs
+	js.mu.Lock()
+	o, err := d.runnable(who, r.ID)
+	js.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	// The recheck waits for servers, so it runs without the lock, and another action may begin meanwhile.
+	if err := o.plan.Recheck(asking); err != nil {
+		return nil, err
+	}
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if _, err := d.runnable(who, r.ID); err != nil {
+		return nil, err
 	}
 	if err := d.record(who, "action", "request", o.request.ForLog()); err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func TestMasterWithReplicas(t *testing.T) {
 
 	master.want("OK", "SET", "a", "kept")
 	second.want("OK", "SET", "own", "lost")
-	if plan := p.act(act.Request{Action: "add", Role: "replica", Group: master.address(), Address: second.address()}); len(plan.Risks) != 1 {
+	if plan := p.act(act.Request{Action: "add", Role: "replica", Group: master.address(), Address: second.address()}); keysOf(plan.Risks) != "risk.resync risk.replace" {
 		t.Errorf("the plan does not say that a key is lost: %v", plan.Risks)
 	}
 	p.awaitWell(group(master.address(), first.address(), second.address()))

@@ -84,8 +84,72 @@ func TestAddingAReplicaNamesWhatIsLost(t *testing.T) {
 	}
 	other := startServer(t, here, true)
 	copied := other.startReplica()
-	p.wantRisks("risk.replace.replicas", add(other.address()))
-	p.wantRisks("risk.leaves", add(copied.address()))
+	p.wantRisks("risk.resync risk.replace.replicas", add(other.address()))
+	p.wantRisks("risk.resync risk.leaves", add(copied.address()))
+}
+
+func TestApplyStopsAtANewRisk(t *testing.T) {
+	t.Parallel()
+	p, master, _ := startPair(t)
+	added := startServer(t, here, true)
+	add := act.Request{Action: "add", Role: "replica", Group: master.address(), Address: added.address()}
+	var plan shownPlan
+	p.must("plan", add, &plan)
+	added.want("OK", "SET", "a", "1")
+	p.refuses("new risk", "run", fields{"id": plan.ID})
+	added.want("1", "GET", "a")
+
+	p.must("plan", add, &plan)
+	added.want("OK", "SET", "b", "1") // only the number changes
+	p.must("run", fields{"id": plan.ID}, nil)
+	wait.For(t, "the server is a replica", func() bool { return added.follows(master) })
+}
+
+func TestAddingABackendAsAReplicaNamesItsProxy(t *testing.T) {
+	t.Parallel()
+	a, b := startServer(t, here, true), startServer(t, here, true)
+	proxy, _ := startProxy(t, a, b)
+	p := startPage(t, "--connect", proxy)
+	p.awaitWell(group(a.address()), group(b.address()), "proxy "+proxy)
+	for _, address := range []string{b.address(), "localhost:" + b.port} {
+		p.wantRisks("risk.resync risk.backend", act.Request{Action: "add", Role: "replica", Group: a.address(), Address: address})
+	}
+}
+
+// The only replica that may be promoted is empty, as after a restart without persistence.
+func TestFailoverNamesAReplicaWithMoreData(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	master.want("OK", "SET", "a", "1")
+	full, empty := master.startReplica("--replica-priority", "0"), startServer(t, here, true)
+	p := startPage(t, "--connect", master.address()+","+empty.address())
+	p.awaitWell(group(master.address(), full.address()), group(empty.address()))
+	master.kill()
+	empty.want("OK", "REPLICAOF", master.host, master.port)
+	p.await("the master is down, and has two replicas", func(now *survey.Picture) bool {
+		down := now.Where(func(n *survey.Node) bool { return n.Address == master.address() && n.State == survey.Silent })
+		working := now.Where((*survey.Node).Works)
+		return len(down) == 1 && len(working) == 2 && layout(now) == group(master.address(), full.address(), empty.address())
+	})
+	failover := act.Request{Action: "failover", Group: master.address()}
+	p.wantRisks("risk.writes risk.heir.behind risk.two risk.clients", failover)
+	failover.To = full.address()
+	p.wantRisks("risk.writes risk.two risk.clients", failover)
+}
+
+func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	source, target := address(c.Masters[0]), address(c.Masters[1])
+	c.Masters[1].Must("CONFIG", "SET", "maxmemory", "1kb")
+	p := startPage(t, "--connect", source)
+	p.await("both masters and the limit are known", func(now *survey.Picture) bool {
+		masters := now.Where(func(n *survey.Node) bool { return n.Works() && n.SlotCount > 0 && n.Memory > 0 })
+		return len(masters) == 2 && masters[0].MemoryMost+masters[1].MemoryMost > 0
+	})
+	p.wantRisks("risk.maxmemory.target", act.Request{Action: "move", Node: source, To: target, Slots: "10"})
+	p.wantRisks("", act.Request{Action: "move", Node: target, To: source, Slots: "10"})
 }
 
 // The replica comes first, and its file cannot be rewritten. The master still gets the password, and saves it.

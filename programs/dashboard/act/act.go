@@ -6,7 +6,7 @@
 // for is a list of steps, each a sentence with its commands.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
-// their slots are those that it was made for.
+// their slots are those that it was made for. A4: a plan runs only if making it again finds no further risk.
 //
 // A Plan belongs to one goroutine at a time. The package must not know HTTP.
 package act
@@ -15,6 +15,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,7 +74,8 @@ type Plan struct {
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
 	scene   Scene
-	layout  string // the masters and their slots when the plan was made
+	request Request // makes this plan again
+	layout  string  // the masters and their slots when the plan was made
 	work    []func(ctx context.Context, progress Progress) error
 	unsaved []error // why configuration files could not be rewritten
 }
@@ -90,7 +92,7 @@ type planner struct {
 // Prepare returns the plan of an action, or why it cannot be done.
 func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	picture, _ := scene.Survey.Picture()
-	p := &planner{scene, &Plan{scene: scene, layout: layoutOf(picture)}, r, ctx, picture}
+	p := &planner{scene, &Plan{scene: scene, request: r, layout: layoutOf(picture)}, r, ctx, picture}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
 		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
@@ -124,6 +126,25 @@ func layoutOf(p *survey.Picture) string {
 func (p *Plan) Outdated() bool {
 	picture, _ := p.scene.Survey.Picture()
 	return layoutOf(picture) != p.layout
+}
+
+// Recheck makes the plan again. It returns an error if that fails, or finds a risk that the plan does not name. Risks are compared by
+// kind, because their numbers change all the time.
+func (p *Plan) Recheck(ctx context.Context) error {
+	now, err := Prepare(ctx, p.scene, p.request)
+	if err != nil {
+		return err
+	}
+	kind := func(risk text.Phrase) string { return strings.TrimSuffix(risk.Key, ".least") } // an unfinished count is the same risk
+	named := slices.Clone(p.Risks)
+	for _, risk := range now.Risks {
+		at := slices.IndexFunc(named, func(r text.Phrase) bool { return kind(r) == kind(risk) })
+		if at < 0 {
+			return text.Say("error.riskier")
+		}
+		named = slices.Delete(named, at, at+1) // the same risk at a second node is a further one
+	}
+	return nil
 }
 
 // Run carries the plan out, up to the first step that fails, other than a rewrite. The end of ctx stops it as soon as this is safe.

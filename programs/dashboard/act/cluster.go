@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -65,9 +66,29 @@ func (p *planner) describe(changes []manager.Change) {
 		if n.SlotCount > 0 && given[n.Address] >= n.SlotCount {
 			p.risk("risk.emptied", n.Address)
 		}
+		p.riskOfFullTarget(n, changes)
 	}
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
 		p.Changes = append(p.Changes, text.Say("change.none"))
+	}
+}
+
+// riskOfFullTarget warns if the slots that migrate to a master may take it over its maxmemory. The sizes of slots are unknown, and one
+// slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes equal slots.
+func (p *planner) riskOfFullTarget(target *survey.Node, changes []manager.Change) {
+	slotsFrom := map[*survey.Node]int{}
+	for _, c := range changes {
+		if source := p.picture.Resolve(c.From); c.Kind == manager.Migrate && source != nil && p.picture.Resolve(c.To) == target {
+			slotsFrom[source] += c.Slots.Len()
+		}
+	}
+	var most, likely int64
+	for source, count := range slotsFrom {
+		most += source.Memory
+		likely += source.Memory * int64(count) / int64(max(source.SlotCount, count, 1))
+	}
+	if limit := target.MemoryMost; limit > 0 && most > 0 && target.Memory+most > limit {
+		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(target.Memory), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
 	}
 }
 

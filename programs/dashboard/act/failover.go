@@ -27,9 +27,13 @@ func (p *planner) failover() error {
 	if heir == nil {
 		return text.Say("error.heir", g.Master)
 	}
+	if len(g.Sentinels) == 0 {
+		p.request.To = heir.Address // Recheck must assess this replica, even if another is the best by then
+	}
 	alive := old.State != survey.Silent && !old.Failed
 	if !alive && !heir.Promises { // with min-sync-replicas the heir first gets every confirmed write
 		p.risk("risk.writes", old.Address)
+		p.risksOfOlderData(g, heir)
 	}
 	for _, address := range g.Replicas {
 		if n := p.picture.Node(address); n == heir || len(g.Sentinels) > 0 && n.Works() { // Sentinels make their own choice
@@ -79,6 +83,29 @@ func (p *planner) failover() error {
 func (p *planner) follow(replica, master string) {
 	host, port := reach.Split(master)
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
+}
+
+// risksOfOlderData names the replicas that have more data than heir, and lose it when they follow heir. It asks the servers, because
+// the picture may be from before a restart.
+func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node) {
+	own, err := p.info(p.ctx, heir.Address)
+	if err != nil {
+		return // the failover's own steps report this
+	}
+	for _, address := range p.answering(g.Replicas) {
+		if address == heir.Address {
+			continue
+		}
+		other, err := p.info(p.ctx, address)
+		if err != nil {
+			continue
+		}
+		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
+		unrelated := other["master_replid"] != own["master_replid"]
+		if other.Number("slave_repl_offset") > own.Number("slave_repl_offset") || unrelated && other.Keys() > own.Keys() {
+			p.risk("risk.heir.behind", address, other.Keys(), heir.Address, own.Keys())
+		}
+	}
 }
 
 // risksOfPromotion names the settings that do no harm while heir is a replica, and will when it is the master of its group.

@@ -84,6 +84,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 			return text.Say("error.member", n.Address)
 		}
 	}
+	p.risk("risk.resync", address)
 	if info.Keys() > 0 {
 		p.risk("risk.replace", address, info.Keys())
 	}
@@ -92,6 +93,13 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	if master := reach.Join(info["master_host"], info["master_port"]); master != "" && master != g.Master {
 		p.risk("risk.leaves", address, master)
+	}
+	isAdded := func(backend string) bool {
+		n := p.picture.Resolve(backend)
+		return backend == address || n != nil && n.RunID != "" && n.RunID == info["run_id"]
+	}
+	for _, proxy := range p.picture.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
+		p.risk("risk.backend", address, proxy.Address)
 	}
 	p.follow(address, g.Master)
 	p.maybeRewrite(address, info["config_file"] != "", p.Login)

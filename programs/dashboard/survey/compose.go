@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -94,7 +95,7 @@ func (m *member) node() *Node {
 	}
 	switch {
 	case isProxy(info):
-		n.Role = Proxy
+		n.Role, n.Backends = Proxy, slices.Collect(maps.Keys(Backends(info)))
 	case isSentinel(info):
 		n.Role = Sentinel
 	case info["role"] == "master":

@@ -88,6 +88,7 @@ type Node struct {
 	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
 	RunID       string        `json:"-"`                   // run_id; a proxy has none of its own
 	Seed        bool          `json:"-"`                   // the dashboard was started with an address of this node
+	Backends    []string      `json:"-"`                   // addresses to which a proxy routes
 
 	offset   int64   // how far a replica has followed its master
 	unwanted bool    // replica-priority is 0
