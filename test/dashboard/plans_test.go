@@ -186,6 +186,7 @@ func TestConnectionsHaveNamesAndStayOutOfTheSlowLog(t *testing.T) {
 	for _, ours := range []bool{true, false} {
 		s := guarded(t, ours)
 		s.want("OK", "CONFIG", "SET", "slowlog-log-slower-than", "0")
+		s.want("OK", "SLOWLOG", "RESET") // on a busy machine, a command from the start of the server is slow enough
 		p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "watches", "--name", "shop")
 		p.await("the deployment has its name", func(now *survey.Picture) bool { return now.Name == "shop" && len(now.Problems) == 0 })
 		p.logIn("admin", "rules")
