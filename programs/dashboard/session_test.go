@@ -26,11 +26,15 @@ func startWithRefusal(t *testing.T, refusal string) *Dashboard {
 		for socket, err := listener.Accept(); err == nil; socket, err = listener.Accept() {
 			go func() {
 				defer socket.Close()
-				reply := "-" + refusal + "\r\n"
-				if v, _ := client.New(socket, transferMost).Read(); len(v.Elems) == 3 && string(v.Elems[2].Str) == "right" {
-					reply = "+OK\r\n"
+				// All requests are answered: a server that hangs up on the dashboard's poll counts as down, and checks no login.
+				c := client.New(socket, transferMost)
+				for v, err := c.Read(); err == nil; v, err = c.Read() {
+					reply := "-" + refusal + "\r\n"
+					if len(v.Elems) == 3 && string(v.Elems[2].Str) == "right" {
+						reply = "+OK\r\n"
+					}
+					_, _ = io.WriteString(socket, reply)
 				}
-				_, _ = io.WriteString(socket, reply)
 			}()
 		}
 	}()
