@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,12 +134,19 @@ func TestMembersKeepTheirDataAfterATakeoverByANewNode(t *testing.T) {
 	for _, m := range append(shard, added) {
 		wait.For(t, "the nodes know each other", func() bool { return strings.Count(m.ask("CLUSTER NODES"), " connected") == 5 }, m.explain)
 	}
+	shardID := shard[0].ask("CLUSTER MYSHARDID")
+	entry := regexp.MustCompile("(?m)^" + id + " .*shard-id=" + shardID)
+	wait.For(t, "the new node knows the master's shard, which the first packets do not tell", func() bool {
+		text, _ := os.ReadFile(filepath.Join(added.dir, "nodes.conf")) // empty after an error
+		return entry.Match(text)
+	}, added.explain)
 	for _, m := range shard {
 		m.awaitNote(`"shard"`)
 		m.want("SAVE", "OK")
 	}
 	shard.stop()
 	added.await("CLUSTER REPLICATE "+id, "OK")
+	added.want("CLUSTER MYSHARDID", shardID)
 	added.awaitInfo("sync_members", "0")
 	added.takeOver()
 	for _, m := range shard {
