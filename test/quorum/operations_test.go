@@ -234,7 +234,21 @@ func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 	excluded.must(excluded.Resume())
 	excluded.lead()
 	g[2].follow(excluded)
-	g[2].awaitInfo("sync_promise_reason", "which is over")
+	// Requests of the others wait in the sockets of the paused member. If it reads them before its election, it wins a newer epoch.
+	joined := false
+	wait.For(t, "the newest member refuses the winner, or joins it", func() bool {
+		info := g[2].info()
+		joined = info["sync_promise"] == "holds" && info["sync_epoch"] == excluded.info()["sync_epoch"]
+		return joined || strings.Contains(info["sync_promise_reason"], "which is over")
+	}, g[2].explain)
+	if joined { // GET would wait for the dead members
+		for _, m := range []*member{excluded, g[2]} {
+			if keys := m.ask("INFO keyspace"); !strings.Contains(keys, "keys=1,") {
+				t.Errorf("%s lacks the acknowledged key: %s", m.address(), keys)
+			}
+		}
+		return
+	}
 	wait.For(t, "the salvage names the newer server", func() bool {
 		return strings.Contains(excluded.ask("SYNCGROUP SALVAGE"), g[2].address()+" has newer data")
 	}, excluded.explain)
