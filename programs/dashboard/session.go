@@ -105,7 +105,8 @@ func (d *Dashboard) requiresLogin() bool { return d.public != nil || d.options.R
 // identify returns the sender of a request. The error is errLogin if a login is needed, or has ended.
 func (d *Dashboard) identify(r *http.Request) (*person, error) {
 	p := d.stranger(r)
-	if p.token = r.Header.Get(sessionHeader); p.token == "" && !d.requiresLogin() {
+	p.token = r.Header.Get(sessionHeader)
+	if p.token == "" && !d.requiresLogin() {
 		return p, nil
 	}
 	login, due, ok := d.sessions.find(p.token)

@@ -223,6 +223,16 @@ func TestFailoverPrefersACertainMember(t *testing.T) {
 // With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.
 func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 	t.Parallel()
+	for range 30 {
+		if checkRefusedSalvage(t) || t.Failed() {
+			return
+		}
+	}
+	t.Fatal("the excluded member has never won an outdated epoch")
+}
+
+// checkRefusedSalvage reports whether the excluded member has won an outdated epoch, so that the refusal could be checked.
+func checkRefusedSalvage(t *testing.T) bool {
 	args := []string{"--min-sync-replicas", "2"}
 	g := startGroup(t, 3, args...)
 	excluded := g[2]
@@ -247,7 +257,7 @@ func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 				t.Errorf("%s lacks the acknowledged key: %s", m.address(), keys)
 			}
 		}
-		return
+		return false
 	}
 	wait.For(t, "the salvage names the newer server", func() bool {
 		return strings.Contains(excluded.ask("SYNCGROUP SALVAGE"), g[2].address()+" has newer data")
@@ -256,4 +266,5 @@ func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 	g[2].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
 	g[2].want("CONFIG SET min-sync-replicas 0", "OK")
 	g[2].await("GET x", "acknowledged")
+	return true
 }

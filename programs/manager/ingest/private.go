@@ -51,7 +51,8 @@ func (l *Log) Load(ctx context.Context) (*Private, error) {
 	}
 	p := &Private{done: make(chan struct{})}
 	p.private, p.has = true, func(key []byte) bool { return !isRecord(string(key)) } // only loadKey deals with a migration record
-	if p.dir, err = os.MkdirTemp("", "kvorum"); err != nil {                         // short: the path of a socket has at most 107 bytes
+	p.dir, err = os.MkdirTemp("", "kvorum")                                          // short: the path of a socket has at most 107 bytes
+	if err != nil {
 		return nil, err
 	}
 	p.Host = filepath.Join(p.dir, "s")
