@@ -6,6 +6,11 @@ import (
 	"time"
 )
 
+// awaitLayout waits until all event loops use the newest layout, or ctx ends.
+func (pool *Pool) awaitLayout(ctx context.Context) {
+	pool.awaitReplies(ctx, func(string) bool { return false })
+}
+
 // awaitReplies waits until some servers have answered all that the event loops have sent them on shared links under earlier layouts than
 // the newest one, and reports whether this has happened before the end of ctx. concerns chooses the servers by their addresses.
 func (pool *Pool) awaitReplies(ctx context.Context, concerns func(address string) bool) bool {

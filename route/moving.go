@@ -102,6 +102,9 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 		pool.change()
 	}
 	pool.mu.Unlock()
+	if switched { // the log and the proxy's report tell that it uses the other side, so no event loop may still have the former layout
+		pool.awaitLayout(ctx)
+	}
 	if e.InCluster { // a proxy for Codis needs no dashboard any more
 		pool.goOnline()
 	}

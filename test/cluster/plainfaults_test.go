@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -39,12 +40,13 @@ func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 	for i, hanging := range c.Masters {
 		healthy, prefix := c.Masters[(i+1)%3], fmt.Sprint("round", i)
 		var subscribers []plainClient
+		sent, publisher := 0, dialPlain(t, healthy)
+		since := map[plainClient]int{} // the first message that a subscriber must get
 		subscribe := func(n *Node) {
 			p := dialPlain(t, n)
 			p.want("PSUBSCRIBE " + prefix + "* => *3 $10 psubscribe")
-			subscribers = append(subscribers, p)
+			subscribers, since[p] = append(subscribers, p), sent
 		}
-		sent, publisher := 0, dialPlain(t, healthy)
 		exchange := func() {
 			var pipeline []string
 			for k := range 30 {
@@ -58,14 +60,19 @@ func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 			}
 			for _, p := range subscribers {
 				next := map[string]int{prefix + "{a}": sent, prefix + "{b}": sent + 1, prefix + "{c}": sent + 2}
-				for range pipeline {
+				for missing := len(pipeline); missing > 0; {
 					message := p.next()
 					words := strings.Fields(message) // the last three are the channel, a length and the text
 					channel := words[max(len(words)-3, 0)]
-					if words[len(words)-1] != fmt.Sprint(next[channel]) {
+					number, err := strconv.Atoi(words[len(words)-1])
+					if err == nil && number < since[p] && next[channel] < since[p]+3 {
+						continue // it was still on the cluster bus when the client subscribed, as it may be with Redis
+					}
+					if err != nil || number != next[channel] {
 						t.Fatalf("have %s, want message %d", message, next[channel])
 					}
 					next[channel] += 3
+					missing--
 				}
 			}
 			sent += len(pipeline)
