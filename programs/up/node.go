@@ -56,8 +56,10 @@ func (n *node) start(s child.Starter) error {
 	if err := os.Remove(filepath.Join(n.dir, endedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := n.usePassword(directiveOf("requirepass", filepath.Join(n.dir, configFile), n.args)); err != nil {
-		return err
+	if n.role != isProxy { // a proxy has the password of the servers: see setProxyPassword
+		if err := n.usePassword(directiveOf("requirepass", filepath.Join(n.dir, configFile), n.args)); err != nil {
+			return err
+		}
 	}
 	n.cmd = &exec.Cmd{
 		Path: path, Args: n.commandLine(), Dir: n.dir, Stdout: log, Stderr: log,

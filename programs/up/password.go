@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/base/quote"
@@ -94,6 +95,43 @@ func (r *run) commonPassword() (password string, agreed bool) {
 		return "", false
 	}
 	return passwords[0], true
+}
+
+// setProxyPassword notes the servers' password for the proxy of kvorum up proxy, and writes it to redis_auth. It returns false, and leaves
+// the file alone, if the user has edited it.
+func (r *run) setProxyPassword(n *node, password string) (generated bool, err error) {
+	path, all := filepath.Join(n.dir, proxyFile), r.d.nodes()
+	have, _ := os.ReadFile(path) // the proxy reports a file that it cannot read
+	want := r.d.proxyConfig(all, password)
+	generated = string(have) == want || string(have) == r.d.proxyConfig(all, passwordOf(n.dir))
+	if generated && string(have) != want {
+		err = os.WriteFile(path+".tmp", []byte(want), 0o600)
+		if err == nil {
+			err = os.Rename(path+".tmp", path)
+		}
+	}
+	return generated, errors.Join(err, n.usePassword(password))
+}
+
+// renewProxy reloads the proxy of kvorum up proxy when the servers have a new password. Otherwise it would keep accepting the old one.
+func (r *run) renewProxy() {
+	password, agreed := r.commonPassword()
+	for _, n := range r.nodes {
+		// A proxy that is just starting would miss the signal.
+		if n.role != isProxy || !agreed || password == n.health.password || n.seen.trouble == unresponsive {
+			continue
+		}
+		generated, err := r.setProxyPassword(n, password)
+		switch {
+		case err != nil:
+			r.event("the proxy cannot use the new password: %v", err)
+		case generated:
+			r.event("the password has changed: reloading the proxy")
+			_ = n.cmd.Process.Signal(syscall.SIGUSR1) // a proxy that has ended reads the file when it restarts
+		default:
+			r.event("the password has changed, but %s was edited: update redis_auth there, and send the proxy SIGUSR1", filepath.Join(n.dir, proxyFile))
+		}
+	}
 }
 
 // requiresAuth reports whether a server refuses clients without credentials. requirepass does not tell: ACL rules override it.

@@ -137,6 +137,53 @@ func TestPasswordChanges(t *testing.T) {
 	b.awaitConsole()
 }
 
+// The proxy gets the servers' password at runtime and at a start, unless the user has edited its file.
+func TestProxyFollowsThePassword(t *testing.T) {
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"proxy", "--masters", "1", "--replicas", "0", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir, "--", "--requirepass", "first"}
+	p := start(t, args...)
+	p.await("Ctrl-C stops")
+	change := func(from, to string) {
+		t.Helper()
+		do := connect(t, p, port+1)
+		if have := do("AUTH", from) + do("CONFIG", "SET", "requirepass", to); have != "OKOK" {
+			t.Fatal(have)
+		}
+	}
+	awaitOnly := func(password, old string) {
+		t.Helper()
+		until(t, "that the proxy accepts only "+password, p, func() bool { return ask(t, port, "AUTH", password) == "OK" && ask(t, port, "AUTH", old) != "OK" })
+		do := connect(t, p, port)
+		until(t, "that the proxy reaches the server", p, func() bool { return do("AUTH", password)+do("SET", "a", "1") == "OKOK" })
+		until(t, "that the status is healthy", p, func() bool {
+			_, status := run(t, "status", "--dir", dir)
+			return status == 0
+		})
+	}
+	change("first", "it's new")
+	awaitOnly("it's new", "first")
+
+	p.stop()
+	p = start(t, args...)
+	p.await("Ctrl-C stops")
+	awaitOnly("first", "it's new")
+
+	path := filepath.Join(dir, strconv.Itoa(port), "nutcracker.yml")
+	generated, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	edited := string(generated) + "# mine\n"
+	if err := os.WriteFile(path, []byte(edited), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	change("first", "third")
+	p.await("update redis_auth there")
+	if have, _ := os.ReadFile(path); string(have) != edited {
+		t.Errorf("the edited file has become\n%s", have)
+	}
+}
+
 // A dashboard that could monitor no node is not advertised.
 func TestNoDashboardWithUnknownCredentials(t *testing.T) {
 	port := reserve(t, 1)

@@ -106,6 +106,11 @@ func (r *run) begin(args []string) (bool, error) {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		n.first = append(n.first, n.passwordArgs(directiveOf("requirepass", "", args))...)
+		if s.role == isProxy { // it comes after the servers, which may start with another password than they last had
+			if _, err := r.setProxyPassword(n, r.nodes[0].health.password); err != nil {
+				return false, err
+			}
+		}
 		if err := n.start(r.starter); err != nil {
 			return false, err
 		}
@@ -230,6 +235,7 @@ func (r *run) follow() {
 		r.look()
 		r.followMaster()
 		r.followPassword()
+		r.renewProxy()
 		r.renewPage()
 		r.watch.compare(r)
 	}
