@@ -150,6 +150,8 @@ func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
 	})
 	p.wantRisks("risk.maxmemory.target", act.Request{Action: "move", Node: source, To: target, Slots: "10"})
 	p.wantRisks("", act.Request{Action: "move", Node: target, To: source, Slots: "10"})
+	c.Masters[0].Must("CONFIG", "SET", "maxmemory", "1kb")
+	p.wantRisks("risk.maxmemory.target", act.Request{Action: "move", Node: target, To: source, Slots: "10"}) // without waiting for a poll
 }
 
 // The replica comes first, and its file cannot be rewritten. The master still gets the password, and saves it.
@@ -182,6 +184,9 @@ func TestPasswordReachesAllNodesThoughAFileIsLost(t *testing.T) {
 	if !strings.Contains(failure, "is in effect") || !strings.Contains(failure, replica.address()) {
 		t.Errorf("the action ends with %q", failure)
 	}
+	if !strings.Contains(sentences(plan.Risks), "redis_auth") {
+		t.Errorf("the plan does not say what proxies need:\n%s", sentences(plan.Risks))
+	}
 	if file, _ := os.ReadFile(kept); !strings.Contains(string(file), `requirepass "sesame"`) {
 		t.Errorf("the master's file is\n%s", file)
 	}
@@ -196,10 +201,9 @@ func TestFailoverNamesSettingsThatWillDoHarm(t *testing.T) {
 	failover := act.Request{Action: "failover", Group: master.address()}
 	p.wantRisks("risk.clients", failover)
 	heir.want("OK", "CONFIG", "SET", "maxmemory", "1kb", "min-replicas-to-write", "2")
-	p.await("the limit is known", func(now *survey.Picture) bool {
-		return len(now.Where(func(n *survey.Node) bool { return n.MemoryMost > 0 })) == 1
-	})
-	p.wantRisks("risk.maxmemory.replica risk.replicas risk.clients", failover)
+	p.wantRisks("risk.maxmemory.replica risk.replicas risk.clients", failover) // without waiting for a poll
+	master.want("OK", "CONFIG", "SET", "maxmemory", "1kb")
+	p.wantRisks("risk.replicas risk.clients", failover)
 }
 
 // masterauth is set on the replica only.

@@ -140,7 +140,7 @@ func TestRenameInAPoolWithItsOwnDatabase(t *testing.T) {
 	p.refuses("may not find it", "change", change)
 	p.awaitProblem("Proxy " + listen + " is unreachable")
 	p.refuses("may not find it", "change", change)
-	change["confirmed"] = true
+	change["confirmed"] = "ask.unplaced"
 	p.must("change", change, nil)
 	p.must("read", fields{"key": third, "group": b.address(), "database": 3}, nil)
 }

@@ -143,7 +143,7 @@ func TestOtherMemberIsOverwrittenOnlyIfConfirmed(t *testing.T) {
 			change := fields{"key": "z", "type": "zset", "do": do, "old": fields{"text": "bob"}, "value": fields{"text": "anna"}, "score": "1"}
 			p.refuses("member already exists", "change", change)
 			s.want("bob 5 anna 100", "ZRANGE", "z", "0", "-1", "WITHSCORES")
-			change["confirmed"] = true
+			change["confirmed"] = "ask.member"
 			p.must("change", change, nil)
 			s.want(want, "ZRANGE", "z", "0", "-1", "WITHSCORES")
 		}
@@ -156,7 +156,7 @@ func TestMissingKeyIsRecreatedOnlyIfConfirmed(t *testing.T) {
 			change := fields{"key": kind, "type": kind, "do": "add", "name": fields{"text": "f"}, "value": fields{"text": "v"}, "score": "1"}
 			p.refuses("without a TTL", "change", change)
 			s.want("none", "TYPE", kind)
-			change["confirmed"] = true
+			change["confirmed"] = "ask.gone"
 			p.must("change", change, nil)
 			s.want(kind, "TYPE", kind)
 		}
@@ -166,5 +166,22 @@ func TestMissingKeyIsRecreatedOnlyIfConfirmed(t *testing.T) {
 		p.must("change", edit, nil)
 		s.want("1", "DEL", "empty")
 		p.refuses("does not exist", "change", edit)
+	})
+}
+
+// The key changes while the person reads a question, so that the other question applies.
+func TestConfirmationAnswersOnlyItsQuestion(t *testing.T) {
+	withBoth(t, func(t *testing.T, p *page, s *server) {
+		change := fields{"key": "z", "type": "zset", "do": "add", "value": fields{"text": "anna"}, "score": "1"}
+		p.refuses("without a TTL", "change", change)
+		s.want("1", "ZADD", "z", "100", "anna")
+		change["confirmed"] = "ask.gone"
+		p.refuses("member already exists", "change", change)
+		s.want("100", "ZSCORE", "z", "anna")
+
+		s.want("1", "DEL", "z")
+		change["confirmed"] = "ask.member"
+		p.refuses("without a TTL", "change", change)
+		s.want("none", "TYPE", "z")
 	})
 }

@@ -228,6 +228,18 @@ func (p *planner) info(ctx context.Context, address string) (client.Info, error)
 	return client.ParseInfo(string(v.Str)), err
 }
 
+// memoryOf returns the used memory and the maxmemory of a server. It asks the server, because the picture may be from before a change.
+func (p *planner) memoryOf(n *survey.Node) (used, limit int64) {
+	if n.State == survey.Silent {
+		return n.Memory, n.MemoryMost
+	}
+	info, err := p.info(p.ctx, n.Address)
+	if err != nil {
+		return n.Memory, n.MemoryMost
+	}
+	return info.Number("used_memory"), info.Number("maxmemory")
+}
+
 // settings returns some settings of a server, for finding risks. One that the server lacks, or the person may not read, is "".
 func (p *planner) settings(address string, names ...string) client.Info {
 	values := client.Info{}

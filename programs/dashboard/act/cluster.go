@@ -87,8 +87,12 @@ func (p *planner) riskOfFullTarget(target *survey.Node, changes []manager.Change
 		most += source.Memory
 		likely += source.Memory * int64(count) / int64(max(source.SlotCount, count, 1))
 	}
-	if limit := target.MemoryMost; limit > 0 && most > 0 && target.Memory+most > limit {
-		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(target.Memory), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
+	if most == 0 {
+		return
+	}
+	used, limit := p.memoryOf(target)
+	if limit > 0 && used+most > limit {
+		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(used), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
 	}
 }
 

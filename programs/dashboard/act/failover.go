@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kvorum/base/num"
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -40,12 +41,21 @@ func (p *planner) failover() error {
 			p.risksOfPromotion(g, n)
 		}
 	}
+	promoted := func(ctx context.Context) (bool, error) {
+		info, err := p.info(ctx, heir.Address)
+		return info["role"] == "master", err
+	}
 	switch {
 	case len(g.Sentinels) > 0:
 		return p.failoverBySentinel(g, alive)
 	case p.picture.Cluster:
 		p.failoverInCluster(old, heir, alive)
 	case alive:
+		// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
+		if !old.Promises && p.lockedOut(old.Address, heir.Address) {
+			return text.Say("error.heir.auth", old.Address, heir.Address)
+		}
+		promoted = p.unlessAborted(old.Address, promoted)
 		host, port := reach.Split(heir.Address)
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
 	case heir.Promises:
@@ -54,10 +64,7 @@ func (p *planner) failover() error {
 		p.risk("risk.two", old.Address)
 		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	}
-	p.await(text.Say("step.await.master", heir.Address), func(ctx context.Context) (bool, error) {
-		info, err := p.info(ctx, heir.Address)
-		return info["role"] == "master", err
-	})
+	p.await(text.Say("step.await.master", heir.Address), promoted)
 	if p.picture.Cluster {
 		return nil
 	}
@@ -78,6 +85,22 @@ func (p *planner) failover() error {
 	}
 	p.risk("risk.clients", heir.Address)
 	return nil
+}
+
+// unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that
+// succeeds leaves it a replica.
+func (p *planner) unlessAborted(master string, promoted func(context.Context) (bool, error)) func(context.Context) (bool, error) {
+	return func(ctx context.Context) (bool, error) {
+		done, err := promoted(ctx)
+		if done {
+			return true, err
+		}
+		info, _ := p.info(ctx, master) // a master that does not answer is asked again
+		if info["role"] == "master" && info["master_failover_state"] == "no-failover" {
+			return true, text.Say("error.aborted", master)
+		}
+		return false, err
+	}
 }
 
 func (p *planner) follow(replica, master string) {
@@ -120,8 +143,10 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 		}
 	}
 	// A cache is always at its limit, so the master's own limit is no news.
-	if limit := heir.MemoryMost; limit > 0 && limit <= heir.Memory && (old.MemoryMost == 0 || limit < old.MemoryMost) {
-		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(heir.Memory), num.HumanBytes(limit))
+	used, limit := p.memoryOf(heir)
+	_, oldLimit := p.memoryOf(old)
+	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit) {
+		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 	p.riskOfFewReplicas(heir.Address, len(followers))
 }
@@ -157,6 +182,9 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 	switch {
 	case len(working) <= len(voters)/2:
 		p.risk("risk.takeover")
+		if alive && !heir.Promises { // failover has named the loss for a master that is down
+			p.risk("risk.takeover.writes", old.Address)
+		}
 		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
 	case alive:
 		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER"})
@@ -174,14 +202,7 @@ func (p *planner) failoverBySentinel(g *survey.Group, alive bool) error {
 		return text.Say("error.sentinels")
 	}
 	asked := sentinels[0]
-	named := func(ctx context.Context) (string, error) {
-		v, err := reach.Once(ctx, asked, p.Login, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", watchedName(g))
-		if err != nil || len(v.Elems) < 2 {
-			return "", err
-		}
-		return reach.Join(string(v.Elems[0].Str), string(v.Elems[1].Str)), nil
-	}
-	old, err := named(p.ctx)
+	old, err := p.masterNamedBy(p.ctx, asked, g)
 	if err != nil {
 		return err
 	}
@@ -190,8 +211,36 @@ func (p *planner) failoverBySentinel(g *survey.Group, alive bool) error {
 	}
 	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, []string{"SENTINEL", "FAILOVER", watchedName(g)})
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {
-		now, err := named(ctx)
+		now, err := p.masterNamedBy(ctx, asked, g)
 		return now != "" && now != old, err
 	})
 	return nil
+}
+
+// masterNamedBy returns the address to which a Sentinel sends the clients of a group, or "".
+func (p *planner) masterNamedBy(ctx context.Context, sentinel string, g *survey.Group) (string, error) {
+	v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", watchedName(g))
+	if err != nil || len(v.Elems) < 2 {
+		return "", err
+	}
+	return reach.Join(string(v.Elems[0].Str), string(v.Elems[1].Str)), nil
+}
+
+// currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture
+// may have the old master until a failover has reconfigured all replicas, and that server may call itself a master for even longer.
+func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.Node {
+	master, highest := p.picture.Node(g.Master), int64(-1)
+	for _, sentinel := range p.answering(g.Sentinels) {
+		// The epoch is read first, so the address is at least as new.
+		v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "MASTER", watchedName(g))
+		epoch := client.Info(reach.Fields(v)).Number("config-epoch")
+		if err != nil || epoch <= highest {
+			continue
+		}
+		address, _ := p.masterNamedBy(ctx, sentinel, g) // "" is no node
+		if n := p.picture.Resolve(address); n != nil {
+			master, highest = n, epoch
+		}
+	}
+	return master
 }

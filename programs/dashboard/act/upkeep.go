@@ -57,9 +57,13 @@ func (p *planner) backup() error {
 	}
 	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
 	p.step(text.Say("step.folder", dir), func(context.Context, Progress) error { return os.Mkdir(dir, 0o700) })
+	masters := map[*survey.Group]*survey.Node{}
+	for _, g := range p.picture.Groups {
+		masters[g] = p.currentMaster(p.ctx, g)
+	}
 	for _, g := range p.picture.Holders() {
-		if p.picture.Node(g.Master).State == survey.Silent {
-			return text.Say("error.silent", g.Master, p.picture.Node(g.Master).Reason)
+		if master := masters[g]; master.State == survey.Silent {
+			return text.Say("error.silent", master.Address, master.Reason)
 		}
 	}
 	if p.picture.Cluster {
@@ -77,10 +81,14 @@ func (p *planner) backup() error {
 		return nil
 	}
 	for _, g := range p.picture.Groups {
-		host, port := reach.Split(g.Master)
+		master := masters[g]
+		host, port := reach.Split(master.Address)
 		file := fmt.Sprintf("%s-%s.rdb", host, port)
-		p.step(text.Say("step.backup", g.Master, file), func(_ context.Context, progress Progress) error {
-			return manager.SaveData(g.Master, p.Login, filepath.Join(dir, file), progress)
+		p.step(text.Say("step.backup", master.Address, file), func(ctx context.Context, progress Progress) error {
+			if p.currentMaster(ctx, g) != master {
+				return text.Say("error.outdated")
+			}
+			return manager.SaveData(master.Address, p.Login, filepath.Join(dir, file), progress)
 		})
 	}
 	return nil

@@ -22,8 +22,8 @@ type Change struct {
 	Old   Datum  `json:"old"`     // the element's value as the person has seen it
 	TTL   string `json:"seconds"` // seconds for expire and expire-field; "" removes the TTL
 	Whole bool   `json:"whole"`   // set replaces a whole string, not a piece of it
-	// Confirmed says that the person has agreed to a question: an error whose key begins with "ask.".
-	Confirmed bool `json:"confirmed"`
+	// Confirmed is the question that the person has agreed to: the key of an error, which begins with "ask.". It answers no other one.
+	Confirmed string `json:"confirmed"`
 }
 
 // bytes returns what the text of a datum stands for.
@@ -127,13 +127,13 @@ func (e *edit) add() error {
 		}, write)
 	}
 	// Without WATCH, which would keep failing on a busy queue.
-	if !e.Confirmed && e.gone() {
+	if e.Confirmed != "ask.gone" && e.gone() {
 		return text.Say("ask.gone")
 	}
 	switch {
 	case e.Type == "hash":
 		return e.wantOne("error.exists", "HSETNX", e.name, e.value)
-	case e.Type == "zset" && !e.Confirmed:
+	case e.Type == "zset" && e.Confirmed != "ask.member":
 		return e.wantOne("ask.member", "ZADD", "NX", e.Score, e.value)
 	}
 	_, err := e.send(write...)
@@ -181,7 +181,7 @@ func (e *edit) replaceMember(ask, old string, add, remove []string) error {
 		if err == nil && (v.Null || v.Type == ':' && v.Int == 0) {
 			return text.Say("error.changed")
 		}
-		if err != nil || e.Type != "zset" || old == e.value || e.Confirmed {
+		if err != nil || e.Type != "zset" || old == e.value || e.Confirmed == "ask.member" {
 			return err
 		}
 		v, err = e.about(ask, e.value)

@@ -76,7 +76,7 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 			return group, apart, nil
 		}
 	}
-	if e.Confirmed || e.Address == proxy.Address { // a proxy checks RENAMENX itself
+	if e.Confirmed == "ask.unplaced" || e.Address == proxy.Address { // a proxy checks RENAMENX itself
 		return "", false, nil
 	}
 	return "", false, text.Say("ask.unplaced", proxy.Address, e.Address)

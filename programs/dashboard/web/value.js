@@ -70,7 +70,7 @@ function askForChange(title, fields, verb, what, { grave, done } = {}) {
       if (done) own.listChanged();
     } catch (error) {
       if (!error.key?.startsWith('ask.') || open !== own) throw error;
-      askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: true }), true);
+      askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: error.key }), true);
     } finally {
       if (!done && open === own) load();
     }

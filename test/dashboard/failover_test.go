@@ -1,0 +1,127 @@
+package dashboard
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/act"
+	"kvorum/programs/dashboard/survey"
+	"kvorum/programs/dashboard/text"
+	"kvorum/test/cluster"
+	"kvorum/test/peer"
+)
+
+func TestFailoverIsRefusedIfTheMasterCannotAuthenticate(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true, "--masterauth", "wrong")
+	heir := master.startReplica()
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), heir.address()))
+	failover := act.Request{Action: "failover", Group: master.address()}
+	p.refuses("the failover cannot succeed", "plan", failover)
+
+	master.want("OK", "CONFIG", "SET", "masterauth", "")
+	heir.awaitOnlineAt(master)
+	p.act(failover)
+	wait.For(t, "the old master follows the new one", func() bool { return master.follows(heir) })
+}
+
+// awaitOnlineAt waits until FAILOVER accepts the only replica of a master. The replica reports its link a moment earlier.
+func (s *server) awaitOnlineAt(master *server) {
+	s.t.Helper()
+	wait.For(s.t, "the replica is online", func() bool {
+		return strings.Contains(master.ask("INFO", "replication"), "port="+s.port+",state=online")
+	})
+}
+
+// The master authenticates at the replica, but may not send PSYNC there.
+func TestFailoverEndsWhenTheMasterAbortsIt(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true, "--masteruser", "limited", "--masterauth", "sesame")
+	heir := master.startReplica()
+	heir.want("OK", "ACL", "SETUSER", "limited", "on", ">sesame", "+ping", "+replconf")
+	heir.awaitOnlineAt(master)
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), heir.address()))
+	_, failure := p.attempt(act.Request{Action: "failover", Group: master.address()})
+	if !strings.Contains(failure, master.address()+" aborted the failover") {
+		t.Errorf("the action ends with %q", failure)
+	}
+	master.want("OK", "SET", "a", "1")
+}
+
+func TestTakeoverNamesTheWritesOfALiveMaster(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "k")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	master := address(c.Masters[0])
+	p := startPage(t, "--connect", master)
+	groups := p.await("the replica is known", func(now *survey.Picture) bool {
+		return strings.Contains(layout(now), group(master, address(c.Replicas[0])))
+	}).Groups
+	name := groups[slices.IndexFunc(groups, func(g *survey.Group) bool { return g.Master == master })].Name
+	if err := c.Masters[1].Kill(); err != nil {
+		t.Fatal(err)
+	}
+	var plan shownPlan
+	wait.For(t, "the plan is a TAKEOVER beside a master that is up", func() bool {
+		plan = shownPlan{}
+		p.try("plan", act.Request{Action: "failover", Group: name}, &plan)
+		return strings.HasPrefix(keysOf(plan.Risks), "risk.takeover")
+	})
+	if keysOf(plan.Risks) != "risk.takeover risk.takeover.writes" {
+		t.Errorf("the risks are %v", plan.Risks)
+	}
+}
+
+// One replica refuses to follow, so the failover lingers: the Sentinel sends clients to the new master, and still lists the old one.
+func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
+	t.Parallel()
+	old := startServer(t, here, true, "--replica-priority", "0")
+	heir, stuck := old.startReplica(), old.startReplica("--replica-priority", "0")
+	stuck.want("OK", "ACL", "SETUSER", "default", "-slaveof", "-replicaof")
+	sentinel := &server{t: t, host: here, port: strconv.Itoa(peer.ReservePort(t))}
+	sentinel.Server = peer.StartSentinel(t, nil, false, "bind "+here, "port "+sentinel.port, fmt.Sprintf("sentinel monitor %s %s %s 1", masterName, here, old.port))
+	backups := t.TempDir()
+	p := startPage(t, "--connect", sentinel.address(), "--backup-dir", backups)
+	p.await("the replicas are known", func(now *survey.Picture) bool {
+		return strings.Contains(layout(now), group(old.address(), heir.address(), stuck.address())) && len(now.Where((*survey.Node).Works)) == 4
+	})
+	var stale shownPlan
+	p.must("plan", act.Request{Action: "backup"}, &stale)
+	wait.For(t, "the Sentinel names the new master", func() bool {
+		sentinel.ask("SENTINEL", "FAILOVER", masterName) // the priorities allow only one
+		return sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName) == here+" "+heir.port
+	})
+	heir.want("OK", "SET", "later", "1")
+
+	// The earlier plan fails at Apply if the picture has changed by now, else in its step.
+	failure := p.try("run", fields{"id": stale.ID}, nil)
+	if failure.Key == "" {
+		wait.For(t, "the end of the action", func() bool {
+			job := struct {
+				Runs   bool
+				Failed *text.Phrase
+			}{Failed: &failure}
+			p.must("job", fields{}, &job)
+			return !job.Runs
+		})
+	}
+	if failure.Key != "error.outdated" {
+		t.Errorf("the plan from before the failover ends with %q", failure.Key)
+	}
+
+	p.act(act.Request{Action: "backup"})
+	files, _ := filepath.Glob(backups + "/*/*.rdb")
+	if len(files) != 1 {
+		t.Fatalf("the backups have the files %q", files)
+	}
+	restored := startServer(t, here, true, "--dir", filepath.Dir(files[0]), "--dbfilename", filepath.Base(files[0]))
+	wait.For(t, "the backup is loaded", func() bool { return strings.Contains(restored.ask("INFO", "persistence"), "\nloading:0") })
+	restored.want("1", "GET", "later")
+}
