@@ -21,6 +21,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/rdb"
+	"kvorum/programs/check/hidden"
 )
 
 const (
@@ -79,7 +80,7 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 
 // Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems. keys is
 // the number of its keys, and lacking of how many kvorum does not have the type: a server refuses such a file unless
-// rdb-skip-unreadable-keys is on. see gets the name of each key.
+// rdb-skip-unreadable-keys is on. see gets the name of each key that is no copy from a slot migration.
 func Sound(file string, problems io.Writer, see func(key []byte)) (keys, lacking int64, right bool, err error) {
 	f, err := vfs.OS{}.Open(file)
 	if err != nil {
@@ -99,8 +100,10 @@ type rdbCheck struct {
 	nowMs                  int64
 	scan                   *rdb.Scanner
 	keys, expires, expired int64
-	damaged                int64            // keys that cannot be read, while the next key can be found
-	lacking                int64            // keys of types that kvorum does not have
+	damaged                int64 // keys that cannot be read, while the next key can be found
+	lacking                int64 // keys of types that kvorum does not have
+	copies                 int64 // keys that another node served, of slots that were being migrated
+	hidden                 hidden.Slots
 	err                    error            // the first error
 	report                 *report          // nil without --report
 	see                    func(key []byte) // may be nil
@@ -189,6 +192,7 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 	switch {
 	case it.Kind != rdb.KindKey && c.err != nil: // after an error only keys are listed
 	case it.Kind == rdb.KindAux:
+		c.hidden.Note(it)
 		c.say("AUX FIELD %s = '%s'", it.Name, it.Text)
 	case it.Kind == rdb.KindSelect:
 		c.say("Selecting DB ID %d", it.DB)
@@ -196,7 +200,9 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		c.say("MODULE AUX for: %s", it.Name)
 	case it.Kind == rdb.KindKey:
 		c.keys++
-		if c.see != nil {
+		if c.hidden.Hides(it.Key) {
+			c.copies++
+		} else if c.see != nil {
 			c.see(it.Key)
 		}
 		if it.Due >= 0 {
@@ -247,6 +253,9 @@ func (c *rdbCheck) end() {
 	}
 	c.say(`\o/ RDB looks OK! \o/`)
 	c.figures()
+	if c.copies > 0 {
+		fmt.Fprintf(c.out, "[info] %d keys are copies from a slot migration\n", c.copies)
+	}
 	if c.lacking > 0 {
 		fmt.Fprintf(c.out, "[info] %d keys of types that kvorum does not have\n", c.lacking)
 	}

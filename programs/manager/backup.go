@@ -12,6 +12,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
+	"kvorum/programs/check/hidden"
 	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/plan"
 )
@@ -188,6 +189,9 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 		return "", fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
 	}
 	fmt.Fprintf(s.errOut, "Transfer finished with success.\n")
+	if err := hidden.Strip(out); err != nil {
+		return "", fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
+	}
 	if err := errors.Join(out.Chmod(0o644), out.Sync()); err != nil {
 		return "", err
 	}

@@ -120,7 +120,7 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 		return job.RunFile(file)
 	}
 	s.step(">>> Loading the AOF %s into a server for this import\n", s.fromFile)
-	server, err := file.Log.Load(ctx)
+	server, err := job.LoadLog(ctx, file.Log)
 	if err != nil {
 		return err
 	}

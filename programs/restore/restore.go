@@ -165,12 +165,17 @@ func (r *request) run(server Server, out io.Writer) error {
 	return nil
 }
 
-// checkBackup returns an error if the server could not load the backup. see gets the name of each key.
+// checkBackup returns an error if the server could not load the backup. see gets the name of each key, except
+// for copies from a slot migration, which a cluster node deletes by itself.
 func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte)) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb", r.backup)
 	}
-	keys, lacking, right, err := check.Sound(r.backup, out, see)
+	served := int64(0)
+	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte) {
+		served++
+		see(key)
+	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %s", r.backup, logx.Reason(err))
@@ -180,6 +185,9 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []
 		return fmt.Errorf("%d of %d keys have types that kvorum does not have; nothing was changed. To leave these keys out, set rdb-skip-unreadable-keys yes in %s", lacking, keys, r.config)
 	}
 	fmt.Fprintf(out, "%s is sound: %d keys.\n", r.backup, keys)
+	if served < keys {
+		fmt.Fprintf(out, "%d of them are copies from a slot migration, which another node served.\n", keys-served)
+	}
 	return nil
 }
 

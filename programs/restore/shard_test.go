@@ -3,10 +3,12 @@ package restore
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/data/rdb"
 )
 
 func TestBackupOfAnotherShardIsRefused(t *testing.T) {
@@ -27,5 +29,22 @@ func TestBackupOfAnotherShardIsRefused(t *testing.T) {
 	slots.Add(100)
 	if err := refuseForeignSlots(dir, "nodes.conf", &slots); err == nil || !strings.Contains(err.Error(), "slot 100, which the shard of 127.0.0.1:7001") {
 		t.Errorf("a key of another shard: %v", err)
+	}
+}
+
+// A file from just after a slot migration still has the keys that the shard has given away. They do not make it another shard's file.
+func TestHiddenKeysDoNotCountForTheShard(t *testing.T) {
+	var fin rdb.Finisher
+	b := fin.AppendAux(rdb.AppendHead(nil, rdb.VersionDefault), "kvorum-hidden-slots", "3300-3300") // the slot of {b}
+	b = append(rdb.AppendDB(b, 0, 2, 0), "\x00\x04{b}1\x01v\x00\x04{a}1\x01v"...)
+	r := &request{backup: filepath.Join(t.TempDir(), "dump.rdb")}
+	if err := os.WriteFile(r.backup, rdb.AppendSum(rdb.AppendEnd(b), 0), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	var seen []string
+	err := r.checkBackup(nil, &out, func(key []byte) { seen = append(seen, string(key)) })
+	if err != nil || !slices.Equal(seen, []string{"{a}1"}) || !strings.Contains(out.String(), "1 of them are copies") {
+		t.Errorf("the keys %q count (%v)\n%s", seen, err, &out)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
+	"kvorum/programs/check/hidden"
 )
 
 // File is what a file has that is imported.
@@ -149,6 +150,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 	in.SetSize(size)
 	file := &File{Paths: []string{path}, Keys: map[int]int64{}}
 	p, seen := &part{Job: j}, &seenKeys{}
+	var slots hidden.Slots
 	for {
 		it, err := in.Next()
 		if err == nil && it.Kind == rdb.KindKey && it.Large() {
@@ -157,8 +159,9 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 		if err != nil {
 			return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", path, err)
 		}
+		slots.Note(it)
 		switch {
-		case it.Kind == rdb.KindKey && !absent(it):
+		case it.Kind == rdb.KindKey && !absent(it) && !slots.Hides(it.Key):
 			file.Keys[it.DB]++
 			if j.Layout == Merged && p.loads(it) {
 				seen.add(it)
@@ -170,8 +173,16 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 			if seen.twice > 0 {
 				return nil, collision(seen.twice, seen.first)
 			}
+			j.tellHidden(path, &slots)
 			return file, nil
 		}
+	}
+}
+
+// tellHidden says that the keys of hidden slots are not imported, if a file has such slots.
+func (j *Job) tellHidden(file string, slots *hidden.Slots) {
+	if slots.Len() > 0 {
+		j.Out.Warn("*** %s was written during a slot migration. Its keys in %d slots are skipped: they are copies of another node's keys.\n", file, slots.Len())
 	}
 }
 

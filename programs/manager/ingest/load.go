@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/data/rdb"
+	"kvorum/programs/check/hidden"
 )
 
 // load copies the keys of an RDB file. If file is not nil it has the same bytes as data, and gives the values that are
@@ -14,6 +15,7 @@ import (
 func (p *part) load(data io.Reader, file io.ReaderAt) error {
 	p.showKeys(p.shown)
 	in := rdb.NewScanner(data, true)
+	var slots hidden.Slots
 	for {
 		it, err := in.Next()
 		if err != nil {
@@ -24,11 +26,21 @@ func (p *part) load(data io.Reader, file io.ReaderAt) error {
 			err := p.flush()
 			p.showKeys(nil)
 			return err
+		case rdb.KindAux:
+			if file != nil { // of a running node the slots that it serves are copied, whatever it hides at this moment
+				slots.Note(it)
+			}
 		case rdb.KindFunction:
 			if file != nil { // a running server tells its functions at the end
 				p.libraries = append(p.libraries, string(it.Text))
 			}
 		case rdb.KindKey:
+			if slots.Hides(it.Key) {
+				if err := in.PassLarge(it); err != nil {
+					return fmt.Errorf("[ERR] The snapshot cannot be read: %w", err)
+				}
+				continue
+			}
 			if err := p.loadKey(in, it, file); err != nil {
 				return err
 			}
@@ -100,7 +112,7 @@ func (p *part) isRecordOfFile(key []byte) bool {
 
 // loads reports whether a key of a snapshot is copied.
 func (p *part) loads(it *rdb.Item) bool {
-	wanted := p.wants(it.Key) || p.Pattern == "" && p.isRecordOfFile(it.Key)
+	wanted := p.wants(it.Key) || p.Pattern == "" && p.isRecordOfFile(it.Key) && (p.src == nil || !p.src.server.hidden.Hides(it.Key))
 	if absent(it) || !wanted {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 
 	"kvorum/data/aof"
 	"kvorum/process/child"
+	"kvorum/programs/check/hidden"
 	"kvorum/programs/manager/wire"
 )
 
@@ -43,15 +44,30 @@ type Private struct {
 	log  bytes.Buffer  // may be read when the process has ended
 }
 
-// Load starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
-func (l *Log) Load(ctx context.Context) (*Private, error) {
+// LoadLog starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
+func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
+	slots, errSlots := hidden.AfterAOF(ctx, l.Files) // the server is no cluster node, so it hides nothing itself
+	p, err := l.load(ctx)
+	if err != nil {
+		return nil, err // explains a damaged file better than errSlots
+	}
+	if errSlots != nil {
+		return nil, errors.Join(fmt.Errorf("[ERR] The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
+	}
+	j.tellHidden("The AOF", slots)
+	p.private, p.hidden = true, slots
+	p.has = func(key []byte) bool { return !slots.Hides(key) && !isRecord(string(key)) } // only loadKey deals with a migration record
+	return p, nil
+}
+
+// load starts the server, and waits until it has loaded the log.
+func (l *Log) load(ctx context.Context) (*Private, error) {
 	program, err := child.Self()
 	if err != nil {
 		return nil, err
 	}
 	p := &Private{done: make(chan struct{})}
-	p.private, p.has = true, func(key []byte) bool { return !isRecord(string(key)) } // only loadKey deals with a migration record
-	p.dir, err = os.MkdirTemp("", "kvorum")                                          // short: the path of a socket has at most 107 bytes
+	p.dir, err = os.MkdirTemp("", "kvorum") // short: the path of a socket has at most 107 bytes
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/data/rdb"
+	"kvorum/programs/check/hidden"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
@@ -33,7 +34,8 @@ type Server struct {
 	DB   int                   // the server's database that stands for database 0
 	has  func(key []byte) bool // reports whether a key of the server is copied; nil for all keys
 
-	private bool // the server stands for an AOF: see Private
+	private bool          // the server stands for an AOF: see Private
+	hidden  *hidden.Slots // slots that are hidden at the end of this AOF; nil for other servers
 }
 
 // reader is a connection to a server whose keys are read. It stays open however long nobody uses it.

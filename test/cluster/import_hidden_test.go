@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kvorum/test/peer"
+)
+
+// The hidden keys that a node has during an atomic slot migration are in no backup, and are not imported from the node's own files.
+// The source hides its keys in the same way after the migration, but only the target can be held in that state.
+func TestHiddenKeysAreNotRestored(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+	from, to := c.Masters[0], c.Masters[1]
+	const copied, own = "{06S}k", "{a}k" // in slot 0, and in a slot of the target
+	from.Must("SET", copied, "v")
+	to.Must("SET", own, "v")
+	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	moveSlots(t, from, to)
+	awaitMove(t, c, from, "waiting-to-pause")
+	has := func(pattern, key string) bool {
+		paths, _ := filepath.Glob(pattern)
+		for _, path := range paths {
+			if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(key)) {
+				return true
+			}
+		}
+		return false
+	}
+	dir := filepath.Dir(to.Sock())
+	dump, log := filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir")
+	c.Until("that the target's files have the hidden key", func() bool {
+		to.Must("SAVE")
+		return has(dump, copied) && has(log+"/*.aof", copied)
+	})
+
+	backup := t.TempDir()
+	mustManage(t, true, "backup", from.address(), backup)
+	if file := backup + "/*" + to.ID + ".rdb"; has(file, copied) || !has(file, own) {
+		t.Errorf("the target's backup has the hidden key: %t, its own key: %t", has(file, copied), has(file, own))
+	}
+	out, err := exec.Command(peer.Binary(t), "check-rdb", dump).CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("[info] 1 keys are copies from a slot migration")) {
+		t.Errorf("check-rdb: %v\n%s", err, out)
+	}
+
+	into := Start(t, "k", "")
+	for path, want := range map[string]int64{backup: 2, dump: 1, log: 1} {
+		into.flush()
+		out, status := manage(t, true, "import", into.Masters[0].address(), "--from-file", path)
+		warns := strings.Contains(out, "was written during a slot migration")
+		if status != 0 || keys(into) != want || into.Masters[0].Must("EXISTS", own).Int != 1 || warns != (path != backup) {
+			t.Errorf("%s: status %d, %d keys instead of %d\n%s", path, status, keys(into), want, out)
+		}
+	}
+}
