@@ -59,7 +59,7 @@ func TestSeveralMasters(t *testing.T) {
 // itself needs, and nothing of what replicas and Sentinels do.
 const (
 	replicaUser  = "user replica on >PASSWORD +psync +replconf +ping +info"
-	sentinelUser = "user sentinel on >PASSWORD &__sentinel__:hello +ping +info +role +publish +subscribe +multi +exec +slaveof +config|rewrite +client|setname +client|kill +script|kill"
+	sentinelUser = "user sentinel on >PASSWORD &__sentinel__:hello +ping +info +role +publish +subscribe +multi +exec +slaveof +failover +config|rewrite +client|setname +client|kill +script|kill"
 	peerUser     = "user peer on >PASSWORD &__sentinel__:hello +ping +publish +client|setname +sentinel|myid +sentinel|is-master-down-by-addr"
 
 	nodeDefault     = "user default on nopass ~* &* +@all -psync -replconf -publish -subscribe -slaveof -multi"
