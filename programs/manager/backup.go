@@ -167,6 +167,15 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 		return "", err
 	}
 	defer from.close()
+	returned := make(chan struct{})
+	defer close(returned)
+	go func() {
+		select {
+		case <-s.stop:
+			from.close() // ends the wait for the snapshot, and its transfer
+		case <-returned:
+		}
+	}()
 	out, err := os.CreateTemp(filepath.Dir(path), "backup-*.tmp")
 	if err != nil {
 		return "", err

@@ -30,13 +30,15 @@ func runEmbedded(ctx context.Context, args []string, login wire.Login, out io.Wr
 	return s, err == nil
 }
 
-// SaveData saves the data of any server in an RDB file, as backup does for each master of a cluster.
-func SaveData(address string, login wire.Login, path string, out io.Writer) error {
+// SaveData saves the data of any server in an RDB file, as backup does for each master of a cluster. The end of ctx stops it.
+func SaveData(ctx context.Context, address string, login wire.Login, path string, out io.Writer) error {
 	n, err := parseAddress(address)
 	if err != nil {
 		return err
 	}
-	return embedded(nil, login, out).fetchRDB(n, path)
+	s := embedded(nil, login, out)
+	s.stop = ctx.Done()
+	return s.fetchRDB(n, path)
 }
 
 // embedded returns a session without a terminal. o may be nil.

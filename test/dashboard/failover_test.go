@@ -74,9 +74,18 @@ func TestTakeoverNamesTheWritesOfALiveMaster(t *testing.T) {
 		p.try("plan", act.Request{Action: "failover", Group: name}, &plan)
 		return strings.HasPrefix(keysOf(plan.Risks), "risk.takeover")
 	})
-	if keysOf(plan.Risks) != "risk.takeover risk.takeover.writes" {
+	if keysOf(plan.Risks) != "risk.takeover risk.takeover.writes risk.keys" {
 		t.Errorf("the risks are %v", plan.Risks)
 	}
+}
+
+// startSentinel starts the only Sentinel of a master: kvorum (ours) or Redis.
+func (s *server) startSentinel(ours bool, lines ...string) *server {
+	s.t.Helper()
+	sentinel := &server{t: s.t, host: here, port: strconv.Itoa(peer.ReservePort(s.t))}
+	first := []string{"bind " + here, "port " + sentinel.port, fmt.Sprintf("sentinel monitor %s %s %s 1", masterName, here, s.port)}
+	sentinel.Server = peer.StartSentinel(s.t, nil, ours, append(first, lines...)...)
+	return sentinel
 }
 
 // One replica refuses to follow, so the failover lingers: the Sentinel sends clients to the new master, and still lists the old one.
@@ -85,8 +94,7 @@ func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 	old := startServer(t, here, true, "--replica-priority", "0")
 	heir, stuck := old.startReplica(), old.startReplica("--replica-priority", "0")
 	stuck.want("OK", "ACL", "SETUSER", "default", "-slaveof", "-replicaof")
-	sentinel := &server{t: t, host: here, port: strconv.Itoa(peer.ReservePort(t))}
-	sentinel.Server = peer.StartSentinel(t, nil, false, "bind "+here, "port "+sentinel.port, fmt.Sprintf("sentinel monitor %s %s %s 1", masterName, here, old.port))
+	sentinel := old.startSentinel(false)
 	backups := t.TempDir()
 	p := startPage(t, "--connect", sentinel.address(), "--backup-dir", backups)
 	p.await("the replicas are known", func(now *survey.Picture) bool {

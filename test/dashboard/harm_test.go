@@ -132,9 +132,9 @@ func TestFailoverNamesAReplicaWithMoreData(t *testing.T) {
 		return len(down) == 1 && len(working) == 2 && layout(now) == group(master.address(), full.address(), empty.address())
 	})
 	failover := act.Request{Action: "failover", Group: master.address()}
-	p.wantRisks("risk.writes risk.heir.behind risk.two risk.clients", failover)
+	p.wantRisks("risk.writes risk.keys risk.heir.behind risk.users.unknown risk.two risk.leftover risk.clients", failover)
 	failover.To = full.address()
-	p.wantRisks("risk.writes risk.two risk.clients", failover)
+	p.wantRisks("risk.writes risk.keys risk.users.unknown risk.two risk.leftover risk.clients", failover)
 }
 
 func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
@@ -220,11 +220,11 @@ func TestFailoverNamesAMissingMasterauth(t *testing.T) {
 	p.logIn("admin", "rules")
 	p.wantRisks("", failover)
 	heir.Must("CONFIG", "SET", "requirepass", "sesame")
-	p.wantRisks("risk.heir.auth", failover)
+	p.wantRisks("risk.heir.auth risk.users", failover)
 	master.Must("CONFIG", "SET", "masterauth", "wrong")
-	p.wantRisks("risk.heir.auth", failover)
+	p.wantRisks("risk.heir.auth risk.users", failover)
 	master.Must("CONFIG", "SET", "masterauth", "sesame")
-	p.wantRisks("", failover)
+	p.wantRisks("risk.users", failover) // the default user still has a password on the replica only
 }
 
 func TestConsoleAsksBeforeItChangesTheDeployment(t *testing.T) {

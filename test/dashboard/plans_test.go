@@ -23,11 +23,11 @@ func sentences(phrases []text.Phrase) string {
 	return strings.Join(lines, "\n")
 }
 
-// keysOf returns the keys of phrases, without the risk that every server without a configuration file has.
+// keysOf returns the keys of phrases, without the risks that every server without a configuration file has.
 func keysOf(phrases []text.Phrase) string {
 	var list []string
 	for _, p := range phrases {
-		if p.Key != "risk.file" {
+		if p.Key != "risk.file" && p.Key != "risk.file.role" {
 			list = append(list, p.Key)
 		}
 	}

@@ -9,12 +9,14 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"kvorum/client"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
+	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/resp"
@@ -24,7 +26,12 @@ import (
 // startProxy starts a proxy with the pool shop in front of two servers. lines are further settings of the pool.
 func startProxy(t *testing.T, a, b *server, lines ...string) (address string, proxy *child.Process) {
 	t.Helper()
-	address, file := here+":"+strconv.Itoa(peer.ReservePort(t)), filepath.Join(t.TempDir(), "pool.yml")
+	return startProxyAt(t, peer.ReservePort(t), a, b, lines...)
+}
+
+func startProxyAt(t *testing.T, port int, a, b *server, lines ...string) (address string, proxy *child.Process) {
+	t.Helper()
+	address, file := here+":"+strconv.Itoa(port), filepath.Join(t.TempDir(), "pool.yml")
 	pool := fmt.Sprintf("shop:\n  listen: %s\n  redis: true\n  slowlog_log_slower_than: 0\n  servers:\n   - %s:1\n   - %s:1\n", address, a.address(), b.address())
 	for _, line := range lines {
 		pool += "  " + line + "\n"
@@ -143,4 +150,34 @@ func TestRenameInAPoolWithItsOwnDatabase(t *testing.T) {
 	change["confirmed"] = "ask.unplaced"
 	p.must("change", change, nil)
 	p.must("read", fields{"key": third, "group": b.address(), "database": 3}, nil)
+}
+
+// The key's pool is not the first one that the dashboard lists.
+func TestRenameAsksThePoolOfTheKey(t *testing.T) {
+	t.Parallel()
+	a, b, c, d := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true), startServer(t, here, true)
+	one, two := peer.ReservePort(t), peer.ReservePort(t)
+	other, _ := startProxyAt(t, min(one, two), a, b)
+	own, _ := startProxyAt(t, max(one, two), c, d)
+	p := startPage(t, "--connect", other+","+own)
+	p.awaitWell("proxy "+other, "proxy "+own, group(a.address()), group(b.address()), group(c.address()), group(d.address()))
+	ask := connectProxy(t, own)
+	ask("SET", "k", "v")
+	checkRenameBehindProxy(t, p, own, keys.Place{Key: "k", Group: ask("PROXY", "WHERE", "k")})
+}
+
+func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {
+	t.Parallel()
+	old, other := startServer(t, here, true), startServer(t, here, true)
+	heir := old.startReplica()
+	proxy, _ := startProxy(t, old, other)
+	p := startPage(t, "--connect", proxy)
+	p.awaitWell("proxy "+proxy, group(old.address(), heir.address()), group(other.address()))
+	p.awaitNoRisk(act.Request{Action: "remove", Node: heir.address()}, "risk.proxy.remove")
+	p.awaitRisk(act.Request{Action: "failover", Group: old.address()}, "risk.proxy.failover", proxy, old.address())
+	old.swapWith(heir)
+	p.await("the proxy routes to a replica of the new master", func(now *survey.Picture) bool {
+		return strings.Contains(layout(now), group(heir.address(), old.address())) && len(now.Problems) == 1 && now.Problems[0].Says.Key == "problem.proxy.replica"
+	})
+	p.awaitRisk(act.Request{Action: "remove", Node: old.address()}, "risk.proxy.remove", proxy, old.address())
 }

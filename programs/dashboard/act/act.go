@@ -6,7 +6,8 @@
 // for is a list of steps, each a sentence with its commands.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
-// their slots are those that it was made for. A4: a plan runs only if making it again finds no further risk.
+// their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, similar key counts,
+// and no further risk. A5: a step that cannot be proved harmless has a risk that says what it can do.
 //
 // A Plan belongs to one goroutine at a time. The package must not know HTTP.
 package act
@@ -74,8 +75,9 @@ type Plan struct {
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
 	scene   Scene
-	request Request // makes this plan again
-	layout  string  // the masters and their slots when the plan was made
+	request Request          // makes this plan again
+	layout  string           // the masters and their slots when the plan was made
+	counts  map[string]int64 // the key counts that the risks show, by the server or prefix that has the keys
 	work    []func(ctx context.Context, progress Progress) error
 	unsaved []error // why configuration files could not be rewritten
 }
@@ -87,12 +89,15 @@ type planner struct {
 	Request
 	ctx     context.Context // the context ends when the plan is made, so steps must not use it
 	picture *survey.Picture
+
+	withoutFile []string // servers that are changed, and have no configuration file to keep the change in
 }
 
 // Prepare returns the plan of an action, or why it cannot be done.
 func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	picture, _ := scene.Survey.Picture()
-	p := &planner{scene, &Plan{scene: scene, request: r, layout: layoutOf(picture)}, r, ctx, picture}
+	p := &planner{Scene: scene, Request: r, ctx: ctx, picture: picture}
+	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture), counts: map[string]int64{}}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
 		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
@@ -106,7 +111,17 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 			return nil, err
 		}
 	}
-	return p.Plan, prepare()
+	if err := prepare(); err != nil {
+		return nil, err
+	}
+	switch {
+	case p.withoutFile == nil:
+	case r.Action == "setting":
+		p.risk("risk.file", len(p.withoutFile))
+	default:
+		p.risk("risk.file.role", strings.Join(p.withoutFile, ", "))
+	}
+	return p.Plan, nil
 }
 
 // servers returns the masters and replicas that answer.
@@ -128,8 +143,8 @@ func (p *Plan) Outdated() bool {
 	return layoutOf(picture) != p.layout
 }
 
-// Recheck makes the plan again. It returns an error if that fails, or finds a risk that the plan does not name. Risks are compared by
-// kind, because their numbers change all the time.
+// Recheck makes the plan again. It returns an error if that fails, has other steps, or finds a risk that the plan does not name. Risks
+// are compared by kind, and key counts by their order of magnitude, because numbers change all the time.
 func (p *Plan) Recheck(ctx context.Context) error {
 	now, err := Prepare(ctx, p.scene, p.request)
 	if err != nil {
@@ -144,7 +159,20 @@ func (p *Plan) Recheck(ctx context.Context) error {
 		}
 		named = slices.Delete(named, at, at+1) // the same risk at a second node is a further one
 	}
+	if !slices.EqualFunc(p.Steps, now.Steps, sameStep) {
+		return text.Say("error.outdated")
+	}
+	for owner, count := range now.counts {
+		shown, known := p.counts[owner]
+		if known && count != shown && max(count, shown) >= 10*min(count, shown) {
+			return text.Say("error.recount", shown, count)
+		}
+	}
 	return nil
+}
+
+func sameStep(a, b text.Phrase) bool {
+	return a.Key == b.Key && (a.Key == "step.folder" || slices.Equal(a.Args, b.Args)) // the directory of a backup is named after the time
 }
 
 // Run carries the plan out, up to the first step that fails, other than a rewrite. The end of ctx stops it as soon as this is safe.
@@ -174,6 +202,12 @@ func (p *planner) step(says text.Phrase, work func(ctx context.Context, progress
 
 func (p *planner) risk(key string, args ...any) { p.Risks = append(p.Risks, text.Say(key, args...)) }
 
+// counted notes a key count that a risk shows, for Recheck, and returns it.
+func (p *planner) counted(owner string, keys int64) int64 {
+	p.counts[owner] = keys
+	return keys
+}
+
 // send adds a step that sends commands to one server, one after the other.
 func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
 	p.step(says, func(ctx context.Context, _ Progress) error {
@@ -191,10 +225,11 @@ func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
 	})
 }
 
-// maybeRewrite adds a step that keeps a change over a restart, if the server has a configuration file. A failure is reported at the end
-// of the action: the change is in effect, and the deployment must not be left with half of it.
+// maybeRewrite adds a step that keeps a change over a restart, or a risk if the server has no configuration file. A failure is reported
+// at the end of the action: the change is in effect, and the deployment must not be left with half of it.
 func (p *planner) maybeRewrite(address string, hasFile bool, login reach.Login) {
 	if !hasFile {
+		p.withoutFile = append(p.withoutFile, address)
 		return
 	}
 	p.step(text.Say("step.rewrite", address), func(ctx context.Context, _ Progress) error {
@@ -238,6 +273,18 @@ func (p *planner) memoryOf(n *survey.Node) (used, limit int64) {
 		return n.Memory, n.MemoryMost
 	}
 	return info.Number("used_memory"), info.Number("maxmemory")
+}
+
+// keysOf returns the key count of a server, as memoryOf does its memory. For a server that does not answer it is the last one seen.
+func (p *planner) keysOf(n *survey.Node) (keys int64, known bool) {
+	if n.State == survey.Silent {
+		return n.LastKeys, n.RunID != ""
+	}
+	info, err := p.info(p.ctx, n.Address)
+	if err != nil {
+		return n.LastKeys, n.RunID != ""
+	}
+	return info.Keys(), true
 }
 
 // settings returns some settings of a server, for finding risks. One that the server lacks, or the person may not read, is "".

@@ -68,6 +68,7 @@ func (p *planner) describe(changes []manager.Change) {
 		}
 		p.riskOfFullTarget(n, changes)
 	}
+	p.risksOfNewOwners(changes)
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
 		p.Changes = append(p.Changes, text.Say("change.none"))
 	}

@@ -32,22 +32,14 @@ func (p *planner) failover() error {
 		p.request.To = heir.Address // Recheck must assess this replica, even if another is the best by then
 	}
 	alive := old.State != survey.Silent && !old.Failed
-	if !alive && !heir.Promises { // with min-sync-replicas the heir first gets every confirmed write
-		p.risk("risk.writes", old.Address)
-		p.risksOfOlderData(g, heir)
-	}
-	for _, address := range g.Replicas {
-		if n := p.picture.Node(address); n == heir || len(g.Sentinels) > 0 && n.Works() { // Sentinels make their own choice
-			p.risksOfPromotion(g, n)
-		}
-	}
+	p.risksOfFailover(g, heir, alive)
 	promoted := func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, heir.Address)
 		return info["role"] == "master", err
 	}
 	switch {
 	case len(g.Sentinels) > 0:
-		return p.failoverBySentinel(g, alive)
+		return p.failoverBySentinel(g)
 	case p.picture.Cluster:
 		p.failoverInCluster(old, heir, alive)
 	case alive:
@@ -62,23 +54,30 @@ func (p *planner) failover() error {
 		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	default:
 		p.risk("risk.two", old.Address)
-		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
+		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	}
 	p.await(text.Say("step.await.master", heir.Address), promoted)
 	if p.picture.Cluster {
 		return nil
 	}
 	changed := []string{heir.Address}
-	for _, address := range p.answering(g.Replicas) {
-		if n := p.picture.Node(address); n != heir && n.Master == old.Address {
+	answering := p.answering(g.Replicas)
+	for _, address := range g.Replicas {
+		switch n := p.picture.Node(address); {
+		case n == heir || n.Master != old.Address:
+		case slices.Contains(answering, address):
 			if !n.Promises { // members of a group follow the winner by themselves
 				p.follow(address, heir.Address)
 			}
 			changed = append(changed, address)
+		case !n.Promises:
+			p.risk("risk.stranded", address, old.Address, heir.Address)
 		}
 	}
 	if alive {
 		changed = append(changed, old.Address)
+	} else {
+		p.risk("risk.leftover", old.Address)
 	}
 	for _, address := range changed {
 		p.maybeRewrite(address, p.picture.Node(address).HasFile, p.Login)
@@ -106,6 +105,48 @@ func (p *planner) unlessAborted(master string, promoted func(context.Context) (b
 func (p *planner) follow(replica, master string) {
 	host, port := reach.Split(master)
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
+}
+
+// risksOfFailover names what a failover can do in any kind of deployment. alive says that the master is up.
+func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool) {
+	old := p.picture.Node(g.Master)
+	heirs := []*survey.Node{heir}
+	if len(g.Sentinels) > 0 { // they make their own choice
+		heirs = p.picture.Where(func(n *survey.Node) bool { return slices.Contains(g.Replicas, n.Address) && n.Works() && !n.Unwanted })
+	}
+	// A member of a min-sync-replicas group first gets every acknowledged write.
+	outsiders := slices.DeleteFunc(slices.Clone(heirs), func(n *survey.Node) bool { return n.Promises })
+	switch {
+	case len(outsiders) == 0:
+	case !alive:
+		p.risk("risk.writes", old.Address)
+		p.risksOfLostKeys(old, outsiders...)
+		p.risksOfOlderData(g, heir)
+	case len(g.Sentinels) > 0: // whether the master will swap roles cannot be known, and a Sentinel promotes the replica in any case
+		p.risk("risk.sentinel.writes", old.Address)
+		p.risksOfLostKeys(old, outsiders...)
+	}
+	for _, n := range heirs {
+		p.risksOfPromotion(g, n)
+	}
+	p.risksOfUsers(old, heirs, rulesCache{})
+	for _, proxy := range p.picture.PinnedTo(old) {
+		p.risk("risk.proxy.failover", proxy.Address, old.Address)
+	}
+}
+
+// risksOfLostKeys shows the key counts of a master, and of the replicas that may replace it without catching up first.
+func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
+	had, known := p.keysOf(old)
+	for _, heir := range heirs {
+		has, _ := p.keysOf(heir) // an heir has answered
+		p.counted(heir.Address, has)
+		if known {
+			p.risk("risk.keys", old.Address, p.counted(old.Address, had), heir.Address, has)
+		} else {
+			p.risk("risk.keys.unknown", old.Address, heir.Address, has)
+		}
+	}
 }
 
 // risksOfOlderData names the replicas that have more data than heir, and lose it when they follow heir. It asks the servers, because
@@ -141,6 +182,9 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 		if p.lockedOut(address, heir.Address) {
 			p.risk("risk.heir.auth", address, heir.Address)
 		}
+	}
+	if !heir.Promises && p.picture.HasSyncGroup(g) {
+		p.risk("risk.heir.outsider", heir.Address, g.Master)
 	}
 	// A cache is always at its limit, so the master's own limit is no news.
 	used, limit := p.memoryOf(heir)
@@ -184,16 +228,17 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 		p.risk("risk.takeover")
 		if alive && !heir.Promises { // failover has named the loss for a master that is down
 			p.risk("risk.takeover.writes", old.Address)
+			p.risksOfLostKeys(old, heir)
 		}
-		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
+		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
 	case alive:
 		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER"})
 	default:
-		p.send(text.Say("step.promote", heir.Address, heir.Keys), heir.Address, []string{"CLUSTER", "FAILOVER", "FORCE"})
+		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "FORCE"})
 	}
 }
 
-func (p *planner) failoverBySentinel(g *survey.Group, alive bool) error {
+func (p *planner) failoverBySentinel(g *survey.Group) error {
 	if p.To != "" {
 		return text.Say("error.choice")
 	}
@@ -206,8 +251,10 @@ func (p *planner) failoverBySentinel(g *survey.Group, alive bool) error {
 	if err != nil {
 		return err
 	}
-	if info, err := p.info(p.ctx, asked); alive && (err != nil || info["kvorum_version"] == "") { // only kvorum's Sentinel lets a master hand over
-		p.risk("risk.writes", g.Master)
+	for _, address := range append([]string{g.Master}, g.Replicas...) { // Sentinels send CONFIG REWRITE themselves
+		if n := p.picture.Node(address); n.State == survey.Answers && !n.HasFile {
+			p.withoutFile = append(p.withoutFile, address)
+		}
 	}
 	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, []string{"SENTINEL", "FAILOVER", watchedName(g)})
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {

@@ -86,7 +86,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	p.risk("risk.resync", address)
 	if info.Keys() > 0 {
-		p.risk("risk.replace", address, info.Keys())
+		p.risk("risk.replace", address, p.counted(address, info.Keys()))
 	}
 	if replicas := replicasIn(info); len(replicas) > 0 {
 		p.risk("risk.replace.replicas", address, strings.Join(replicas, ", "))
@@ -100,6 +100,9 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	for _, proxy := range p.picture.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
 		p.risk("risk.backend", address, proxy.Address)
+	}
+	if before["sync_promise"] != "" && info["sync_promise"] == "" {
+		p.risk("risk.add.outsider", address)
 	}
 	p.follow(address, g.Master)
 	p.maybeRewrite(address, info["config_file"] != "", p.Login)
@@ -223,6 +226,9 @@ func (p *planner) remove() error {
 
 // risksOfRemoval names what a deployment loses with a node. g is the node's group, or nil.
 func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
+	for _, proxy := range p.picture.PinnedTo(n) {
+		p.risk("risk.proxy.remove", proxy.Address, n.Address)
+	}
 	if g == nil || n.State == survey.Silent && n.Role != survey.Master {
 		return
 	}
@@ -230,7 +236,7 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 		p.risk("risk.last.replica", g.Master)
 	}
 	if n.Role == survey.Replica && n.Master == g.Master && p.picture.Node(g.Master).Works() {
-		others := p.picture.Where(func(o *survey.Node) bool { return o != n && o.Master == g.Master && o.Link == "up" })
+		others := slices.DeleteFunc(p.linkedTo(p.picture.Node(g.Master)), func(o *survey.Node) bool { return o == n })
 		p.riskOfFewReplicas(g.Master, len(others))
 	}
 	if n.ID != "" && n.Role == survey.Replica {

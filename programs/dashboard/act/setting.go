@@ -38,17 +38,10 @@ func (p *planner) setting() error {
 	for _, t := range targets {
 		p.set(t, name, len(targets) > 1)
 	}
-	withoutFile := 0
 	for _, t := range targets {
 		p.maybeRewrite(t.Address, t.HasFile, p.loginAfter(name))
-		if !t.HasFile {
-			withoutFile++
-		}
 	}
 	p.risksOfSetting(name, targets)
-	if withoutFile > 0 {
-		p.risk("risk.file", withoutFile)
-	}
 	return nil
 }
 
@@ -245,11 +238,21 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 		if count <= n.Clients {
 			p.risk("risk.maxclients", n.Address, n.Clients)
 		}
-	case "min-replicas-to-write", "min-slaves-to-write", "min-sync-replicas":
-		if g := p.picture.GroupOf(n.Address); g != nil && g.Master == n.Address && count > int64(len(p.answering(g.Replicas))) {
-			p.risk("risk.replicas", n.Address, len(p.answering(g.Replicas)))
+	case "min-replicas-to-write", "min-slaves-to-write":
+		if have := len(p.linkedTo(n)); n.Role == survey.Master && count > int64(have) {
+			p.risk("risk.replicas", n.Address, have)
+		}
+	case "min-sync-replicas": // a replica counts only if it has the setting too, or gets it now
+		members := slices.DeleteFunc(p.linkedTo(n), func(r *survey.Node) bool { return !r.Promises && p.Node != "" })
+		if n.Role == survey.Master && count > int64(len(members)) {
+			p.risk("risk.members", n.Address, len(members))
 		}
 	}
+}
+
+// linkedTo returns the direct replicas of a server whose link is up.
+func (p *planner) linkedTo(master *survey.Node) []*survey.Node {
+	return p.picture.Where(func(n *survey.Node) bool { return n.Master == master.Address && n.Link == "up" })
 }
 
 // bytesOf returns the bytes of a value of maxmemory, such as 2gb; 0 if it is none.

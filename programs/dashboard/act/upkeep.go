@@ -88,7 +88,7 @@ func (p *planner) backup() error {
 			if p.currentMaster(ctx, g) != master {
 				return text.Say("error.outdated")
 			}
-			return manager.SaveData(master.Address, p.Login, filepath.Join(dir, file), progress)
+			return manager.SaveData(ctx, master.Address, p.Login, filepath.Join(dir, file), progress)
 		})
 	}
 	return nil
@@ -112,11 +112,11 @@ func (p *planner) purge() error {
 	count, err := store.Count(counting, prefix)
 	switch {
 	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !reach.Refused(err):
-		p.risk("risk.purge.least", count)
+		p.risk("risk.purge.least", p.counted(prefix, count))
 	case err != nil:
 		return err
 	default:
-		p.risk("risk.purge", count)
+		p.risk("risk.purge", p.counted(prefix, count))
 	}
 	for _, g := range p.picture.Holders() {
 		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {

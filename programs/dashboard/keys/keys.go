@@ -57,6 +57,13 @@ func (s Store) place(key, group string) (string, error) {
 	if g := p.Group(group); g != nil {
 		return g.Master, nil
 	}
+	if group != "" && len(p.Groups) > 0 {
+		// A group without Sentinels is named after its master, which a failover makes a replica. Any other master has other keys.
+		if n := p.Resolve(group); n != nil && n.HasData() && p.GroupOf(n.Address) != nil {
+			return p.GroupOf(n.Address).Master, nil
+		}
+		return "", text.Say("error.node", group)
+	}
 	if len(p.Groups) == 1 {
 		return p.Groups[0].Master, nil
 	}

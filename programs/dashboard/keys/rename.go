@@ -65,21 +65,32 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 	if s.Picture.Cluster {
 		return "", slot.Of([]byte(e.key)) != slot.Of([]byte(e.name)), nil
 	}
-	proxies := s.Picture.Where(func(n *survey.Node) bool { return n.Role == survey.Proxy })
+	own := s.Picture.GroupOf(e.Address)
+	inOwnGroup := func(backend string) bool {
+		n := s.Picture.Resolve(backend)
+		return n != nil && own != nil && s.Picture.GroupOf(n.Address) == own
+	}
+	proxies := s.Picture.Where(func(n *survey.Node) bool {
+		return n.Role == survey.Proxy && (n.Address == e.Address || slices.ContainsFunc(n.Backends, inOwnGroup))
+	})
 	if len(proxies) == 0 || len(s.Picture.Groups) == 1 {
 		return "", false, nil
 	}
-	proxy := proxies[max(slices.IndexFunc(proxies, (*survey.Node).Works), 0)] // the one that place chooses
-	if proxy.Works() {
-		group, apart, err = s.destinationInPool(ctx, e, proxy.Address)
-		if err == nil {
-			return group, apart, nil
+	answered := false
+	for _, proxy := range proxies { // pools may share a backend
+		if !proxy.Works() {
+			continue
 		}
+		group, apart, err = s.destinationInPool(ctx, e, proxy.Address)
+		if err == nil && apart {
+			return group, true, nil
+		}
+		answered = answered || err == nil
 	}
-	if e.Confirmed == "ask.unplaced" || e.Address == proxy.Address { // a proxy checks RENAMENX itself
+	if answered || e.Confirmed == "ask.unplaced" || e.Address == proxies[0].Address { // a proxy checks RENAMENX itself
 		return "", false, nil
 	}
-	return "", false, text.Say("ask.unplaced", proxy.Address, e.Address)
+	return "", false, text.Say("ask.unplaced", proxies[0].Address, e.Address)
 }
 
 // destinationInPool is destination as a proxy sees it. A key that the proxy would not find is not the proxy's to place.
@@ -105,9 +116,9 @@ func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (gr
 		return "", false, nil
 	}
 	if _, err := c.Do("SELECT", "1"); !reach.Refused(err, oneDatabase) {
-		return "", true, nil
+		return s.Picture.GroupOf(target.Address).Name, true, nil
 	}
-	// The pool has a redis_db, which is not 0 and which the proxy calls 0. So the copy goes to the backend directly.
+	// The pool has a redis_db, which is not 0 and which the proxy calls 0. So only a key of another database can be the pool's.
 	v, err := c.Do("EXISTS", e.key)
 	return s.Picture.GroupOf(target.Address).Name, s.Database != 0 && v.Int == 1, err
 }

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -91,11 +90,17 @@ func (m *member) node() *Node {
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
 	n.Promises = info["sync_promise"] != ""
 	if !isProxy(info) {
-		n.RunID = info["run_id"]
+		n.RunID, n.LastKeys = info["run_id"], info.Keys()
 	}
 	switch {
 	case isProxy(info):
-		n.Role, n.Backends = Proxy, slices.Collect(maps.Keys(Backends(info)))
+		n.Role = Proxy
+		for address, backend := range Backends(info) {
+			n.Backends = append(n.Backends, address)
+			if info["pool_kind"] == "fixed" && backend["role"] == "master" {
+				n.pinned = append(n.pinned, address)
+			}
+		}
 	case isSentinel(info):
 		n.Role = Sentinel
 	case info["role"] == "master":
@@ -120,7 +125,7 @@ func (m *member) node() *Node {
 	default:
 		n.Link = "down"
 	}
-	n.offset, n.unwanted = info.Number("slave_repl_offset"), info["slave_priority"] == "0"
+	n.offset, n.Unwanted = info.Number("slave_repl_offset"), info["slave_priority"] == "0"
 	n.Figures = m.figures()
 	if n.Role != Proxy {
 		n.Databases = info.Databases()

@@ -89,10 +89,12 @@ type Node struct {
 	RunID       string        `json:"-"`                   // run_id; a proxy has none of its own
 	Seed        bool          `json:"-"`                   // the dashboard was started with an address of this node
 	Backends    []string      `json:"-"`                   // addresses to which a proxy routes
+	LastKeys    int64         `json:"-"`                   // number of keys in the node's newest answer, however old that is
+	Unwanted    bool          `json:"-"`                   // replica-priority is 0
 
-	offset   int64   // how far a replica has followed its master
-	unwanted bool    // replica-priority is 0
-	member   *member // only the owner's goroutine may use the member
+	offset int64    // how far a replica has followed its master
+	pinned []string // the masters of a proxy's fixed pool, which no failover changes
+	member *member  // only the owner's goroutine may use the member
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.
@@ -189,15 +191,36 @@ func (p *Picture) Owner(slot int) *Node {
 	return nil
 }
 
-// Successor returns the replica with the newest data that can replace the master of a group, or nil.
+// Successor returns the replica with the newest data that can replace the master of a group, or nil. Members of a
+// min-sync-replicas group come before other replicas.
 func (p *Picture) Successor(g *Group) (best *Node) {
+	synchronous := p.HasSyncGroup(g)
+	better := func(n *Node) bool {
+		if synchronous && n.Promises != best.Promises {
+			return n.Promises
+		}
+		return n.offset > best.offset
+	}
 	for _, address := range g.Replicas {
 		n := p.Node(address)
-		if n.Works() && n.Link != "sync" && (p.Cluster || !n.unwanted) && (best == nil || n.offset > best.offset) {
+		if n.Works() && n.Link != "sync" && (p.Cluster || !n.Unwanted) && (best == nil || better(n)) {
 			best = n
 		}
 	}
 	return best
+}
+
+// HasSyncGroup reports whether the master of a group has min-sync-replicas. For a master that has never answered, its replicas tell.
+func (p *Picture) HasSyncGroup(g *Group) bool {
+	master := p.Node(g.Master)
+	return master.Promises || master.RunID == "" && slices.ContainsFunc(g.Replicas, func(address string) bool { return p.Node(address).Promises })
+}
+
+// PinnedTo returns the proxies that send writes to a node whatever its role is.
+func (p *Picture) PinnedTo(n *Node) []*Node {
+	return p.Where(func(proxy *Node) bool {
+		return slices.ContainsFunc(proxy.pinned, func(address string) bool { return p.Resolve(address) == n })
+	})
 }
 
 // KeysIn returns the number of keys that the node has in a database.

@@ -28,6 +28,7 @@ const (
 	syncsWithin    = 10 * time.Minute // repeated synchronizations are counted for so long
 	syncsCalmAfter = 30 * time.Second // a replica that has followed for so long has stopped repeating them
 	openMost       = 30 * time.Second // a slot that is open for longer is not being moved any more
+	circleAfter    = 2 * time.Second  // while two servers swap roles, each is seen as the other's replica for a moment
 )
 
 // Problem is something that is wrong. The dictionaries have its advice under the key of Says with ".do" behind it.
@@ -46,9 +47,10 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
+	"problem.circle",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
-	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
+	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
 }
@@ -80,6 +82,8 @@ func problemsOf(p *Picture) []Problem {
 		d.storage(n)
 		d.memory(n)
 		d.replica(n)
+		d.circle(n)
+		d.pinnedReplica(n)
 		d.others(n)
 	}
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
@@ -165,6 +169,8 @@ func (d *diagnosis) master(g *Group) {
 		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
 	case successor == nil && d.Cluster:
 		d.add(Bad, n, text.Say("problem.slots.lost", n.Address, n.SlotCount), n.Reason, Fix{"action": "repair", "abandon": "yes"})
+	case len(g.Replicas)+len(g.Sentinels) == 0 && len(d.Groups) > 1: // a failover leaves a dead master like this
+		d.add(Bad, n, text.Say("problem.master.alone", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
 	case successor == nil:
 		d.add(Bad, n, text.Say("problem.master.alone", n.Address), n.Reason)
 	case g.FailingOver:
@@ -308,6 +314,34 @@ func (d *diagnosis) replica(n *Node) {
 		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info["master_sync_last_full_reason"])
 	case n.BehindMs >= behindWarnMs:
 		d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
+	}
+}
+
+// circle finds replicas that replicate from each other, and so have no master. The one with the lowest address reports it.
+func (d *diagnosis) circle(n *Node) {
+	if n.Role != Replica || d.Cluster {
+		return
+	}
+	var circle []string
+	for at := n; !slices.Contains(circle, at.Address); {
+		circle = append(circle, at.Address)
+		at = d.Node(at.Master)
+		if at == nil || at.State != Answers || at.Role != Replica || at.member.at.Sub(at.member.followsSince) < circleAfter {
+			return
+		}
+	}
+	if d.Node(circle[len(circle)-1]).Master == n.Address && slices.Min(circle) == n.Address {
+		d.add(Bad, n, text.Say("problem.circle", strings.Join(circle, ", ")), "")
+	}
+}
+
+// pinnedReplica finds proxies that send writes to a replica. It is only a warning, because a pool may be meant for reads.
+func (d *diagnosis) pinnedReplica(n *Node) {
+	if n.Role != Replica {
+		return
+	}
+	for _, proxy := range d.PinnedTo(n) {
+		d.add(Warning, proxy, text.Say("problem.proxy.replica", proxy.Address, n.Address), "")
 	}
 }
 

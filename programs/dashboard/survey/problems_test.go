@@ -3,6 +3,7 @@ package survey
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -126,5 +127,33 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	if fmt.Sprint(have) != "[7]" || len(s.history.tracks) != 2 {
 		t.Errorf("the history has the keys %v, in %d rings", have, len(s.history.tracks))
+	}
+}
+
+// Replicas of each other are one problem, unless they are just swapping roles.
+func TestCircleOfReplicas(t *testing.T) {
+	follows := func(host string, seconds int) []string {
+		return slices.Repeat([]string{"role:slave;master_port:1;master_link_status:up;master_host:" + host}, seconds)
+	}
+	for seconds, want := range map[int]string{1: "", 3: "problem.circle [b:1, c:1]"} {
+		have := ""
+		for _, p := range pictureOf(map[string][]string{"a:1": follows("b", 5), "b:1": follows("c", 5), "c:1": follows("b", seconds)}).Problems {
+			have += fmt.Sprint(p.Says.Key, " ", p.Says.Args)
+		}
+		if have != want {
+			t.Errorf("after %d answers: have %q, want %q", seconds, have, want)
+		}
+	}
+}
+
+func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
+	const replica = "role:slave;master_host:a;master_port:1;"
+	for master, want := range map[string]string{"role:master;run_id:a;sync_promise:holds": "c:1", "": "c:1", "role:master;run_id:a": "b:1"} {
+		p := pictureOf(map[string][]string{
+			"a:1": strings.Fields(master), "b:1": {replica + "slave_repl_offset:9"}, "c:1": {replica + "slave_repl_offset:5;sync_promise:holds"},
+		})
+		if heir := p.Successor(p.Groups[0]); heir.Address != want {
+			t.Errorf("the master says %q, and its successor is %s", master, heir.Address)
+		}
 	}
 }

@@ -75,6 +75,7 @@ type member struct {
 	loads    []load // the oldest first
 
 	historySince time.Time // time of the first answer with the current replication ID
+	followsSince time.Time // time of the first answer with the current master
 }
 
 // Start begins to watch a deployment, until ctx ends.
@@ -188,6 +189,9 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	if r.info["master_replid"] != m.info["master_replid"] {
 		m.historySince = r.at
+	}
+	if r.info["master_host"] != m.info["master_host"] || r.info["master_port"] != m.info["master_port"] {
+		m.followsSince = r.at
 	}
 	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, r.cluster, r.watches
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
