@@ -36,7 +36,7 @@ func (r *run) endpoints(auth string) string {
 	case r.proxy != nil && r.d.Kind == sentinel:
 		return fmt.Sprintf(following+"\nOr with a Sentinel-aware client:\n%s", plain.Port, lines(plain), lines(r.d))
 	case r.proxy != nil:
-		master := &deployment{Kind: single, Port: r.proxy.master, TLS: r.d.TLS}
+		master := &deployment{Kind: single, Port: r.succession.master, TLS: r.d.TLS}
 		return fmt.Sprintf(following+"\nOr directly to the current master, which is faster:\n%s", plain.Port, lines(plain), lines(master))
 	case !r.plain:
 		return "Connect:\n" + lines(r.d)

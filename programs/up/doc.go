@@ -4,9 +4,11 @@
 //	kvorum up ─┬─ plan      which nodes there are, and the files that each begins with
 //	           ├─ folder    the data, and locks so that nobody starts a deployment twice
 //	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
+//	           ├─ settings  whether a node's file or the directives win
 //	           ├─ health    what the nodes say about themselves
 //	           ├─ writes    whether masters that need replicas take writes
 //	           ├─ page      the dashboard, which runs in this process
+//	           ├─ master    which node is the master, where no Sentinels decide
 //	           ├─ proxy     the address that follows the master, served by this process
 //	           └─ watch     what has changed, as lines of text
 //

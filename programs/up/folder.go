@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/certs"
 )
 
@@ -26,6 +27,9 @@ const (
 	logFile    = "kvorum.log"
 	ownLog     = "up.log" // output of a deployment in the background
 )
+
+// secretMode is the mode of files that have a password, or may get one.
+const secretMode = 0o600
 
 // endingMost is how long a start waits for nodes whose program was killed: they save their data.
 const endingMost = 30 * time.Second
@@ -62,9 +66,8 @@ func readState(dir string) (*deployment, error) {
 	return d, nil
 }
 
-// makeNodes writes the files of all nodes, and at last the file that says that they are complete. password is that of the
-// servers, or "".
-func makeNodes(dir string, d *deployment, password string) error {
+// makeNodes writes the files of all nodes, and at last the file that says that they are complete.
+func makeNodes(dir string, d *deployment) error {
 	if d.TLS {
 		if err := certs.Create(filepath.Join(dir, tlsFolder)); err != nil {
 			return err
@@ -76,12 +79,8 @@ func makeNodes(dir string, d *deployment, password string) error {
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			return err
 		}
-		mode := os.FileMode(0o644)
-		if password != "" {
-			mode = 0o600
-		}
-		for name, content := range d.files(&all[i], all, password) {
-			if err := os.WriteFile(filepath.Join(folder, name), []byte(content), mode); err != nil {
+		for name, content := range d.files(&all[i], all) {
+			if err := os.WriteFile(filepath.Join(folder, name), []byte(content), secretMode); err != nil {
 				return err
 			}
 		}
@@ -90,11 +89,23 @@ func makeNodes(dir string, d *deployment, password string) error {
 	if err != nil {
 		return err
 	}
-	tmp := filepath.Join(dir, stateFile+".tmp")
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o644); err != nil {
+	return replaceFile(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
+}
+
+// replaceFile writes a file atomically and durably.
+func replaceFile(path, text string, mode os.FileMode) error {
+	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
 		return err
 	}
-	return os.Rename(tmp, filepath.Join(dir, stateFile))
+	_, err = f.WriteString(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return vfs.OS{}.SyncDir(filepath.Dir(path))
 }
 
 // tryLock opens a file and locks it. It returns nil if another process has the lock.

@@ -25,12 +25,15 @@ type healthConn struct {
 	conn     *client.Conn
 	trust    *tls.Config // settings for encrypted connections; nil for plain ones
 	password string      // sent when the node asks for one
+
+	admitted bool   // the node has accepted this connection,
+	accepted string // with this password; "" if it has asked for none
 }
 
 func (l *healthConn) close() {
 	if l.conn != nil {
 		_ = l.conn.Close() // nobody uses the connection any more
-		l.conn = nil
+		l.conn, l.admitted, l.accepted = nil, false, ""
 	}
 }
 
@@ -76,8 +79,12 @@ func (l *healthConn) send(words []string) (resp.Value, error) {
 	if err == nil && l.password != "" && v.IsError() && strings.HasPrefix(string(v.Str), "NOAUTH") {
 		v, err = l.conn.Do(client.Login("", l.password)...)
 		if err == nil && !v.IsError() {
+			l.admitted, l.accepted = true, l.password
 			v, err = l.conn.Do(words...)
 		}
+	}
+	if err == nil && !v.IsError() {
+		l.admitted = true
 	}
 	return v, err
 }

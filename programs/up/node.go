@@ -57,7 +57,8 @@ func (n *node) start(s child.Starter) error {
 		return err
 	}
 	if n.role != isProxy { // a proxy has the password of the servers: see setProxyPassword
-		if err := n.usePassword(directiveOf("requirepass", filepath.Join(n.dir, configFile), n.args)); err != nil {
+		password, _ := directiveOf("requirepass", n.configPath(), n.directives())
+		if err := n.usePassword(password); err != nil {
 			return err
 		}
 	}
@@ -83,7 +84,7 @@ func (n *node) start(s child.Starter) error {
 // commandLine returns the words that start the process of a node.
 func (n *node) commandLine() []string {
 	// The folder is an argument, so that a deployment still works after somebody has moved it.
-	own := []string{filepath.Join(n.dir, configFile), "--dir", n.dir}
+	own := []string{n.configPath(), "--dir", n.dir}
 	var ring []string // io-uring is about the machine, so it holds for all programs
 	for i := 1; i < len(n.args); i++ {
 		if strings.EqualFold(n.args[i-1], "--io-uring") {
@@ -94,9 +95,9 @@ func (n *node) commandLine() []string {
 	case isProxy:
 		return append([]string{"kvorum", "proxy", filepath.Join(n.dir, proxyFile)}, ring...)
 	case isSentinel:
-		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.first, ring)
+		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.directives(), ring)
 	}
-	return slices.Concat([]string{"kvorum", "server"}, own, n.first, n.args)
+	return slices.Concat([]string{"kvorum", "server"}, own, n.directives())
 }
 
 func openLog(path string) (*os.File, error) {

@@ -2,6 +2,7 @@ package up
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"kvorum/base/quote"
 	"kvorum/config"
 )
 
@@ -19,6 +19,9 @@ import (
 
 // passwordFile is in the directory of a node that has a password. It is for up status, which does not get the directives.
 const passwordFile = "password"
+
+// authFile is in the directory of the proxy, and has the password that this program last wrote to redis_auth.
+const authFile = "redis_auth"
 
 // locked is the trouble of a node that refuses this program, as with an ACL file in which the user default is off.
 const locked = "cannot be checked: it requires credentials other than the requirepass known to kvorum up"
@@ -30,38 +33,42 @@ func refusesLogin(text string) bool {
 	return strings.Contains(text, "NOAUTH") || strings.Contains(text, "WRONGPASS") || strings.Contains(text, "NOPERM")
 }
 
-// directiveOf returns the last value of a directive in a configuration file, which need not exist, and the directives after it; "" if
-// there is none.
-func directiveOf(name, file string, args []string) (value string) {
-	text, _ := os.ReadFile(file) // the server reports a file that it cannot read
-	options := config.ParseArgs(append([]string{file}, args...)).Options
-	for line := range strings.Lines(string(config.Decode(text)) + "\n" + options) {
-		if words, ok := quote.Words(strings.TrimSpace(line)); ok && len(words) == 2 && strings.EqualFold(words[0], name) {
-			value = words[1]
-		}
-	}
-	return value
-}
-
-// passwordArgs returns the directives by which a node authenticates at a master that has a password.
-func (n *node) passwordArgs(password string) []string {
-	file := filepath.Join(n.dir, configFile)
+// passwordArgs returns the directives by which a node authenticates at a master, if the user's directives have requirepass.
+func (n *node) passwordArgs() []string {
+	password, found := directiveOf("requirepass", "", n.args)
+	user, _ := directiveOf("masteruser", n.configPath(), n.args)
 	switch {
-	case password == "":
+	case !found:
 	case n.role == isSentinel:
 		return []string{"--sentinel", "auth-pass", masterName, password}
-	case n.hasData() && directiveOf("masteruser", file, n.args) == "":
+	case n.hasData() && (user == "" || user == "default"):
 		return []string{"--masterauth", password} // the user's directives come later, and win
 	}
 	return nil
 }
 
+// checkProtected returns an error if a server admits everybody although the user's directives have a password. The cause is in a place
+// that prepareConfig does not change.
+func (n *node) checkProtected() error {
+	if password, _ := directiveOf("requirepass", "", n.args); password == "" || !n.hasData() || !n.health.admitted || n.health.accepted != "" {
+		return nil
+	}
+	place, _ := directiveOf("aclfile", n.configPath(), n.args)
+	if place == "" {
+		place = "the directives or in an included file"
+	}
+	return fmt.Errorf(`node %d requires no password despite --requirepass: remove the line "user default ... nopass" in %s`, n.port, place)
+}
+
 // usePassword notes the password of a node; "" for none.
 func (n *node) usePassword(password string) error {
 	n.health.password, n.passwordAt = password, time.Now()
-	path := filepath.Join(n.dir, passwordFile)
+	return notePassword(filepath.Join(n.dir, passwordFile), password)
+}
+
+func notePassword(path, password string) error {
 	if password != "" {
-		return os.WriteFile(path, []byte(password), 0o600)
+		return replaceFile(path, password, secretMode)
 	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -77,17 +84,34 @@ func (n *node) learnPassword() {
 	v, err := n.health.do(n.port, "CONFIG", "GET", "requirepass")
 	if err != nil {
 		n.noConfig = strings.HasPrefix(err.Error(), "ERR unknown") || strings.HasPrefix(err.Error(), "NOPERM")
-	} else if len(v.Elems) == 2 && string(v.Elems[1].Str) != n.health.password {
-		_ = n.usePassword(string(v.Elems[1].Str)) // without the file, status cannot check the node
+		return
 	}
+	if len(v.Elems) != 2 || string(v.Elems[1].Str) == n.health.password {
+		return
+	}
+	// ACL rules override requirepass, so the password counts only if a new connection is admitted with it.
+	fresh := healthConn{trust: n.health.trust, password: string(v.Elems[1].Str)}
+	_, _ = fresh.ask(n.port, "INFO", "server") // admitted has the result
+	if !fresh.admitted {
+		fresh.close()
+		return
+	}
+	n.health.close()
+	n.health = fresh
+	_ = n.usePassword(fresh.password) // without the file, status cannot check the node
 }
 
-// commonPassword returns the password of the running servers, or "" and false if they differ or none runs.
+// commonPassword returns the password that the running servers have accepted, or "" and false if they differ, one does not answer, or none
+// has admitted this program.
 func (r *run) commonPassword() (password string, agreed bool) {
 	var passwords []string
 	for _, n := range r.nodes {
-		if n.hasData() && !n.ended() {
-			passwords = append(passwords, n.health.password)
+		switch {
+		case !n.hasData() || n.ended():
+		case n.health.admitted:
+			passwords = append(passwords, n.health.accepted)
+		case !n.isLocked():
+			return "", false
 		}
 	}
 	passwords = slices.Compact(passwords)
@@ -100,15 +124,20 @@ func (r *run) commonPassword() (password string, agreed bool) {
 // setProxyPassword notes the servers' password for the proxy of kvorum up proxy, and writes it to redis_auth. It returns false, and leaves
 // the file alone, if the user has edited it.
 func (r *run) setProxyPassword(n *node, password string) (generated bool, err error) {
-	path, all := filepath.Join(n.dir, proxyFile), r.d.nodes()
-	have, _ := os.ReadFile(path) // the proxy reports a file that it cannot read
-	want := r.d.proxyConfig(all, password)
-	generated = string(have) == want || string(have) == r.d.proxyConfig(all, passwordOf(n.dir))
+	path, authPath := filepath.Join(n.dir, proxyFile), filepath.Join(n.dir, authFile)
+	have, _ := os.ReadFile(path)        // the proxy reports a file that it cannot read
+	written, _ := os.ReadFile(authPath) // without the file, no password was written
+	heading := ""                       // its wording depends on the version that has created the file
+	if first, _, _ := strings.Cut(string(have), "\n"); strings.HasPrefix(first, "#") {
+		heading = first + "\n"
+	}
+	want := heading + r.d.proxyConfig(password)
+	generated = string(have) == want || string(have) == heading+r.d.proxyConfig(string(written))
 	if generated && string(have) != want {
-		err = os.WriteFile(path+".tmp", []byte(want), 0o600)
-		if err == nil {
-			err = os.Rename(path+".tmp", path)
-		}
+		err = replaceFile(path, want, secretMode)
+	}
+	if generated && err == nil {
+		err = notePassword(authPath, password)
 	}
 	return generated, errors.Join(err, n.usePassword(password))
 }

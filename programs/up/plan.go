@@ -152,13 +152,13 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// files returns the files that a new node begins with, by their names. password is that of the servers, or "".
-func (d *deployment) files(s *spec, all []spec, password string) map[string]string {
+// files returns the files that a new node begins with, by their names.
+func (d *deployment) files(s *spec, all []spec) map[string]string {
 	if s.role == isSentinel {
 		return map[string]string{configFile: d.sentinelConfig(s, all)}
 	}
 	if s.role == isProxy {
-		return map[string]string{proxyFile: d.proxyConfig(all, password)}
+		return map[string]string{proxyFile: writtenOnce + "\n" + d.proxyConfig("")}
 	}
 	lines := []string{
 		writtenOnce,
@@ -181,8 +181,8 @@ func (d *deployment) files(s *spec, all []spec, password string) map[string]stri
 const writtenOnce = "# Generated when kvorum up created this node. Your changes are kept."
 
 // proxyConfig returns the configuration of the proxy. Its requests wait for longer than a replica needs to take over.
-func (d *deployment) proxyConfig(all []spec, password string) string {
-	lines := []string{writtenOnce, "cluster:", fmt.Sprintf("  listen: %s:%d", host, d.Port), "  redis: true", "  cluster: true", "  timeout: 10000"}
+func (d *deployment) proxyConfig(password string) string {
+	lines := []string{"cluster:", fmt.Sprintf("  listen: %s:%d", host, d.Port), "  redis: true", "  cluster: true", "  timeout: 10000"}
 	if d.TLS {
 		lines = append(lines, proxyTLS()...)
 	}
@@ -190,7 +190,7 @@ func (d *deployment) proxyConfig(all []spec, password string) string {
 		lines = append(lines, "  redis_auth: '"+strings.ReplaceAll(password, "'", "''")+"'")
 	}
 	lines = append(lines, "  servers:")
-	for _, n := range all {
+	for _, n := range d.nodes() {
 		if n.hasData() {
 			lines = append(lines, fmt.Sprintf("   - %s:%d", host, n.port))
 		}

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"kvorum/base/logx"
@@ -34,19 +33,8 @@ const (
 // masterProxy is the proxy behind the address that follows the master.
 type masterProxy struct {
 	*route.Proxy
-	pool   route.PoolOptions
-	master int           // without Sentinels: port of the node that gets the requests
-	claims map[int]claim // by the ports of the other nodes
+	pool route.PoolOptions
 }
-
-// claim says when a node that calls itself a master gets the requests in place of the present one.
-type claim uint8
-
-const (
-	noClaim    claim = iota // never: it has been a master beside the present one, so it has old data
-	whenEnded               // when the present master has ended or is a replica: one look has seen both as masters, at different moments
-	whenSilent              // also when the present master does not answer: it was a replica when that one last answered
-)
 
 // openProxy starts the proxy of a deployment with one master and replicas, and returns what ends it. A deployment works without the
 // proxy, so nothing that goes wrong here keeps it from running.
@@ -67,8 +55,8 @@ func (r *run) startProxy() (end func(), err error) {
 	if err := os.Remove(address); err != nil && !errors.Is(err, fs.ErrNotExist) { // a program that was killed has left its file
 		return nil, err
 	}
-	p := &masterProxy{master: r.mostFollowed(), claims: map[int]claim{}}
-	pool, err := r.proxyPool(r.d.Port+plainOffset, p.master)
+	p := &masterProxy{}
+	pool, err := r.proxyPool(r.d.Port+plainOffset, r.succession.master)
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +76,9 @@ func (r *run) startProxy() (end func(), err error) {
 		return nil, errors.Join(err, p.Close(), log.Close())
 	}
 	p.Start()
-	if r.d.Kind == replication {
-		p.show()
-	}
 	p.pool = pool
 	r.proxy = p
-	r.followMaster()
+	r.showMaster()
 	_ = os.WriteFile(address, []byte(pool.Listen.Addr), 0o644) // without this file, status does not name the address
 	return func() {
 		_, _, _ = p.Close(), os.Remove(address), log.Close() // the program is about to end, and the next start removes the file, too
@@ -109,7 +94,7 @@ func (r *run) proxyPool(port, master int) (route.PoolOptions, error) {
 		Listen:  netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
 		Place:   place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
 		Clients: route.ClientOptions{ServerUsers: true, CheckEachLogin: true},
-		Access:  route.Access{TLS: trust, Password: r.nodes[master-r.d.Port].health.password}, SentinelAccess: route.Access{TLS: trust},
+		Access:  route.Access{TLS: trust, Password: r.nodeAt(master).health.accepted}, SentinelAccess: route.Access{TLS: trust},
 	}
 	for _, n := range r.nodes {
 		if n.role == isSentinel {
@@ -127,65 +112,6 @@ func (r *run) proxyPool(port, master int) (route.PoolOptions, error) {
 	return o, err
 }
 
-// servesAsMaster reports whether the node has answered the newest look as a master that has its data.
-func (n *node) servesAsMaster() bool {
-	return n.hasData() && !silent(&n.seen) && !n.seen.loading && n.seen.master == 0
-}
-
-// mostFollowed returns the port of the master with the most replicas. After a failover by hand there may be two masters.
-func (r *run) mostFollowed() (port int) {
-	replicas := map[int]int{}
-	for _, n := range r.nodes {
-		replicas[n.seen.master]++
-	}
-	port, most := r.d.Port, -1
-	for _, n := range r.nodes {
-		if n.servesAsMaster() && replicas[n.port] > most {
-			port, most = n.port, replicas[n.port]
-		}
-	}
-	return port
-}
-
-// followMaster tells the proxy of a deployment without Sentinels when the newest look has found another master. The proxy stays with its
-// node for as long as this is a master, and then turns to a replica that is promoted afterwards, to the master that its node follows, or
-// to the one that has got its replicas. A replica that was detached earlier lacks the later writes.
-func (r *run) followMaster() {
-	p := r.proxy
-	if p == nil || r.d.Kind != replication {
-		return
-	}
-	present := r.nodes[p.master-r.d.Port]
-	for _, n := range r.nodes {
-		if n.seen.master != 0 {
-			p.claims[n.port] = whenSilent
-		} else if n.servesAsMaster() && present.servesAsMaster() && p.claims[n.port] > noClaim {
-			p.claims[n.port]--
-		}
-	}
-	if present.servesAsMaster() {
-		return
-	}
-	next, needed := 0, whenSilent
-	if present.ended() || present.seen.master != 0 {
-		needed = whenEnded
-	}
-	isFollowed := func(master *node) bool {
-		return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.master == master.port })
-	}
-	for _, n := range r.nodes {
-		hasItsReplicas := present.ended() && isFollowed(n) && !isFollowed(present)
-		if n.servesAsMaster() && (n.port == present.seen.master || next == 0 && (p.claims[n.port] >= needed || hasItsReplicas)) {
-			next = n.port
-		}
-	}
-	if next != 0 {
-		p.master = next
-		delete(p.claims, next)
-		p.show()
-	}
-}
-
 // followPassword gives the proxy the password that the master has now. The proxy needs it for its own connections, such as those for
 // Pub/Sub.
 func (r *run) followPassword() {
@@ -193,28 +119,32 @@ func (r *run) followPassword() {
 	if p == nil {
 		return
 	}
-	master := r.nodes[p.master-r.d.Port]
+	master := r.nodeAt(r.succession.master)
 	if r.d.Kind == sentinel {
-		master = r.nodes[r.mostFollowed()-r.d.Port]
+		master = r.nodeAt(r.mostFollowed())
 	}
-	if !master.servesAsMaster() {
+	if !master.servesAsMaster() || !master.health.admitted {
 		return
 	}
-	password := master.health.password
+	password := master.health.accepted
 	if password == p.pool.Access.Password {
 		return
 	}
 	p.pool.Access.Password = password
 	if err := p.Reload([]route.PoolOptions{p.pool}); err != nil {
 		r.event("the master endpoint cannot use the new password: %v", err)
-	} else if r.d.Kind == replication {
-		p.show()
+	} else {
+		r.showMaster()
 	}
 }
 
-// show tells the pool its master.
-func (p *masterProxy) show() {
-	p.Show(&view.View{Shards: []view.Shard{{Name: masterName, Master: view.Node{Address: client.Address(host, p.master)}}}})
+// showMaster tells the proxy of a deployment without Sentinels its master.
+func (r *run) showMaster() {
+	if r.proxy == nil || r.d.Kind != replication {
+		return
+	}
+	master := view.Node{Address: client.Address(host, r.succession.master)}
+	r.proxy.Show(&view.View{Shards: []view.Shard{{Name: masterName, Master: master}}})
 }
 
 // proxyOf returns the address that follows the master of a running deployment, or "".

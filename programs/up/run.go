@@ -37,6 +37,8 @@ type run struct {
 	proxy   *masterProxy // nil unless there is an address that follows the master
 	page    *page        // nil unless the dashboard runs
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
+
+	succession succession
 }
 
 // portsInUse says which ports of a deployment another program has.
@@ -95,8 +97,13 @@ func (r *run) begin(args []string) (bool, error) {
 		return false, err
 	}
 	r.plain = r.opensPlainPorts(args)
+	var proxy *node
 	for _, s := range r.d.nodes() {
 		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, lock: r.locks.nodes, health: healthConn{trust: trust}}
+		if s.role == isProxy {
+			proxy = n
+			continue
+		}
 		if r.d.TLS {
 			n.first = tlsArgs(r.dir, &s)
 		}
@@ -105,22 +112,36 @@ func (r *run) begin(args []string) (bool, error) {
 		} else if r.d.Kind == clustered {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
-		n.first = append(n.first, n.passwordArgs(directiveOf("requirepass", "", args))...)
-		if s.role == isProxy { // it comes after the servers, which may start with another password than they last had
-			if _, err := r.setProxyPassword(n, r.nodes[0].health.password); err != nil {
-				return false, err
-			}
+		n.first = append(n.first, n.passwordArgs()...)
+		if err := n.prepareConfig(); err != nil {
+			return false, err
 		}
 		if err := n.start(r.starter); err != nil {
 			return false, err
 		}
 		r.nodes = append(r.nodes, n)
 	}
-	return r.awaitHealthy()
+	return r.awaitHealthy(proxy)
 }
 
-// awaitHealthy waits until all nodes are healthy, and says so. It returns false if a signal came before.
-func (r *run) awaitHealthy() (bool, error) {
+// addProxy starts the proxy of kvorum up proxy, with the password that the servers have accepted, or else with the one that it last had.
+func (r *run) addProxy(n *node) error {
+	n.health.password = passwordOf(n.dir)
+	if password, agreed := r.commonPassword(); agreed {
+		if _, err := r.setProxyPassword(n, password); err != nil {
+			return err
+		}
+	}
+	if err := n.start(r.starter); err != nil {
+		return err
+	}
+	r.nodes = append(r.nodes, n)
+	return nil
+}
+
+// awaitHealthy waits until all nodes are healthy, and says so. It starts proxy, which may be nil, as soon as all servers answer. It returns
+// false if a signal came before.
+func (r *run) awaitHealthy(proxy *node) (bool, error) {
 	began := time.Now()
 	next, troubleAt := began.Add(patience), began
 	for {
@@ -128,6 +149,13 @@ func (r *run) awaitHealthy() (bool, error) {
 		trouble, err := r.startTrouble()
 		if err != nil {
 			return false, err
+		}
+		if proxy != nil && !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.trouble == unresponsive }) {
+			if err := r.addProxy(proxy); err != nil {
+				return false, err
+			}
+			proxy = nil
+			continue
 		}
 		if trouble != "" {
 			troubleAt = time.Now()
@@ -157,6 +185,9 @@ func (r *run) startTrouble() (trouble string, err error) {
 	}
 	unchecked := slices.ContainsFunc(r.nodes, (*node).isLocked)
 	for _, n := range r.nodes {
+		if err := n.checkProtected(); err != nil {
+			return "", err
+		}
 		switch {
 		case n.ended():
 			return "", fmt.Errorf("node %d %s. The last lines of its log file, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())

@@ -25,7 +25,9 @@ Each cluster node has a proxy port (its port + 250) for clients that are not
 cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
 With sentinel and replication, the master endpoint (first port + 250) always
 leads to the current master. The directive --requirepass also configures
-replicas, Sentinels and a new proxy, and makes the dashboard require a login.
+replicas, Sentinels and the proxy, and makes the dashboard require a login.
+Directives override the nodes' configuration files. A crashed node is restarted
+with the settings that CONFIG REWRITE has saved since.
 
   --masters N    number of masters in a cluster (3)
   --replicas N   replicas per master (2; 1 in a cluster without --sync)
@@ -206,7 +208,7 @@ func (r *request) up(out io.Writer) (err error) {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, stateFile)); err != nil {
-		if err := makeNodes(dir, d, directiveOf("requirepass", "", r.args)); err != nil {
+		if err := makeNodes(dir, d); err != nil {
 			return err
 		}
 	}
@@ -217,6 +219,7 @@ func (r *request) up(out io.Writer) (err error) {
 	if err != nil || !healthy {
 		return err
 	}
+	run.findMaster()
 	defer run.openProxy()()
 	run.say("\n%s", run.ways())
 	run.openPage(r.page)
@@ -288,10 +291,13 @@ func (r *request) status(out io.Writer) (int, error) {
 func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool {
 	healthy := true
 	var warnings []string
+	all := run{d: d, succession: succession{master: savedMaster(dir)}}
 	for _, s := range d.nodes() {
 		n := node{spec: s, health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
 		seen := n.look(d)
 		n.health.close()
+		n.seen = seen
+		all.nodes = append(all.nodes, &n)
 		what := "master"
 		switch {
 		case silent(&seen):
@@ -328,6 +334,9 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 		if seen.warning != "" {
 			warnings = append(warnings, fmt.Sprintf("  Warning: %d %s", s.port, seen.warning))
 		}
+	}
+	if warning := all.mastersWarning(); warning != "" {
+		warnings = append(warnings, "  Warning: "+warning)
 	}
 	for _, line := range warnings {
 		fmt.Fprintln(out, line)

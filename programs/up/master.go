@@ -1,0 +1,169 @@
+package up
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Without Sentinels nobody decides which of two masters is the right one, and their roles do not tell: a removed replica is a master, and
+// so is a crashed master that returns after a failover. So the program remembers the master of kvorum up replication, also between runs,
+// and changes it only when it sees another node take its place.
+
+// masterFile is in the directory of a deployment, and has the port of that master.
+const masterFile = "master.port"
+
+// succession says which node is the master, and which may replace it.
+type succession struct {
+	master   int
+	claims   map[int]claim // by the ports of the other nodes
+	replicas map[int]bool  // ports of the nodes that have replicated this master
+}
+
+// claim says when a node that calls itself a master gets the requests in place of the present one.
+type claim uint8
+
+const (
+	noClaim    claim = iota // never: it has been a master beside the present one, so it has old data
+	whenEnded               // when the present master has ended or is a replica: one look has seen both as masters, at different moments
+	whenSilent              // also when the present master does not answer: it was a replica when that one last answered
+)
+
+// savedMaster returns the port in masterFile, or 0.
+func savedMaster(dir string) int {
+	text, _ := os.ReadFile(filepath.Join(dir, masterFile)) // a new directory, or one of an earlier version, has no such file
+	port, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	return port
+}
+
+// nodeAt returns the node with a port, or nil.
+func (r *run) nodeAt(port int) *node {
+	if at := slices.IndexFunc(r.nodes, func(n *node) bool { return n.port == port }); at >= 0 {
+		return r.nodes[at]
+	}
+	return nil
+}
+
+// servesAsMaster reports whether the node has answered the newest look as a master that has its data.
+func (n *node) servesAsMaster() bool {
+	return n.hasData() && !silent(&n.seen) && !n.seen.loading && n.seen.master == 0
+}
+
+// mostFollowed returns the port of the master with the most replicas.
+func (r *run) mostFollowed() (port int) {
+	replicas := map[int]int{}
+	for _, n := range r.nodes {
+		replicas[n.seen.master]++
+	}
+	port, most := r.d.Port, -1
+	for _, n := range r.nodes {
+		if n.servesAsMaster() && replicas[n.port] > most {
+			port, most = n.port, replicas[n.port]
+		}
+	}
+	return port
+}
+
+// findMaster determines the master when the deployment has started.
+func (r *run) findMaster() {
+	r.succession = succession{master: r.mostFollowed(), claims: map[int]claim{}, replicas: map[int]bool{}}
+	if r.d.Kind != replication {
+		return
+	}
+	if saved := r.nodeAt(savedMaster(r.dir)); saved != nil {
+		r.succession.master = saved.port
+	} else if r.nodeAt(r.succession.master).servesAsMaster() {
+		r.saveMaster()
+	}
+	r.followMaster()
+	if warning := r.mastersWarning(); warning != "" {
+		r.say("Warning: %s", warning)
+	}
+}
+
+func (r *run) saveMaster() {
+	if err := replaceFile(filepath.Join(r.dir, masterFile), fmt.Sprintln(r.succession.master), 0o644); err != nil {
+		r.event("cannot save that %d is the master: %v", r.succession.master, err)
+	}
+}
+
+// followMaster notes when the newest look has found another master, and tells the proxy. A node stays the master for as long as it has
+// that role. Its successor is the master that it follows, a replica that is promoted afterwards, or the node that has got its replicas. A
+// replica that was detached earlier lacks the later writes, and so does a former master that returns.
+func (r *run) followMaster() {
+	if r.d.Kind != replication {
+		return
+	}
+	s := &r.succession
+	present := r.nodeAt(s.master)
+	for _, n := range r.nodes {
+		if n.seen.master == present.port {
+			s.replicas[n.port] = true
+		}
+		if n.seen.master != 0 {
+			s.claims[n.port] = whenSilent
+		} else if n.servesAsMaster() && present.servesAsMaster() && s.claims[n.port] > noClaim {
+			s.claims[n.port]--
+		}
+	}
+	if present.servesAsMaster() {
+		return
+	}
+	next := r.successor(present)
+	if next == nil {
+		return
+	}
+	s.master = next.port
+	delete(s.claims, next.port)
+	clear(s.replicas)
+	r.saveMaster() // before the first write goes there
+	r.showMaster()
+}
+
+// successor returns the node that has replaced a master, or nil.
+func (r *run) successor(present *node) *node {
+	source := present
+	for range r.nodes { // replicas may form a chain, or a cycle
+		if above := r.nodeAt(source.seen.master); above != nil {
+			source = above
+		}
+	}
+	if source.servesAsMaster() {
+		return source
+	}
+	needed := whenSilent
+	if present.ended() || present.seen.master != 0 {
+		needed = whenEnded
+	}
+	hasReplicas := func(master *node) bool { // of the present master
+		return slices.ContainsFunc(r.nodes, func(n *node) bool { return r.succession.replicas[n.port] && n.seen.master == master.port })
+	}
+	for _, n := range r.nodes {
+		hasItsReplicas := present.ended() && hasReplicas(n) && !hasReplicas(present)
+		if n.servesAsMaster() && (r.succession.claims[n.port] >= needed || hasItsReplicas) {
+			return n
+		}
+	}
+	return nil
+}
+
+// mastersWarning returns what the user must know if kvorum up replication has several masters, or "".
+func (r *run) mastersWarning() string {
+	var ports []string
+	for _, n := range r.nodes {
+		if n.servesAsMaster() {
+			ports = append(ports, n.name())
+		}
+	}
+	if r.d.Kind != replication || len(ports) < 2 {
+		return ""
+	}
+	text := fmt.Sprintf("there are %d masters (%s), and their data may differ.", len(ports), strings.Join(ports, ", "))
+	if port := r.succession.master; port != 0 {
+		text += fmt.Sprintf(" The master endpoint leads to %d. REPLICAOF %s %d on another master discards its data and makes it a replica.", port, host, port)
+	}
+	return text
+}

@@ -1,0 +1,68 @@
+package up_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// awaitTwoMasters waits until the status warns of two masters, and names the one that has the endpoint.
+func awaitTwoMasters(t *testing.T, p *program, dir string, endpoint int) {
+	t.Helper()
+	until(t, "that the status warns of two masters", p, func() bool {
+		text, _ := run(t, "status", "--dir", dir)
+		return strings.Contains(text, "Warning: there are 2 masters") && strings.Contains(text, fmt.Sprintf("endpoint leads to %d.", endpoint))
+	})
+}
+
+// A replica is detached while the master is down. It keeps the endpoint although the old master returns with the other replica: at the next
+// start, and while it is down itself. REPLICAOF gives the endpoint back.
+func TestEndpointOutlastsARestart(t *testing.T) {
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	p := started(t, args...)
+	crash(t, p, port, "")
+	wantReply(t, ask(t, port+2, "REPLICAOF", "NO", "ONE"), "OK")
+	awaitWritesAt(t, following(t, p, port), port+2)
+	p.await(fmt.Sprintf("%d was promoted to master", port+2)) // the role is saved before the program handles a signal
+	p.stop()
+
+	p = started(t, args...)
+	if !strings.Contains(p.output(), fmt.Sprintf("endpoint leads to %d.", port+2)) {
+		t.Fatal(p.output())
+	}
+	awaitWritesAt(t, following(t, p, port), port+2)
+	awaitTwoMasters(t, p, dir, port+2)
+	crash(t, p, port+2, "") // the look that follows this message is completed, too
+	p.stop()
+
+	p = started(t, args...)
+	do := following(t, p, port)
+	awaitWritesAt(t, do, port+2)
+	wantReply(t, ask(t, port+2, "REPLICAOF", "127.0.0.1", strconv.Itoa(port+1)), "OK") // a replica of the old master
+	awaitWritesAt(t, do, port)
+}
+
+// The directory of an earlier version does not name its master.
+func TestEndpointWithoutASavedMaster(t *testing.T) {
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	started(t, args...).stop()
+	if err := os.Remove(filepath.Join(dir, "master.port")); err != nil {
+		t.Fatal(err)
+	}
+	editFile(t, nodeFile(dir, port, "kvorum.conf"), func(old string) string { return old + fmt.Sprintf("replicaof 127.0.0.1 %d\n", port+1) })
+	editFile(t, nodeFile(dir, port+1, "kvorum.conf"), func(old string) string { return strings.Replace(old, "replicaof", "# replicaof", 1) })
+	p := started(t, args...)
+	awaitWritesAt(t, following(t, p, port), port+1)
+
+	wantReply(t, ask(t, port, "REPLICAOF", "NO", "ONE"), "OK")
+	p.await(fmt.Sprintf("%d was promoted to master", port))
+	p.stop()
+	p = started(t, args...)
+	awaitTwoMasters(t, p, dir, port+1)
+	awaitWritesAt(t, following(t, p, port), port+1)
+}
