@@ -205,3 +205,25 @@ func TestProxyFileIsRecognized(t *testing.T) {
 	wantReply(t, askWith(port+1, "second", "CONFIG", "SET", "requirepass", "third"), "OK")
 	until(t, "that the proxy has the third password", p, func() bool { return askWith(port, "third", "GET", "a") == "1" })
 }
+
+// A Sentinel always rewrites its file, which then has all that it needs after a crash. A password that is typed later replaces the saved one.
+func TestSentinelRestartsFromItsFile(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 3)
+	args := []string{"sentinel", "--tls", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--", "--requirepass"}
+	p := started(t, append(args, "secret")...)
+	sentinel, id := port+20000, 0
+	_, rest, _ := strings.Cut(p.output(), fmt.Sprintf(" %d=", sentinel))
+	if _, err := fmt.Sscan(rest, &id); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(id, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "that the Sentinel is healthy again", p, func() bool {
+		_, since, _ := strings.Cut(p.output(), fmt.Sprintf("%d restarted", sentinel))
+		return strings.Contains(since, "all nodes are healthy again")
+	})
+	p.stop()
+	started(t, append(args, "")...)
+}

@@ -58,6 +58,10 @@ func (w *watcher) compare(r *run) {
 			continue
 		}
 		compareGroup(r, n, old)
+		if now.loading {
+			now.master = old.master // look does not read the role of a node that is loading
+			continue
+		}
 		if now.broken && now.master != 0 {
 			now.master = old.master // a candidate reports a master that it only copies from, or itself
 			continue
