@@ -313,12 +313,19 @@ func (m *Machine) compareSlots(n *Node) {
 
 // leaveReplica makes a replica of a replica follow the master of both: a master becomes a replica when it
 // has lost its last slot. If the two others follow each other, an old packet has come late, through the other one of the two
-// connections to its sender: the next packets tell who is the master.
+// connections to its sender: the next packets tell who is the master. Such a packet may also name a dead master that the sender has
+// replaced. That one has no slots any more, and would never send its replicas on.
 func (m *Machine) leaveReplica() {
-	if master := m.self.master; master != nil && master.master != nil && master.master != m.self && master.master.is(bus.Master) {
-		m.log(logx.LevelNotice, "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster %s", master.master.describe())
-		m.follow(master.master)
+	master := m.self.master
+	if master == nil || master.master == nil || master.master == m.self || !master.master.is(bus.Master) {
+		return
 	}
+	top := master.master
+	if top.slotCount == 0 && (top.IsDown() || top.out == nil || !top.out.open) {
+		return
+	}
+	m.log(logx.LevelNotice, "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster %s", top.describe())
+	m.follow(top)
 }
 
 // readExtensions takes over what the sender says about itself beyond the header.

@@ -7,24 +7,42 @@ import (
 	"kvorum/rules/cluster/bus"
 )
 
-// The master of a replica has just replaced its own master, and older packets of both come late, through the other one of the two
-// connections to each of them. The replica follows the new master all the same.
-func TestLatePacketsDoNotMoveAReplica(t *testing.T) {
+// newReplica returns a replica of old, whose other replica is successor, and a function that gives it a packet with a claim of all slots.
+func newReplica(t *testing.T) (m *Machine, old, successor *Node, hear func(bus.Header)) {
 	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
-	m := New(Settings{Timeout: 1000, MovesReplicas: true}, 1)
+	m = New(Settings{Timeout: 1000, MovesReplicas: true}, 1)
 	shard := ",,shard-id=" + b
 	if err := m.Load([]byte(a + " 127.0.0.1:1@11" + shard + " myself,slave " + b + " 0 0 4 connected\n" + b + " 127.0.0.1:2@12" + shard + " master - 0 0 4 connected 0-16383\n" +
 		c + " 127.0.0.1:3@13" + shard + " slave " + b + " 0 0 4 connected\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 		t.Fatal(err)
 	}
 	m.Adopt(true, nil)
-	old, successor := m.Find([]byte(b)), m.Find([]byte(c))
+	old, successor = m.Find([]byte(b)), m.Find([]byte(c))
 	all := *old.slots
-	hear := func(h bus.Header) {
+	hear = func(h bus.Header) {
 		m.Step(100, Sight{}, Accepted{Link: Inbound})
 		h.Type, h.Epoch, h.Slots = bus.Ping, 5, &all
 		m.Step(100, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
 	}
+	return m, old, successor, hear
+}
+
+// A replica has replaced a master that is dead, and one of its older packets comes late. Nothing would lead its sibling back to it.
+func TestLatePacketSendsNoReplicaToADeadMaster(t *testing.T) {
+	m, old, successor, hear := newReplica(t)
+	promoted := bus.Header{Sender: successor.ID, ConfigEpoch: 5, Flags: bus.Master}
+	hear(promoted)
+	hear(bus.Header{Sender: successor.ID, ConfigEpoch: 4, Flags: bus.Replica, Master: old.ID}) // late
+	hear(promoted)
+	if m.self.master != successor || m.OwnerOf(0) != successor {
+		t.Errorf("the replica follows %s, slot 0 belongs to %s", m.self.master.ID, m.OwnerOf(0).ID)
+	}
+}
+
+// The master of a replica has just replaced its own master, and older packets of both come late, through the other one of the two
+// connections to each of them. The replica follows the new master all the same.
+func TestLatePacketsDoNotMoveAReplica(t *testing.T) {
+	m, old, successor, hear := newReplica(t)
 	promoted := bus.Header{Sender: successor.ID, ConfigEpoch: 5, Flags: bus.Master}
 	hear(promoted)
 	hear(bus.Header{Sender: old.ID, ConfigEpoch: 5, Flags: bus.Replica, Master: successor.ID})
