@@ -262,12 +262,22 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 	return best, nil
 }
 
-// chooseOwner gives a slot to the master with most of its keys. Before that, other masters with such keys are told that
+// candidates returns the masters that may get an open slot. A sole owner with min-sync-replicas keeps it: it has the acknowledged writes,
+// however many outdated keys another node has.
+func (s *session) candidates(number int) []*node {
+	owners := slices.DeleteFunc(s.masters(), func(n *node) bool { return !n.Slots.Has(number) })
+	if len(owners) == 1 && owners[0].memberID() != "" {
+		return owners
+	}
+	return s.masters()
+}
+
+// chooseOwner gives a slot to the candidate with most of its keys. Before that, other masters with such keys are told that
 // the slot is not theirs: a node of Redis that takes a slot for its own deletes the keys of the slot as soon as another
 // node claims it.
 func (s *session) chooseOwner(b *broken) (err error) {
 	s.step(">>> No single clear owner for the slot, selecting an owner by # of keys...\n")
-	if b.owner, err = mostKeys(s.masters(), b.slot); err != nil {
+	if b.owner, err = mostKeys(s.candidates(b.slot), b.slot); err != nil {
 		return err
 	}
 	s.warn("*** Configuring %s as the slot owner\n", b.owner.address())

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"kvorum/base/slot"
 	"kvorum/client"
@@ -37,7 +36,7 @@ func (s *session) addNode(words []string) error {
 	if err := s.awaitAgreement(); err != nil {
 		return err
 	}
-	if err := s.inspect(true); err != nil {
+	if err := s.inspect(true); err != nil && !(errors.Is(err, errFailed) && s.mayAddReplicaToOpenSlots()) {
 		return err
 	}
 	var master *node
@@ -98,6 +97,13 @@ func (s *session) addNode(words []string) error {
 	return nil
 }
 
+// mayAddReplicaToOpenSlots reports whether add-node --replica goes on although slots are open. With min-sync-replicas, a shard may need
+// the replica to finish their migration.
+func (s *session) mayAddReplicaToOpenSlots() bool {
+	hasSetting := func(n *node) bool { return n.memberID() != "" }
+	return s.replica && slices.ContainsFunc(s.masters(), hasSetting) && s.covered().Len() == slot.Count && s.agree()
+}
+
 // serving reports whether a node accepts keys.
 func (n *node) serving() bool {
 	text, err := n.text("CLUSTER", "INFO")
@@ -125,162 +131,5 @@ func (s *session) copyFunctions(from, to *node) error {
 	}
 	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
 	_, err = to.do("FUNCTION", "RESTORE", functions)
-	return err
-}
-
-// delNode is the command del-node.
-func (s *session) delNode(words []string) error {
-	first, err := parseAddress(words[0])
-	if err != nil {
-		return err
-	}
-	s.step(">>> Removing node %s from cluster %s\n", words[1], first.address())
-	if err := s.open(first); err != nil {
-		return err
-	}
-	gone := s.byID(words[1])
-	down := gone == nil
-	if down {
-		gone = withID(s.lost, words[1])
-	}
-	if down && gone != nil { // the first node may not have heard yet who serves the slots now
-		for number := range slot.Count {
-			if s.ownerOf(number) != nil {
-				gone.Slots.Remove(number)
-			}
-		}
-	}
-	switch {
-	case gone == nil:
-		return fmt.Errorf("[ERR] No such node ID %s", words[1])
-	case down && s.expectsFailover(gone):
-		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
-			"kvorum cluster check and the replicas' logs say what delays it.", gone.address())
-	case !down && s.isNeededForElection(gone):
-		return fmt.Errorf("[ERR] The master of %s does not answer, and the election of another one may need this member "+
-			"(min-sync-replicas). Wait until its shard has a master.", gone.address())
-	case gone.Slots.Len() > 0 && down:
-		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
-			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
-	case gone.Slots.Len() > 0:
-		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
-	}
-	if err := s.checkNoImportedKeys(gone); err != nil {
-		return err
-	}
-	if err := s.redirectMoves(gone); err != nil {
-		return err
-	}
-	membership := s.membershipOf(gone)
-	if membership != nil {
-		if err := membership.checkCanLeave(gone); err != nil {
-			return err
-		}
-	}
-	if s.dryRun {
-		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
-		return nil
-	}
-	if err := s.remove(gone); err != nil || membership == nil {
-		return err
-	}
-	return membership.awaitLeft(gone)
-}
-
-// expectsFailover reports whether a replica should replace a master that is down. A group with min-sync-replicas does so also without
-// slots: it may have taken some that no other node has heard of.
-func (s *session) expectsFailover(gone *node) bool {
-	return slices.ContainsFunc(s.nodes, func(n *node) bool {
-		return n.MasterID == gone.ID && (gone.Slots.Len() > 0 || n.memberID() != "")
-	})
-}
-
-// isNeededForElection reports whether a node is a member of a group that has slots and no master. A reset would make it a lost disk.
-func (s *session) isNeededForElection(n *node) bool {
-	master := withID(s.lost, n.MasterID)
-	return master != nil && master.Slots.Len() > 0 && n.memberID() != ""
-}
-
-// checkNoImportedKeys returns an error if a master without slots, or its replicas, have keys of a slot that is migrating to it. The
-// source has deleted these keys.
-func (s *session) checkNoImportedKeys(gone *node) error {
-	for _, n := range s.nodes {
-		if n.MasterID != gone.ID && (n != gone || n.IsReplica()) {
-			continue
-		}
-		for _, open := range n.Importing {
-			keys, err := n.count(open.Slot)
-			if err != nil {
-				return err
-			}
-			if keys > 0 {
-				return fmt.Errorf("[ERR] Node %s is not empty: %s has %d keys of the migrating slot %d. Finish the migration first, "+
-					"with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
-			}
-		}
-	}
-	return nil
-}
-
-// redirectMoves tells masters that still migrate keys to a replaced node who its successor is. Forgetting the node would close their
-// slots, and hide the keys that have moved.
-func (s *session) redirectMoves(gone *node) error {
-	masters := s.masters()
-	for _, source := range masters {
-		for _, open := range source.Migrating {
-			heir := slices.IndexFunc(masters, func(n *node) bool { return n != gone && isOpen(n.Importing, open.Slot) })
-			if open.Peer != gone.ID || heir < 0 || s.dryRun {
-				continue
-			}
-			s.step(">>> Slot %d goes on migrating to %s\n", open.Slot, masters[heir].address())
-			if err := source.setSlots([]int{open.Slot}, "MIGRATING", masters[heir].ID); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// unknownNode is the reply of a node that has not heard of the one that it is to forget.
-const unknownNode = "ERR Unknown node"
-
-// remove makes all nodes forget one of them. Replicas of this node get another master.
-func (s *session) remove(gone *node) error {
-	s.step(">>> Sending CLUSTER FORGET messages to the cluster...\n")
-	for _, n := range s.nodes {
-		if n == gone {
-			continue
-		}
-		if strings.EqualFold(n.MasterID, gone.ID) {
-			master := s.leastReplicas(gone)
-			if master == nil {
-				return fmt.Errorf("[ERR] No master is left for the replica %s", n.address())
-			}
-			s.step(">>> %s as replica of %s\n", n.address(), master.address())
-			if _, err := n.do("CLUSTER", "REPLICATE", master.ID); err != nil {
-				return err
-			}
-			master.replicas++
-		}
-		_, err := n.do("CLUSTER", "FORGET", gone.ID)
-		var reply *replyError
-		if err != nil && !(errors.As(err, &reply) && strings.HasPrefix(reply.Text, unknownNode)) {
-			return err
-		}
-	}
-	for _, n := range s.lost {
-		if n.ID != gone.ID {
-			s.warn("*** Node %s does not answer, so it still knows the deleted node. If it comes back, and the deleted node with it, call the command again.\n", n.address())
-		}
-	}
-	if gone.conn == nil {
-		if err := gone.connect(s.options); err != nil {
-			s.warn("*** The deleted node does not answer. Should it start again, CLUSTER RESET makes it forget the cluster.\n")
-			return nil
-		}
-		defer gone.close()
-	}
-	s.step(">>> Sending CLUSTER RESET SOFT to the deleted node.\n")
-	_, err := gone.do("CLUSTER", "RESET", "SOFT")
 	return err
 }

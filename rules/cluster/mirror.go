@@ -122,3 +122,17 @@ func (m *Machine) handOverMoves(gone *Node) {
 		}
 	}
 }
+
+// warnOfClosedSlots logs that a member of a group gives up the migrations to a node that it forgets.
+func (m *Machine) warnOfClosedSlots(gone *Node) {
+	closed := 0
+	for _, target := range m.slots.migrating {
+		if target == gone {
+			closed++
+		}
+	}
+	if closed > 0 && m.sight.Group.On {
+		m.log(logx.LevelWarning, "Forgetting node %s ends the migration of %d slots to it. Clients no longer see keys that have moved there, "+
+			"despite min-sync-replicas.", gone.describe(), closed)
+	}
+}

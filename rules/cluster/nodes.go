@@ -132,6 +132,7 @@ func (m *Machine) setShard(n *Node, shard bus.ID) {
 func (m *Machine) remove(n *Node) {
 	m.releaseAll(n)
 	m.handOverMoves(n)
+	m.warnOfClosedSlots(n)
 	m.slots.endMovesWith(n)
 	for _, other := range m.list {
 		if other.successor == n {

@@ -47,6 +47,13 @@ func (m *member) takeOver() {
 	}, m.explain)
 }
 
+// awaitMaster waits until a node of a cluster is a replica of another one.
+func (m *member) awaitMaster(master *member) {
+	m.t.Helper()
+	line := "myself,slave " + master.id()
+	wait.For(m.t, "the node follows "+master.address(), func() bool { return strings.Contains(m.ask("CLUSTER NODES"), line) }, m.explain)
+}
+
 // hearAgain lets a node that has dropped all packets hear from others. A node whose ping was dropped sends the next one only on a
 // new connection.
 func (m *member) hearAgain(ids ...string) {
@@ -179,6 +186,7 @@ func TestFixAfterTheDeathOfTheTarget(t *testing.T) {
 		t.Errorf("before the failover: %v\n%s", err, out)
 	}
 	target[1].takeOver()
+	target[2].awaitMaster(target[1])
 	from.await("GET {b}moved", "-ASK "+movedSlot+" "+target[1].address())
 	wait.For(t, "all nodes agree", func() bool {
 		return !slices.ContainsFunc(append(source[:2:2], target[2]), func(m *member) bool { return m.roles() != target[1].roles() })
@@ -211,32 +219,16 @@ func TestFixAfterTheDeathOfTheSource(t *testing.T) {
 // The master of a new shard dies while its first slot comes. A replica replaces it although it has no slots, and all nodes follow.
 func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
 	t.Parallel()
-	source, target := startNodes(t, 2), startNodes(t, 3)
-	formClusterWith([]group{source}, target)
-	from, to := source.awaitWhole(), target.awaitWhole()
-	from.await("MSET {b}moved 1 {b}stays 1", "OK")
-	to.setSlot("IMPORTING " + from.id())
-	from.setSlot("MIGRATING " + to.id())
-	from.want(migrateTo(to, "{b}moved"), "OK")
+	source, target := startFirstMigration(t, 3)
+	from, to := source[0], target[0]
 	heir, id := target[1], to.id()
-	wantNoRemoval := func(reason string) {
-		out, err := exec.Command(peer.Binary(t), "cluster", "del-node", from.address(), id).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), reason) {
-			t.Fatalf("del-node: %v\n%s", err, out)
-		}
-	}
-	wantNoRemoval("is not empty")
+	from.wantNoRemoval(id, "is not empty")
 	to.must(to.Kill())
-	wantNoRemoval("Wait for the failover")
+	from.wantNoRemoval(id, "Wait for the failover")
 	heir.takeOver()
-	awaitFollows := func(m *member) {
-		wait.For(t, "the member follows the new master", func() bool {
-			return strings.Contains(m.ask("CLUSTER NODES"), "myself,slave "+heir.id())
-		}, m.explain)
-	}
-	awaitFollows(target[2])
+	target[2].awaitMaster(heir)
 	to.must(to.StartAgain())
-	awaitFollows(to)
+	to.awaitMaster(heir)
 	from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
 	target.awaitWhole()
 	all := slices.Concat(source, target)
