@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kvorum/nodes/cluster"
 	"kvorum/nodes/quorum"
 	"kvorum/process"
 	"kvorum/programs/check"
@@ -111,7 +112,8 @@ func run(name, program string, args []string) int {
 	case "proxy":
 		return proxy.Main(name, args, server.Version, os.Stdout, os.Stderr)
 	case "restore":
-		parts := restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored}
+		parts := restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored,
+			ReadNodes: cluster.ReadFile}
 		return restore.Main(args, parts, os.Stdout, os.Stderr)
 	case "health":
 		return health.Main(args, os.Stdout)

@@ -56,7 +56,7 @@ func OpenFile(path string) (*File, []byte, error) {
 		return nil, nil, fmt.Errorf("Impossible to lock %s: %s", path, logx.Reason(err))
 	}
 	text, err := vfs.ReadLimited(path, config.FileBytesMax)
-	f := &File{path: path, file: file, size: len(text), sum: checksum(text), renamed: len(text) == 0, newest: newest{path: path + ".newest"}}
+	f := &File{path: path, file: file, size: len(text), sum: checksum(text), renamed: len(text) == 0, newest: newest{path: path + newestSuffix}}
 	if err == nil {
 		f.text, err = f.newest.open(text)
 	}
@@ -67,6 +67,23 @@ func OpenFile(path string) (*File, []byte, error) {
 		text = f.text
 	}
 	return f, text, nil
+}
+
+// ReadFile returns the text that OpenFile would, without locking or changing anything, so the node may be running.
+func ReadFile(path string) ([]byte, error) {
+	// In this order: Sync removes the newest text only after nodes.conf has it.
+	b, err := os.ReadFile(path + newestSuffix)
+	if vfs.Gone(err) != nil {
+		return nil, err
+	}
+	conf, err := vfs.ReadLimited(path, config.FileBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	if text := new(newest).find(b, conf); text != nil {
+		return text, nil
+	}
+	return conf, nil
 }
 
 // Close gives the lock back. It is for processes that continue after the server, such as tests.

@@ -29,6 +29,9 @@ type newest struct {
 	at, size int64    // place of the text that counts
 }
 
+// newestSuffix makes the name of the file from that of nodes.conf.
+const newestSuffix = ".newest"
+
 // headFormat has checksums of nodes.conf and of what replaces it, the checksum of the text, its offset and its length.
 const headFormat = "%08x %08x %08x %d %d\n"
 

@@ -67,6 +67,8 @@ type Server struct {
 	// MarkRestored durably marks a group file, so that its server makes its own data those of the group at its next start. member is
 	// false, and nothing is changed, if the file is not that of a member.
 	MarkRestored func(dir, name string) (member bool, err error)
+	// ReadNodes returns the text of a nodes.conf with which its node would start.
+	ReadNodes func(path string) ([]byte, error)
 }
 
 var errHelp = errors.New("help")
@@ -146,7 +148,7 @@ func (r *request) run(server Server, out io.Writer) error {
 		return err
 	}
 	if d.group != nil && cfg.Bool("cluster-enabled") {
-		if err := refuseForeignSlots(d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
+		if err := refuseForeignSlots(server, d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/nodes/cluster"
 	"kvorum/nodes/quorum"
 	"kvorum/programs/restore"
 	"kvorum/server"
@@ -24,7 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored}
+var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored,
+	ReadNodes: cluster.ReadFile}
 
 // box is a server's folder with its configuration.
 type box struct {

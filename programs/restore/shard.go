@@ -2,7 +2,6 @@ package restore
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,11 +12,11 @@ import (
 
 // refuseForeignSlots returns an error if a backup has keys in slots that the node's nodes.conf, at path, gives to another shard. The
 // node would mark them as importing, and kvorum cluster fix would mix outdated keys into a healthy shard.
-func refuseForeignSlots(dir, path string, slots *slot.Set) error {
+func refuseForeignSlots(server Server, dir, path string, slots *slot.Set) error {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
 	}
-	text, err := os.ReadFile(path)
+	text, err := server.ReadNodes(path)
 	if err != nil {
 		return nil // without this file the node knows no other shard
 	}

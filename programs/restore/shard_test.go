@@ -9,6 +9,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/data/rdb"
+	"kvorum/nodes/cluster"
 )
 
 func TestBackupOfAnotherShardIsRefused(t *testing.T) {
@@ -20,15 +21,29 @@ func TestBackupOfAnotherShardIsRefused(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "nodes.conf"), []byte(nodes), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	server := Server{ReadNodes: cluster.ReadFile}
 	var slots slot.Set
 	slots.Add(99)  // of the node's master
 	slots.Add(200) // of nobody
-	if err := refuseForeignSlots(dir, "nodes.conf", &slots); err != nil {
+	if err := refuseForeignSlots(server, dir, "nodes.conf", &slots); err != nil {
 		t.Error(err)
 	}
 	slots.Add(100)
-	if err := refuseForeignSlots(dir, "nodes.conf", &slots); err == nil || !strings.Contains(err.Error(), "slot 100, which the shard of 127.0.0.1:7001") {
+	if err := refuseForeignSlots(server, dir, "nodes.conf", &slots); err == nil || !strings.Contains(err.Error(), "slot 100, which the shard of 127.0.0.1:7001") {
 		t.Errorf("a key of another shard: %v", err)
+	}
+
+	// The shard gets slot 100. A text of more than a page is only in nodes.conf.newest until the node syncs it.
+	f, _, err := cluster.OpenFile(filepath.Join(dir, "nodes.conf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := f.Write([]byte(strings.NewReplacer("0-99", "0-100", "100-199", "101-199").Replace(nodes) + strings.Repeat("\n", 5000))); err != nil {
+		t.Fatal(err)
+	}
+	if err := refuseForeignSlots(server, dir, "nodes.conf", &slots); err != nil {
+		t.Errorf("a slot that the shard has just got: %v", err)
 	}
 }
 
