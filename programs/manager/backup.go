@@ -60,6 +60,9 @@ func (s *session) backup(words []string) error {
 		}
 		fetched[path] = temp
 	}
+	if err := s.checkSlotsStayed(); err != nil {
+		return err
+	}
 	s.step("Saving cluster configuration to: %s\n", index)
 	if err := commitBackup(index, "[\n"+strings.Join(parts, ",\n")+"\n]", fetched); err != nil {
 		return err
@@ -71,6 +74,23 @@ func (s *session) backup(words []string) error {
 		s.warn("*** Cluster seems to have some problems, please be aware of it if you're going to restore this backup.\n")
 	}
 	s.good("[OK] Backup created into: %s\n", dir)
+	return nil
+}
+
+// checkSlotsStayed returns an error if a master has other slots than before the snapshots. Their keys may be in two files, or in none.
+// A master that has failed or was replaced since does not spoil its file.
+//
+// COMPAT: backup-during-reshard: redis-cli does not notice.
+func (s *session) checkSlotsStayed() error {
+	for _, n := range s.masters() {
+		lines, _ := n.view() // none after an error
+		for _, line := range lines {
+			if line.Is("myself") && !line.IsReplica() && line.Slots != n.Slots {
+				return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
+					"run the backup again after the resharding.", n.address())
+			}
+		}
+	}
 	return nil
 }
 

@@ -6,8 +6,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
+	"kvorum/programs/manager"
 	"kvorum/test/peer"
 )
 
@@ -57,5 +59,30 @@ func TestHiddenKeysAreNotRestored(t *testing.T) {
 		if status != 0 || keys(into) != want || into.Masters[0].Must("EXISTS", own).Int != 1 || warns != (path != backup) {
 			t.Errorf("%s: status %d, %d keys instead of %d\n%s", path, status, keys(into), want, out)
 		}
+	}
+}
+
+// onWrite is a writer that discards its input, and calls a function.
+type onWrite func()
+
+func (f onWrite) Write(b []byte) (int, error) {
+	f()
+	return len(b), nil
+}
+
+// A slot goes from the master that is saved last to the one whose snapshot is under way. Its keys would be in neither file.
+func TestBackupFailsIfASlotMovesMeanwhile(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	from, to, dir := c.Masters[0], c.Masters[1], t.TempDir()
+	from.Must("SET", "{06S}k", "v") // in slot 0
+	move := sync.OnceFunc(func() {
+		moveSlots(t, from, to)
+		c.Until("that the slot has moved", func() bool { return strings.Contains(from.Ask("GET", "{06S}k"), "MOVED") })
+	})
+	var out bytes.Buffer
+	status := manager.Main([]string{"backup", to.address(), dir}, nil, &out, onWrite(move)) // standard error tells of each snapshot
+	if files, _ := os.ReadDir(dir); status == 0 || len(files) > 0 || !strings.Contains(out.String(), "have changed during the backup") {
+		t.Errorf("status %d, %d files\n%s", status, len(files), &out)
 	}
 }

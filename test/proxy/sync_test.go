@@ -154,7 +154,7 @@ func TestWritesWaitForMinReplicasToWrite(t *testing.T) {
 	master.Want("CONFIG SET min-replicas-to-write 2", "OK")
 	waits.Say("INCR n")
 	master.Await("INFO errorstats", "errorstat_NOREPLICAS")
-	for range 1000 { // if each write waited for the timeout, the test would not end in time
+	for range 100 { // if each write waited for its timeout, that of the patient client would end, too
 		hurries.Want("INCR n", "-")
 		hurries.AwaitIs("GET n", "0")
 	}

@@ -304,8 +304,5 @@ func TestNoMemberIsDeletedFromAShardWithoutAMaster(t *testing.T) {
 	formCluster(sound, shard)
 	shard.awaitWhole()
 	shard[0].must(shard[0].Kill())
-	out, err := exec.Command(peer.Binary(t), "cluster", "del-node", sound[0].address(), shard[2].id()).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "Wait until its shard has a master") {
-		t.Errorf("%v\n%s", err, out)
-	}
+	sound[0].wantNoRemoval(shard[2].id(), "an election may need")
 }
