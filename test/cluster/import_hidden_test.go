@@ -75,10 +75,10 @@ func TestBackupFailsIfASlotMovesMeanwhile(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "")
 	from, to, dir := c.Masters[0], c.Masters[1], t.TempDir()
-	from.Must("SET", "{06S}k", "v") // in slot 0
 	move := sync.OnceFunc(func() {
-		moveSlots(t, from, to)
-		c.Until("that the slot has moved", func() bool { return strings.Contains(from.Ask("GET", "{06S}k"), "MOVED") })
+		to.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", from.ID)
+		to.Must("CLUSTER", "SETSLOT", "0", "NODE", to.ID)
+		from.Must("CLUSTER", "SETSLOT", "0", "NODE", to.ID)
 	})
 	var out bytes.Buffer
 	status := manager.Main([]string{"backup", to.address(), dir}, nil, &out, onWrite(move)) // standard error tells of each snapshot

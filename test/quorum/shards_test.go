@@ -238,6 +238,10 @@ func TestShardsWithOneIDGetDifferentOnes(t *testing.T) {
 	}, append(kept, drained...).explain)
 
 	for _, m := range drained {
+		wait.For(t, "the member's group names its shard", func() bool {
+			text, _ := os.ReadFile(m.stateFile()) // an error leaves it empty
+			return strings.Contains(string(text), m.ask("CLUSTER MYSHARDID"))
+		}, m.explain)
 		m.want("CONFIG SET cluster-allow-replica-migration yes", "OK")
 	}
 	drained[0].await("CLUSTER MIGRATESLOTS SLOTSRANGE 8192 16383 NODE "+kept[0].id(), "OK")
