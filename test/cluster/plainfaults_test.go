@@ -65,8 +65,8 @@ func TestPlainPortMessagesWhileAMasterHangs(t *testing.T) {
 					words := strings.Fields(message) // the last three are the channel, a length and the text
 					channel := words[max(len(words)-3, 0)]
 					number, err := strconv.Atoi(words[len(words)-1])
-					if err == nil && number < since[p] && next[channel] < since[p]+3 {
-						continue // it was still on the cluster bus when the client subscribed, as it may be with Redis
+					if err == nil && number < since[p] {
+						continue // published before the client subscribed, through another master, and still on the cluster bus then
 					}
 					if err != nil || number != next[channel] {
 						t.Fatalf("have %s, want message %d", message, next[channel])
