@@ -156,7 +156,7 @@ func (m *Machine) accuseTo(judge, n *Node) {
 	if judge.out == nil || judge.is(bus.Myself|bus.Handshake|bus.MaybeDown|bus.Down) {
 		return
 	}
-	m.tell(judge.out, m.tellOf(m.header(bus.Pong, 1), n))
+	m.tell(judge.out, m.tellOf(m.header(bus.Pong, 1), n), false)
 }
 
 // convict flags a node as down if this node and a majority of the masters cannot reach it, and tells

@@ -197,15 +197,18 @@ func (m *Machine) ping(l *busLink, t bus.Type) {
 		}
 		l.asks++
 	}
-	m.tell(l, m.gossip(t, l.node))
+	m.tell(l, m.gossip(t, l.node), false)
 }
 
-// tell sends a Ping, Pong or Meet whose gossip is complete.
-func (m *Machine) tell(l *busLink, b []byte) {
+// tell sends a Ping, Pong or Meet whose gossip is complete. extensible says that the receiver reads extensions, even if it is not known yet:
+// a new node that is made a replica at once would otherwise have a wrong shard ID for seconds.
+func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 	bus.SetMark(b, bus.Extensions)
-	if l.node != nil && l.node.is(bus.Extensible) {
+	if extensible || l.node != nil && l.node.is(bus.Extensible) {
 		e := bus.Extension{Hostname: m.self.Hostname, Name: m.self.Name, Shard: m.self.Shard}
-		m.bans.tell(&e, m.now, l.node.pardons)
+		if l.node != nil {
+			m.bans.tell(&e, m.now, l.node.pardons)
+		}
 		b = bus.AppendExtensions(b, &e)
 	}
 	m.send(l, bus.Finish(b), machine.Unsaved)

@@ -80,7 +80,7 @@ func (m *Machine) answer(l *busLink) {
 			n.promised, n.resigned = max(n.promised, m.now+m.timeoutOf(n)), false
 		}
 	}
-	m.tell(l, b)
+	m.tell(l, b, m.packet.Marks&bus.Extensions != 0)
 }
 
 // withholds reports whether the answer to the present packet must not let its sender take writes for longer: this node

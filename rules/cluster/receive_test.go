@@ -57,3 +57,22 @@ func TestLatePacketsDoNotMoveAReplica(t *testing.T) {
 		t.Errorf("the replica follows %s, slot 0 belongs to %s", m.self.master.ID, m.OwnerOf(0).ID)
 	}
 }
+
+// A node that has just joined may be made a replica before its master knows it. The first Pong has to tell it the shard.
+func TestStrangerLearnsTheShardFromItsFirstPong(t *testing.T) {
+	m, _, _, _ := newReplica(t)
+	m.Step(100, Sight{}, Accepted{Link: Inbound})
+	h := bus.Header{Type: bus.Ping, Sender: bus.ID{'d'}, Flags: bus.Master, Marks: bus.Extensions, Slots: &noSlots}
+	m.Step(100, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
+	var pong bus.Packet
+	for _, out := range m.Take() {
+		if send, ok := out.Do.(Send); ok {
+			if _, err := pong.Parse(send.Packet); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if pong.Type != bus.Pong || pong.Shard != m.self.Shard {
+		t.Errorf("the answer has the type %v and the shard %s", pong.Type, pong.Shard)
+	}
+}
