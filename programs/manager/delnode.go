@@ -53,7 +53,7 @@ func (s *session) delNode(words []string) error {
 	if err := s.checkNoImportedKeys(gone); err != nil {
 		return err
 	}
-	if err := s.checkSourcesAnswer(gone, down); err != nil {
+	if err := s.checkSourcesAnswer(); err != nil {
 		return err
 	}
 	redirections, err := s.findRedirections(gone, down)
@@ -136,20 +136,25 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 			}
 		}
 	}
-	return nil
+	if gone.IsReplica() || gone.memberID() == "" {
+		return nil
+	}
+	databases, err := gone.databases() // the slot may have been closed on this side only
+	if len(databases) > 0 {
+		return fmt.Errorf("[ERR] Node %s is not empty: it has keys of slots that it does not own. kvorum cluster fix moves them to their "+
+			"owners. If it is a replaced master with outdated keys, stop it instead, and call del-node again.", gone.address())
+	}
+	return err
 }
 
-// checkSourcesAnswer returns an error if a shard with min-sync-replicas imports a slot whose owner does not answer, and may still know
-// the node as its target. It would close the slot when it returns.
-func (s *session) checkSourcesAnswer(gone *node, down bool) error {
-	for _, n := range s.masters() {
-		if n != gone && n.ID != gone.MasterID && (!down || gone.IsReplica()) {
-			continue
-		}
+// checkSourcesAnswer returns an error if a node with min-sync-replicas imports a slot whose owner does not answer. Nobody can tell which
+// node the owner knows as its target, and it would close the slot if that one were forgotten.
+func (s *session) checkSourcesAnswer() error {
+	for _, n := range s.nodes {
 		for _, open := range n.Importing {
 			if s.ownerOf(open.Slot) == nil && n.memberID() != "" {
-				return fmt.Errorf("[ERR] Slot %d is migrating to %s, and its owner does not answer. Wait until it is back or has failed over, "+
-					"and finish the migration with kvorum cluster fix.", open.Slot, n.address())
+				return fmt.Errorf("[ERR] Slot %d is migrating to the shard of %s, and its owner does not answer. Wait until it is back or has "+
+					"failed over, and finish the migration with kvorum cluster fix.", open.Slot, n.address())
 			}
 		}
 	}

@@ -181,6 +181,9 @@ func (s *session) fixOpen(number int) error {
 	if err != nil {
 		return err
 	}
+	if err := s.closeLeftovers(b); err != nil {
+		return err
+	}
 	if b.owner == nil && b.goesOn() {
 		b.owner = b.migrating[0]
 	}
@@ -210,6 +213,31 @@ func (s *session) fixOpen(number int) error {
 		}
 	}
 	return b.unknown()
+}
+
+// closeLeftovers closes a slot on masters that import it in vain: its owner, which has min-sync-replicas, migrates it to another one, and
+// they have no keys of it.
+func (s *session) closeLeftovers(b *broken) error {
+	if len(b.migrating) != 1 || len(b.importing) < 2 || b.migrating[0].memberID() == "" {
+		return nil
+	}
+	isTarget := func(n *node) bool {
+		return slices.Contains(b.migrating[0].Migrating, plan.OpenSlot{Slot: b.slot, Peer: n.ID})
+	}
+	if !slices.ContainsFunc(b.importing, isTarget) {
+		return nil
+	}
+	for _, n := range slices.Clone(b.importing) {
+		if isTarget(n) || slices.Contains(b.owners, n) {
+			continue
+		}
+		s.step(">>> Setting %d as STABLE in %s\n", b.slot, n.address())
+		if err := n.setSlots([]int{b.slot}, "STABLE", ""); err != nil {
+			return err
+		}
+		b.importing = without(b.importing, n)
+	}
+	return nil
 }
 
 // goesOn reports whether a slot is on its way from a node with min-sync-replicas to the only other node with keys of it. Such a move is
@@ -262,11 +290,11 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 	return best, nil
 }
 
-// candidates returns the masters that may get an open slot. A sole owner with min-sync-replicas keeps it: it has the acknowledged writes,
-// however many outdated keys another node has.
+// candidates returns the masters that may get an open slot. A sole owner with min-sync-replicas keeps a slot that it does not
+// migrate: it has the acknowledged writes, however many outdated keys another node has.
 func (s *session) candidates(number int) []*node {
 	owners := slices.DeleteFunc(s.masters(), func(n *node) bool { return !n.Slots.Has(number) })
-	if len(owners) == 1 && owners[0].memberID() != "" {
+	if len(owners) == 1 && owners[0].memberID() != "" && !isOpen(owners[0].Migrating, number) {
 		return owners
 	}
 	return s.masters()

@@ -62,6 +62,9 @@ func TestReplacedTargetStaysWhileItsSourceIsDown(t *testing.T) {
 	target[2].awaitMaster(heir)
 	wait.For(t, "the new master imports", func() bool { return strings.Contains(heir.ask("CLUSTER NODES"), "-<-") }, heir.explain)
 	heir.wantNoRemoval(replaced, "its owner does not answer")
+	wait.For(t, "the replica knows of the migration", func() bool { return strings.Contains(target[2].ask("CLUSTER NODES"), "-<-") }, target.explain)
+	heir.must(heir.Kill())
+	target[2].wantNoRemoval(replaced, "its owner does not answer")
 }
 
 // A master that has restarted answers, but does not lead its group before an election.
@@ -111,4 +114,27 @@ func TestFixLeavesASlotWithItsOwner(t *testing.T) {
 	from.setSlot("STABLE")
 	manage(t, "fix", from.address(), "--yes")
 	from.want("MGET {b}moved {b}new {b}stays", "1 1 1")
+}
+
+// An operator has closed the slot on the target only. The keys that have moved are still there.
+func TestMasterWithKeysOfNoOpenSlotStays(t *testing.T) {
+	t.Parallel()
+	source, target := startFirstMigration(t, 2)
+	target[0].setSlot("STABLE")
+	source[0].wantNoRemoval(target[0].id(), "is not empty")
+}
+
+// A third master imports the slot, too, since an aborted attempt. The migration goes on: on the way back clients would miss the keys.
+func TestFixFinishesAMigrationDespiteALeftoverImport(t *testing.T) {
+	t.Parallel()
+	source, target, third := startNodes(t, 2), startNodes(t, 2), startNodes(t, 2)
+	formCluster(source, target, third)
+	from, to := source.awaitWhole(), target.awaitWhole()
+	from.await("MSET {b}moved 1 {b}stays 1 {b}too 1", "OK")
+	third.awaitWhole().setSlot("IMPORTING " + from.id())
+	to.setSlot("IMPORTING " + from.id())
+	from.setSlot("MIGRATING " + to.id())
+	from.want(migrateTo(to, "{b}moved"), "OK")
+	manage(t, "fix", from.address(), "--yes")
+	to.want("MGET {b}moved {b}stays {b}too", "1 1 1")
 }
