@@ -29,6 +29,7 @@ type node struct {
 	dir    string
 	first  []string // directives of the deployment, for every node
 	args   []string // directives of the user, for servers
+	mark   string   // value of markDirective in this run
 	lock   *os.File // every node inherits it
 	cmd    *exec.Cmd
 	done   chan struct{} // closed when the process has ended
@@ -57,6 +58,9 @@ func (n *node) start(s child.Starter) error {
 		return err
 	}
 	if n.role != isProxy { // a proxy has the password of the servers: see setProxyPassword
+		if err := n.prepareConfig(); err != nil {
+			return err
+		}
 		password, _ := directiveOf("requirepass", n.configPath(), n.directives())
 		if err := n.usePassword(password); err != nil {
 			return err

@@ -39,12 +39,20 @@ func (n *node) passwordArgs() []string {
 	user, _ := directiveOf("masteruser", n.configPath(), n.args)
 	switch {
 	case !found:
-	case n.role == isSentinel:
+	case n.role == isSentinel && !n.hasSentinelUser():
 		return []string{"--sentinel", "auth-pass", masterName, password}
 	case n.hasData() && (user == "" || user == "default"):
 		return []string{"--masterauth", password} // the user's directives come later, and win
 	}
 	return nil
+}
+
+// hasSentinelUser reports whether a Sentinel authenticates at the servers as a user of its own, who has another password than requirepass.
+func (n *node) hasSentinelUser() bool {
+	return slices.ContainsFunc(directivesIn(n.configPath()), func(words []string) bool {
+		return len(words) == 4 && words[0] == "sentinel" && strings.EqualFold(words[1], "auth-user") && words[2] == masterName &&
+			words[3] != "" && words[3] != "default"
+	})
 }
 
 // checkProtected returns an error if a server admits everybody although the user's directives have a password. The cause is in a place

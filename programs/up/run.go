@@ -99,7 +99,7 @@ func (r *run) begin(args []string) (bool, error) {
 	r.plain = r.opensPlainPorts(args)
 	var proxy *node
 	for _, s := range r.d.nodes() {
-		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, lock: r.locks.nodes, health: healthConn{trust: trust}}
+		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, mark: newMark(), lock: r.locks.nodes, health: healthConn{trust: trust}}
 		if s.role == isProxy {
 			proxy = n
 			continue
@@ -113,9 +113,6 @@ func (r *run) begin(args []string) (bool, error) {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		n.first = append(n.first, n.passwordArgs()...)
-		if err := n.prepareConfig(); err != nil {
-			return false, err
-		}
 		if err := n.start(r.starter); err != nil {
 			return false, err
 		}

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -18,8 +19,13 @@ import (
 //	the user types kvorum up      the directives; prepareConfig removes from the file what would override them
 //	kvorum up restarts a node     the file if it was rewritten since; otherwise the directives, as before
 //
-// The dir line tells a rewritten file from one that was only edited, and so lacks the directives: CONFIG REWRITE always writes that line,
-// and prepareConfig removes it. The line has no effect, because every node gets --dir.
+// A file that was only edited, or restored from a copy, may lack the directives, and the password among them. So each run adds a directive
+// of its own with a random value, the mark: a file has it only if CONFIG REWRITE has saved the directives of this run there.
+
+// markDirective carries the mark. A server accepts and saves it, but it has no effect.
+const markDirective = "proc-title-template"
+
+func newMark() string { return "kvorum-up-" + rand.Text() }
 
 // wordsOf returns the words of a configuration line, with the directive's name in lower case. There are at least two, which may be empty.
 func wordsOf(line string) []string {
@@ -39,14 +45,18 @@ func directivesOf(args []string) (list [][]string) {
 	return list
 }
 
-// directiveOf returns the last value of a directive in a configuration file, which need not exist, and the directives after it.
-func directiveOf(name, file string, args []string) (value string, found bool) {
+// directivesIn returns the lines of a configuration file, which need not exist, each as wordsOf does.
+func directivesIn(file string) (list [][]string) {
 	text, _ := os.ReadFile(file) // the server reports a file that it cannot read
-	var list [][]string
 	for line := range strings.Lines(string(config.Decode(text))) {
 		list = append(list, wordsOf(line))
 	}
-	for _, words := range append(list, directivesOf(args)...) {
+	return list
+}
+
+// directiveOf returns the last value of a directive in a configuration file and the directives after it.
+func directiveOf(name, file string, args []string) (value string, found bool) {
+	for _, words := range append(directivesIn(file), directivesOf(args)...) {
 		if len(words) == 2 && words[0] == name {
 			value, found = words[1], true
 		}
@@ -56,13 +66,19 @@ func directiveOf(name, file string, args []string) (value string, found bool) {
 
 func (n *node) configPath() string { return filepath.Join(n.dir, configFile) }
 
+// rewritten reports whether CONFIG REWRITE has saved the directives of this run in the node's file.
+func (n *node) rewritten() bool {
+	mark, _ := directiveOf(markDirective, n.configPath(), nil)
+	return mark == n.mark
+}
+
 // directives returns the directives for the next start of a server or a Sentinel.
 func (n *node) directives() []string {
-	all := n.first
+	all := append([]string{"--" + markDirective, n.mark}, n.first...)
 	if n.hasData() {
-		all = slices.Concat(n.first, n.args)
+		all = append(all, n.args...)
 	}
-	if _, rewritten := directiveOf("dir", n.configPath(), nil); !rewritten {
+	if !n.rewritten() {
 		return all
 	}
 	var kept []string
@@ -75,8 +91,11 @@ func (n *node) directives() []string {
 	return kept
 }
 
-// prepareConfig makes the file of a server or a Sentinel yield to the directives that the user has just typed.
+// prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them.
 func (n *node) prepareConfig() error {
+	if n.rewritten() {
+		return nil
+	}
 	path := n.configPath()
 	_ = os.Chmod(path, secretMode) // CONFIG REWRITE may add a password at any time, and keeps the mode; the file may be another user's
 	old, _ := os.ReadFile(path)    // the node reports a file that it cannot read
@@ -93,7 +112,6 @@ func (n *node) prepareConfig() error {
 		words := wordsOf(line)
 		isUser := words[0] == "user" && n.hasData()
 		switch {
-		case words[0] == "dir":
 		case isUser && typedUsers[words[1]]: // a server refuses a user that is declared twice
 		case isUser && words[1] == "default" && hasPassword && !hasOnlyPassword(words[2:], password):
 			rules := slices.DeleteFunc(words[2:], isPasswordRule)

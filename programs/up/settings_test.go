@@ -227,3 +227,44 @@ func TestSentinelRestartsFromItsFile(t *testing.T) {
 	p.stop()
 	started(t, append(args, "")...)
 }
+
+// Neither a dir line by hand nor the copy of a file that was rewritten in an earlier run replaces the directives after a crash.
+func TestRestartKeepsThePassword(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, args...)
+	wantReply(t, ask(t, port+1, "CONFIG", "REWRITE"), "OK")
+	p.stop()
+	older := editFile(t, nodeFile(dir, port+1, "kvorum.conf"), func(old string) string { return old })
+
+	p = started(t, append(args, "--", "--requirepass", "secret", "--maxmemory", "100mb")...)
+	editFile(t, nodeFile(dir, port, "kvorum.conf"), func(old string) string { return old + "dir ./\n" })
+	editFile(t, nodeFile(dir, port+1, "kvorum.conf"), func(string) string { return older })
+	crash(t, p, port+1, "secret")
+	crash(t, p, port, "secret")
+	for _, node := range []int{port, port + 1} {
+		var reply string
+		until(t, "that the node is back", p, func() bool {
+			reply = ask(t, node, "INFO", "server")
+			return strings.HasPrefix(reply, "NOAUTH") || strings.HasPrefix(reply, "# Server")
+		})
+		wantReply(t, reply, "NOAUTH")
+		wantReply(t, askWith(node, "secret", "CONFIG", "GET", "maxmemory"), "104857600")
+	}
+}
+
+// requirepass is not the password of a Sentinel's own user.
+func TestSentinelKeepsItsUser(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"sentinel", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir, "--",
+		"--requirepass", "secret", "--user", "watcher", "on", ">own", "~*", "&*", "+@all"}
+	p := started(t, args...)
+	wantReply(t, ask(t, port+20000, "SENTINEL", "SET", "mymaster", "auth-user", "watcher", "auth-pass", "own"), "OK")
+	p.stop()
+	p = started(t, args...)
+	until(t, "that the Sentinel authenticates as its user", p, func() bool {
+		return strings.Contains(askWith(port, "secret", "CLIENT", "LIST"), "user=watcher")
+	})
+}

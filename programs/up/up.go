@@ -27,7 +27,8 @@ With sentinel and replication, the master endpoint (first port + 250) always
 leads to the current master. The directive --requirepass also configures
 replicas, Sentinels and the proxy, and makes the dashboard require a login.
 Directives override the nodes' configuration files. A crashed node is restarted
-with the settings that CONFIG REWRITE has saved since.
+with the settings that CONFIG REWRITE has saved since, except those in a file
+given with --include.
 
   --masters N    number of masters in a cluster (3)
   --replicas N   replicas per master (2; 1 in a cluster without --sync)
