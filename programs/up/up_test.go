@@ -64,10 +64,12 @@ func reserve(t *testing.T, count int) int {
 			t.Fatal(err)
 		}
 		syscall.CloseOnExec(fd)
+		ok = syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
+		// Only now: with the option, the bind would also succeed on a port that another test has reserved.
 		if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
 			t.Fatal(err)
 		}
-		return fd, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
+		return fd, ok
 	}
 	for range 100 {
 		first := 10000 + rand.IntN(2500)
