@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"kvorum/netloop"
+	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/survey"
 )
 
@@ -29,6 +30,8 @@ type Options struct {
 	CertFile, KeyFile string    // certificate and key with which the page speaks TLS itself
 	BackupDir         string    // "": no backups
 	Log               io.Writer // the log gets a line of JSON for each login and each change
+
+	Supervisor act.Supervisor
 }
 
 // Dashboard is a page that is being served.

@@ -97,7 +97,7 @@ func (js *jobs) wait() {
 
 // plan says what an action would do.
 func (d *Dashboard) plan(ctx context.Context, who *person, r act.Request) (any, error) {
-	plan, err := act.Prepare(ctx, act.Scene{Survey: d.survey, Login: who.login, BackupDir: d.options.BackupDir}, r)
+	plan, err := act.Prepare(ctx, act.Scene{Survey: d.survey, Login: who.login, BackupDir: d.options.BackupDir, Supervisor: d.options.Supervisor}, r)
 	if err != nil {
 		return nil, err
 	}

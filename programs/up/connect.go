@@ -31,7 +31,7 @@ func (r *run) endpoints(auth string) string {
 		return d.connect(option)
 	}
 	plain := &deployment{Kind: single, Port: r.d.Port + plainOffset, TLS: r.d.TLS}
-	const following = "Connect with any client (port %d always leads to the current master):\n%s"
+	const following = "Connect with any client (port %d follows the master):\n%s"
 	switch {
 	case r.proxy != nil && r.d.Kind == sentinel:
 		return fmt.Sprintf(following+"\nOr with a Sentinel-aware client:\n%s", plain.Port, lines(plain), lines(r.d))

@@ -91,14 +91,15 @@ func (r *run) saveMaster() {
 }
 
 // followMaster notes when the newest look has found another master, and tells the proxy. A node stays the master for as long as it has
-// that role. Its successor is the master that it follows, a replica that is promoted afterwards, or the node that has got its replicas. A
-// replica that was detached earlier lacks the later writes, and so does a former master that returns.
+// that role. Its successor is the master that it follows, a replica that is promoted afterwards, or, after a SHUTDOWN, the node that has
+// got its replicas. A replica that was removed, or detached earlier, lacks the later writes, and so does a former master that returns.
 func (r *run) followMaster() {
 	if r.d.Kind != replication {
 		return
 	}
 	s := &r.succession
 	present := r.nodeAt(s.master)
+	r.followRemovals(present)
 	for _, n := range r.nodes {
 		if n.seen.master == present.port {
 			s.replicas[n.port] = true
@@ -123,34 +124,42 @@ func (r *run) followMaster() {
 	r.showMaster()
 }
 
-// successor returns the node that has replaced a master, or nil.
-func (r *run) successor(present *node) *node {
-	source := present
+// sourceOf returns the node at the top of a node's chain of masters, which may be that node itself.
+func (r *run) sourceOf(n *node) *node {
+	source := n
 	for range r.nodes { // replicas may form a chain, or a cycle
 		if above := r.nodeAt(source.seen.master); above != nil {
 			source = above
 		}
 	}
-	if source.servesAsMaster() {
-		return source
-	}
-	needed := whenSilent
-	if present.ended() || present.seen.master != 0 {
-		needed = whenEnded
+	return source
+}
+
+// successor returns the node that has replaced a master, or nil.
+func (r *run) successor(present *node) *node {
+	if source := r.sourceOf(present); source.servesAsMaster() {
+		return source // even a removed one: the user has given up the master's data for it
 	}
 	hasReplicas := func(master *node) bool { // of the present master
 		return slices.ContainsFunc(r.nodes, func(n *node) bool { return r.succession.replicas[n.port] && n.seen.master == master.port })
 	}
+	mayStillFollow := func(n *node) bool { return r.succession.replicas[n.port] && silent(&n.seen) && !n.ended() }
+	needed := whenSilent
+	if present.ended() || present.seen.master != 0 {
+		needed = whenEnded
+	} else if hasReplicas(present) || slices.ContainsFunc(r.nodes, mayStillFollow) {
+		return nil // it may only be slow, and a failover would have moved its replicas
+	}
 	for _, n := range r.nodes {
-		hasItsReplicas := present.ended() && hasReplicas(n) && !hasReplicas(present)
-		if n.servesAsMaster() && (r.succession.claims[n.port] >= needed || hasItsReplicas) {
+		hasItsReplicas := present.stays && hasReplicas(n) && !hasReplicas(present)
+		if n.servesAsMaster() && !n.isRemoved() && (r.succession.claims[n.port] >= needed || hasItsReplicas) {
 			return n
 		}
 	}
 	return nil
 }
 
-// mastersWarning returns what the user must know if kvorum up replication has several masters, or "".
+// mastersWarning returns what the user must know if kvorum up replication has several masters, or its endpoint leads to none, or "".
 func (r *run) mastersWarning() string {
 	var ports []string
 	for _, n := range r.nodes {
@@ -158,7 +167,15 @@ func (r *run) mastersWarning() string {
 			ports = append(ports, n.name())
 		}
 	}
-	if r.d.Kind != replication || len(ports) < 2 {
+	if r.d.Kind != replication {
+		return ""
+	}
+	present := r.nodeAt(r.succession.master)
+	if present != nil && (present.seen.master != 0 || silent(&present.seen) && len(ports) > 0) {
+		return fmt.Sprintf("the master endpoint leads to %d, which is down or a replica. It follows when that server runs and replicates "+
+			"from another master of this deployment; REPLICAOF discards its data.", present.port)
+	}
+	if len(ports) < 2 {
 		return ""
 	}
 	text := fmt.Sprintf("there are %d masters (%s), and their data may differ.", len(ports), strings.Join(ports, ", "))

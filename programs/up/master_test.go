@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/internal/child"
 )
 
 // awaitTwoMasters waits until the status warns of two masters, and names the one that has the endpoint.
@@ -65,4 +67,68 @@ func TestEndpointWithoutASavedMaster(t *testing.T) {
 	p = started(t, args...)
 	awaitTwoMasters(t, p, dir, port+1)
 	awaitWritesAt(t, following(t, p, port), port+1)
+}
+
+// wantEndpoint ends the program, which completes its look first, and checks which master it has saved.
+func wantEndpoint(t *testing.T, p *program, dir string, port int) {
+	t.Helper()
+	p.stop()
+	if saved, err := os.ReadFile(filepath.Join(dir, "master.port")); string(saved) != fmt.Sprintln(port) {
+		t.Fatalf("the endpoint leads to %q, want %d; error %v\n%s", saved, port, err, p.output())
+	}
+}
+
+// detach makes a replica a master, and waits until a look has found that.
+func detach(t *testing.T, p *program, port int) {
+	t.Helper()
+	wantReply(t, ask(t, port, "REPLICAOF", "NO", "ONE"), "OK")
+	p.await(fmt.Sprintf("%d was promoted to master", port))
+}
+
+// attach makes a node a replica, and waits until a look has found that.
+func attach(t *testing.T, p *program, port, master int) {
+	t.Helper()
+	wantReply(t, ask(t, port, "REPLICAOF", "127.0.0.1", strconv.Itoa(master)), "OK")
+	p.await(fmt.Sprintf("%d is now a replica of %d", port, master))
+}
+
+func TestSlowMasterKeepsTheEndpoint(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	p := started(t, "replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
+	if err := child.Pause(pid(t, port)); err != nil {
+		t.Fatal(err)
+	}
+	detach(t, p, port+2)
+	wantEndpoint(t, p, dir, port)
+}
+
+// A replica that was detached earlier does not inherit the endpoint by a crash, although it has the other replica.
+func TestCrashAloneDoesNotMoveTheEndpoint(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	p := started(t, args...)
+	detach(t, p, port+1)
+	p.stop()
+	p = started(t, args...) // now the detachment is certain to be an earlier one
+	attach(t, p, port+2, port+1)
+	crash(t, p, port, "")
+	wantEndpoint(t, p, dir, port)
+}
+
+// The endpoint stays with a master that was shut down after its only replica was detached, and the status says so.
+func TestStatusNamesAnEndpointWithoutAMaster(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	p := started(t, args...)
+	detach(t, p, port+1)
+	p.stop()
+	p = started(t, args...)
+	shutDown(t, port)
+	until(t, "that the status warns", p, func() bool {
+		text, _ := run(t, "status", "--dir", dir)
+		return strings.Contains(text, fmt.Sprintf("endpoint leads to %d, which is down", port))
+	})
 }

@@ -65,6 +65,7 @@ func (r *run) startPage(port string) error {
 		return err
 	}
 	o := dashboard.Options{Listen: client.Address(host, r.d.Port+pageOffset), BackupDir: filepath.Join(r.dir, backupFolder), Log: log}
+	o.Supervisor = r.supervisor()
 	if port != "" {
 		o.Listen = host + ":" + port
 	}

@@ -39,6 +39,7 @@ type run struct {
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
 
 	succession succession
+	removal    sync.Mutex // keeps a look from falling between the mark of a removed replica and its detachment, which would undo the mark
 }
 
 // portsInUse says which ports of a deployment another program has.
@@ -160,7 +161,12 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 		// A group that is just forming takes writes a moment before it could fail over.
 		forming := r.d.Sync && time.Since(troubleAt) < patience && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
 		if trouble == "" && !forming {
-			r.sayStarted(time.Since(began))
+			r.forgetRemovals()
+			r.sayStarted(time.Since(began), "")
+			return true, nil
+		}
+		if trouble != "" && time.Since(began) > patience && r.staysIncomplete() {
+			r.sayStarted(time.Since(began), trouble)
 			return true, nil
 		}
 		if trouble != "" && time.Now().After(next) {
@@ -203,13 +209,13 @@ func (r *run) startTrouble() (trouble string, err error) {
 	return trouble, nil
 }
 
-// sayStarted tells that the start is over, and what the masters warn of.
-func (r *run) sayStarted(took time.Duration) {
+// sayStarted tells that the start is over, and what the masters warn of. trouble is "" unless the deployment stays incomplete.
+func (r *run) sayStarted(took time.Duration, trouble string) {
 	word := "Healthy"
 	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
 		word = "Running, but not accepting writes,"
 	}
-	if slices.ContainsFunc(r.nodes, (*node).isLocked) {
+	if trouble != "" || slices.ContainsFunc(r.nodes, (*node).isLocked) {
 		word = "Running"
 	}
 	r.say("%s after %.1f s.", word, took.Seconds())
@@ -218,7 +224,13 @@ func (r *run) sayStarted(took time.Duration) {
 		pids[i] = fmt.Sprintf("%d=%d", n.port, n.cmd.Process.Pid)
 	}
 	r.say("Process IDs by port: %s", strings.Join(pids, " "))
+	if trouble != "" {
+		r.say("Warning: %s", trouble)
+	}
 	for _, n := range r.nodes {
+		if trouble != "" && n.isRemoved() {
+			r.say("Warning: %d was removed in the dashboard, where you can add it again.", n.port)
+		}
 		if n.isLocked() {
 			r.say("Warning: %d %s", n.port, locked)
 		}
@@ -260,8 +272,10 @@ func (r *run) follow() {
 			r.event("all nodes were shut down")
 			return
 		}
+		r.removal.Lock()
 		r.look()
 		r.followMaster()
+		r.removal.Unlock()
 		r.followPassword()
 		r.renewProxy()
 		r.renewPage()

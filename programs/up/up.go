@@ -23,8 +23,8 @@ reports events until Ctrl-C stops it. Data persists across restarts.
 
 Each cluster node has a proxy port (its port + 250) for clients that are not
 cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
-With sentinel and replication, the master endpoint (first port + 250) always
-leads to the current master. The directive --requirepass also configures
+With sentinel and replication, the master endpoint (first port + 250) follows
+the master through failovers. The directive --requirepass also configures
 replicas, Sentinels and the proxy, and makes the dashboard require a login.
 Directives override the nodes' configuration files. A crashed node is restarted
 with the settings that CONFIG REWRITE has saved since, except those in a file

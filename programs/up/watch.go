@@ -68,6 +68,9 @@ func (w *watcher) compare(r *run) {
 		}
 		switch {
 		case old.master == now.master:
+		case now.master == 0 && r.d.Kind == replication && n.isRemoved():
+			r.event("%d was removed from the deployment", n.port)
+			w.keepRole(r, n)
 		case now.master == 0:
 			r.event("%d was promoted to master, replacing %d", n.port, old.master)
 			w.keepRole(r, n)

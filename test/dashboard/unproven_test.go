@@ -250,3 +250,40 @@ func TestStopEndsTheTransferOfABackup(t *testing.T) {
 		t.Errorf("the action ends with %q, and leaves %q", job.Failed.Key, files)
 	}
 }
+
+// min-sync-replicas on a replica alone protects no write, and leaves it without a member when it is the master.
+func TestFailoverToAReplicaWhoseMasterHasNoSyncGroup(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	heir := master.startReplica()
+	heir.want("OK", "CONFIG", "SET", "min-sync-replicas", "1")
+	wait.For(t, "the replica reports the setting", func() bool { return strings.Contains(heir.ask("INFO", "replication"), "sync_promise:") })
+	p := startPage(t, "--connect", master.address()+","+heir.address())
+	failover := act.Request{Action: "failover", Group: master.address()}
+	p.awaitRisk(failover, "risk.replicas", heir.address(), "0")
+	master.kill()
+	p.awaitRisk(failover, "risk.writes", master.address())
+	p.awaitRisk(failover, "risk.two", master.address())
+}
+
+func TestFailoverReliesOnASyncGroupWhileTheMasterLeadsIt(t *testing.T) {
+	t.Parallel()
+	for _, turnedOff := range []bool{false, true} {
+		master := startServer(t, here, true, "--min-sync-replicas", "1", "--min-sync-timeout", "600000")
+		heir := master.startReplica("--min-sync-replicas", "1")
+		wait.For(t, "the replica is a member", func() bool { return strings.Contains(master.ask("INFO", "replication"), "sync_member1:") })
+		if turnedOff {
+			master.want("OK", "CONFIG", "SET", "min-sync-replicas", "0")
+			wait.For(t, "the master has left", func() bool { return !strings.Contains(master.ask("INFO", "replication"), "sync_promise:") })
+		}
+		p := startPage(t, "--connect", master.address()+","+heir.address())
+		p.await("the master has answered", func(now *survey.Picture) bool {
+			return slices.ContainsFunc(now.Nodes, func(n *survey.Node) bool { return n.Address == master.address() && n.State == survey.Answers })
+		})
+		master.kill()
+		plan := p.awaitRisk(act.Request{Action: "failover", Group: master.address()}, "risk.leftover", master.address())
+		if strings.Contains(keysOf(plan.Risks), "risk.writes") != turnedOff || strings.Contains(keysOf(plan.Steps), "step.elect") == turnedOff {
+			t.Errorf("turned off: %v; steps: %s; risks: %s", turnedOff, keysOf(plan.Steps), keysOf(plan.Risks))
+		}
+	}
+}

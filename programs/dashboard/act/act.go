@@ -59,6 +59,8 @@ type Scene struct {
 	Survey    *survey.Survey
 	Login     reach.Login
 	BackupDir string // "" if backups are not offered
+
+	Supervisor Supervisor
 }
 
 // Progress is told what an action does. Several goroutines may use it.

@@ -50,7 +50,7 @@ func (p *planner) failover() error {
 		promoted = p.unlessAborted(old.Address, promoted)
 		host, port := reach.Split(heir.Address)
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
-	case heir.Promises:
+	case old.HasMember(heir):
 		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	default:
 		p.risk("risk.two", old.Address)
@@ -114,8 +114,8 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 	if len(g.Sentinels) > 0 { // they make their own choice
 		heirs = p.picture.Where(func(n *survey.Node) bool { return slices.Contains(g.Replicas, n.Address) && n.Works() && !n.Unwanted })
 	}
-	// A member of a min-sync-replicas group first gets every acknowledged write.
-	outsiders := slices.DeleteFunc(slices.Clone(heirs), func(n *survey.Node) bool { return n.Promises })
+	// A member of the master's min-sync-replicas group first gets every acknowledged write.
+	outsiders := slices.DeleteFunc(slices.Clone(heirs), old.HasMember)
 	switch {
 	case len(outsiders) == 0:
 	case !alive:
@@ -130,6 +130,7 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 		p.risksOfPromotion(g, n)
 	}
 	p.risksOfUsers(old, heirs, rulesCache{})
+	p.riskOfEndpoint(old, heir)
 	for _, proxy := range p.picture.PinnedTo(old) {
 		p.risk("risk.proxy.failover", proxy.Address, old.Address)
 	}
@@ -192,7 +193,7 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit) {
 		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
-	p.riskOfFewReplicas(heir.Address, len(followers))
+	p.riskOfFewReplicas(heir.Address, p.picture.Where(func(n *survey.Node) bool { return slices.Contains(followers, n.Address) }))
 }
 
 // lockedOut reports whether a master rejects the credentials with which a server would replicate from it. They are tried, because the
@@ -209,14 +210,14 @@ func (p *planner) lockedOut(replica, master string) bool {
 }
 
 // riskOfFewReplicas warns if a master needs more replicas for writes than it is about to have.
-func (p *planner) riskOfFewReplicas(master string, count int) {
+func (p *planner) riskOfFewReplicas(master string, replicas []*survey.Node) {
 	s := p.settings(master, "min-replicas-to-write", "min-replicas-max-lag", "min-sync-replicas")
-	needed := s.Number("min-sync-replicas")
-	if s.Number("min-replicas-max-lag") > 0 { // 0 turns min-replicas-to-write off
-		needed = max(needed, s.Number("min-replicas-to-write"))
-	}
-	if int64(count) < needed {
-		p.risk("risk.replicas", master, count)
+	members := slices.DeleteFunc(slices.Clone(replicas), func(n *survey.Node) bool { return !n.Promises })
+	switch {
+	case int64(len(members)) < s.Number("min-sync-replicas"): // only replicas that have the setting count for it
+		p.risk("risk.replicas", master, len(members))
+	case s.Number("min-replicas-max-lag") > 0 && int64(len(replicas)) < s.Number("min-replicas-to-write"): // a lag of 0 turns it off
+		p.risk("risk.replicas", master, len(replicas))
 	}
 }
 
@@ -226,7 +227,7 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 	switch {
 	case len(working) <= len(voters)/2:
 		p.risk("risk.takeover")
-		if alive && !heir.Promises { // failover has named the loss for a master that is down
+		if alive && !old.HasMember(heir) { // failover has named the loss for a master that is down
 			p.risk("risk.takeover.writes", old.Address)
 			p.risksOfLostKeys(old, heir)
 		}

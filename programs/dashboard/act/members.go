@@ -167,7 +167,11 @@ func (p *planner) remove() error {
 		if err != nil {
 			return err
 		}
-		return p.manage(text.Say("step.remove", n.Address), "del-node", entry, n.ID)
+		if err := p.manage(text.Say("step.remove", n.Address), "del-node", entry, n.ID); err != nil {
+			return err
+		}
+		p.announceRemoval(gone)
+		return nil
 	case n.Role == survey.Master && g != nil && len(g.Replicas)+len(g.Sentinels) > 0:
 		return text.Say("error.has.replicas", n.Address)
 	case n.Role == survey.Sentinel:
@@ -221,6 +225,7 @@ func (p *planner) remove() error {
 		p.Survey.Forget(gone...)
 		return nil
 	})
+	p.announceRemoval(gone)
 	return nil
 }
 
@@ -237,7 +242,7 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	}
 	if n.Role == survey.Replica && n.Master == g.Master && p.picture.Node(g.Master).Works() {
 		others := slices.DeleteFunc(p.linkedTo(p.picture.Node(g.Master)), func(o *survey.Node) bool { return o == n })
-		p.riskOfFewReplicas(g.Master, len(others))
+		p.riskOfFewReplicas(g.Master, others)
 	}
 	if n.ID != "" && n.Role == survey.Replica {
 		p.risk("risk.reset", n.Address)

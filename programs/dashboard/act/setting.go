@@ -42,6 +42,7 @@ func (p *planner) setting() error {
 		p.maybeRewrite(t.Address, t.HasFile, p.loginAfter(name))
 	}
 	p.risksOfSetting(name, targets)
+	p.riskOfIncludes()
 	return nil
 }
 

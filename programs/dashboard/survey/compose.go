@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"kvorum/programs/dashboard/reach"
@@ -88,7 +89,10 @@ func (p *Picture) groupTheRest() {
 func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
-	n.Promises = info["sync_promise"] != ""
+	n.Promises, n.syncID = info["sync_promise"] != "", info["sync_id"]
+	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
+		n.syncMembers = append(n.syncMembers, reach.Pairs(info["sync_member"+strconv.Itoa(i)])["id"])
+	}
 	if !isProxy(info) {
 		n.RunID, n.LastKeys = info["run_id"], info.Keys()
 	}

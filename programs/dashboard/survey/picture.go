@@ -95,6 +95,9 @@ type Node struct {
 	offset int64    // how far a replica has followed its master
 	pinned []string // the masters of a proxy's fixed pool, which no failover changes
 	member *member  // only the owner's goroutine may use the member
+
+	syncID      string   // ID of the server in a min-sync-replicas group
+	syncMembers []string // IDs of the members of that group
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.
@@ -102,6 +105,11 @@ func (n *Node) Works() bool { return n.State == Answers && !n.Failed }
 
 // HasData reports whether the node is a master or a replica.
 func (n *Node) HasData() bool { return n.Role == Master || n.Role == Replica }
+
+// HasMember reports whether the node, in its newest answer, was the master of a min-sync-replicas group that has a replica as a member.
+func (n *Node) HasMember(replica *Node) bool {
+	return n.Role == Master && n.Promises && replica.Promises && slices.Contains(n.syncMembers, replica.syncID)
+}
 
 func (n *Node) down() bool { return n.State == Silent || n.Failed }
 

@@ -1,0 +1,44 @@
+package act
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"kvorum/programs/dashboard/survey"
+)
+
+// Supervisor describes the program that has started the nodes and restarts them. The zero value means that there is none.
+type Supervisor struct {
+	// Remove runs the step that takes nodes out of the deployment. Their roles would not tell a removal from a promotion.
+	Remove func(addresses []string, step func() error) error
+
+	Servers  []string // addresses of the servers that it has started
+	Endpoint string   // address that leads to the master if that is one of Servers; "" if there is none
+	Includes []string // files that Servers read after their configuration files
+}
+
+// announceRemoval has the supervisor run the plan's first step, which is the one that removes the nodes.
+func (p *planner) announceRemoval(addresses []string) {
+	remove, first := p.Supervisor.Remove, p.work[0]
+	if remove == nil {
+		return
+	}
+	p.work[0] = func(ctx context.Context, progress Progress) error {
+		return remove(addresses, func() error { return first(ctx, progress) })
+	}
+}
+
+// riskOfEndpoint warns if the master endpoint cannot follow a failover.
+func (p *planner) riskOfEndpoint(old, heir *survey.Node) {
+	if s := &p.Supervisor; s.Endpoint != "" && slices.Contains(s.Servers, old.Address) && !slices.Contains(s.Servers, heir.Address) {
+		p.risk("risk.endpoint", s.Endpoint, heir.Address)
+	}
+}
+
+// riskOfIncludes warns if a restart may undo a setting although it is saved.
+func (p *planner) riskOfIncludes() {
+	if files := p.Supervisor.Includes; len(files) > 0 {
+		p.risk("risk.include", strings.Join(files, ", "))
+	}
+}
