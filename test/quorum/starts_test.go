@@ -135,7 +135,7 @@ func TestEmptyFounderDoesNotEmptyItsReplicas(t *testing.T) {
 	t.Parallel()
 	g := startWithEmptyFounder(t)
 	g[2].want("GET x", "kept")
-	g[1].follow(g[0]) // an operator accepts the empty data
+	g[1].follow(g[0])                       // an operator accepts the empty data
 	g[1].awaitInfo("sync_promise", "holds") // the other replica may join, too, now that the master is not alone
 	g[1].await("DBSIZE", "0")
 }
