@@ -23,7 +23,7 @@ const loginView = () => h('section.card.login', { 'aria-labelledby': 'login' }, 
 
 function header(view) {
   const other = language === 'zh' ? 'en' : 'zh';
-  const link = (name, href) => h('a', { href, 'aria-current': view === href.slice(1).split('/')[0] && 'page', onclick: () => { live.asksLogin = !live.picture; } }, t(`view.${name}`));
+  const link = (name, href) => h('a', { href, 'aria-current': view === href.slice(1).split('/')[0] && 'page', onclick: () => { live.asksLogin &&= !live.picture; } }, t(`view.${name}`));
   return h('header', h('span.brand', 'kvorum', live.picture && h('bdi.name', live.picture.name)),
     h('nav', { 'aria-label': t('views') }, link('overview', '#'), link('keys', keysAddress()), link('console', '#console')),
     h('div.buttons',
