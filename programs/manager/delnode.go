@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/client"
 )
 
 // del-node makes all nodes forget one of them, and resets that one. Both steps can lose data: a reset empties a replica, and a source
@@ -104,12 +103,6 @@ func (s *session) isNeededForElection(n *node) bool {
 		return false
 	}
 	return n.mayHoldData() || master != nil && master.Slots.Len() > 0
-}
-
-// replication returns that section of a node's INFO; it is empty after an error.
-func (n *node) replication() client.Info {
-	text, _ := n.text("INFO", "replication")
-	return client.ParseInfo(text)
 }
 
 // mayHoldData reports whether a node has keys, imports a slot, or does not tell.

@@ -305,7 +305,8 @@ func (s *session) candidates(number int) []*node {
 // node claims it.
 func (s *session) chooseOwner(b *broken) (err error) {
 	s.step(">>> No single clear owner for the slot, selecting an owner by # of keys...\n")
-	if b.owner, err = mostKeys(s.candidates(b.slot), b.slot); err != nil {
+	b.owner, err = mostKeys(s.candidates(b.slot), b.slot)
+	if err != nil {
 		return err
 	}
 	s.warn("*** Configuring %s as the slot owner\n", b.owner.address())

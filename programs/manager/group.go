@@ -27,12 +27,17 @@ type syncMember struct {
 	away        bool
 }
 
+// replication returns that section of a node's INFO; it is empty after an error.
+func (n *node) replication() client.Info {
+	text, _ := n.text("INFO", "replication")
+	return client.ParseInfo(text)
+}
+
 // group returns the group that the node leads. A node that does not answer leads none.
 func (n *node) group() syncGroup {
 	g := syncGroup{master: n}
-	text, err := n.text("INFO", "replication")
-	info := client.ParseInfo(text)
-	if err != nil || info["role"] != "master" {
+	info := n.replication()
+	if info["role"] != "master" {
 		return g
 	}
 	g.needed = int(info.Number("sync_replicas_needed"))
