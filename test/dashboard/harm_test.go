@@ -241,3 +241,31 @@ func TestConsoleAsksBeforeItChangesTheDeployment(t *testing.T) {
 	}
 	master.want("slowlog-max-len 5", "CONFIG", "GET", "slowlog-max-len")
 }
+
+// The master has lost its data, one replica has the last copy, and another is in sync with the empty master.
+func TestFailoverOfAnEmptyMasterNamesTheLastCopy(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	master.want("OK", "SET", "a", "1")
+	full := master.startReplica()
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), full.address()))
+	master.kill()
+	master.Server = peer.StartUnder(t, nil, true, "--bind", here, "--port", master.port, "--repl-diskless-sync-delay", "0")
+	empty := master.startReplica()
+	failover := act.Request{Action: "failover", Group: master.address(), To: empty.address()}
+	p.awaitRisk(failover, "risk.heir.behind", full.address(), "1", empty.address(), "0")
+	failover.To = full.address()
+	wait.For(t, "the plan says how to promote the last copy", func() bool { return p.try("plan", failover, &shownPlan{}).Key == "error.heir.last" })
+}
+
+func TestApplyAcceptsASmallerLoss(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	master.want("OK", "SET", "old:a", "1")
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address()))
+	plan := p.awaitRisk(act.Request{Action: "purge", Prefix: "old:"}, "risk.purge", "1")
+	master.want("1", "DEL", "old:a")
+	p.must("run", fields{"id": plan.ID}, nil)
+}

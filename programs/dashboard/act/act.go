@@ -6,7 +6,7 @@
 // for is a list of steps, each a sentence with its commands.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
-// their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, similar key counts,
+// their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, no far greater loss of keys,
 // and no further risk. A5: a step that cannot be proved harmless has a risk that says what it can do.
 //
 // A Plan belongs to one goroutine at a time. The package must not know HTTP.
@@ -77,12 +77,30 @@ type Plan struct {
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
 	scene   Scene
-	request Request          // makes this plan again
-	layout  string           // the masters and their slots when the plan was made
-	counts  map[string]int64 // the key counts that the risks show, by the server or prefix that has the keys
+	request Request             // makes this plan again
+	layout  string              // the masters and their slots when the plan was made
+	counts  map[string]keyCount // the key counts that the risks show, by the server or prefix that has the keys
 	work    []func(ctx context.Context, progress Progress) error
 	unsaved []error // why configuration files could not be rewritten
 }
+
+// keyCount is a number of keys that a risk shows.
+type keyCount struct {
+	keys  int64
+	worse trend
+}
+
+// trend is the direction in which a change of a key count means a greater loss.
+type trend int
+
+const (
+	neither trend = iota
+	growing
+	shrinking
+)
+
+// tenfold reports whether a key count is of a higher order of magnitude than another.
+func tenfold(more, fewer int64) bool { return more > 0 && more >= 10*fewer }
 
 // planner makes a plan.
 type planner struct {
@@ -99,7 +117,7 @@ type planner struct {
 func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	picture, _ := scene.Survey.Picture()
 	p := &planner{Scene: scene, Request: r, ctx: ctx, picture: picture}
-	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture), counts: map[string]int64{}}
+	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture), counts: map[string]keyCount{}}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
 		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
@@ -166,8 +184,8 @@ func (p *Plan) Recheck(ctx context.Context) error {
 	}
 	for owner, count := range now.counts {
 		shown, known := p.counts[owner]
-		if known && count != shown && max(count, shown) >= 10*min(count, shown) {
-			return text.Say("error.recount", shown, count)
+		if known && (count.worse == growing && tenfold(count.keys, shown.keys) || count.worse == shrinking && tenfold(shown.keys, count.keys)) {
+			return text.Say("error.recount", shown.keys, count.keys)
 		}
 	}
 	return nil
@@ -204,9 +222,9 @@ func (p *planner) step(says text.Phrase, work func(ctx context.Context, progress
 
 func (p *planner) risk(key string, args ...any) { p.Risks = append(p.Risks, text.Say(key, args...)) }
 
-// counted notes a key count that a risk shows, for Recheck, and returns it.
+// counted notes the number of keys that an action deletes, for Recheck, and returns it.
 func (p *planner) counted(owner string, keys int64) int64 {
-	p.counts[owner] = keys
+	p.counts[owner] = keyCount{keys, growing}
 	return keys
 }
 

@@ -42,6 +42,8 @@ func (p *planner) failover() error {
 		return p.failoverBySentinel(g)
 	case p.picture.Cluster:
 		p.failoverInCluster(old, heir, alive)
+	case alive && p.hasLastCopy(old, heir):
+		return text.Say("error.heir.last", old.Address, heir.Address)
 	case alive:
 		// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
 		if !old.Promises && p.lockedOut(old.Address, heir.Address) {
@@ -86,6 +88,13 @@ func (p *planner) failover() error {
 	return nil
 }
 
+// hasLastCopy reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
+func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
+	had, known := p.keysOf(master)
+	info, err := p.info(p.ctx, replica.Address)
+	return err == nil && known && had == 0 && info.Keys() > 0 && info["master_link_status"] != "up" && !master.HasMember(replica)
+}
+
 // unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that
 // succeeds leaves it a replica.
 func (p *planner) unlessAborted(master string, promoted func(context.Context) (bool, error)) func(context.Context) (bool, error) {
@@ -121,12 +130,14 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 	case !alive:
 		p.risk("risk.writes", old.Address)
 		p.risksOfLostKeys(old, outsiders...)
-		p.risksOfOlderData(g, heir)
 	case len(g.Sentinels) > 0: // whether the master will swap roles cannot be known, and a Sentinel promotes the replica in any case
 		p.risk("risk.sentinel.writes", old.Address)
 		p.risksOfLostKeys(old, outsiders...)
 	}
 	for _, n := range heirs {
+		if alive || !old.HasMember(n) {
+			p.risksOfOlderData(g, n, !alive && n == heir)
+		}
 		p.risksOfPromotion(g, n)
 	}
 	p.risksOfUsers(old, heirs, rulesCache{})
@@ -139,11 +150,17 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 // risksOfLostKeys shows the key counts of a master, and of the replicas that may replace it without catching up first.
 func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
 	had, known := p.keysOf(old)
+	p.counts[old.Address] = keyCount{had, neither}
 	for _, heir := range heirs {
 		has, _ := p.keysOf(heir) // an heir has answered
-		p.counted(heir.Address, has)
+		p.counts[heir.Address] = keyCount{has, shrinking}
+		if known && has >= had-had/10 { // counts that change together are replication at work
+			p.counts[heir.Address] = keyCount{has, neither}
+		} else if known {
+			p.counted(old.Address, had)
+		}
 		if known {
-			p.risk("risk.keys", old.Address, p.counted(old.Address, had), heir.Address, has)
+			p.risk("risk.keys", old.Address, had, heir.Address, has)
 		} else {
 			p.risk("risk.keys.unknown", old.Address, heir.Address, has)
 		}
@@ -151,8 +168,9 @@ func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
 }
 
 // risksOfOlderData names the replicas that have more data than heir, and lose it when they follow heir. It asks the servers, because
-// the picture may be from before a restart.
-func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node) {
+// the picture may be from before a restart. Without byOffset it names only replicas with data from another history, such as the one that
+// their master had before it came back empty.
+func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset bool) {
 	own, err := p.info(p.ctx, heir.Address)
 	if err != nil {
 		return // the failover's own steps report this
@@ -167,7 +185,7 @@ func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node) {
 		}
 		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
 		unrelated := other["master_replid"] != own["master_replid"]
-		if other.Number("slave_repl_offset") > own.Number("slave_repl_offset") || unrelated && other.Keys() > own.Keys() {
+		if byOffset && other.Number("slave_repl_offset") > own.Number("slave_repl_offset") || unrelated && other.Keys() > own.Keys() {
 			p.risk("risk.heir.behind", address, other.Keys(), heir.Address, own.Keys())
 		}
 	}

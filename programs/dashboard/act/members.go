@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
@@ -106,19 +107,38 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	p.follow(address, g.Master)
 	p.maybeRewrite(address, info["config_file"] != "", p.Login)
+	p.awaitFirstSync(address, g.Master, before)
+	return nil
+}
+
+// awaitFirstSync adds a step that waits until a new replica has loaded its master's data, or has been at one full resync for a long
+// time. before is the master's INFO without that replica.
+func (p *planner) awaitFirstSync(address, master string, before client.Info) {
+	const longSync, attemptsMost = time.Minute, 3
+	var began time.Time
+	var fullSyncs int64
 	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, address)
 		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
 			return true, text.Say("error.masterauth", address)
 		}
-		if info["master_sync_in_progress"] != "1" {
-			return info["master_link_status"] == "up", err
+		if err != nil || info["master_link_status"] == "up" {
+			return err == nil, err
 		}
-		// Redis also reports a synchronization for a moment after each attempt that its master has refused.
-		master, err := p.info(ctx, g.Master)
-		return master.Number("connected_slaves") > before.Number("connected_slaves"), err
+		now, err := p.info(ctx, master)
+		if err != nil {
+			return false, err
+		}
+		if began.IsZero() {
+			began, fullSyncs = time.Now(), now.Number("sync_full")
+		}
+		attempts := now.Number("sync_full") - fullSyncs
+		if attempts >= attemptsMost+before.Number("connected_slaves") { // the other replicas may resync, too
+			return true, text.Say("error.resyncs", address, master)
+		}
+		busy := info["master_sync_in_progress"] == "1" || info["loading"] == "1"
+		return busy && attempts <= 1 && time.Since(began) > longSync, nil
 	})
-	return nil
 }
 
 func (p *planner) addSentinel(g *survey.Group, address string) error {

@@ -42,7 +42,7 @@ func (p *planner) setting() error {
 		p.maybeRewrite(t.Address, t.HasFile, p.loginAfter(name))
 	}
 	p.risksOfSetting(name, targets)
-	p.riskOfIncludes()
+	p.risksOfOverrides(name)
 	return nil
 }
 
@@ -173,7 +173,9 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.risk("risk.masterauth")
 	case name == "port", name == "bind", name == "protected-mode", strings.HasPrefix(name, "tls-"), strings.Contains(name, "-announce-"):
 		p.risk("risk.address", name)
-	case name == "appendonly" && value == "no", name == "save" && value == "", name == "appendfsync" && value != "always",
+	case name == "appendonly" && value == "no":
+		p.risk("risk.aof.off")
+	case name == "save" && value == "", name == "appendfsync" && value != "always",
 		strings.HasPrefix(name, "shutdown-on-") && (strings.Contains(value, "nosave") || strings.Contains(value, "force") || strings.Contains(value, "now")),
 		name == "no-appendfsync-on-rewrite" && value == "yes", name == "stop-writes-on-bgsave-error" && value == "no":
 		p.risk("risk.persistence")

@@ -16,6 +16,8 @@ type Supervisor struct {
 	Servers  []string // addresses of the servers that it has started
 	Endpoint string   // address that leads to the master if that is one of Servers; "" if there is none
 	Includes []string // files that Servers read after their configuration files
+
+	Directives []string // names of the settings on its command line, which override the configuration files when it is started again
 }
 
 // announceRemoval has the supervisor run the plan's first step, which is the one that removes the nodes.
@@ -36,8 +38,11 @@ func (p *planner) riskOfEndpoint(old, heir *survey.Node) {
 	}
 }
 
-// riskOfIncludes warns if a restart may undo a setting although it is saved.
-func (p *planner) riskOfIncludes() {
+// risksOfOverrides warns if a restart may undo a setting although it is saved.
+func (p *planner) risksOfOverrides(name string) {
+	if slices.Contains(p.Supervisor.Directives, name) {
+		p.risk("risk.directive", name)
+	}
 	if files := p.Supervisor.Includes; len(files) > 0 {
 		p.risk("risk.include", strings.Join(files, ", "))
 	}
