@@ -5,6 +5,7 @@
 //	           ├─ folder    the data, and locks so that nobody starts a deployment twice
 //	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
 //	           ├─ settings  whether a node's file or the directives win
+//	           ├─ aof       whether a server would load outdated data
 //	           ├─ health    what the nodes say about themselves
 //	           ├─ writes    whether masters that need replicas take writes
 //	           ├─ page      the dashboard, which runs in this process

@@ -132,6 +132,7 @@ func (n *node) look(d *deployment) state {
 		return unanswered(err)
 	}
 	f := client.ParseInfo(info)
+	n.followAOF(f)
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
 	switch {
 	case f["loading"] == "1":

@@ -41,6 +41,9 @@ type node struct {
 
 	passwordAt time.Time // when health.password last changed
 	noConfig   bool      // the process does not support CONFIG GET
+
+	files  dataFiles // those that the server has started with
+	aofOff bool      // the server runs without its AOF, and this is noted
 }
 
 // start starts the process of a node.
@@ -63,6 +66,12 @@ func (n *node) start(s child.Starter) error {
 		}
 		password, _ := directiveOf("requirepass", n.configPath(), n.directives())
 		if err := n.usePassword(password); err != nil {
+			return err
+		}
+	}
+	if n.hasData() {
+		n.files = n.nextFiles()
+		if err := n.noteAOF(!n.files.loadsAOF); err != nil {
 			return err
 		}
 	}

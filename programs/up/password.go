@@ -68,6 +68,41 @@ func (n *node) checkProtected() error {
 	return fmt.Errorf(`node %d requires no password despite --requirepass: remove the line "user default ... nopass" in %s`, n.port, place)
 }
 
+// checkPasswords compares the password that the servers last had with those in the nodes' files, if the user's directives have none.
+// CONFIG REWRITE may have saved it on only some nodes, or have saved an earlier one.
+func (r *run) checkPasswords(nodes []*node) error {
+	var last, next []string
+	for _, n := range nodes {
+		if _, typed := directiveOf("requirepass", "", n.args); typed {
+			return nil
+		}
+		if n.hasData() {
+			last, next = append(last, passwordOf(n.dir)), append(next, n.nextSettings()["requirepass"])
+		}
+	}
+	last, next = slices.Compact(last), slices.Compact(next)
+	const step = "Add -- --requirepass PASSWORD to set the password on all nodes, or -- --requirepass '' for none."
+	switch {
+	case len(last) != 1 || last[0] == "":
+	case len(next) > 1:
+		return errors.New("the servers last had a common password, but their configuration files now have different ones, or only some have one. " + step)
+	case next[0] == "":
+		r.say("Warning: the servers last had a password, and their configuration files have no requirepass. %s", step)
+	case next[0] != last[0]:
+		r.say("Warning: requirepass in the servers' configuration files is not the password that they last had. %s", step)
+	}
+	return nil
+}
+
+// passwordHint returns advice for a start that stalls, if the cause may be a password that the user's directives lack; else "".
+func (r *run) passwordHint() string {
+	_, typed := directiveOf("requirepass", "", r.nodes[0].args)
+	if typed || !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.health.accepted != "" }) {
+		return ""
+	}
+	return " (a server has a saved password; if replicas or Sentinels lack it, start again with -- --requirepass PASSWORD)"
+}
+
 // usePassword notes the password of a node; "" for none.
 func (n *node) usePassword(password string) error {
 	n.health.password, n.passwordAt = password, time.Now()

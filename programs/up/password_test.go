@@ -210,3 +210,20 @@ func TestOccupantWithPassword(t *testing.T) {
 		first.stop()
 	}
 }
+
+// A start without the earlier --requirepass neither waits for replicas that cannot authenticate, nor silently restores an old password.
+func TestStartWithoutTheEarlierPassword(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 2)
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
+	for i, want := range []string{"only some have one", ""} {
+		p := started(t, append(args, "--", "--requirepass", "old")...)
+		wantReply(t, askWith(port+i, "old", "CONFIG", "REWRITE"), "OK")
+		p.stop()
+		if want != "" {
+			refusedStart(t, want, args...)
+		}
+	}
+	started(t, append(args, "--", "--requirepass", "new")...).stop()
+	started(t, args...).await("is not the password that they last had")
+}

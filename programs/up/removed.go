@@ -38,6 +38,7 @@ func (r *run) supervisor() act.Supervisor {
 		s.Endpoint = r.proxy.pool.Listen.Addr
 	}
 	for _, words := range directivesOf(r.nodes[0].args) {
+		s.Directives = append(s.Directives, words[0])
 		if words[0] == "include" {
 			s.Includes = append(s.Includes, words[1])
 		}

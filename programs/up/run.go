@@ -1,6 +1,7 @@
 package up
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/client"
 	"kvorum/process/child"
 )
 
@@ -99,6 +101,7 @@ func (r *run) begin(args []string) (bool, error) {
 	}
 	r.plain = r.opensPlainPorts(args)
 	var proxy *node
+	var nodes []*node
 	for _, s := range r.d.nodes() {
 		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, mark: newMark(), lock: r.locks.nodes, health: healthConn{trust: trust}}
 		if s.role == isProxy {
@@ -114,6 +117,12 @@ func (r *run) begin(args []string) (bool, error) {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		n.first = append(n.first, n.passwordArgs()...)
+		nodes = append(nodes, n)
+	}
+	if err := errors.Join(r.checkFiles(nodes...), r.checkPasswords(nodes)); err != nil {
+		return false, err
+	}
+	for _, n := range nodes {
 		if err := n.start(r.starter); err != nil {
 			return false, err
 		}
@@ -170,7 +179,7 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 			return true, nil
 		}
 		if trouble != "" && time.Now().After(next) {
-			r.event("still waiting: %s", trouble)
+			r.event("still waiting: %s%s", trouble, r.passwordHint())
 			next = time.Now().Add(patience)
 		}
 		select {
@@ -311,7 +320,13 @@ func (r *run) revive() (allDown bool) {
 		if time.Since(n.endsAt) < returnAfter {
 			continue
 		}
-		if err := n.start(r.starter); err != nil {
+		err := r.checkFiles(n)
+		if err == nil {
+			err = n.start(r.starter)
+		} else {
+			_ = os.WriteFile(filepath.Join(n.dir, endedFile), []byte("is not restarted: "+err.Error()), 0o644) // as above
+		}
+		if err != nil {
 			r.event("%v", err)
 			n.endsAt = time.Now()
 			continue
@@ -334,6 +349,12 @@ func (r *run) end() {
 		case <-finished:
 		}
 	}()
+	for _, n := range r.nodes {
+		if n.hasData() && !n.ended() && !silent(&n.seen) {
+			info, _ := n.health.ask(n.port, "INFO", "persistence") // without a reply the last look counts
+			n.followAOF(client.ParseInfo(info))
+		}
+	}
 	for _, which := range []func(n *node) bool{
 		func(n *node) bool { return !n.hasData() },
 		func(n *node) bool { return n.hasData() && n.seen.master != 0 },
