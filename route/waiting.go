@@ -209,6 +209,11 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 		return q
 	}
 	for {
+		if l := j.branch.layout; t.blocks() && j.loop.apart(l, r, args, l.placeOf(key)) { // a migration or a reload has parted the keys
+			if sources := j.sourcesOf(r, args, t.at); sources != nil {
+				return j.waitApart(r, sources, w, t)
+			}
+		}
 		w.moved = false
 		reply := j.runIfAvailable(e, t)
 		lost := t.blocks() && e.replyLost()

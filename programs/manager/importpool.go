@@ -23,6 +23,7 @@ type poolOptions struct {
 	dashboard   string // address of Codis's dashboard
 	strays      string // one of strayChoices, or ""
 	leftovers   string // one of leftoverChoices, or ""
+	keysIn      string // one of sideChoices, or ""
 	holdMs      int
 	back, close bool
 	same        bool // the record with the pool's name is this pool's, whatever its servers are
@@ -35,6 +36,7 @@ const (
 
 var (
 	strayChoices    = []string{"leave", "take"}
+	sideChoices     = []string{"cluster", "old-servers"}
 	leftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
 )
 
@@ -65,6 +67,14 @@ var poolRows = []option{
 		return nil
 	}},
 	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.pool.same }),
+	{names: "keys-in", value: "SIDE", help: "after a loss of data or of the migration record: switch the proxies to this side without copying keys", kinds: sideChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(sideChoices, v) {
+				return fmt.Errorf("%q is neither cluster nor old-servers", v)
+			}
+			o.pool.keysIn = v
+			return nil
+		}},
 	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.pool.back }),
 	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.pool.close }),
 }
@@ -83,12 +93,14 @@ func (s *session) checkPoolOptions() error {
 	case o.file == "" && o.name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
 	case o.source() == "" && o != poolOptions{}:
-		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
+		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --keys-in, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
 	case o.back && o.close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
+	case o.keysIn != "" && (o.back || o.close || s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
+		return usageError("[ERR] Option --keys-in copies no keys: leave out --back, --close, --resume, --replace, --databases, --strays and --leftovers.")
 	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
 		return usageError("[ERR] Options --resume, --replace, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
@@ -121,17 +133,28 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Hold, p.Store = time.Duration(cmp.Or(s.pool.holdMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	e, err := p.Look()
+	if err == nil && s.pool.keysIn == "" {
+		err = p.checkLoss(e)
+	}
 	if err == nil && e.Step != "" {
 		err = s.checkRecord(p, e)
 	}
 	switch {
 	case err != nil:
 		return err
+	case s.pool.keysIn != "":
+		return s.declareSide(job, p, e)
 	case s.pool.close:
-		return s.closeWayBack(p, e)
+		return s.closeWayBack(job, p, e)
 	case s.pool.back:
 		return s.moveBack(job, p, e)
 	case e.InCluster:
+		if _, err := s.checkRestarts(job, p); err != nil {
+			return err
+		}
+		if err := s.savePool(job, p); err != nil {
+			return err
+		}
 		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
 		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
 		return nil
@@ -261,6 +284,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
 	case risk.outdated && !s.yes && !s.confirm("Move the keys although they may be outdated?"),
+		risk.restarted && !s.yes && !s.confirm("Delete the cluster's copies, and move the keys that the servers have now?"),
 		risk.revival && !s.yes && !s.confirm("Keep these keys although deleted ones may return?"):
 		return errors.New("*** Nothing was imported.")
 	case risk.memory && !s.yes && !s.confirm("Move the keys although the memory may run out?"):
@@ -375,6 +399,11 @@ func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) 
 func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	switch {
 	case !e.InCluster:
+		if e.Step == move.Moved && p.findServers(true) == nil { // the rollback may have been interrupted before it has saved
+			if err := s.savePool(job, p); err != nil {
+				return err
+			}
+		}
 		s.good("[OK] The keys of the pool %s are on the old servers.\n", p.Name)
 		return nil
 	case e.Step == move.Final:
@@ -403,15 +432,21 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 }
 
 // closeWayBack makes the move final.
-func (s *session) closeWayBack(p *oldPool, e move.Entry) error {
-	switch {
-	case !e.InCluster:
+func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error {
+	if !e.InCluster {
 		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
-	case s.dryRun:
+	}
+	if err := s.refuseEmptied(job, p); err != nil {
+		return err
+	}
+	if s.dryRun {
 		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil
 	}
 	if err := p.Close(); err != nil {
+		return err
+	}
+	if err := s.savePool(job, p); err != nil {
 		return err
 	}
 	s.good("[OK] The migration is closed: rollback is no longer possible, and the old servers can be stopped.\n")

@@ -35,9 +35,10 @@ func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
 
 // risks are what the operator has to accept before the keys of a pool move to the cluster.
 type risks struct {
-	memory   bool // the cluster's memory may run out
-	revival  bool // keys that stay in the cluster may be deleted keys of the pool
-	outdated bool // the servers may have moved to the cluster before, as another pool
+	memory    bool // the cluster's memory may run out
+	revival   bool // keys that stay in the cluster may be deleted keys of the pool
+	outdated  bool // the servers may have moved to the cluster before, as another pool
+	restarted bool // the cluster may have the only copy of keys that an old server has lost
 }
 
 // checkCluster returns an error if the keys that the cluster has stand in the way, and warns of the risks.
@@ -51,6 +52,10 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
 		s.warn("*** %d outdated keys are deleted from the cluster before the copy.\n", n)
+		restarted := p.RestartedServers()
+		s.warnOf("These servers have restarted or were replaced since the earlier attempt. If they have lost keys, the cluster may have the only "+
+			"copy; if they have loaded an older snapshot, deleted keys are back:", restarted)
+		r.restarted = len(restarted) > 0 && !s.replace && s.pool.leftovers != ingest.DeleteLeftovers
 	}
 	if n := census.Foreign(); n > 0 {
 		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers. Such as:\n%s", n, census.ForeignExamples())
@@ -76,6 +81,9 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 
 // checkRollback warns of what may make a rollback fail or delete data, before the operator is asked. A dry run fails instead.
 func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
+	if err := s.refuseEmptied(job, p); err != nil {
+		return err
+	}
 	inUse, err := p.InUse()
 	if err != nil {
 		return err

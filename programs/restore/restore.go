@@ -22,11 +22,13 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/config"
+	"kvorum/data/keyspace"
 	"kvorum/programs/check"
 )
 
@@ -144,8 +146,16 @@ func (r *request) run(server Server, out io.Writer) error {
 		return fmt.Errorf("this server follows %s:%d, whose data would replace those of the backup: restore there", host, port)
 	}
 	var slots slot.Set // those of the backup's keys
-	if err := r.checkBackup(cfg, out, func(key []byte) { slots.Add(slot.Of(key)) }); err != nil {
+	var records []string
+	if err := r.checkBackup(cfg, out, func(key []byte) {
+		if slots.Add(slot.Of(key)); keyspace.HasReservedPrefix(key) {
+			records = append(records, string(key))
+		}
+	}); err != nil {
 		return err
+	}
+	if cfg.Bool("cluster-enabled") {
+		fmt.Fprintln(out, recordWarning(records))
 	}
 	if d.group != nil && cfg.Bool("cluster-enabled") {
 		if err := refuseForeignSlots(server, d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
@@ -165,6 +175,16 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
 	return nil
+}
+
+// recordWarning says what the restore of a cluster node does to the records of pool migrations. records are those that the backup has.
+func recordWarning(records []string) string {
+	const advice = " Proxies with moves_to may then refuse requests or change sides: check INFO proxy, and correct the record with " +
+		"kvorum cluster import --keys-in (docs/ops/proxy.md)."
+	if len(records) == 0 {
+		return "The backup has no record of a pool migration. If this shard has one, the restore removes it." + advice
+	}
+	return "Warning: the restore sets the migration record " + strings.Join(records, ", ") + " back to the time of the backup." + advice
 }
 
 // checkBackup returns an error if the server could not load the backup. see gets the name of each key, except

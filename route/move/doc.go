@@ -19,6 +19,7 @@
 //	 5. Reopen and Fence.Lift cannot undo the refusal of a later move, however long their process hangs.
 //	 6. Nobody follows an entry that is known to be about another pool of the same name, and no proxy's guess about this
 //	    sends another proxy to the old servers: see identity.go.
+//	 7. No proxy changes sides because the cluster has lost the entry, or has an older one again: see loss.go.
 //
 // The package must not copy keys or know the clients of the proxy.
 package move

@@ -41,10 +41,14 @@ type Entry struct {
 	// Withdrawn says that the import has ended the attempt without asking for Moved. So no failover can lead to Moved any more.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 
+	// DecidedMs orders the decisions. An import raises it when it begins and when it changes the side; older versions drop it.
+	DecidedMs int64 `json:"decided_ms,omitempty"`
+
 	Databases []int               `json:"databases,omitempty"` // databases of the old servers that move; nil for all
 	Servers   map[string]Settings `json:"servers,omitempty"`   // what Reopen restores, by the names of the old servers
 
 	Origin Origin `json:"-"`
+	Lost   *Entry `json:"-"` // a later entry with the other side, which a proxy has followed before the cluster lost it
 
 	text string // the entry as the cluster has it
 }
@@ -73,12 +77,23 @@ func (e Entry) String() string {
 	return "keys=" + side + ",step=" + string(e.Step)
 }
 
-// parseEntry reads the reply to HMGET of the fields entry and origin.
-func parseEntry(fields resp.Value) (e Entry, err error) {
-	if len(fields.Elems) != 2 {
-		return e, fmt.Errorf("the migration record cannot be read: %.100q", fields.Text())
+// parseEntry reads the reply to HMGET of the fields entry, origin, lost and lost-origin.
+func parseEntry(fields resp.Value) (Entry, error) {
+	if len(fields.Elems) != 4 {
+		return Entry{}, fmt.Errorf("the migration record cannot be read: %.100q", fields.Text())
 	}
-	text, origin := string(fields.Elems[0].Str), fields.Elems[1].Str
+	e, err := decodeEntry(string(fields.Elems[0].Str), fields.Elems[1].Str)
+	if err != nil {
+		return e, err
+	}
+	lost, err := decodeEntry(string(fields.Elems[2].Str), fields.Elems[3].Str)
+	if lost.overrules(e) {
+		e.Lost = &lost
+	}
+	return e, err
+}
+
+func decodeEntry(text string, origin []byte) (e Entry, err error) {
 	if e.text = text; text == "" {
 		return e, nil
 	}

@@ -19,6 +19,7 @@ type Process struct {
 	Address  string
 	RunID    string
 	HasKeys  bool
+	Frozen   bool          // Fence.Freeze has made it refuse clients
 	Uptime   time.Duration // a lower bound
 	Replicas []string      // their addresses
 
@@ -71,6 +72,7 @@ func processOf(name string, info client.Info) Process {
 	}
 	p.ReplID, p.FormerReplID = info["master_replid"], info["master_replid2"]
 	p.IsReplica, p.InSync = info["role"] != "master", info["master_link_status"] == "up"
+	p.Frozen = info["master_host"] == noMasterHost && info["master_port"] == noMasterPort
 	// A server forgets its former replication ID with its backlog, and the calls of a command with CONFIG RESETSTAT.
 	p.WasReplica = p.IsReplica || strings.Trim(p.FormerReplID, "0") != "" || info["cmdstat_slaveof"] != "" || info["cmdstat_replicaof"] != ""
 	p.Uptime = time.Duration(info.Number("uptime_in_seconds")) * time.Second

@@ -20,19 +20,23 @@ import (
 //
 //	entry        the Entry, in JSON
 //	origin       the Origin, in JSON
+//	lost         an Entry that the cluster has lost; it counts until a later decision
+//	lost-origin  its Origin
 //	writes       a counter; raising it gives WAIT a write to wait for
 //	proxy:NAME   the seconds of the node's clock, a blank, and the Report of a proxy in JSON
 
 // Every write is a script with the flag allow-oom: a node of Redis at its maxmemory must still tell and decide where the keys are.
 
 const (
-	// changeScript sets the entry to ARGV[2], and the origin to ARGV[3] unless that is empty, if the entry is ARGV[1]. It returns both.
+	// changeScript sets the entry to ARGV[2], and the origin to ARGV[3] unless that is empty, if the entry is ARGV[1]. It returns what read does.
 	changeScript = `
 if (redis.call('HGET', KEYS[1], 'entry') or '') == ARGV[1] then
 	redis.call('HSET', KEYS[1], 'entry', ARGV[2])
 	if ARGV[3] ~= '' then redis.call('HSET', KEYS[1], 'origin', ARGV[3]) end
 end
-return redis.call('HMGET', KEYS[1], 'entry', 'origin')`
+return redis.call('HMGET', KEYS[1], 'entry', 'origin', 'lost', 'lost-origin')`
+	// lostScript notes the entry ARGV[1] with the origin ARGV[2] as lost.
+	lostScript = `return redis.call('HSET', KEYS[1], 'lost', ARGV[1], 'lost-origin', ARGV[2])`
 	// reportScript writes the report ARGV[2] into the field ARGV[1].
 	reportScript = `return redis.call('HSET', KEYS[1], ARGV[1], redis.call('TIME')[1] .. ' ' .. ARGV[2])`
 	touchScript  = `return redis.call('HINCRBY', KEYS[1], 'writes', 1)`
@@ -52,6 +56,7 @@ type Store struct {
 	conn  *client.Conn // connection to the node that has answered last; nil after an error
 	at    string       // address of the node behind conn
 	safe  string       // the newest entry that the replicas are known to have
+	dials int          // connections so far; while the number stays, the same process answers
 }
 
 // NewStore returns the store of a pool in the cluster of some nodes. dial returns a connection that is logged in and has a time limit.
@@ -88,7 +93,7 @@ func (s *Store) Close() {
 func (s *Store) Look() (Entry, error) { return s.entryBy(s.read) }
 
 func (s *Store) read(c *client.Conn) (resp.Value, error) {
-	return do(c, "HMGET", s.key, "entry", "origin")
+	return do(c, "HMGET", s.key, "entry", "origin", "lost", "lost-origin")
 }
 
 // eval runs a script on the key.
@@ -310,6 +315,7 @@ func (s *Store) redirected(to string) string {
 
 // connect connects to the node s.at and learns the other nodes from it.
 func (s *Store) connect() (err error) {
+	s.dials++
 	if s.conn, err = s.dial(s.at); err != nil {
 		return err
 	}

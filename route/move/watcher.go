@@ -34,6 +34,8 @@ type Proxy struct {
 	Store *Store
 	Log   *logx.Logger
 	Title string // prefix of each line of the log
+	// Followed is the entry that the pool has followed before a reload.
+	Followed Entry
 
 	// Changed gets the first entry and each different one. At the step Closing it returns when the requests under way have their
 	// replies, or have had enough time.
@@ -66,6 +68,8 @@ type Watcher struct {
 
 	// Only the goroutine of run uses these fields.
 	entry    Entry
+	latest   Entry     // the latest decision that the proxy has followed
+	dials    int       // Store.dials at the newest look that has succeeded
 	known    bool      // Changed has got entry, and Hold has not been called since
 	seenAt   time.Time // when entry was seen first
 	lookedAt time.Time // start of the newest look that has succeeded
@@ -79,7 +83,7 @@ type Watcher struct {
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
 func Watch(ctx context.Context, p Proxy) *Watcher {
-	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now()}
+	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
 	go func() {
@@ -169,20 +173,22 @@ func (w *Watcher) run() {
 }
 
 // note records how a look has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged,
-// and errDisputed.
+// and each refusal.
 func (w *Watcher) note(err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	before := w.problem
+	before, lost := w.problem, errors.As(err, new(loss))
 	switch {
 	case err == nil:
 		w.problem = ""
+	case lost:
+		w.problem = err.Error()
 	case errors.Is(err, errDisputed):
 		w.problem = err.Error() + ". " + w.Store.RehearsalAdvice()
 	default:
 		w.problem = "the cluster of moves_to does not report where the keys are: " + err.Error()
 	}
-	if err != nil && (before == "" || errors.Is(err, errDisputed) && before != w.problem) {
+	if err != nil && (before == "" || (lost || errors.Is(err, errDisputed)) && before != w.problem) {
 		w.Log.Warningf("%s: %s", w.Title, w.problem)
 	} else if err == nil && before != "" {
 		w.Log.Noticef("%s: the cluster of moves_to answers again", w.Title)
@@ -201,8 +207,8 @@ func (w *Watcher) look() error {
 	began := time.Now()
 	e, err := w.Store.Look()
 	verdict, apart := Same, ""
-	if err == nil && e.Step != "" {
-		verdict, err = w.identify(e)
+	if about := e.Latest(); err == nil && about.Step != "" {
+		verdict, err = w.identify(about)
 	}
 	switch {
 	case err != nil:
@@ -210,10 +216,12 @@ func (w *Watcher) look() error {
 		w.known, err = false, errDisputed
 		w.Hold()
 	case !verdict.follows(): // for this pool, no migration has begun
-		apart = e.apartMark()
+		apart = e.Latest().apartMark()
 		e = Entry{}
-	case e.Step == "" && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) && time.Since(w.lookedAt) < restoreWithin:
+	case w.wasFlushed(e):
 		e, _, err = w.Store.Change(e, w.entry)
+	case e.Lost != nil, w.latest.overrules(e), w.contradictsServers(e):
+		w.known, err = false, w.refuse(e)
 	case e.Step == Closing && e.Is(w.entry) && time.Since(w.seenAt) >= e.Hold():
 		var changed bool
 		if e, changed, err = w.Store.Change(e, e.With(GivenUp)); changed {
@@ -223,7 +231,10 @@ func (w *Watcher) look() error {
 	if err != nil || w.ctx.Err() != nil {
 		return err
 	}
-	w.lookedAt = began
+	w.lookedAt, w.dials = began, w.Store.dials
+	if e.Step != "" && (e.InCluster != w.latest.InCluster || e.DecidedMs == 0 || e.DecidedMs >= w.latest.DecidedMs) {
+		w.latest = e
+	}
 	isNew := !w.known || !e.Is(w.entry)
 	if isNew {
 		w.entry, w.known, w.seenAt = e, true, time.Now()

@@ -15,6 +15,7 @@ import (
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
 	"kvorum/programs/check/hidden"
+	"kvorum/route/move"
 )
 
 // File is what a file has that is imported.
@@ -150,6 +151,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 	in.SetSize(size)
 	file := &File{Paths: []string{path}, Keys: map[int]int64{}}
 	p, seen := &part{Job: j}, &seenKeys{}
+	recordPrefix := []byte(move.Key(""))
 	var slots hidden.Slots
 	for {
 		it, err := in.Next()
@@ -163,6 +165,10 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 		switch {
 		case it.Kind == rdb.KindKey && !absent(it) && !slots.Hides(it.Key):
 			file.Keys[it.DB]++
+			if it.DB == 0 && bytes.HasPrefix(it.Key, recordPrefix) {
+				j.Out.Warn("*** %s has the migration record %s. If the cluster has none, proxies with moves_to may change sides with this one; "+
+					"--keys-in corrects that.\n", path, it.Key)
+			}
 			if j.Layout == Merged && p.loads(it) {
 				seen.add(it)
 			}

@@ -155,6 +155,18 @@ func (p *Pool) change(to move.Entry) error {
 	return err
 }
 
+// decideOn does what change does, and makes the new entry later than all that are known.
+func (p *Pool) decideOn(to move.Entry) error {
+	if err := patiently(func() error {
+		now, err := p.Store.Now()
+		to.DecidedMs = max(now.UnixMilli(), p.entry.Latest().DecidedMs+1) // the clocks of the nodes may differ
+		return err
+	}); err != nil {
+		return err
+	}
+	return p.change(to)
+}
+
 // Settle gives up a move to the cluster that an earlier import has left undecided, and makes the old servers serve clients again.
 func (p *Pool) Settle() error {
 	if p.entry.Step == move.Closing {
@@ -291,7 +303,9 @@ func (p *Pool) MoveBack(j *Job) error {
 	}
 	first := p.entry.Adopt(p.Identity, p.Probe())
 	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
-	return p.run(j, first, func(m *mover) []func() error { return []func() error{emptyAll, j.connect, m.excludeOthers} })
+	return p.run(j, first, func(m *mover) []func() error {
+		return []func() error{emptyAll, j.connect, p.checkRunIDs, m.excludeOthers}
+	})
 }
 
 // unfence takes back a refusal that a failover has made permanent, at an old server and its replicas: the master of the cutover may be any
@@ -374,7 +388,7 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 	defer j.close()
 	m := &mover{Pool: p, job: j, back: first.InCluster, name: rand.Text(), began: time.Now()}
 	defer func() {
-		if err = j.finish(err); err != nil {
+		if err = j.finish(err); err != nil && !m.switched {
 			err = m.giveUp(err)
 		}
 	}()
@@ -383,7 +397,7 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 	if !m.back {
 		first.Origin.Import = m.name
 	}
-	claim := []func() error{p.awaitStore, func() error { return p.change(first) }}
+	claim := []func() error{p.awaitStore, func() error { return p.decideOn(first) }}
 	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteLosses, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {
 			return err

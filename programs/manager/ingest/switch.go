@@ -46,6 +46,9 @@ type mover struct {
 
 	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
 	lost   map[*sink]losses       // the counters of each server that gets keys, before the copy
+
+	runIDs   map[*Server]string // of the servers that get keys, before the cutover
+	switched bool               // the entry has said Moved, so nothing may give the move up, whatever the cluster says later
 }
 
 // errTooSlow ends an attempt whose time is over.
@@ -69,7 +72,11 @@ func (m *mover) switchOver() error {
 		now := m.Origin.With(m.Probe())
 		m.Origin.Replicas, m.Origin.ReplIDs = now.Replicas, now.ReplIDs
 	}
-	if err := m.job.functions(); err != nil {
+	err := m.job.functions()
+	if err == nil {
+		m.runIDs, m.Origin.Holders, err = processesOf(m.job.Masters)
+	}
+	if err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -82,12 +89,7 @@ func (m *mover) switchOver() error {
 		began := time.Now()
 		again, err := m.end(m.name + "-" + strconv.Itoa(attempt))
 		if err == nil {
-			result := "The cluster has all keys, and the proxies use it"
-			if m.back {
-				result = "The old servers have all keys, and the proxies use them"
-			}
-			m.job.Out.Good("[OK] %s. Requests were paused for %d ms.\n", result, time.Since(began).Milliseconds())
-			return nil
+			return m.conclude(time.Since(began))
 		}
 		if !again || attempt == attemptsMost {
 			return err
@@ -98,6 +100,20 @@ func (m *mover) switchOver() error {
 		}
 		time.Sleep(m.Hold) // the requests that have waited come first
 	}
+}
+
+// conclude has the result of a cutover saved, and reports it.
+func (m *mover) conclude(paused time.Duration) error {
+	m.switched = true
+	if err := m.save(m.job.Out, m.job.Masters, m.runIDs); err != nil {
+		return err
+	}
+	result := "The cluster has all keys, and the proxies use it"
+	if m.back {
+		result = "The old servers have all keys, and the proxies use them"
+	}
+	m.job.Out.Good("[OK] %s. Requests were paused for %d ms.\n", result, paused.Milliseconds())
+	return nil
 }
 
 // prepareEnd does all that need not be done while requests wait. It returns when all proxies have seen the step Copying, at which they
@@ -166,7 +182,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	closing := m.entry.With(move.Closing)
 	closing.Attempt = attempt
 	if !m.back {
-		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
+		closing.Origin.Replicas, closing.Origin.ReplIDs, closing.Origin.Holders = m.Origin.Replicas, m.Origin.ReplIDs, m.Origin.Holders
 		if err := patiently(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
@@ -198,7 +214,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 		return false, err
 	}
 	moved := m.entry.With(move.Moved)
-	moved.InCluster = !m.back
+	moved.InCluster, moved.DecidedMs = !m.back, moved.DecidedMs+1
 	if err = m.change(moved); errors.Is(err, errOvertaken) && m.ownsEntry() {
 		return m.back && m.change(m.entry.With(move.Copying)) == nil, errTooSlow
 	}

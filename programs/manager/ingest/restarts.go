@@ -1,0 +1,184 @@
+package ingest
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/manager/wire"
+	"kvorum/route/move"
+)
+
+// A server that restarts during an import ends that import, whose connections break. This file is about restarts at other times: the result of
+// a cutover is saved, and no later command deletes the only copy of keys that a restart may have lost on the other side.
+
+// errVolatile says that a server has neither an AOF nor save points.
+var errVolatile = errors.New("it has neither an AOF nor save points")
+
+// Save has the side that has the keys, and the migration record, written to disk. masters are those of the cluster.
+func (p *Pool) Save(out Messages, masters []*Server) error {
+	if !p.entry.InCluster {
+		masters = p.Servers
+	}
+	return p.save(out, masters, nil)
+}
+
+// save makes the servers that have the keys, and all nodes, complete a snapshot unless they have an AOF. Only a failure at one of the
+// holders is an error. runIDs has the processes that have got the keys, if these are known.
+func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) error {
+	others := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Server) bool {
+		return slices.ContainsFunc(holders, func(h *Server) bool { return h.Host == n.Host && h.Port == n.Port })
+	})
+	var mu sync.Mutex
+	var unsaved []string
+	announce := sync.OnceFunc(func() { fmt.Fprint(out.Writer, ">>> Waiting for snapshots of the servers that have no AOF\n") })
+	err := eachOf(slices.Concat(holders, others), func(s *Server) error {
+		err := s.save(runIDs[s], announce)
+		address := s.Host
+		if s.Port != 0 {
+			address = client.Address(strings.Trim(s.Host, "[]"), s.Port)
+		}
+		if err == nil || slices.Contains(holders, s) && !errors.Is(err, errVolatile) && !refused(err) {
+			return listed(address, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		unsaved = append(unsaved, strings.ReplaceAll(listed(address, err).Error(), "\n", " "))
+		return nil
+	})
+	if slices.Sort(unsaved); len(unsaved) > 0 {
+		out.Warn("*** These servers have not saved the pool's keys or the migration record, and lose them in a restart:\n%s\n", strings.Join(unsaved, "\n"))
+	}
+	if err != nil {
+		return fmt.Errorf("[ERR] The migration record says %s, but the keys are not saved:\n%w\n"+
+			"Keep the servers of both sides. Remove the cause, and run the same command again.", p.entry, err)
+	}
+	return nil
+}
+
+// save makes a server without an AOF complete a snapshot that begins after the call. runID is the process that has the keys, or "".
+func (s *Server) save(runID string, announce func()) error {
+	const lookEvery = 20 * time.Millisecond
+	r, err := s.dial()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	info, err := r.info("default")
+	switch {
+	case err != nil || info["aof_enabled"] == "1":
+		return err
+	case runID != "" && info["run_id"] != runID:
+		return errors.New("it has restarted since the cutover and has probably lost keys; --keys-in returns to the other side's copy")
+	}
+	points, err := r.Do("CONFIG", "GET", "save")
+	if err == nil && len(points.Elems) == 2 && len(points.Elems[1].Str) == 0 {
+		return errVolatile
+	}
+	announce()
+	for begun := false; ; time.Sleep(lookEvery) {
+		if !begun {
+			_, err := r.Do("BGSAVE")
+			reply := refusal(err)
+			if err != nil && !strings.Contains(reply, "in progress") && !strings.Contains(reply, "right now") {
+				return err
+			}
+			begun = err == nil
+		}
+		info, err := r.info("persistence")
+		switch {
+		case err != nil:
+			return err
+		case !begun || info["rdb_bgsave_in_progress"] != "0":
+		case info["rdb_last_bgsave_status"] != "ok":
+			return errors.New("BGSAVE has failed; its log file says why")
+		default:
+			return nil
+		}
+	}
+}
+
+// processesOf returns the run_id of each server, and move.Origin.Holders for them.
+func processesOf(servers []*Server) (runIDs map[*Server]string, holders map[string]string, err error) {
+	runIDs, holders = map[*Server]string{}, map[string]string{}
+	err = eachInfo(servers, func(s *Server, _ string, info client.Info) error {
+		if runIDs[s] = info["run_id"]; info.Keys() > 0 {
+			holders[s.ID] = info["run_id"]
+		}
+		return nil
+	})
+	return runIDs, holders, err
+}
+
+// RestartedServers returns the names of the old servers that are other processes than in the attempt that has failed last.
+func (p *Pool) RestartedServers() (names []string) {
+	was := p.entry.Origin.RunIDs
+	if p.entry.Step == move.Moved || len(was) == 0 {
+		return nil
+	}
+	for _, running := range p.Probe() {
+		if !slices.Contains(was, running.RunID) {
+			names = append(names, running.Name)
+		}
+	}
+	return names
+}
+
+// RestartedMasters returns a line for each master of the cluster that had keys at the cutover and has restarted since. emptied says that
+// one of them has no keys now.
+func (p *Pool) RestartedMasters(masters []*Server) (lines []string, emptied bool, err error) {
+	err = eachInfo(masters, func(s *Server, address string, info client.Info) error {
+		if was := p.entry.Origin.Holders[s.ID]; was != "" && was != info["run_id"] {
+			lines, emptied = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys())), emptied || info.Keys() == 0
+		}
+		return nil
+	})
+	return lines, emptied, err
+}
+
+// Declare records which side has the keys, on the operator's word and without copying any. masters are those of the cluster.
+func (p *Pool) Declare(out Messages, masters []*Server, inCluster bool) (err error) {
+	known := p.entry.Latest()
+	to := known.Adopt(p.Identity, p.Probe()).With(move.Moved)
+	if known.Step == move.Final && inCluster {
+		to.Step = move.Final
+	}
+	to.InCluster, to.Attempt = inCluster, cmp.Or(known.Attempt, rand.Text())
+	if _, to.Origin.Holders, err = processesOf(masters); err != nil {
+		return err
+	}
+	to.Servers = map[string]move.Settings{}
+	maps.Copy(to.Servers, known.Servers)
+	for _, s := range p.Servers {
+		if known.Servers == nil {
+			to.Servers[s.Name] = s.formerSettings(out)
+		}
+	}
+	if known.Step == "" && p.DB != 0 {
+		to.Databases = []int{p.DB}
+	}
+	if err := p.decideOn(to); err != nil || inCluster {
+		return err
+	}
+	return p.reopen()
+}
+
+// formerSettings returns the settings of an old server for a record that has lost them.
+func (s *Server) formerSettings(out Messages) move.Settings {
+	c, err := wire.Dial(s.Host, s.Port, s.Login)
+	if err == nil {
+		defer c.Close()
+		if settings, err := move.ReadSettings(c.Do); err == nil {
+			return settings
+		}
+	}
+	out.Warn("*** The former settings of the server %s are lost. When it is used again, it gets min-slaves-to-write 0 and slave-serve-stale-data yes.\n", s.Name)
+	return move.DefaultSettings()
+}

@@ -1,0 +1,86 @@
+package move
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"kvorum/client"
+)
+
+// A node that restarts empty or from an older snapshot loses the entry, and the keys of its shard with it. Only the operator knows which side
+// is worth more then. So no proxy changes sides, and none repairs the entry: they refuse requests until an import writes a later decision.
+//
+// A proxy notices the loss by the decision that it remembers, and notes that decision in the record for the import and for proxies that start
+// later. Without such a memory, an old server that is still frozen shows that there has been a cutover.
+
+// LossAdvice tells an operator how to go on after the loss of a record.
+const LossAdvice = "Restore the cluster's data if necessary, and run kvorum cluster import with --keys-in cluster. " +
+	"Or return to the keys that the old servers have with --keys-in old-servers."
+
+// loss is the problem of a proxy whose cluster does not have the latest decision.
+type loss string
+
+func (l loss) Error() string { return string(l) }
+
+// overrules reports whether an entry is a later decision for the other side than the entry that the cluster has. An entry of an older
+// version has no time, and is never overruled.
+func (e Entry) overrules(found Entry) bool {
+	return e.InCluster != found.InCluster && (found.Step == "" || found.DecidedMs != 0 && found.DecidedMs < e.DecidedMs)
+}
+
+// Latest returns the lost entry if there is one, and otherwise the entry itself.
+func (e Entry) Latest() Entry {
+	if e.Lost != nil {
+		return *e.Lost
+	}
+	return e
+}
+
+// PrecedesFreeze reports whether no old server can be frozen while the entry is the latest one.
+func (e Entry) PrecedesFreeze() bool {
+	return e.Step == "" || e.Step == Copying && !e.InCluster && !e.Withdrawn
+}
+
+// AnyFrozen reports whether one of some old servers is frozen.
+func AnyFrozen(running []Process) bool {
+	return slices.ContainsFunc(running, func(p Process) bool { return p.Frozen })
+}
+
+// noteLost writes an entry into the record as one that the cluster has lost.
+func (s *Store) noteLost(e Entry) error {
+	origin, _ := json.Marshal(e.Origin) // an Origin has a JSON
+	return s.use(func(c *client.Conn) error {
+		_, err := s.eval(c, lostScript, e.text, string(origin))
+		return err
+	})
+}
+
+// wasFlushed reports whether the entry has just been deleted at a node that has kept running, so that the proxy may write it anew.
+func (w *Watcher) wasFlushed(found Entry) bool {
+	return found.Step == "" && found.Lost == nil && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) &&
+		time.Since(w.lookedAt) < restoreWithin && w.dials == w.Store.dials
+}
+
+// contradictsServers reports whether an old server has been through a cutover that an entry does not know.
+func (w *Watcher) contradictsServers(found Entry) bool {
+	if found.Step == "" { // the proxy reopens no server for this entry, so it need not wait for their answers
+		server := w.server.Load()
+		return server != nil && server.Frozen
+	}
+	return found.PrecedesFreeze() && !(w.known && found.Is(w.entry)) && AnyFrozen(Probe(w.Identity().Names, w.AddressOf, w.DialOld))
+}
+
+// refuse holds the requests because the entry that the cluster has is not the latest one, and returns the reason.
+func (w *Watcher) refuse(found Entry) error {
+	w.Hold()
+	if found.Lost == nil && w.lookedAt.IsZero() { // nothing shows that this cluster is the one of the migration
+		return loss("this pool has been migrated, but the cluster of moves_to does not have its latest migration record, so requests are refused. " +
+			"If moves_to was changed, change it back, or make the pool one with cluster: true. If the cluster has lost the record: " + LossAdvice)
+	}
+	if found.Lost == nil && w.latest.overrules(found) {
+		_ = w.Store.noteLost(w.latest) // the next look tries again
+	}
+	return loss("the cluster of moves_to has lost the latest migration record of this pool, and perhaps keys, so requests are refused. " +
+		"Check that moves_to names the right cluster. " + LossAdvice)
+}

@@ -1,0 +1,221 @@
+package move
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvorum/test/cluster"
+	"kvorum/test/peer"
+)
+
+const refused = "requests are refused"
+
+// crash kills a server and starts it again.
+func (w *world) crash(s *peer.Server) {
+	w.must(s.Kill())
+	w.must(s.StartAgain())
+	w.connect(s.Sock()).Await("INFO persistence", "\nloading:0")
+}
+
+// crashNode kills the only node, and returns when it serves again.
+func (w *world) crashNode() {
+	w.crash(w.cluster.Masters[0].Server)
+	w.connect(w.cluster.Masters[0].Sock()).Await("CLUSTER INFO", "cluster_state:ok")
+}
+
+// newSnapshotWorld does what newSmallWorld does, with servers that have save points but reach none during a test.
+func newSnapshotWorld(t *testing.T) (*world, *cluster.Node, client) {
+	w, node, c := newSmallWorld(t)
+	node.Must("CONFIG", "SET", "save", "100000 1")
+	w.connect(w.old[0].Sock()).Do("CONFIG", "SET", "save", "100000 1")
+	return w, node, c
+}
+
+func TestResultOfACutoverIsSaved(t *testing.T) {
+	w, node, c := newSnapshotWorld(t)
+	c.Want("SET key moved", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	w.crashNode()
+	c = w.restart(w.proxies[0])
+	c.Want("GET key", "moved")
+	c.Want("SET key back", "OK")
+
+	node.Must("CONFIG", "SET", "save", "100000 1")
+	w.imports("--back --yes", 0, "have restarted since the cutover", "The old servers have all keys")
+	w.crashNode()
+	w.crash(w.old[0])
+	c = w.restart(w.proxies[0])
+	c.Want("GET key", "back")
+	c.Await("INFO proxy", "keys=old-servers,step=moved")
+}
+
+func TestFailedSnapshotIsNoSuccess(t *testing.T) {
+	w, node, c := newSnapshotWorld(t)
+	c.Want("SET key moved", "OK")
+	obstacle := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	w.must(os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
+	node.Must("CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
+	w.imports("", 1, "the keys are not saved")
+	w.must(os.RemoveAll(obstacle))
+	w.imports("", 0, "moved to the cluster already")
+	w.crashNode()
+	w.restart(w.proxies[0]).Want("GET key", "moved")
+}
+
+// The old server has restarted, too, so only the memory of the running proxy tells of the migration.
+func TestProxiesRefuseAClusterThatHasLostTheMigration(t *testing.T) {
+	w, _, c := newSmallWorld(t)
+	c.Want("SET key before", "OK")
+	w.connect(w.old[0].Sock()).Want("SAVE", "OK")
+	w.imports("", 0, "neither an AOF nor save points", "The cluster has all keys")
+	c.Await("INFO proxy", "keys=cluster")
+	w.crash(w.old[0])
+	w.crashNode()
+	c.Await("INFO proxy", refused)
+	w.awaitReport("shop", "lost-origin")
+	c = w.restart(w.proxies[0])
+	c.Await("INFO proxy", refused)
+	c.Say("GET key")
+	for _, options := range []string{"", "--resume", "--back --yes", "--close"} {
+		w.imports(options, 1, "has lost the latest migration record", "--keys-in")
+	}
+	w.imports("--keys-in old-servers", 1, "Nothing was changed")
+	w.imports("--keys-in old-servers --yes", 0)
+	c.WantNext("before")
+	w.imports("", 0, "The cluster has all keys")
+	c.Want("GET key", "before")
+}
+
+// No proxy reopens the old server for a record from the time of the copy, whether it remembers the cutover or not.
+func TestOlderRecordReopensNoServer(t *testing.T) {
+	for _, kind := range []string{"running", "starting", "starting without a record"} {
+		t.Run(kind, func(t *testing.T) {
+			w, node, c := newSmallWorld(t)
+			c.Want("SET kept 1", "OK")
+			w.trap.set("DUMP", "kept")
+			p := w.startImport()
+			w.trap.await(t, p)
+			if kind != "starting without a record" {
+				node.Must("SAVE")
+			}
+			w.trap.release()
+			if p.end(t) != 0 {
+				t.Fatal("the import has failed")
+			}
+			c.Await("INFO proxy", "keys=cluster")
+			if kind == "running" {
+				w.crashNode()
+			} else {
+				w.signal(w.proxies[0].program, syscall.SIGKILL)
+				w.proxies[0].end(t)
+				w.crashNode()
+				w.startAgain(w.proxies[0])
+				c = w.connect(w.proxies[0].sock)
+			}
+			c.Await("INFO proxy", refused)
+			w.imports("--resume", 1, "--keys-in")
+			w.connect(w.old[0].Sock()).Want("GET kept", "-MASTERDOWN")
+			node.Must("SET", "kept", "restored")
+			w.imports("--keys-in cluster --yes", 0)
+			c.Want("GET kept", "restored")
+			w.imports("--back --yes", 0, "The old servers have all keys")
+			c.Want("APPEND kept !", "9")
+		})
+	}
+}
+
+func TestOlderRecordUndoesNoRollback(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET key before", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	node.Must("SAVE")
+	w.imports("--back --yes", 0, "The old servers have all keys")
+	c.Want("SET key after", "OK")
+	w.crashNode()
+	c.Await("INFO proxy", refused)
+	w.awaitReport("shop", "lost-origin")
+	w.imports("--back --yes", 1, "--keys-in")
+	w.imports("--keys-in old-servers --yes", 0)
+	c.Want("GET key", "after")
+}
+
+func TestResumeAsksAfterARestartOfAnOldServer(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET kept 1", "OK")
+	w.interrupt()
+	w.crash(w.old[0])
+	w.imports("--resume", 1, "have restarted or were replaced since the earlier attempt", "Nothing was imported")
+	w.connect(node.Sock()).Want("GET kept", "1")
+	w.imports("--resume --yes", 0, "The cluster has all keys")
+}
+
+// The master that restarts empty is not the one with the record.
+func TestOldServersOutliveAMasterThatRestartsEmpty(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	c := w.connect(w.proxies[0].sock)
+	c.Want("MSET a 1 b 2 c 3", "OK") // one key for each master
+	w.imports("", 0, "The cluster has all keys")
+	w.crash(w.otherMaster().Server)
+	w.cluster.AwaitHealthy()
+	w.imports("--back --yes", 1, "has restarted and is empty")
+	w.imports("--close", 1, "has restarted and is empty")
+	w.imports("--keys-in old-servers --yes", 0)
+	c.Await("INFO proxy", "keys=old-servers")
+	c.Want("MGET a b c", "[1 2 3]")
+}
+
+func TestMovedPoolRefusesAnotherCluster(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	other := cluster.Start(t, "k", "").Masters[0]
+	c.Want("SET key moved", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	c.Await("INFO proxy", "keys=cluster")
+	w.crash(w.old[0])
+	p := w.proxies[0]
+	text := w.read(p.args[1])
+	w.reload(p, strings.Replace(text, addressOf(node), addressOf(other), 1), "has been read again")
+	c.Await("INFO proxy", "If moves_to was changed, change it back")
+	c.Say("GET key")
+	w.reload(p, text, "has been read again")
+	c.WantNext("moved")
+	w.connect(other.Sock()).Want("EXISTS "+record, "0")
+}
+
+// The keys are on one old server, and in several slots.
+func TestClientsBlockedOnSeveralKeysOutlastTheCutover(t *testing.T) {
+	w, _, c := newSmallWorld(t)
+	cases := []struct{ wait, write, want string }{
+		{"BLPOP a b 0", "RPUSH b one", "[b one]"},
+		{"BZPOPMIN c d 100000", "ZADD d 1 one", "[d one 1]"},
+		{"XREAD BLOCK 0 STREAMS e f $ $", "XADD f 1-1 k v", "[[f [[1-1 [k v]]]]]"},
+	}
+	var waiters []client
+	for _, one := range cases {
+		waiter := w.connect(w.proxies[0].sock)
+		waiter.Say(one.wait)
+		waiters = append(waiters, waiter)
+	}
+	w.connect(w.old[0].Sock()).Await("INFO clients", "blocked_clients:3")
+	w.imports("", 0, "The cluster has all keys")
+	for i, one := range cases {
+		c.Ask(one.write)
+		waiters[i].WantNext(one.want)
+	}
+}
+
+func TestDryRunOfARestoreNamesTheRecord(t *testing.T) {
+	w, node, _ := newSmallWorld(t)
+	w.imports("", 0, "The cluster has all keys")
+	node.Must("SAVE")
+	file := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	p := w.start("cluster", "import", addressOf(node), "--from-file", file, "--dry-run")
+	if p.end(t) != 0 || !strings.Contains(p.text(), "has the migration record "+record) {
+		t.Fatal("the dry run does not warn")
+	}
+}
