@@ -28,7 +28,7 @@ func (n *node) unmarkRemoved() {
 
 // supervisor returns what the dashboard must know about this program.
 func (r *run) supervisor() act.Supervisor {
-	s := act.Supervisor{Remove: r.remove}
+	s := act.Supervisor{Remove: r.remove, HasEndpoint: r.proxy != nil}
 	for _, n := range r.nodes {
 		if n.hasData() {
 			s.Servers = append(s.Servers, client.Address(host, n.port))

@@ -125,6 +125,7 @@ func TestPlansNameTheLimitsOfUp(t *testing.T) {
 	}
 	p := started(t, "replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--", "--include", included)
 	awaitPlan(t, p, act.Request{Action: "setting", Name: "maxmemory", Value: "200mb"}, "risk.include")
+	awaitPlan(t, p, act.Request{Action: "setting", Name: "requirepass", Value: "new"}, "risk.password.endpoint")
 
 	started(t, "single", "--dashboard", "off", "--port", strconv.Itoa(port+2), "--dir", t.TempDir())
 	wantReply(t, ask(t, port+2, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)), "OK")

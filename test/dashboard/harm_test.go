@@ -269,3 +269,20 @@ func TestApplyAcceptsASmallerLoss(t *testing.T) {
 	master.want("1", "DEL", "old:a")
 	p.must("run", fields{"id": plan.ID}, nil)
 }
+
+// The replica cannot store the master's data, so it repeats its resync like a Redis that is too old for the RDB format.
+func TestAddFailsIfTheReplicaNeverGetsInSync(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	master, added := startServer(t, here, true), startServer(t, here, false, "--dir", dir, "--save", "")
+	if err := os.Mkdir(filepath.Join(dir, "dump.rdb"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	master.want("OK", "CONFIG", "SET", "repl-diskless-sync-delay", "1") // long enough to be seen as a replica that is syncing
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address()))
+	_, failure := p.attempt(act.Request{Action: "add", Role: "replica", Group: master.address(), Address: added.address()})
+	if !strings.Contains(failure, "repeats its full resync") {
+		t.Errorf("the action ends with %q", failure)
+	}
+}

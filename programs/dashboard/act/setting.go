@@ -206,6 +206,7 @@ func (p *planner) risksOfPassword(targets []target) {
 	} else {
 		p.risk("risk.password")
 	}
+	p.riskOfDisconnect()
 	if len(targets) == 1 && len(p.picture.Where((*survey.Node).HasData)) > 1 {
 		p.risk("risk.password.one", targets[0].Address)
 	}

@@ -17,7 +17,8 @@ type Supervisor struct {
 	Endpoint string   // address that leads to the master if that is one of Servers; "" if there is none
 	Includes []string // files that Servers read after their configuration files
 
-	Directives []string // names of the settings on its command line, which override the configuration files when it is started again
+	HasEndpoint bool     // there is a master endpoint, also one that asks Sentinels
+	Directives  []string // names of the settings on its command line, which override the configuration files when it is started again
 }
 
 // announceRemoval has the supervisor run the plan's first step, which is the one that removes the nodes.
@@ -35,6 +36,13 @@ func (p *planner) announceRemoval(addresses []string) {
 func (p *planner) riskOfEndpoint(old, heir *survey.Node) {
 	if s := &p.Supervisor; s.Endpoint != "" && slices.Contains(s.Servers, old.Address) && !slices.Contains(s.Servers, heir.Address) {
 		p.risk("risk.endpoint", s.Endpoint, heir.Address)
+	}
+}
+
+// riskOfDisconnect warns that the master endpoint, unlike a server, drops clients whose password has changed.
+func (p *planner) riskOfDisconnect() {
+	if p.Supervisor.HasEndpoint {
+		p.risk("risk.password.endpoint")
 	}
 }
 
