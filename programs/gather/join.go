@@ -115,11 +115,23 @@ func (c *Cluster) place(s *survey, index int) error {
 	if master := c.lacking(s, shares[index%len(shares)].First); master != nil {
 		return c.follow(m, master)
 	}
+	if s.missesOwner(m) {
+		return errors.New("a master has not answered with its slots, and may lack a replica")
+	}
 	return nil // a master without slots, until Resize or an operator has a use for it
 }
 
 func (c *Cluster) follow(m, master *member) error {
 	return changed(c.tell(m, "becomes a replica of "+master.name, "CLUSTER", "REPLICATE", master.ID))
+}
+
+// missesOwner reports whether a node knows a master with slots that is not among those that serve: its host has not answered, or did
+// so just before it got the slots.
+func (s *survey) missesOwner(m *member) bool {
+	return slices.ContainsFunc(m.others, func(n plan.Node) bool {
+		owner := s.byID(n.ID)
+		return n.Slots.Len() > 0 && (owner == nil && s.silent != nil || owner != nil && owner.Slots.Len() == 0)
+	})
 }
 
 // unowned reports whether no node knows an owner of any slot of a share.

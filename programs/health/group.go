@@ -26,7 +26,7 @@ const OrderedVariable = "KVORUM_ORDERED_START"
 const peerAnswerMax = answerMax * 2 / 3
 
 // groupTrouble returns an error if a server whose promise is broken should get no clients.
-func groupTrouble(c *wire.Conn, info client.Info) error {
+func (n Note) groupTrouble(c *wire.Conn, info client.Info) error {
 	reason := info["sync_promise_reason"]
 	if info["role"] == "master" {
 		if info["cluster_enabled"] == "1" && nodeServes(c) {
@@ -35,10 +35,21 @@ func groupTrouble(c *wire.Conn, info client.Info) error {
 		return errors.New("the master cannot commit writes: " + reason)
 	}
 	// A replica outside the group may stay there for good, as that of a replica or of a master without the setting. Only its link counts.
-	if _, isMember := otherMembers(info); !isMember {
+	if _, isMember := otherMembers(info); !isMember && !isJoining(info, n.askAll([]peer{masterOf(info)})[0]) {
 		return nil
 	}
 	return errors.New("the server does not count for min-sync-replicas: " + reason)
+}
+
+// isJoining reports whether a replica that is no member is to become one, because its master leads its group. A rolling restart must
+// wait for that: until then its data count in no election.
+func isJoining(info, ofMaster client.Info) bool {
+	return info.Number("sync_members") > 0 && ofMaster["role"] == "master" && ofMaster["sync_group"] == info["sync_group"]
+}
+
+// masterOf returns the master of a replica.
+func masterOf(info client.Info) peer {
+	return peer{host: info["master_host"], port: int(info.Number("master_port"))}
 }
 
 // nodeServes reports whether a master of a cluster does its work although its promise is broken: it has no slots yet, and gets replicas
@@ -97,10 +108,11 @@ func (n Note) awaited(info client.Info) string {
 		}
 		return firstMissing(others, n.askAll(others))
 	}
-	master := peer{host: info["master_host"], port: int(info.Number("master_port"))}
-	answers := n.askAll(append(others, master))
+	answers := n.askAll(append(others, masterOf(info)))
 	ofMaster := answers[len(others)]
 	switch hasMaster := ofMaster["role"] == "master"; {
+	case !isMember && isJoining(info, ofMaster) && ofMaster["sync_promise"] != "holds" && info["master_link_status"] == "up":
+		return firstMissing(others, answers) // the master cannot admit it without the members that it has
 	case hasMaster && (!isMember || ofMaster["sync_promise"] == "holds"):
 		return "" // the replica catches up without anybody else, and a rolling update must wait for that
 	case !isMember:

@@ -22,10 +22,16 @@ func TestMembersThatCannotServe(t *testing.T) {
 	defer func() { _ = release() }()
 	leader, candidate := peerWith("role:master;sync_id:b;sync_promise:holds"), peerWith("role:slave;sync_id:b;sync_promise:broken")
 	third, plain := peerWith("role:slave;sync_id:c"), peerWith("role:master")
+	admitting := peerWith("role:master;sync_id:b;sync_group:g;sync_promise:holds")
+	stuck := peerWith("role:master;sync_id:b;sync_group:g;sync_promise:broken")
+	fellow := peerWith("role:slave;sync_id:b;sync_group:g;sync_promise:holds")
 
 	const broken = "sync_promise:broken;sync_promise_reason:why;sync_id:a;sync_replicas_needed:1;"
 	member := func(b, c int) string {
 		return broken + fmt.Sprintf("sync_members:3;sync_member0:id=a,ip=127.0.0.1,port=1;sync_member1:id=b,ip=127.0.0.1,port=%d;sync_member2:id=c,ip=127.0.0.1,port=%d;", b, c)
+	}
+	outsider := func(b, c int) string {
+		return broken + fmt.Sprintf("sync_group:g;sync_members:2;sync_member0:id=b,ip=127.0.0.1,port=%d;sync_member1:id=c,ip=127.0.0.1,port=%d;", b, c)
 	}
 	follows := func(port int, link string) string {
 		return fmt.Sprintf("role:slave;master_host:127.0.0.1;master_port:%d;master_link_status:%s;", port, link)
@@ -45,6 +51,9 @@ func TestMembersThatCannotServe(t *testing.T) {
 		"a member catches up":                 {member(leader, down) + follows(leader, "up"), 1, 1},
 		"a member is in a full resync":        {member(candidate, down) + follows(candidate, "down") + "master_sync_in_progress:1", 1, 1},
 		"the master lacks the setting":        {broken + follows(plain, "up"), 0, 0},
+		"a new replica is no member yet":      {outsider(admitting, third) + follows(admitting, "up"), 1, 1},
+		"its master cannot admit it":          {outsider(stuck, down) + follows(stuck, "up"), 1, 0},
+		"a chained replica":                   {outsider(fellow, third) + follows(fellow, "up"), 0, 0},
 		"a new replica waits for its data":    {broken + follows(plain, "down"), 1, 1},
 		"a new replica waits for an election": {broken + follows(candidate, "down"), 1, 0},
 	} {

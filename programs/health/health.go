@@ -180,7 +180,7 @@ func (n Note) ready() (remark string, err error) {
 		if awaited := n.awaited(info); awaited != "" {
 			return "counted as ready so that " + awaited + " can start: " + info["sync_promise_reason"], nil
 		}
-		if err := groupTrouble(c, info); err != nil {
+		if err := n.groupTrouble(c, info); err != nil {
 			return "", err
 		}
 	}

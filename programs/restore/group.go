@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/client"
@@ -191,6 +192,9 @@ func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer)
 			return errors.New("the restore was canceled by a restart, or by a restore on another member. The server is the master, " +
 				"with the data of its group and not those of this backup. To restore it, run kvorum restore once more")
 		case isMaster && holds:
+			if info["aof_enabled"] != "1" {
+				saveSnapshot(cfg, out)
+			}
 			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
 			return nil
 		case holds:
@@ -223,8 +227,49 @@ func nextStep(info client.Info, marked bool) string {
 	return "Start the members that are down: the backup replaces the data of the group as soon as enough of them answer. If they are gone for good, see SYNCGROUP SALVAGE." + then
 }
 
-// askInfo returns INFO of the server. It tries the password of clients, that with which members reach each other, and REDISCLI_AUTH.
+// saveSnapshot has the new master of a group without an AOF replace the backup by a snapshot. The backup names no epoch, so after a
+// crash of all members it would lose the election against their snapshots from before the restore.
+func saveSnapshot(cfg *config.Config, out io.Writer) {
+	err := withServer(cfg, func(c *wire.Conn) error {
+		for started := false; ; time.Sleep(lookEvery) {
+			text, err := c.Text("INFO", "persistence")
+			switch info := client.ParseInfo(text); {
+			case err != nil:
+				return err
+			case info["rdb_bgsave_in_progress"] == "1":
+			case !started:
+				_, err := c.Do("BGSAVE")
+				if err != nil && !strings.Contains(err.Error(), "in progress") {
+					return err
+				}
+				started = err == nil
+			case info["rdb_last_bgsave_status"] != "ok":
+				return errors.New("BGSAVE has failed; the server's log says why")
+			default:
+				return nil
+			}
+		}
+	})
+	if err != nil {
+		fmt.Fprintf(out, "Warning: the server has saved no snapshot (%v). Until it has, a crash of all members brings back the data from before the restore.\n", err)
+	}
+}
+
+// askInfo returns INFO of the server.
 func askInfo(cfg *config.Config) (info client.Info, err error) {
+	err = withServer(cfg, func(c *wire.Conn) error {
+		text, err := c.Text("INFO", "default")
+		if err == nil {
+			info = client.ParseInfo(text)
+		}
+		return err
+	})
+	return info, err
+}
+
+// withServer calls use with a connection to the server. While the server refuses, it tries the password of clients, that with which members
+// reach each other, and REDISCLI_AUTH.
+func withServer(cfg *config.Config, use func(*wire.Conn) error) (err error) {
 	own := health.NoteOf(cfg)
 	if own.TLS != nil {
 		own.TLS.Insecure = true // the server is the one that was just started, whatever name its certificate has
@@ -235,23 +280,19 @@ func askInfo(cfg *config.Config) (info client.Info, err error) {
 			continue
 		}
 		own.User, own.Password = login[0], login[1]
-		info, err = infoOf(own)
+		err = withConn(own, use)
 		if !errors.As(err, new(*wire.ReplyError)) {
 			break
 		}
 	}
-	return info, err
+	return err
 }
 
-func infoOf(own health.Note) (client.Info, error) {
+func withConn(own health.Note, use func(*wire.Conn) error) error {
 	c, err := own.Dial(own.Host)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer c.Close()
-	text, err := c.Text("INFO", "default")
-	if err != nil {
-		return nil, err
-	}
-	return client.ParseInfo(text), nil
+	return use(c)
 }

@@ -145,6 +145,27 @@ func TestRestoreOnAMemberCountsForTheGroup(t *testing.T) {
 	}
 }
 
+// Without an AOF the other members still have snapshots from before the restore.
+func TestRestoreOutlastsACrashOfAllMembers(t *testing.T) {
+	g, backup := startGroup(t, "")
+	for _, m := range g {
+		m.dial().Want("+OK", "SAVE")
+	}
+	g[0].stop()
+	g[0].want(backup, 0, "serves the data of the backup", patient...)
+	g.await(g[0], "old")
+	for _, m := range g {
+		m.ask("CONFIG", "SET", "save", "")
+	}
+	for _, m := range g {
+		m.stop()
+	}
+	for _, m := range g {
+		m.mustStart()
+	}
+	g.await(g[0], "old")
+}
+
 // The Sentinels accept the member that has the backup as the master.
 func TestSentinelsFollowARestore(t *testing.T) {
 	g, backup := startGroup(t, "")

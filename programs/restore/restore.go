@@ -148,7 +148,8 @@ func (r *request) run(server Server, out io.Writer) error {
 	var slots slot.Set // those of the backup's keys
 	var records []string
 	if err := r.checkBackup(cfg, out, func(key []byte) {
-		if slots.Add(slot.Of(key)); keyspace.HasReservedPrefix(key) {
+		slots.Add(slot.Of(key))
+		if keyspace.HasReservedPrefix(key) {
 			records = append(records, string(key))
 		}
 	}); err != nil {
@@ -162,6 +163,7 @@ func (r *request) run(server Server, out io.Writer) error {
 			return err
 		}
 	}
+	fmt.Fprintf(out, "The backup becomes %s.\n", filepath.Join(d.folder, d.names[0]))
 	if err := d.take(r.backup); err != nil {
 		return err
 	}
@@ -172,6 +174,11 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	if d.group != nil || cfg.Int("min-sync-replicas") > 0 {
 		return r.awaitGroup(cfg, d.group, out)
+	}
+	if cfg.Bool("cluster-enabled") {
+		if info, _ := askInfo(cfg); info["role"] == "slave" { // a server that does not tell is taken for a master
+			return fmt.Errorf("this node is a replica of %s:%s, whose data replace those of the backup as soon as it answers: restore there", info["master_host"], info["master_port"])
+		}
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
 	return nil

@@ -383,6 +383,9 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 			m.beginExclusion(x, number)
 		}
 	case c.polite && !m.following.heir && v != tooFew && c.givesWay(m):
+	case c.salvage && v == doubtful && c.betterPlace(m, own) != nil:
+		m.endCampaign(fmt.Sprintf("%s is not a member, but has newer data than the members that answer, and would lose it. "+
+			"Run SYNCGROUP SALVAGE on that server", c.betterPlace(m, own).At))
 	case c.salvage && !c.accepted:
 		if c.allTried() {
 			m.endCampaign(c.salvageRisk(m, own))
@@ -411,17 +414,50 @@ func (c *campaign) givesWay(m *Machine) bool {
 	return m.now < c.wayUntil
 }
 
+// newest returns the answer with the newest data. own is that of this server.
+func (c *campaign) newest(m *Machine, own *Message) *Message {
+	newest := own
+	for i := range c.voters {
+		if a := c.voters[i].answer; a != nil && m.isNewer(a, newest) {
+			newest = a
+		}
+	}
+	return newest
+}
+
+// noteOutsider keeps the poll of a server of this group that is not in the list of members, as a new replica is.
+func (m *Machine) noteOutsider(a *Message) {
+	m.outsiders = slices.DeleteFunc(m.outsiders, func(p pupil) bool { return p.last.ID == a.ID || m.now-p.heardAt > silenceMs })
+	if m.leading == nil && m.state.Group.member(a.ID) == nil {
+		m.outsiders = append(m.outsiders, pupil{last: *a, heardAt: m.now})
+	}
+}
+
+// betterPlace returns the poll of a replica that is no member and has newer data than all members that answer; nil: there is none.
+// An election never asks such a replica, so only a salvage on it keeps its data.
+func (c *campaign) betterPlace(m *Machine, own *Message) (best *Message) {
+	if m.restored {
+		return nil
+	}
+	newest := c.newest(m, own)
+	for i := range m.outsiders {
+		p := &m.outsiders[i]
+		if m.now-p.heardAt <= silenceMs && c.group.member(p.last.ID) == nil && m.isNewer(&p.last, newest) {
+			best, newest = &p.last, &p.last
+		}
+	}
+	return best
+}
+
 // salvageRisk says what a salvage may lose.
 func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	var absent []string
-	newest := own
 	for i := range c.voters {
 		if v := &c.voters[i]; v.answer == nil {
 			absent = append(absent, v.at.String())
-		} else if m.isNewer(v.answer, newest) {
-			newest = v.answer
 		}
 	}
+	newest := c.newest(m, own)
 	const goOn = "SYNCGROUP SALVAGE ACCEPT-LOSS makes this server the master of the members that answer"
 	switch {
 	case len(absent) == 0:

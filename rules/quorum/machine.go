@@ -52,8 +52,9 @@ type Machine struct {
 	rule        Rule
 	hints       []Member // addresses from which members have last been heard
 	held        []heldPoll
-	failed      string // why the last Save has failed; "": it has not
-	savedAt     int64  // when the last Save has ended
+	outsiders   []pupil // servers that poll this one while it is not the master, and are no members
+	failed      string  // why the last Save has failed; "": it has not
+	savedAt     int64   // when the last Save has ended
 
 	following following
 	campaign  *campaign // nil: the server holds no election
@@ -372,6 +373,9 @@ func (m *Machine) asked(e Asked) {
 		m.answer(e.Call) // no longer as a master, or the sender would take its data
 	case msg.Kind == Poll:
 		m.polledAt = m.now
+		if ours {
+			m.noteOutsider(msg)
+		}
 		m.polled(e)
 	case msg.Kind == Fence && ours:
 		m.fenced(e)

@@ -62,6 +62,32 @@ func TestHiddenKeysAreNotRestored(t *testing.T) {
 	}
 }
 
+// In an open slot the target's copy of a key counts only if the owner has none, whichever file is read first.
+func TestBackupOfAnOpenSlotRestoresWhatClientsSaw(t *testing.T) {
+	t.Parallel()
+	c, into := Start(t, "kk", ""), Start(t, "k", "")
+	from, to := c.Masters[0], c.Masters[1]
+	const both, moved = "{06S}both", "{06S}moved" // in slot 0
+	from.Must("SET", both, "newer")
+	to.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", from.ID)
+	from.Must("CLUSTER", "SETSLOT", "0", "MIGRATING", to.ID)
+	dump := string(from.Must("DUMP", both).Str)
+	to.Must("RESTORE-ASKING", both, "0", dump)
+	to.Must("RESTORE-ASKING", moved, "0", dump)
+	from.Must("SET", both, "newest")
+	for _, first := range c.Masters {
+		backup := t.TempDir()
+		mustManage(t, true, "backup", first.address(), backup)
+		into.flush()
+		mustManage(t, true, "import", into.Masters[0].address(), "--from-file", backup, "--replace")
+		for key, want := range map[string]string{both: "newest", moved: "newer"} {
+			if have := string(into.Masters[0].Must("GET", key).Str); have != want {
+				t.Errorf("%s is %q instead of %q", key, have, want)
+			}
+		}
+	}
+}
+
 // onWrite is a writer that discards its input, and calls a function.
 type onWrite func()
 

@@ -3,6 +3,7 @@ package quorum
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -218,6 +219,30 @@ func TestFailoverPrefersACertainMember(t *testing.T) {
 	wait.For(t, "the group has the new address", func() bool { return strings.Contains(master.ask("INFO replication"), "ip=localhost") }, master.explain)
 	master.await("FAILOVER", "OK")
 	g[2].awaitInfo("role", "master")
+}
+
+// Both replicas are lost at once, so the master cannot admit new ones. Then it restarts without its data, which only a new replica has.
+func TestSalvageKeepsTheDataOfReplicasThatAreNoMembers(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--save", "")
+	g[0].want("SET x acknowledged", "OK")
+	g[1].must(g[1].Kill())
+	g[2].must(g[2].Kill())
+	first := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	first.awaitInfo("sync_members_changing", "1") // this change cannot end, so no other one begins
+	first.must(first.Kill())
+	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	next.awaitInfo("sync_promise_reason", "not a member")
+	if out, err := exec.Command(peer.Binary(t), "health", "-s", next.Sock()).CombinedOutput(); err == nil {
+		t.Errorf("a rolling restart would go on: %s", out)
+	}
+	g[0].must(g[0].Kill())
+	g[0].must(g[0].StartAgain())
+	wait.For(t, "the salvage names the replica", func() bool {
+		return strings.Contains(g[0].ask("SYNCGROUP SALVAGE"), next.address()+" is not a member, but has newer data")
+	}, g[0].explain)
+	next.await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	group{g[0], next}.awaitWhole().want("GET x", "acknowledged")
 }
 
 // With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/data/rdb"
 )
 
 // BackupIndex is the file in which a backup of a cluster lists the nodes. It is written last.
@@ -32,7 +33,21 @@ func IsCompleteBackup(dir string) bool {
 type indexedNode struct {
 	Name, Host, Replicate string
 	Port                  int
-	Slots                 int `json:"slots_count"`
+	Slots                 int     `json:"slots_count"`
+	Ranges                [][]int `json:"slots"` // each a slot, or a first and a last one
+}
+
+// owned returns the slots of the node.
+func (n *indexedNode) owned() (all slot.Set) {
+	for _, r := range n.Ranges {
+		if len(r) == 0 {
+			continue
+		}
+		for number := max(r[0], 0); number <= min(r[len(r)-1], slot.Count-1); number++ {
+			all.Add(number)
+		}
+	}
+	return all
 }
 
 func readIndex(path string) (nodes []indexedNode, err error) {
@@ -54,13 +69,18 @@ func (j *Job) openBackup(dir string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, slots := &File{Keys: map[int]int64{}}, 0
+	all, slots := &File{Keys: map[int]int64{}, unowned: unowned{}}, 0
 	for _, n := range nodes {
 		if n.Replicate != "" {
 			continue
 		}
 		path := filepath.Join(dir, filepath.Base(BackupFile(n.Host, n.Port, n.Name)))
-		file, err := j.openOne(path)
+		owned := n.owned()
+		file, err := j.openOne(path, func(it *rdb.Item) {
+			if !owned.Has(slot.Of(it.Key)) {
+				all.unowned.add(path, it)
+			}
+		})
 		if err != nil {
 			return nil, err
 		}

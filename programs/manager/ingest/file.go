@@ -23,6 +23,8 @@ type File struct {
 	Paths []string      // the RDB files; a backup of a cluster has several
 	Log   *Log          // nil for RDB files
 	Keys  map[int]int64 // number of keys in each database that the RDB files have; nil for a log
+
+	unowned unowned // of a backup of a cluster
 }
 
 // Log is the files of an append-only log, in the order in which they are read.
@@ -43,11 +45,11 @@ func (j *Job) OpenFile(path string) (*File, error) {
 		}
 		j.Out.Warn("*** %s has an AOF and a cluster backup. The AOF is imported; move it away to import the backup.\n", path)
 	}
-	return j.openOne(path)
+	return j.openOne(path, func(*rdb.Item) {})
 }
 
-// openOne is OpenFile for the data of one server.
-func (j *Job) openOne(path string) (*File, error) {
+// openOne is OpenFile for the data of one server. see gets each key of an RDB file.
+func (j *Job) openOne(path string, see func(*rdb.Item)) (*File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, unreadable(path, err)
@@ -71,7 +73,7 @@ func (j *Job) openOne(path string) (*File, error) {
 	case strings.HasSuffix(path, manifestEnd) || bytes.HasPrefix(head, []byte(manifestBegin)):
 		return openManifest(path)
 	case rdb.IsFile(head):
-		return j.openRDB(path, f, info.Size())
+		return j.openRDB(path, f, info.Size(), see)
 	case head[0] == '*' || head[0] == '#':
 		return &File{Log: &Log{Files: []string{path}}}, nil
 	}
@@ -143,7 +145,7 @@ func openManifest(path string) (*File, error) {
 }
 
 // openRDB reads an RDB file to its end. If commands follow, the file is a log.
-func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
+func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) (*File, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, unreadable(path, err)
 	}
@@ -165,6 +167,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64) (*File, error) {
 		switch {
 		case it.Kind == rdb.KindKey && !absent(it) && !slots.Hides(it.Key):
 			file.Keys[it.DB]++
+			see(it)
 			if it.DB == 0 && bytes.HasPrefix(it.Key, recordPrefix) {
 				j.Out.Warn("*** %s has the migration record %s. If the cluster has none, proxies with moves_to may change sides with this one; "+
 					"--keys-in corrects that.\n", path, it.Key)
@@ -233,7 +236,7 @@ func (j *Job) RunFile(file *File) (err error) {
 		total += keys
 	}
 	j.shown = j.Out.start("copied", total)
-	err = p.loadFiles(file.Paths)
+	err = p.loadFiles(file)
 	j.shown.end()
 	if err != nil {
 		return err
@@ -252,15 +255,25 @@ func (j *Job) RunFile(file *File) (err error) {
 }
 
 // loadFiles loads RDB files, one after the other.
-func (p *part) loadFiles(paths []string) error {
-	for _, path := range paths {
-		f, err := os.Open(path)
-		if err != nil {
-			return unreadable(path, err)
+func (p *part) loadFiles(file *File) error {
+	for _, path := range file.Paths {
+		if err := p.loadFile(path, file.unowned.ownKeys(path)); err != nil {
+			return err
 		}
-		if err := errors.Join(p.load(f, f), f.Close()); err != nil {
+	}
+	for _, path := range file.unowned.files() {
+		if err := p.loadFile(path, file.unowned.isMissing); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// loadFile loads the keys of an RDB file for which takes returns true.
+func (p *part) loadFile(path string, takes func(*rdb.Item) bool) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return unreadable(path, err)
+	}
+	return errors.Join(p.load(f, f, takes), f.Close())
 }

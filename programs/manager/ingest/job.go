@@ -275,7 +275,7 @@ func (j *Job) copy() error {
 		if p.noPause != "" {
 			p.shown.note("*** " + p.noPause + " The import ends in the first moment in which nobody writes.\n")
 		}
-		if err := p.load(data, nil); err != nil {
+		if err := p.load(data, nil, nil); err != nil {
 			return err
 		}
 		if _, err := io.Copy(io.Discard, data); err != nil { // the end mark, behind which the stream begins

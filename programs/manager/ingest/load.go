@@ -11,8 +11,8 @@ import (
 )
 
 // load copies the keys of an RDB file. If file is not nil it has the same bytes as data, and gives the values that are
-// too large for one piece of memory; otherwise the keys of these values are noted in large.
-func (p *part) load(data io.Reader, file io.ReaderAt) error {
+// too large for one piece of memory; otherwise the keys of these values are noted in large. takes chooses among the keys; nil: all.
+func (p *part) load(data io.Reader, file io.ReaderAt, takes func(*rdb.Item) bool) error {
 	p.showKeys(p.shown)
 	in := rdb.NewScanner(data, true)
 	var slots hidden.Slots
@@ -35,7 +35,7 @@ func (p *part) load(data io.Reader, file io.ReaderAt) error {
 				p.libraries = append(p.libraries, string(it.Text))
 			}
 		case rdb.KindKey:
-			if slots.Hides(it.Key) {
+			if slots.Hides(it.Key) || takes != nil && !takes(it) {
 				if err := in.PassLarge(it); err != nil {
 					return fmt.Errorf("[ERR] The snapshot cannot be read: %w", err)
 				}

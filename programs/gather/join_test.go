@@ -1,0 +1,39 @@
+package gather
+
+import (
+	"errors"
+	"testing"
+
+	"kvorum/base/logx"
+	"kvorum/programs/manager/plan"
+)
+
+// The only master that lacks a replica has not answered, or has answered just before it took its slots. The empty node must not
+// conclude that nobody needs it.
+func TestEmptyNodeWaitsForEveryOwner(t *testing.T) {
+	for _, silent := range []bool{true, false} {
+		nodes, err := plan.ParseNodes(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
+b 127.0.0.1:1@2 master - 0 0 2 connected 5001-10000
+c 127.0.0.1:1@2 master - 0 0 3 connected 10001-16383
+d 127.0.0.1:1@2 slave b 0 0 2 connected
+e 127.0.0.1:1@2 slave c 0 0 3 connected
+f 127.0.0.1:1@2 master - 0 0 4 connected
+`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &survey{}
+		for _, n := range nodes {
+			s.byHost = append(s.byHost, &member{Node: n, name: n.ID, others: nodes})
+		}
+		s.members = s.byHost
+		s.byHost[0].Slots = nodes[5].Slots
+		if silent {
+			s.members, s.silent = s.byHost[1:], errors.New("a does not answer")
+		}
+		c := &Cluster{Hosts: make([]string, len(nodes)), Replicas: 1, Log: logx.New(logx.Options{Level: logx.LevelWarning})}
+		if c.place(s, 5) == nil {
+			t.Errorf("silent %t: the node stays a master without slots", silent)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package restore_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestRestoreOfANodeWarnsOfTheMigrationRecord(t *testing.T) {
+	for key, want := range map[string]string{"user": "the restore removes it", "__kvorum_move__:shop": "sets the migration record __kvorum_move__:shop back"} {
+		t.Run(key, func(t *testing.T) {
+			b := newBox(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d\n", reservePort(t)))
+			backup := filepath.Join(t.TempDir(), "backup.rdb")
+			text := fmt.Sprintf("REDIS0009\xfe\x00\x00%c%s\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00", len(key), key)
+			if err := os.WriteFile(backup, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			b.want(backup, 0, want+".*--keys-in")
+		})
+	}
+}
+
+func TestRestoreOnAClusterReplicaReportsNoSuccess(t *testing.T) {
+	b := newBox(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d\n", reservePort(t)))
+	own, master := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	nodes := fmt.Sprintf("%s :0@0 myself,slave %s 0 0 1 connected\n%[2]s 127.0.0.1:%d@%d master - 0 0 1 connected 0-16383\nvars currentEpoch 1 lastVoteEpoch 0\n",
+		own, master, reservePort(t), reservePort(t))
+	backup := filepath.Join(t.TempDir(), "backup.rdb")
+	for path, text := range map[string]string{b.dir + "/nodes.conf": nodes, backup: "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.want(backup, 1, "this node is a replica of 127.0.0.1")
+}
