@@ -4,28 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"kvorum/client"
 	"kvorum/resp"
 )
-
-// peekMax is the number of elements that peek shows.
-const peekMax = 10
-
-// view says how peek looks at a type of keys. KEY stands for the key.
-type view struct {
-	size  string   // command that returns the number of parts
-	unit  string   // name of the parts
-	first []string // command that returns some of them
-	pairs bool     // every second element belongs to the one before
-}
-
-var views = map[string]view{
-	"string": {"STRLEN", "bytes", []string{"GETRANGE", "KEY", "0", "1023"}, false},
-	"list":   {"LLEN", "items", []string{"LRANGE", "KEY", "0", "9"}, false},
-	"set":    {"SCARD", "members", []string{"SSCAN", "KEY", "0", "COUNT", "10"}, false},
-	"hash":   {"HLEN", "fields", []string{"HSCAN", "KEY", "0", "COUNT", "10"}, true},
-	"zset":   {"ZCARD", "members", []string{"ZRANGE", "KEY", "0", "9", "WITHSCORES"}, true},
-	"stream": {"XLEN", "entries", []string{"XREVRANGE", "KEY", "+", "-", "COUNT", "10"}, false},
-}
 
 // look connects if there is no connection, and peeks.
 func (s *session) look(key string) error {
@@ -50,14 +31,14 @@ func (s *session) peek(key string) error {
 		s.print(string(s.style.Append(nil, &kind)))
 		return nil
 	}
-	v, known := views[name]
+	v, known := client.KeyTypeOf(name)
 	text := name
 	if known {
-		n, err := s.follow([]string{v.size, key})
+		n, err := s.follow([]string{v.Length, key})
 		if err != nil {
 			return err
 		}
-		text += fmt.Sprintf(", %d %s", n.Int, v.unit)
+		text += fmt.Sprintf(", %d %s", n.Int, v.Unit)
 	}
 	if n, err := s.follow([]string{"MEMORY", "USAGE", key}); err != nil {
 		return err
@@ -75,17 +56,16 @@ func (s *session) peek(key string) error {
 	if !known {
 		return nil
 	}
-	words := append([]string(nil), v.first...)
-	words[1] = key
+	words := v.Sample.For(key)
 	some, err := s.follow(words)
 	if err != nil {
 		return err
 	}
-	if some.Type == '*' && len(some.Elems) == 2 && words[2] == "0" && words[3] == "COUNT" {
+	if some.Type == '*' && len(some.Elems) == 2 && words[0] == v.Scan {
 		some = some.Elems[1] // behind the cursor of a SCAN
 	}
-	most := peekMax
-	if v.pairs {
+	most := client.SampleElements
+	if v.Pairs {
 		most *= 2
 		if some.Type == '*' && len(some.Elems) > 0 && some.Elems[0].Type != '*' {
 			some.Type = '%'

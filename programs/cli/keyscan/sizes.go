@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"kvorum/client"
 	"kvorum/programs/cli/tool"
 	"kvorum/resp"
 )
@@ -21,15 +22,11 @@ type kind struct {
 }
 
 // kinds returns the types of keys that every server has.
-func kinds() []*kind {
-	return []*kind{
-		{name: "string", command: "STRLEN", unit: "bytes"},
-		{name: "list", command: "LLEN", unit: "items"},
-		{name: "set", command: "SCARD", unit: "members"},
-		{name: "hash", command: "HLEN", unit: "fields"},
-		{name: "zset", command: "ZCARD", unit: "members"},
-		{name: "stream", command: "XLEN", unit: "entries"},
+func kinds() (all []*kind) {
+	for _, t := range client.KeyTypes() {
+		all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
 	}
+	return all
 }
 
 // sizes finds the largest keys of each type.

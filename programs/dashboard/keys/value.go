@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
@@ -170,11 +171,11 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 			return err
 		}
 		page.Memory = v.Int
-		length := map[string]string{"string": "STRLEN", "list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN"}[page.Type]
-		if length == "" {
+		t, known := client.KeyTypeOf(page.Type)
+		if !known {
 			return nil // the type of a module: its TTL can be changed, and the key deleted
 		}
-		if v, err = c.about(length); err != nil {
+		if v, err = c.about(t.Length); err != nil {
 			return err
 		}
 		page.Length = v.Int
@@ -212,6 +213,9 @@ func (p *Page) read(c keyConn, from, match string) error {
 		p.addPairs(v.Elems)
 		return err
 	}
+	if p.Type != "list" {
+		return text.Say("error.unknown", p.Type)
+	}
 	v, err := c.elements("LRANGE", start, stop)
 	for i, e := range v.Elems {
 		p.Elements = append(p.Elements, Element{Name: numberDatum(first + int64(i)), Value: p.elementDatum(&e)})
@@ -247,13 +251,13 @@ func (p *Page) readString(c keyConn, first int64) error {
 const scansMax = 500
 
 func (p *Page) readByScan(c keyConn, cursor, match string) error {
-	command := map[string]string{"hash": "HSCAN", "set": "SSCAN", "zset": "ZSCAN"}[p.Type]
+	t, _ := client.KeyTypeOf(p.Type)
 	for range scansMax {
-		v, err := c.elements(command, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match))
+		v, err := c.elements(t.Scan, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match))
 		if err != nil || len(v.Elems) < 2 {
 			return err
 		}
-		if p.Type == "set" {
+		if !t.Pairs {
 			for _, e := range v.Elems[1].Elems {
 				p.Elements = append(p.Elements, Element{Value: p.elementDatum(&e)})
 			}

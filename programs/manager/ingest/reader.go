@@ -355,13 +355,6 @@ func (r *reader) scanAll(take func(db int, keys []string) error) error {
 	return nil
 }
 
-// readAll has the requests that read a whole value of a type. Replies of the first kind have no order.
-var readAll = map[string][][]string{
-	"set": {{"SMEMBERS", "KEY"}}, "hash": {{"HGETALL", "KEY"}},
-	"string": {{"GET", "KEY"}}, "list": {{"LRANGE", "KEY", "0", "-1"}}, "zset": {{"ZRANGE", "KEY", "0", "-1", "WITHSCORES"}},
-	"stream": {{"XRANGE", "KEY", "-", "+"}, {"XINFO", "GROUPS", "KEY"}},
-}
-
 // contents returns the values of keys of the selected database as texts that do not depend on their encoding.
 func (r *reader) contents(keys []string) ([]string, error) {
 	texts := make([]string, len(keys))
@@ -375,14 +368,12 @@ func (r *reader) contents(keys []string) ([]string, error) {
 	r.requests = r.requests[:0]
 	var of []int // key of each request
 	for i, k := range keys {
-		requests, known := readAll[texts[i]]
+		t, known := client.KeyTypeOf(texts[i])
 		if !known {
-			requests = [][]string{{"DUMP", "KEY"}}
+			t.Whole = []client.KeyCommand{{"DUMP", "KEY"}}
 		}
-		for _, request := range requests {
-			words := slices.Clone(request)
-			words[slices.Index(words, "KEY")] = k
-			r.requests = resp.AppendCommandStrings(r.requests, words...)
+		for _, request := range t.Whole {
+			r.requests = resp.AppendCommandStrings(r.requests, request.For(k)...)
 			of = append(of, i)
 		}
 	}
@@ -395,20 +386,20 @@ func (r *reader) contents(keys []string) ([]string, error) {
 
 // valueText returns the elements of a value of a type, in an order that does not depend on the encoding.
 func valueText(kind string, v *resp.Value) string {
-	step := 1
-	switch kind {
-	case "set":
-	case "hash":
-		step = 2
-	case "zset": // old servers write scores with 17 digits, newer ones with as few as possible
+	t, _ := client.KeyTypeOf(kind) // the reply for an unknown type is taken as it is
+	if t.Scores {                  // old servers write scores with 17 digits, newer ones with as few as possible
 		for i := 1; i < len(v.Elems); i += 2 {
 			if score, err := strconv.ParseFloat(string(v.Elems[i].Str), 64); err == nil {
 				v.Elems[i].Str = strconv.AppendFloat(nil, score, 'g', -1, 64)
 			}
 		}
+	}
+	if !t.Unordered {
 		return v.Text()
-	default:
-		return v.Text()
+	}
+	step := 1
+	if t.Pairs {
+		step = 2
 	}
 	var parts []string
 	for some := range slices.Chunk(v.Elems, step) {
