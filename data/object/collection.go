@@ -9,15 +9,6 @@ import (
 	"kvorum/internal/invariants"
 )
 
-// The encodings of collections.
-const (
-	EncHashtable Encoding = 2
-	EncIntset    Encoding = 6
-	EncSkiplist  Encoding = 7 // a table and a tree: Redis has a skip list in place of the tree
-	EncQuicklist Encoding = 9 // a tree of listpacks
-	EncListpack  Encoding = 11
-)
-
 // NewCollection makes the record of an empty collection with the encoding enc.
 func NewCollection(a *mem.Arena, t Type, enc Encoding, key []byte, access uint32) mem.Handle {
 	h := a.Alloc(Size(len(key), rootSize, false), mem.KindRecord)
@@ -223,50 +214,6 @@ func copyCollection(a *mem.Arena, h mem.Handle, pause func()) mem.Handle {
 	return copyBlock(a, root)
 }
 
-// copyTable is copyCollection for a collection with a table, and perhaps a tree. It copies the
-// elements in the order of the tree, so that neighbours in the tree are near each other in memory.
-func copyTable(a *mem.Arena, root mem.Handle, enc Encoding, pause func()) mem.Handle {
-	old := table.Load(root)
-	t := old.Copy(a, func(e mem.Handle) mem.Handle {
-		pause()
-		if enc != EncHashtable {
-			if _, ordered := orderWord(e); ordered {
-				return e // copied below, in the order of the tree
-			}
-		}
-		return copyElement(a, e)
-	})
-	to := NewRoot(a, enc)
-	if enc != EncHashtable {
-		was, order := LoadOrder(root), btree.New(ElementName)
-		for c := was.First(); c.Valid(); c.Next() {
-			pause()
-			at := c.Entry()
-			e := copyElement(a, mem.Handle(at.B))
-			exchange(&t, mem.Handle(at.B), e)
-			end := order.End()
-			end.Insert(a, btree.Entry{A: at.A, B: uint64(e)})
-		}
-		order.Save(to, orderAt)
-	}
-	if enc == EncHashtableEx {
-		mem.Store64(to, timedAt, 0) // the copy has no ticket in the wheel yet
-	}
-	t.Save(to)
-	return to
-}
-
-// exchange replaces the element old in its slot of the table by e, which has the same name.
-func exchange(t *table.Table, old, e mem.Handle) {
-	for p := t.Probe(ByName.HashOf(e)); p.Next(); {
-		if p.Handle() == old {
-			p.Slot().Replace(e)
-			return
-		}
-	}
-	invariants.Fail("object: element %#x is in a tree and not in its table", uint64(old))
-}
-
 // copyBlock returns a new block with the contents of h.
 func copyBlock(a *mem.Arena, h mem.Handle) mem.Handle {
 	n := mem.BlockSize(h)
@@ -274,32 +221,6 @@ func copyBlock(a *mem.Arena, h mem.Handle) mem.Handle {
 	copy(mem.View(to, n), mem.View(h, n))
 	return to
 }
-
-// copySequence is copyCollection for a list that is a tree of listpacks.
-func copySequence(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
-	old, nodes := btree.Load(root, 0, nil), btree.New(nil)
-	for c := old.First(); c.Valid(); c.Next() {
-		pause()
-		e := c.Entry()
-		end := nodes.End()
-		end.Insert(a, btree.Entry{A: uint64(copyBlock(a, mem.Handle(e.A))), B: e.B})
-	}
-	to := NewRoot(a, EncQuicklist)
-	nodes.Save(to, 0)
-	return to
-}
-
-// orderAt is the offset of the tree of a sorted set in its root block, after the table.
-const orderAt = table.StateSize
-
-// OrderedSize is the size of the root block of a collection with a table and a tree, without cuts.
-const OrderedSize = orderAt + btree.StateSize
-
-// LoadOrder returns the tree of a sorted set from its root block.
-func LoadOrder(root mem.Handle) btree.Tree { return btree.Load(root, orderAt, ElementName) }
-
-// SaveOrder writes the tree of a sorted set to its root block.
-func SaveOrder(t *btree.Tree, root mem.Handle) { t.Save(root, orderAt) }
 
 // FreeCost estimates the work of freeing the value of the record h, as a number of blocks.
 func FreeCost(h mem.Handle) int {

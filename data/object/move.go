@@ -2,7 +2,6 @@ package object
 
 import (
 	"kvorum/data/ds/btree"
-	"kvorum/data/ds/table"
 	"kvorum/data/mem"
 )
 
@@ -78,93 +77,4 @@ func moveCollection(h mem.Handle, enc Encoding, from, budget int) (bytes, looked
 		moved, looked, next = moveOrdered(a, root, from, budget)
 	}
 	return bytes + moved, looked, next
-}
-
-// moveTable does a part of MoveValue for the table of a collection. order is the tree of the
-// collection, or nil if there is none.
-func moveTable(a *mem.Arena, root mem.Handle, order *btree.Tree, from, budget int) (bytes, looked, next int) {
-	t := table.Load(root)
-	end := min(from+max(1, budget), t.Buckets())
-	for i := from; i < end; i++ {
-		bytes += t.Evacuate(a, i)
-		t.Walk(i, func(s table.Slot) {
-			old := s.Handle()
-			var place btree.Cursor
-			ordered := false
-			if order != nil && mem.Evacuating(old) {
-				var w uint64
-				if w, ordered = orderWord(old); ordered {
-					place = order.Seek(btree.Key{A: w, Name: ElementName(old)})
-				}
-			}
-			e, n := moveElement(a, old)
-			s.Replace(e)
-			if ordered {
-				place.Replace(btree.Entry{A: place.Entry().A, B: uint64(e)})
-			}
-			bytes += n
-		})
-	}
-	t.Save(root)
-	if end == t.Buckets() {
-		return bytes, max(0, end-from), 0
-	}
-	return bytes, end - from, end
-}
-
-// moveOrdered does a part of MoveValue for a sorted set or a timed hash. from counts the buckets of
-// the table first, and then the members in the order of the tree.
-func moveOrdered(a *mem.Arena, root mem.Handle, from, budget int) (bytes, looked, next int) {
-	order := LoadOrder(root)
-	defer func() { SaveOrder(&order, root) }()
-	t := table.Load(root)
-	buckets := t.Buckets()
-	if from < buckets {
-		bytes, looked, next = moveTable(a, root, &order, from, budget)
-		if next == 0 {
-			next = buckets
-		}
-		return bytes, looked, next
-	}
-	pos := from - buckets
-	c, _ := order.At(uint64(pos))
-	for ; c.Valid() && looked < max(1, budget); looked++ {
-		bytes += c.Evacuate(a)
-		pos += c.NextLeaf()
-	}
-	if !c.Valid() {
-		return bytes, looked, 0
-	}
-	return bytes, looked, buckets + pos
-}
-
-// moveSequence does a part of MoveValue for a list. from counts the entries of the list.
-func moveSequence(a *mem.Arena, nodes *btree.Tree, from, budget int) (bytes, looked, next int) {
-	c, into := nodes.At(uint64(from))
-	pos := from - int(into)
-	for ; c.Valid() && looked < max(1, budget); looked++ {
-		bytes += c.Evacuate(a)
-		e := c.Entry()
-		to, n := moveBlock(a, mem.Handle(e.A), mem.KindNode)
-		if n > 0 {
-			c.Replace(btree.Entry{A: uint64(to), B: e.B})
-		}
-		bytes += n
-		pos += int(e.B)
-		c.Next()
-	}
-	if !c.Valid() {
-		return bytes, looked, 0
-	}
-	return bytes, looked, pos
-}
-
-// moveElement moves an element and its blob, if their spans are being evacuated. It returns the
-// handle of the element now, and the bytes moved.
-func moveElement(a *mem.Arena, e mem.Handle) (to mem.Handle, bytes int) {
-	if mem.Load8(e, 0)&elemBlob != 0 {
-		bytes = moveBlob(a, e, layoutOf(e).value)
-	}
-	to, n := moveBlock(a, e, mem.KindNode)
-	return to, bytes + n
 }

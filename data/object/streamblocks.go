@@ -25,9 +25,6 @@ import (
 // block is in two trees: in that of its group, which owns the block, and in that of its
 // consumer.
 
-// EncStream is the encoding of streams.
-const EncStream Encoding = 10
-
 // Offsets in the root of a stream.
 const (
 	StreamNodesAt   = 0

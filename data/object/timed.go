@@ -22,12 +22,6 @@ import (
 //
 // A hash stays timed when its last TTL is gone, as in Redis.
 
-// The encodings of timed hashes.
-const (
-	EncListpackEx  Encoding = 12
-	EncHashtableEx Encoding = 13
-)
-
 const (
 	timedHead  = 8                       // bytes before the listpack: the ticket word
 	timedAt    = OrderedSize             // offset of the ticket word in the root block of a table

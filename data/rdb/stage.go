@@ -2,15 +2,9 @@ package rdb
 
 import (
 	"encoding/binary"
-	"math"
 
-	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
-	"kvorum/data/object/hash"
-	"kvorum/data/object/list"
-	"kvorum/data/object/set"
-	"kvorum/data/object/zset"
 	"kvorum/internal/invariants"
 )
 
@@ -176,58 +170,6 @@ func (f *Form) packedAsIs(rec mem.Handle) bool {
 	return false
 }
 
-func (f *Form) stageHash(dst []byte, rec mem.Handle) []byte {
-	switch f.typeOf(rec) {
-	case typeHashListpack:
-		return appendString(dst, object.PackedBytes(rec))
-	case typeHashPackDue:
-		return stageTimedPack(dst, rec)
-	case typeHashDue, typeHashDueLast:
-		return f.stageTimedTable(dst, rec)
-	}
-	h := hash.Open(rec)
-	dst = appendLenFrame(dst, h.Len())
-	var it hash.Iter
-	for it.Start(&h); it.Next(); dst = f.part(dst) {
-		dst = appendString(dst, it.Field())
-		dst = appendString(dst, it.Value())
-	}
-	return dst
-}
-
-func (f *Form) stageSet(dst []byte, rec mem.Handle) []byte {
-	if f.packedAsIs(rec) {
-		return appendString(dst, object.PackedBytes(rec))
-	}
-	var s set.Set
-	s.Open(rec)
-	dst = appendLenFrame(dst, s.Len())
-	var it set.Iter
-	for it.Start(&s); it.Next(); dst = f.part(dst) {
-		dst = appendString(dst, it.Member())
-	}
-	return dst
-}
-
-func (f *Form) stageZSet(dst []byte, rec mem.Handle) []byte {
-	if f.packedAsIs(rec) {
-		return appendString(dst, object.PackedBytes(rec))
-	}
-	var s zset.Set
-	s.Open(rec)
-	dst = appendLenFrame(dst, s.Len())
-	var c zset.Cursor
-	for s.At(0, &c); c.Valid(); c.Next() {
-		dst = f.part(appendScored(dst, c.Member(), c.Score()))
-	}
-	return dst
-}
-
-func appendScored(dst, member []byte, score float64) []byte {
-	dst = appendString(dst, member)
-	return appendWordFrame(dst, math.Float64bits(score))
-}
-
 // StageElement appends the frames of an element of a hash, a set or a sorted set. timed says that
 // fields of the hash had TTLs when StageHead was called.
 func (f *Form) StageElement(dst []byte, t object.Type, timed bool, elem mem.Handle) []byte {
@@ -242,43 +184,4 @@ func (f *Form) StageElement(dst []byte, t object.Type, timed bool, elem mem.Hand
 		return appendScored(dst, name, object.ElementScore(elem))
 	}
 	return appendString(dst, name)
-}
-
-// StageField appends the frames of a field, except for the bytes of its value, which follow without
-// frames, and then the frames behind. timed has the meaning it has for StageElement.
-func (f *Form) StageField(dst []byte, timed bool, elem mem.Handle) (out, behind []byte) {
-	if timed && f.dueLast() {
-		behind = appendDueLast(nil, object.ElementDue(elem))
-	} else if timed {
-		dst = appendLenFrame(dst, int(object.ElementDue(elem)))
-	}
-	return appendLongFrame(appendString(dst, object.ElementName(elem)), object.ElementValueLen(elem)), behind
-}
-
-func (f *Form) stageList(dst []byte, rec mem.Handle) []byte {
-	var l list.List
-	var buf []byte
-	l.Open(rec, list.Limits{}, &buf)
-	if f.Version < versionListpacks {
-		dst = appendLenFrame(dst, l.Len())
-	} else {
-		dst = appendLenFrame(dst, l.NodeCount())
-	}
-	l.Blocks(func(block []byte) { dst = f.part(f.stageListBlock(dst, block)) })
-	return dst
-}
-
-// StageListNode appends the frames of a list node, given as its listpack lp.
-func (f *Form) StageListNode(dst, lp []byte) []byte {
-	if f.Version >= versionListpacks {
-		dst = append(dst, 1, 0, 0, 0, nodePacked)
-		return appendString(dst, lp)
-	}
-	var digits [24]byte
-	for p := listpack.HeaderSize; p < listpack.End(lp); {
-		var v listpack.Value
-		v, p = listpack.At(lp, p)
-		dst = appendString(dst, v.Bytes(digits[:]))
-	}
-	return dst
 }

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
@@ -41,19 +40,4 @@ func (f *Form) StageNode(dst []byte, t object.Type, node mem.Handle, from int) (
 		return dst, 0
 	}
 	return dst, to
-}
-
-// stageListBlock is StageListNode for a block, which may be compressed.
-func (f *Form) stageListBlock(dst, block []byte) []byte {
-	size := list.NodeSize(block)
-	if f.Version < versionListpacks {
-		lp := make([]byte, size)
-		list.ReadNode(lp, block)
-		return f.StageListNode(dst, lp)
-	}
-	dst = appendStringFrame(append(dst, 1, 0, 0, 0, nodePacked), size)
-	start := len(dst)
-	dst = slices.Grow(dst, size)[:start+size]
-	list.ReadNode(dst[start:], block)
-	return dst
 }

@@ -1,0 +1,77 @@
+package rdb
+
+import (
+	"kvorum/data/mem"
+	"kvorum/data/object"
+	"kvorum/data/object/hash"
+)
+
+func (f *Form) stageHash(dst []byte, rec mem.Handle) []byte {
+	switch f.typeOf(rec) {
+	case typeHashListpack:
+		return appendString(dst, object.PackedBytes(rec))
+	case typeHashPackDue:
+		return stageTimedPack(dst, rec)
+	case typeHashDue, typeHashDueLast:
+		return f.stageTimedTable(dst, rec)
+	}
+	h := hash.Open(rec)
+	dst = appendLenFrame(dst, h.Len())
+	var it hash.Iter
+	for it.Start(&h); it.Next(); dst = f.part(dst) {
+		dst = appendString(dst, it.Field())
+		dst = appendString(dst, it.Value())
+	}
+	return dst
+}
+
+// StageField appends the frames of a field, except for the bytes of its value, which follow without
+// frames, and then the frames behind. timed has the meaning it has for StageElement.
+func (f *Form) StageField(dst []byte, timed bool, elem mem.Handle) (out, behind []byte) {
+	if timed && f.dueLast() {
+		behind = appendDueLast(nil, object.ElementDue(elem))
+	} else if timed {
+		dst = appendLenFrame(dst, int(object.ElementDue(elem)))
+	}
+	return appendLongFrame(appendString(dst, object.ElementName(elem)), object.ElementValueLen(elem)), behind
+}
+
+// beginHash reads the number of fields and makes an empty hash with the encoding for this number.
+// rec and n are 0 after an error.
+func (b *Builder) beginHash(in *input, to target) (rec mem.Handle, h hash.Hash, n uint64) {
+	if n = in.count(); in.err != nil {
+		return 0, h, 0
+	}
+	rec = hash.New(to.arena, to.key, to.access)
+	h = hash.Open(rec)
+	if n > uint64(max(b.Limits.Hash.Entries, 0)) {
+		h.Unpack()
+	}
+	return rec, h, n
+}
+
+// addField reads a field and its value and adds them to the hash. The field's name is in b.name
+// afterwards. ok is false after an error.
+func (b *Builder) addField(in *input, h *hash.Hash) (ok bool) {
+	b.name = append(b.name[:0], in.element()...)
+	value := in.element()
+	if in.err != nil {
+		return false
+	}
+	if !h.Set(b.name, value, b.Limits.Hash, &b.buf) {
+		in.corrupt("Duplicate hash fields detected")
+		return false
+	}
+	return true
+}
+
+func (b *Builder) buildHash(in *input, to target) mem.Handle {
+	rec, h, n := b.beginHash(in, to)
+	for ; n > 0; n-- {
+		b.pause()
+		if !b.addField(in, &h) {
+			return rec
+		}
+	}
+	return rec
+}

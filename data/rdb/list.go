@@ -1,0 +1,140 @@
+package rdb
+
+import (
+	"slices"
+
+	"kvorum/data/ds/listpack"
+	"kvorum/data/mem"
+	"kvorum/data/object/list"
+)
+
+func (f *Form) stageList(dst []byte, rec mem.Handle) []byte {
+	var l list.List
+	var buf []byte
+	l.Open(rec, list.Limits{}, &buf)
+	if f.Version < versionListpacks {
+		dst = appendLenFrame(dst, l.Len())
+	} else {
+		dst = appendLenFrame(dst, l.NodeCount())
+	}
+	l.Blocks(func(block []byte) { dst = f.part(f.stageListBlock(dst, block)) })
+	return dst
+}
+
+// StageListNode appends the frames of a list node, given as its listpack lp.
+func (f *Form) StageListNode(dst, lp []byte) []byte {
+	if f.Version >= versionListpacks {
+		dst = append(dst, 1, 0, 0, 0, nodePacked)
+		return appendString(dst, lp)
+	}
+	var digits [24]byte
+	for p := listpack.HeaderSize; p < listpack.End(lp); {
+		var v listpack.Value
+		v, p = listpack.At(lp, p)
+		dst = appendString(dst, v.Bytes(digits[:]))
+	}
+	return dst
+}
+
+// stageListBlock is StageListNode for a block, which may be compressed.
+func (f *Form) stageListBlock(dst, block []byte) []byte {
+	size := list.NodeSize(block)
+	if f.Version < versionListpacks {
+		lp := make([]byte, size)
+		list.ReadNode(lp, block)
+		return f.StageListNode(dst, lp)
+	}
+	dst = appendStringFrame(append(dst, 1, 0, 0, 0, nodePacked), size)
+	start := len(dst)
+	dst = slices.Grow(dst, size)[:start+size]
+	list.ReadNode(dst[start:], block)
+	return dst
+}
+
+// listBatch is about how many bytes of entries are appended to a list at once.
+const listBatch = list.NodeBytes
+
+func (b *Builder) openList(to target) mem.Handle {
+	rec := list.New(to.arena, to.key, to.access)
+	b.views.list.Open(rec, b.Limits.List, &b.buf)
+	return rec
+}
+
+func (b *Builder) buildList(in *input, to target) mem.Handle {
+	n := in.count()
+	if in.err != nil {
+		return 0
+	}
+	rec := b.openList(to)
+	b.pack.reset()
+	for ; n > 0; n-- {
+		b.pause()
+		s := in.element()
+		if in.err != nil {
+			return rec
+		}
+		if b.pack.add(listpack.Of(s)); len(b.pack.b) >= listBatch {
+			b.views.list.AppendPacked(b.pack.done())
+			b.pack.reset()
+		}
+	}
+	b.views.list.AppendPacked(b.pack.done())
+	return rec
+}
+
+func (b *Builder) buildListZiplist(in *input, to target) mem.Handle {
+	z := in.element()
+	if in.err != nil {
+		return 0
+	}
+	rec := b.openList(to)
+	if !b.pack.fromZiplist(z) {
+		in.corrupt("List ziplist integrity check failed.")
+		return rec
+	}
+	b.views.list.AppendPacked(b.pack.done())
+	b.refuseEmpty(in, b.views.list.Len())
+	return rec
+}
+
+func (b *Builder) buildQuicklist(in *input, to target, t byte) mem.Handle {
+	n := in.count()
+	if in.err != nil {
+		return 0
+	}
+	rec := b.openList(to)
+	for ; n > 0 && in.err == nil; n-- {
+		b.pause()
+		container := uint64(nodePacked)
+		if t == typeQuicklist2 {
+			container = in.length()
+		}
+		s := in.element()
+		switch {
+		case in.err != nil:
+			return rec
+		case t == typeQuicklist:
+			if !b.pack.fromZiplist(s) {
+				in.corrupt("Ziplist integrity check failed.")
+				return rec
+			}
+		case container == nodePlain:
+			if len(s) == 0 || len(s) > packedMax {
+				in.corrupt("a node of %d bytes", len(s))
+				return rec
+			}
+			b.pack.reset()
+			b.pack.add(listpack.Of(s))
+		case container != nodePacked:
+			in.corrupt("Quicklist integrity check failed.")
+			return rec
+		case !b.pack.fromListpack(s):
+			in.corrupt("Listpack integrity check failed.")
+			return rec
+		}
+		b.mendCount()
+		b.views.list.AppendPacked(b.pack.done())
+	}
+	b.refuseEmpty(in, b.views.list.Len())
+	return rec
+}

@@ -1,0 +1,53 @@
+package rdb
+
+import (
+	"kvorum/data/mem"
+	"kvorum/data/object"
+	"kvorum/data/object/set"
+)
+
+func (f *Form) stageSet(dst []byte, rec mem.Handle) []byte {
+	if f.packedAsIs(rec) {
+		return appendString(dst, object.PackedBytes(rec))
+	}
+	var s set.Set
+	s.Open(rec)
+	dst = appendLenFrame(dst, s.Len())
+	var it set.Iter
+	for it.Start(&s); it.Next(); dst = f.part(dst) {
+		dst = appendString(dst, it.Member())
+	}
+	return dst
+}
+
+func (b *Builder) buildSet(in *input, to target, t byte) mem.Handle {
+	if t == typeSetDue {
+		in.uint64() // when the next member expires
+	}
+	n := in.count()
+	if in.err != nil {
+		return 0
+	}
+	enc := object.EncIntset
+	if n > uint64(max(b.Limits.Set.Integers, 0)) {
+		enc = object.EncHashtable
+	}
+	rec := set.NewAs(to.arena, to.key, enc, to.access)
+	s := &b.views.set
+	s.Open(rec)
+	for ; n > 0; n-- {
+		b.pause()
+		if t == typeSetDue {
+			b.refuseDue(in, in.length())
+		}
+		m := in.element()
+		if in.err != nil {
+			return rec
+		}
+		if !s.Add(m, b.Limits.Set, &b.buf) {
+			in.corrupt("Duplicate set members detected")
+			return rec
+		}
+	}
+	return rec
+}
