@@ -43,7 +43,7 @@ type scanner struct {
 	count   int64
 	pattern []byte // nil: all
 	byType  bool
-	typ     string // type wanted if byType is set; lower case
+	typ     string // type wanted if byType is set; in any case
 
 	keys    resp.Writer // the keys found so far, encoded
 	found   int
@@ -107,7 +107,7 @@ func (s *scanner) parse(c *command.Ctx) (ok bool) {
 		case more && c.Is(i, "match"):
 			s.pattern = patternOf(c.Args[i+1])
 		case more && c.Is(i, "type"):
-			s.byType, s.typ = true, ascii.Lower(string(c.Args[i+1]))
+			s.byType, s.typ = true, string(c.Args[i+1])
 		case more && s.slots != nil && c.Is(i, "slot"):
 			if !s.slots.choose(c, i+1) {
 				return false
@@ -151,7 +151,7 @@ func (s *scanner) visit(e keyspace.Entry) {
 		}
 		return
 	}
-	if s.byType && e.Type().Name() != s.typ {
+	if s.byType && !ascii.EqualFold(e.Type().Name(), s.typ) {
 		return
 	}
 	s.found++

@@ -54,9 +54,12 @@ var (
 	fieldExpireMark = []byte("!!hexpire!!")
 )
 
+// redisTypes are the numbers that the types have in Redis.
+var redisTypes = [object.TypeCount]int{object.String: 0, object.List: 1, object.Set: 2, object.ZSet: 3, object.Hash: 4, object.Stream: 6}
+
 // mixValue mixes type, value and TTL of an entry.
 func (d *digest) mixValue(c *command.Ctx, e keyspace.Entry) {
-	d.mixNumber(int(e.Type()))
+	d.mixNumber(redisTypes[e.Type()])
 	switch e.Type() {
 	case object.Hash:
 		d.addHash(e.Rec)

@@ -55,17 +55,19 @@ func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 	p.timed = d.Timed() && object.NextFieldDue(rec) >= 0
 	p.shard.Store(int32(shard))
 	unit := 1
-	switch p.typ {
-	case object.String:
+	switch p.typ.Parts() {
+	case object.InPages:
 		p.left = object.CutText(p.cut)
-	case object.List, object.Stream:
+	case object.InNodes, object.InNodesAndGroups:
 		p.left, unit = object.CutNodes(p.cut), nodeBytes
-	default:
+	case object.InElements:
 		p.left, unit = object.Items(rec), elementBytes
+	default:
+		invariants.Fail("keyspace: a walk cannot count the parts of a %s", p.typ.Name())
 	}
 	p.size = unit * p.left
 	p.head, p.follow = w.keeper.Head(db, rec, p.left)
-	if p.typ == object.Stream {
+	if p.typ.Parts() == object.InNodesAndGroups {
 		p.left += object.CutClaims(p.cut)
 	}
 	w.ks.partMu.Lock()
@@ -174,7 +176,7 @@ func (w *Walk) stepPart(p *part, budget int) (bytes int) {
 	shard := p.lock()
 	r := reader{w, p, budget, 0}
 	more := false
-	switch {
+	switch parts := p.typ.Parts(); {
 	case w.cancelled.Load():
 		if p.value != 0 {
 			object.EndCut(p.value, object.String)
@@ -182,15 +184,17 @@ func (w *Walk) stepPart(p *part, budget int) (bytes int) {
 		}
 		more = object.DropCut(p.cut, p.typ, w.index, dropBuckets)
 		r.bytes = budget
-	case p.typ == object.String:
+	case parts == object.InPages:
 		more = r.text(p.cut)
 		p.left -= r.bytes
-	case p.typ == object.List:
+	case parts == object.InNodes:
 		more = r.nodes()
-	case p.typ == object.Stream:
+	case parts == object.InNodesAndGroups:
 		more = r.nodes() || r.groups()
-	default:
+	case parts == object.InElements:
 		more = r.table()
+	default:
+		invariants.Fail("keyspace: a walk cannot read the parts of a %s", p.typ.Name())
 	}
 	if !more {
 		w.endPart(p)

@@ -9,12 +9,16 @@ import (
 	"kvorum/internal/invariants"
 )
 
+// NewRecord makes the record of a value other than a string, which then owns the root block.
+func NewRecord(a *mem.Arena, t Type, enc Encoding, key []byte, root mem.Handle, access uint32) mem.Handle {
+	h := a.Alloc(Size(len(key), rootSize, false), mem.KindRecord)
+	mem.Store64(h, Begin(h, key, newHeader(t, enc, access), false), uint64(root))
+	return h
+}
+
 // NewCollection makes the record of an empty collection with the encoding enc.
 func NewCollection(a *mem.Arena, t Type, enc Encoding, key []byte, access uint32) mem.Handle {
-	h := a.Alloc(Size(len(key), rootSize, false), mem.KindRecord)
-	at := Begin(h, key, Header(t)|Header(enc)<<4|Header(access)<<accessShift, false)
-	mem.Store64(h, at, uint64(newRoot(a, enc)))
-	return h
+	return NewRecord(a, t, enc, key, newRoot(a, enc), access)
 }
 
 // NewPacked makes the record of a collection that is one listpack or intset, with a copy of the
@@ -22,19 +26,13 @@ func NewCollection(a *mem.Arena, t Type, enc Encoding, key []byte, access uint32
 func NewPacked(a *mem.Arena, t Type, enc Encoding, key, packed []byte, access uint32) mem.Handle {
 	root := a.Alloc(max(len(packed), packedFirst), mem.KindNode)
 	copy(mem.View(root, len(packed)), packed)
-	h := a.Alloc(Size(len(key), rootSize, false), mem.KindRecord)
-	at := Begin(h, key, Header(t)|Header(enc)<<4|Header(access)<<accessShift, false)
-	mem.Store64(h, at, uint64(root))
-	return h
+	return NewRecord(a, t, enc, key, root, access)
 }
 
 // NewNameless makes a record without a key that owns the root block of a collection, and so the
 // whole collection. The caller can free the collection in slices by it.
 func NewNameless(t Type, enc Encoding, root mem.Handle) mem.Handle {
-	h := mem.ArenaOf(root).Alloc(Size(0, rootSize, false), mem.KindRecord)
-	at := Begin(h, nil, Header(t)|Header(enc)<<4, false)
-	mem.Store64(h, at, uint64(root))
-	return h
+	return NewRecord(mem.ArenaOf(root), t, enc, nil, root, 0)
 }
 
 // packedFirst is the size in bytes of the first block of a packed collection: one that is a
@@ -133,85 +131,30 @@ const freeStep = 1 << 20
 // freeCollection frees about budget buckets or nodes of the collection whose record is h. It
 // reports whether the whole collection except the record is freed.
 func freeCollection(h mem.Handle, budget int) (done bool) {
-	root := Root(h)
-	a := mem.ArenaOf(root)
-	switch enc := Load(h).Encoding(); enc {
-	case EncStream:
-		if !freeStream(a, root, budget) {
-			return false
-		}
-	case EncQuicklist:
-		nodes := btree.Load(root, 0, nil)
-		done := nodes.Clear(a, budget, func(e btree.Entry) { mem.Free(mem.Handle(e.A), mem.KindNode) })
-		nodes.Save(root, 0)
-		if !done {
-			return false
-		}
-	case EncRemains:
-		if !freeRemains(a, root, budget) {
-			return false
-		}
-	case EncHashtable, EncSkiplist, EncHashtableEx:
-		t := table.Load(root)
-		done := t.Clear(a, budget, FreeElement)
-		t.Save(root)
-		if !done {
-			return false
-		}
-		if enc != EncHashtable {
-			order := LoadOrder(root)
-			done = order.Clear(a, budget, func(btree.Entry) {})
-			order.Save(root, orderAt)
-			if !done {
-				return false
-			}
-		}
+	root, enc := Root(h), Load(h).Encoding()
+	if !enc.packed() && !enc.structure().free(mem.ArenaOf(root), root, budget) {
+		return false
 	}
 	mem.Free(root, mem.KindNode)
 	return true
 }
 
-// collectionBlocks calls fn for every block of a collection except its record.
-func collectionBlocks(h mem.Handle, fn func(mem.Handle)) {
-	root := Root(h)
-	fn(root)
-	switch enc := Load(h).Encoding(); enc {
-	case EncStream:
-		streamBlocks(root, fn)
-	case EncQuicklist:
-		nodes := btree.Load(root, 0, nil)
-		nodes.Blocks(fn, func(e btree.Entry) { fn(mem.Handle(e.A)) })
-	case EncRemains:
-		remainsBlocks(root, fn)
-	case EncHashtable, EncSkiplist, EncHashtableEx:
-		t := table.Load(root)
-		t.Blocks(fn)
-		for i := range t.Buckets() {
-			t.Walk(i, func(s table.Slot) { elementBlocks(s.Handle(), fn) })
-		}
-		if enc != EncHashtable {
-			order := LoadOrder(root)
-			order.Blocks(fn, func(btree.Entry) {})
-		}
-	}
+// packedValue is the structure of a value that has no block but its root.
+type packedValue struct{}
+
+func (packedValue) free(*mem.Arena, mem.Handle, int) (done bool) { return true }
+
+func (packedValue) cost(mem.Handle) int { return 1 }
+
+func (packedValue) blocks(mem.Handle, func(mem.Handle)) {}
+
+func (packedValue) copy(a *mem.Arena, root mem.Handle, _ func()) mem.Handle {
+	return copyBlock(a, root)
 }
 
-// copyCollection copies the value of the record h to the arena a and returns the root of the copy.
-// It calls pause between any two elements or nodes.
-func copyCollection(a *mem.Arena, h mem.Handle, pause func()) mem.Handle {
-	root := Root(h)
-	enc := Load(h).Encoding()
-	switch enc {
-	case EncHashtable, EncSkiplist, EncHashtableEx:
-		return copyTable(a, root, enc, pause)
-	case EncQuicklist:
-		return copySequence(a, root, pause)
-	case EncStream:
-		return copyStream(a, root, pause)
-	case EncListpackEx:
-		return copyTimedPack(a, root)
-	}
-	return copyBlock(a, root)
+func (packedValue) move(h mem.Handle, from, _ int) (bytes, looked, next int) {
+	_, bytes = moveRoot(h, from)
+	return bytes, 0, 0
 }
 
 // copyBlock returns a new block with the contents of h.
@@ -225,23 +168,10 @@ func copyBlock(a *mem.Arena, h mem.Handle) mem.Handle {
 // FreeCost estimates the work of freeing the value of the record h, as a number of blocks.
 func FreeCost(h mem.Handle) int {
 	d := Load(h)
-	if d.Type() == String {
+	if d.Type() == String || d.Encoding().packed() {
 		return 1
 	}
-	switch d.Encoding() {
-	case EncHashtable, EncSkiplist, EncHashtableEx:
-		t := table.Load(Root(h))
-		return t.Len()
-	case EncQuicklist:
-		nodes := btree.Load(Root(h), 0, nil)
-		return int(nodes.Len())
-	case EncStream:
-		return streamCost(Root(h))
-	case EncRemains:
-		t, gone := table.Load(Root(h)), LoadOrder(Root(h))
-		return t.Len() + int(gone.Len())
-	}
-	return 1
+	return d.Encoding().structure().cost(Root(h))
 }
 
 // Items returns the number of elements of a hash, set, sorted set or list, which must not be

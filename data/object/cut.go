@@ -17,6 +17,7 @@ import (
 // command that changes a part which the walk has not read yet first keeps a copy of this part
 // in the cut. There are at most two walks at a time, and each has its own cuts.
 //
+// The row of a type says in which Parts its values are read (types.go).
 // This file is about values with a table (hashes, sets, sorted sets). See cutnodes.go for lists and
 // the entries of streams, cutgroups.go for the groups of streams, and cuttext.go for strings.
 //
@@ -43,7 +44,7 @@ import (
 // the table has no cut for this walk.
 
 // FlagCut says that the present root or blob of the value was cut: it may still have cuts.
-const FlagCut Header = 1 << 12
+const FlagCut Header = 1 << 15
 
 // WalksMax is how many walks there may be at the same time.
 const WalksMax = 2
@@ -84,29 +85,45 @@ func Big(h mem.Handle) bool {
 	if d.Type() == String {
 		return d&FlagBlob != 0 && StringLen(h) > bigText
 	}
-	switch d.Encoding() {
-	case EncHashtable, EncHashtableEx, EncSkiplist:
-		t := table.Load(Root(h))
-		if t.Len() > bigItems {
-			return true
-		}
-		size := 0
-		var w table.Walker
-		for e, ok := t.Next(&w); ok && size < bigBytes; e, ok = t.Next(&w) {
-			size += mem.BlockSize(e)
-			if l := layoutOf(e); l.blob {
-				size += int(mem.Load64(e, l.value+elemWord))
-			}
-		}
-		return size >= bigBytes
-	case EncQuicklist:
+	if d.Encoding().packed() {
+		return false
+	}
+	switch d.Type().Parts() {
+	case AtOnce:
+	case InElements:
+		return manyElements(Root(h))
+	case InNodes:
 		nodes := btree.Load(Root(h), 0, nil)
 		return manyNodes(&nodes, EncQuicklist)
-	case EncStream:
+	case InNodesAndGroups:
 		nodes := btree.Load(Root(h), StreamNodesAt, StreamNodeSeq)
 		return manyNodes(&nodes, EncStream) || bigGroups(Root(h))
+	default:
+		failParts(d.Type())
 	}
 	return false
+}
+
+// failParts ends a switch that has no case for the parts of the type t.
+func failParts(t Type) {
+	invariants.Fail("object: values of type %s cannot be cut into parts of kind %d", t.Name(), t.Parts())
+}
+
+// manyElements reports whether a table has more than bigItems elements, or at least bigBytes in them.
+func manyElements(root mem.Handle) bool {
+	t := table.Load(root)
+	if t.Len() > bigItems {
+		return true
+	}
+	size := 0
+	var w table.Walker
+	for e, ok := t.Next(&w); ok && size < bigBytes; e, ok = t.Next(&w) {
+		size += mem.BlockSize(e)
+		if l := layoutOf(e); l.blob {
+			size += int(mem.Load64(e, l.value+elemWord))
+		}
+	}
+	return size >= bigBytes
 }
 
 // manyNodes reports whether a sequence has more than bigNodes nodes, or one larger than bigText.
@@ -163,14 +180,17 @@ func BeginCut(h mem.Handle, walk int) (cut mem.Handle) {
 	if mem.Load64(root, at+walk*8) != 0 {
 		invariants.Fail("object: %#x is cut twice for walk %d", uint64(h), walk)
 	}
-	if enc == EncHashtable || enc == EncHashtableEx || enc == EncSkiplist {
+	switch d.Type().Parts() {
+	case InElements:
 		cut = a.Alloc(cutTableSize, mem.KindNode)
 		clear(mem.View(cut, cutTableSize))
-	} else {
+	case InNodes:
 		cut = listNodes(a, root, enc)
-	}
-	if enc == EncStream {
+	case InNodesAndGroups:
+		cut = listNodes(a, root, enc)
 		cutGroups(a, root, cut, walk)
+	default:
+		failParts(d.Type())
 	}
 	mem.Store64(cut, cutRoot, uint64(root))
 	mem.Store64(cut, cutAt, uint64(at+walk*8))
@@ -347,11 +367,14 @@ func dropKept(cut, b mem.Handle) {
 // clears flags. It does a piece of the work, about budget parts, and reports whether more is
 // left. t is the type of the value.
 func DropCut(cut mem.Handle, t Type, walk, budget int) (more bool) {
-	switch t {
-	case String:
+	switch t.Parts() {
+	case InPages:
 		return dropText(cut, budget)
-	case List, Stream:
+	case InNodes, InNodesAndGroups:
 		return dropSequence(cut, t, walk, budget)
+	case InElements:
+	default:
+		failParts(t)
 	}
 	root := mem.Handle(mem.Load64(cut, cutRoot))
 	if root != 0 {
@@ -378,15 +401,17 @@ func DropCut(cut mem.Handle, t Type, walk, budget int) (more bool) {
 // EndCut frees a cut that ReadCut, ReadNodes or ReadText has read to its end, or that DropCut has
 // cleaned up. t is the type of the value.
 func EndCut(cut mem.Handle, t Type) {
-	switch t {
-	case String:
+	switch t.Parts() {
+	case InPages:
 		endText(cut)
-	case List, Stream:
+	case InNodes, InNodesAndGroups:
 		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
 		mem.Free(mem.Handle(mem.Load64(cut, cutIndex)), mem.KindNode)
 		detach(cut)
-	default:
+	case InElements:
 		detach(cut)
+	default:
+		failParts(t)
 	}
 	mem.Free(cut, mem.KindNode)
 }
@@ -402,17 +427,20 @@ func detach(cut mem.Handle) {
 // CutBlocks calls fn for every block that a cut owns, itself included. t is the type of the value.
 func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 	fn(cut)
-	switch t {
-	case String:
+	switch t.Parts() {
+	case InPages:
 		textBlocks(cut, fn)
 		return
-	case Stream:
+	case InNodesAndGroups:
 		groupCutBlocks(cut, fn)
 		nodeBlocks(cut, fn)
 		return
-	case List:
+	case InNodes:
 		nodeBlocks(cut, fn)
 		return
+	case InElements:
+	default:
+		failParts(t)
 	}
 	n := mem.Load64(cut, cutFill)
 	for b := mem.Handle(mem.Load64(cut, cutKept)); b != 0; b = mem.Handle(mem.Load64(b, 0)) {
@@ -435,10 +463,10 @@ func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 // has no cut. It is for checks. O(n).
 func StrayFlag(h mem.Handle) (stray bool) {
 	d := Load(h)
-	if d.Type() == Stream {
+	if d.Type().Parts() == InNodesAndGroups {
 		return strayClaim(Root(h))
 	}
-	if d.Type() == String || d.Encoding() != EncHashtable && d.Encoding() != EncSkiplist && d.Encoding() != EncHashtableEx {
+	if d.Type().Parts() != InElements || d.Encoding().packed() {
 		return false
 	}
 	c := CutOf(h)

@@ -169,7 +169,7 @@ func dropSequence(cut mem.Handle, t Type, walk, budget int) (more bool) {
 	if ReadNodes(cut, func(mem.Handle, bool) (done, goOn bool) { budget--; return true, budget > 0 }) {
 		return true
 	}
-	for t == Stream && mem.Load64(cut, cutGroup) != 0 {
+	for t.Parts() == InNodesAndGroups && mem.Load64(cut, cutGroup) != 0 {
 		if ReadClaims(cut, walk, func(Claim, bool) bool { budget--; return budget > 0 }) || budget <= 0 {
 			return true
 		}

@@ -5,8 +5,27 @@ import (
 	"kvorum/data/mem"
 )
 
-// copySequence is copyCollection for a list that is a tree of listpacks.
-func copySequence(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
+// listValue is the structure of a list that is a tree of listpacks.
+type listValue struct{}
+
+func (listValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
+	nodes := btree.Load(root, 0, nil)
+	done = nodes.Clear(a, budget, func(e btree.Entry) { mem.Free(mem.Handle(e.A), mem.KindNode) })
+	nodes.Save(root, 0)
+	return done
+}
+
+func (listValue) cost(root mem.Handle) int {
+	nodes := btree.Load(root, 0, nil)
+	return int(nodes.Len())
+}
+
+func (listValue) blocks(root mem.Handle, fn func(mem.Handle)) {
+	nodes := btree.Load(root, 0, nil)
+	nodes.Blocks(fn, func(e btree.Entry) { fn(mem.Handle(e.A)) })
+}
+
+func (listValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	old, nodes := btree.Load(root, 0, nil), btree.New(nil)
 	for c := old.First(); c.Valid(); c.Next() {
 		pause()
@@ -19,8 +38,10 @@ func copySequence(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	return to
 }
 
-// moveSequence does a part of MoveValue for a list. from counts the entries of the list.
-func moveSequence(a *mem.Arena, nodes *btree.Tree, from, budget int) (bytes, looked, next int) {
+// move counts the entries of the list in from.
+func (listValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+	root, bytes := moveRoot(h, from)
+	a, nodes := mem.ArenaOf(root), btree.Load(root, 0, nil)
 	c, into := nodes.At(uint64(from))
 	pos := from - int(into)
 	for ; c.Valid() && looked < max(1, budget); looked++ {
@@ -34,8 +55,9 @@ func moveSequence(a *mem.Arena, nodes *btree.Tree, from, budget int) (bytes, loo
 		pos += int(e.B)
 		c.Next()
 	}
-	if !c.Valid() {
-		return bytes, looked, 0
+	if c.Valid() {
+		next = pos
 	}
-	return bytes, looked, pos
+	nodes.Save(root, 0)
+	return bytes, looked, next
 }

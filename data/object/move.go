@@ -1,9 +1,6 @@
 package object
 
-import (
-	"kvorum/data/ds/btree"
-	"kvorum/data/mem"
-)
+import "kvorum/data/mem"
 
 // MoveValue moves blocks of the value of the record h out of spans that package mem is
 // evacuating. One call looks at no more than max(1, budget) buckets or nodes. It begins at
@@ -14,7 +11,10 @@ import (
 func MoveValue(a *mem.Arena, h mem.Handle, from, budget int) (bytes, looked, next int) {
 	d := Load(h)
 	if d.Type() != String {
-		return moveCollection(h, d.Encoding(), from, budget)
+		if c := CutOf(h); c.On() {
+			return 0, 0, 0 // see cut.go, I1
+		}
+		return d.Encoding().structure().move(h, from, budget)
 	}
 	if d&FlagBlob == 0 {
 		return 0, 0, 0
@@ -48,33 +48,16 @@ func moveBlock(a *mem.Arena, h mem.Handle, kind mem.Kind) (to mem.Handle, bytes 
 	return to, size
 }
 
-// moveCollection is MoveValue for a collection.
-func moveCollection(h mem.Handle, enc Encoding, from, budget int) (bytes, looked, next int) {
-	root := Root(h)
-	a := mem.ArenaOf(root)
-	switch enc {
-	case EncListpack, EncIntset, EncHashtable, EncQuicklist, EncSkiplist, EncListpackEx, EncHashtableEx:
-	default:
-		return 0, 0, 0
+// moveRoot moves the root block of the record h in the first call of MoveValue, where from is 0. It
+// returns what moveBlock returns.
+func moveRoot(h mem.Handle, from int) (root mem.Handle, bytes int) {
+	root = Root(h)
+	if from != 0 {
+		return root, 0
 	}
-	if c := CutOf(h); c.On() {
-		return 0, 0, 0 // see cut.go, I1
+	root, bytes = moveBlock(mem.ArenaOf(root), root, mem.KindNode)
+	if bytes > 0 {
+		SetRoot(h, root, Load(h).Encoding())
 	}
-	if from == 0 {
-		if root, bytes = moveBlock(a, root, mem.KindNode); bytes > 0 {
-			SetRoot(h, root, enc)
-		}
-	}
-	moved := 0
-	switch enc {
-	case EncHashtable:
-		moved, looked, next = moveTable(a, root, nil, from, budget)
-	case EncQuicklist:
-		nodes := btree.Load(root, 0, nil)
-		moved, looked, next = moveSequence(a, &nodes, from, budget)
-		nodes.Save(root, 0)
-	case EncSkiplist, EncHashtableEx:
-		moved, looked, next = moveOrdered(a, root, from, budget)
-	}
-	return bytes + moved, looked, next
+	return root, bytes
 }

@@ -4,8 +4,8 @@
 //	| header 8 | expiry 8, optional | key length 4, optional | key | payload |
 //
 //	header, little endian:
-//	bits 0-3 type, 4-7 encoding, 8-12 flags, 13-39 access (LRU or LFU),
-//	40-47 key length (if it fits in a byte), 48-63 payload length (of inline strings)
+//	bits 0-4 type, 5-10 encoding, 11-15 flags, 16-17 free, 18-44 access (LRU or LFU),
+//	45-52 key length (if it fits in a byte), 53-63 payload length (of inline strings)
 //	expiry:
 //	bits 0-55 due time in Unix milliseconds, 56-63 low bits of the tick of the record's
 //	valid ticket in the expiry wheel (package wheel)
@@ -36,10 +36,10 @@ type Header uint64
 
 // The flags of a header.
 const (
-	FlagExpiry   Header = 1 << 8  // the expiry field is present
-	FlagVolatile Header = 1 << 9  // the key has a TTL
-	FlagLongKey  Header = 1 << 10 // the key length has a field of its own, after the expiry
-	FlagBlob     Header = 1 << 11 // the string's bytes are in a blob
+	FlagExpiry   Header = 1 << 11 // the expiry field is present
+	FlagVolatile Header = 1 << 12 // the key has a TTL
+	FlagLongKey  Header = 1 << 13 // the key length has a field of its own, after the expiry
+	FlagBlob     Header = 1 << 14 // the string's bytes are in a blob
 )
 
 const (
@@ -47,9 +47,17 @@ const (
 	expirySize  = 8
 	longKeySize = 4
 
-	accessShift  = 13
-	keyLenShift  = 40
-	payloadShift = 48
+	typeBits     = 5
+	encodingBits = 6
+	typeMask     = 1<<typeBits - 1
+	encodingMask = 1<<encodingBits - 1
+
+	encodingShift = typeBits
+	accessShift   = 18
+	keyLenShift   = 45
+	payloadShift  = 53
+
+	_ Header = InlineMax << payloadShift // does not compile if the length of an inline string does not fit
 
 	// AccessMask is the largest value of the access field, which has 27 bits.
 	AccessMask = 1<<27 - 1
@@ -61,6 +69,11 @@ const (
 	DueMax = 1<<dueBits - 1
 )
 
+// newHeader returns a header without flags and lengths.
+func newHeader(t Type, enc Encoding, access uint32) Header {
+	return Header(t) | Header(enc)<<encodingShift | Header(access)<<accessShift
+}
+
 // Load returns the header of the record at h.
 func Load(h mem.Handle) Header { return Header(mem.Load64(h, 0)) }
 
@@ -68,10 +81,10 @@ func Load(h mem.Handle) Header { return Header(mem.Load64(h, 0)) }
 func (d Header) Store(h mem.Handle) { mem.Store64(h, 0, uint64(d)) }
 
 // Type returns the record's type.
-func (d Header) Type() Type { return Type(d & 15) }
+func (d Header) Type() Type { return Type(d & typeMask) }
 
 // Encoding returns the record's encoding.
-func (d Header) Encoding() Encoding { return Encoding(d >> 4 & 15) }
+func (d Header) Encoding() Encoding { return Encoding(d >> encodingShift & encodingMask) }
 
 // Access returns the 27-bit access field.
 func (d Header) Access() uint32 { return uint32(d>>accessShift) & AccessMask }
@@ -82,7 +95,9 @@ func (d Header) WithAccess(v uint32) Header {
 }
 
 // WithEncoding returns the header with another encoding.
-func (d Header) WithEncoding(e Encoding) Header { return d&^(15<<4) | Header(e)<<4 }
+func (d Header) WithEncoding(e Encoding) Header {
+	return d&^(encodingMask<<encodingShift) | Header(e)<<encodingShift
+}
 
 // inlineLen returns the payload length field: the length of an inline string.
 func (d Header) inlineLen() int { return int(d >> payloadShift) }
@@ -268,7 +283,9 @@ func Blocks(h mem.Handle, fn func(mem.Handle)) {
 	d := Load(h)
 	switch {
 	case d.Type() != String:
-		collectionBlocks(h, fn)
+		root := Root(h)
+		fn(root)
+		d.Encoding().structure().blocks(root, fn)
 	case d&FlagBlob != 0:
 		fn(mem.Handle(mem.Load64(h, d.payload(h))))
 	}

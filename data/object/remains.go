@@ -4,13 +4,14 @@ import (
 	"kvorum/data/ds/btree"
 	"kvorum/data/ds/table"
 	"kvorum/data/mem"
+	"kvorum/internal/invariants"
 )
 
-// EncRemains is the encoding of what is left to free after a command has replaced much of a
+// remainsValue is the structure of what is left to free after a command has replaced much of a
 // collection: the buckets of its old table, but not their elements, which the new table uses
 // too, and a tree of removed elements. The root block is like that of EncSkiplist. No key has
 // such a value: it belongs to a record without a key, which is freed in slices.
-const EncRemains Encoding = 14
+type remainsValue struct{}
 
 // NewRemains makes a record without a key that owns the buckets of a table, and the tree gone
 // with its elements.
@@ -21,8 +22,7 @@ func NewRemains(t Type, a *mem.Arena, buckets *table.Table, gone btree.Tree) mem
 	return NewNameless(t, EncRemains, root)
 }
 
-// freeRemains is freeCollection for EncRemains; it does not free the root block.
-func freeRemains(a *mem.Arena, root mem.Handle, budget int) (done bool) {
+func (remainsValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	t := table.Load(root)
 	done = t.Clear(a, budget, func(mem.Handle) {})
 	t.Save(root)
@@ -35,9 +35,20 @@ func freeRemains(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	return done
 }
 
-// remainsBlocks calls fn for every block of a value of EncRemains, except its root block.
-func remainsBlocks(root mem.Handle, fn func(mem.Handle)) {
+func (remainsValue) cost(root mem.Handle) int {
+	t, gone := table.Load(root), LoadOrder(root)
+	return t.Len() + int(gone.Len())
+}
+
+func (remainsValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	t, gone := table.Load(root), LoadOrder(root)
 	t.Blocks(fn)
 	gone.Blocks(fn, func(e btree.Entry) { elementBlocks(mem.Handle(e.B), fn) })
 }
+
+func (remainsValue) copy(_ *mem.Arena, root mem.Handle, _ func()) mem.Handle {
+	invariants.Fail("object: the remains %#x are copied", uint64(root))
+	return 0
+}
+
+func (remainsValue) move(mem.Handle, int, int) (bytes, looked, next int) { return 0, 0, 0 }

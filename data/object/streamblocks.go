@@ -124,9 +124,14 @@ func leafCost(t *btree.Tree) int { return (int(t.Len()) + leafEntries - 1) / lea
 // leafEntries is the estimated number of entries of a leaf.
 const leafEntries = 48
 
-// freeStream frees about budget leaves of the trees of a stream, with their items. It reports
-// whether the whole stream except its root block is freed.
-func freeStream(a *mem.Arena, root mem.Handle, budget int) (done bool) {
+// streamValue is the structure of a stream.
+type streamValue struct{}
+
+// move leaves a stream where it is.
+func (streamValue) move(mem.Handle, int, int) (bytes, looked, next int) { return 0, 0, 0 }
+
+// free counts leaves of the trees in budget, and frees them with their items.
+func (streamValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	left := budget - leafCost(&nodes)
 	done = nodes.Clear(a, budget, func(e btree.Entry) { mem.Free(mem.Handle(e.B), mem.KindNode) })
@@ -181,8 +186,7 @@ func clearPending(a *mem.Arena, h mem.Handle, at int, budget *int, free func(btr
 	return done
 }
 
-// streamBlocks calls fn for every block of a stream except its root block.
-func streamBlocks(root mem.Handle, fn func(mem.Handle)) {
+func (streamValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	item := func(e btree.Entry) { fn(mem.Handle(e.B)) }
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	nodes.Blocks(fn, item)
@@ -201,9 +205,8 @@ func streamBlocks(root mem.Handle, fn func(mem.Handle)) {
 	})
 }
 
-// copyStream returns the root of a copy of a stream. It calls pause between nodes and between
-// pending entries.
-func copyStream(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
+// copy calls pause between nodes and between pending entries.
+func (streamValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	to := NewRoot(a, EncStream)
 	copy(mem.View(to, streamRootSize), mem.View(root, streamRootSize))
 	old, nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq), btree.New(StreamNodeSeq)
@@ -271,8 +274,7 @@ func copyConsumer(a *mem.Arena, old mem.Handle, all *btree.Tree, pause func()) m
 	return h
 }
 
-// streamCost estimates the number of blocks of a stream.
-func streamCost(root mem.Handle) int {
+func (streamValue) cost(root mem.Handle) int {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
 	cost := int(nodes.Len())

@@ -93,7 +93,7 @@ func StringView(h mem.Handle, scratch []byte) []byte {
 // WriteString writes the record of a string into the block h. n is the value if enc is EncInt. The
 // block must be new, or that of a record whose value was freed; key must not lie in it.
 func WriteString(a *mem.Arena, h mem.Handle, key, value []byte, enc Encoding, n int64, access uint32, expiry bool) {
-	d := Header(String) | Header(enc)<<4 | Header(access)<<accessShift
+	d := newHeader(String, enc, access)
 	switch {
 	case enc == EncInt:
 		at := Begin(h, key, d, expiry)
@@ -128,7 +128,7 @@ func WriteLongString(a *mem.Arena, h mem.Handle, key, value []byte, access uint3
 	const part = 4 << 10
 	b := a.Alloc(blobHeader+len(value), mem.KindBlob)
 	mem.Store64(b, 0, wholeBlob)
-	at := Begin(h, key, Header(String)|Header(EncRaw)<<4|Header(access)<<accessShift|FlagBlob, expiry)
+	at := Begin(h, key, newHeader(String, EncRaw, access)|FlagBlob, expiry)
 	mem.Store64(h, at, uint64(b))
 	mem.Store64(h, at+8, uint64(len(value)))
 	for to := mem.View(b, blobHeader+len(value))[blobHeader:]; len(value) > 0; pause() {
@@ -227,7 +227,7 @@ func Headroom(size int) int {
 // NewString makes the record of a string of size bytes with the raw encoding: first the bytes of
 // start, then zeros. The string can grow to room bytes, at least size, before it must be moved.
 func NewString(a *mem.Arena, key, start []byte, size, room int, access uint32, expiry bool) mem.Handle {
-	d := Header(String) | Header(EncRaw)<<4 | Header(access)<<accessShift
+	d := newHeader(String, EncRaw, access)
 	if size > InlineMax {
 		h := a.Alloc(Size(len(key), blobRefSize, expiry), mem.KindRecord)
 		at := Begin(h, key, d|FlagBlob, expiry)
@@ -268,8 +268,8 @@ func cloneRecord(a *mem.Arena, old mem.Handle, key []byte, d Header, expiry bool
 // two elements of a collection. The value of old must not change or move until Copy returns, but a
 // walk may begin or end a cut of it. O(size of the value).
 func Copy(a *mem.Arena, old mem.Handle, key []byte, expiry bool, pause func()) mem.Handle {
-	if Load(old).Type() != String {
-		root := copyCollection(a, old, pause)
+	if d := Load(old); d.Type() != String {
+		root := d.Encoding().structure().copy(a, Root(old), pause)
 		h, at := cloneRecord(a, old, key, Load(old)&^FlagCut, expiry)
 		mem.Store64(h, at, uint64(root))
 		return h

@@ -7,6 +7,10 @@ import (
 	"kvorum/internal/invariants"
 )
 
+// tableValue is the structure of a hash, set or sorted set that is a table of elements. With an
+// encoding other than EncHashtable, a tree orders the elements too.
+type tableValue struct{ enc Encoding }
+
 // orderAt is the offset of the tree of a sorted set in its root block, after the table.
 const orderAt = table.StateSize
 
@@ -19,10 +23,40 @@ func LoadOrder(root mem.Handle) btree.Tree { return btree.Load(root, orderAt, El
 // SaveOrder writes the tree of a sorted set to its root block.
 func SaveOrder(t *btree.Tree, root mem.Handle) { t.Save(root, orderAt) }
 
-// copyTable is copyCollection for a collection with a table, and perhaps a tree. It copies the
-// elements in the order of the tree, so that neighbours in the tree are near each other in memory.
-func copyTable(a *mem.Arena, root mem.Handle, enc Encoding, pause func()) mem.Handle {
-	old := table.Load(root)
+func (v tableValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
+	t := table.Load(root)
+	done = t.Clear(a, budget, FreeElement)
+	t.Save(root)
+	if !done || v.enc == EncHashtable {
+		return done
+	}
+	order := LoadOrder(root)
+	done = order.Clear(a, budget, func(btree.Entry) {})
+	order.Save(root, orderAt)
+	return done
+}
+
+func (tableValue) cost(root mem.Handle) int {
+	t := table.Load(root)
+	return t.Len()
+}
+
+func (v tableValue) blocks(root mem.Handle, fn func(mem.Handle)) {
+	t := table.Load(root)
+	t.Blocks(fn)
+	for i := range t.Buckets() {
+		t.Walk(i, func(s table.Slot) { elementBlocks(s.Handle(), fn) })
+	}
+	if v.enc != EncHashtable {
+		order := LoadOrder(root)
+		order.Blocks(fn, func(btree.Entry) {})
+	}
+}
+
+// copy copies the elements in the order of the tree, if there is one, so that neighbours in the tree
+// are near each other in memory.
+func (v tableValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
+	old, enc := table.Load(root), v.enc
 	t := old.Copy(a, func(e mem.Handle) mem.Handle {
 		pause()
 		if enc != EncHashtable {
@@ -61,6 +95,16 @@ func exchange(t *table.Table, old, e mem.Handle) {
 		}
 	}
 	invariants.Fail("object: element %#x is in a tree and not in its table", uint64(old))
+}
+
+func (v tableValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+	root, rootBytes := moveRoot(h, from)
+	if v.enc == EncHashtable {
+		bytes, looked, next = moveTable(mem.ArenaOf(root), root, nil, from, budget)
+	} else {
+		bytes, looked, next = moveOrdered(mem.ArenaOf(root), root, from, budget)
+	}
+	return rootBytes + bytes, looked, next
 }
 
 // moveTable does a part of MoveValue for the table of a collection. order is the tree of the

@@ -34,7 +34,10 @@ const (
 )
 
 // Timed reports whether the record is a timed hash.
-func (d Header) Timed() bool { return d.Encoding() >= EncListpackEx }
+func (d Header) Timed() bool {
+	enc := d.Encoding()
+	return enc == EncListpackEx || enc == EncHashtableEx
+}
 
 // PackedTimed is Packed for a timed hash: it returns the listpack of triples.
 func PackedTimed(h mem.Handle) []byte {
@@ -60,10 +63,7 @@ func NewTimedPack(a *mem.Arena, size int) (root mem.Handle, lp []byte) {
 func NewPackedTimed(a *mem.Arena, key, lp []byte, access uint32) mem.Handle {
 	root, _ := NewTimedPack(a, len(lp))
 	copy(mem.View(root, timedHead+len(lp))[timedHead:], lp)
-	h := a.Alloc(Size(len(key), rootSize, false), mem.KindRecord)
-	at := Begin(h, key, Header(Hash)|Header(EncListpackEx)<<4|Header(access)<<accessShift, false)
-	mem.Store64(h, at, uint64(root))
-	return h
+	return NewRecord(a, Hash, EncListpackEx, key, root, access)
 }
 
 // ticketAt returns the offset of the ticket word in the root block of a timed hash.
@@ -139,9 +139,11 @@ func orderWord(h mem.Handle) (word uint64, ok bool) {
 	return 0, false
 }
 
-// copyTimedPack returns a copy of the root block of a packed timed hash. The copy has no ticket
-// in the wheel yet.
-func copyTimedPack(a *mem.Arena, root mem.Handle) mem.Handle {
+// timedPack is the structure of a packed timed hash.
+type timedPack struct{ packedValue }
+
+// copy makes a copy that has no ticket in the wheel yet.
+func (timedPack) copy(a *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	to := copyBlock(a, root)
 	mem.Store64(to, 0, 0)
 	return to

@@ -1,95 +1,141 @@
 package object
 
-import "kvorum/internal/invariants"
+import (
+	"kvorum/data/mem"
+	"kvorum/internal/invariants"
+)
 
-// Type is a Redis type. The numbers are the same as in RDB files and in the Redis sources.
+// This file lists the data types and their encodings. All that the keyspace does with a value of any
+// type (free, copy, measure, compact, read for a snapshot) follows from its two tables.
+// CONTRIBUTING.md has the steps to add a type.
+//
+// The numbers of types and encodings exist only in memory: no file, reply or digest has them. The rows
+// have no field names, so that the compiler asks for every field.
+
+// Type is a data type.
 type Type uint8
 
-// The types of values.
+// The data types. A new one goes last.
 const (
-	String Type = 0
-	List   Type = 1
-	Set    Type = 2
-	ZSet   Type = 3
-	Hash   Type = 4
-	Stream Type = 6
+	String Type = iota
+	List
+	Set
+	ZSet
+	Hash
+	Stream
+
+	TypeCount // the number of types
+)
+
+type typeRow struct {
+	name  string // what TYPE replies
+	parts Parts
+}
+
+var types = [...]typeRow{
+	String: {"string", InPages},
+	List:   {"list", InNodes},
+	Set:    {"set", InElements},
+	ZSet:   {"zset", InElements},
+	Hash:   {"hash", InElements},
+	Stream: {"stream", InNodesAndGroups},
+}
+
+// Encoding says how a value is laid out in memory. Types may share an encoding.
+type Encoding uint8
+
+// The encodings. A new one goes last.
+const (
+	EncRaw Encoding = iota
+	EncInt
+	EncEmbstr
+	EncIntset
+	EncListpack
+	EncListpackEx  // a packed hash with TTLs on fields: timed.go
+	EncHashtableEx // a table of such a hash, and a tree by due time
+	EncHashtable
+	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
+	EncQuicklist // a tree of listpacks
+	EncStream
+	EncRemains // no key has it: remains.go
+
+	EncodingCount // the number of encodings
+)
+
+type encodingRow struct {
+	name      string    // what OBJECT ENCODING replies
+	structure structure // nil only for strings, which have no root block: string.go
+}
+
+var encodings = [...]encodingRow{
+	EncRaw:         {"raw", nil},
+	EncInt:         {"int", nil},
+	EncEmbstr:      {"embstr", nil},
+	EncIntset:      {"intset", packedValue{}},
+	EncListpack:    {"listpack", packedValue{}},
+	EncListpackEx:  {"listpackex", timedPack{}},
+	EncHashtableEx: {"hashtable", tableValue{EncHashtableEx}},
+	EncHashtable:   {"hashtable", tableValue{EncHashtable}},
+	EncSkiplist:    {"skiplist", tableValue{EncSkiplist}},
+	EncQuicklist:   {"quicklist", listValue{}},
+	EncStream:      {"stream", streamValue{}},
+	EncRemains:     {"remains", remainsValue{}},
+}
+
+// These lines do not compile if a constant above has no row, or does not fit in the header.
+var (
+	_ [TypeCount]typeRow         = types
+	_ [EncodingCount]encodingRow = encodings
+	_ [1<<typeBits - TypeCount]struct{}
+	_ [1<<encodingBits - EncodingCount]struct{}
+)
+
+// structure is how the blocks of a value hang on its root block. The paths of ordinary commands do not
+// call it: they test for strings and packed values first.
+type structure interface {
+	// free frees about budget buckets or nodes, and reports whether all blocks but the root are freed.
+	// The next call continues.
+	free(a *mem.Arena, root mem.Handle, budget int) (done bool)
+	// cost estimates the number of blocks. It decides whether a value is freed, copied and dumped in slices.
+	cost(root mem.Handle) int
+	// blocks calls fn for every block but the root. MEMORY USAGE and the check for leaks count these.
+	blocks(root mem.Handle, fn func(mem.Handle))
+	// copy returns the root of a copy in the arena a that shares no block with the value. It calls pause
+	// between any two elements or nodes.
+	copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle
+	// move is MoveValue for the record h, whose value has no cut.
+	move(h mem.Handle, from, budget int) (bytes, looked, next int)
+}
+
+// Parts says in which parts a snapshot reads a large value of a type while commands change it: cut.go.
+type Parts uint8
+
+// The kinds of parts.
+const (
+	AtOnce           Parts = iota + 1 // none: whatever its size, the value is copied while its shard is locked
+	InPages                           // the bytes of a blob: cuttext.go
+	InElements                        // the elements of a table: cut.go
+	InNodes                           // a sequence of nodes: cutnodes.go
+	InNodesAndGroups                  // the same, and then consumer groups: cutgroups.go
 )
 
 // Name returns what TYPE replies.
-func (t Type) Name() string {
-	switch t {
-	case String:
-		return "string"
-	case List:
-		return "list"
-	case Set:
-		return "set"
-	case ZSet:
-		return "zset"
-	case Hash:
-		return "hash"
-	case Stream:
-		return "stream"
-	}
-	invariants.Fail("object: type %d has no name", t)
-	return ""
-}
+func (t Type) Name() string { return types[t].name }
 
-// Encoding is the representation that OBJECT ENCODING reports.
-type Encoding uint8
-
-// The encodings of strings. Those of other types stand in collection.go, timed.go,
-// remains.go and streamblocks.go.
-const (
-	EncRaw    Encoding = 0
-	EncInt    Encoding = 1
-	EncEmbstr Encoding = 8
-)
+// Parts returns in which parts a snapshot reads large values of the type.
+func (t Type) Parts() Parts { return types[t].parts }
 
 // Name returns what OBJECT ENCODING replies.
-func (e Encoding) Name() string {
-	switch e {
-	case EncRaw:
-		return "raw"
-	case EncInt:
-		return "int"
-	case EncEmbstr:
-		return "embstr"
-	case EncHashtable:
-		return "hashtable"
-	case EncIntset:
-		return "intset"
-	case EncSkiplist:
-		return "skiplist"
-	case EncQuicklist:
-		return "quicklist"
-	case EncListpack:
-		return "listpack"
-	case EncStream:
-		return "stream"
-	case EncListpackEx:
-		return "listpackex"
-	case EncHashtableEx:
-		return "hashtable"
+func (e Encoding) Name() string { return encodings[e].name }
+
+// packed reports whether a value is one listpack or intset, in its root block.
+func (e Encoding) packed() bool { return e == EncIntset || e == EncListpack || e == EncListpackEx }
+
+// structure returns the structure of a value that is not a string.
+func (e Encoding) structure() structure {
+	s := encodings[e].structure
+	if s == nil {
+		invariants.Fail("object: encoding %d (%s) has no structure in types.go", e, e.Name())
 	}
-	invariants.Fail("object: encoding %d has no name", e)
-	return ""
+	return s
 }
-
-// The encodings of collections.
-const (
-	EncHashtable Encoding = 2
-	EncIntset    Encoding = 6
-	EncSkiplist  Encoding = 7 // a table and a tree: Redis has a skip list in place of the tree
-	EncQuicklist Encoding = 9 // a tree of listpacks
-	EncListpack  Encoding = 11
-)
-
-// The encodings of timed hashes.
-const (
-	EncListpackEx  Encoding = 12
-	EncHashtableEx Encoding = 13
-)
-
-// EncStream is the encoding of streams.
-const EncStream Encoding = 10

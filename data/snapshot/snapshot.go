@@ -174,10 +174,10 @@ func (s *Snapshot) stage(b []byte, db int, rec mem.Handle) (after []byte, n int)
 // Head implements keyspace.Keeper.
 func (s *Snapshot) Head(_ int, rec mem.Handle, left int) (before []byte, follow [][]byte) {
 	items := left
-	switch object.Load(rec).Type() {
-	case object.List:
+	switch object.Load(rec).Type().Parts() {
+	case object.InNodes:
 		items = object.Items(rec)
-	case object.Stream:
+	case object.InNodesAndGroups:
 		follow = s.stager.StageFollow(rec)
 	}
 	return s.stager.StageHead(nil, rec, items, left), follow
