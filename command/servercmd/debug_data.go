@@ -1,99 +1,33 @@
 package servercmd
 
 import (
-	"crypto/sha1"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/data/object/list"
+	"kvorum/data/rdb"
 )
-
-// digest is computed as Redis does it, so that the data of two servers, also of a Redis and a
-// kvorum, can be compared by 40 characters.
-//
-//	add(x):  digest ^= SHA1(x)                      order does not matter
-//	mix(x):  digest ^= SHA1(x); digest = SHA1(digest)    order matters
-//
-//	key:      mix key, mix type, then by type
-//	          string: mix it
-//	          list: mix each element
-//	          set: add each member
-//	          hash, sorted set: add, for each field or member, its digest
-//	          (mix field, mix value, with a TTL add "!!hexpire!!"; mix member, mix score)
-//	          stream: for each entry mix "ms.seq", each field and its value
-//	          and with a TTL add "!!expire!!"
-//	dataset:  for each database that has keys: mix its number, add each key's
-//
-// Numbers are 32 bits, big endian. Source: DEBUG DIGEST of 7.2, checked by
-// comparison.
-type digest [sha1.Size]byte
-
-func (d *digest) add(x []byte) {
-	for i, b := range sha1.Sum(x) {
-		d[i] ^= b
-	}
-}
-
-func (d *digest) mix(x []byte) {
-	d.add(x)
-	*d = sha1.Sum(d[:])
-}
-
-func (d *digest) mixNumber(n int) {
-	var b [4]byte
-	binary.BigEndian.PutUint32(b[:], uint32(n))
-	d.mix(b[:])
-}
-
-var (
-	expireMark      = []byte("!!expire!!")
-	fieldExpireMark = []byte("!!hexpire!!")
-)
-
-// redisTypes are the numbers that the types have in Redis.
-var redisTypes = [object.TypeCount]int{object.String: 0, object.List: 1, object.Set: 2, object.ZSet: 3, object.Hash: 4, object.Stream: 6}
-
-// mixValue mixes type, value and TTL of an entry.
-func (d *digest) mixValue(c *command.Ctx, e keyspace.Entry) {
-	d.mixNumber(redisTypes[e.Type()])
-	switch e.Type() {
-	case object.Hash:
-		d.addHash(e.Rec)
-	case object.Set:
-		d.addSet(e.Rec)
-	case object.List:
-		d.mixList(c, e.Rec)
-	case object.ZSet:
-		d.addZSet(c, e.Rec)
-	case object.Stream:
-		d.mixStream(c, e.Rec)
-	default:
-		d.mix(c.StringOf(e))
-	}
-	if e.Due() >= 0 {
-		d.add(expireMark)
-	}
-}
 
 // debugDigest digests all databases, including expired keys that are not yet removed.
 func debugDigest(c *command.Ctx) {
-	var all digest
+	var all rdb.Digest
 	for i := range c.KS.DBCount() {
 		db := c.KS.DB(i)
 		if db.Len() == 0 {
 			continue
 		}
-		all.mixNumber(i)
+		all.MixNumber(i)
 		for shard := range keyspace.ShardCount {
 			db.ScanShard(shard, func(e keyspace.Entry) {
-				var d digest
-				d.mix(object.Key(e.Rec))
-				d.mixValue(c, e)
-				all.add(d[:])
+				var d rdb.Digest
+				d.Mix(object.Key(e.Rec))
+				d.MixValue(e.Rec)
+				all.Add(d[:])
 			})
 		}
 	}
@@ -105,9 +39,9 @@ func debugDigest(c *command.Ctx) {
 func debugDigestValue(c *command.Ctx) {
 	c.W.Array(len(c.Args) - 2)
 	for _, key := range c.Args[2:] {
-		var d digest
+		var d rdb.Digest
 		if e := c.DB.Find(c.KS.Key(key)); e.OK() {
-			d.mixValue(c, e)
+			d.MixValue(e.Rec)
 		}
 		c.W.Simple(hex.EncodeToString(d[:]))
 	}
@@ -147,6 +81,26 @@ func refCount(e keyspace.Entry) int {
 		}
 	}
 	return 1
+}
+
+// quicklistFields returns the fields that DEBUG OBJECT shows for a quicklist besides those of all
+// values.
+func quicklistFields(c *command.Ctx, rec mem.Handle) string {
+	if object.Load(rec).Encoding() != object.EncQuicklist {
+		return ""
+	}
+	l := &c.List
+	l.Open(rec, c.Packing.List, &c.Buf)
+	nodes, size, compressed := 0, 0, 0
+	l.Blocks(func(block []byte) {
+		nodes++
+		size += list.NodeSize(block)
+	})
+	if c.Packing.List.Depth > 0 || l.Compressed() {
+		compressed = 1
+	}
+	return fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
+		nodes, float64(l.Len())/float64(nodes), c.Packing.List.Size(), compressed, size)
 }
 
 // debugPopulate makes keys; neither replicas nor the AOF get them.

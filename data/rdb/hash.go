@@ -75,3 +75,18 @@ func (b *Builder) buildHash(in *input, to target) mem.Handle {
 	}
 	return rec
 }
+
+// addHash adds, for each field, a digest of the field and its value.
+func (d *Digest) addHash(rec mem.Handle) {
+	h := hash.Open(rec)
+	var it hash.Iter
+	for it.Start(&h); it.Next(); {
+		var e Digest
+		e.Mix(it.Field())
+		e.Mix(it.Value())
+		if it.Due() != 0 {
+			e.Add(fieldExpireMark)
+		}
+		d.Add(e[:])
+	}
+}

@@ -138,3 +138,15 @@ func (b *Builder) buildQuicklist(in *input, to target, t byte) mem.Handle {
 	b.refuseEmpty(in, b.views.list.Len())
 	return rec
 }
+
+// mixList mixes the elements into the digest, in order.
+func (d *Digest) mixList(rec mem.Handle) {
+	var l list.List
+	var buf []byte
+	var digits [24]byte
+	l.Open(rec, list.Limits{}, &buf)
+	var at list.Cursor
+	for l.At(0, &at); at.Valid(); at.Next() {
+		d.Mix(at.Value().Bytes(digits[:]))
+	}
+}

@@ -51,3 +51,13 @@ func (b *Builder) buildSet(in *input, to target, t byte) mem.Handle {
 	}
 	return rec
 }
+
+// addSet adds each member to the digest.
+func (d *Digest) addSet(rec mem.Handle) {
+	var s set.Set
+	s.Open(rec)
+	var it set.Iter
+	for it.Start(&s); it.Next(); {
+		d.Add(it.Member())
+	}
+}

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"kvorum/data/mem"
 	"kvorum/data/object/stream"
@@ -65,4 +66,20 @@ func (f *Form) stageCounters(dst []byte, s *stream.Stream) []byte {
 		dst = appendLen(dst, s.Added())
 	}
 	return closeRaw(appendLen(dst, uint64(s.GroupCount())), start)
+}
+
+// mixStream mixes, for each entry, its id as "ms.seq", and its fields and values.
+func (d *Digest) mixStream(rec mem.Handle) {
+	var s stream.Stream
+	var buf []byte
+	var digits [24]byte
+	s.Open(rec, &buf)
+	for at := s.Seek(stream.ID{}); at.Valid(); at.Next() {
+		d.Mix(fmt.Appendf(nil, "%d.%d", at.ID().Ms, at.ID().Seq))
+		for range at.Fields() {
+			field, value := at.Pair()
+			d.Mix(field.Bytes(digits[:]))
+			d.Mix(value.Bytes(digits[:]))
+		}
+	}
 }

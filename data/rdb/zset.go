@@ -79,3 +79,17 @@ func (in *input) score(t byte) (f float64) {
 	}
 	return f
 }
+
+// addZSet adds, for each member, a digest of the member and its score.
+func (d *Digest) addZSet(rec mem.Handle) {
+	var s zset.Set
+	var digits [32]byte
+	s.Open(rec)
+	var at zset.Cursor
+	for s.At(0, &at); at.Valid(); at.Next() {
+		var e Digest
+		e.Mix(at.Member())
+		e.Mix(num.AppendGrisu(digits[:0], at.Score()))
+		d.Add(e[:])
+	}
+}
