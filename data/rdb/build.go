@@ -129,7 +129,7 @@ func (s *Scanner) PassLarge(it *Item) error {
 			return s.fail()
 		}
 	}
-	s.in.skipValue(it.Type, math.MaxInt64)
+	formats[it.Type].skip(s.in, it.Type, math.MaxInt64)
 	if s.in.err != nil {
 		return s.fail()
 	}
@@ -143,7 +143,9 @@ var errCannotSeek = newProblem(ErrCorrupt, "the value cannot be read again to fi
 // may follow the value.
 func (b *Builder) record(in *input, to target, t byte, whole bool) (rec mem.Handle, err error) {
 	b.Mended = ""
-	rec = b.value(in, to, t)
+	if in.err == nil {
+		rec = formats[t].build(b, in, to, t)
+	}
 	if whole && in.err == nil && in.r != len(in.buf) {
 		in.corrupt("%d bytes after the value", len(in.buf)-in.r)
 	}
@@ -163,46 +165,8 @@ func (b *Builder) record(in *input, to target, t byte, whole bool) (rec mem.Hand
 // freeStep is how many buckets of a rejected value are freed at once.
 const freeStep = 64
 
-// value makes the record of a value. If in has an error afterwards the record may be incomplete,
-// and the caller frees it.
-func (b *Builder) value(in *input, to target, t byte) mem.Handle {
-	switch t {
-	case typeString:
-		return b.buildString(in, to)
-	case typeList:
-		return b.buildList(in, to)
-	case typeSet, typeSetDue:
-		return b.buildSet(in, to, t)
-	case typeZSet, typeZSet2:
-		return b.buildZSet(in, to, t)
-	case typeHash:
-		return b.buildHash(in, to)
-	case typeQuicklist, typeQuicklist2:
-		return b.buildQuicklist(in, to, t)
-	case typeListZiplist:
-		return b.buildListZiplist(in, to)
-	case typeIntset:
-		return b.buildIntset(in, to)
-	case typeHashDueOld, typeHashDue:
-		return b.buildTimed(in, to, t)
-	case typeHashDueLast:
-		return b.buildDueLast(in, to)
-	case typeNamedPack, typeNamed:
-		return b.buildNamed(in, to, t)
-	case typeHashPackDue, typeSetPackDue:
-		in.uint64() // when the next element expires; the listpack contains this too
-		return b.buildPacked(in, to, t)
-	case typeZipmap, typeHashZiplist, typeHashListpack, typeZSetZiplist, typeZSetListpack, typeSetListpack, typeHashPackDueOld:
-		return b.buildPacked(in, to, t)
-	case typeStream1, typeStream2, typeStream3, typeStream4, typeStream5:
-		return b.buildStream(in, to, t)
-	}
-	b.refuse(in, t)
-	return 0
-}
-
 // refuse sets the error for a value that cannot be built, whatever its bytes are.
-func (b *Builder) refuse(in *input, t byte) {
+func (b *Builder) refuse(in *input, _ target, t byte) mem.Handle {
 	id := uint64(0)
 	if t == typeModule {
 		id = in.length()
@@ -216,6 +180,7 @@ func (b *Builder) refuse(in *input, t byte) {
 	default:
 		in.err = unknownType(t)
 	}
+	return 0
 }
 
 // count reads the number of elements of a value; 0 is the error ErrEmpty.

@@ -2,13 +2,11 @@ package rdb
 
 import (
 	"encoding/binary"
-	"math"
 	"strconv"
 
-	"kvorum/base/num"
-	"kvorum/data/ds/intset"
 	"kvorum/data/ds/listpack"
 	"kvorum/data/object/stream"
+	"kvorum/internal/invariants"
 	"kvorum/resp"
 )
 
@@ -20,12 +18,13 @@ type Commander struct {
 	in  frames // frames still to read
 
 	at        stage
-	key       []byte // name of the key that is being written
-	valueType byte   // RDB type of its value
-	due       int64  // Unix milliseconds at which the key expires, -1: never
-	left      int    // how many bytes of a long string, elements, nodes or groups are still to come
-	base      int64  // due times of fields are relative to it (timed.go)
-	empty     bool   // the stream has had no entries so far
+	key       []byte    // name of the key that is being written
+	valueType byte      // RDB type of its value
+	how       *rewriter // that of valueType
+	due       int64     // Unix milliseconds at which the key expires, -1: never
+	left      int       // how many bytes of a long string, elements, nodes or groups are still to come
+	base      int64     // due times of fields are relative to it (timed.go)
+	empty     bool      // the stream has had no entries so far
 	group     stagedGroup
 
 	partial []byte // frames of an element that has come only in part
@@ -37,6 +36,14 @@ type Commander struct {
 	after  []byte      // commands to write behind the one that adds the elements
 	digits [2][24]byte // texts of integers from a listpack
 	number [24]byte    // result of int
+}
+
+// rewriter says how the Commander turns a value of an RDB type into commands.
+type rewriter struct {
+	add     string           // command that adds what Commander.word collects; "" if the functions write commands themselves
+	begin   func(*Commander) // reads the frames before the elements; or all frames, and calls end
+	frames  int              // number of frames of an element or node
+	element func(*Commander) // reads these frames; nil if the value has no elements
 }
 
 // stage says what the next frame is.
@@ -110,35 +117,20 @@ func (c *Commander) begin() {
 	}
 	c.key = append(c.key[:0], c.in.bytes()...)
 	c.at, c.base = atElement, 1
-	switch c.valueType {
-	case typeString:
-		b, _, left := c.in.next()
-		c.beginText(b, left)
-	case typeHashListpack, typeSetListpack, typeZSetListpack:
-		c.packed(c.in.bytes())
-		c.end()
-	case typeHashPackDue:
-		c.in.bytes()
-		c.packed(c.in.bytes())
-		c.end()
-	case typeIntset:
-		s := c.in.bytes()
-		for i := range intset.Len(s) {
-			c.word(c.int(intset.At(s, i)))
-			c.item()
-		}
-		c.end()
-	case typeHashDue:
-		c.base = wordAt(c.in.bytes(), 0)
-		c.left = c.length()
-	case typeStream3:
-		c.empty = true
-		if c.left = c.length(); c.left == 0 {
-			c.at = atCounters
-		}
-	default:
-		c.left = c.length()
+	c.how = formats[c.valueType].commands
+	if c.how == nil {
+		invariants.Fail("rdb: type %d (%s) cannot be written as commands: its row in types.go has none", c.valueType, typeName(c.valueType))
 	}
+	c.how.begin(c)
+}
+
+// beginElements reads how many elements or nodes follow.
+func (c *Commander) beginElements() { c.left = c.length() }
+
+// wholePacked reads a value that is one listpack.
+func (c *Commander) wholePacked() {
+	c.packed(c.in.bytes())
+	c.end()
 }
 
 // length reads a frame that contains just one length.
@@ -147,9 +139,9 @@ func (c *Commander) length() int {
 	return int(in.length())
 }
 
-// beginText begins the SET command of a string with its first bytes b; left is how many are still
-// to come.
-func (c *Commander) beginText(b []byte, left int) {
+// beginText begins the SET command of a string with the bytes of it that have come.
+func (c *Commander) beginText() {
+	b, _, left := c.in.next()
 	c.out = resp.AppendArrayHead(c.out, 3)
 	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte("SET")), c.key)
 	c.left = len(b) + left
@@ -194,31 +186,11 @@ func (c *Commander) flush() {
 	if c.count == 0 {
 		return
 	}
-	name := "RPUSH"
-	switch c.valueType {
-	case typeIntset, typeSet, typeSetListpack:
-		name = "SADD"
-	case typeZSet2, typeZSetListpack:
-		name = "ZADD"
-	case typeHash, typeHashListpack, typeHashDue, typeHashPackDue:
-		name = "HMSET"
-	}
 	c.out = resp.AppendArrayHead(c.out, 2+c.words)
-	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte(name)), c.key)
+	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte(c.how.add)), c.key)
 	c.out = append(append(c.out, c.items...), c.after...)
 	c.items, c.after = c.items[:0], c.after[:0]
 	c.words, c.count = 0, 0
-}
-
-// elementFrames returns how many frames an element or a node of a value of type valueType has.
-func elementFrames(valueType byte) int {
-	switch valueType {
-	case typeSet:
-		return 1
-	case typeHashDue:
-		return 3
-	}
-	return 2
 }
 
 // resume continues an element that had come only in part.
@@ -237,36 +209,12 @@ func (c *Commander) resume() {
 
 // element reads an element or a node of the open key.
 func (c *Commander) element() {
-	if c.missing = c.in.missing(elementFrames(c.valueType)); c.missing > 0 {
+	if c.missing = c.in.missing(c.how.frames); c.missing > 0 {
 		c.partial = append(make([]byte, 0, len(c.in.b)+c.missing), c.in.b...)
 		c.in.b = nil
 		return
 	}
-	switch c.valueType {
-	case typeSet:
-		c.word(c.in.bytes())
-		c.item()
-	case typeHash:
-		c.field(c.in.bytes(), c.in.bytes(), 0)
-	case typeHashDue:
-		due := int64(c.length())
-		if due != 0 {
-			due += c.base - 1
-		}
-		c.field(c.in.bytes(), c.in.bytes(), due)
-	case typeZSet2:
-		member := c.in.bytes()
-		score := math.Float64frombits(uint64(wordAt(c.in.bytes(), 0)))
-		c.word(num.AppendFloat17(c.digits[0][:0], score))
-		c.word(member)
-		c.item()
-	case typeQuicklist2:
-		c.in.bytes() // says only that the node is packed
-		c.packed(c.in.bytes())
-	case typeStream3:
-		base := idAt(c.in.bytes())
-		c.entries(base, c.in.bytes())
-	}
+	c.how.element(c)
 	switch c.left--; {
 	case c.left > 0:
 	case c.valueType == typeStream3:

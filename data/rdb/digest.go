@@ -53,28 +53,11 @@ var (
 	fieldExpireMark = []byte("!!hexpire!!")
 )
 
-// redisTypes are the numbers that the types have in Redis.
-var redisTypes = [object.TypeCount]int{object.String: 0, object.List: 1, object.Set: 2, object.ZSet: 3, object.Hash: 4, object.Stream: 6}
-
 // MixValue mixes type, value and TTL of a record.
 func (d *Digest) MixValue(rec mem.Handle) {
-	t := object.Load(rec).Type()
-	d.MixNumber(redisTypes[t])
-	switch t {
-	case object.Hash:
-		d.addHash(rec)
-	case object.Set:
-		d.addSet(rec)
-	case object.List:
-		d.mixList(rec)
-	case object.ZSet:
-		d.addZSet(rec)
-	case object.Stream:
-		d.mixStream(rec)
-	default:
-		var digits [24]byte
-		d.Mix(object.StringView(rec, digits[:]))
-	}
+	row := &codecs[object.Load(rec).Type()]
+	d.MixNumber(row.redisType)
+	row.digest(d, rec)
 	if object.Due(rec) >= 0 {
 		d.Add(expireMark)
 	}

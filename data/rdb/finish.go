@@ -210,7 +210,7 @@ func (fin *Finisher) DumpParts(rec mem.Handle, f Form, o Options, emit func(part
 // type, and without the due time in front of a hash with TTLs on fields.
 func (fin *Finisher) ValueLength(rec mem.Handle, f *Form, o Options) int {
 	n := len(fin.Finish(nil, f.StageValue(nil, rec), o))
-	if f.typeOf(rec) >= typeHashDue {
+	if t := f.typeOf(rec); t == typeHashDue || t == typeHashPackDue || t == typeHashDueLast {
 		n -= wordSize
 	}
 	return n

@@ -1,6 +1,9 @@
 package rdb
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+)
 
 // Versions of the format.
 const (
@@ -46,7 +49,7 @@ func IsFile(head []byte) bool {
 	return bytes.HasPrefix(head, []byte(magic)) || bytes.HasPrefix(head, []byte(magicValkey)) || bytes.HasPrefix(head, []byte(magicPacked))
 }
 
-// Types of values.
+// Types of values. Each has a row in formats.
 const (
 	typeString       = 0
 	typeList         = 1
@@ -91,52 +94,24 @@ const (
 	typeRate         = 36 // state of a rate limiter
 
 	// ofValkey marks the types that Valkey numbers in its own way, from ownTypes on.
-	ofValkey         = 1 << 7
-	ownTypes         = typeHashDueOld
-	typeHashDueLast  = ofValkey | 22 // hash whose fields have their due times behind their values
-	typePathHash     = ofValkey | 23
-	typeValkeyNewest = typePathHash
+	ofValkey        = 1 << 7
+	ownTypes        = typeHashDueOld
+	typeHashDueLast = ofValkey | 22 // hash whose fields have their due times behind their values
+	typePathHash    = ofValkey | 23
 )
 
 // typeOf returns the type that a number stands for in a file or payload of Redis or Valkey. ok is
 // false if the number is unknown.
 func typeOf(number byte, valkey bool) (t byte, ok bool) {
-	switch {
-	case number == typeModuleOld || number == typeModule+1:
-		return number, false
-	case !valkey || number < ownTypes:
-		return number, number <= typeRate
+	t = number
+	if valkey && number >= ownTypes {
+		t |= ofValkey
 	}
-	t = number | ofValkey
-	return t, number < ofValkey && t <= typeValkeyNewest
+	return t, number < ofValkey && t != typeModuleOld && formats[t].name != ""
 }
 
 // typeName returns the name that redis-check-rdb or valkey-check-rdb prints for a type of values.
-func typeName(t byte) string {
-	switch t {
-	case typeHashDueLast:
-		return "hash-volatile-items"
-	case typePathHash:
-		return "path-hash"
-	}
-	names := [...]string{
-		typeString: "string", typeList: "list-linked", typeSet: "set-hashtable", typeZSet: "zset-v1",
-		typeHash: "hash-hashtable", typeZSet2: "zset-v2", typeModuleOld: "module-pre-release", typeModule: "module-value",
-		typeZipmap: "hash-zipmap", typeListZiplist: "list-ziplist", typeIntset: "set-intset",
-		typeZSetZiplist: "zset-ziplist", typeHashZiplist: "hash-ziplist", typeQuicklist: "quicklist",
-		typeStream1: "stream", typeHashListpack: "hash-listpack", typeZSetListpack: "zset-listpack",
-		typeQuicklist2: "quicklist-v2", typeStream2: "stream-v2", typeSetListpack: "set-listpack", typeStream3: "stream-v3",
-		typeHashDueOld: "hash-hashtable-md-pre-release", typeHashPackDueOld: "hash-listpack-md-pre-release",
-		typeHashDue: "hash-hashtable-md", typeHashPackDue: "hash-listpack-md",
-		typeStream4: "stream-v4", typeStream5: "stream-v5", typeArray: "array",
-		typeNamedPack: "hash-template-listpack", typeNamedPackRef: "hash-template-listpack", typeNamed: "hash-template-array", typeNamedRef: "hash-template-array",
-		typeBitmap: "bitmap", typeSetPackDue: "set-listpack-md", typeSetDue: "set-hashtable-md", typeRate: "gcra",
-	}
-	if int(t) < len(names) && names[t] != "" {
-		return names[t]
-	}
-	return "unknown"
-}
+func typeName(t byte) string { return cmp.Or(formats[t].name, "unknown") }
 
 // Opcodes: first bytes of what is not a key.
 const (

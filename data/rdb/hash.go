@@ -6,7 +6,35 @@ import (
 	"kvorum/data/object/hash"
 )
 
-func (f *Form) stageHash(dst []byte, rec mem.Handle) []byte {
+// hashCodec is the codec of hashes.
+type hashCodec struct{}
+
+func (hashCodec) typeOf(f Form, rec mem.Handle) byte {
+	switch {
+	case object.Load(rec).Timed():
+		return f.typeOfTimed(rec)
+	case f.asListpack(rec, versionListpacks):
+		return typeHashListpack
+	}
+	return typeHash
+}
+
+// digest adds, for each field, a digest of the field and its value.
+func (hashCodec) digest(d *Digest, rec mem.Handle) {
+	h := hash.Open(rec)
+	var it hash.Iter
+	for it.Start(&h); it.Next(); {
+		var e Digest
+		e.Mix(it.Field())
+		e.Mix(it.Value())
+		if it.Due() != 0 {
+			e.Add(fieldExpireMark)
+		}
+		d.Add(e[:])
+	}
+}
+
+func (hashCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	switch f.typeOf(rec) {
 	case typeHashListpack:
 		return appendString(dst, object.PackedBytes(rec))
@@ -65,7 +93,7 @@ func (b *Builder) addField(in *input, h *hash.Hash) (ok bool) {
 	return true
 }
 
-func (b *Builder) buildHash(in *input, to target) mem.Handle {
+func (b *Builder) buildHash(in *input, to target, _ byte) mem.Handle {
 	rec, h, n := b.beginHash(in, to)
 	for ; n > 0; n-- {
 		b.pause()
@@ -76,17 +104,29 @@ func (b *Builder) buildHash(in *input, to target) mem.Handle {
 	return rec
 }
 
-// addHash adds, for each field, a digest of the field and its value.
-func (d *Digest) addHash(rec mem.Handle) {
-	h := hash.Open(rec)
-	var it hash.Iter
-	for it.Start(&h); it.Next(); {
-		var e Digest
-		e.Mix(it.Field())
-		e.Mix(it.Value())
-		if it.Due() != 0 {
-			e.Add(fieldExpireMark)
-		}
-		d.Add(e[:])
+var (
+	hashCommands        = rewriter{"HMSET", (*Commander).beginElements, 2, (*Commander).plainField}
+	timedCommands       = rewriter{"HMSET", (*Commander).beginTimed, 3, (*Commander).timedField}
+	packedHashCommands  = rewriter{"HMSET", (*Commander).wholePacked, 0, nil}
+	packedTimedCommands = rewriter{"HMSET", (*Commander).wholePackedTimed, 0, nil}
+)
+
+func (c *Commander) plainField() { c.field(c.in.bytes(), c.in.bytes(), 0) }
+
+func (c *Commander) beginTimed() {
+	c.base = wordAt(c.in.bytes(), 0)
+	c.beginElements()
+}
+
+func (c *Commander) timedField() {
+	due := int64(c.length())
+	if due != 0 {
+		due += c.base - 1
 	}
+	c.field(c.in.bytes(), c.in.bytes(), due)
+}
+
+func (c *Commander) wholePackedTimed() {
+	c.in.bytes() // when the next field expires
+	c.wholePacked()
 }

@@ -71,17 +71,20 @@ func (it *Item) Lacks() error {
 	b := Builder{from: it.from, Limits: DefaultLimits()}
 	a := mem.NewArena()
 	defer a.Close()
-	b.value(&in, target{arena: a}, it.Type)
+	formats[it.Type].build(&b, &in, target{arena: a}, it.Type)
 	if errors.Is(in.err, ErrType) {
 		return in.err
 	}
 	return nil
 }
 
-// skipLacking skips a value of a type that kvorum does not have. Its result has the meaning that it
-// has for skipValue.
+// skipLacking skips a value of a type that kvorum does not have. It is a format.skip.
 func (in *input) skipLacking(t byte, limit int64) (whole bool) {
 	switch t {
+	case typeModule:
+		in.length()
+		in.skipModule()
+		return true
 	case typeRate:
 		in.length()
 		return true

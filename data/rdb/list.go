@@ -8,7 +8,29 @@ import (
 	"kvorum/data/object/list"
 )
 
-func (f *Form) stageList(dst []byte, rec mem.Handle) []byte {
+// listCodec is the codec of lists.
+type listCodec struct{}
+
+func (listCodec) typeOf(f Form, _ mem.Handle) byte {
+	if f.Version >= versionListpacks {
+		return typeQuicklist2
+	}
+	return typeList
+}
+
+// digest mixes the elements into the digest, in order.
+func (listCodec) digest(d *Digest, rec mem.Handle) {
+	var l list.List
+	var buf []byte
+	var digits [24]byte
+	l.Open(rec, list.Limits{}, &buf)
+	var at list.Cursor
+	for l.At(0, &at); at.Valid(); at.Next() {
+		d.Mix(at.Value().Bytes(digits[:]))
+	}
+}
+
+func (listCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	var l list.List
 	var buf []byte
 	l.Open(rec, list.Limits{}, &buf)
@@ -60,7 +82,7 @@ func (b *Builder) openList(to target) mem.Handle {
 	return rec
 }
 
-func (b *Builder) buildList(in *input, to target) mem.Handle {
+func (b *Builder) buildList(in *input, to target, _ byte) mem.Handle {
 	n := in.count()
 	if in.err != nil {
 		return 0
@@ -82,7 +104,7 @@ func (b *Builder) buildList(in *input, to target) mem.Handle {
 	return rec
 }
 
-func (b *Builder) buildListZiplist(in *input, to target) mem.Handle {
+func (b *Builder) buildListZiplist(in *input, to target, _ byte) mem.Handle {
 	z := in.element()
 	if in.err != nil {
 		return 0
@@ -139,14 +161,9 @@ func (b *Builder) buildQuicklist(in *input, to target, t byte) mem.Handle {
 	return rec
 }
 
-// mixList mixes the elements into the digest, in order.
-func (d *Digest) mixList(rec mem.Handle) {
-	var l list.List
-	var buf []byte
-	var digits [24]byte
-	l.Open(rec, list.Limits{}, &buf)
-	var at list.Cursor
-	for l.At(0, &at); at.Valid(); at.Next() {
-		d.Mix(at.Value().Bytes(digits[:]))
-	}
+var listCommands = rewriter{"RPUSH", (*Commander).beginElements, 2, (*Commander).listNode}
+
+func (c *Commander) listNode() {
+	c.in.bytes() // says only that the node is packed
+	c.packed(c.in.bytes())
 }

@@ -119,6 +119,12 @@ func (b *Builder) buildPacked(in *input, to target, t byte) mem.Handle {
 	return b.packedZSet(in, lp, to)
 }
 
+// buildPackedDue is buildPacked for a listpack with due times.
+func (b *Builder) buildPackedDue(in *input, to target, t byte) mem.Handle {
+	in.uint64() // when the next element expires; the listpack contains this too
+	return b.buildPacked(in, to, t)
+}
+
 // mendCount records in Mended that the listpack that was just read had a wrong count of entries in
 // its header. Redis ignores this count when it loads a file.
 func (b *Builder) mendCount() {
@@ -219,7 +225,7 @@ func (b *Builder) sortedZSet(lp []byte, to target) mem.Handle {
 	return rec
 }
 
-func (b *Builder) buildIntset(in *input, to target) mem.Handle {
+func (b *Builder) buildIntset(in *input, to target, _ byte) mem.Handle {
 	s := in.element()
 	if in.err != nil {
 		return 0

@@ -434,7 +434,7 @@ func (s *Scanner) value(number byte) {
 	if s.packed != nil {
 		limit = math.MaxInt64 // a compressed file cannot go back to the value
 	}
-	if !in.skipValue(t, limit) && in.err == nil {
+	if !formats[t].skip(in, t, limit) && in.err == nil {
 		in.r = in.mark // the value will be read from here while it is built
 		in.mark = -1
 		s.pending = true
@@ -448,39 +448,35 @@ func (s *Scanner) value(number byte) {
 	in.mark = -1
 }
 
-// skipValue skips a value of type t, and reports whether it reached the end of the value before the
-// offset limit.
-func (in *input) skipValue(t byte, limit int64) (whole bool) {
-	switch t {
-	case typeString, typeZipmap, typeListZiplist, typeIntset, typeZSetZiplist, typeHashZiplist,
-		typeHashListpack, typeZSetListpack, typeSetListpack, typeHashPackDueOld:
-		in.skipString()
-		return true
-	case typeHashPackDue, typeSetPackDue:
+// skipSingle skips a value that is one string.
+func (in *input) skipSingle(byte, int64) (whole bool) {
+	in.skipString()
+	return true
+}
+
+// skipPackedDue skips a listpack and the due time in front of it.
+func (in *input) skipPackedDue(byte, int64) (whole bool) {
+	in.next(wordSize)
+	in.skipString()
+	return true
+}
+
+// skipElements skips a value that is a count and so many elements.
+func (in *input) skipElements(t byte, limit int64) (whole bool) {
+	if t == typeHashDue || t == typeSetDue {
 		in.next(wordSize)
-		in.skipString()
-		return true
-	case typeModule:
-		in.length()
-		in.skipModule()
-		return true
-	case typeStream1, typeStream2, typeStream3, typeStream4, typeStream5:
-		return in.skipStream(t, limit)
-	case typeArray, typeBitmap, typeRate, typePathHash:
-		return in.skipLacking(t, limit)
-	case typeList, typeSet, typeQuicklist, typeZSet, typeZSet2, typeHash, typeQuicklist2, typeHashDueOld, typeHashDue, typeHashDueLast, typeSetDue:
-		if t == typeHashDue || t == typeSetDue {
-			in.next(wordSize)
-		}
-		n := in.length()
-		for ; n > 0 && in.err == nil; n-- {
-			if in.at() > limit {
-				return false
-			}
-			in.skipElement(t)
-		}
-		return true
 	}
+	for n := in.length(); n > 0 && in.err == nil; n-- {
+		if in.at() > limit {
+			return false
+		}
+		in.skipElement(t)
+	}
+	return true
+}
+
+// skipUnknown refuses a type that does not stand in files.
+func (in *input) skipUnknown(t byte, _ int64) (whole bool) {
 	in.err = unknownType(t)
 	return false
 }
@@ -513,8 +509,10 @@ func (in *input) skipElement(t byte) {
 	case typeSetDue:
 		in.length()
 		in.skipString()
-	default:
+	case typeList, typeSet, typeQuicklist:
 		in.skipString()
+	default:
+		invariants.Fail("rdb: the elements of type %d cannot be skipped", t)
 	}
 }
 
@@ -528,7 +526,7 @@ func unknownType(t byte) error {
 	return newProblem(ErrType, "Unknown RDB encoding type %d", t)
 }
 
-// skipStream skips a stream. Its result has the meaning that it has for skipValue.
+// skipStream skips a stream. It is a format.skip.
 func (in *input) skipStream(t byte, limit int64) (whole bool) {
 	for n := in.length(); n > 0 && in.err == nil; n-- {
 		if in.at() > limit {
@@ -589,7 +587,7 @@ func (in *input) skipStream(t byte, limit int64) (whole bool) {
 //
 // COMPAT: newer-details: kvorum has no commands for it.
 //
-// Its result has the meaning that it has for skipValue.
+// Its result has the meaning that it has for skipStream.
 func (in *input) skipProducers(limit int64) (whole bool) {
 	in.skipLengths(2) // how long ids of requests are kept, and how many
 	for n := in.length(); n > 0 && in.err == nil; n-- {

@@ -1,13 +1,37 @@
 package rdb
 
 import (
+	"kvorum/data/ds/intset"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/set"
 )
 
-func (f *Form) stageSet(dst []byte, rec mem.Handle) []byte {
-	if f.packedAsIs(rec) {
+// setCodec is the codec of sets.
+type setCodec struct{}
+
+func (setCodec) typeOf(f Form, rec mem.Handle) byte {
+	switch {
+	case object.Load(rec).Encoding() == object.EncIntset:
+		return typeIntset
+	case f.asListpack(rec, versionSetListpack):
+		return typeSetListpack
+	}
+	return typeSet
+}
+
+// digest adds each member to the digest.
+func (setCodec) digest(d *Digest, rec mem.Handle) {
+	var s set.Set
+	s.Open(rec)
+	var it set.Iter
+	for it.Start(&s); it.Next(); {
+		d.Add(it.Member())
+	}
+}
+
+func (setCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
+	if f.typeOf(rec) != typeSet {
 		return appendString(dst, object.PackedBytes(rec))
 	}
 	var s set.Set
@@ -52,12 +76,22 @@ func (b *Builder) buildSet(in *input, to target, t byte) mem.Handle {
 	return rec
 }
 
-// addSet adds each member to the digest.
-func (d *Digest) addSet(rec mem.Handle) {
-	var s set.Set
-	s.Open(rec)
-	var it set.Iter
-	for it.Start(&s); it.Next(); {
-		d.Add(it.Member())
+var (
+	setCommands       = rewriter{"SADD", (*Commander).beginElements, 1, (*Commander).member}
+	packedSetCommands = rewriter{"SADD", (*Commander).wholePacked, 0, nil}
+	intsetCommands    = rewriter{"SADD", (*Commander).wholeIntset, 0, nil}
+)
+
+func (c *Commander) member() {
+	c.word(c.in.bytes())
+	c.item()
+}
+
+func (c *Commander) wholeIntset() {
+	s := c.in.bytes()
+	for i := range intset.Len(s) {
+		c.word(c.int(intset.At(s, i)))
+		c.item()
 	}
+	c.end()
 }

@@ -88,48 +88,17 @@ func (f *Form) stageStart(dst []byte, rec mem.Handle, t byte) []byte {
 
 // typeOf returns the RDB type in which a value is written.
 func (f *Form) typeOf(rec mem.Handle) byte {
-	d := object.Load(rec)
-	packed := d.Encoding() == object.EncListpack
-	switch d.Type() {
-	case object.String:
-		return typeString
-	case object.Hash:
-		switch {
-		case d.Timed():
-			return f.typeOfTimed(rec)
-		case packed && f.Version >= versionListpacks:
-			return typeHashListpack
-		}
-		return typeHash
-	case object.Set:
-		switch {
-		case d.Encoding() == object.EncIntset:
-			return typeIntset
-		case packed && f.Version >= versionSetListpack:
-			return typeSetListpack
-		}
-		return typeSet
-	case object.ZSet:
-		if packed && f.Version >= versionListpacks {
-			return typeZSetListpack
-		}
-		return typeZSet2
-	case object.List:
-		if f.Version >= versionListpacks {
-			return typeQuicklist2
-		}
-		return typeList
-	case object.Stream:
-		switch {
-		case f.Version >= versionSetListpack:
-			return typeStream3
-		case f.Version >= versionListpacks:
-			return typeStream2
-		}
-		return typeStream1
+	of := object.Load(rec).Type()
+	t := codecs[of].typeOf(*f, rec)
+	if formats[t].build == nil {
+		invariants.Fail("rdb: a %s is written as type %d, which could not be loaded: it has no row in types.go", of.Name(), t)
 	}
-	invariants.Fail("rdb: no type for %#x", uint64(d))
-	return 0
+	return t
+}
+
+// asListpack reports whether a value is a listpack that can be written as it is, which is so from a version on.
+func (f *Form) asListpack(rec mem.Handle, version int) bool {
+	return object.Load(rec).Encoding() == object.EncListpack && f.Version >= version
 }
 
 // Versions that brought new types of values.
@@ -140,34 +109,7 @@ const (
 
 // StageValue appends the frames of a record's value, without type and name.
 func (f *Form) StageValue(dst []byte, rec mem.Handle) []byte {
-	d := object.Load(rec)
-	switch d.Type() {
-	case object.String:
-		var digits [24]byte
-		return appendString(dst, object.StringView(rec, digits[:]))
-	case object.Hash:
-		return f.stageHash(dst, rec)
-	case object.Set:
-		return f.stageSet(dst, rec)
-	case object.ZSet:
-		return f.stageZSet(dst, rec)
-	case object.List:
-		return f.stageList(dst, rec)
-	case object.Stream:
-		return f.stageStream(dst, rec)
-	}
-	invariants.Fail("rdb: no value for %#x", uint64(d))
-	return nil
-}
-
-// packedAsIs reports whether the packed value of a set or a sorted set is written unchanged, as one
-// string.
-func (f *Form) packedAsIs(rec mem.Handle) bool {
-	switch f.typeOf(rec) {
-	case typeIntset, typeSetListpack, typeZSetListpack:
-		return true
-	}
-	return false
+	return codecs[object.Load(rec).Type()].stage(*f, dst, rec)
 }
 
 // StageElement appends the frames of an element of a hash, a set or a sorted set. timed says that
@@ -182,6 +124,9 @@ func (f *Form) StageElement(dst []byte, t object.Type, timed bool, elem mem.Hand
 		return appendString(appendString(dst, name), object.ElementValue(elem))
 	case object.ZSet:
 		return appendScored(dst, name, object.ElementScore(elem))
+	case object.Set:
+		return appendString(dst, name)
 	}
-	return appendString(dst, name)
+	invariants.Fail("rdb: the elements of a %s cannot be staged one by one", t.Name())
+	return nil
 }

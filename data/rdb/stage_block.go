@@ -7,6 +7,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/list"
+	"kvorum/internal/invariants"
 )
 
 // nodePage is how many bytes of a long node are staged at once.
@@ -16,6 +17,9 @@ const nodePage = 32 << 10
 // no cursor is needed. A long node is staged in pages: the first call has from 0, each further call
 // the value of next that the last one returned. next is 0 after the last page.
 func (f *Form) StageNode(dst []byte, t object.Type, node mem.Handle, from int) (out []byte, next int) {
+	if t != object.List && t != object.Stream {
+		invariants.Fail("rdb: the nodes of a %s cannot be staged one by one", t.Name())
+	}
 	block := mem.View(node, mem.BlockSize(node))
 	long, at := len(block) > 2*nodePage, 0
 	if t == object.Stream {

@@ -8,7 +8,37 @@ import (
 	"kvorum/data/object/stream"
 )
 
-func (f *Form) stageStream(dst []byte, rec mem.Handle) []byte {
+// streamCodec is the codec of streams.
+type streamCodec struct{}
+
+func (streamCodec) typeOf(f Form, _ mem.Handle) byte {
+	switch {
+	case f.Version >= versionSetListpack:
+		return typeStream3
+	case f.Version >= versionListpacks:
+		return typeStream2
+	}
+	return typeStream1
+}
+
+// digest mixes, for each entry, its id as "ms.seq", and its fields and values. Consumer groups do
+// not count.
+func (streamCodec) digest(d *Digest, rec mem.Handle) {
+	var s stream.Stream
+	var buf []byte
+	var digits [24]byte
+	s.Open(rec, &buf)
+	for at := s.Seek(stream.ID{}); at.Valid(); at.Next() {
+		d.Mix(fmt.Appendf(nil, "%d.%d", at.ID().Ms, at.ID().Seq))
+		for range at.Fields() {
+			field, value := at.Pair()
+			d.Mix(field.Bytes(digits[:]))
+			d.Mix(value.Bytes(digits[:]))
+		}
+	}
+}
+
+func (streamCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	var s stream.Stream
 	var buf []byte
 	s.Open(rec, &buf)
@@ -68,18 +98,17 @@ func (f *Form) stageCounters(dst []byte, s *stream.Stream) []byte {
 	return closeRaw(appendLen(dst, uint64(s.GroupCount())), start)
 }
 
-// mixStream mixes, for each entry, its id as "ms.seq", and its fields and values.
-func (d *Digest) mixStream(rec mem.Handle) {
-	var s stream.Stream
-	var buf []byte
-	var digits [24]byte
-	s.Open(rec, &buf)
-	for at := s.Seek(stream.ID{}); at.Valid(); at.Next() {
-		d.Mix(fmt.Appendf(nil, "%d.%d", at.ID().Ms, at.ID().Seq))
-		for range at.Fields() {
-			field, value := at.Pair()
-			d.Mix(field.Bytes(digits[:]))
-			d.Mix(value.Bytes(digits[:]))
-		}
+var streamCommands = rewriter{"", (*Commander).beginStream, 2, (*Commander).streamNode}
+
+func (c *Commander) beginStream() {
+	c.empty = true
+	c.beginElements()
+	if c.left == 0 {
+		c.at = atCounters
 	}
+}
+
+func (c *Commander) streamNode() {
+	base := idAt(c.in.bytes())
+	c.entries(base, c.in.bytes())
 }

@@ -5,7 +5,22 @@ import (
 	"kvorum/data/object"
 )
 
-func (b *Builder) buildString(in *input, to target) mem.Handle {
+// stringCodec is the codec of strings.
+type stringCodec struct{}
+
+func (stringCodec) typeOf(Form, mem.Handle) byte { return typeString }
+
+func (stringCodec) digest(d *Digest, rec mem.Handle) {
+	var digits [24]byte
+	d.Mix(object.StringView(rec, digits[:]))
+}
+
+func (stringCodec) stage(_ Form, dst []byte, rec mem.Handle) []byte {
+	var digits [24]byte
+	return appendString(dst, object.StringView(rec, digits[:]))
+}
+
+func (b *Builder) buildString(in *input, to target, _ byte) mem.Handle {
 	s := in.string()
 	if in.err != nil {
 		return 0
@@ -19,3 +34,5 @@ func (b *Builder) buildString(in *input, to target) mem.Handle {
 	}
 	return h
 }
+
+var stringCommands = rewriter{"", (*Commander).beginText, 0, nil}

@@ -122,7 +122,7 @@ func (b *Builder) buildTimed(in *input, to target, t byte) mem.Handle {
 //
 // COMPAT: late-fields: Valkey allows due times until the year 292278994, kvorum until 4199. A later
 // one becomes the latest one.
-func (b *Builder) buildDueLast(in *input, to target) mem.Handle {
+func (b *Builder) buildDueLast(in *input, to target, _ byte) mem.Handle {
 	rec, h, n := b.beginHash(in, to)
 	if rec == 0 {
 		return 0

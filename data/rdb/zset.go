@@ -9,8 +9,32 @@ import (
 	"kvorum/data/object/zset"
 )
 
-func (f *Form) stageZSet(dst []byte, rec mem.Handle) []byte {
-	if f.packedAsIs(rec) {
+// zsetCodec is the codec of sorted sets.
+type zsetCodec struct{}
+
+func (zsetCodec) typeOf(f Form, rec mem.Handle) byte {
+	if f.asListpack(rec, versionListpacks) {
+		return typeZSetListpack
+	}
+	return typeZSet2
+}
+
+// digest adds, for each member, a digest of the member and its score.
+func (zsetCodec) digest(d *Digest, rec mem.Handle) {
+	var s zset.Set
+	var digits [32]byte
+	s.Open(rec)
+	var at zset.Cursor
+	for s.At(0, &at); at.Valid(); at.Next() {
+		var e Digest
+		e.Mix(at.Member())
+		e.Mix(num.AppendGrisu(digits[:0], at.Score()))
+		d.Add(e[:])
+	}
+}
+
+func (zsetCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
+	if f.typeOf(rec) == typeZSetListpack {
 		return appendString(dst, object.PackedBytes(rec))
 	}
 	var s zset.Set
@@ -80,16 +104,15 @@ func (in *input) score(t byte) (f float64) {
 	return f
 }
 
-// addZSet adds, for each member, a digest of the member and its score.
-func (d *Digest) addZSet(rec mem.Handle) {
-	var s zset.Set
-	var digits [32]byte
-	s.Open(rec)
-	var at zset.Cursor
-	for s.At(0, &at); at.Valid(); at.Next() {
-		var e Digest
-		e.Mix(at.Member())
-		e.Mix(num.AppendGrisu(digits[:0], at.Score()))
-		d.Add(e[:])
-	}
+var (
+	zsetCommands       = rewriter{"ZADD", (*Commander).beginElements, 2, (*Commander).scored}
+	packedZSetCommands = rewriter{"ZADD", (*Commander).wholePacked, 0, nil}
+)
+
+func (c *Commander) scored() {
+	member := c.in.bytes()
+	score := math.Float64frombits(uint64(wordAt(c.in.bytes(), 0)))
+	c.word(num.AppendFloat17(c.digits[0][:0], score))
+	c.word(member)
+	c.item()
 }
