@@ -50,7 +50,7 @@ func (b *boot) check() error {
 	if err != nil {
 		return err
 	}
-	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine)
+	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, true)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ const (
 // cron maintains the memory, samples counters and starts automatic saves until the server ends.
 func (s *Server) cron() {
 	defer s.done.Done()
-	limit := newHeapLimit()
+	limit := newHeapLimit(s.ownsHeap)
 	var spare spareHeap
 	pace := pace{clock: &s.clock, step: 1}
 	timer := time.NewTimer(pace.pause())
@@ -68,7 +68,7 @@ func (s *Server) cron() {
 		heap := readGo()
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))
-		if spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
+		if s.ownsHeap && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}
 		saves := s.files.SaveCron(&saveLook)

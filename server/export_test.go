@@ -80,3 +80,6 @@ func (s *Server) WorkMeter() (worked func() bool) {
 	p := &pace{step: 1}
 	return func() bool { return s.worked(p) }
 }
+
+// MemorySample returns a value that changes with each round of cron.
+func (s *Server) MemorySample() any { return s.stats.sampled.Load() }

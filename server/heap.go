@@ -146,14 +146,14 @@ func heapCeiling(live, maxMemory, available, others int64) (want, most int64) {
 }
 
 // heapLimit controls Go's garbage collector. It does nothing if the environment has settings for
-// the collector.
+// the collector, or if the server shares the heap with another program.
 type heapLimit struct {
 	off bool
 	now int64
 }
 
-func newHeapLimit() *heapLimit {
-	l := &heapLimit{off: os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
+func newHeapLimit(ownsHeap bool) *heapLimit {
+	l := &heapLimit{off: !ownsHeap || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
 	if !l.off {
 		debug.SetGCPercent(gcPercent)
 	}

@@ -125,7 +125,7 @@ func (b *boot) start() (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine)
+	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, true)
 	if err != nil {
 		return 1, err
 	}

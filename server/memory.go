@@ -146,8 +146,15 @@ func (s *Server) noteMemory(f goFigures) {
 	s.stats.sampled.Store(&sampledFigures{goHeap: f, residentBytes: rss})
 	limit := s.eng.Settings().Memory.Max
 	stream, backlog, conns := s.repl.Memory()
-	told := s.goMem.note(f, s.front.Memory.Bytes()+stream+conns) + stream + conns
 	st := mem.ReadStats()
+	if !s.ownsHeap {
+		// The size of the heap and of the process say nothing about this server.
+		s.eng.NoteMemory(stream+conns, 0, stream-backlog+conns)
+		s.shareMemory(st.Resident + st.Metadata)
+		s.stats.notePeak(s.eng.UsedMemory())
+		return
+	}
+	told := s.goMem.note(f, s.front.Memory.Bytes()+stream+conns) + stream + conns
 	if s.ownResident == 0 {
 		s.ownResident = max(rss-st.Resident, 0)
 	}
@@ -166,9 +173,11 @@ func (s *Server) noteMemory(f goFigures) {
 }
 
 // settleHeap runs the first garbage collection, so that the live heap is known, and records the
-// result as the memory of an empty server.
+// result as the memory of an empty server. A shared heap is not collected.
 func (s *Server) settleHeap() {
-	runtime.GC()
+	if s.ownsHeap {
+		runtime.GC()
+	}
 	s.noteAvailable(process.AvailableMemory())
 	s.noteAddressSpace()
 	s.noteMemory(readGo())

@@ -109,7 +109,7 @@ func NewSentinel(cfg *config.Config, file string, log *logx.Logger, lines []conf
 	if err != nil {
 		return nil, err
 	}
-	return newServer(cfg, file, log, table, m)
+	return newServer(cfg, file, log, table, m, false)
 }
 
 // watch makes the server a Sentinel.

@@ -19,7 +19,8 @@
 // eviction is never taken on a loop, because its holder waits for the loops.
 //
 // A server that Main runs has a program, which manages the process: signals, pid file, title,
-// crash report. A Server made by New alone does not touch its process.
+// crash report. A Server made by New alone has none. It also leaves the settings of Go's garbage
+// collector as they are, and does not count Go's heap, which it shares, as used memory.
 //
 // I1: only the goroutine of its loop touches a session; others use EachClient. I2: if a command
 // waits for something, this something never waits for the command.
@@ -73,6 +74,7 @@ type Server struct {
 	ks             *keyspace.Keyspace
 	front          *frontend.Frontend
 	stats          stats
+	ownsHeap       bool         // Go's heap and its garbage collector are the server's alone: Main runs it
 	goMem          goMemory     // used by cron only
 	ownResident    int64        // resident bytes of the process without data, when it was empty; used by cron only
 	available      atomic.Int64 // bytes of memory that this process can have; 0 if it is not known
@@ -124,14 +126,14 @@ func New(cfg *config.Config, file string, log *logx.Logger) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	return newServer(cfg, file, log, table, nil)
+	return newServer(cfg, file, log, table, nil, false)
 }
 
 // newServer does what New does, with a table in which commands may be renamed. If machine is not
 // nil the server is a Sentinel.
-func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine) (*Server, error) {
+func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine, ownsHeap bool) (*Server, error) {
 	s := &Server{
-		cfg: cfg, file: file, log: log, clock: clock.New(), table: table, runID: process.NewID(), executable: os.Args[0],
+		cfg: cfg, file: file, log: log, clock: clock.New(), table: table, runID: process.NewID(), executable: os.Args[0], ownsHeap: ownsHeap,
 		loggedIneffective: make(map[string]bool),
 		ready:             make(chan struct{}), stop: make(chan struct{}),
 		debugFor:   cfg.EnumBits("enable-debug-command"),
