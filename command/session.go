@@ -151,6 +151,7 @@ type ReplicaInfo struct {
 	EOF       bool   // the replica can take a snapshot of unknown size
 	PSYNC2    bool   // the replica can follow a history whose replication ID changes
 	Kvorum    bool   // the replica is kvorum
+	Ungrouped bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
 	Valkey    int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
 	RDBOnly   bool   // the replica wants a snapshot and no stream
 	Filtered  bool   // the replica wants only a part of the snapshot

@@ -9,6 +9,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/quote"
 	"kvorum/command"
+	"kvorum/rules/repl"
 )
 
 var replconfSpec = &command.Spec{
@@ -52,6 +53,7 @@ func replconf(c *command.Ctx) {
 			r.EOF = r.EOF || ascii.EqualFold(value, "eof")
 			r.PSYNC2 = r.PSYNC2 || ascii.EqualFold(value, "psync2")
 			r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
+			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return

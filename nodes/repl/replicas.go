@@ -77,6 +77,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	info := rules.PeerInfo{
 		Addr: c.RemoteAddr(), IP: sess.Replica.IP, Port: sess.Replica.Port,
 		EOF: sess.Replica.EOF, PSYNC2: sess.Replica.PSYNC2, RDBOnly: sess.Replica.RDBOnly,
+		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped,
 	}
 	switch {
 	case sess.Replica.Functions:

@@ -25,8 +25,38 @@ const OrderedVariable = "KVORUM_ORDERED_START"
 // peerAnswerMax is how long all other members together may take to answer. A probe must end before its own timeout.
 const peerAnswerMax = answerMax * 2 / 3
 
+// foundingSeconds is for how long a master without members may be one that has lost its disk. By then its group has found it.
+const foundingSeconds = 5
+
+// survey is what a server whose promise is broken, and the servers that it depends on, say about themselves.
+type survey struct {
+	info     client.Info
+	isMember bool
+	others   []peer        // the other members of its group, or of its master's group if it knows none
+	answers  []client.Info // of others; nil for those that do not answer
+	ofMaster client.Info   // nil if the server is a master, or its master does not answer
+}
+
+// survey asks the master of a server, and the members of its group.
+func (n Note) survey(info client.Info) *survey {
+	s, late := &survey{info: info}, time.Now().Add(peerAnswerMax)
+	s.others, s.isMember = otherMembers(info, info["sync_id"])
+	if info["role"] == "master" {
+		s.answers = n.askAll(s.others, late)
+		return s
+	}
+	answers := n.askAll(append(s.others, masterOf(info)), late)
+	s.answers, s.ofMaster = answers[:len(s.others)], answers[len(s.others)]
+	if info.Number("sync_members") == 0 {
+		s.others, _ = otherMembers(s.ofMaster, info["sync_id"])
+		s.answers = n.askAll(s.others, late)
+	}
+	return s
+}
+
 // groupTrouble returns an error if a server whose promise is broken should get no clients.
-func (n Note) groupTrouble(c *wire.Conn, info client.Info) error {
+func (s *survey) groupTrouble(c *wire.Conn) error {
+	info := s.info
 	reason := info["sync_promise_reason"]
 	if info["role"] == "master" {
 		if info["cluster_enabled"] == "1" && nodeServes(c) {
@@ -35,7 +65,7 @@ func (n Note) groupTrouble(c *wire.Conn, info client.Info) error {
 		return errors.New("the master cannot commit writes: " + reason)
 	}
 	// A replica outside the group may stay there for good, as that of a replica or of a master without the setting. Only its link counts.
-	if _, isMember := otherMembers(info); !isMember && !isJoining(info, n.askAll([]peer{masterOf(info)})[0]) {
+	if !s.isMember && !s.isJoining() && !s.replacesMember() {
 		return nil
 	}
 	return errors.New("the server does not count for min-sync-replicas: " + reason)
@@ -43,8 +73,14 @@ func (n Note) groupTrouble(c *wire.Conn, info client.Info) error {
 
 // isJoining reports whether a replica that is no member is to become one, because its master leads its group. A rolling restart must
 // wait for that: until then its data count in no election.
-func isJoining(info, ofMaster client.Info) bool {
-	return info.Number("sync_members") > 0 && ofMaster["role"] == "master" && ofMaster["sync_group"] == info["sync_group"]
+func (s *survey) isJoining() bool {
+	return s.info.Number("sync_members") > 0 && s.ofMaster["role"] == "master" && s.ofMaster["sync_group"] == s.info["sync_group"]
+}
+
+// replacesMember reports whether a server that is no member answers at the address of one. It has lost its disk, and will be admitted
+// again, whichever server its configuration names as its master.
+func (s *survey) replacesMember() bool {
+	return slices.ContainsFunc(s.answers, func(a client.Info) bool { return a["sync_id"] == s.info["sync_id"] })
 }
 
 // masterOf returns the master of a replica.
@@ -79,15 +115,15 @@ type peer struct {
 
 func (p peer) address() string { return client.Address(p.host, p.port) }
 
-// otherMembers returns the other members of a server's group, and whether the server itself is one.
-func otherMembers(info client.Info) (others []peer, isMember bool) {
+// otherMembers returns the members that INFO lists but for the one with an ID, and whether that one is listed.
+func otherMembers(info client.Info, id string) (others []peer, isMember bool) {
 	for i := range int(info.Number("sync_members")) {
 		fields := client.Info{} // sync_member0:id=ID,ip=HOST,port=PORT,...
 		for pair := range strings.SplitSeq(info["sync_member"+strconv.Itoa(i)], ",") {
 			name, value, _ := strings.Cut(pair, "=")
 			fields[name] = value
 		}
-		if fields["id"] == info["sync_id"] {
+		if fields["id"] == id {
 			isMember = true
 		} else {
 			others = append(others, peer{fields["id"], fields["ip"], int(fields.Number("port"))})
@@ -97,42 +133,41 @@ func otherMembers(info client.Info) (others []peer, isMember bool) {
 }
 
 // awaited names who must start before the server can serve, if servers start one after the other. "": nobody.
-func (n Note) awaited(info client.Info) string {
+func (s *survey) awaited() string {
+	info := s.info
 	if os.Getenv(OrderedVariable) == "" || info["master_sync_in_progress"] == "1" {
 		return ""
 	}
-	others, isMember := otherMembers(info)
-	if info["role"] == "master" {
-		if len(others) < int(info.Number("sync_replicas_needed")) {
-			return "its replicas"
+	hasMaster, masterCommits := s.ofMaster["role"] == "master", s.ofMaster["sync_promise"] == "holds"
+	switch {
+	case info["role"] == "master" && len(s.others) < int(info.Number("sync_replicas_needed")):
+		if info.Number("uptime_in_seconds") < foundingSeconds {
+			return ""
 		}
-		return firstMissing(others, n.askAll(others))
-	}
-	answers := n.askAll(append(others, masterOf(info)))
-	ofMaster := answers[len(others)]
-	switch hasMaster := ofMaster["role"] == "master"; {
-	case !isMember && isJoining(info, ofMaster) && ofMaster["sync_promise"] != "holds" && info["master_link_status"] == "up":
-		return firstMissing(others, answers) // the master cannot admit it without the members that it has
-	case hasMaster && (!isMember || ofMaster["sync_promise"] == "holds"):
+		return "its replicas"
+	case !s.isMember && s.isJoining() && !masterCommits && info["master_link_status"] == "up":
+		return s.firstMissing() // the master cannot admit it without the members that it has
+	case hasMaster && (!s.isMember || masterCommits):
 		return "" // the replica catches up without anybody else, and a rolling update must wait for that
-	case !isMember:
+	case !s.isMember && len(s.others) == 0:
 		return "the members of its master's group"
 	}
-	return firstMissing(others, answers)
+	return s.firstMissing()
 }
 
 // firstMissing returns the address of the first member that does not answer, or at whose address another server does. "": all are there.
-func firstMissing(members []peer, answers []client.Info) string {
-	for i, p := range members {
-		if answers[i]["sync_id"] != p.id {
+// A server that is no member may have lost its disk, so it does not wait for one that runs under a new ID: that could be itself.
+func (s *survey) firstMissing() string {
+	for i, p := range s.others {
+		if id := s.answers[i]["sync_id"]; id != p.id && (s.isMember || id == "") {
 			return p.address()
 		}
 	}
 	return ""
 }
 
-// askAll returns INFO replication of each server, nil for those that do not answer within peerAnswerMax.
-func (n Note) askAll(peers []peer) []client.Info {
+// askAll returns INFO replication of each server, nil for those that do not answer in time.
+func (n Note) askAll(peers []peer, until time.Time) []client.Info {
 	type answer struct {
 		index int
 		info  client.Info
@@ -141,7 +176,7 @@ func (n Note) askAll(peers []peer) []client.Info {
 	for i, p := range peers {
 		go func() { arrived <- answer{i, n.askPeer(p)} }()
 	}
-	answers, late := make([]client.Info, len(peers)), time.After(peerAnswerMax)
+	answers, late := make([]client.Info, len(peers)), time.After(time.Until(until))
 	for range peers {
 		select {
 		case a := <-arrived:

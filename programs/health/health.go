@@ -177,10 +177,11 @@ func (n Note) ready() (remark string, err error) {
 		return "", errors.New("the server is loading its data")
 	}
 	if info["sync_promise"] == "broken" {
-		if awaited := n.awaited(info); awaited != "" {
+		group := n.survey(info)
+		if awaited := group.awaited(); awaited != "" {
 			return "counted as ready so that " + awaited + " can start: " + info["sync_promise_reason"], nil
 		}
-		if err := n.groupTrouble(c, info); err != nil {
+		if err := group.groupTrouble(c); err != nil {
 			return "", err
 		}
 	}

@@ -425,7 +425,8 @@ func (c *campaign) newest(m *Machine, own *Message) *Message {
 	return newest
 }
 
-// noteOutsider keeps the poll of a server of this group that is not in the list of members, as a new replica is.
+// noteOutsider keeps the request of a server of this group that is not in the list of members, as a new replica is. Such a server
+// polls one member, and surveys all while it hears no master.
 func (m *Machine) noteOutsider(a *Message) {
 	m.outsiders = slices.DeleteFunc(m.outsiders, func(p pupil) bool { return p.last.ID == a.ID || m.now-p.heardAt > silenceMs })
 	if m.leading == nil && m.state.Group.member(a.ID) == nil {
@@ -433,7 +434,7 @@ func (m *Machine) noteOutsider(a *Message) {
 	}
 }
 
-// betterPlace returns the poll of a replica that is no member and has newer data than all members that answer; nil: there is none.
+// betterPlace returns the request of a replica that is no member and has newer data than all members that answer; nil: there is none.
 // An election never asks such a replica, so only a salvage on it keeps its data.
 func (c *campaign) betterPlace(m *Machine, own *Message) (best *Message) {
 	if m.restored {

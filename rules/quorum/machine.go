@@ -208,7 +208,7 @@ func (m *Machine) advance() {
 	if m.next == nil && m.selfSurvey == 0 && m.on() && m.leading == nil {
 		m.follow()
 	}
-	if m.next == nil && m.selfSurvey == 0 && m.state.Group.member(m.state.ID) != nil {
+	if m.next == nil && m.selfSurvey == 0 && m.needsProbes() {
 		m.sendProbes()
 	}
 	if m.next == nil && m.failed != "" && m.bound() && m.now-m.savedAt >= probeMs { // finds out when the disk works again
@@ -364,6 +364,9 @@ func (m *Machine) asked(e Asked) {
 		m.hint(msg.ID, msg.At)
 		m.noteListed(&msg.Group)
 	}
+	if ours && (msg.Kind == Poll || msg.Kind == Survey) {
+		m.noteOutsider(msg)
+	}
 	if m.isPupil(msg.Left.ID, msg.Run) {
 		m.noteDeparture(msg)
 	}
@@ -373,9 +376,6 @@ func (m *Machine) asked(e Asked) {
 		m.answer(e.Call) // no longer as a master, or the sender would take its data
 	case msg.Kind == Poll:
 		m.polledAt = m.now
-		if ours {
-			m.noteOutsider(msg)
-		}
 		m.polled(e)
 	case msg.Kind == Fence && ours:
 		m.fenced(e)

@@ -23,6 +23,12 @@ type probe struct {
 	reason  string // why the last two requests had no answer; "": one of them had
 }
 
+// needsProbes reports whether this server probes the members. One that is no member does so only while it hears no master, to tell
+// whether an election could succeed.
+func (m *Machine) needsProbes() bool {
+	return m.state.Group.member(m.state.ID) != nil || m.bound() && m.now-m.following.heardAt > silenceMs
+}
+
 // sendProbes sends the probes that are due. A replica need not probe its master.
 func (m *Machine) sendProbes() {
 	s := &m.state

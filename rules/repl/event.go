@@ -24,6 +24,7 @@ type PeerInfo struct {
 	Port    int    // port that the replica announced, 0 if it announced none
 	EOF     bool   // the replica accepts a payload whose length is not known in advance
 	PSYNC2  bool   // the replica understands a new replication ID in +CONTINUE
+	Bound   bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
 	RDBOnly bool   // the replica wants a snapshot without the stream behind it
 	Filter  string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
 }

@@ -230,8 +230,21 @@ func (m *Machine) pingReply(line string) {
 	if c.AnnounceIP != "" {
 		m.handshake(stepIP, "REPLCONF", "ip-address", c.AnnounceIP)
 	}
-	m.handshake(stepCapa, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum") // masters pass over words that they do not know
+	m.handshake(stepCapa, m.capabilities()...)
 	m.handshake(stepVersion, "REPLCONF", "version", ValkeyVersion)
+}
+
+// CapaUngrouped is the capability by which a replica says that it belongs to no group. Members send no word of their own, because
+// those of earlier releases would lack it.
+const CapaUngrouped = "kvorum-no-group"
+
+// capabilities returns the request that announces them. Masters pass over words that they do not know.
+func (m *Machine) capabilities() []string {
+	request := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum"}
+	if !m.bound.on {
+		request = append(request, "capa", CapaUngrouped)
+	}
+	return request
 }
 
 // handshake sends a request of the handshake.

@@ -245,6 +245,45 @@ func TestSalvageKeepsTheDataOfReplicasThatAreNoMembers(t *testing.T) {
 	group{g[0], next}.awaitWhole().want("GET x", "acknowledged")
 }
 
+// The replica that is no member follows a member that is gone. The salvage runs on another one, which has lost its data.
+func TestSalvageFindsTheReplicaOfAnotherMember(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--save", "")
+	chained := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[1].asMaster())...)
+	g[0].want("SET x acknowledged", "OK")
+	chained.await("GET x", "acknowledged")
+	chained.awaitInfo("sync_members", "3")
+	for _, m := range g {
+		m.must(m.Kill())
+	}
+	chained.awaitInfo("sync_warning", "too few members answer")
+	g[2].must(g[2].StartAgain())
+	wait.For(t, "the salvage names the replica", func() bool {
+		return strings.Contains(g[2].ask("SYNCGROUP SALVAGE"), chained.address()+" is not a member, but has newer data")
+	}, g[2].explain)
+}
+
+// A member that has started from an old snapshot waits for an election. Its data must not replace a backup, or those of an ordinary replica.
+func TestMemberWithoutAMasterGivesItsDataOnlyToItsGroup(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--save", "")
+	plain := startMember(t, nil, "127.0.0.1", true, g[0].asMaster()...)
+	g[0].want("SAVE", "OK")
+	g[0].want("SET x acknowledged", "OK")
+	plain.await("GET x", "acknowledged")
+	g[2].must(g[2].Kill())
+	g[0].must(g[0].Kill())
+	g[0].must(g[0].StartAgain())
+	g[0].awaitInfo("role", "slave")
+	for _, request := range []string{"SYNC", "PSYNC ? -1"} {
+		g[0].send(request).want("-NOMASTERLINK")
+	}
+	wait.For(t, "the replica is refused", func() bool { return strings.Contains(plain.Log(), "NOMASTERLINK") }, plain.explain)
+	plain.want("GET x", "acknowledged")
+	g[2].must(g[2].StartAgain())
+	g.awaitWhole().want("GET x", "acknowledged")
+}
+
 // With min-sync-replicas 2 of three, one member wins an election alone, also one that the others have excluded while it was paused.
 func TestSalvageOfAnExcludedMemberIsRefused(t *testing.T) {
 	t.Parallel()
