@@ -94,9 +94,6 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener) {
 		pool.certificates.Store(o.Clients.TLS)
 		pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 	}
-	if pool.entry.InCluster && o.Move != nil && !reflect.DeepEqual(o.Move.Nodes, pool.given.options.Move.Nodes) {
-		pool.entryAwaited = true // the nodes may be those of another cluster
-	}
 	pool.given = s
 	pool.watchMove()
 	s = pool.currentSetup()

@@ -84,6 +84,7 @@ type Watcher struct {
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
 func Watch(ctx context.Context, p Proxy) *Watcher {
 	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
+	p.Store.safe = p.Followed.text // so a replica that lags or is down at a reload delays no connection
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
 	go func() {

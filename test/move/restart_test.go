@@ -187,6 +187,31 @@ func TestMovedPoolRefusesAnotherCluster(t *testing.T) {
 	w.connect(other.Sock()).Want("EXISTS "+record, "0")
 }
 
+// The replica of the record's master is down, which the cluster does not notice during the test.
+func TestReloadWaitsForNoReplica(t *testing.T) {
+	for _, last := range []string{"", "--close"} {
+		t.Run("after import "+last, func(t *testing.T) {
+			t.Parallel()
+			w := newPlace(t)
+			w.cluster = cluster.Start(t, "k", "k", "--repl-diskless-sync-delay", "0")
+			w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+			w.addPool(1)
+			p, master, replica := w.proxies[0], w.cluster.Masters[0], w.cluster.Replicas[0]
+			c := w.connect(p.sock)
+			c.Want("SET key moved", "OK")
+			w.imports("", 0, "The cluster has all keys")
+			w.imports(last, 0)
+			step := map[string]string{"": "keys=cluster,step=moved", "--close": "keys=cluster,step=final"}[last]
+			w.awaitLog(p, step)
+			setNodeTimeout(w.cluster.Masters, "1200000")
+			w.must(replica.Kill())
+			w.reload(p, strings.Replace(w.read(p.args[1]), addressOf(master), addressOf(master)+" "+addressOf(replica), 1), "has been read again")
+			c.Want("GET key", "moved")
+			c.Want("BLPOP list 0.01", "nil") // on a new connection
+		})
+	}
+}
+
 // The keys are on one old server, and in several slots.
 func TestClientsBlockedOnSeveralKeysOutlastTheCutover(t *testing.T) {
 	w, _, c := newSmallWorld(t)
