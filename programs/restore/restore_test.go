@@ -103,7 +103,7 @@ func TestRestore(t *testing.T) {
 	c.Want(`"new"`, "GET", "a")
 	b.end()
 
-	b.want("backup.rdb", 0, `(?s)1 keys\.\nThe data that the server had are in .*/before-restore-`)
+	b.want("backup.rdb", 0, `(?s)1 keys\.\nThe backup becomes \S*/dump\.rdb\.\nThe data that the server had are in .*/before-restore-`)
 	b.dial().Want(`"old"`, "GET", "a")
 	b.end()
 	aside, err := filepath.Glob(b.dir + "/before-restore-*/appendonlydir")
