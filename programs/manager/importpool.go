@@ -23,7 +23,6 @@ type poolOptions struct {
 	dashboard   string // address of Codis's dashboard
 	strays      string // one of strayChoices, or ""
 	leftovers   string // one of leftoverChoices, or ""
-	keysIn      string // one of sideChoices, or ""
 	holdMs      int
 	back, close bool
 	same        bool // the record with the pool's name is this pool's, whatever its servers are
@@ -36,7 +35,6 @@ const (
 
 var (
 	strayChoices    = []string{"leave", "take"}
-	sideChoices     = []string{"cluster", "old-servers"}
 	leftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
 )
 
@@ -67,14 +65,6 @@ var poolRows = []option{
 		return nil
 	}},
 	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.pool.same }),
-	{names: "keys-in", value: "SIDE", help: "after a loss of data or of the migration record: switch the proxies to this side without copying keys", kinds: sideChoices,
-		set: func(o *options, v string) error {
-			if !slices.Contains(sideChoices, v) {
-				return fmt.Errorf("%q is neither cluster nor old-servers", v)
-			}
-			o.pool.keysIn = v
-			return nil
-		}},
 	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.pool.back }),
 	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.pool.close }),
 }
@@ -93,14 +83,12 @@ func (s *session) checkPoolOptions() error {
 	case o.file == "" && o.name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
 	case o.source() == "" && o != poolOptions{}:
-		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --keys-in, --back and --close need --from-pool or --from-codis.")
+		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
 	case o.back && o.close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
-	case o.keysIn != "" && (o.back || o.close || s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
-		return usageError("[ERR] Option --keys-in copies no keys: leave out --back, --close, --resume, --replace, --databases, --strays and --leftovers.")
 	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
 		return usageError("[ERR] Options --resume, --replace, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
@@ -133,7 +121,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Hold, p.Store = time.Duration(cmp.Or(s.pool.holdMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	e, err := p.Look()
-	if err == nil && s.pool.keysIn == "" {
+	if err == nil {
 		err = p.checkLoss(e)
 	}
 	if err == nil && e.Step != "" {
@@ -142,8 +130,6 @@ func (s *session) importPool(job *ingest.Job) error {
 	switch {
 	case err != nil:
 		return err
-	case s.pool.keysIn != "":
-		return s.declareSide(job, p, e)
 	case s.pool.close:
 		return s.closeWayBack(job, p, e)
 	case s.pool.back:

@@ -17,7 +17,7 @@ func TestRestoreOfANodeWarnsOfTheMigrationRecord(t *testing.T) {
 			if err := os.WriteFile(backup, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			b.want(backup, 0, want+".*--keys-in")
+			b.want(backup, 0, want+".*If the cluster loses the record")
 		})
 	}
 }

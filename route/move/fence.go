@@ -56,9 +56,6 @@ func ReadSettings(d Do) (Settings, error) {
 	return all, nil
 }
 
-// DefaultSettings returns the settings of a server whose own are not known any more.
-func DefaultSettings() Settings { return Settings{minReplicas: "0", serveStale: "yes"} }
-
 func setting(d Do, name string) (string, error) {
 	v, err := d.must("CONFIG", "GET", name)
 	if err != nil || len(v.Elems) < 2 {

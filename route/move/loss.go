@@ -9,14 +9,20 @@ import (
 )
 
 // A node that restarts empty or from an older snapshot loses the entry, and the keys of its shard with it. Only the operator knows which side
-// is worth more then. So no proxy changes sides, and none repairs the entry: they refuse requests until an import writes a later decision.
+// is worth more then. So no proxy changes sides, and none repairs the entry: they refuse requests until the operator chooses a side by hand.
 //
 // A proxy notices the loss by the decision that it remembers, and notes that decision in the record for the import and for proxies that start
 // later. Without such a memory, an old server that is still frozen shows that there has been a cutover.
 
-// LossAdvice tells an operator how to go on after the loss of a record.
-const LossAdvice = "Restore the cluster's data if necessary, and run kvorum cluster import with --keys-in cluster. " +
-	"Or return to the keys that the old servers have with --keys-in old-servers."
+// LossManual names the part of the manual that has the procedures of LossAdvice.
+const LossManual = `"If the cluster loses the record" in docs/ops/proxy.md`
+
+// LossAdvice tells an operator how to go on after the loss of a record or of keys.
+func (s *Store) LossAdvice() string {
+	return "To keep the cluster as it is, give each proxy a pool with cluster: true. To return to the keys that the old servers have, " +
+		"stop all proxies, run DEL " + s.key + " in the cluster, run SLAVEOF NO ONE on each old server and restore its " +
+		minReplicas + " and " + serveStale + ", and start the proxies. See " + LossManual + "."
+}
 
 // loss is the problem of a proxy whose cluster does not have the latest decision.
 type loss string
@@ -29,8 +35,8 @@ func (e Entry) overrules(found Entry) bool {
 	return e.InCluster != found.InCluster && (found.Step == "" || found.DecidedMs != 0 && found.DecidedMs < e.DecidedMs)
 }
 
-// Latest returns the lost entry if there is one, and otherwise the entry itself.
-func (e Entry) Latest() Entry {
+// newest returns the lost entry if there is one, and otherwise the entry itself.
+func (e Entry) newest() Entry {
 	if e.Lost != nil {
 		return *e.Lost
 	}
@@ -76,11 +82,11 @@ func (w *Watcher) refuse(found Entry) error {
 	w.Hold()
 	if found.Lost == nil && w.lookedAt.IsZero() { // nothing shows that this cluster is the one of the migration
 		return loss("this pool has been migrated, but the cluster of moves_to does not have its latest migration record, so requests are refused. " +
-			"If moves_to was changed, change it back, or make the pool one with cluster: true. If the cluster has lost the record: " + LossAdvice)
+			"If moves_to was changed, change it back. " + w.Store.LossAdvice())
 	}
 	if found.Lost == nil && w.latest.overrules(found) {
 		_ = w.Store.noteLost(w.latest) // the next look tries again
 	}
 	return loss("the cluster of moves_to has lost the latest migration record of this pool, and perhaps keys, so requests are refused. " +
-		"Check that moves_to names the right cluster. " + LossAdvice)
+		"Check that moves_to names the right cluster. " + w.Store.LossAdvice())
 }

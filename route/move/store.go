@@ -20,7 +20,7 @@ import (
 //
 //	entry        the Entry, in JSON
 //	origin       the Origin, in JSON
-//	lost         an Entry that the cluster has lost; it counts until a later decision
+//	lost         an Entry that the cluster has lost; it counts until the record is deleted, or has that decision again
 //	lost-origin  its Origin
 //	writes       a counter; raising it gives WAIT a write to wait for
 //	proxy:NAME   the seconds of the node's clock, a blank, and the Report of a proxy in JSON

@@ -208,7 +208,7 @@ func (w *Watcher) look() error {
 	began := time.Now()
 	e, err := w.Store.Look()
 	verdict, apart := Same, ""
-	if about := e.Latest(); err == nil && about.Step != "" {
+	if about := e.newest(); err == nil && about.Step != "" {
 		verdict, err = w.identify(about)
 	}
 	switch {
@@ -217,7 +217,7 @@ func (w *Watcher) look() error {
 		w.known, err = false, errDisputed
 		w.Hold()
 	case !verdict.follows(): // for this pool, no migration has begun
-		apart = e.Latest().apartMark()
+		apart = e.newest().apartMark()
 		e = Entry{}
 	case w.wasFlushed(e):
 		e, _, err = w.Store.Change(e, w.entry)

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,6 +25,37 @@ func (w *world) crash(s *peer.Server) {
 func (w *world) crashNode() {
 	w.crash(w.cluster.Masters[0].Server)
 	w.connect(w.cluster.Masters[0].Sock()).Await("CLUSTER INFO", "cluster_state:ok")
+}
+
+// advice is in each message that names the two procedures below.
+const advice = "a pool with cluster: true. To return to the keys that the old servers have, stop all proxies, run DEL " + record
+
+// keepCluster does what the manual says under "To keep the cluster".
+func (w *world) keepCluster() {
+	for _, p := range w.proxies {
+		w.reload(p, fmt.Sprintf("shop:\n  listen: %s\n  cluster: true\n  timeout: 120000\n  servers: %s\n", p.sock, addressOf(w.cluster.Masters[0])), "has been read again")
+	}
+}
+
+// returnToOldServers does what the manual says under "To return to the keys that the old servers have". It returns a client of the first proxy.
+func (w *world) returnToOldServers() client {
+	for _, p := range w.proxies {
+		w.signal(p.program, syscall.SIGKILL)
+		p.end(w.t)
+	}
+	for _, n := range w.cluster.Masters {
+		n.Ask("DEL", record) // all but one redirect
+	}
+	for _, s := range w.old {
+		c := w.connect(s.Sock())
+		c.Want("SLAVEOF NO ONE", "OK")
+		c.Want("CONFIG SET min-slaves-to-write 0", "OK")
+		c.Want("CONFIG SET slave-serve-stale-data yes", "OK")
+	}
+	for _, p := range w.proxies {
+		w.startAgain(p)
+	}
+	return w.connect(w.proxies[0].sock)
 }
 
 // newSnapshotWorld does what newSmallWorld does, with servers that have save points but reach none during a test.
@@ -78,13 +110,12 @@ func TestProxiesRefuseAClusterThatHasLostTheMigration(t *testing.T) {
 	w.awaitReport("shop", "lost-origin")
 	c = w.restart(w.proxies[0])
 	c.Await("INFO proxy", refused)
-	c.Say("GET key")
+	c.Await("INFO proxy", advice)
 	for _, options := range []string{"", "--resume", "--back --yes", "--close"} {
-		w.imports(options, 1, "has lost the latest migration record", "--keys-in")
+		w.imports(options, 1, "has lost the latest migration record", advice)
 	}
-	w.imports("--keys-in old-servers", 1, "Nothing was changed")
-	w.imports("--keys-in old-servers --yes", 0)
-	c.WantNext("before")
+	c = w.returnToOldServers()
+	c.Want("GET key", "before")
 	w.imports("", 0, "The cluster has all keys")
 	c.Want("GET key", "before")
 }
@@ -116,12 +147,12 @@ func TestOlderRecordReopensNoServer(t *testing.T) {
 				c = w.connect(w.proxies[0].sock)
 			}
 			c.Await("INFO proxy", refused)
-			w.imports("--resume", 1, "--keys-in")
+			w.imports("--resume", 1, advice)
 			w.connect(w.old[0].Sock()).Want("GET kept", "-MASTERDOWN")
 			node.Must("SET", "kept", "restored")
-			w.imports("--keys-in cluster --yes", 0)
-			c.Want("GET kept", "restored")
-			w.imports("--back --yes", 0, "The old servers have all keys")
+			c.Say("GET kept")
+			w.keepCluster()
+			c.WantNext("restored")
 			c.Want("APPEND kept !", "9")
 		})
 	}
@@ -137,9 +168,8 @@ func TestOlderRecordUndoesNoRollback(t *testing.T) {
 	w.crashNode()
 	c.Await("INFO proxy", refused)
 	w.awaitReport("shop", "lost-origin")
-	w.imports("--back --yes", 1, "--keys-in")
-	w.imports("--keys-in old-servers --yes", 0)
-	c.Want("GET key", "after")
+	w.imports("--back --yes", 1, advice)
+	w.returnToOldServers().Want("GET key", "after")
 }
 
 func TestResumeAsksAfterARestartOfAnOldServer(t *testing.T) {
@@ -163,11 +193,16 @@ func TestOldServersOutliveAMasterThatRestartsEmpty(t *testing.T) {
 	w.imports("", 0, "The cluster has all keys")
 	w.crash(w.otherMaster().Server)
 	w.cluster.AwaitHealthy()
-	w.imports("--back --yes", 1, "has restarted and is empty")
+	w.imports("--back --yes", 1, "has restarted and is empty", advice)
 	w.imports("--close", 1, "has restarted and is empty")
-	w.imports("--keys-in old-servers --yes", 0)
-	c.Await("INFO proxy", "keys=old-servers")
+	c = w.returnToOldServers()
 	c.Want("MGET a b c", "[1 2 3]")
+	c.Want("DEL a", "1")
+	for _, n := range w.cluster.Masters {
+		n.Must("FLUSHALL")
+	}
+	w.imports("", 0, "The cluster has all keys")
+	c.Want("EXISTS a b c", "2")
 }
 
 func TestMovedPoolRefusesAnotherCluster(t *testing.T) {

@@ -170,7 +170,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) 
 			see(it)
 			if it.DB == 0 && bytes.HasPrefix(it.Key, recordPrefix) {
 				j.Out.Warn("*** %s has the migration record %s. If the cluster has none, proxies with moves_to may change sides with this one; "+
-					"--keys-in corrects that.\n", path, it.Key)
+					"see %s.\n", path, it.Key, move.LossManual)
 			}
 			if j.Layout == Merged && p.loads(it) {
 				seen.add(it)

@@ -155,11 +155,11 @@ func (p *Pool) change(to move.Entry) error {
 	return err
 }
 
-// decideOn does what change does, and makes the new entry later than all that are known.
+// decideOn does what change does, and makes the new entry later than the one that it replaces.
 func (p *Pool) decideOn(to move.Entry) error {
 	if err := patiently(func() error {
 		now, err := p.Store.Now()
-		to.DecidedMs = max(now.UnixMilli(), p.entry.Latest().DecidedMs+1) // the clocks of the nodes may differ
+		to.DecidedMs = max(now.UnixMilli(), p.entry.DecidedMs+1) // the clocks of the nodes may differ
 		return err
 	}); err != nil {
 		return err

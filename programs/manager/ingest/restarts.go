@@ -1,18 +1,14 @@
 package ingest
 
 import (
-	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"kvorum/client"
-	"kvorum/programs/manager/wire"
 	"kvorum/route/move"
 )
 
@@ -76,7 +72,7 @@ func (s *Server) save(runID string, announce func()) error {
 	case err != nil || info["aof_enabled"] == "1":
 		return err
 	case runID != "" && info["run_id"] != runID:
-		return errors.New("it has restarted since the cutover and has probably lost keys; --keys-in returns to the other side's copy")
+		return errors.New("it has restarted since the cutover and has probably lost keys; to return to the other side's copy, see " + move.LossManual)
 	}
 	points, err := r.Do("CONFIG", "GET", "save")
 	if err == nil && len(points.Elems) == 2 && len(points.Elems[1].Str) == 0 {
@@ -141,44 +137,4 @@ func (p *Pool) RestartedMasters(masters []*Server) (lines []string, emptied bool
 		return nil
 	})
 	return lines, emptied, err
-}
-
-// Declare records which side has the keys, on the operator's word and without copying any. masters are those of the cluster.
-func (p *Pool) Declare(out Messages, masters []*Server, inCluster bool) (err error) {
-	known := p.entry.Latest()
-	to := known.Adopt(p.Identity, p.Probe()).With(move.Moved)
-	if known.Step == move.Final && inCluster {
-		to.Step = move.Final
-	}
-	to.InCluster, to.Attempt = inCluster, cmp.Or(known.Attempt, rand.Text())
-	if _, to.Origin.Holders, err = processesOf(masters); err != nil {
-		return err
-	}
-	to.Servers = map[string]move.Settings{}
-	maps.Copy(to.Servers, known.Servers)
-	for _, s := range p.Servers {
-		if known.Servers == nil {
-			to.Servers[s.Name] = s.formerSettings(out)
-		}
-	}
-	if known.Step == "" && p.DB != 0 {
-		to.Databases = []int{p.DB}
-	}
-	if err := p.decideOn(to); err != nil || inCluster {
-		return err
-	}
-	return p.reopen()
-}
-
-// formerSettings returns the settings of an old server for a record that has lost them.
-func (s *Server) formerSettings(out Messages) move.Settings {
-	c, err := wire.Dial(s.Host, s.Port, s.Login)
-	if err == nil {
-		defer c.Close()
-		if settings, err := move.ReadSettings(c.Do); err == nil {
-			return settings
-		}
-	}
-	out.Warn("*** The former settings of the server %s are lost. When it is used again, it gets min-slaves-to-write 0 and slave-serve-stale-data yes.\n", s.Name)
-	return move.DefaultSettings()
 }
