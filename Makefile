@@ -193,7 +193,7 @@ reference:
 profile:
 	@tmp=$$(mktemp -d) && trap 'rm -r $$tmp' EXIT && \
 	$(GO) test -pgo=off ./engine -run '^$$' -bench '100K|Push|Pop|Add|LRange' -o $$tmp/test -cpuprofile $$tmp/cpu && \
-	$(GO) test -pgo=off ./route -run '^$$' -bench Pipelines -benchtime 3s -o $$tmp/test -cpuprofile $$tmp/proxy && \
+	$(GO) test -pgo=off ./proxy -run '^$$' -bench Pipelines -benchtime 3s -o $$tmp/test -cpuprofile $$tmp/proxy && \
 	$(GO) tool pprof -proto $$tmp/cpu $$tmp/proxy >$$tmp/profile && cp $$tmp/profile $(PROFILE)
 
 bench: build

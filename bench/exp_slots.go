@@ -15,7 +15,7 @@ import (
 	"kvorum/bench/launch"
 	"kvorum/bench/turns"
 	"kvorum/programs/loadgen/drive"
-	"kvorum/route/codis"
+	"kvorum/proxy/codis"
 )
 
 // Pools that place keys by slots beside a pool of fixed servers. Each has several servers: with one, a fixed pool would hash no key.

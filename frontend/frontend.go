@@ -33,8 +33,8 @@ import (
 	"kvorum/config"
 	"kvorum/engine"
 	"kvorum/netloop"
+	"kvorum/proxy"
 	"kvorum/pubsub"
-	"kvorum/route"
 	"kvorum/rules/quorum"
 )
 
@@ -93,7 +93,7 @@ type Frontend struct {
 	loops    []*loopState
 	stats    counters
 
-	node  *route.Node     // the proxy behind cluster-plain-port; nil without this port
+	node  *proxy.Node     // the proxy behind cluster-plain-port; nil without this port
 	links netloop.Handler // serves the connections that node has made
 
 	Sockets Sockets
@@ -157,7 +157,7 @@ type Client struct {
 	*command.Session
 	Conn   *netloop.Conn
 	state  *loopState   // state of the loop that serves the connection
-	guest  *route.Guest // nil unless the client has come through cluster-plain-port
+	guest  *proxy.Guest // nil unless the client has come through cluster-plain-port
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool

@@ -7,7 +7,7 @@ import (
 	"kvorum/base/quote"
 	"kvorum/command"
 	"kvorum/netloop"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // handler implements netloop.Handler: it connects the event loops with the engine.
@@ -20,7 +20,7 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		out.Opened(c)
 		return true
 	}
-	if route.IsLink(c) {
+	if proxy.IsLink(c) {
 		return f.links.Open(l, c)
 	}
 	if f.Log.Enabled(logx.LevelVerbose) {
@@ -65,7 +65,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	cl, ok := c.Data.(*Client)
 	switch {
-	case route.IsLink(c):
+	case proxy.IsLink(c):
 		h.f.links.Closed(l, c)
 		return
 	case !ok:

@@ -10,11 +10,11 @@ import (
 	"kvorum/acl"
 	"kvorum/command"
 	"kvorum/netloop"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // On the port cluster-plain-port a cluster looks like one server. A client of this port is an ordinary Client, with all limits of
-// such, that also has a route.Guest. The Guest says which requests the engine may execute; it serves all others itself, over
+// such, that also has a proxy.Guest. The Guest says which requests the engine may execute; it serves all others itself, over
 // connections to the nodes. So the engine never sees a request of such a client that names no keys.
 
 // plainPort is the Data of a connection that the plain port has accepted, until Open.
@@ -22,13 +22,13 @@ type plainPort struct{}
 
 // OpenPlainPort returns the proxy behind the plain port. It must be called after Attach and before Sockets.Listen. outputMax is how
 // many bytes of replies may wait for earlier ones.
-func (f *Frontend) OpenPlainPort(outputMax int64) *route.Node {
-	f.node = route.NewNode(route.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax, Script: f.scriptSource})
+func (f *Frontend) OpenPlainPort(outputMax int64) *proxy.Node {
+	f.node = proxy.NewNode(proxy.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax, Script: f.scriptSource})
 	f.links, f.Sockets.routed.data = f.node.Handler(), plainPort{}
 	return f.node
 }
 
-// scriptSource is route.NodeOptions.Script.
+// scriptSource is proxy.NodeOptions.Script.
 func (f *Frontend) scriptSource(name []byte) []byte {
 	if s := f.eng.Scripts.Find(name); s != nil {
 		return []byte(s.Text)
@@ -71,7 +71,7 @@ func (s *Sockets) relistenRouted() error {
 
 // NodeAccess returns where the node reaches its own port for clients, and the encryption for this port and those of other nodes;
 // address is "" if the node has no such port. The caller holds the lock of the configuration.
-func (s *Sockets) NodeAccess() (address string, access route.Access) {
+func (s *Sockets) NodeAccess() (address string, access proxy.Access) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := &s.plain
@@ -94,16 +94,16 @@ func (s *Sockets) NodeAccess() (address string, access route.Access) {
 	return address, access
 }
 
-// Guest implements route.Host.
-func (cl *Client) Guest() *route.Guest { return cl.guest }
+// Guest implements proxy.Host.
+func (cl *Client) Guest() *proxy.Guest { return cl.guest }
 
-// Permissions implements route.Host.
+// Permissions implements proxy.Host.
 func (cl *Client) Permissions() *acl.Rules { return cl.User.Limits() }
 
-// Traffic implements route.Host.
+// Traffic implements proxy.Host.
 func (cl *Client) Traffic() (in, out uint64) { return cl.NetIn, cl.NetOut }
 
-// LogIn implements route.Host.
+// LogIn implements proxy.Host.
 func (cl *Client) LogIn(user, password string) (refusal string) {
 	f := cl.state.f
 	users := f.eng.Users
@@ -128,7 +128,7 @@ const (
 	errWrongPass  = "-WRONGPASS invalid username-password pair or user is disabled."
 )
 
-// LogOut implements route.Host.
+// LogOut implements proxy.Host.
 func (cl *Client) LogOut() (known bool) {
 	users := cl.state.f.eng.Users
 	cl.SetUser(users.Default())
@@ -141,10 +141,10 @@ func (cl *Client) LogOut() (known bool) {
 
 // direct returns the requests at the front of the input that the engine executes now, and prepares the session for them. waits says
 // that the client must not be served at all now.
-func (cl *Client) direct(in []byte) (run route.Run, waits bool) {
+func (cl *Client) direct(in []byte) (run proxy.Run, waits bool) {
 	g, eng := cl.guest, cl.state.f.eng
 	switch {
-	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after route.Guest.Recover
+	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after proxy.Guest.Recover
 		cl.Conn.Pause()
 		return run, true
 	case cl.Flags&command.Postponed != 0, cl.Task != nil, cl.held.size > 0:
@@ -158,7 +158,7 @@ func (cl *Client) direct(in []byte) (run route.Run, waits bool) {
 	}
 	db, proto, noTouch := g.Choices()
 	if eng.KS.DB(db) == nil { // other nodes have more databases than this one
-		return route.Run{}, false
+		return proxy.Run{}, false
 	}
 	cl.DB, cl.Proto = eng.KS.DB(db), proto
 	if cl.Flags &^= command.NoTouch; noTouch {
@@ -176,7 +176,7 @@ func (cl *Client) route(in []byte) (consumed, need int) {
 // ran is called when the engine has consumed requests of a Run, has executed count of them, and has appended their replies to the loop's
 // output from a position on. If the node has sent a request away, ran holds the replies and returns true: the Guest gets them when the
 // log has the writes among the requests.
-func (cl *Client) ran(run route.Run, count int, requests []byte, from int) (held bool) {
+func (cl *Client) ran(run proxy.Run, count int, requests []byte, from int) (held bool) {
 	state, l := cl.state, cl.state.loop
 	cl.guest.Ran(run, count)
 	if count == run.Requests || !cl.guest.Recover(requests, l.Out[from:]) {

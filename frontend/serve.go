@@ -4,7 +4,7 @@ import (
 	"kvorum/command"
 	"kvorum/engine"
 	"kvorum/netloop"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // Serve executes the requests that have arrived, in steps that follow one another here. Where the place of a step matters,
@@ -13,7 +13,7 @@ import (
 func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, need int) {
 	cl, ok := c.Data.(*Client)
 	if !ok {
-		if route.IsLink(c) {
+		if proxy.IsLink(c) {
 			return h.f.links.Serve(l, c, in)
 		}
 		return c.Data.(Outgoing).Heard(in), 0
@@ -26,7 +26,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if cl.Dialogue != nil || in[0] == tlsRecord && cl.beginsTLS(in) {
 		return h.f.hearOther(cl, in), 0
 	}
-	var run route.Run // the requests that the engine gets of a client of the plain port
+	var run proxy.Run // the requests that the engine gets of a client of the plain port
 	whole := len(in)
 	if cl.guest != nil {
 		var waits bool

@@ -10,7 +10,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/process"
-	"kvorum/route"
+	"kvorum/proxy"
 	"kvorum/route/view"
 	"kvorum/rules/cluster"
 )
@@ -18,7 +18,7 @@ import (
 // plainPort keeps the proxy behind cluster-plain-port informed of the configuration and of the cluster.
 type plainPort struct {
 	s       *Server
-	node    *route.Node
+	node    *proxy.Node
 	changed chan struct{} // has a value while node does not know the newest View
 
 	mu      sync.Mutex // guards the fields below, and is held while node is told a View
@@ -81,7 +81,7 @@ func (p *plainPort) configure() error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.node.Configure(route.NodeSettings{
+	p.node.Configure(proxy.NodeSettings{
 		Access: access, Address: address, Source: cfg.String("bind-source-addr"), BulkMax: cfg.Int("proto-max-bulk-len"),
 		Timeout:    failoverTimeouts*time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
 		SlowerThan: time.Duration(cfg.Int("slowlog-log-slower-than")) * time.Microsecond, SlowlogMax: int(cfg.Int("slowlog-max-len")),

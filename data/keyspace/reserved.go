@@ -10,7 +10,7 @@ import (
 	"kvorum/data/object"
 )
 
-// Reserved keys. A cluster stores the record of a pool's migration (package route/move) as a key, so that it is replicated, persisted and
+// Reserved keys. A cluster stores the record of a pool's migration (package proxy/move) as a key, so that it is replicated, persisted and
 // migrated with its slot. The record is no user data: it is not listed, counted, evicted or flushed. Commands that name it work as usual.
 //
 // COMPAT: reserved-keys: Redis has no such keys.

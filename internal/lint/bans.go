@@ -45,7 +45,7 @@ var bans = []ban{
 	{
 		name: "network", zones: pureZones,
 		allowed: with(with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
-			"route/pools", "checks IPv6 addresses with net/netip"),
+			"proxy/pools", "checks IPv6 addresses with net/netip"),
 		imports: []string{"net", "net/*", "net/*/*"},
 		why:     "sockets belong to the shell",
 	},

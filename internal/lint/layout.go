@@ -35,10 +35,10 @@ var layout = []room{
 	{folder: "config", zone: pure},
 	// Machines see only bytes and time: no data.
 	{folder: "rules", zone: pure, sees: []string{"internal/invariants", "base", "resp", "config"}},
-	{folder: "route/place", zone: pure, sees: []string{"base"}},
-	{folder: "route/pools", zone: pure, sees: []string{"base", "config", "route/place"}},
-	{folder: "route/memcache", zone: pure, sees: []string{"base"}},
-	{folder: "route/stats", zone: pure, sees: []string{"route/place"}},
+	{folder: "proxy/place", zone: pure, sees: []string{"base"}},
+	{folder: "proxy/pools", zone: pure, sees: []string{"base", "config", "proxy/place"}},
+	{folder: "proxy/memcache", zone: pure, sees: []string{"base"}},
+	{folder: "proxy/stats", zone: pure, sees: []string{"proxy/place"}},
 	{folder: "programs/manager/plan", zone: pure, sees: []string{"base"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
 	{folder: "acl", zone: pure},
@@ -56,19 +56,19 @@ var layout = []room{
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
 	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
-	{folder: "route/move", zone: shell, sees: []string{"base", "resp", "route/place", "programs/manager/plan", "client"}},
-	{folder: "route/trunk", zone: shell, sees: []string{"resp"}},
-	{folder: "route/codis", zone: shell, sees: []string{"base"}},
+	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "programs/manager/plan", "client"}},
+	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
+	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
 	// The proxy, without its program. It must not execute commands.
-	{folder: "route", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "route/place", "route/memcache", "route/stats", "route/view", "route/move", "route/codis", "route/trunk", "acl", "tracking", "command", "client", "netloop"}},
+	{folder: "proxy", zone: shell, sees: []string{
+		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "route/view", "proxy/move", "proxy/codis", "proxy/trunk", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "route", "route/place", "route/pools", "route/view", "route/move", "route/codis"}},
+		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "route/view", "proxy/move", "proxy/codis"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

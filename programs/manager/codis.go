@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"kvorum/programs/manager/ingest"
-	"kvorum/route/codis"
-	"kvorum/route/move"
+	"kvorum/proxy/codis"
+	"kvorum/proxy/move"
 )
 
 // codisPool returns the groups of the dashboard that --from-codis names, as a pool.

@@ -14,7 +14,7 @@ import (
 	"kvorum/client"
 	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/wire"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 )
 
 // poolOptions are the options of import for servers behind proxies.

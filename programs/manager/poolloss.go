@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"kvorum/programs/manager/ingest"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 )
 
 // What the import of a pool does about a cluster that may lose, or has lost, keys or the migration record.

@@ -10,9 +10,9 @@ import (
 	"kvorum/certs"
 	"kvorum/programs/manager/ingest"
 	"kvorum/programs/manager/wire"
-	"kvorum/route/move"
-	"kvorum/route/place"
-	"kvorum/route/pools"
+	"kvorum/proxy/move"
+	"kvorum/proxy/place"
+	"kvorum/proxy/pools"
 )
 
 // twemproxyPool returns the pool that --from-pool names.

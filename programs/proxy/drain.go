@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kvorum/process"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // drain lets all clients go, to the successor as far as possible. successor is nil if no process has taken over. The listeners have ended.
 func (r *running) drain(successor *process.Successor) {
-	how := route.Parting{Carry: successor != nil}
+	how := proxy.Parting{Carry: successor != nil}
 	limit := time.NewTimer(time.Duration(r.takeoverWait) * time.Second)
 	end := func() {
 		if !how.End {

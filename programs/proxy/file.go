@@ -17,8 +17,8 @@ import (
 
 	"kvorum/certs"
 	"kvorum/netloop"
-	"kvorum/route"
-	"kvorum/route/pools"
+	"kvorum/proxy"
+	"kvorum/proxy/pools"
 )
 
 // isTOML reports whether the name of a configuration says that it is Codis's proxy.toml.
@@ -37,7 +37,7 @@ func readFile[T any](file string, read func(text []byte) (T, error)) (said T, er
 }
 
 // read returns the pools of the configuration. For Codis it also sets o.codisFile.
-func (o *options) read() (list []route.PoolOptions, err error) {
+func (o *options) read() (list []proxy.PoolOptions, err error) {
 	switch {
 	case !o.codis.on:
 		return readPools(o.file)
@@ -49,11 +49,11 @@ func (o *options) read() (list []route.PoolOptions, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return []route.PoolOptions{o.codisFile.Pool()}, nil
+	return []proxy.PoolOptions{o.codisFile.Pool()}, nil
 }
 
 // readPools returns the pools of a configuration, with the certificates and users of the files that it names.
-func readPools(file string) (list []route.PoolOptions, err error) {
+func readPools(file string) (list []proxy.PoolOptions, err error) {
 	all, err := readFile(file, pools.Read)
 	if err != nil {
 		return nil, err
@@ -66,15 +66,15 @@ func readPools(file string) (list []route.PoolOptions, err error) {
 		}
 		list = append(list, o)
 	}
-	return list, route.Check(list)
+	return list, proxy.Check(list)
 }
 
 // keepAliveSec is for how many seconds a client may be silent before the system asks whether it is still there, with
 // tcpkeepalive. It is Redis's value, too.
 const keepAliveSec = 300
 
-// poolOf returns a pool of the file as package route needs it, without what other files have.
-func poolOf(p *pools.Pool) route.PoolOptions {
+// poolOf returns a pool of the file as package proxy needs it, without what other files have.
+func poolOf(p *pools.Pool) proxy.PoolOptions {
 	listen := netloop.ListenOptions{Network: "tcp", Addr: net.JoinHostPort(p.Listen.Host, strconv.Itoa(p.Listen.Port)), Backlog: p.Backlog}
 	if p.Listen.Path != "" {
 		listen = netloop.ListenOptions{Network: "unix", Addr: p.Listen.Path, Backlog: p.Backlog, Mode: os.FileMode(p.Listen.Mode)}
@@ -83,42 +83,42 @@ func poolOf(p *pools.Pool) route.PoolOptions {
 		listen.KeepAlive = keepAliveSec
 	}
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
-	o := route.PoolOptions{
-		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: route.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
+	o := proxy.PoolOptions{
+		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: proxy.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
 		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
-		Sentinels: p.Sentinels, SentinelAccess: route.Access{User: p.SentinelUser, Password: p.SentinelAuth},
+		Sentinels: p.Sentinels, SentinelAccess: proxy.Access{User: p.SentinelUser, Password: p.SentinelAuth},
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs), ShareEjections: p.ShareEjections,
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,
-		Clients:    route.ClientOptions{UsersFile: p.ACLFile, ServerUsers: p.ServerUsers, ProxyProtocol: p.ProxyProtocol, Limits: map[string]route.Limits{}},
+		Clients:    proxy.ClientOptions{UsersFile: p.ACLFile, ServerUsers: p.ServerUsers, ProxyProtocol: p.ProxyProtocol, Limits: map[string]proxy.Limits{}},
 		SlowerThan: time.Duration(p.SlowerThanUs) * time.Microsecond, SlowlogMax: p.SlowlogMax, Unused: p.Unused,
 	}
 	switch {
 	case p.Cluster:
-		o.Kind = route.Cluster
+		o.Kind = proxy.Cluster
 	case len(p.Sentinels) > 0:
-		o.Kind = route.Sentinels
+		o.Kind = proxy.Sentinels
 	}
-	o.EjectPolicy = map[string]route.EjectPolicy{"error": route.Refuse, "replica": route.ReadReplica}[p.EjectPolicy]
+	o.EjectPolicy = map[string]proxy.EjectPolicy{"error": proxy.Refuse, "replica": proxy.ReadReplica}[p.EjectPolicy]
 	o.CloseOnLoss = p.CloseOnLoss
 	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
 	o.Clients.ForwardNames, o.Clients.AsTwemproxy = p.ForwardNames, p.AsTwemproxy
 	if p.CachePrefixes != nil {
-		o.Cache = &route.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
+		o.Cache = &proxy.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
 	}
 	if p.MovesTo != nil {
-		o.Move = &route.MoveOptions{Nodes: p.MovesTo, Access: route.Access{User: p.MovesToUser, Password: p.MovesToAuth}}
+		o.Move = &proxy.MoveOptions{Nodes: p.MovesTo, Access: proxy.Access{User: p.MovesToUser, Password: p.MovesToAuth}}
 	}
 	if !p.ServerUsers || p.ACLFile != "" {
 		o.Clients.Password = p.RedisAuth
 	}
 	for user, limits := range p.UserLimits {
-		o.Clients.Limits[user] = route.Limits(limits)
+		o.Clients.Limits[user] = proxy.Limits(limits)
 	}
 	return o
 }
 
 // addFiles reads the users and the certificates of a pool.
-func addFiles(o *route.PoolOptions, p *pools.Pool) (err error) {
+func addFiles(o *proxy.PoolOptions, p *pools.Pool) (err error) {
 	if p.ACLFile != "" {
 		if o.Clients.Users, err = vfs.ReadLimited(p.ACLFile, config.FileBytesMax); err != nil {
 			return fmt.Errorf("aclfile %s cannot be read: %s", p.ACLFile, logx.Reason(err))

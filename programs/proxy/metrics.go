@@ -11,7 +11,7 @@ import (
 	"kvorum/metrics"
 	"kvorum/netloop"
 	"kvorum/process"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // listenMetrics opens the port of --metrics-port. It returns nil if there is to be none.
@@ -74,7 +74,7 @@ func addProcess(p *metrics.Page, started time.Time) {
 }
 
 // addPool adds the figures of a pool. Their names differ from those of servers, or sums over a deployment would have each request twice.
-func addPool(p *metrics.Page, f *route.PoolFigures) {
+func addPool(p *metrics.Page, f *proxy.PoolFigures) {
 	add := func(kind metrics.Kind, name, help string, value int64, labels ...string) {
 		p.Add(kind, "kvorum_proxy_"+name, help, float64(value), append([]string{"pool", f.Name}, labels...)...)
 	}

@@ -12,7 +12,7 @@ import (
 	"kvorum/base/usage"
 
 	"kvorum/programs/proxy/member"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // Scripts of operators read what nutcracker prints, and expect its files. This file has what they rely on.
@@ -89,7 +89,7 @@ func (o *options) useDebianFiles(root string) {
 }
 
 // tellUnused writes a line to the log for each pool with directives of nutcracker that have no effect here.
-func tellUnused(list []route.PoolOptions, log *logx.Logger) {
+func tellUnused(list []proxy.PoolOptions, log *logx.Logger) {
 	for i := range list {
 		if o := &list[i]; o.Unused != nil {
 			log.Noticef("Pool %s: these directives have no effect: %s", o.Name, strings.Join(o.Unused, ", "))
@@ -100,7 +100,7 @@ func tellUnused(list []route.PoolOptions, log *logx.Logger) {
 // databaseWarnings returns a line for each pool whose keys twemproxy has kept in another database than the file says.
 //
 // COMPAT: proxy-database: twemproxy sends SELECT before AUTH, and goes on when the server refuses SELECT.
-func databaseWarnings(list []route.PoolOptions) (lines []string) {
+func databaseWarnings(list []proxy.PoolOptions) (lines []string) {
 	for i := range list {
 		if o := &list[i]; o.DB != 0 && o.Access.Password != "" && o.Access.User == "" {
 			lines = append(lines, fmt.Sprintf("Pool %s uses database %d. With redis_auth, twemproxy cannot select a database and uses number 0: "+

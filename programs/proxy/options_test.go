@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvorum/netloop"
-	"kvorum/route/pools"
+	"kvorum/proxy/pools"
 )
 
 // Every spelling that nutcracker accepts means the same.

@@ -1,4 +1,4 @@
-// Package proxy is the program kvorum proxy: it reads nutcracker.yml, or Codis's proxy.toml, and serves its pools by package route.
+// Package proxy is the program kvorum proxy: it reads nutcracker.yml, or Codis's proxy.toml, and serves its pools by package kvorum/proxy.
 //
 // SIGTERM lets the requests under way finish (drain.go); after SIGUSR2 a new process takes over (successor.go).
 //
@@ -26,8 +26,8 @@ import (
 	"kvorum/metrics"
 	"kvorum/process"
 	"kvorum/programs/proxy/member"
-	"kvorum/route"
-	"kvorum/route/codis"
+	"kvorum/proxy"
+	"kvorum/proxy/codis"
 )
 
 // Main runs the program and returns the exit status. name is how the operator called it.
@@ -115,7 +115,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	signal.Ignore(syscall.SIGPIPE)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTTIN, syscall.SIGTTOU)
 	process.LimitHeap()
-	p, err := route.New(route.Options{
+	p, err := proxy.New(proxy.Options{
 		Pools: list, Log: log, Loops: loopCount(), IOUring: o.ring,
 		OutputMax: process.OutputLimit(), InputMax: process.BufferLimit(inputMax, inputShare),
 		Usage: func() (user, system time.Duration, resident int64) {
@@ -139,7 +139,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 // running is the program from the moment at which it has its proxy.
 type running struct {
 	*options
-	proxy    *route.Proxy
+	proxy    *proxy.Proxy
 	log      *logx.Logger
 	signals  chan os.Signal
 	lineage  *process.Lineage
@@ -292,12 +292,12 @@ func (r *running) reload() {
 }
 
 // tellChanges prints what would happen if a proxy that runs with another file got these pools.
-func (o *options) tellChanges(list []route.PoolOptions, out io.Writer) error {
+func (o *options) tellChanges(list []proxy.PoolOptions, out io.Writer) error {
 	before, err := readPools(o.instead)
 	if err != nil {
 		return err
 	}
-	lines, err := route.Changes(before, list)
+	lines, err := proxy.Changes(before, list)
 	if len(lines) == 0 && err == nil {
 		lines = append(lines, "every key stays on its server")
 	}

@@ -5,14 +5,14 @@ import (
 	"strconv"
 	"time"
 
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // statsPatience is how long a program that asks for the statistics may take to read them.
 const statsPatience = 5 * time.Second
 
 // serveStats sends the statistics to everybody who connects to the port, until the listener is closed.
-func serveStats(ln net.Listener, p *route.Proxy) {
+func serveStats(ln net.Listener, p *proxy.Proxy) {
 	for {
 		c, err := ln.Accept()
 		if err != nil {

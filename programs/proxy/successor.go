@@ -12,7 +12,7 @@ import (
 
 	"kvorum/netloop"
 	"kvorum/process"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // After SIGUSR2 a new process takes over. The old process sends it messages through a process.Line:
@@ -40,7 +40,7 @@ type message struct {
 	Kind    string         `json:"kind"`
 	Version int            `json:"version,omitempty"` // in the greeting: formatVersion
 	LastID  uint64         `json:"last_id,omitempty"` // in the greeting: no client of the old process has a higher number
-	Client  *route.Carried `json:"client,omitempty"`
+	Client  *proxy.Carried `json:"client,omitempty"`
 }
 
 // startSuccessor starts a new process, and returns it when it accepts clients. If it returns nil the proxy goes on as it is.
@@ -165,7 +165,7 @@ func (r *running) receiveClients(line *process.Line) {
 }
 
 // sendClients gives clients to the new process. After an error the remaining ones are disconnected.
-func sendClients(line *process.Line, clients []*route.Carried) (err error) {
+func sendClients(line *process.Line, clients []*proxy.Carried) (err error) {
 	for _, c := range clients {
 		if err == nil {
 			err = line.Send(message{Kind: kindClient, Client: c}, c.Socket)

@@ -12,8 +12,8 @@ import (
 	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/process"
-	"kvorum/route"
-	"kvorum/route/place"
+	"kvorum/proxy"
+	"kvorum/proxy/place"
 	"kvorum/route/view"
 )
 
@@ -32,8 +32,8 @@ const (
 
 // masterProxy is the proxy behind the address that follows the master.
 type masterProxy struct {
-	*route.Proxy
-	pool route.PoolOptions
+	*proxy.Proxy
+	pool proxy.PoolOptions
 }
 
 // openProxy starts the proxy of a deployment with one master and replicas, and returns what ends it. A deployment works without the
@@ -65,8 +65,8 @@ func (r *run) startProxy() (end func(), err error) {
 		return nil, err
 	}
 	const inputMax, inputShare = 1 << 30, 4 // as in kvorum proxy
-	p.Proxy, err = route.New(route.Options{
-		Pools: []route.PoolOptions{pool}, Log: logx.New(logx.Options{Stdout: log}), Loops: 1,
+	p.Proxy, err = proxy.New(proxy.Options{
+		Pools: []proxy.PoolOptions{pool}, Log: logx.New(logx.Options{Stdout: log}), Loops: 1,
 		OutputMax: process.OutputLimit(), InputMax: process.BufferLimit(inputMax, inputShare),
 	})
 	if err != nil {
@@ -86,15 +86,15 @@ func (r *run) startProxy() (end func(), err error) {
 }
 
 // proxyPool returns the pool of a proxy that listens on a port. master is the port of the present master.
-func (r *run) proxyPool(port, master int) (route.PoolOptions, error) {
+func (r *run) proxyPool(port, master int) (proxy.PoolOptions, error) {
 	const backlog, slowlogMax = 511, 128 // the defaults of a server
 	trust := r.nodes[0].health.trust
-	o := route.PoolOptions{
-		Name: masterName, Kind: route.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax, CloseOnLoss: true,
+	o := proxy.PoolOptions{
+		Name: masterName, Kind: proxy.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax, CloseOnLoss: true,
 		Listen:  netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
 		Place:   place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
-		Clients: route.ClientOptions{ServerUsers: true, CheckEachLogin: true},
-		Access:  route.Access{TLS: trust, Password: r.nodeAt(master).health.accepted}, SentinelAccess: route.Access{TLS: trust},
+		Clients: proxy.ClientOptions{ServerUsers: true, CheckEachLogin: true},
+		Access:  proxy.Access{TLS: trust, Password: r.nodeAt(master).health.accepted}, SentinelAccess: proxy.Access{TLS: trust},
 	}
 	for _, n := range r.nodes {
 		if n.role == isSentinel {
@@ -131,7 +131,7 @@ func (r *run) followPassword() {
 		return
 	}
 	p.pool.Access.Password = password
-	if err := p.Reload([]route.PoolOptions{p.pool}); err != nil {
+	if err := p.Reload([]proxy.PoolOptions{p.pool}); err != nil {
 		r.event("the master endpoint cannot use the new password: %v", err)
 	} else {
 		r.showMaster()

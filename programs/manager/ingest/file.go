@@ -15,7 +15,7 @@ import (
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
 	"kvorum/programs/check/hidden"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 )
 
 // File is what a file has that is imported.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"kvorum/programs/manager/wire"
+	"kvorum/proxy/move"
 	"kvorum/resp"
-	"kvorum/route/move"
 )
 
 // Before a pool's keys are copied, every key that the cluster already has must be accounted for. A leftover of an earlier attempt or of a

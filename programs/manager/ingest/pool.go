@@ -17,8 +17,8 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/programs/manager/wire"
+	"kvorum/proxy/move"
 	"kvorum/resp"
-	"kvorum/route/move"
 )
 
 // Pool is servers behind proxies, whose keys move to the cluster or back while clients go on. Package move has the rules that the

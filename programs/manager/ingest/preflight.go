@@ -10,8 +10,8 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/programs/manager/wire"
+	"kvorum/proxy/move"
 	"kvorum/resp"
-	"kvorum/route/move"
 )
 
 // What would make the migration of a pool fail later is found out before the first key is copied: missing commands, and too little memory.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 )
 
 // A server that restarts during an import ends that import, whose connections break. This file is about restarts at other times: the result of

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kvorum/programs/manager/wire"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 )
 
 // The end of a move, during which the proxies let requests wait:

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/route/codis"
+	"kvorum/proxy/codis"
 )
 
 // etcd keeps the entry as a key with a time to live.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-	"kvorum/route/codis"
+	"kvorum/proxy/codis"
 )
 
 const (

@@ -20,9 +20,9 @@ import (
 	"kvorum/config"
 	"kvorum/netloop"
 	"kvorum/programs/proxy/coordinator"
-	"kvorum/route"
-	"kvorum/route/codis"
-	"kvorum/route/pools"
+	"kvorum/proxy"
+	"kvorum/proxy/codis"
+	"kvorum/proxy/pools"
 )
 
 // File has the keys of Codis's proxy.toml that have an effect. The admin port shows a File as JSON, which leaves the passwords out.
@@ -207,13 +207,13 @@ func (f *File) jodis() coordinator.Options {
 }
 
 // Pool returns the one pool that the file describes.
-func (f *File) Pool() route.PoolOptions {
+func (f *File) Pool() proxy.PoolOptions {
 	const backlog, slowlogMax = 4096, 128
-	o := route.PoolOptions{
-		Name: f.Product, Kind: route.Codis, Access: route.Access{Password: f.ProductAuth}, Timeout: time.Duration(f.ReplyTimeout), ReadReplicas: !f.PrimaryOnly,
+	o := proxy.PoolOptions{
+		Name: f.Product, Kind: proxy.Codis, Access: proxy.Access{Password: f.ProductAuth}, Timeout: time.Duration(f.ReplyTimeout), ReadReplicas: !f.PrimaryOnly,
 		Listen:  netloop.ListenOptions{Network: "tcp", Addr: f.Address, Backlog: backlog, KeepAlive: int(time.Duration(f.KeepAlive).Seconds())},
-		Clients: route.ClientOptions{Password: f.SessionAuth},
-		Codis:   &route.CodisOptions{Databases: f.Databases, ClientsMax: f.ClientsMax, IdleMax: time.Duration(f.IdleMax)},
+		Clients: proxy.ClientOptions{Password: f.SessionAuth},
+		Codis:   &proxy.CodisOptions{Databases: f.Databases, ClientsMax: f.ClientsMax, IdleMax: time.Duration(f.IdleMax)},
 		Unused:  f.unused, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax,
 	}
 	if f.Network == "unix" {
@@ -223,7 +223,7 @@ func (f *File) Pool() route.PoolOptions {
 	}
 	if f.MovesTo != "" {
 		nodes, _ := pools.Nodes(f.MovesTo) // File.check has found the addresses valid
-		o.Move = &route.MoveOptions{Nodes: nodes, Access: route.Access{User: f.MovesToUser, Password: f.MovesToAuth, TLS: f.nodesTLS}}
+		o.Move = &proxy.MoveOptions{Nodes: nodes, Access: proxy.Access{User: f.MovesToUser, Password: f.MovesToAuth, TLS: f.nodesTLS}}
 	}
 	return o
 }

@@ -1,6 +1,6 @@
 // Package member makes a proxy a member of a deployment of Codis, in the place of a codis-proxy.
 //
-//	codis-dashboard, codis-admin ── admin port ──► Member ── slots ──► route.Proxy
+//	codis-dashboard, codis-admin ── admin port ──► Member ── slots ──► proxy.Proxy
 //	Sentinels ── masters of the groups ──────────►   ├──► ZooKeeper or etcd: where the dashboard is; the entry for Jodis
 //	                                                 └──► metrics: HTTP, InfluxDB, statsd
 //
@@ -26,8 +26,8 @@ import (
 	"kvorum/base/logx"
 	"kvorum/netloop"
 	"kvorum/programs/proxy/coordinator"
-	"kvorum/route"
-	"kvorum/route/codis"
+	"kvorum/proxy"
+	"kvorum/proxy/codis"
 )
 
 // adminReserve is how many file descriptors the admin port leaves free.
@@ -53,7 +53,7 @@ type Options struct {
 type Member struct {
 	Options
 	file  atomic.Pointer[File]
-	proxy *route.Proxy
+	proxy *proxy.Proxy
 	model codis.Proxy
 	auth  string // what callers of the admin port must know
 
@@ -69,7 +69,7 @@ type Member struct {
 }
 
 // Listen opens the admin port of a proxy that listens.
-func Listen(f *File, p *route.Proxy, o Options) (m *Member, err error) {
+func Listen(f *File, p *proxy.Proxy, o Options) (m *Member, err error) {
 	m = &Member{Options: o, proxy: p}
 	m.file.Store(f)
 	if m.listener, err = net.Listen("tcp", f.Admin); err != nil {
@@ -199,7 +199,7 @@ func (m *Member) register() {
 func (m *Member) Reload(f *File) error {
 	err := m.file.Load().CanBecome(f)
 	if err == nil {
-		err = m.proxy.Reload([]route.PoolOptions{f.Pool()})
+		err = m.proxy.Reload([]proxy.PoolOptions{f.Pool()})
 	}
 	if err == nil {
 		m.file.Store(f)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-	"kvorum/route/codis"
+	"kvorum/proxy/codis"
 )
 
 // gauges are the figures that InfluxDB and statsd get: their names, and their ways through the statistics.

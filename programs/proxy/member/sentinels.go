@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/route"
-	"kvorum/route/codis"
+	"kvorum/proxy"
+	"kvorum/proxy/codis"
 	"kvorum/route/view"
 )
 
@@ -97,7 +97,7 @@ func (m *Member) watchSentinels(anew bool) {
 // dialer returns a function that connects to a server or a Sentinel.
 func dialer(password string) func(ctx context.Context, address string) (*client.Conn, error) {
 	const patience = 5 * time.Second
-	access := route.Access{Password: password}
+	access := proxy.Access{Password: password}
 	return func(ctx context.Context, address string) (*client.Conn, error) {
 		return access.Connect(ctx, address, patience)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvorum/process"
-	"kvorum/route"
+	"kvorum/proxy"
 )
 
 // The flags by which callers ask for more statistics.
@@ -26,7 +26,7 @@ type object = map[string]any
 // meter has the statistics that need two measurements.
 type meter struct {
 	mu   sync.Mutex
-	zero route.Usage // the usage at the newest reset
+	zero proxy.Usage // the usage at the newest reset
 	qps  int64
 	cpu  float64 // processors in use
 }

@@ -1,0 +1,134 @@
+package proxy
+
+import (
+	"slices"
+	"strings"
+
+	"kvorum/base/ascii"
+
+	"kvorum/acl"
+	"kvorum/command"
+)
+
+// verdict is what admit says of a request.
+type verdict uint8
+
+const (
+	admitted  verdict = iota // the request goes its way
+	dealtWith                // the request has its reply
+	deferred                 // the request has to wait, and is served once more
+)
+
+// errNoAuth is worded as by nutcracker, without a full stop.
+const errNoAuth = "-NOAUTH Authentication required"
+
+// admit looks at a request of a client that is in a special state, before the request goes its way.
+func (s *session) admit(r *rule, args [][]byte) verdict {
+	if v := s.admitAny(r.spec.Flags&command.NoAuth != 0); v != admitted {
+		return v
+	}
+	if s.cache != nil {
+		s.cache.next(s, r)
+	}
+	if s.name != "" || s.kind.name != (linkName{}) {
+		s.forwardName()
+	}
+	closes := s.layout.options.Clients.CloseOnBad
+	switch {
+	case !r.spec.ArityOK(len(args)) && r.way == toKeys && r.spec.Arity < 0 && len(args) > 1: // twemproxy passes such a request on
+		s.refuse(r, r.spec.ErrArity())
+		return dealtWith
+	case !r.spec.ArityOK(len(args)), closes && r.way == inParts && (len(args)-1)%r.step != 0:
+		s.refuseBad(r, r.spec.ErrArity())
+		return dealtWith
+	case closes && r.way == refused:
+		s.refuseBad(r, r.why)
+		return dealtWith
+	case s.user != nil && s.lacksRight(r, args):
+		return dealtWith
+	case s.layout.policy != nil:
+		if v := s.withinPolicy(s.layout.policy, r, args); v != admitted {
+			return v
+		}
+	}
+	switch {
+	case s.topics != nil && s.kind.proto == 2 && !r.spec.WhileSubscribed:
+		s.refuse(r, "-ERR Can't execute '"+r.spec.FullName()+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case s.txn != nil && !r.spec.AtOnce:
+		s.enqueue(r, args)
+	default:
+		if s.cache != nil {
+			s.branch.caches.note(s, r, args)
+		}
+		return admitted
+	}
+	return dealtWith
+}
+
+// admitAny does the part of admit that does not depend on the command. free says that the client need not be logged in.
+func (s *session) admitAny(free bool) verdict {
+	if s.replies == replySkipped && s.requests > s.skipped {
+		if !s.alone() {
+			return deferred
+		}
+		s.setReplies(repliesOn)
+	}
+	switch {
+	case free:
+	case !s.known && s.anonymous:
+		if s.alone() {
+			s.begin((*job).tryAnonymous)
+		}
+		return deferred
+	case !s.known:
+		s.say(errNoAuth)
+		return dealtWith
+	case s.quota != nil:
+		return s.withinQuota()
+	}
+	return admitted
+}
+
+// refuse answers a request with an error, which lets the client's transaction fail. r is nil for an unknown command.
+func (s *session) refuse(r *rule, text string) {
+	if r != nil && r.spec.Name == "exec" {
+		s.txn, text = nil, execRefused+strings.TrimPrefix(string(errorText([]byte(text))), "ERR ")
+		s.unwatch()
+		s.review()
+	} else if s.txn != nil {
+		s.txn.failed = true
+	}
+	s.say(text)
+}
+
+// lacksRight refuses a request that the ACL file forbids to the client's user, and reports whether it did.
+func (s *session) lacksRight(r *rule, args [][]byte) bool {
+	limits := s.user.Limits()
+	if limits == nil {
+		return false
+	}
+	why := acl.DeniedCommand // rules cannot name a command that only the servers know
+	if int(r.id) < len(s.loop.proxy.rules) {
+		request := s.loop.rights.Request(r.spec, args)
+		if why, _ = limits.Check(request); why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
+			if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
+				s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")
+				return true
+			}
+		}
+	}
+	if why != acl.Allowed {
+		s.refuse(r, "-NOPERM "+why.Text(s.userName, r.spec.FullName()))
+	}
+	return why != acl.Allowed
+}
+
+// patternOption returns the first option of SORT, BY or GET, whose pattern names other keys; "" if there is none.
+func patternOption(args [][]byte) string {
+	for i := 2; i+1 < len(args); i++ {
+		if (ascii.EqualFold(args[i], "by") || ascii.EqualFold(args[i], "get")) && slices.Contains(args[i+1], '*') {
+			return strings.ToUpper(string(args[i]))
+		}
+	}
+	return ""
+}

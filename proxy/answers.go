@@ -1,0 +1,217 @@
+package proxy
+
+import (
+	"bytes"
+	"strconv"
+
+	"kvorum/base/ascii"
+	"kvorum/base/num"
+
+	"kvorum/command"
+	"kvorum/command/conncmd"
+	"kvorum/resp"
+)
+
+// Commands that concern only the connection of the client.
+
+var (
+	okReply   = []byte("+OK\r\n")
+	pongReply = []byte("+PONG\r\n")
+)
+
+// intReply returns a number as it is sent.
+func intReply(n int64) []byte { return append(num.AppendInt([]byte{':'}, n), "\r\n"...) }
+
+func ping(s *session, args [][]byte) []byte {
+	switch {
+	case len(args) > 2:
+		return lineReply("-ERR wrong number of arguments for 'ping' command")
+	case s.topics != nil && s.kind.proto == 2:
+		return resp.AppendCommand(nil, []byte("pong"), append(args[1:], nil)[0])
+	case len(args) == 2:
+		return resp.AppendBulk(nil, args[1])
+	}
+	return pongReply
+}
+
+func echo(_ *session, args [][]byte) []byte { return resp.AppendBulk(nil, args[1]) }
+
+func quit(s *session, _ [][]byte) []byte {
+	if !s.layout.options.Clients.AsTwemproxy {
+		s.Answer(okReply)
+	}
+	s.End()
+	return nil
+}
+
+func role(*session, [][]byte) []byte { return []byte("*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n") }
+
+// noCluster answers as a server does that is no node of a cluster: client libraries find out by this reply how to talk to it.
+func noCluster(*session, [][]byte) []byte {
+	return lineReply("-ERR This instance has cluster support disabled")
+}
+
+func reset(s *session, _ [][]byte) []byte {
+	s.forget()
+	s.kind, s.name, s.noEvict = linkKind{proto: 2}, "", false
+	s.setReplies(repliesOn)
+	s.welcome()
+	return []byte("+RESET\r\n")
+}
+
+// errOneDatabase is the reply to a command that names a database in a pool whose clients have only one.
+const errOneDatabase = "-ERR DB index is out of range: clients of this pool have only database 0"
+
+func (j *job) selectDB(_ *rule, args [][]byte) []byte {
+	b := j.branch
+	n, isNumber := num.ParseInt64(args[1])
+	switch {
+	case n != 0 && b.layout.options.DB != 0:
+		return lineReply(errOneDatabase)
+	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
+		if reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...)); isError(reply) {
+			return inPlainWords(reply)
+		}
+		b.databases = max(b.databases, int(n)+1)
+	}
+	j.kind.db = int32(n)
+	return okReply
+}
+
+// inPlainWords returns the error of a cluster node with one database as a server with one database words it, and adds the way out.
+func inPlainWords(reply []byte) []byte {
+	if bytes.HasPrefix(reply, []byte("-ERR SELECT is not allowed in cluster mode")) {
+		return lineReply("-ERR DB index is out of range: use database 0, or start all nodes of the cluster with cluster-databases")
+	}
+	return reply
+}
+
+func (j *job) noTouch(_ *rule, args [][]byte) []byte {
+	reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...))
+	if !isError(reply) {
+		j.kind.noTouch = ascii.EqualFold(args[2], "on")
+	}
+	return reply
+}
+
+func noEvict(s *session, args [][]byte) []byte {
+	if !ascii.EqualFold(args[2], "on") && !ascii.EqualFold(args[2], "off") {
+		return lineReply(command.ErrSyntax)
+	}
+	s.noEvict = ascii.EqualFold(args[2], "on")
+	return okReply
+}
+
+func (j *job) hello(_ *rule, args [][]byte) []byte {
+	o, problem := conncmd.ParseHello(args)
+	if problem != "" {
+		return lineReply(problem)
+	}
+	if o.Login {
+		if refusal := j.logIn(credentials{string(o.User), string(o.Password)}); refusal != nil {
+			return refusal
+		}
+	} else if !j.known && j.anonymous {
+		j.tryAnonymous()
+	}
+	if !j.known {
+		return lineReply(conncmd.ErrHelloNoAuth)
+	}
+	if o.Named {
+		j.name = string(o.Name)
+	}
+	if o.Proto != 0 {
+		j.kind.proto = o.Proto
+	}
+	w := j.writer()
+	w.Map(7)
+	w.BulkString("server")
+	w.BulkString("redis") // client libraries check this name
+	w.BulkString("version")
+	w.BulkString(command.RedisVersion)
+	w.BulkString("proto")
+	w.Int(int64(j.kind.proto))
+	w.BulkString("id")
+	w.Int(int64(j.id))
+	w.BulkString("mode")
+	w.BulkString("standalone")
+	w.BulkString("role")
+	w.BulkString("master")
+	w.BulkString("modules")
+	w.Array(0)
+	return w.B
+}
+
+func setName(s *session, args [][]byte) []byte {
+	if !conncmd.Printable(args[2]) {
+		return lineReply(conncmd.ErrClientName)
+	}
+	s.name = string(args[2])
+	return okReply
+}
+
+func getName(s *session, _ [][]byte) []byte {
+	w := s.writer()
+	if s.name == "" {
+		w.Null()
+	} else {
+		w.BulkString(s.name)
+	}
+	return w.B
+}
+
+func setInfo(s *session, args [][]byte) []byte {
+	field := &s.lib
+	switch {
+	case ascii.EqualFold(args[2], "lib-ver"):
+		field = &s.version
+	case !ascii.EqualFold(args[2], "lib-name"):
+		return lineReply("-ERR Unrecognized option '" + command.Text(args[2]) + "'")
+	}
+	if !conncmd.Printable(args[3]) {
+		return lineReply("-ERR " + command.Text(args[2]) + " cannot contain spaces, newlines or special characters.")
+	}
+	*field = string(args[3])
+	return okReply
+}
+
+func clientID(s *session, _ [][]byte) []byte { return intReply(int64(s.id)) }
+
+// replyMode is what CLIENT REPLY has set.
+type replyMode uint8
+
+const (
+	repliesOn replyMode = iota
+	repliesOff
+	replySkipped // the reply to the request with the number session.skipped is dropped
+)
+
+func clientReply(s *session, args [][]byte) []byte {
+	switch {
+	case ascii.EqualFold(args[2], "on"):
+		s.setReplies(repliesOn)
+		return okReply
+	case ascii.EqualFold(args[2], "off"):
+		s.setReplies(repliesOff)
+	case !ascii.EqualFold(args[2], "skip"):
+		return lineReply(command.ErrSyntax)
+	case s.replies != repliesOff:
+		s.skipped = s.requests + 1
+		s.setReplies(replySkipped)
+	}
+	return nil
+}
+
+// anyKey returns a key of a master that works, for a question that every server can answer.
+func (b *branch) anyKey() []byte {
+	if p := b.masterOf(placeholder); p.server != nil && p.away.reply == nil {
+		return placeholder
+	}
+	for i := range 4 * len(b.all) {
+		key := []byte(strconv.Itoa(i))
+		if p := b.masterOf(key); p.server != nil && p.away.reply == nil {
+			return key
+		}
+	}
+	return placeholder
+}

@@ -1,0 +1,54 @@
+package proxy
+
+import (
+	"context"
+	"maps"
+	"time"
+)
+
+// awaitLayout waits until all event loops use the newest layout, or ctx ends.
+func (pool *Pool) awaitLayout(ctx context.Context) {
+	pool.awaitReplies(ctx, func(string) bool { return false })
+}
+
+// awaitReplies waits until some servers have answered all that the event loops have sent them on shared links under earlier layouts than
+// the newest one, and reports whether this has happened before the end of ctx. concerns chooses the servers by their addresses.
+func (pool *Pool) awaitReplies(ctx context.Context, concerns func(address string) bool) bool {
+	done := make(chan struct{}, len(pool.branches))
+	for _, b := range pool.branches {
+		b.loop.net.Post(func() { b.afterReplies(ctx, concerns, done) })
+	}
+	for range pool.branches {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// afterReplies does the part of awaitReplies that belongs to one event loop, and then sends to done.
+func (b *branch) afterReplies(ctx context.Context, concerns func(address string) bool, done chan<- struct{}) {
+	due := map[*link]int64{} // value of Replies at which a link has answered everything
+	for s, p := range b.peers {
+		for k := range p.open {
+			if b.layout.held && k.state != ready { // the link sends nothing before the move is decided
+				continue
+			}
+			if open, _ := k.Unanswered(); open > 0 && k.kind.use != private && concerns(s.address) {
+				due[k] = k.Replies + open
+			}
+		}
+	}
+	t := &timer{}
+	t.fn = func() {
+		maps.DeleteFunc(due, func(k *link, replies int64) bool { return k.state == broken || k.Replies >= replies })
+		if len(due) == 0 {
+			done <- struct{}{}
+		} else if ctx.Err() == nil {
+			b.loop.soon(t, time.Millisecond)
+		}
+	}
+	t.fn()
+}

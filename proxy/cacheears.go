@@ -1,0 +1,152 @@
+package proxy
+
+import (
+	"time"
+
+	"kvorum/resp"
+)
+
+// For the cache of replies, every master tells each event loop of all changes of keys with the prefixes (CLIENT TRACKING BCAST). A link
+// that is half open looks like one without changes, so the loop sends PING all the time, and each answer renews a lease.
+
+// cacheEars are the links on which the cache of replies hears of changes.
+type cacheEars struct {
+	ears
+	leases   map[string]*lease // by the address of the master, one for each link
+	shortest lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
+	pulse    timer
+	warnedAt int64 // when the log was told last that a server does not tell of changes
+}
+
+// lease says until when the replies of a master may be taken from the cache.
+type lease struct {
+	until   int64 // 0 while the master does not tell of changes
+	askedAt int64 // when the newest PING was sent
+}
+
+const (
+	leaseTime    = time.Second
+	pulseEvery   = leaseTime / 4
+	silenceMax   = 10 * time.Second // a link whose PING has no answer for so long is made anew
+	deafRetry    = 10 * time.Second // pause before a server that has refused to tell of changes is asked again
+	deafLogEvery = time.Minute
+)
+
+// listen makes the links that are missing, and closes those of former masters.
+func (c *replyCache) listen() {
+	c.wanted = true
+	c.tend()
+	c.findShortest()
+	c.branch.loop.soon(&c.pulse, pulseEvery)
+}
+
+// leaseOf returns the lease for the replies of a master; nil if there is no link to the master.
+func (c *replyCache) leaseOf(p *peer) *lease {
+	if c.branch.layout.options.Kind == Cluster {
+		return &c.shortest
+	}
+	return c.leases[p.address()]
+}
+
+// findShortest sets shortest after a lease or the masters have changed.
+func (c *replyCache) findShortest() {
+	c.shortest.until = never
+	for _, p := range c.branch.all {
+		if l := c.leases[p.address()]; l != nil {
+			c.shortest.until = min(c.shortest.until, l.until)
+		} else {
+			c.shortest.until = 0
+		}
+	}
+}
+
+// unheard returns the number of masters without a lease.
+func (c *replyCache) unheard() (count int64) {
+	now := c.branch.loop.now()
+	for _, p := range c.branch.all {
+		if l := c.leases[p.address()]; l == nil || now >= l.until {
+			count++
+		}
+	}
+	return count
+}
+
+// beat renews the leases, and frees the memory of old replies.
+func (c *replyCache) beat() {
+	if !c.wanted {
+		return
+	}
+	lp := c.branch.loop
+	now := lp.now()
+	for _, e := range c.list() {
+		switch waited := time.Duration(now - c.leases[e.link.peer.address()].askedAt); {
+		case len(e.pings) > 0:
+			if e.link.state == ready && waited > silenceMax {
+				e.link.fail("it does not answer PING")
+			}
+		case !e.deaf:
+			c.renew(e)
+		case waited > deafRetry:
+			e.link.close()
+		}
+	}
+	c.dropExpired(now)
+	lp.soon(&c.pulse, pulseEvery)
+}
+
+// renew sends PING. A server sends its answer behind the invalidations for all changes before.
+func (c *replyCache) renew(e *ear) {
+	l := c.leases[e.link.peer.address()]
+	l.askedAt = c.branch.loop.now()
+	e.ping(func(complaint []byte, heard bool) {
+		if e.deaf = complaint != nil; e.deaf {
+			c.warn(e.link.peer, complaint)
+		} else if heard {
+			l.until = l.askedAt + int64(leaseTime)
+			c.findShortest()
+		}
+	})
+}
+
+// warn writes to the log now and then that a server does not tell of changes. The first event loop speaks for all.
+func (c *replyCache) warn(p *peer, complaint []byte) {
+	lp := c.branch.loop
+	if now := lp.now(); lp.net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
+		c.warnedAt = now
+		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
+			c.branch.pool.name, p.server.title, errorText(complaint))
+	}
+}
+
+// begun implements hearer.
+func (c *replyCache) begun(e *ear) {
+	track := words("CLIENT", "TRACKING", "ON", "BCAST")
+	for _, prefix := range c.options.shortestPrefixes() {
+		track = append(track, words("PREFIX", prefix)...)
+	}
+	e.send(words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
+	e.send(track...)
+	c.leases[e.link.peer.address()] = &lease{}
+	c.renew(e)
+}
+
+// heard implements hearer.
+func (c *replyCache) heard(_ *ear, v *resp.Value) {
+	keys, all, ok := invalidation(v)
+	if ok && all {
+		c.dropAll()
+	}
+	for _, key := range keys {
+		c.versions.change(c.versions.wordOf(key.Str))
+	}
+}
+
+// ended implements hearer.
+func (c *replyCache) ended(e *ear) {
+	address := e.link.peer.address()
+	if c.leases[address].until != 0 {
+		c.dropAll()
+	}
+	delete(c.leases, address)
+	c.findShortest()
+}

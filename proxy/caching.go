@@ -1,0 +1,307 @@
+package proxy
+
+import (
+	"slices"
+	"strings"
+
+	"kvorum/base/ascii"
+
+	"kvorum/command"
+	"kvorum/command/conncmd"
+	"kvorum/resp"
+	"kvorum/tracking"
+)
+
+// While an event loop has clients with CLIENT TRACKING, every master tells it of all keys that change. The loop remembers which of its
+// clients has read which key, from the moment of the request on, and sends an invalidation behind the replies that the client still waits
+// for. So no old value arrives behind its invalidation. Whenever a change may have gone unheard, all clients are told to forget all keys.
+//
+// COMPAT: proxy-noloop: servers do not tell who has changed a key.
+
+// cache is the tracking of one client.
+type cache struct {
+	mode       tracking.Mode
+	caching    bool   // CLIENT CACHING holds
+	cachingFor uint64 // number of the last request that it holds for
+	broken     bool   // the client that gets the invalidations is gone
+}
+
+// caches are the clients of an event loop that cache keys.
+type caches struct {
+	ears
+	clients   map[uint64]*session // by their numbers
+	broadcast map[*session]struct{}
+	readers   map[string][]uint64 // by key, the numbers of the clients that have read it
+	settled   bool                // the first links have been made: a further one means that changes were not heard
+}
+
+// trackedMax is how many keys an event loop remembers, as tracking-table-max-keys does in a server.
+const trackedMax = 1_000_000
+
+func (c *caches) init(b *branch) {
+	c.ears.init(b, linkKind{proto: 3}, c)
+	c.clients, c.broadcast, c.readers = map[uint64]*session{}, map[*session]struct{}{}, map[string][]uint64{}
+}
+
+// trackMode returns the mode in which the client tracks keys, nil if it does not.
+func (s *session) trackMode() *tracking.Mode {
+	if s.cache == nil {
+		return nil
+	}
+	return &s.cache.mode
+}
+
+// redirect returns the number of the client that gets the invalidations: 0 for the client itself, -1 if it does not track keys.
+func (s *session) redirect() int64 {
+	if s.cache == nil {
+		return -1
+	}
+	return int64(s.cache.mode.Redirect)
+}
+
+// track serves CLIENT TRACKING.
+func (j *job) track(_ *rule, args [][]byte) []byte {
+	c := &j.branch.caches
+	mode, problem := conncmd.ParseTracking(args, func(id uint64) bool { return j.branch.clientBy(id) != nil })
+	switch {
+	case problem != "":
+	case ascii.EqualFold(args[2], "off"):
+		c.turnOff(j.session)
+		return okReply
+	case !ascii.EqualFold(args[2], "on"):
+		problem = command.ErrSyntax
+	default:
+		problem = conncmd.RefuseMode(j.trackMode(), &mode)
+	}
+	if problem != "" {
+		return lineReply(problem)
+	}
+	if j.awaitMasters(); j.gone {
+		return errGone
+	}
+	c.turnOn(j.session, mode)
+	j.catchUp(c.list())
+	c.settled = c.wanted
+	if slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
+		c.turnOff(j.session)
+		return lineReply("-ERR a server of the pool does not send invalidations to the proxy: CLIENT TRACKING needs Redis 6 or later, and permission to use it")
+	}
+	return okReply
+}
+
+// turnOn gives a client a mode. Prefixes are added to those that it has.
+func (c *caches) turnOn(s *session, mode tracking.Mode) {
+	if mode.Bcast {
+		if len(mode.Prefixes) == 0 {
+			mode.Prefixes = []string{""}
+		}
+		if s.cache != nil {
+			mode.Prefixes = append(mode.Prefixes, s.cache.mode.Prefixes...)
+		}
+		slices.Sort(mode.Prefixes)
+		mode.Prefixes = slices.Compact(mode.Prefixes)
+		c.broadcast[s] = struct{}{}
+	}
+	if s.cache == nil {
+		s.cache, c.clients[s.id] = &cache{}, s
+	}
+	s.cache.mode, s.cache.broken = mode, false
+	s.review()
+	c.want(true)
+}
+
+// turnOff ends the tracking of a client.
+func (c *caches) turnOff(s *session) {
+	if s.cache == nil {
+		return
+	}
+	s.cache = nil
+	s.review()
+	delete(c.broadcast, s)
+	if delete(c.clients, s.id); len(c.clients) == 0 {
+		c.readers, c.settled = map[string][]uint64{}, false
+		c.want(false)
+	}
+}
+
+// next is told of the client's next request. CLIENT CACHING holds for one command, or for a whole transaction; commands that begin with
+// CLIENT do not count.
+func (c *cache) next(s *session, r *rule) {
+	c.caching = c.caching && s.requests <= c.cachingFor
+	switch name := r.spec.FullName(); {
+	case name == "exec" || name == "discard":
+	case name == "multi" || s.txn != nil || strings.HasPrefix(name, "client|"):
+		c.cachingFor = s.requests + 1
+	}
+}
+
+// note remembers the keys that a request reads.
+func (c *caches) note(s *session, r *rule, args [][]byte) {
+	mode, said := &s.cache.mode, s.cache.caching
+	if mode.Bcast || !r.keyed {
+		return
+	}
+	if !r.reads && !r.spec.RunsScripts {
+		if mode.NoLoop && overwrites(r, args) { // the client knows of its own change
+			c.forgetReader(s, s.loop.keysOf(r, args))
+		}
+		return
+	}
+	if mode.OptIn && !said || mode.OptOut && said {
+		return
+	}
+	for key := range c.readers {
+		if len(c.readers) < trackedMax {
+			break
+		}
+		c.changed(key, false)
+	}
+	for _, key := range s.loop.keysOf(r, args) {
+		if ids := c.readers[string(key)]; !slices.Contains(ids, s.id) {
+			if len(ids) == cap(ids) { // a key that never changes must not collect the numbers of clients that are gone
+				ids = slices.DeleteFunc(ids, func(id uint64) bool { return c.clients[id] == nil })
+			}
+			c.readers[string(key)] = append(ids, s.id)
+		}
+	}
+}
+
+// overwrites reports whether a request changes all its keys, whatever they hold. Any other write may leave a key as the client has it.
+func overwrites(r *rule, args [][]byte) bool {
+	switch r.spec.Name {
+	case "setex", "psetex", "mset":
+		return true
+	case "set":
+		expires := func(option []byte) bool { return ascii.EqualFold(option, "ex") || ascii.EqualFold(option, "px") }
+		return len(args) == 3 || len(args) == 5 && expires(args[3])
+	}
+	return false
+}
+
+// forgetReader forgets that a client has read some keys.
+func (c *caches) forgetReader(s *session, keys [][]byte) {
+	for _, key := range keys {
+		if ids := without(c.readers[string(key)], s.id); len(ids) > 0 {
+			c.readers[string(key)] = ids
+		} else {
+			delete(c.readers, string(key))
+		}
+	}
+}
+
+// changed tells the clients that have read a key to forget it; toPrefixes also tells those that track a prefix of it.
+func (c *caches) changed(key string, toPrefixes bool) {
+	if len(c.readers[key]) == 0 && len(c.broadcast) == 0 {
+		return
+	}
+	keys := resp.AppendCommandStrings(nil, key)
+	for _, id := range c.readers[key] {
+		if s := c.clients[id]; s != nil && !s.cache.mode.Bcast {
+			s.invalidate(keys)
+		}
+	}
+	if delete(c.readers, key); !toPrefixes {
+		return
+	}
+	for s := range c.broadcast {
+		if slices.ContainsFunc(s.cache.mode.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			s.invalidate(keys)
+		}
+	}
+}
+
+// allChanged tells all clients to forget all keys.
+func (c *caches) allChanged() {
+	clear(c.readers)
+	for _, s := range c.clients {
+		s.invalidate(nil)
+	}
+}
+
+// invalidate tells a client, or the client that it has named, to forget keys, which are an array as it is sent; nil for all keys.
+func (s *session) invalidate(keys []byte) {
+	id := s.cache.mode.Redirect
+	if id == 0 {
+		s.sendInvalidation(keys, false)
+		return
+	}
+	if target := s.branch.clientBy(id); target != nil {
+		target.loop.net.Post(func() { target.sendInvalidation(keys, true) })
+		return
+	}
+	if s.cache.broken = true; s.kind.proto == 3 {
+		w := s.writer()
+		w.Push(2)
+		w.BulkString("tracking-redir-broken")
+		w.Int(int64(id))
+		s.push(w.B)
+	}
+}
+
+// sendInvalidation sends an invalidation in the form that the client's protocol has for it.
+func (s *session) sendInvalidation(keys []byte, redirected bool) {
+	w := s.writer()
+	switch {
+	case s.gone:
+		return
+	case s.kind.proto == 3:
+		w.Push(2)
+		w.BulkString("invalidate")
+	case redirected && s.topics != nil:
+		w.Push(3)
+		w.BulkString("message")
+		w.BulkString("__redis__:invalidate")
+	default:
+		return
+	}
+	if w.Raw(keys); keys == nil {
+		w.Null()
+	}
+	s.push(w.B)
+}
+
+// begun implements hearer.
+func (c *caches) begun(e *ear) {
+	e.send(words("CLIENT", "TRACKING", "ON", "BCAST")...)
+	e.ping(func(complaint []byte, heard bool) {
+		if e.deaf = complaint != nil; heard && c.settled {
+			c.allChanged()
+		}
+	})
+}
+
+// heard implements hearer.
+func (c *caches) heard(_ *ear, v *resp.Value) {
+	keys, all, ok := invalidation(v)
+	if ok && all {
+		c.allChanged()
+	}
+	for _, key := range keys {
+		if !isMark(key.Str) {
+			c.changed(string(key.Str), true)
+		}
+	}
+}
+
+// ended implements hearer.
+func (c *caches) ended(e *ear) {
+	if e.works {
+		c.allChanged()
+	}
+}
+
+func caching(s *session, args [][]byte) []byte {
+	if problem := conncmd.RefuseCaching(s.trackMode(), args[2]); problem != "" {
+		return lineReply(problem)
+	}
+	s.cache.caching = true
+	return okReply
+}
+
+func getRedirect(s *session, _ [][]byte) []byte { return intReply(s.redirect()) }
+
+func trackingInfo(s *session, _ [][]byte) []byte {
+	w := s.writer()
+	conncmd.WriteTrackingInfo(w, s.trackMode(), s.cache != nil && s.cache.caching, s.cache != nil && s.cache.broken)
+	return w.B
+}

@@ -1,0 +1,232 @@
+package proxy
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+
+	"kvorum/netloop"
+	"kvorum/tracking"
+)
+
+// A client without TLS can be carried to another process between two requests, when all its earlier requests have their replies.
+// What the client has sent since, and was not served, goes along, so no request is lost or executed twice.
+//
+//	old process: Dismiss ─► Carried, socket ─► new process: Receive
+
+// Carried is a client on its way to another process. Programs of different versions read it: a field never changes its name or
+// its meaning. Texts that clients choose are bytes, because they need not be UTF-8.
+type Carried struct {
+	Socket    int    `json:"-"` // descriptor in the process that has the client now
+	Pool      string `json:"pool"`
+	Memcached bool   `json:"memcached,omitempty"` // the client speaks memcached's protocol
+	Input     []byte `json:"input,omitempty"`     // what the client has sent and was not served
+
+	ID         uint64 `json:"id"`
+	AgeNs      int64  `json:"age_ns"`
+	IdleNs     int64  `json:"idle_ns"`
+	HeaderDue  bool   `json:"header_due,omitempty"` // the header of the PROXY protocol is still to come
+	Address    string `json:"address,omitempty"`    // the client's address according to the PROXY protocol
+	Name       []byte `json:"name,omitempty"`
+	Lib        []byte `json:"lib,omitempty"`
+	LibVersion []byte `json:"lib_version,omitempty"`
+
+	LoggedIn bool          `json:"logged_in,omitempty"` // also true if the client need not log in
+	User     []byte        `json:"user,omitempty"`
+	Login    *carriedLogin `json:"login,omitempty"`   // nil unless the servers check the client's password
+	Counted  bool          `json:"counted,omitempty"` // the client has a place among the clients that its user may have
+
+	DB         int32 `json:"db,omitempty"`
+	Proto      uint8 `json:"proto,omitempty"`
+	NoTouch    bool  `json:"no_touch,omitempty"`
+	NoEvict    bool  `json:"no_evict,omitempty"`
+	RepliesOff bool  `json:"replies_off,omitempty"`
+	SkipsReply bool  `json:"skips_reply,omitempty"` // the reply to the next request is dropped
+
+	// Wrote has the addresses of the masters that WAIT has to ask; "" stands for a master that may have lost a write.
+	Wrote    []string         `json:"wrote,omitempty"`
+	Tracking *carriedTracking `json:"tracking,omitempty"`
+}
+
+// carriedLogin is the credentials that the servers have accepted.
+type carriedLogin struct {
+	User     []byte `json:"user,omitempty"`
+	Password []byte `json:"password,omitempty"`
+}
+
+// carriedTracking is the mode of CLIENT TRACKING.
+type carriedTracking struct {
+	Bcast    bool     `json:"bcast,omitempty"`
+	OptIn    bool     `json:"opt_in,omitempty"`
+	OptOut   bool     `json:"opt_out,omitempty"`
+	NoLoop   bool     `json:"no_loop,omitempty"`
+	Caching  bool     `json:"caching,omitempty"` // CLIENT CACHING holds for the next request
+	Prefixes [][]byte `json:"prefixes,omitempty"`
+}
+
+// movable reports whether the state of the client can be carried. A subscriber cannot: nobody could tell which messages it gets
+// twice or never. Nor can a client whose invalidations go to another client, which is a subscriber.
+func (s *session) movable() bool {
+	return !s.conn.Encrypted() && s.txn == nil && s.watch == nil && s.topics == nil && s.redirect() <= 0
+}
+
+// pack returns the state of a client that is movable and has all its replies.
+func (s *session) pack(socket int, input []byte) *Carried {
+	now := s.loop.now()
+	c := &Carried{
+		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Memcached, Input: append(s.unserved, input...),
+		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
+		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
+		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,
+		DB: s.kind.db, Proto: s.kind.proto, NoTouch: s.kind.noTouch, NoEvict: s.noEvict,
+		RepliesOff: s.replies == repliesOff, SkipsReply: s.replies == replySkipped && s.requests <= s.skipped,
+	}
+	if l := s.kind.login; l != nil {
+		c.Login = &carriedLogin{[]byte(l.user), []byte(l.password)}
+	}
+	for _, k := range s.wrote {
+		if k.lost || !slices.Contains(s.branch.masters, k.peer) {
+			c.Wrote = append(c.Wrote, "")
+		} else {
+			c.Wrote = append(c.Wrote, k.peer.address())
+		}
+	}
+	if s.cache != nil {
+		m := &s.cache.mode
+		c.Tracking = &carriedTracking{Bcast: m.Bcast, OptIn: m.OptIn, OptOut: m.OptOut, NoLoop: m.NoLoop, Caching: s.cache.caching && s.requests <= s.cache.cachingFor}
+		for _, prefix := range m.Prefixes {
+			c.Tracking.Prefixes = append(c.Tracking.Prefixes, []byte(prefix))
+		}
+	}
+	return c
+}
+
+// idsReserved is how many numbers of clients a process keeps for itself when it begins to be replaced. No event loop accepts so many
+// clients while a successor starts.
+const idsReserved = 10_000_000
+
+// Bequest returns what another process needs to listen in place of this one: the listening sockets, which are borrowed until the next
+// Reload, and a number that no client of this process exceeds.
+func (p *Proxy) Bequest() (sockets []int, lastID uint64) {
+	return p.net.ListeningSockets(), p.clientIDs.Load() + idsReserved
+}
+
+// Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.
+func (p *Proxy) Inherit(sockets []int, lastID uint64) {
+	p.net.Inherit(sockets)
+	p.clientIDs.Store(lastID)
+}
+
+// Receive serves a client that another process has dismissed. The socket belongs to the proxy. An error says why the client is
+// disconnected. Any goroutine may call Receive after Start.
+func (p *Proxy) Receive(c *Carried) error {
+	for _, pool := range p.allPools() {
+		if pool.name == c.Pool {
+			return p.net.Attach(c.Socket, &arrival{pool, c})
+		}
+	}
+	_ = syscall.Close(c.Socket) // the descriptor is closed all the same
+	return fmt.Errorf("there is no pool %s", c.Pool)
+}
+
+// arrival is a carried client on its way to an event loop.
+type arrival struct {
+	pool *Pool
+	*Carried
+}
+
+// opened makes the session of a carried client, and returns false if the pool does not take the client.
+func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
+	b := a.pool.branches[l.ID]
+	if o := b.layout.options; b.ended || o.Clients.TLS != nil || o.Memcached != a.Memcached {
+		return false
+	}
+	s := newSession(b, c)
+	c.Data = s
+	b.loop.proxy.clients.Delete(s.id)
+	s.id, s.created, s.seen, s.address = a.ID, l.Now-a.AgeNs, l.Now-a.IdleNs, a.Address
+	s.name, s.lib, s.version = string(a.Name), string(a.Lib), string(a.LibVersion)
+	b.loop.proxy.clients.Store(s.id, s)
+	s.header, s.noEvict = a.HeaderDue, a.NoEvict
+	s.kind.db, s.kind.proto, s.kind.noTouch = a.DB, max(a.Proto, 2), a.NoTouch
+	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
+		s.distrustCache()
+	}
+	if a.RepliesOff {
+		s.setReplies(repliesOff)
+	} else if a.SkipsReply {
+		s.setReplies(replySkipped) // skipped is 0, the number of the next request
+	}
+	if a.Tracking != nil || !s.restoreWrites(a.Wrote) {
+		s.begin(func(j *job) {
+			j.awaitMasters()
+			j.restoreWrites(a.Wrote)
+			if a.Tracking != nil && !j.gone {
+				j.restoreTracking(a.Tracking)
+			}
+		})
+	}
+	c.Unread(a.Input)
+	return true
+}
+
+// restoreLogin makes a carried client its user again, by the rules for a pool that has got other options: see branch.reloaded.
+func (s *session) restoreLogin(c *Carried) {
+	b := s.branch
+	serverUsers := b.layout.options.Clients.ServerUsers
+	if !c.LoggedIn || serverUsers && c.Login == nil {
+		s.welcome()
+		return
+	}
+	if serverUsers {
+		who := credentials{string(c.Login.User), string(c.Login.Password)}
+		if s.kind.login = b.logins[who]; s.kind.login == nil {
+			s.kind.login = &login{credentials: who, checked: -int64(checkedFor)} // no server has accepted them from this process
+			if len(b.logins) < loginsMax {
+				b.logins[who] = s.kind.login
+			}
+		}
+	}
+	s.known = true
+	if s.become(string(c.User)); b.layout.users != nil && s.user == nil {
+		s.conn.Close()
+	}
+	if s.quota != nil && c.Counted {
+		s.quota.counted = true
+		s.quota.usage.clients.Add(1)
+	}
+}
+
+// restoreWrites notes for WAIT which masters a carried client has written to, and reports whether the layout has all of them.
+func (s *session) restoreWrites(addresses []string) (complete bool) {
+	b := s.branch
+	s.wrote, complete = nil, true
+	for _, address := range addresses {
+		k := &link{peer: b.nobody, lost: true} // stands for a link of the other process
+		if at := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.address() == address }); at >= 0 {
+			k.peer, k.lost = b.masters[at], false
+		} else if address != "" && b.layout.options.follows() {
+			complete = false
+		}
+		s.wrote = append(s.wrote, k)
+	}
+	return complete
+}
+
+// restoreTracking turns the tracking of a carried client on again, and tells the client to forget all keys: this process does not
+// know which keys the client has read, nor which have changed meanwhile.
+func (j *job) restoreTracking(t *carriedTracking) {
+	c := &j.branch.caches
+	mode := tracking.Mode{Bcast: t.Bcast, OptIn: t.OptIn, OptOut: t.OptOut, NoLoop: t.NoLoop}
+	for _, prefix := range t.Prefixes {
+		mode.Prefixes = append(mode.Prefixes, string(prefix))
+	}
+	if c.turnOn(j.session, mode); t.Caching {
+		j.cache.caching, j.cache.cachingFor = true, j.requests
+	}
+	j.catchUp(c.list())
+	if c.settled = c.wanted; slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
+		j.conn.Close()
+	}
+	j.sendInvalidation(nil, false)
+}

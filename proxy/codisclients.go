@@ -1,0 +1,277 @@
+package proxy
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/base/hist"
+	"kvorum/base/num"
+
+	"kvorum/command"
+	"kvorum/proxy/codis"
+	"kvorum/resp"
+)
+
+// The clients of a proxy for Codis meet Codis's rules, so that they cannot tell it from the codis-proxy beside it. The rules stay when the
+// keys have moved to a cluster.
+//
+// COMPAT: proxy-codis: where Codis has no rule, the proxy's own ones hold.
+
+// codisRefuses are the commands that Codis does not allow.
+const codisRefuses = `asking bgrewriteaof bgsave bitop blpop brpop brpoplpush client cluster config dbsize debug discard exec flushall flushdb keys
+	lastsave latency migrate monitor move msetnx multi object psubscribe psync publish punsubscribe randomkey readonly readwrite rename renamenx
+	replconf restore restore-asking save scan script shutdown slaveof slowlog subscribe sync time unsubscribe unwatch wait watch
+	swapdb waitaof spublish ssubscribe sunsubscribe`
+
+// codisServerOnly are the commands of codis-server that only the dashboard and the proxies may send.
+const codisServerOnly = `slotscheck slotsdel slotsmgrtone slotsmgrtslot slotsmgrttagone slotsmgrttagslot slotsmgrtone-async slotsmgrtslot-async
+	slotsmgrttagone-async slotsmgrttagslot-async slotsmgrt-async-fence slotsmgrt-async-cancel slotsmgrt-async-status slotsmgrt-exec-wrapper
+	slotsrestore-async slotsrestore-async-auth slotsrestore-async-select slotsrestore-async-ack`
+
+func notAllowed(name string) string {
+	return "-ERR handle request, command '" + strings.ToUpper(name) + "' is not allowed"
+}
+
+// useCodisRules gives a proxy that has no pools yet the rules of Codis.
+func (p *Proxy) useCodisRules() {
+	p.forCodis = true
+	refusedNames := strings.Fields(codisRefuses)
+	for i := range p.rules {
+		r := &p.rules[i]
+		switch name, _, _ := strings.Cut(r.spec.FullName(), "|"); name {
+		case "eval", "evalsha", "zinterstore", "zunionstore":
+			r.first = 3
+		case "hscan", "sscan", "zscan": // a cursor holds only at one server, so no replica answers
+			r.reads = false
+		case "auth":
+			r.steps, r.spec = (*job).codisAuth, withAnyArity(r.spec)
+		case "select":
+			r.way, r.answer, r.alone, r.spec = here, codisSelect, true, withAnyArity(r.spec)
+		case "ping", "info":
+			r.way, r.steps = inSteps, (*job).codisInfo
+		default:
+			if slices.Contains(refusedNames, name) || r.spec.MayBlock { // a request that waits would hold the move of its slot up
+				r.way, r.why, r.spec = refused, notAllowed(name), withAnyArity(r.spec)
+			}
+		}
+	}
+	for _, lp := range p.loops {
+		add := func(name string, r rule) {
+			lp.ownRules[name] = lp.addRule(r, &command.Spec{Name: name, Arity: -1})
+		}
+		for _, name := range strings.Fields(codisServerOnly) {
+			add(name, rule{way: refused, why: notAllowed(name)})
+		}
+		add("slotsinfo", rule{way: inSteps, steps: (*job).codisInfo})
+		add("slotsscan", rule{way: inSteps, steps: (*job).scanSlot})
+		add("slotsmapping", rule{way: here, answer: slotsMapping})
+	}
+}
+
+// withAnyArity returns a copy of a command's row that leaves it to the rule to count the arguments.
+func withAnyArity(spec *command.Spec) *command.Spec {
+	lenient := *spec
+	lenient.Arity = -1
+	return &lenient
+}
+
+func errCodisArity(name string) []byte {
+	return lineReply("-ERR wrong number of arguments for '" + name + "' command")
+}
+
+func (j *job) codisAuth(r *rule, args [][]byte) []byte {
+	if len(args) != 2 {
+		return errCodisArity("AUTH")
+	}
+	return j.auth(r, args)
+}
+
+func codisSelect(s *session, args [][]byte) []byte {
+	if len(args) != 2 {
+		return errCodisArity("SELECT")
+	}
+	n, err := strconv.Atoi(string(args[1])) // Codis takes 01 and +1, too
+	switch count := s.layout.options.Codis.Databases; {
+	case err != nil:
+		return lineReply("-ERR invalid DB index")
+	case n < 0 || n >= count:
+		return lineReply(fmt.Sprintf("-ERR invalid DB index, only accept DB [0,%d)", count))
+	}
+	s.kind.db = int32(n)
+	return okReply
+}
+
+// codisInfo serves PING, INFO and SLOTSINFO, whose first argument may be the address of the server that is asked.
+func (j *job) codisInfo(r *rule, args [][]byte) []byte {
+	switch {
+	case r.spec.Name == "ping" && len(args) == 1:
+		return pongReply
+	case r.spec.Name == "info" && (len(args) == 1 || !bytes.Contains(args[1], []byte(":"))):
+		return j.info(r, args)
+	case len(args) == 1:
+		return errCodisArity("SLOTSINFO")
+	}
+	for s, p := range j.branch.peers {
+		if p.inLayout && s.address == string(args[1]) {
+			reply, _ := j.attempt(newErrand(nil, true, slices.Delete(slices.Clone(args), 1, 2)...), p)
+			return reply
+		}
+	}
+	return lineReply("-ERR backend server '" + command.Text(args[1]) + "' not found")
+}
+
+// slotNamed returns the slot with a number, or an error reply.
+func (s *session) slotNamed(number []byte) (*codis.Slot, []byte) {
+	n, ok := num.ParseInt64(number)
+	if !ok || n < 0 || n >= codis.SlotCount {
+		return nil, lineReply("-ERR parse slotnum '" + command.Text(number) + "' failed, out of range")
+	}
+	if s.branch.layout.codis == nil {
+		return nil, lineReply("-ERR the keys have moved to a cluster, which does not have the slots of Codis")
+	}
+	return s.branch.layout.codis.slots[n], nil
+}
+
+// scanSlot serves SLOTSSCAN.
+func (j *job) scanSlot(_ *rule, args [][]byte) []byte {
+	if len(args) < 3 {
+		return errCodisArity("SLOTSSCAN")
+	}
+	s, problem := j.slotNamed(args[1])
+	if s == nil {
+		return problem
+	}
+	for n := 0; ; n++ { // one of some thousand numbers is a key of the slot
+		if key := strconv.AppendInt(nil, int64(n), 10); codis.SlotOf(key) == s.ID {
+			e := newErrand(key, true, args...)
+			return j.runAlone(e) // an errand with a link of its own goes to the new master of a slot that moves
+		}
+	}
+}
+
+// slotsMapping serves SLOTSMAPPING.
+func slotsMapping(s *session, args [][]byte) []byte {
+	if len(args) > 2 {
+		return errCodisArity("SLOTSMAPPING")
+	}
+	numbers, reply := args[1:], []byte(nil)
+	if len(numbers) == 0 {
+		for n := range codis.SlotCount {
+			numbers = append(numbers[:n:n], strconv.AppendInt(nil, int64(n), 10))
+		}
+		reply = resp.AppendArrayHead(nil, len(numbers))
+	}
+	for _, number := range numbers {
+		slot, problem := s.slotNamed(number)
+		if slot == nil {
+			return problem
+		}
+		reply = resp.AppendArrayHead(reply, 4)
+		for _, text := range []string{strconv.Itoa(slot.ID), slot.Master, slot.From} {
+			reply = append(reply, lineReply("+"+text)...)
+		}
+		if len(slot.Replicas) == 0 {
+			reply = append(reply, "*-1\r\n"...)
+			continue
+		}
+		reply = resp.AppendArrayHead(reply, len(slot.Replicas))
+		for _, near := range slot.Replicas {
+			reply = resp.AppendArrayHead(reply, len(near))
+			for _, address := range near {
+				reply = append(reply, lineReply("+"+address)...)
+			}
+		}
+	}
+	return reply
+}
+
+// admitToCodis turns a new client away if the proxy is not online, or has too many.
+func (s *session) admitToCodis(o *CodisOptions) {
+	b := s.branch
+	switch {
+	case b.pool.clientCount.Load() > int64(o.ClientsMax):
+		s.say("-ERR max number of clients reached")
+		s.End()
+	case !b.pool.isOnline():
+		s.say("-ERR router is not online")
+		s.End()
+	case o.IdleMax > 0:
+		b.loop.soon(&b.idleSweep, min(o.IdleMax/4, sweepEvery))
+	}
+}
+
+// closeIdle disconnects the clients that have sent nothing for longer than CodisOptions.IdleMax.
+func (b *branch) closeIdle() {
+	most, now := b.layout.options.Codis.IdleMax, b.loop.now()
+	if most == 0 {
+		return
+	}
+	b.eachClient(func(s *session) {
+		if time.Duration(now-s.seen) > most && s.Idle() && s.job == nil {
+			s.conn.Close()
+		}
+	})
+	if b.counts.ClientConnections > 0 {
+		b.loop.soon(&b.idleSweep, min(most/4, sweepEvery))
+	}
+}
+
+func (pool *Pool) isOnline() bool {
+	select {
+	case <-pool.online:
+		return true
+	default:
+		return false
+	}
+}
+
+func (pool *Pool) goOnline() { pool.onlineOnce.Do(func() { close(pool.online) }) }
+
+// GoOnline lets a proxy for Codis accept clients. Any goroutine.
+func (p *Proxy) GoOnline() { p.allPools()[0].goOnline() }
+
+// Online is closed when a proxy for Codis accepts clients: after GoOnline, or when its keys have moved to a cluster.
+func (p *Proxy) Online() <-chan struct{} { return p.allPools()[0].online }
+
+// CallItself sets the name under which a proxy for Codis reports to the cluster of a move. It must come before Start.
+func (p *Proxy) CallItself(name string) { p.name = name }
+
+// Usage is what the clients of a pool have done since the start.
+type Usage struct {
+	Clients, ClientsEver int64
+	Failures             int64 // requests that no server has got, and connections to servers that have failed
+	ErrorReplies         int64
+	Commands             map[string]CommandUsage // commands that servers have executed, by their names in capitals
+}
+
+// CommandUsage is how often a command was executed, and for how many microseconds in all.
+type CommandUsage struct{ Calls, Micros int64 }
+
+// Usage returns the usage of a proxy for Codis. Any goroutine may call it after Start; it waits for the event loops.
+func (p *Proxy) Usage() Usage {
+	u, done := Usage{Commands: map[string]CommandUsage{}}, make(chan struct{}, 1)
+	for _, b := range p.allPools()[0].branches {
+		if b.loop.net.Post(func() { b.addUsage(&u); done <- struct{}{} }) {
+			<-done
+		}
+	}
+	return u
+}
+
+func (b *branch) addUsage(u *Usage) {
+	u.Clients += b.counts.ClientConnections
+	u.ClientsEver += b.counts.ClientConnections + b.counts.ClientEOFs
+	u.Failures += b.counts.ForwardErrors + b.retiredFaults
+	u.ErrorReplies += b.errorReplies
+	for _, p := range b.peers {
+		u.Failures += p.counts.Errors + p.counts.Timeouts
+	}
+	b.eachLatency(func(command string, h *hist.Histogram) {
+		name := strings.ToUpper(command)
+		u.Commands[name] = CommandUsage{u.Commands[name].Calls + int64(h.Count()), u.Commands[name].Micros + int64(h.Sum())}
+	})
+}

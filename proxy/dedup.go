@@ -1,0 +1,248 @@
+package proxy
+
+import (
+	"hash/maphash"
+	"time"
+
+	"kvorum/resp"
+)
+
+// A cluster brings each message to all its nodes, so an event loop gets it from every master, and messages have no IDs. The loop
+// delivers what one subscriber connection sends, the primary, which keeps the order of each publisher. Every connection is compared with
+// what has been delivered, by the content of the messages, so that any one can take over, however many masters fail together:
+//
+//	primary   a b c  (hangs)
+//	other     a b c d e        d and e are ahead: this connection is promoted, and they are delivered
+//
+//	primary   a b c  (ends)
+//	other     a                b and c are behind: they are skipped when this connection sends them, also as the primary
+//
+// Now and then only some connections get a message, as when a subscription begins. Such a message is forgotten when the other server has
+// answered a PING without having sent it. So the comparison has no effect while the primary works, and a mismatch costs a lost or repeated
+// message only if the primary fails in the same moment.
+//
+// Cost: a hash of each message from each connection, and a copy of those that are ahead.
+
+// dedup chooses the copy of each message of a cluster that the clients of an event loop get.
+type dedup struct {
+	channels *channels
+	primary  *ear // may be nil
+	seed     maphash.Seed
+	timer    timer
+}
+
+// copyLog is how one subscriber connection differs from what has been delivered.
+type copyLog struct {
+	ahead  messageLog // sent by the connection, and not delivered
+	behind messageLog // delivered, and not sent by the connection
+
+	// untracked says that behind is incomplete: the connection was not ready, or silent for too many messages. What it sends is ignored
+	// until its server has been awake for a moment, because it may have been delivered long ago.
+	untracked bool
+}
+
+const (
+	compareEvery = 100 * time.Millisecond // how often the logs are looked at while they have messages
+	behindMax    = 1 << 14                // most messages that are remembered for a server that hangs
+)
+
+func (d *dedup) init(c *channels) {
+	d.channels, d.seed, d.timer.fn = c, maphash.MakeSeed(), d.compare
+}
+
+// heard is told of each copy of a message. v is borrowed.
+func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
+	if d.primary == nil {
+		d.primary = d.firstPrimary(e)
+	}
+	log := &e.copies
+	if log.untracked && e != d.primary && !e.awakeFor(silenceShort) {
+		return
+	}
+	log.untracked = false
+
+	lp := d.channels.branch.loop
+	lp.soon(&d.timer, compareEvery)
+	m := loggedMessage{at: lp.net.Now, topic: t}
+	for i := range v.Elems {
+		m.hash = 31*m.hash + maphash.Bytes(d.seed, v.Elems[i].Str)
+	}
+	if log.behind.match(m.hash) {
+		return
+	}
+	m.wire = v.AppendWire(nil)
+	if e == d.primary {
+		d.deliver(m)
+	} else {
+		log.ahead.add(m)
+	}
+}
+
+// deliver gives a message of the primary to the clients, and notes this for the other connections.
+func (d *dedup) deliver(m loggedMessage) {
+	now := d.channels.branch.loop.net.Now
+	for _, e := range d.channels.all {
+		switch log := &e.copies; {
+		case e == d.primary || log.untracked:
+		case e.link.state != ready:
+			log.untracked = true
+		case !log.ahead.match(m.hash):
+			log.behind.add(loggedMessage{at: now, hash: m.hash})
+		}
+	}
+	d.channels.deliver(m.topic, m.wire)
+}
+
+// firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
+func (d *dedup) firstPrimary(sender *ear) *ear {
+	for p, e := range d.channels.all {
+		if p.isOwnNode() && e.link.state == ready {
+			return e
+		}
+	}
+	return sender
+}
+
+// ended is told of each subscriber connection that has ended.
+func (d *dedup) ended(e *ear) {
+	if e == d.primary {
+		d.promote(d.furthestAhead())
+	}
+}
+
+// furthestAhead returns the connection that has the most messages that were not delivered; nil if none has any.
+func (d *dedup) furthestAhead() (best *ear) {
+	most := 0
+	for _, e := range d.channels.all {
+		if n := len(e.copies.ahead.entries); n > most {
+			best, most = e, n
+		}
+	}
+	return best
+}
+
+// promote makes a connection the primary. With nil, the sender of the next message is.
+func (d *dedup) promote(e *ear) {
+	d.primary = e
+	for e != nil && !e.copies.ahead.empty() {
+		d.deliver(e.copies.ahead.pop())
+	}
+}
+
+// compare replaces a primary that hangs, and forgets the messages that a working connection is not going to send.
+func (d *dedup) compare() {
+	if next := d.furthestAhead(); next != nil && d.primary.silentFor(silenceShort) {
+		d.promote(next)
+	}
+
+	// What is ahead is kept only briefly, as it might be delivered twice. The hashes of what is behind keep a server that lags from that.
+	lp := d.channels.branch.loop
+	now := lp.now()
+	someAhead, someBehind := d.furthestAhead() != nil, false
+	for _, e := range d.channels.all {
+		log := &e.copies
+		if e != d.primary && len(log.behind.entries) > behindMax && e.silentFor(silenceShort) {
+			*log = copyLog{untracked: true}
+		}
+		someBehind = someBehind || !log.behind.empty()
+		holdsUp := someAhead && e == d.primary
+		if len(e.pings) > 0 || log.behind.empty() && !holdsUp {
+			continue
+		}
+		e.ping(func(_ []byte, heard bool) {
+			if heard {
+				d.caughtUp(e, now)
+			}
+		})
+	}
+	if someAhead || someBehind {
+		lp.soon(&d.timer, compareEvery)
+	}
+}
+
+// caughtUp is called when a server has answered a PING that was sent at a time.
+func (d *dedup) caughtUp(e *ear, askedAt int64) {
+	if e.awakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
+		e.copies.behind.forgetBefore(askedAt - int64(silenceLong))
+	}
+	if e != d.primary {
+		return
+	}
+	for _, other := range d.channels.all {
+		other.copies.ahead.forgetBefore(askedAt - int64(silenceShort))
+	}
+}
+
+// messageLog is a queue of messages that one connection has sent and another one is expected to send, perhaps in another order. A
+// message that has been matched stays in entries until it is the oldest. The zero value is empty.
+type messageLog struct {
+	entries []loggedMessage // the first one is not matched
+	counts  map[uint64]matchCount
+}
+
+// loggedMessage is an entry of a messageLog.
+type loggedMessage struct {
+	at    int64
+	hash  uint64
+	topic topic
+	wire  []byte // nil if the message has been delivered
+}
+
+// matchCount counts the entries that have one hash. The oldest of them are the matched ones.
+type matchCount struct{ open, matched int }
+
+func (l *messageLog) empty() bool { return len(l.entries) == 0 }
+
+func (l *messageLog) add(m loggedMessage) {
+	if l.counts == nil {
+		l.counts = map[uint64]matchCount{}
+	}
+	count := l.counts[m.hash]
+	count.open++
+	l.counts[m.hash] = count
+	l.entries = append(l.entries, m)
+}
+
+// match takes the oldest message with a hash out, and reports whether there was one.
+func (l *messageLog) match(hash uint64) bool {
+	count := l.counts[hash]
+	if count.open == 0 {
+		return false
+	}
+	l.counts[hash] = matchCount{count.open - 1, count.matched + 1}
+	l.trim()
+	return true
+}
+
+// pop takes the oldest message out. The log is not empty.
+func (l *messageLog) pop() loggedMessage {
+	m := l.entries[0]
+	l.match(m.hash)
+	return m
+}
+
+// forgetBefore takes the messages out that are older than a time.
+func (l *messageLog) forgetBefore(at int64) {
+	for !l.empty() && l.entries[0].at < at {
+		l.pop()
+	}
+}
+
+// trim removes matched messages from the front of entries.
+func (l *messageLog) trim() {
+	for !l.empty() {
+		hash := l.entries[0].hash
+		count := l.counts[hash]
+		if count.matched == 0 {
+			return
+		}
+		count.matched--
+		if count == (matchCount{}) {
+			delete(l.counts, hash)
+		} else {
+			l.counts[hash] = count
+		}
+		l.entries[0] = loggedMessage{}
+		l.entries = l.entries[1:]
+	}
+}

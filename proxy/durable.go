@@ -1,0 +1,171 @@
+package proxy
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"kvorum/base/num"
+
+	"kvorum/resp"
+)
+
+// A server's WAIT is about the writes of the connection that sends it, and holds that connection up. The client's writes went through
+// a shared link, so the proxy first makes a change on a private link, which comes behind them in the server's stream, and then sends
+// WAIT there. The change is a key that one transaction sets and deletes: no client can read it.
+//
+// COMPAT: proxy-wait: the servers see this change.
+
+// markPrefix begins the name of that key.
+const markPrefix = "__kvorum_wait__:"
+
+// noteWrite remembers that a link has carried a write of the client.
+func (s *session) noteWrite(k *link) {
+	const linksMax = 64 // beyond it, links that have ended in order make room
+	if slices.Contains(s.wrote, k) {
+		return
+	}
+	if i := slices.IndexFunc(s.wrote, func(old *link) bool { return old.peer == k.peer && !old.lost }); i >= 0 {
+		last := len(s.wrote) - 1
+		s.wrote[i], s.wrote[last] = s.wrote[last], k
+		return
+	}
+	if len(s.wrote) >= linksMax { // one lost link says all that WAIT has to know
+		first := slices.IndexFunc(s.wrote, func(old *link) bool { return old.lost })
+		if first >= 0 {
+			s.wrote = append(s.wrote[:first+1], slices.DeleteFunc(s.wrote[first+1:], func(old *link) bool { return old.lost })...)
+		}
+	}
+	s.wrote = append(s.wrote, k)
+}
+
+// waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
+func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
+	b, t := j.branch, j.timeoutOf(r, args)
+	j.awaitRelease()
+	wrote, tried := j.wrote, b.layout
+	j.wrote = nil
+	var peers []*peer
+	unsure := false // a master has failed since a write: its successor may not have the write
+	for _, k := range wrote {
+		if k.lost || !slices.Contains(b.masters, k.peer) {
+			unsure = true
+		} else if !slices.Contains(peers, k.peer) {
+			peers = append(peers, k.peer)
+		}
+	}
+	if peers == nil {
+		j.awaitMasters()
+		peers = b.all
+	}
+	var least []int64
+	for _, p := range peers {
+		counts, problem, failed := j.waitAt(p, args, &t)
+		if problem != nil {
+			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
+				return j.waitForReplicas(r, args)
+			}
+			if failed && !t.broken {
+				return noAcknowledgements(r)
+			}
+			return problem
+		}
+		if least == nil {
+			least = counts
+		}
+		for i := range min(len(least), len(counts)) {
+			least[i] = min(least[i], counts[i])
+		}
+	}
+	if j.wrote = nil; unsure {
+		clear(least)
+	}
+	reply := []byte(nil)
+	if len(least) > 1 {
+		reply = resp.AppendArrayHead(nil, len(least))
+	}
+	for i, n := range least {
+		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted && !unsure {
+			j.wrote = wrote // the client may ask again
+		}
+		reply = append(reply, intReply(n)...)
+	}
+	return reply
+}
+
+// noAcknowledgements returns the reply to WAIT or WAITAOF when a master has failed: its successor may not have the client's writes.
+func noAcknowledgements(r *rule) []byte {
+	if r.spec.Name == "waitaof" {
+		return []byte("*2\r\n:0\r\n:0\r\n")
+	}
+	return intReply(0)
+}
+
+// waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply. failed says that the reason for
+// the error is a master that is down or has been demoted.
+func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
+	k, problem, why := j.readyLink(p, j.kind, true)
+	if k == nil {
+		return nil, problem, why == unable && !p.away.rejects
+	}
+	defer k.giveBack()
+	if problem, failed := j.mark(k); problem != nil {
+		return nil, problem, failed
+	}
+	w := j.waiter
+	if w == nil {
+		w = &waiter{}
+	}
+	if w.unblocked {
+		t.until = 0
+	}
+	if t.until != never {
+		args[t.at] = t.rest(j.loop.now())
+	}
+	e := newErrand(nil, false, args...)
+	q := j.send(k, e)
+	j.awaitWaiting(k, q, w, t, nil)
+	reply, why := j.result(e, k, q)
+	if isError(reply) {
+		return nil, reply, q.Lost || why == unable
+	}
+	numbers := elementsOf(reply)
+	if numbers == nil {
+		numbers = [][]byte{reply}
+	}
+	for _, text := range numbers[:min(len(numbers), len(args)-1)] {
+		n, _ := num.ParseInt64(textOf(text)) // what is no number counts as no replica
+		counts = append(counts, n)
+	}
+	return counts, nil, false
+}
+
+// mark makes a change through a private link, or returns an error reply. failed is as for waitAt.
+func (j *job) mark(k *link) (problem []byte, failed bool) {
+	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
+	problem = errorReply("server " + k.peer.server.title + " is not the master any more")
+	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
+		key := []byte(markPrefix + strconv.Itoa(n))
+		if j.branch.layout.options.Kind == Cluster && j.branch.masterOf(key) != k.peer {
+			continue
+		}
+		slots++
+		request := resp.AppendCommand(bytes.Clone(multiRequest), []byte("SET"), key, nil)
+		request = append(resp.AppendCommand(request, []byte("DEL"), key), execRequest...)
+		e := &errand{request: request, count: 4}
+		q := j.send(k, e)
+		j.awaitReply(k, q)
+		reply, why := j.result(e, k, q)
+		if !isError(reply) {
+			return nil, false
+		}
+		problem = errorReply("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(errorText(reply)))
+		if why != moved && why != asked {
+			return problem, q.Lost || why == unable
+		}
+	}
+	return problem, true
+}
+
+// isMark reports whether a key, or the channel or the text of a keyspace event, is about the change that WAIT makes.
+func isMark(b []byte) bool { return bytes.Contains(b, []byte(markPrefix)) }

@@ -1,0 +1,112 @@
+package proxy
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+// failed counts a failure of the server: a connection that was refused or has ended, or a reply that says that the
+// server cannot work. since is when the connection or the request began. One crash breaks the connections of all
+// event loops, and is one failure: what began before the newest failure is not counted.
+func (s *server) failed(since int64) {
+	pool := s.pool
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	o := pool.setup.options
+	if !o.Eject || since < s.failedAt || s.ejected || !pool.layout.hasMaster(s) {
+		return
+	}
+	s.failedAt = pool.proxy.net.Mono()
+	s.failures++
+	s.failing.Store(true)
+	if s.failures < o.FailureLimit {
+		return
+	}
+	s.ejected, s.ejectAt = true, time.Now()
+	pool.ejects++
+	pool.change()
+	probe := "PING"
+	if o.Memcached {
+		probe = "the request version"
+	}
+	meanwhile := [...]string{
+		Rehash:      "its keys go to the other servers",
+		Refuse:      "requests for its keys get an error",
+		ReadReplica: "reads of its keys go to its replicas, if it has any, and other requests get an error",
+	}
+	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: %s until it answers %s",
+		pool.name, s.title, s.failures, meanwhile[o.EjectPolicy], probe)
+	go s.awaitReturn(pool.background, o)
+}
+
+// hasMaster reports whether a server is the master of a shard.
+func (l *layout) hasMaster(s *server) bool {
+	for i := range l.shards {
+		if l.shards[i].master == s {
+			return true
+		}
+	}
+	return false
+}
+
+// ejectedTitles names the ejected servers for a message; "" if there is none.
+func (l *layout) ejectedTitles() string {
+	var titles []string
+	for _, sh := range l.shards {
+		if sh.ejected {
+			titles = append(titles, sh.master.title)
+		}
+	}
+	return strings.Join(titles, ", ")
+}
+
+// works notes that the server has answered a request.
+func (s *server) works() {
+	if !s.failing.Load() {
+		return
+	}
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	s.failures = 0
+	s.failing.Store(false)
+}
+
+// awaitReturn asks an ejected server again and again whether it answers, and gives it its keys back when it does.
+func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
+	for back := false; !back; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(max(o.RetryAfter, awayFor)):
+		}
+		back = s.answers(ctx, o)
+		s.pool.mu.Lock()
+		if back { // otherwise ejected stays as it is: a reload may have ended the ejection meanwhile
+			s.ejected, s.failures = false, 0
+			s.failing.Store(false)
+			s.pool.change()
+			if s.reported {
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again, and stays ejected until all proxies can use it", s.pool.name, s.title)
+			} else {
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.title)
+			}
+		}
+		back = back || !s.pool.layout.hasMaster(s) // a master that Sentinels have replaced is not asked any more
+		s.pool.mu.Unlock()
+	}
+}
+
+// answers reports whether the server answers PING, or as a memcached the request version.
+func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
+	if o.Memcached {
+		return s.tellsVersion(ctx, o.patience())
+	}
+	conn, err := s.access.Connect(ctx, s.address, o.patience())
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	reply, err := conn.Do("PING")
+	return err == nil && !reply.IsError()
+}

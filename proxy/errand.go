@@ -1,0 +1,317 @@
+package proxy
+
+import (
+	"bytes"
+	"cmp"
+
+	"kvorum/proxy/codis"
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// errand is one or several requests that a job sends to the master of a key, and sends again until they are executed or its time is up.
+type errand struct {
+	key     []byte
+	request []byte
+	count   int    // requests in request; the reply to the last one is the result
+	reads   bool   // the requests change nothing
+	message bool   // a request publishes a message, which a withheld reply does not take back
+	script  []byte // name of the script that the request runs, or nil
+	before  []byte // further requests whose replies do not matter; they go first
+	extra   int    // requests in before
+
+	// own is set for requests that need a link for themselves. It gets the link, and returns the question that it has asked.
+	own func(k *link) *order.Question
+
+	grown func(q *order.Question) // order.Question.Grown of each attempt
+
+	impatient bool            // run follows redirections, but does not wait for a master
+	asked     *order.Question // that of the newest attempt; nil if it has not been sent
+	sentTo    *peer           // the server of the newest attempt
+
+	kind *linkKind // not nil: the kind of link, instead of the client's
+
+	to     *peer // not nil: the node that a redirection has named
+	asking bool  // ASKING goes first
+
+	slot *codis.Slot // not nil: the errand is sent only while this is the state of its key's slot
+}
+
+// newErrand returns the errand for one request.
+func newErrand(key []byte, reads bool, args ...[]byte) *errand {
+	return &errand{key: key, request: resp.AppendCommand(nil, args...), count: 1, reads: reads}
+}
+
+// replyLost reports whether the newest attempt may have been executed although its link has ended before the reply.
+func (e *errand) replyLost() bool { return e.asked != nil && e.asked.Lost && !e.asked.Unsent }
+
+// words returns texts as the arguments of a request.
+func words(texts ...string) [][]byte {
+	args := make([][]byte, len(texts))
+	for i, t := range texts {
+		args[i] = []byte(t)
+	}
+	return args
+}
+
+// hopsAtOnce is how many redirections in a row are followed without a pause.
+const hopsAtOnce = 3
+
+// run carries an errand out and returns its result, or an error reply.
+func (j *job) run(e *errand) []byte {
+	reply, _ := j.runOrGiveUp(e)
+	return reply
+}
+
+// runOrGiveUp does what run does. If it gives up on an errand that has not been executed, it also returns the last refusal.
+func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
+	for try := 0; ; try++ {
+		tried, p := j.branch.layout, e.to
+		var reply []byte
+		var why refusal
+		if e.slot = tried.slotOf(e.key); e.slot != nil {
+			p, reply, why = j.attemptInSlot(e)
+		} else {
+			p = cmp.Or(p, j.branch.masterOf(e.key))
+			reply, why = j.attempt(e, p)
+		}
+		if why == outdated {
+			continue
+		}
+		if why == notRefused {
+			j.since = j.loop.now()
+			return reply, notRefused
+		}
+		if !j.prepareAgain(e, p, reply, why, try, tried) {
+			return forClient(reply, tried.options), why
+		}
+	}
+}
+
+// prepareAgain prepares the next attempt after a server has refused an errand, and returns false if there is to be none. try counts
+// the attempts before the refused one; tried is the layout that it was made with.
+func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try int, tried *layout) bool {
+	b := j.branch
+	if why == noScript {
+		text := b.findScript(e.script)
+		if text == nil || e.extra > 0 {
+			return false
+		}
+		e.before, e.extra = resp.AppendCommand(nil, []byte("SCRIPT"), []byte("LOAD"), text), 1
+		return true
+	}
+	if !b.layout.options.follows() {
+		return false
+	}
+	e.to, e.asking = nil, false
+	until := b.patientUntil(j.since)
+	if why == unable {
+		p.fails(j.loop.now())
+		until = p.patientUntil(j.since)
+	}
+	if why == moved {
+		b.pool.hurry()
+	}
+	if address := redirection(reply, p.address()); (why == moved || why == asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
+		e.to, e.asking = b.peerAt(address), why == asked
+		return true
+	}
+	if j.gone || e.impatient || j.loop.now() >= until {
+		return false
+	}
+	j.pause(try, until, tried)
+	return !j.gone
+}
+
+// attempt sends an errand to a server once.
+func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
+	e.asked, e.sentTo = nil, p
+	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
+	if k == nil {
+		return problem, why
+	}
+	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
+		return nil, outdated
+	}
+	if e.own != nil {
+		e.asked = e.own(k)
+	} else {
+		e.asked = j.send(k, e)
+		j.awaitReply(k, e.asked)
+	}
+	return j.result(e, k, e.asked)
+}
+
+// errGone is the reply that a job has when its client is gone.
+var errGone = []byte("-ERR the client is gone\r\n")
+
+// readyLink returns a link to a server that is ready: a private one, or the one that clients share. Otherwise
+// it returns an error reply, and whether another attempt may succeed.
+func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []byte, why refusal) {
+	if own {
+		k, problem = p.borrow(kind)
+	} else {
+		k, problem = p.link(kind)
+	}
+	if k == nil {
+		return nil, problem, unable
+	}
+	if k.state == ready {
+		return k, nil, notRefused
+	}
+	begun := j.loop.now()
+	k.jobs = append(k.jobs, j)
+	until := p.patientUntil(begun)
+	if !j.branch.layout.options.follows() {
+		until = j.replyLimit()
+	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
+		until = j.branch.patientUntil(begun)
+	}
+	j.await(until, func() bool { return k.state >= ready })
+	j.delayed += j.loop.now() - begun
+	switch {
+	case j.gone:
+		problem, why = errGone, notRefused
+	case k.state == ready:
+		return k, nil, notRefused
+	case k.refusal != nil && (k.kind.login != nil || k.kind.db != 0):
+		problem, why = k.refusal, notRefused
+	case k.state == broken:
+		problem, why = k.ending, unable
+	default:
+		problem, why = errorReply(noConnection+p.server.title+": it does not answer"), unable
+	}
+	if k.jobs = without(k.jobs, j); own {
+		k.close()
+	}
+	return nil, problem, why
+}
+
+// askingRequest lets a node answer the next request, or the next transaction, for a slot that is moving to it.
+var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
+
+// send sends the requests of an errand through a link.
+func (j *job) send(k *link, e *errand) *order.Question {
+	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
+	k.send(e.before)
+	if e.asking {
+		k.send(askingRequest)
+		count++
+	}
+	k.send(e.request)
+	k.Ask(q, count, len(e.request), j.loop.now())
+	k.count(count, len(e.before)+len(e.request))
+	return q
+}
+
+// replyLimit returns until when the reply to a request that is sent now may take.
+func (j *job) replyLimit() int64 {
+	if timeout := j.branch.layout.options.replyTimeout(); timeout > 0 {
+		return j.loop.now() + timeout
+	}
+	return never
+}
+
+// awaitReply waits until a question has its reply, or has failed because the reply is late, or until the client is gone.
+func (j *job) awaitReply(k *link, q *order.Question) {
+	done, since := func() bool { return q.Done }, j.loop.now()
+	if k.kind.use == private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other links
+		k.timeOut(since)
+	}
+	j.await(never, done)
+}
+
+// result returns the result of an errand, and why it was not executed. It notes a write for WAIT.
+func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why refusal) {
+	if !e.reads && !q.Unsent {
+		j.noteWrite(k)
+	}
+	switch {
+	case !q.Done:
+		return errGone, notRefused
+	case q.Lost && (q.Unsent || e.reads):
+		return q.Reply, unable
+	case q.Lost:
+		j.loss = q.Reply
+		return q.Reply, notRefused
+	}
+	j.served = k
+	o := j.branch.layout.options
+	if e.count == 1 && e.extra == 0 && !e.asking {
+		return q.Reply, e.refusalOf(q.Reply, o)
+	}
+	all := cutReplies(q.Reply)
+	all = all[len(all)-e.count:]
+	last := all[len(all)-1]
+	if e.count == 1 || last[0] != '-' {
+		return last, e.refusalOf(last, o)
+	}
+	if isWithheld(last) && (all[0][0] != '-' || isWithheld(all[0])) { // the error stands for the whole transaction
+		return last, e.refusalOf(last, o)
+	}
+	if all[0][0] == '-' { // MULTI was refused, so the server may have executed the commands one by one
+		return all[0], notRefused
+	}
+	for _, r := range all {
+		if why := refusalOf(r, o); why != notRefused {
+			return r, why
+		}
+	}
+	for _, r := range all[:len(all)-1] {
+		if r[0] == '-' { // the proxy has said QUEUED to this command, so only the reply to EXEC can tell the reason
+			return append([]byte(execRefused), r[1:]...), notRefused
+		}
+	}
+	return last, notRefused
+}
+
+// refusalOf returns what the reply to an errand's last request means.
+func (e *errand) refusalOf(reply []byte, o *PoolOptions) refusal {
+	if e.message && isWithheld(reply) {
+		return notRefused
+	}
+	return refusalOf(reply, o)
+}
+
+// cutReplies returns the replies that lie one behind the other in b.
+func cutReplies(b []byte) (all [][]byte) {
+	for len(b) > 0 {
+		var c resp.ReplyCutter
+		n, ended, _ := c.Next(b) // the link has checked the replies
+		if !ended {
+			break
+		}
+		all, b = append(all, b[:n:n]), b[n:]
+	}
+	return all
+}
+
+// elementsOf returns the elements of a reply that is an array, a set or a map; nil for any other reply.
+func elementsOf(reply []byte) [][]byte {
+	if reply[0] != '*' && reply[0] != '~' && reply[0] != '%' {
+		return nil
+	}
+	return cutReplies(reply[bytes.IndexByte(reply, '\n')+1:])
+}
+
+// textOf returns the text of a reply that is a string, a status or a number.
+func textOf(reply []byte) []byte {
+	line := bytes.IndexByte(reply, '\n') + 1
+	switch {
+	case isNull(reply):
+		return nil
+	case reply[0] == '$':
+		return reply[line : len(reply)-2]
+	case reply[0] == '=':
+		return reply[min(line+len("txt:"), len(reply)-2) : len(reply)-2]
+	}
+	return reply[1:max(line-2, 1)]
+}
+
+// isNull reports whether a reply is the null of either protocol.
+func isNull(reply []byte) bool {
+	return reply[0] == '_' || (reply[0] == '$' || reply[0] == '*') && reply[1] == '-'
+}
+
+// isError reports whether a reply is an error.
+func isError(reply []byte) bool { return reply[0] == '-' }

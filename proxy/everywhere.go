@@ -1,0 +1,190 @@
+package proxy
+
+import (
+	"bytes"
+	"cmp"
+	"math/rand/v2"
+	"slices"
+
+	"kvorum/base/num"
+
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// Commands that every master gets, and how their replies become one.
+
+// awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
+func (j *job) awaitMasters() {
+	b := j.branch
+	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.all, b.nobody)) && !j.gone; try++ {
+		b.nobody.fails(j.loop.now())
+		until := b.nobody.patientUntil(j.since)
+		if j.loop.now() >= until {
+			return
+		}
+		j.pause(try, until, b.layout)
+	}
+}
+
+// awaitRelease waits while a move holds the requests, for as long as a request may wait.
+func (j *job) awaitRelease() {
+	if j.branch.layout.held {
+		j.awaitMasters()
+	}
+}
+
+// askMasters does what askEach does for all masters. They are asked once more if one has not answered because the keys have moved meanwhile.
+func (j *job) askMasters(e *errand) (replies [][]byte, why []refusal) {
+	for {
+		j.awaitMasters()
+		tried := j.branch.layout
+		if replies, why = j.askEach(j.branch.all, e); !slices.Contains(why, unable) || !j.overtaken(tried) {
+			return replies, why
+		}
+	}
+}
+
+// askEach sends a request to some servers at the same time, and returns for each the reply, and why it has not executed the request.
+func (j *job) askEach(peers []*peer, e *errand) (replies [][]byte, why []refusal) {
+	replies, why = make([][]byte, len(peers)), make([]refusal, len(peers))
+	links, questions := make([]*link, len(peers)), make([]*order.Question, len(peers))
+	for _, p := range peers {
+		p.link(j.kind) // missing links are made side by side
+	}
+	for i, p := range peers {
+		if links[i], replies[i], why[i] = j.readyLink(p, j.kind, false); links[i] != nil {
+			questions[i] = j.send(links[i], e)
+		}
+	}
+	for i, k := range links {
+		if k != nil {
+			j.awaitReply(k, questions[i])
+			replies[i], why[i] = j.result(e, k, questions[i])
+		}
+	}
+	return replies, why
+}
+
+// askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
+func (j *job) askAll(reads bool, args [][]byte) [][]byte {
+	return j.askAllFor(newErrand(nil, reads, args...))
+}
+
+// askAllFor does what askAll does for an errand.
+func (j *job) askAllFor(e *errand) [][]byte {
+	b := j.branch
+	answers := map[*peer][]byte{}
+	for try := 0; ; try++ {
+		j.awaitRelease()
+		tried, masters := b.layout, b.all
+		open := slices.DeleteFunc(slices.Clone(masters), func(p *peer) bool { return answers[p] != nil })
+		replies, why := j.askEach(open, e)
+		var failure []byte
+		until := int64(never)
+		for i, p := range open {
+			if why[i] != unable {
+				answers[p] = replies[i]
+				continue
+			}
+			p.fails(j.loop.now())
+			failure, until = replies[i], min(until, p.patientUntil(j.since))
+		}
+		if failure == nil {
+			var all [][]byte
+			for _, p := range masters {
+				all = append(all, answers[p])
+			}
+			return all
+		}
+		if !tried.options.follows() || j.gone || j.loop.now() >= until {
+			return [][]byte{failure}
+		}
+		j.pause(try, until, tried)
+	}
+}
+
+// everywhere serves a command that all masters execute.
+func (j *job) everywhere(r *rule, args [][]byte) []byte {
+	if r.spec.Name == "swapdb" && j.branch.layout.options.DB != 0 {
+		return lineReply(errOneDatabase)
+	}
+	return r.merge(nil, j.askAll(r.reads, args), nil)
+}
+
+// flushAll serves FLUSHALL. In a pool whose clients have one database, the other databases belong to somebody else.
+func (j *job) flushAll(_ *rule, args [][]byte) []byte {
+	if j.branch.layout.options.DB != 0 {
+		args[0] = []byte("FLUSHDB")
+	}
+	return order.First(nil, j.askAll(false, args), nil)
+}
+
+// failure returns the first answer that is an error, nil if there is none.
+func failure(answers [][]byte) []byte {
+	if i := slices.IndexFunc(answers, isError); i >= 0 {
+		return answers[i]
+	}
+	return nil
+}
+
+// joined is the order.Merge for arrays: it returns the elements of all.
+func joined(dst []byte, answers [][]byte, _ []uint16) []byte {
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	count := 0
+	for i, answer := range answers {
+		n, _ := num.ParseInt64(textOf(answer)) // the link has checked the header
+		count, answers[i] = count+int(n), answer[bytes.IndexByte(answer, '\n')+1:]
+	}
+	return slices.Concat(slices.Insert(answers, 0, resp.AppendArrayHead(dst, count))...)
+}
+
+// union does what joined does, and leaves out the elements that have come before.
+func union(dst []byte, answers [][]byte, _ []uint16) []byte {
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	var all [][]byte
+	for _, answer := range answers {
+		all = append(all, elementsOf(answer)...)
+	}
+	slices.SortFunc(all, bytes.Compare)
+	all = slices.CompactFunc(all, bytes.Equal)
+	return append(resp.AppendArrayHead(dst, len(all)), bytes.Join(all, nil)...)
+}
+
+// byNumber compares two replies that are numbers.
+func byNumber(a, b []byte) int {
+	x, _ := num.ParseInt64(textOf(a)) // what is no number counts as 0
+	y, _ := num.ParseInt64(textOf(b))
+	return cmp.Compare(x, y)
+}
+
+// largest is the order.Merge for numbers of which the largest counts.
+func largest(_ []byte, answers [][]byte, _ []uint16) []byte {
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	return slices.MaxFunc(answers, byNumber)
+}
+
+// smallest is the order.Merge for numbers of which the smallest counts.
+func smallest(_ []byte, answers [][]byte, _ []uint16) []byte {
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	return slices.MinFunc(answers, byNumber)
+}
+
+// anyOne is the order.Merge for RANDOMKEY.
+func anyOne(_ []byte, answers [][]byte, _ []uint16) []byte {
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	if keys := slices.DeleteFunc(slices.Clone(answers), isNull); len(keys) > 0 {
+		return keys[rand.IntN(len(keys))]
+	}
+	return answers[0]
+}

@@ -1,0 +1,121 @@
+package proxy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"kvorum/base/hist"
+
+	"kvorum/proxy/stats"
+)
+
+// PoolFigures are the figures of a pool, summed over all event loops.
+type PoolFigures struct {
+	Name                          string
+	Clients, Waiting, Subscribers int   // all clients now; clients that wait for keys or replicas; clients with subscriptions
+	ClosedClients                 int64 // connections of clients that have ended
+	ForwardErrors                 int64 // requests that could not be sent to a server
+	Ejects                        int64
+	ShardsWithoutMaster           int
+	Servers                       []*ServerFigures           // the servers that the pool has now, by address in ascending order
+	Latency                       map[string]*hist.Histogram // microseconds until the reply, by command
+	Cache                         *CacheFigures              // nil if the pool has no cache of replies
+}
+
+// ServerFigures are the figures of a server of a pool.
+type ServerFigures struct {
+	Address      string
+	Replica      bool
+	Up           bool // the server is not ejected, and the newest attempt to connect has not failed
+	stats.Server      // counters; Name is empty
+}
+
+// Figures returns the figures of all pools, as of now. Any goroutine may call it after Start; it waits for the event loops.
+func (p *Proxy) Figures() (all []*PoolFigures) {
+	for _, pool := range p.allPools() {
+		f := pool.figures()
+		done := make(chan struct{})
+		for _, lp := range p.loops {
+			if lp.net.Post(func() { pool.branches[lp.net.ID].addFigures(f); done <- struct{}{} }) {
+				<-done
+			}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// figures returns what all event loops share.
+func (pool *Pool) figures() *PoolFigures {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Latency: map[string]*hist.Histogram{}}
+	if pool.setup.options.Cache != nil {
+		f.Cache = &CacheFigures{}
+	}
+	servers := map[string]*ServerFigures{}
+	for _, sh := range pool.layout.shards {
+		for _, r := range sh.readers {
+			servers[r.address] = &ServerFigures{Address: r.address, Replica: true, Up: true}
+		}
+		if sh.master == nil {
+			f.ShardsWithoutMaster++
+		} else {
+			servers[sh.master.address] = &ServerFigures{Address: sh.master.address, Up: !sh.ejected}
+		}
+	}
+	f.Servers = slices.SortedFunc(maps.Values(servers), func(a, b *ServerFigures) int { return cmp.Compare(a.Address, b.Address) })
+	return f
+}
+
+// addFigures adds the figures of the event loop, which calls it.
+func (b *branch) addFigures(f *PoolFigures) {
+	b.eachClient(func(s *session) {
+		if f.Clients++; s.waits() {
+			f.Waiting++
+		}
+		if s.topics != nil {
+			f.Subscribers++
+		}
+	})
+	if f.Cache != nil {
+		b.replyCache.addTo(f.Cache)
+	}
+	f.ClosedClients += b.counts.ClientEOFs
+	f.ForwardErrors += b.counts.ForwardErrors
+	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })
+	for s, p := range b.peers {
+		at, ok := slices.BinarySearchFunc(f.Servers, s.address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
+		if ok {
+			f.Servers[at].Up = f.Servers[at].Up && p.away.reply == nil
+			p.addCounts(&f.Servers[at].Server)
+		}
+	}
+}
+
+// eachLatency calls f with each histogram of the event loop. Servers that the pool has lost are included, so that no count ever falls.
+func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
+	for command, h := range b.retired {
+		f(command, h)
+	}
+	for _, p := range b.peers {
+		p.eachLatency(f)
+	}
+}
+
+// eachLatency calls f with the histogram of each command that a server has executed.
+func (p *peer) eachLatency(f func(command string, h *hist.Histogram)) {
+	for id, h := range p.latency {
+		if h != nil {
+			f(p.branch.loop.names[id], h)
+		}
+	}
+}
+
+func merge(byCommand map[string]*hist.Histogram, command string, h *hist.Histogram) {
+	if byCommand[command] == nil {
+		byCommand[command] = hist.New()
+	}
+	byCommand[command].Merge(h)
+}

@@ -1,0 +1,267 @@
+package proxy
+
+import (
+	"kvorum/base/slot"
+
+	"kvorum/acl"
+	"kvorum/netloop"
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// A client of the plain port is a client of the server and a session of the proxy. While the session waits for nothing, the server
+// executes requests for its own keys directly, as for any client. So neither way overtakes the other.
+//
+// A pipeline that mixes own and other keys takes the session's way as a whole: the node's part then travels with the parts of other
+// clients, and the client gets its replies in fewer writes.
+//
+// The node may lose a slot between Direct and the execution. Recover then puts the requests into the session's queue as if a link had
+// carried them, and the refused ones are sent again like any others. Retry does the same for reads whose replies the server withholds later,
+// because it has ceased to be the master before they were committed (min-sync-replicas).
+
+// Host is the server's record of a client of the plain port. It is the Data of the client's connection.
+type Host interface {
+	// Guest returns what Welcome has returned; nil for a client of another port.
+	Guest() *Guest
+	// LogIn makes the client a user of the node, or returns the error. user is "" for AUTH with a password alone.
+	LogIn(user, password string) (refusal string)
+	// LogOut makes the client the user default, and reports whether this user needs no password.
+	LogOut() (known bool)
+	// Permissions returns those of the client's user at the node; nil if they allow everything.
+	Permissions() *acl.Rules
+	// Traffic returns the bytes of the requests that the node has executed directly, and of their replies.
+	Traffic() (in, out uint64)
+}
+
+// Guest is a client of the plain port. Only its event loop may use it.
+type Guest struct {
+	session *session
+	late    *order.Link // not nil while the server owes replies to requests that Recover has taken
+	kept    []byte      // copy of the requests of the newest Run, if Keep has been called for it
+}
+
+// Welcome returns the Guest for a new connection, whose Data is its Host.
+func (n *Node) Welcome(c *netloop.Conn) *Guest {
+	s := newSession(n.pool.branches[c.Loop().ID], c)
+	s.welcome()
+	return &Guest{session: s}
+}
+
+// sessionOf returns the session of a connection, nil if the connection is not that of a client of the proxy.
+func sessionOf(c *netloop.Conn) *session {
+	switch d := c.Data.(type) {
+	case *session:
+		return d
+	case Host:
+		if g := d.Guest(); g != nil {
+			return g.session
+		}
+	}
+	return nil
+}
+
+// welcomeAtNode does what welcome does, for a client of the plain port.
+func (s *session) welcomeAtNode(host Host) {
+	if s.known, s.anonymous = host.LogOut(), false; s.known {
+		s.kind.login = nobodyLoggedIn
+	}
+}
+
+// checkAtNode does what checkAtServer does, for a client of the plain port: the node itself decides who may use its port.
+func (s *session) checkAtNode(host Host, who credentials) (*login, []byte) {
+	if refusal := host.LogIn(who.user, who.password); refusal != "" {
+		return nil, lineReply(refusal)
+	}
+	return s.branch.remember(who), nil
+}
+
+// Serve does what netloop.Handler.Serve does: the session gets the requests.
+func (g *Guest) Serve(in []byte) (consumed, need int) { return g.session.serve(in) }
+
+// Closed must be called when the connection has ended.
+func (g *Guest) Closed() {
+	g.session.closed()
+	g.session.loop.runJobsSoon()
+}
+
+// Subscribed reports whether the client has subscriptions.
+func (g *Guest) Subscribed() bool { return g.session.topics != nil }
+
+// Busy reports whether a request of the client has no reply yet.
+func (g *Guest) Busy() bool { return !g.session.Idle() || g.session.job != nil }
+
+// Alone reports whether all requests of the client have their replies. If not, the client is served again when they have.
+func (g *Guest) Alone() bool { return g.session.alone() }
+
+// Choices returns what the client has chosen by SELECT, HELLO and CLIENT NO-TOUCH.
+func (g *Guest) Choices() (db int, proto uint8, noTouch bool) {
+	kind := &g.session.kind
+	return int(kind.db), kind.proto, kind.noTouch
+}
+
+// Run is requests at the front of a client's input that the server executes directly.
+type Run struct {
+	Requests, Bytes int
+	writes          bool
+}
+
+const (
+	runMin = 16 // requests for own keys that are executed directly although other requests follow them
+	// runBytesMax is the size in bytes of a Run of several requests. The server may destroy a very large request that it executes, so
+	// such a request must not share a Run with one that Recover has to read.
+	runBytesMax = 64 << 10
+)
+
+// Direct returns the requests at the front of the input that the server may execute directly; there may be none. own has the slots that
+// the node serves and that are not moving.
+func (g *Guest) Direct(in []byte, own *slot.Set) (run Run) {
+	s := g.session
+	lp := s.loop
+	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfLink(s.branch) == nil {
+		return Run{}
+	}
+	var parser resp.Parser
+	for run.Bytes < len(in) {
+		n, ok, _, _ := parser.Next(in[run.Bytes:], &lp.request, &lp.limits) // the session reports what is no request
+		if !ok || run.Requests > 0 && run.Bytes+n > runBytesMax {
+			break
+		}
+		args := lp.request.Args
+		r := s.branch.ruleOf(args)
+		if r == nil || lp.request.Inline || !lp.hasOwnKeys(r, args, own) {
+			if run.Requests < runMin {
+				return Run{}
+			}
+			break
+		}
+		run.Requests, run.Bytes, run.writes, s.last = run.Requests+1, run.Bytes+n, run.writes || !r.reads, r.id
+	}
+	return run
+}
+
+// completes reports whether the input has the end of the request that the session's parser has begun. The parser goes on where it has
+// stopped, so a request that comes in many pieces is not read again for each of them.
+func (s *session) completes(in []byte) bool {
+	parser := s.parser
+	_, ok, _, _ := parser.Next(in, &s.loop.request, &s.loop.limits)
+	if ok {
+		s.parser.Reset()
+	}
+	return ok
+}
+
+// hasOwnKeys reports whether a request needs nothing of the proxy, and all its keys have the same slot, which is one of a set. Scripts
+// need the proxy, which loads them where they are missing.
+func (lp *loop) hasOwnKeys(r *rule, args [][]byte, own *slot.Set) bool {
+	if r.way > inParts || !r.keyed || r.spec.RunsScripts || !r.spec.ArityOK(len(args)) {
+		return false
+	}
+	if r.oneKey && r.first > 0 && r.first < len(args) {
+		return own.Has(slot.Of(args[r.first]))
+	}
+	keys := lp.keysOf(r, args)
+	if len(keys) == 0 {
+		return false
+	}
+	at := slot.Of(keys[0])
+	for _, key := range keys[1:] {
+		if slot.Of(key) != at {
+			return false
+		}
+	}
+	return own.Has(at)
+}
+
+// First returns the first request of the input as a Run, whatever its keys are. It is for a request of an earlier Run that the server
+// has begun and wants to get once more.
+func (g *Guest) First(in []byte) Run {
+	var parser resp.Parser
+	lp := g.session.loop
+	n, _, _, _ := parser.Next(in, &lp.request, &lp.limits) // after an error the server gets all input, and finds the error too
+	if n == 0 {
+		n = len(in)
+	}
+	return Run{Requests: 1, Bytes: n, writes: true}
+}
+
+// Ran is told that the server has executed count requests of a Run.
+func (g *Guest) Ran(run Run, count int) {
+	s := g.session
+	g.kept = g.kept[:0]
+	s.requests, s.seen = s.requests+uint64(count), s.loop.net.Now
+	if !run.writes {
+		return
+	}
+	if k, n := s.loop.proxy.node.selfLink(s.branch), len(s.wrote); k != nil && (n == 0 || s.wrote[n-1] != k) {
+		s.noteWrite(k)
+	}
+}
+
+// Recover looks at the replies to the requests of a Run that the server has consumed; the last reply may be missing. It reports whether
+// the node has refused a request that may succeed later or elsewhere. The client must not get these replies then: they have to go to
+// Take, and so has the missing one.
+func (g *Guest) Recover(requests, replies []byte) bool {
+	refused := false
+	for _, reply := range cutReplies(replies) {
+		refused = refused || g.Refuses(reply)
+	}
+	if refused {
+		g.expect(requests)
+	}
+	return refused
+}
+
+// Keep copies the requests of a Run that only reads, for Retry. The server has executed them, and has made all their replies.
+func (g *Guest) Keep(run Run, requests []byte) {
+	if !run.writes && len(requests) <= runBytesMax {
+		g.kept = append(g.kept, requests...)
+	}
+}
+
+// Retry is told that the server withholds all replies to the newest Run, which has changed nothing. It reports whether the Guest has the
+// requests. The errors in place of the replies have to go to Take then, and the requests are sent again.
+func (g *Guest) Retry() bool {
+	if g.late == nil && len(g.kept) > 0 {
+		g.expect(g.kept)
+	}
+	return g.late != nil
+}
+
+// expect puts requests that the server has consumed into the session's queue. Their replies come through Take.
+func (g *Guest) expect(requests []byte) {
+	s := g.session
+	lp := s.loop
+	g.late = &order.Link{}
+	g.late.Init(&lp.calls, g)
+	var parser resp.Parser
+	for len(requests) > 0 {
+		n, _, _, _ := parser.Next(requests, &lp.request, &lp.limits) // Direct has checked the requests
+		r := s.branch.ruleOf(lp.request.Args)
+		g.late.Expect(&s.Client, &order.Request{Bytes: requests[:n], Now: lp.net.Now, Command: r.id, Again: order.IfNotDone})
+		requests = requests[n:]
+	}
+}
+
+// Recovers reports whether the server's replies have to go to Take.
+func (g *Guest) Recovers() bool { return g.late != nil }
+
+// Take gets replies, or a piece of one, after Recover or Retry.
+func (g *Guest) Take(replies []byte) {
+	if len(replies) == 0 {
+		return
+	}
+	if _, err := g.late.Take(replies); err != nil {
+		g.session.conn.Close()
+	} else if g.late.Idle() {
+		g.late = nil
+	}
+	g.session.loop.runJobsSoon()
+}
+
+// Refuses implements order.Observer.
+func (g *Guest) Refuses(reply []byte) bool {
+	return refusalOf(reply, g.session.branch.layout.options) != notRefused
+}
+
+// Answered implements order.Observer.
+func (*Guest) Answered(*order.Client, uint16, int, int64, []byte) {}

@@ -1,0 +1,187 @@
+package proxy
+
+import (
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"kvorum/base/slot"
+
+	"kvorum/proxy/codis"
+	"kvorum/proxy/place"
+	"kvorum/route/view"
+)
+
+// layout says which server has each key of a pool. It never changes: a failover, an ejection or a new file makes another one.
+type layout struct {
+	*setup
+	shards []shard
+	places *place.Map // with Rehash, without the ejected servers; nil for a cluster and for Codis
+	codis  *slotTable // nil unless the pool is of the kind Codis
+	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
+	// blocks has for each blockSlots slots what slots has for all of them, or 0 if they differ. It stays in the processor's cache.
+	blocks [slot.Count / blockSlots]uint16
+	stamp  uint32        // checksum of the masters' addresses and their keys
+	held   bool          // no key has a master until the entry of a move says where the keys are
+	hold   time.Duration // how long the end of a move may keep the layout held
+
+	sharedStamp uint32 // as stamp, and the same in all proxies of a deployment: the masters of a cluster count by their node IDs
+}
+
+// shard is a part of the keys with its servers.
+type shard struct {
+	master  *server   // nil while no master is known
+	readers []*server // servers that answer commands that only read; empty: the master does
+	ejected bool
+}
+
+func (a shard) equal(b shard) bool {
+	return a.master == b.master && a.ejected == b.ejected && slices.Equal(a.readers, b.readers)
+}
+
+// equal reports whether two layouts are known to be the same. Those of Codis never are.
+func (l *layout) equal(other *layout) bool {
+	return l.setup == other.setup && l.stamp == other.stamp && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
+		slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
+}
+
+// blockSlots is how many slots one element of layout.blocks stands for.
+const blockSlots = 64
+
+// noSlots is the slots of a cluster that has not answered yet.
+var noSlots = make([]uint16, slot.Count)
+
+// placeOf returns a number that is the same for keys that one command may name together: the slot in a cluster, else the shard.
+// It is -1 if all servers are ejected, or if the key's slot of Codis is locked, moving or offline.
+func (l *layout) placeOf(key []byte) int {
+	switch {
+	case l.places != nil:
+		return l.places.Find(key)
+	case l.codis != nil:
+		return int(l.codis.places[codis.SlotOf(key)])
+	}
+	return slot.Of(key)
+}
+
+// shardOf returns the shard of a place, -1 if it has none.
+func (l *layout) shardOf(place int) int {
+	if l.slots == nil {
+		return place
+	}
+	if n := l.blocks[place/blockSlots]; n != 0 {
+		return int(n) - 1
+	}
+	return int(l.slots[place]) - 1
+}
+
+// placeCount returns the number of places.
+func (l *layout) placeCount() int { return max(len(l.slots), len(l.shards)) }
+
+// lay returns the layout that follows from the options, the view and the ejections. pool.mu is held.
+func (pool *Pool) lay() *layout {
+	l := &layout{setup: pool.setup, places: pool.setup.places, held: pool.entryAwaited || pool.holding, hold: pool.entry.Hold()}
+	o, before := l.options, pool.servers
+	pool.servers = map[serverKey]*server{}
+	serverAt := func(name, address string) *server {
+		key := serverKey{name, address}
+		if pool.servers[key] == nil {
+			if pool.servers[key] = before[key]; before[key] == nil {
+				pool.servers[key] = newServer(pool, o, key)
+			}
+		}
+		return pool.servers[key]
+	}
+	if o.Kind == Codis {
+		l.stamp = crc32.ChecksumIEEE(l.laySlots(pool.slots, serverAt))
+		l.sharedStamp = l.stamp
+		return l
+	}
+	var ejected []bool
+	var sum, ids, slots []byte
+	for i, known := range pool.knownShards() {
+		name := ""
+		if o.Kind != Cluster {
+			name = o.Place.Servers[i].Name
+		}
+		var sh shard
+		if known.Master.Address != "" {
+			sh.master = serverAt(name, known.Master.Address)
+			sh.ejected = sh.master.ejected || sh.master.reported
+		}
+		for _, address := range readersOf(&known, o, sh.ejected) {
+			sh.readers = append(sh.readers, serverAt(name, address))
+		}
+		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
+		if sum = append(sum, ' '); !sh.ejected {
+			sum = append(sum, known.Master.Address...)
+		}
+		ids = append(ids, ' ')
+		if sh.master != nil {
+			ids = append(ids, known.Name...)
+		}
+	}
+	if o.Kind == Cluster {
+		if l.slots = noSlots; pool.view != nil {
+			l.slots = pool.view.Slots
+		}
+		for _, n := range l.slots {
+			slots = append(slots, byte(n), byte(n>>8))
+		}
+		for i := range l.blocks {
+			if block := l.slots[i*blockSlots:][:blockSlots]; slices.Min(block) == slices.Max(block) {
+				l.blocks[i] = block[0]
+			}
+		}
+	} else if o.EjectPolicy == Rehash && slices.Contains(ejected, true) {
+		l.places = l.places.Without(ejected)
+	}
+	l.stamp = crc32.ChecksumIEEE(append(sum, slots...))
+	l.sharedStamp = l.stamp
+	if o.Kind == Cluster {
+		l.sharedStamp = crc32.ChecksumIEEE(append(ids, slots...))
+	}
+	return l
+}
+
+// knownShards returns the shards as far as they are known. pool.mu is held.
+func (pool *Pool) knownShards() []view.Shard {
+	o := pool.setup.options
+	var all []view.Shard
+	if o.Kind != Cluster {
+		all = make([]view.Shard, len(o.Place.Servers))
+	}
+	if pool.view != nil {
+		all = slices.Clone(pool.view.Shards)
+	}
+	if o.Kind == Fixed {
+		for i, s := range o.Place.Servers {
+			all[i].Master.Address = addressOf(s)
+		}
+	}
+	return all
+}
+
+// readersOf returns the addresses of the replicas that answer reads: those in the proxy's zone whose data are new enough. If there
+// is none, the master answers if it is in this zone, and otherwise replicas of any zone do. ejected says that the master is ejected.
+func readersOf(sh *view.Shard, o *PoolOptions, ejected bool) []string {
+	switch {
+	case ejected && o.EjectPolicy == ReadReplica:
+		return sh.Standbys
+	case ejected:
+		return nil
+	}
+	var near, far []string
+	for _, r := range sh.Replicas {
+		switch {
+		case !o.ReadReplicas || r.Lag > o.LagMax:
+		case o.Zone == "" || r.Zone == o.Zone:
+			near = append(near, r.Address)
+		default:
+			far = append(far, r.Address)
+		}
+	}
+	if near != nil || sh.Master.Zone == o.Zone {
+		return near
+	}
+	return far
+}

@@ -1,0 +1,407 @@
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"kvorum/netloop"
+	"kvorum/proxy/memcache"
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+type linkState uint8
+
+const (
+	connecting linkState = iota
+	greeting             // the server has not answered all of the greeting yet
+	ready
+	broken
+)
+
+// use says what a link is for.
+type use uint8
+
+const (
+	light     use = iota // requests of all clients
+	heavy                // requests of all clients that may take long or have large replies
+	passwords            // nothing but AUTH, by which passwords are checked
+	kills                // nothing but SCRIPT KILL and FUNCTION KILL, which must not wait behind the script
+	loads                // nothing but SCRIPT LOAD and SCRIPT FLUSH for which nobody waits; the server may be a replica
+	private              // requests of one client at a time
+	listening            // messages: see ears
+)
+
+// linkKind is all that the greeting of a link depends on. Clients share a link if they need the same kind.
+type linkKind struct {
+	login   *login // nil: the pool's own user
+	name    linkName
+	db      int32 // database as clients count
+	proto   uint8 // version of the protocol of replies: 2 or 3
+	use     use
+	noTouch bool // CLIENT NO-TOUCH
+	replica bool // the server is asked as a replica
+}
+
+// equals does what == does, without the call that the compiler makes of it.
+func (a *linkKind) equals(b *linkKind) bool {
+	return a.use == b.use && a.login == b.login && a.name == b.name && a.db == b.db && a.proto == b.proto && a.noTouch == b.noTouch && a.replica == b.replica
+}
+
+// link is one connection of an event loop to a server. It never connects again: a new link takes its place.
+type link struct {
+	order.Link
+
+	peer     *peer
+	conn     *netloop.Conn // nil while connecting, and with shared
+	shared   *membership   // not nil if the link shares its connection with others
+	sharing  int           // what branch.sharing said when the link was made
+	kind     linkKind
+	state    linkState
+	refused  bool   // a reply of the current input has said that the server cannot serve
+	doomed   bool   // the server has withheld a reply, so it closes the connection and executes no further request
+	demoted  bool   // the server has said in the greeting that it is a replica, and the link is for a master
+	lost     bool   // the link has ended by a fault
+	greets   []step // steps of the greeting whose replies are still to come
+	id       []byte // number of a private link among the clients of the server; nil if the server does not tell it
+	runID    string // run_id of an old server of a pool that moves; "" if the server does not tell it
+	waiting  []byte // requests that are sent when the link is ready
+	gathered []byte // requests that wait for those of the next rounds
+	jobs     []*job // jobs that wait until the link is ready or broken
+	ear      *ear   // not nil for a listening link
+
+	memcached *memcache.Cutter // not nil for a link to memcached
+
+	begun     int64 // netloop.Server.Mono when the link was made
+	readyAt   int64
+	usedAt    int64
+	repliedAt int64  // when the server has last sent a reply after the greeting; 0 if never
+	problem   string // why the connection is being closed
+	refusal   []byte // error by which the server has refused the greeting
+	ending    []byte // error for requests when the link is broken
+}
+
+// newLink begins a connection. It becomes ready, or fails, later.
+func newLink(p *peer, kind linkKind) *link {
+	lp, s := p.branch.loop, p.server
+	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now(), sharing: p.branch.sharing(kind)}
+	if k.Init(&lp.calls, k); p.branch.layout.options.Memcached {
+		k.memcached = &memcache.Cutter{}
+		k.Init(&lp.calls, unobserved{})
+	} else {
+		k.Large = k.largeReply
+	}
+	if kind.use != private {
+		lp.timed = append(lp.timed, k)
+	}
+	limit := time.Now().Add(p.branch.layout.options.patience())
+	if k.sharing > 0 {
+		k.share(limit)
+		return k
+	}
+	go func() {
+		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
+		defer cancel()
+		conn, err := dial(ctx, lp.proxy.sourceFor(s.address), s.address)
+		switch {
+		case err != nil:
+		case s.access.TLS == nil || isSocket(s.address):
+			err = lp.net.Adopt(conn, k)
+		default:
+			config := s.access.TLS.Clone()
+			config.ServerName = hostOf(s.address)
+			err = lp.net.AdoptTLS(conn, k, config, limit)
+		}
+		if err != nil {
+			lp.net.Post(func() { k.unreachable(reasonOf(err)) })
+		}
+	}()
+	return k
+}
+
+// Words of the errors that the proxy gives in place of a server's answer. Only after notAnswered and closedByProxy may the server have
+// got the request.
+const (
+	noConnection  = "no connection to server "
+	serverEjected = "the server of this request is ejected until it answers again: "
+	allEjected    = "all servers of the pool are ejected"
+	noMaster      = "the proxy knows no master for this request: "
+	closedByProxy = "the proxy has closed the connection to server "
+	notAnswered   = " did not answer, the command may have been executed: "
+)
+
+// lacksAnswer reports whether a reply is one of the errors that the proxy gives in place of a server's answer.
+func lacksAnswer(reply []byte) bool {
+	text, isError := bytes.CutPrefix(reply, []byte("-ERR "))
+	return isError && slices.ContainsFunc([]string{noConnection, serverEjected, allEjected, noMaster, closedByProxy, notAnswered},
+		func(words string) bool { return bytes.Contains(text, []byte(words)) })
+}
+
+// errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
+//
+// COMPAT: proxy-errors: twemproxy has the texts of the C library.
+func errorReply(text string) []byte {
+	if text[0] != '-' {
+		text = "-ERR " + text
+	}
+	return append(resp.AppendLine(nil, text), "\r\n"...)
+}
+
+// unreachable ends a link that has not become ready.
+func (k *link) unreachable(why string) {
+	if k.state == broken {
+		return
+	}
+	p := k.peer
+	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError(noConnection+p.server.title+": "+why)
+	if b.layout.options.Clients.AsTwemproxy && isWrongPassword(k.refusal) {
+		reply = []byte(errPoolPassword)
+	}
+	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
+		if a.reply == nil {
+			b.loop.proxy.log.Warningf("Pool %s: no connection to server %s: %s", b.pool.name, p.server.title, why)
+		}
+		now := b.loop.now()
+		p.counts.Errors++
+		a.reply, a.until, a.slow = reply, now+int64(awayFor), k.state == connecting && now-k.begun > int64(attemptSlow)
+		a.rejects = k.refusal != nil
+		p.fails(k.begun)
+		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
+			p.server.failed(k.begun)
+		}
+	}
+	if k.kind.login != nil && rejectsCredentials(k.refusal) {
+		k.disconnectRejected()
+	}
+	k.end(reply)
+}
+
+// end sets all requests of the link aside or answers them with an error, and gives up the link's place.
+func (k *link) end(reply []byte) {
+	lp, unsent := k.peer.branch.loop, k.state != ready
+	if k.memcached != nil {
+		reply = memcachedError(reply)
+	}
+	k.state, k.waiting, k.ending = broken, nil, reply
+	k.peer.forget(k)
+	if k.kind.use != private {
+		lp.timed = without(lp.timed, k)
+	}
+	k.CloseOnLoss = k.peer.branch.layout.options.CloseOnLoss
+	k.Fail(reply, unsent)
+	k.wakeJobs()
+	if k.ear != nil {
+		k.ear.ended()
+	}
+}
+
+func (k *link) wakeJobs() {
+	for _, j := range k.jobs {
+		j.Wake()
+	}
+	k.jobs = nil
+}
+
+// close ends a link that is not needed any more.
+func (k *link) close() {
+	if k.state == broken {
+		return
+	}
+	k.hangUp()
+	k.end(errorReply(closedByProxy + k.peer.server.title))
+}
+
+// fail closes the connection because of a fault. The errors that requests get say why.
+func (k *link) fail(problem string) {
+	if k.state == connecting {
+		k.hangUp()
+		k.unreachable(problem)
+		return
+	}
+	if k.problem == "" {
+		k.problem = problem
+	}
+	k.hangUp()
+}
+
+// hangUp closes the connection. The event loop calls closed later.
+func (k *link) hangUp() {
+	if k.conn != nil {
+		k.conn.Close()
+	} else if k.shared != nil {
+		k.shared.close()
+	}
+}
+
+// closing reports whether the connection has ended, or is about to.
+func (k *link) closing() bool {
+	if k.doomed {
+		return true
+	}
+	if k.conn != nil {
+		return k.conn.Closing()
+	}
+	return k.shared != nil && k.shared.closing
+}
+
+// connections returns what the link adds to the number of the connections to its server.
+func (k *link) connections() int {
+	if k.shared != nil && !k.shared.member.Oldest() {
+		return 0
+	}
+	return 1
+}
+
+// roundTrip returns the time of the way to the server and back, as the system has measured it. The link is ready.
+func (k *link) roundTrip() time.Duration {
+	if k.shared != nil {
+		return k.shared.roundTrip()
+	}
+	return roundTrip(k.conn.FD())
+}
+
+// waitsSince returns since when the link waits for its server.
+func (k *link) waitsSince() (since int64, waits bool) {
+	switch {
+	case k.state == connecting: // connecting has a limit of its own
+		return 0, false
+	case !k.Idle():
+		return k.Since(), true
+	}
+	return k.begun, k.state == greeting
+}
+
+// timeOut closes a link that has waited for its server for too long.
+func (k *link) timeOut(since int64) {
+	p := k.peer
+	if k.problem == "" {
+		p.counts.Timeouts++
+	}
+	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String() + " (Connection timed out)" // programs look for twemproxy's words
+	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
+		p.away.reply = errorReply(noConnection + p.server.title + ": " + why)
+	}
+	k.fail(why)
+}
+
+// closed is called when the connection has ended.
+func (k *link) closed() {
+	p := k.peer
+	if k.state == broken {
+		return
+	}
+	if k.lost = true; k.problem == "" {
+		k.problem = "it has closed the connection (Broken pipe)" // programs look for twemproxy's words
+		p.counts.EOFs++
+	}
+	if k.state == greeting {
+		k.unreachable(k.problem)
+		return
+	}
+	if b := p.branch; !k.Idle() && k.kind.use != private && b.loop.proxy.context.Err() == nil {
+		b.loop.proxy.log.Warningf("Pool %s: connection to server %s lost: %s", b.pool.name, p.server.title, k.problem)
+	}
+	p.branch.pool.hurry()
+	if k.kind.use <= heavy {
+		p.server.failed(k.begun)
+	}
+	k.end(p.branch.layout.options.serverError("server " + p.server.title + notAnswered + k.problem))
+}
+
+// serve passes replies on.
+func (k *link) serve(in []byte) (consumed, need int) {
+	if k.state == greeting {
+		if consumed = k.acceptGreeting(in); k.state != ready || consumed == len(in) {
+			return consumed, 0
+		}
+	}
+	if k.ear != nil {
+		n, need := k.ear.serve(in[consumed:])
+		return consumed + n, need
+	}
+	p, before := k.peer, k.Replies
+	var n int
+	var err error
+	if k.memcached == nil {
+		n, err = k.Take(in[consumed:])
+	} else {
+		n, err = k.TakeBy(k.memcached, in[consumed:])
+	}
+	p.counts.Responses += k.Replies - before
+	p.counts.ResponseBytes += int64(n)
+	k.usedAt, k.repliedAt = p.branch.loop.net.Now, p.branch.loop.net.Now
+	if err != nil {
+		p.counts.Errors++
+		k.fail(err.Error())
+	}
+	if k.refused || err != nil {
+		k.refused = false
+	} else {
+		p.works()
+	}
+	if k.doomed && k.Idle() {
+		k.hangUp() // a script may have returned the error, and then the server does not close the connection
+	}
+	return consumed + n, 0
+}
+
+// Refuses implements order.Observer.
+func (k *link) Refuses(reply []byte) bool {
+	p := k.peer
+	o, now := p.branch.layout.options, p.branch.loop.net.Now
+	why := refusalOf(reply, o)
+	p.branch.errorReplies++
+	if why == unable {
+		k.refused = true
+		p.fails(now)
+		p.away.servesReads = refusesOnlyWrites(reply)
+	}
+	if o.follows() && isWithheld(reply) {
+		k.doomed = true
+	}
+	if o.Eject && cannotWork(reply) {
+		k.refused = true
+		p.server.failed(now)
+	}
+	return why != notRefused
+}
+
+// cannotWork reports whether an error counts towards the ejection of its server: it loads its data, runs a script that does not
+// end, or is out of memory.
+func cannotWork(b []byte) bool {
+	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
+}
+
+// count counts requests of size bytes in all.
+func (k *link) count(requests, size int) {
+	counts := &k.peer.counts
+	counts.Requests += int64(requests)
+	counts.RequestBytes += int64(size)
+}
+
+// sendNowMin is the size in bytes from which on requests are sent without a copy.
+const sendNowMin = 16 << 10
+
+// send sends requests, for which Expect was called, behind earlier ones.
+func (k *link) send(b []byte) {
+	if len(k.gathered) > 0 {
+		k.sendGathered()
+	}
+	k.write(b)
+}
+
+// write gives requests to the connection, or keeps them until the link is ready.
+func (k *link) write(b []byte) {
+	switch {
+	case k.state != ready:
+		k.waiting = append(k.waiting, b...)
+	case k.shared != nil:
+		k.shared.send(b)
+	case len(b) < sendNowMin:
+		k.conn.Send(b)
+	default:
+		k.conn.SendNow(b)
+	}
+}

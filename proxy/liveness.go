@@ -1,0 +1,153 @@
+package proxy
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// A server that hangs looks like an idle one until somebody asks it. A request that changes something cannot be taken back once it is
+// sent, and its client has to wait for the pool's timeout or the failover. So a request that has a choice of servers, such as PUBLISH or
+// BLPOP on keys of several masters, first makes sure that its server is responsive: by a reply that has just come, or else by a PING.
+
+const (
+	// freshFor is how long a reply vouches for its server. An idle link costs one PING, a busy one none.
+	freshFor = 5 * time.Millisecond
+
+	// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
+	silenceShort = 250 * time.Millisecond
+	// After silenceLong it goes on without the server, where a false alarm can change what a client sees.
+	silenceLong = 2 * time.Second
+)
+
+var (
+	pingRequest  = resp.AppendCommandStrings(nil, "PING")
+	helloRequest = resp.AppendCommandStrings(nil, "HELLO")
+)
+
+// isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
+func (p *peer) isOwnNode() bool {
+	node := p.branch.loop.proxy.node
+	if node == nil {
+		return false
+	}
+	self := node.selfLink(p.branch)
+	return self != nil && self.peer == p
+}
+
+// fresh reports whether the server of a link is known to be responsive without a PING.
+func (k *link) fresh() bool {
+	lp := k.peer.branch.loop
+	return k.repliedAt != 0 && lp.net.Now-k.repliedAt < int64(freshFor) || k.peer.isOwnNode()
+}
+
+// responsive reports whether a server answers on the shared link of a kind. It waits until the server has been silent for limit, and
+// not at all for one that is known to be down. A server that rejects the link counts as responsive: the request is to get that error.
+func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
+	k, _ := p.link(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
+	if k == nil || k.state != ready && p.away.reply != nil {
+		return p.away.rejects
+	}
+	if k.fresh() {
+		return true
+	}
+
+	now := j.loop.now()
+	silentSince := now
+	if k.state != ready {
+		silentSince = k.begun
+	} else if !k.Idle() {
+		silentSince = max(k.Since(), k.repliedAt)
+	}
+	if now-silentSince >= int64(limit) {
+		return false
+	}
+
+	q := j.probe(k)
+	if !j.await(silentSince+int64(limit), func() bool { return q.Done }) {
+		return false
+	}
+	if q.Lost {
+		return k.refusal != nil
+	}
+	return !cannotWork(q.Reply)
+}
+
+// probe sends a request that only shows whether the server of a link answers.
+func (j *job) probe(k *link) *order.Question {
+	e := &errand{request: pingRequest, count: 1}
+	if k.credentials().user != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
+		e.request = helloRequest
+	}
+	return j.send(k, e)
+}
+
+// silentFor reports whether the server of a link owes a reply, and has sent none for some time.
+func (k *link) silentFor(limit time.Duration) bool {
+	return !k.Idle() && k.peer.branch.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
+}
+
+// hasChoice reports whether a request that any master can serve has several to choose from.
+func (b *branch) hasChoice() bool {
+	return len(b.all) > 1 && !b.layout.held && b.layout.options.Kind != Codis
+}
+
+// liveKey returns a key whose master is responsive, for a request that any master can serve on a link of a kind. The result is preferred
+// if its master is, and also if no master is.
+func (j *job) liveKey(kind linkKind, preferred []byte) []byte {
+	b := j.branch
+	first := b.masterOf(preferred)
+	if !b.hasChoice() || j.responsive(first, kind, silenceShort) {
+		return preferred
+	}
+	if key := b.ownKey(); key != nil {
+		return key
+	}
+	masters := b.all
+	for i := range masters {
+		p := masters[(j.id+uint64(i))%uint64(len(masters))] // the clients spread over the masters that are left
+		if key := b.keyAt(p); key != nil && p != first && j.responsive(p, kind, silenceShort) {
+			return key
+		}
+	}
+	return preferred
+}
+
+// anyLiveKey does what branch.anyKey does, and also avoids a master that hangs.
+func (j *job) anyLiveKey() []byte {
+	if key := j.branch.ownKey(); key != nil {
+		return key
+	}
+	return j.liveKey(linkKind{proto: 2}, j.branch.anyKey())
+}
+
+// ownKey returns a key of the proxy's own node; nil if the proxy is not part of a master.
+func (b *branch) ownKey() []byte {
+	if node := b.loop.proxy.node; node != nil && node.selfLink(b) != nil {
+		return b.keyAt(node.selfLink(b).peer)
+	}
+	return nil
+}
+
+// keyAt returns a key of a master, or nil. Nobody may change the key.
+func (b *branch) keyAt(p *peer) []byte {
+	const triesMax = 1 << 17 // enough for a node with a single slot
+	if key := p.sampleKey; key != nil && b.masterOf(key) == p {
+		return key
+	}
+	if p.server == nil || !slices.Contains(b.masters, p) {
+		return nil
+	}
+	var key []byte
+	for i := range uint64(triesMax) {
+		key = strconv.AppendUint(key[:0], i*0x9e3779b97f4a7c15, 36) // some hash functions put similar keys on the same server
+		if b.masterOf(key) == p {
+			p.sampleKey = key
+			return key
+		}
+	}
+	return nil
+}

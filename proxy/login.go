@@ -1,0 +1,217 @@
+package proxy
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"time"
+
+	"kvorum/acl"
+	"kvorum/client"
+	"kvorum/resp"
+)
+
+// Who a client is can be decided in three ways: by the pool's one password, as with twemproxy; by an ACL file of the pool; and by the
+// servers. In the last case the client's requests take links that are logged in as its user, so the servers check every right, those
+// of scripts too.
+
+// credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
+// stand for a client that has not logged in.
+type credentials struct{ user, password string }
+
+// name returns the name of the user.
+func (c credentials) name() string { return cmp.Or(c.user, acl.DefaultName) }
+
+// login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
+type login struct {
+	credentials
+	checked int64 // when a server has accepted them last
+}
+
+// checkedFor is how long credentials that a server has accepted are taken without asking again.
+const checkedFor = time.Second
+
+// welcome makes a client the user default, if this user needs no password.
+func (s *session) welcome() {
+	l := s.branch.layout
+	s.known, s.anonymous = false, l.options.Clients.ServerUsers
+	switch host, atNode := s.conn.Data.(Host); {
+	case atNode:
+		s.welcomeAtNode(host)
+	case l.users != nil && !l.users.Open(), l.users == nil && l.options.Clients.Password != "":
+		s.anonymous = false
+	case !s.anonymous:
+		s.known = true
+	}
+	s.become(acl.DefaultName)
+}
+
+// mayHaveUser reports whether a client can be a user.
+func (l *layout) mayHaveUser(name string) bool {
+	if l.users != nil {
+		return l.users.Find(name) != nil
+	}
+	return name == acl.DefaultName || l.options.Clients.ServerUsers
+}
+
+// become makes the client a user.
+func (s *session) become(name string) {
+	l := s.branch.layout
+	s.leaveQuota()
+	s.userName, s.user = name, nil
+	if l.users != nil {
+		s.user = l.users.Find(name)
+	}
+	s.quota = s.branch.pool.quotas.of(name, l.options)
+	s.review()
+}
+
+// tryAnonymous lets a client in that has not logged in, if the servers let such a client in.
+func (j *job) tryAnonymous() {
+	l, problem := j.checkAtServer(credentials{})
+	switch {
+	case l != nil:
+		j.known, j.kind.login = true, l
+	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.gone: // no server has answered: the client may try again
+		j.Answer(problem)
+		j.End()
+	}
+	j.anonymous = false
+	j.review()
+}
+
+func (j *job) auth(_ *rule, args [][]byte) []byte {
+	if len(args) > 3 {
+		return lineReply("-ERR syntax error")
+	}
+	who := credentials{password: string(args[len(args)-1])}
+	if len(args) == 3 {
+		who.user = string(args[1])
+	}
+	if refusal := j.logIn(who); refusal != nil {
+		return refusal
+	}
+	return okReply
+}
+
+// logIn makes the client a user, or returns the error reply.
+func (j *job) logIn(who credentials) (refusal []byte) {
+	l, name := j.branch.layout, who.name()
+	o := &l.options.Clients
+	switch {
+	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.password)) == nil:
+		return lineReply("-WRONGPASS invalid username-password pair or user is disabled.")
+	case l.users != nil, o.ServerUsers:
+	case o.Password == "":
+		if who.user != acl.DefaultName { // some client libraries always log in as default, and a server without a password lets them
+			return lineReply("-ERR Client sent AUTH, but no password is set")
+		}
+	case subtle.ConstantTimeCompare([]byte(who.password), []byte(o.Password)) != 1:
+		j.known = false
+		j.review()
+		return lineReply("-ERR invalid password")
+	}
+	if o.ServerUsers {
+		accepted, problem := j.checkAtServer(who)
+		if accepted == nil {
+			return problem
+		}
+		if j.branch.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
+			return j.logIn(who)
+		}
+		j.kind.login = accepted
+	}
+	j.known, j.anonymous = true, false
+	j.become(name)
+	return nil
+}
+
+// loginsMax is how many credentials a branch remembers.
+const loginsMax = 4096
+
+// checkAtServer asks a server whether it accepts credentials, and returns its error if it does not.
+func (j *job) checkAtServer(who credentials) (*login, []byte) {
+	if host, atNode := j.conn.Data.(Host); atNode {
+		return j.checkAtNode(host, who)
+	}
+	b := j.branch
+	if l := b.logins[who]; l != nil && !b.layout.options.Clients.CheckEachLogin && j.loop.now()-l.checked < int64(checkedFor) {
+		return l, nil
+	}
+	var reply []byte
+	if who == (credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
+		e := newErrand(j.anyLiveKey(), true, words("PING")...)
+		e.kind = &linkKind{login: nobodyLoggedIn, proto: 2}
+		reply = j.runAlone(e)
+	} else {
+		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(j.anyLiveKey(), true, words(client.Login(who.user, who.password)...)...))
+	}
+	if isError(reply) {
+		return nil, reply
+	}
+	return b.remember(who), nil
+}
+
+// remember returns the login for credentials that a server has just accepted.
+func (b *branch) remember(who credentials) *login {
+	if b.logins[who] == nil {
+		if len(b.logins) == loginsMax {
+			clear(b.logins)
+		}
+		b.logins[who] = &login{credentials: who}
+	}
+	b.logins[who].checked = b.loop.now()
+	return b.logins[who]
+}
+
+// nobodyLoggedIn is the login of links that send no password.
+var nobodyLoggedIn = &login{}
+
+// runAs does what run does, on links of another kind than the client's.
+func (j *job) runAs(kind linkKind, e *errand) []byte {
+	e.kind = &kind
+	return j.run(e)
+}
+
+// askForRight returns an error reply if the servers would not let the client's user send a request, else nil.
+func (j *job) askForRight(r *rule, args [][]byte) []byte {
+	if j.kind.login == nil {
+		return nil
+	}
+	if int(r.id) >= len(j.loop.proxy.rules) { // servers do not know PROXY, which tells as much as the slow log
+		args = words("SLOWLOG", "GET")
+	}
+	question := append(words("ACL", "DRYRUN", j.userName), args...)
+	switch reply := j.runAs(linkKind{proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
+	case reply[0] == '+':
+		return nil
+	case isError(reply):
+		return lineReply("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(errorText(reply)))
+	default:
+		return lineReply("-NOPERM " + string(textOf(reply)))
+	}
+}
+
+func whoAmI(s *session, _ [][]byte) []byte { return resp.AppendBulk(nil, []byte(s.userName)) }
+
+// listUsers serves ACL USERS and ACL LIST.
+func (j *job) listUsers(r *rule, args [][]byte) []byte {
+	l := j.branch.layout
+	users := l.users
+	if users == nil && l.options.Clients.ServerUsers {
+		return j.run(newErrand(j.anyLiveKey(), true, args...))
+	}
+	if users == nil {
+		users = acl.New(j.loop.proxy.commands.ForRules())
+		users.SetPassword(l.options.Clients.Password)
+	}
+	w := j.writer()
+	w.Array(len(users.All()))
+	for _, u := range users.All() {
+		if r.spec.Name == "users" {
+			w.BulkString(u.Name())
+		} else {
+			w.BulkString(u.Line())
+		}
+	}
+	return w.B
+}

@@ -1,0 +1,334 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"kvorum/base/slot"
+
+	"kvorum/client"
+	"kvorum/proxy/codis"
+	"kvorum/proxy/move"
+	"kvorum/proxy/order"
+	"kvorum/proxy/place"
+	"kvorum/resp"
+)
+
+// A pool with PoolOptions.Move has two setups: that of its old servers and that of the cluster. An entry in the cluster says which one
+// holds (package move). While a move is being decided the layout is held: no key has a master, so requests wait as they do in a failover.
+
+// clusterSetup returns the setup that a pool has when its keys are in the cluster.
+func (s *setup) clusterSetup() *setup {
+	o := *s.options
+	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
+	return &setup{options: &o, users: s.users}
+}
+
+// currentSetup returns the setup for the side that has the keys. pool.mu is held.
+func (pool *Pool) currentSetup() *setup {
+	if pool.given.options.Move != nil && pool.entry.InCluster {
+		return pool.given.clusterSetup()
+	}
+	return pool.given
+}
+
+// watchMove follows the entry of the move, if the options name a cluster. pool.mu is held.
+func (pool *Pool) watchMove() {
+	if pool.endWatch != nil {
+		pool.endWatch()
+	}
+	o := pool.given.options
+	if o.Move == nil {
+		pool.entry, pool.entryAwaited, pool.holding = move.Entry{}, false, false
+		pool.checksLinks.Store(false)
+		pool.watcher.Store(nil)
+		return
+	}
+	ctx, cancel := context.WithCancel(pool.proxy.context)
+	pool.endWatch = cancel
+	var nodes []string
+	for _, n := range o.Move.Nodes {
+		nodes = append(nodes, addressOf(n))
+	}
+	const patience = time.Second
+	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
+	began := time.Now()
+	pool.refused.begin()
+	pool.watcher.Store(move.Watch(ctx, move.Proxy{
+		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
+		Followed:  pool.entry,
+		Store:     move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
+		Changed:   func(e move.Entry) { pool.followEntry(ctx, e) },
+		Reopened:  pool.release,
+		Hold:      func() { pool.awaitEntry(ctx) },
+		Report:    pool.moveReport,
+		Identity:  pool.identity,
+		AddressOf: pool.masterCalled,
+		DialOld: func(name string) (*client.Conn, error) {
+			address := pool.masterCalled(name)
+			for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
+				time.Sleep(patience / 100)
+				address = pool.masterCalled(name)
+			}
+			if address == "" {
+				return nil, errors.New("the pool has no such server")
+			}
+			return o.Access.Connect(ctx, address, patience)
+		},
+	}))
+}
+
+// followEntry brings the pool in line with a new entry, unless ctx has ended.
+func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
+	pool.mu.Lock()
+	if ctx.Err() != nil {
+		pool.mu.Unlock()
+		return
+	}
+	switched := e.InCluster != pool.entry.InCluster
+	pool.entry, pool.entryAwaited = e, false
+	// After a move that is given up, requests wait until the old servers are open: a server that opens in the middle of a pipeline would
+	// execute a later write of a key, and the earlier one could not be sent again.
+	pool.holding = e.Step == move.Closing || pool.holding && !switched && !e.InCluster
+	pool.checksLinks.Store(e.Step != move.Final)
+	if switched {
+		pool.adopt(pool.currentSetup())
+	} else {
+		pool.change()
+	}
+	pool.mu.Unlock()
+	if switched { // the log and the proxy's report tell that it uses the other side, so no event loop may still have the former layout
+		pool.awaitLayout(ctx)
+	}
+	if e.InCluster { // a proxy for Codis needs no dashboard any more
+		pool.goOnline()
+	}
+	pool.proxy.log.Noticef("Pool %s: the migration record says %s", pool.name, e)
+	if e.Step == move.Closing {
+		if !e.InCluster { // the cluster may fail; the old servers refuse by themselves what must not be executed
+			time.AfterFunc(e.Hold()+e.Hold()/8, func() { pool.release(e) })
+		}
+		limit, cancel := context.WithTimeout(ctx, e.Hold()/4)
+		defer cancel()
+		pool.awaitReplies(limit, func(string) bool { return true })
+	}
+}
+
+// awaitEntry holds the requests until the next call of followEntry, unless ctx has ended.
+func (pool *Pool) awaitEntry(ctx context.Context) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if ctx.Err() == nil && !pool.entryAwaited {
+		pool.entryAwaited = true
+		pool.change()
+	}
+}
+
+// release lets the requests go on that wait for the end of a move, unless another attempt than that of an entry holds them now.
+func (pool *Pool) release(e move.Entry) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if pool.holding && (pool.entry.Step != move.Closing || pool.entry.Is(e)) {
+		pool.holding = false
+		pool.change()
+	}
+}
+
+// overtaken reports whether the pool is about to move or has moved, and has another layout than the one with which the job has failed.
+func (j *job) overtaken(tried *layout) bool {
+	return tried.options.Move != nil && j.branch.layout != tried && !j.gone
+}
+
+// masterCalled returns the address of the old server with a name, "" if the layout has none.
+func (pool *Pool) masterCalled(name string) string {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, sh := range pool.layout.shards {
+		if sh.master != nil && sh.master.reportName() == name && !sh.master.inCluster {
+			return sh.master.address
+		}
+	}
+	return ""
+}
+
+// identity returns what tells the pool from others of the same name.
+func (pool *Pool) identity() move.Identity {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	o := pool.given.options
+	id := move.IdentityOf(o.Place.Servers, o.Sentinels)
+	if o.Kind == Codis {
+		masters := codis.Masters(pool.slots)
+		id = move.Identity{Names: masters, Addresses: masters}
+	}
+	id.InCluster = pool.entry.InCluster // no reload takes a pool out of the cluster
+	id.Served = pool.servedKeys.Load()
+	return id
+}
+
+// noteServed records that a server has answered a command, if the command shows that clients use its keys. A health check does not.
+func (b *branch) noteServed(command uint16) {
+	rules := b.loop.proxy.rules
+	if int(command) >= len(rules) || rules[command].keyed || b.loop.names[command] == "exec" { // commands of modules have no fixed rule
+		b.pool.servedKeys.Store(true)
+	}
+}
+
+func (pool *Pool) moveReport() move.Report {
+	r := pool.refused.report()
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if o := pool.given.options; o.Kind == Codis {
+		r.Placement = codis.Placement(pool.slots)
+	} else {
+		r.Placement = move.Placement(o.Place, o.DB)
+	}
+	return r
+}
+
+// whoRuns is the request whose reply has the run_id of a server.
+var whoRuns = []string{"INFO", "server"}
+
+// runIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
+func runIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }
+
+// waker is a function as the Asker of a question.
+type waker func()
+
+// Wake calls the function.
+func (f waker) Wake() { f() }
+
+// checkSide lets a link that has been greeted become ready if its server cannot have forgotten a refusal. An old server has not if an older
+// link to the same process still works: a restart and a move back both end all connections. So such a link needs no answer of the cluster.
+func (k *link) checkSide(w *move.Watcher) {
+	b := k.peer.branch
+	at := slices.IndexFunc(k.peer.links, func(older *link) bool {
+		return older.state == ready && older.kind.use <= heavy && !older.closing()
+	})
+	if at < 0 || k.runID == "" {
+		k.checkEntry(w)
+		return
+	}
+	q := &order.Question{}
+	judge := func() {
+		switch {
+		case k.state != greeting:
+		case q.Lost || runIDIn(q.Reply) != k.runID:
+			k.checkEntry(w)
+		case b.layout.held: // the import may have been told that no request is under way
+			b.loop.soon(&timer{fn: func() { k.checkSide(w) }}, pauseMax/5)
+		default:
+			k.greeted()
+		}
+		b.loop.runJobsSoon()
+	}
+	q.Asker = waker(func() { b.loop.net.Post(judge) })
+	older, request := k.peer.links[at], resp.AppendCommandStrings(nil, whoRuns...)
+	older.send(request)
+	older.Ask(q, 1, len(request), b.loop.now())
+	older.count(1, len(request))
+}
+
+// checkEntry lets a link that has been greeted become ready if its server is on the side that has the keys now.
+func (k *link) checkEntry(w *move.Watcher) {
+	b := k.peer.branch
+	inCluster, patience := k.peer.server.inCluster, b.layout.options.patience()
+	go func() {
+		e, err := w.Decided(patience)
+		b.loop.net.Post(func() {
+			switch {
+			case k.state != greeting:
+			case err != nil:
+				k.fail(err.Error())
+			case b.layout.held: // the import may have been told that no request is under way
+				k.checkEntry(w)
+			case e.InCluster != inCluster:
+				k.close()
+			default:
+				k.greeted()
+			}
+			b.loop.runJobsSoon()
+		})
+	}()
+}
+
+// refusedCommands counts the requests that the old servers execute and a cluster would refuse.
+type refusedCommands struct {
+	mu     sync.Mutex
+	since  time.Time
+	counts map[string]int64 // by the names of commands
+}
+
+// begin starts to count, unless this has happened.
+func (c *refusedCommands) begin() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil {
+		c.since, c.counts = time.Now(), map[string]int64{}
+	}
+}
+
+func (c *refusedCommands) report() move.Report {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return move.Report{Seconds: int64(time.Since(c.since).Seconds()), Refused: maps.Clone(c.counts)}
+}
+
+// noteSlots counts a request under a name if the pool is going to move, and the request has a key outside of the slot of first.
+func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
+	if l := s.layout; l.options.Move == nil || l.options.Kind == Cluster {
+		return
+	}
+	number, apart := slot.Of(first), r.spec.Finds != nil && r.spec.Finds(args) && patternOption(args) != ""
+	for _, key := range s.loop.keysOf(r, args) {
+		apart = apart || slot.Of(key) != number
+	}
+	if !apart {
+		return
+	}
+	if name == "" {
+		name = nameOf(r.spec)
+	}
+	s.branch.pool.refused.count(name)
+}
+
+// count counts a request under a name.
+func (c *refusedCommands) count(name string) {
+	c.begin()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts[name]++
+}
+
+// executeByKey does what executeParts does in a pool whose keys may get other places while the request waits. Only keys with the same hash
+// tag stay together, and only if the tag counts on both sides of a move.
+func (j *job) executeByKey(r *rule, args [][]byte) []byte {
+	var p parts
+	numbers, tags := map[string]int{}, j.branch.layout.options.Move != nil && j.branch.layout.options.Move.sameTags
+	for i := 1; i < len(args); i += r.step {
+		together := args[i]
+		if tags {
+			together = slot.Tag(together)
+		}
+		n, known := numbers[string(together)]
+		if !known {
+			n, numbers[string(together)] = len(p.list), len(p.list)
+			p.list = append(p.list, part{key: args[i]})
+		}
+		p.list[n].keys++
+		p.of = append(p.of, uint16(n))
+	}
+	if len(p.list) > partsMax {
+		return []byte(errMoving)
+	}
+	return j.runParts(r, args, &p)
+}
+
+// partsMax is the most parts that a request can have.
+const partsMax = 1<<16 - 1

@@ -1,0 +1,28 @@
+package proxy
+
+import "unique"
+
+// With ClientOptions.ForwardNames, servers see the names of clients in their slow log and in CLIENT LIST: the name is a part of linkKind,
+// so only clients with the same name share a link.
+
+// linkName is the name that a link has at its server. The zero value means none.
+type linkName = unique.Handle[string]
+
+// forwardName lets the client's next request take a link with the client's name. The name changes only while no request of the client is
+// on a link, because requests keep their order on one link only, and not between WATCH and EXEC.
+func (s *session) forwardName() {
+	have, want := "", ""
+	if s.kind.name != (linkName{}) {
+		have = s.kind.name.Value()
+	}
+	if s.layout.options.Clients.ForwardNames {
+		want = s.name
+	}
+	if have == want || s.Owed() || s.watch != nil {
+		return
+	}
+	if s.kind.name = (linkName{}); want != "" {
+		s.kind.name = unique.Make(want)
+	}
+	s.review()
+}

@@ -1,0 +1,133 @@
+package proxy
+
+import (
+	"time"
+
+	"kvorum/base/logx"
+
+	"kvorum/command"
+	"kvorum/netloop"
+	"kvorum/route/view"
+)
+
+// Node is the proxy inside of a node of a cluster, behind the node's plain port. It has one pool, the node's cluster, and runs on the
+// event loops of the server, which listens, admits clients, and passes on the events of the connections that belong to the Node.
+//
+//	client ─► Guest ─┬─ own keys ─► the server executes the requests directly
+//	                 └─ session ──► links to all masters, the node itself among them
+type Node struct {
+	proxy *Proxy
+	pool  *Pool
+	loops []nodeLoop // by netloop.Loop.ID
+
+	script func(name []byte) []byte // NodeOptions.Script
+}
+
+// nodeLoop is what one event loop has of a Node.
+type nodeLoop struct {
+	address string  // NodeSettings.Address
+	layout  *layout // for which self was found
+	// self stands for direct writes among the links that WAIT looks at; it has no connection. nil if the node is not a master in layout.
+	self *link
+}
+
+// NodeOptions are what NewNode needs.
+type NodeOptions struct {
+	Net       *netloop.Server
+	Commands  *command.Table
+	Log       *logx.Logger
+	OutputMax int64 // bytes of replies that may wait for earlier ones
+	// Script returns the source of a script in the node's own cache, or nil. Any event loop calls it.
+	Script func(name []byte) []byte
+}
+
+// NodeSettings are the settings of the server that a Node follows.
+type NodeSettings struct {
+	Access     Access        // for the nodes of the cluster
+	Address    string        // address of the node itself, as views name it
+	Source     string        // local address of connections to other nodes; "" for any
+	BulkMax    int64         // bytes of one argument
+	Timeout    time.Duration // Timeout and the fields below mean what they mean in PoolOptions
+	SlowerThan time.Duration
+	SlowlogMax int
+}
+
+// nodePool is the name of the pool of a Node.
+const nodePool = "cluster-plain-port"
+
+// NewNode returns a Node that knows no masters yet. Configure has to be called before the first client comes.
+func NewNode(o NodeOptions) *Node {
+	p := newProxy(o.Log, o.Commands, o.OutputMax/int64(len(o.Net.Loops())))
+	p.useLoops(o.Net)
+	n := &Node{proxy: p, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script}
+	p.node = n
+	return n
+}
+
+func nodeSetup(set *NodeSettings) *setup {
+	return &setup{options: &PoolOptions{
+		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseApart: true, CloseOnLoss: true, Clients: ClientOptions{ServerUsers: true},
+		Timeout: set.Timeout, SlowerThan: set.SlowerThan, SlowlogMax: set.SlowlogMax,
+	}}
+}
+
+// Configure takes settings into use. Any goroutine.
+func (n *Node) Configure(set NodeSettings) {
+	pool := n.pool
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if old := n.proxy.nodeSettings.Swap(&set); old != nil && *old == set {
+		return
+	}
+	for i, lp := range n.proxy.loops {
+		lp.net.Post(func() {
+			lp.limits.MaxBulk = set.BulkMax // a node would end a link, which many clients share, because of a longer argument
+			n.loops[i] = nodeLoop{address: set.Address}
+		})
+	}
+	if pool.setup.options.Access != set.Access {
+		pool.servers = nil // the links to the known servers are of no use any more
+	}
+	pool.setup = nodeSetup(&set)
+	pool.change()
+}
+
+// Show tells the Node who the masters are. Any goroutine.
+func (n *Node) Show(v *view.View) { n.pool.show(v) }
+
+// sourceFor returns the local address of a connection to a server; "" for any.
+func (p *Proxy) sourceFor(address string) string {
+	if set := p.nodeSettings.Load(); set != nil && address != set.Address {
+		return set.Source
+	}
+	return ""
+}
+
+// selfLink returns nodeLoop.self for the present layout of a branch.
+func (n *Node) selfLink(b *branch) *link {
+	nl := &n.loops[b.loop.net.ID]
+	if nl.layout != b.layout {
+		nl.layout, nl.self = b.layout, nil
+		for _, p := range b.masters {
+			if p.address() == nl.address {
+				nl.self = &link{peer: p}
+			}
+		}
+	}
+	return nl.self
+}
+
+// IsLink reports whether a connection of the event loops is one that a Node has made to a node.
+func IsLink(c *netloop.Conn) bool {
+	_, is := c.Data.(*link)
+	return is
+}
+
+// Handler returns what has to get the events of the connections for which IsLink holds, and every Tick.
+func (n *Node) Handler() netloop.Handler { return handler{n.proxy} }
+
+// Stop is called before the event loops end: no further connections are made.
+func (n *Node) Stop() { n.proxy.end() }
+
+// Close is called after the event loops have ended.
+func (n *Node) Close() { n.proxy.endJobs() }

@@ -1,0 +1,241 @@
+package proxy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"kvorum/base/hist"
+
+	"kvorum/proxy/stats"
+)
+
+// peer is what one event loop has of a server: its connections and its counters.
+type peer struct {
+	branch    *branch
+	server    *server // nil for branch.nobody
+	inLayout  bool
+	sampleKey []byte // what branch.keyAt has found last
+
+	links []*link            // links that clients share, one of each kind
+	spare []*link            // private links that no client has at the moment
+	open  map[*link]struct{} // all links that are not broken
+	away  away
+
+	filesReserved int // the server's part of fileReserve.links
+	rechecks      int // questions of recheckPermissions that the server has not answered yet
+
+	counts  stats.Server
+	latency []*hist.Histogram // microseconds until the reply, by rule.id; nil for commands without a request so far
+}
+
+// away remembers that a server cannot be reached or cannot serve.
+type away struct {
+	reply []byte // error for requests; nil if the newest attempt to connect has succeeded
+	until int64  // the next attempt to connect begins at this time or later
+	slow  bool   // the last attempt took long: requests do not wait for the next one
+
+	rejects bool // the server is up, and has answered the greeting of the last attempt with an error
+
+	since int64 // when the server began to fail; 0 if it works
+	last  int64 // when it failed last
+
+	servesReads bool // the last refusal concerned only writes, so other replies do not show that the failure is over
+}
+
+const (
+	awayFor     = 10 * time.Millisecond // pause between attempts to connect
+	attemptSlow = 50 * time.Millisecond // an attempt that fails later than this is slow
+)
+
+// address returns the address of the server; "" for branch.nobody.
+func (p *peer) address() string {
+	if p.server == nil {
+		return ""
+	}
+	return p.server.address
+}
+
+// link returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
+func (p *peer) link(kind linkKind) (k *link, problem []byte) { return p.linkOf(&kind) }
+
+// linkOf does what link does without a copy of the kind, for the way of each request.
+func (p *peer) linkOf(kind *linkKind) (k *link, problem []byte) {
+	for _, k := range p.links {
+		if k.kind.equals(kind) && k.state == ready && !k.closing() {
+			return k, nil
+		}
+	}
+	return p.unreadyLink(*kind)
+}
+
+// unreadyLink does what link does if no link of the kind is ready.
+func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
+	at := slices.IndexFunc(p.links, func(k *link) bool { return k.kind == kind })
+	if at >= 0 {
+		k = p.links[at]
+	}
+	if k != nil && k.closing() {
+		if p.branch.layout.options.follows() { // the requests of the old link are to be sent again before new ones
+			return nil, errorReply(noConnection + p.server.title + ": it has ended")
+		}
+		p.links, k = slices.Delete(p.links, at, at+1), nil
+	}
+	if k == nil {
+		if k, problem = p.connect(kind); k == nil {
+			return nil, problem
+		}
+		p.links = append(p.links, k)
+		p.reserveFiles()
+	}
+	if k.state == connecting && p.away.slow || p.away.reply != nil && p.givenUp() {
+		return nil, p.away.reply
+	}
+	return k, nil
+}
+
+// connect begins a connection, which becomes ready or fails later. It returns an error reply if the server is away.
+func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
+	lp := p.branch.loop
+	if p.server == nil || p.branch.ended {
+		return nil, p.branch.whyNobody()
+	}
+	if p.away.reply != nil && lp.now() < p.away.until {
+		return nil, p.away.reply
+	}
+	k = newLink(p, kind)
+	if p.open == nil {
+		p.open = map[*link]struct{}{}
+	}
+	p.open[k] = struct{}{}
+	p.branch.peers[p.server] = p // a job may have kept a server that the branch has forgotten
+	lp.soon(&p.branch.sweep, sweepEvery)
+	return k, nil
+}
+
+// whyNobody returns the error reply for keys without a master.
+func (b *branch) whyNobody() []byte {
+	if b.loop.proxy.node != nil {
+		return errorReply("-CLUSTERDOWN Hash slot not served")
+	}
+	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
+		return errorReply(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
+	}
+	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
+		return errorReply(serverEjected + titles)
+	}
+	f := b.pool.follower.Load()
+	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
+		return errorReply(allEjected)
+	}
+	if problem := f.Problem(); problem != "" {
+		return errorReply(noMaster + problem)
+	}
+	return errorReply(noMaster + "no server has said that it serves these keys")
+}
+
+// spareMax is how many private links of a server are kept while no client needs them.
+const spareMax = 64
+
+// borrow returns a link for one client alone, or an error reply if the server is away. The client ends it by giveBack or by close.
+func (p *peer) borrow(kind linkKind) (k *link, problem []byte) {
+	kind.use = private
+	for i, k := range slices.Backward(p.spare) {
+		if k.kind == kind && !k.conn.Closing() {
+			p.spare = slices.Delete(p.spare, i, i+1)
+			return k, nil
+		}
+	}
+	return p.connect(kind)
+}
+
+// giveBack keeps a private link for the next client if the link is as it was after its greeting, and closes it otherwise.
+func (k *link) giveBack() {
+	if p := k.peer; k.state == ready && k.Idle() && len(p.spare) < spareMax {
+		k.usedAt = p.branch.loop.now()
+		p.spare = append(p.spare, k)
+		return
+	}
+	k.close()
+}
+
+// forget removes a link that has ended.
+func (p *peer) forget(k *link) {
+	delete(p.open, k)
+	p.links, p.spare = without(p.links, k), without(p.spare, k)
+	p.reserveFiles()
+}
+
+// without removes an element from a list.
+func without[T comparable](list []T, element T) []T {
+	if i := slices.Index(list, element); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}
+
+// fails notes that the server has not served a request that came at a time.
+func (p *peer) fails(since int64) {
+	a, now := &p.away, p.branch.loop.now()
+	if a.since == 0 || since-a.last > int64(p.branch.layout.options.patience()) {
+		a.since, a.servesReads = since, false
+	}
+	a.last = now
+	p.branch.pool.hurry()
+}
+
+// works notes that the server has sent replies without a refusal among them.
+func (p *peer) works() {
+	if !p.away.servesReads {
+		p.away.since = 0
+	}
+	p.server.works()
+}
+
+// patientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that
+// stays away do not wait at all.
+func (p *peer) patientUntil(since int64) int64 {
+	patience := int64(p.branch.layout.options.patience())
+	if a := &p.away; a.since != 0 && since-a.last <= patience {
+		since = min(since, a.since)
+	}
+	return p.branch.patientUntil(since)
+}
+
+// givenUp reports whether the server has been away for so long that requests get their error at once.
+func (p *peer) givenUp() bool {
+	now := p.branch.loop.now()
+	return p.branch.layout.options.follows() && p.patientUntil(now) <= now
+}
+
+// deposedGrace is how long a former master has for its last replies.
+const deposedGrace = 250 * time.Millisecond
+
+// deposed reports whether the layout has no server with the address of this one.
+func (p *peer) deposed() bool {
+	if p.inLayout || p.server == nil {
+		return false
+	}
+	return !slices.ContainsFunc(p.branch.masters, func(m *peer) bool { return m.address() == p.address() })
+}
+
+// depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
+// get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
+// hears of its successor, which the proxy may hear of first.
+func (p *peer) depose() {
+	lp := p.branch.loop
+	end := func(isLate func(k *link) bool) {
+		for _, k := range slices.Collect(maps.Keys(p.open)) {
+			if k.state != ready && (!k.Idle() || len(k.jobs) > 0) || !k.Idle() && isLate(k) {
+				k.fail("the pool does not use it any more")
+			}
+		}
+	}
+	end(func(*link) bool { return false })
+	lp.soon(&timer{fn: func() {
+		if p.deposed() {
+			end(func(k *link) bool { return lp.now()-k.Since() >= int64(deposedGrace) })
+		}
+	}}, deposedGrace)
+}

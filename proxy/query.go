@@ -1,0 +1,38 @@
+package proxy
+
+import "kvorum/proxy/order"
+
+// query is requests that the proxy sends on its own behalf: no client waits for their replies.
+type query struct {
+	order.Question
+	loop *loop
+	done func(reply []byte)
+}
+
+// query sends count requests on a shared link of the server. done, unless it is nil, is called later on the event loop with all
+// replies, or with nil if the server has not answered. Nothing is sent again.
+func (p *peer) query(kind linkKind, requests []byte, count int, done func(reply []byte)) {
+	q := &query{loop: p.branch.loop, done: done}
+	q.Asker = q
+	k, _ := p.link(kind)
+	if k == nil {
+		q.Lost = true
+		q.Wake()
+		return
+	}
+	k.send(requests)
+	k.Ask(&q.Question, count, len(requests), q.loop.now())
+	k.count(count, len(requests))
+}
+
+// Wake is called when the replies have come, or the link has ended.
+func (q *query) Wake() {
+	if q.done == nil {
+		return
+	}
+	reply := q.Reply
+	if q.Lost {
+		reply = nil
+	}
+	q.loop.net.Post(func() { q.done(reply) })
+}

@@ -1,0 +1,139 @@
+package proxy
+
+import (
+	"bytes"
+	"net"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+)
+
+// refusal says why a server has not executed a request that may succeed later or elsewhere.
+type refusal uint8
+
+const (
+	notRefused refusal = iota
+	moved              // another node serves the slot
+	asked              // the slot moves, and another node has the key
+	unsettled          // the slot moves, and both nodes have some of the keys
+	unable             // the server is away, is no master, has too few replicas, loads its data, or finds its cluster down
+	noScript           // the server does not have the script
+	outdated           // the request was not sent: its slot of Codis has changed, or is locked
+)
+
+// refusals are the beginnings of such errors. They are longer than the codes, because a script can return errors of its own after
+// it has changed data.
+var refusals = []struct {
+	begins  string
+	why     refusal
+	cluster bool // only nodes of a cluster send it
+}{
+	{"MOVED ", moved, true},
+	{"ASK ", asked, true},
+	{"TRYAGAIN Multiple keys request during rehashing", unsettled, true},
+	{"CLUSTERDOWN The cluster is down", unable, true},
+	{"CLUSTERDOWN Hash slot not served", unable, true},
+	{"READONLY You can't write against a read only", unable, false},
+	{"READONLY Can not run script with write flag on readonly", unable, false},
+	{demotedSince, unable, false},
+	{uncommittedRead, unable, false},
+	{"NOREPLICAS Not enough good replicas", unable, false},
+	{"LOADING Redis is loading", unable, false},
+	{"LOADING Valkey is loading", unable, false},
+	{"MASTERDOWN Link with MASTER is down", unable, false},
+	{"UNBLOCKED force unblock from blocking operation, instance state changed", unable, false},
+}
+
+// With min-sync-replicas a server withholds the replies that it cannot commit. It sends one of these errors in place of each, whatever
+// the request was, and closes the connection. The first two say that none of the requests has changed data.
+const (
+	demotedSince    = "READONLY This server has ceased to be the master"
+	uncommittedRead = "NOREPLICAS Too few replicas have confirmed the data"
+	unconfirmed     = "UNCONFIRMED The request was executed" // is no refusal: the request is never sent again
+)
+
+// isWithheld reports whether a reply is one of these three errors.
+func isWithheld(reply []byte) bool {
+	text, isError := bytes.CutPrefix(reply, []byte("-"))
+	return isError && (bytes.HasPrefix(text, []byte(demotedSince)) || bytes.HasPrefix(text, []byte(uncommittedRead)) ||
+		bytes.HasPrefix(text, []byte(unconfirmed)))
+}
+
+// refusesOnlyWrites reports whether a reply is the error of min-replicas-to-write, whose server goes on answering reads.
+func refusesOnlyWrites(reply []byte) bool {
+	return bytes.HasPrefix(errorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))
+}
+
+// execRefused begins the reply to an EXEC that is refused itself; the reason follows.
+const execRefused = "-EXECABORT Transaction discarded because of: "
+
+// refusalOf returns what a reply means in a pool.
+func refusalOf(reply []byte, o *PoolOptions) refusal {
+	if len(reply) == 0 || reply[0] != '-' {
+		return notRefused
+	}
+	if bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script")) {
+		return noScript
+	}
+	if !o.follows() && !o.ReadReplicas {
+		return notRefused
+	}
+	text := errorText(reply)
+	if o.Move != nil && refusesForMove(text) {
+		return unable
+	}
+	for _, r := range refusals {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Kind == Cluster || o.Move != nil) {
+			return r.why
+		}
+	}
+	return notRefused
+}
+
+// refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 5.0
+// says "slaves", and before 7.0 it wraps the error of a script; the script has changed nothing, because its first write is refused.
+func refusesForMove(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("NOREPLICAS Not enough good slaves")) ||
+		bytes.HasPrefix(text, []byte("ERR Error running script")) && bytes.Contains(text, []byte("-READONLY You can't write against a read only"))
+}
+
+// errorText returns an error reply without its dash and its line end; of a refused EXEC the reason.
+func errorText(reply []byte) []byte {
+	if reason, ok := bytes.CutPrefix(reply, []byte(execRefused)); ok {
+		return bytes.TrimSpace(reason)
+	}
+	return bytes.TrimSpace(reply[1:])
+}
+
+// redirection returns the address in MOVED or ASK, "" if it has none. from is the address of the node that has sent the reply: a node
+// may leave out a host that is its own.
+func redirection(reply []byte, from string) string {
+	words := strings.Fields(string(errorText(reply)))
+	if len(words) < 3 {
+		return ""
+	}
+	colon := strings.LastIndexByte(words[2], ':')
+	port, err := strconv.Atoi(words[2][colon+1:])
+	if colon < 0 || err != nil {
+		return ""
+	}
+	host := strings.Trim(words[2][:colon], "[]")
+	if host == "" || host == "?" {
+		if host, _, err = net.SplitHostPort(from); err != nil {
+			return ""
+		}
+	}
+	return client.Address(host, port)
+}
+
+// errMoving takes the place of a redirection that the proxy could not follow.
+const errMoving = "-TRYAGAIN the keys are moving to another server, and the command was not executed\r\n"
+
+// forClient returns a refusal as the client gets it. Clients of the proxy know no redirections.
+func forClient(reply []byte, o *PoolOptions) []byte {
+	if why := refusalOf(reply, o); why == moved || why == asked {
+		return []byte(errMoving)
+	}
+	return reply
+}

@@ -1,0 +1,64 @@
+package proxy
+
+import (
+	"sync/atomic"
+
+	"kvorum/netloop"
+)
+
+// What the proxy keeps from its clients: file descriptors for its backend connections, and memory.
+
+// Replies to a client for which there is no file descriptor.
+const (
+	refusalOfRedis     = "-ERR max number of clients reached\r\n"
+	refusalOfMemcached = "ERROR Too many open connections\r\n"
+)
+
+const (
+	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private links.
+	filesSpare = 16
+	// linksPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
+	linksPerServer = 2
+
+	refusalLogNs = 60e9 // shortest time between two warnings about refused clients
+)
+
+// fileReserve decides how many file descriptors clients must leave. Any goroutine may use it.
+type fileReserve struct {
+	links    atomic.Int64 // links that the event loops may need and have not opened
+	nextWarn atomic.Int64 // netloop.Server.Mono from which on a refusal is logged again
+}
+
+// size implements netloop.Config.FileReserve.
+func (r *fileReserve) size(int) int { return filesSpare + int(r.links.Load()) }
+
+// reserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
+func (p *peer) reserveFiles() {
+	missing := 0
+	if p.inLayout && p.server != nil && !p.branch.ended {
+		missing = max(linksPerServer-len(p.links), 0)
+	}
+	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
+	p.filesReserved = missing
+}
+
+// refusal returns the reply to a client of the pool for which there is no file descriptor.
+func (o *PoolOptions) refusal() string {
+	if o.Memcached {
+		return refusalOfMemcached
+	}
+	return refusalOfRedis
+}
+
+// logRefusal implements netloop.Config.Refused.
+func (p *Proxy) logRefusal() {
+	now, next := p.net.Mono(), p.files.nextWarn.Load()
+	if now >= next && p.files.nextWarn.CompareAndSwap(next, now+refusalLogNs) {
+		p.log.Warningf("Refusing new clients: the remaining file descriptors are reserved for backend connections. Raise 'ulimit -n'")
+	}
+}
+
+// logOverflow implements netloop.Config.Overflow.
+func (p *Proxy) logOverflow(_ *netloop.Loop, c *netloop.Conn, input []byte) {
+	p.log.Warningf("Closing the connection to %s: a request or reply of more than %d MB exceeds the input limit", c.RemoteAddr(), len(input)>>20)
+}

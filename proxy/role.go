@@ -1,0 +1,42 @@
+package proxy
+
+import "kvorum/acl"
+
+// Sentinels learn of a failover some time after it has happened. Until then they name the former master, which as a replica would answer
+// reads with old data. So the greeting of a link asks the server for its role, and a link to a replica never becomes ready: its requests
+// wait as they do for a master that is down. One question for each connection is enough, because with min-sync-replicas a demoted master
+// answers no read on the connections that it had as the master. A node of a cluster needs no question: it redirects.
+
+// needsMaster reports whether the greeting has to check the role of the server.
+func (k *link) needsMaster() bool {
+	if k.kind.replica || k.kind.use == passwords || k.kind.use == kills || k.kind.use == loads {
+		return false
+	}
+	return k.peer.branch.layout.options.Kind == Sentinels && !k.peer.server.inCluster
+}
+
+// roleSteps returns the steps of a greeting whose replies tell the role. ROLE is in the category @dangerous, which a user may lack, while
+// everybody may send HELLO, which Redis has since 6.0. A user with a name proves such a version, and is spared the entry in the ACL LOG.
+func (k *link) roleSteps() (steps []step) {
+	if user := k.credentials().user; user == "" || user == acl.DefaultName {
+		steps = append(steps, step{[]string{"ROLE"}, anyError})
+	}
+	if k.kind.proto != 3 { // else the greeting has HELLO already
+		steps = append(steps, step{[]string{"HELLO", "2"}, anyError})
+	}
+	return steps
+}
+
+// saysReplica reports whether a reply is that of a replica to ROLE or HELLO.
+func saysReplica(reply []byte) bool {
+	elements := elementsOf(reply)
+	if len(elements) > 0 && string(textOf(elements[0])) == "slave" {
+		return true
+	}
+	for ; len(elements) >= 2; elements = elements[2:] {
+		if string(textOf(elements[0])) == "role" {
+			return string(textOf(elements[1])) != "master"
+		}
+	}
+	return false
+}

@@ -1,0 +1,192 @@
+package proxy
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"kvorum/base/ascii"
+
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// A client that has run or loaded a script expects EVALSHA to work for any key, but the server of this key may never have seen the
+// script. So the proxy keeps the texts of scripts, and loads one where it is missing. scriptspread.go is for the clients of
+// other proxies, which do not have the text.
+
+// scriptBytesMax is how many bytes of scripts a pool keeps. Beyond it the pool forgets all of them: clients cope with NOSCRIPT.
+const scriptBytesMax = 16 << 20
+
+// scriptTexts are the scripts that the clients of a pool have sent.
+type scriptTexts struct {
+	cleared  atomic.Uint64 // how often all were forgotten
+	warnedAt atomic.Int64  // netloop.Server.Mono of the newest warning of warnOfKeyless; 0: there is none
+
+	functions atomic.Pointer[functionTable] // nil until it is fetched, and after a change
+
+	mu     sync.Mutex
+	texts  map[string][]byte // by name
+	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
+	size   int
+}
+
+// scriptsSeen keeps an event loop from computing the name of a script at each call.
+type scriptsSeen struct {
+	texts   map[string]struct{} // all are in the pool's scriptTexts
+	reaches map[string]*reach   // by name, of the scripts that EVALSHA has run without keys
+	cleared uint64              // scriptTexts.cleared when texts was begun
+}
+
+// seenScripts returns what the event loop knows of the scripts that the pool has now.
+func (b *branch) seenScripts() *scriptsSeen {
+	seen := &b.scripts
+	if cleared := b.pool.scripts.cleared.Load(); seen.texts == nil || seen.cleared != cleared {
+		*seen = scriptsSeen{map[string]struct{}{}, map[string]*reach{}, cleared}
+	}
+	return seen
+}
+
+// noteScript keeps the text of a script.
+func (b *branch) noteScript(text []byte) {
+	seen := b.seenScripts()
+	if _, known := seen.texts[string(text)]; !known {
+		seen.texts[string(text)] = struct{}{}
+		b.pool.scripts.add(text, false)
+	}
+}
+
+// findScript returns the text of a script that a client has sent, or that the node of a proxy port has; nil if there is none.
+func (b *branch) findScript(name []byte) []byte {
+	text, node := b.pool.scripts.find(name), b.loop.proxy.node
+	if text == nil && name != nil && node != nil {
+		text = node.script(name)
+		if text != nil {
+			b.noteScript(text)
+		}
+	}
+	return text
+}
+
+// add keeps a text. loaded says that it came with SCRIPT LOAD.
+func (t *scriptTexts) add(text []byte, loaded bool) {
+	const overhead = 200 // bytes that a script takes besides its text
+	sum := sha1.Sum(text)
+	name := hex.EncodeToString(sum[:])
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.texts[name] == nil {
+		t.size += len(text) + overhead
+		if t.size > scriptBytesMax {
+			t.texts, t.size = nil, len(text)+overhead
+			t.cleared.Add(1)
+		}
+		if t.texts == nil {
+			t.texts, t.loaded = map[string][]byte{}, map[string][]byte{}
+		}
+		t.texts[name] = append([]byte{}, text...)
+	}
+	if loaded {
+		t.loaded[name] = t.texts[name]
+	}
+}
+
+// allLoaded returns the texts that came with SCRIPT LOAD.
+func (t *scriptTexts) allLoaded() [][]byte {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.loaded))
+}
+
+// find returns the text of a script, nil if it is not kept.
+func (t *scriptTexts) find(name []byte) []byte {
+	if name == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.texts[ascii.Lower(string(name))]
+}
+
+func (t *scriptTexts) clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.texts, t.loaded, t.size = nil, nil, 0
+	t.cleared.Add(1)
+}
+
+// scriptName returns the name of the script that a request runs, nil if it names none.
+func scriptName(r *rule, args [][]byte) []byte {
+	if r.byName && len(args) > 1 {
+		return args[1]
+	}
+	return nil
+}
+
+func (j *job) loadScript(_ *rule, args [][]byte) []byte {
+	// A master that is away gets the script when it is asked to run it.
+	replies, why := j.askMasters(newErrand(nil, true, args...))
+	reply := replies[max(slices.Index(why, notRefused), 0)]
+	if !isError(reply) { // the pool's own user must not load what the client's user may not
+		j.branch.pool.scripts.add(args[2], true)
+		j.tellReplicas(args)
+	}
+	return reply
+}
+
+func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
+	reply := order.First(nil, j.askAll(true, args), nil)
+	if !isError(reply) {
+		j.branch.pool.scripts.clear()
+		j.tellReplicas(args)
+	}
+	return reply
+}
+
+// killScript serves SCRIPT KILL and FUNCTION KILL.
+func (j *job) killScript(_ *rule, args [][]byte) []byte {
+	usual := j.kind
+	j.kind = linkKind{login: usual.login, proto: usual.proto, use: kills} // messages that come meanwhile need the client's protocol
+	defer func() { j.kind = usual }()
+	return anySuccess(j.askAll(true, args))
+}
+
+// anySuccess returns the reply to a command that kills a script: a server that runs none does not count.
+func anySuccess(answers [][]byte) []byte {
+	for _, answer := range answers {
+		if !bytes.HasPrefix(answer, []byte("-NOTBUSY")) {
+			return answer
+		}
+	}
+	return answers[0]
+}
+
+// scriptsExist serves SCRIPT EXISTS: a script exists if all masters have it, or if one has it and the proxy can give it to the others.
+func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
+	answers := j.askAll(true, args)
+	if problem := failure(answers); problem != nil {
+		return problem
+	}
+	names := args[2:]
+	holders := make([]int, len(names))
+	for _, answer := range answers {
+		for i, has := range elementsOf(answer) {
+			if i < len(holders) && bytes.HasPrefix(has, []byte(":1")) {
+				holders[i]++
+			}
+		}
+	}
+	reply := resp.AppendArrayHead(nil, len(names))
+	for i, name := range names {
+		if holders[i] == len(answers) || holders[i] > 0 && j.branch.findScript(name) != nil {
+			reply = append(reply, intReply(1)...)
+		} else {
+			reply = append(reply, intReply(0)...)
+		}
+	}
+	return reply
+}

@@ -1,0 +1,241 @@
+package proxy
+
+import (
+	"kvorum/acl"
+	"kvorum/netloop"
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// A client whose requests of more than waitingMax bytes have no reply yet is not read until half of them are
+// answered: what a slow server has not taken must not fill the memory.
+const waitingMax = 4 << 20
+
+// session is one client.
+type session struct {
+	order.Client
+
+	loop   *loop
+	branch *branch
+	layout *layout // by which the requests were sent that have no reply yet
+	conn   *netloop.Conn
+	parser resp.Parser
+	kind   linkKind // kind of the links that the client's requests take
+	job    *job     // not nil while a job serves the client
+
+	special   bool // requests have to pass admit
+	known     bool // the client has logged in, or need not
+	anonymous bool // the servers have not been asked yet whether they let a client in that does not log in
+	gone      bool
+	noEvict   bool
+	writes    bool   // a request without a reply may change data
+	atReplica bool   // a request without a reply may be at a replica
+	resends   bool   // a request without a reply may have to be sent again
+	header    bool   // the header of the PROXY protocol is still to come
+	last      uint16 // rule.id of the newest command
+	replies   replyMode
+
+	requests uint64  // how many requests the client has sent, which is the number of the one that is being served
+	received uint64  // bytes of the requests that were served
+	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
+	learned  uint64  // 1 + number of the newest request about whose command a server was asked
+	wrote    []*link // links that have carried writes since the last WAIT that succeeded
+	unserved []byte  // blocking request that the next process has to serve before the client's input; see job.endWait
+
+	txn      *transaction // not nil between MULTI and EXEC
+	watch    *watch       // not nil while the client watches keys
+	topics   *topics      // not nil while the client is subscribed
+	cache    *cache       // not nil with CLIENT TRACKING
+	user     *acl.User    // nil in a pool without an ACL file
+	quota    *quota       // nil if the client's user has no limits
+	throttle *throttle    // nil until a request of the client counts for a rate of the pool
+	spool    *spool       // not nil while replies wait in a file
+
+	publisher publisher
+
+	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
+
+	cacheClient *cacheClient // nil until the client has to do with the pool's cache of replies
+
+	memcached *memcachedClient // nil in a pool of Redis servers
+
+	counted int // bytes of waiting output that loop.waitingSum includes
+	identity
+}
+
+// identity is what CLIENT LIST tells of a client.
+type identity struct {
+	id            uint64
+	created, seen int64  // netloop.Server.Mono
+	address       string // "" unless the PROXY protocol has told it
+	userName      string
+	name          string
+	lib, version  string
+}
+
+func newSession(b *branch, c *netloop.Conn) *session {
+	lp := b.loop
+	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: linkKind{proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
+	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
+	s.Init(&lp.calls, c, s)
+	c.ServeAll() // a server executes what a client has sent, also if the client closes without reading
+	lp.proxy.clients.Store(s.id, s)
+	lp.connections++
+	b.counts.ClientConnections++
+	b.pool.clientCount.Add(1)
+	return s
+}
+
+// review sets special after the state of the client has changed.
+func (s *session) review() {
+	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
+		s.branch.layout.options.checksRequests() || s.kind.name != linkName{}
+	if s.needsRecheck() {
+		s.loop.soon(&s.branch.recheck, recheckEvery)
+	}
+}
+
+// closed is called when the connection has ended.
+func (s *session) closed() {
+	s.gone = true
+	s.branch.counts.ClientConnections--
+	s.branch.pool.clientCount.Add(-1)
+	s.branch.counts.ClientEOFs++
+	if s.Held > s.loop.calls.HeldMax { // package order has disconnected the client
+		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.remote(), s.Held>>20)
+	}
+	s.Gone()
+	s.forget()
+	s.leaveQuota()
+	if s.spool != nil {
+		s.spool.remove()
+	}
+	if s.job != nil {
+		s.job.Wake()
+	}
+	s.loop.proxy.clients.Delete(s.id)
+}
+
+// forget ends the client's transaction, its subscriptions and its tracking.
+func (s *session) forget() {
+	s.txn = nil
+	s.unwatch()
+	s.branch.channels.leaveAll(s)
+	s.branch.caches.turnOff(s)
+}
+
+// remote returns the client's address.
+func (s *session) remote() string {
+	if s.address != "" {
+		return s.address
+	}
+	return s.conn.RemoteAddr()
+}
+
+// serve sends the requests in the input on their way.
+func (s *session) serve(in []byte) (consumed, need int) {
+	lp := s.loop
+	if s.header {
+		if consumed = s.readHeader(in); s.header {
+			return consumed, 0
+		}
+	}
+	if s.layout.options.Memcached {
+		n, need := s.serveMemcached(in[consumed:])
+		return consumed + n, need
+	}
+	if s.layout != s.branch.layout { // a request must not overtake one that went to the former master of its key
+		if !s.alone() {
+			return consumed, 0
+		}
+		s.layout = s.branch.layout
+	}
+	s.seen = lp.net.Now
+	n, need := s.serveRequests(in[consumed:])
+	s.received += uint64(n)
+	lp.flush(in[consumed:])
+	if s.Aside > 0 && !s.Owed() {
+		s.Settled()
+	}
+	return consumed + n, need
+}
+
+// serveRequests serves requests until one has to wait.
+func (s *session) serveRequests(in []byte) (consumed, need int) {
+	lp := s.loop
+	for consumed < len(in) {
+		switch {
+		case s.Ending():
+			return len(in), 0
+		case s.job != nil || s.Aside > 0, s.parts():
+			s.conn.Park()
+			return consumed, 0
+		case s.Waiting > waitingMax:
+			s.ResumeAt = waitingMax / 2
+			s.conn.Park()
+			return consumed, 0
+		case s.conn.Full():
+			return consumed, netloop.Later
+		case in[consumed] != '*' && s.layout.options.Clients.AsTwemproxy:
+			s.refuseBad(nil, "-ERR twemproxy knows neither inline requests nor empty lines")
+			return len(in), 0
+		}
+		limits := &lp.limits
+		if !s.known && !s.anonymous {
+			limits = &lp.strangers
+		}
+		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)
+		if err != nil {
+			s.branch.counts.ClientErrors++
+			s.Answer(errorReply(err.Text))
+			s.End()
+			return len(in), 0
+		}
+		if !ok {
+			return consumed + n, wanted - n
+		}
+		if !s.serveRequest(in, consumed, consumed+n) {
+			s.conn.Park()
+			return consumed, 0
+		}
+		s.requests++
+		consumed += n
+	}
+	return consumed, 0
+}
+
+// alone reports whether all requests of the client have their replies. If not, the client is served again when they have.
+func (s *session) alone() bool {
+	if s.Idle() && s.job == nil {
+		return true
+	}
+	s.TellSettled = s.Owed()
+	s.conn.Park()
+	return false
+}
+
+// say answers with a text that is one line.
+func (s *session) say(line string) { s.Answer(lineReply(line)) }
+
+// lineReply returns a status or an error, whose text begins with + or -, as it is sent.
+func lineReply(line string) []byte { return append(resp.AppendLine(nil, line), "\r\n"...) }
+
+// writer returns a writer of replies in the client's protocol.
+func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.proto} }
+
+// push sends a message. It does not overtake the reply to a request that came before it: the message may say that this reply is
+// out of date.
+func (s *session) push(message []byte) {
+	switch {
+	case s.job != nil && s.job.waiter == nil:
+		s.job.pushes = append(s.job.pushes, message...)
+		if len(s.job.pushes) > s.loop.calls.HeldMax {
+			s.conn.Close()
+		}
+	case s.replies != repliesOn:
+		s.Sent += uint64(len(message))
+		s.output().Send(message)
+	default:
+		s.Answer(message)
+	}
+}

@@ -1,0 +1,143 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+
+	"kvorum/proxy/trunk"
+)
+
+// With PoolOptions.SharedConnections the links for ordinary requests have no connection of their own: the links of all event loops and
+// databases are members of a few connections (package trunk).
+
+// trunkKey says which links can share a connection.
+type trunkKey struct {
+	server *server
+	who    credentials
+	kind   linkKind // without the login and the database
+	number int      // which of the SharedConnections
+}
+
+// membership stands for the connection of a link that shares one. Only the link's event loop uses its fields.
+type membership struct {
+	link    *link
+	member  *trunk.Member
+	output  []byte // requests of this round
+	input   []byte // the beginning of a reply that the link has not consumed
+	closing bool
+}
+
+// sharing returns how many connections the links of a kind share; 0 if each has its own.
+func (b *branch) sharing(kind linkKind) int {
+	if kind.use > heavy {
+		return 0
+	}
+	return b.layout.options.SharedConnections
+}
+
+// share makes a new link a member of a connection, which has to be made before a time.
+func (k *link) share(limit time.Time) {
+	lp, s := k.peer.branch.loop, k.peer.server
+	key := trunkKey{server: s, who: k.credentials(), kind: k.kind, number: lp.net.ID % k.sharing}
+	key.kind.login, key.kind.db = nil, 0
+	m := &membership{link: k}
+	k.shared = m
+	m.member = k.peer.branch.pool.trunks.Join(key, s.db+int(k.kind.db), m, func() (net.Conn, error) {
+		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
+		defer cancel()
+		return s.access.dial(ctx, s.address)
+	})
+}
+
+// post runs a function on the link's event loop.
+func (m *membership) post(fn func()) { m.link.peer.branch.loop.net.Post(fn) }
+
+// Opened implements trunk.Receiver.
+func (m *membership) Opened() {
+	m.post(func() {
+		if k := m.link; k.state == connecting {
+			if requests := k.beginGreeting(); requests != nil {
+				m.member.Greet(requests)
+			}
+		}
+	})
+}
+
+// Replies implements trunk.Receiver.
+func (m *membership) Replies(b []byte, done func()) {
+	m.post(func() {
+		defer done()
+		if m.closing {
+			return
+		}
+		if len(m.input) > 0 {
+			b = append(m.input, b...)
+		}
+		consumed, _ := m.link.serve(b)
+		m.input = append([]byte(nil), b[consumed:]...)
+	})
+}
+
+// Ended implements trunk.Receiver.
+func (m *membership) Ended(err error) {
+	m.post(func() {
+		k := m.link
+		if m.closing = true; err != nil && k.problem == "" {
+			k.problem = reasonOf(err)
+		}
+		if k.state == connecting {
+			k.unreachable(k.problem)
+		} else {
+			k.closed()
+		}
+	})
+}
+
+// send keeps requests until the end of the round, so that they reach the connection's goroutine together.
+func (m *membership) send(requests []byte) {
+	if len(m.output) == 0 && len(requests) > 0 {
+		m.post(func() {
+			if !m.closing {
+				m.member.Send(m.output)
+			}
+			m.output = nil
+		})
+	}
+	m.output = append(m.output, requests...)
+}
+
+// close ends the membership. The link is told later, as by the end of a connection. A fault of the server ends the connection for all links;
+// a greeting that is refused, or finds a replica, concerns only this one.
+func (m *membership) close() {
+	if m.closing {
+		return
+	}
+	k := m.link
+	m.closing = true
+	if k.problem != "" && k.refusal == nil && !k.demoted {
+		m.member.Break(errors.New(k.problem))
+	}
+	m.member.Leave()
+	m.post(k.closed)
+}
+
+// roundTrip returns what the function roundTrip says of the connection.
+func (m *membership) roundTrip() (took time.Duration) {
+	conn := m.member.Conn()
+	for {
+		encrypted, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = encrypted.NetConn()
+	}
+	if socket, ok := conn.(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { took = roundTrip(int(fd)) }) // a closed connection has no figure
+		}
+	}
+	return took
+}

@@ -1,0 +1,369 @@
+package proxy
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"kvorum/base/glob"
+	"kvorum/base/num"
+
+	"kvorum/resp"
+)
+
+// Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
+// wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (dedup.go);
+// only keyspace events stay on their node. publish.go has the other direction.
+//
+// COMPAT: proxy-messages: messages and replies take different links.
+
+// topicKind says what a subscription names.
+type topicKind uint8
+
+const (
+	channelTopic topicKind = iota
+	patternTopic
+	shardTopic
+	topicKinds
+)
+
+// prefix returns the letter that the commands and messages of a kind begin with.
+func (k topicKind) prefix() string { return [...]string{"", "p", "s"}[k] }
+
+// kindOf returns the kind that a command or a message is about. base is its name for channels.
+func kindOf(name, base string) (kind topicKind, ok bool) {
+	for kind := range topicKinds {
+		if rest, found := strings.CutPrefix(name, kind.prefix()); found && rest == base {
+			return kind, true
+		}
+	}
+	return channelTopic, false
+}
+
+// topic is what a client can subscribe to.
+type topic struct {
+	kind topicKind
+	name string
+}
+
+// topics are the subscriptions of one client.
+type topics struct {
+	all    map[topic]struct{}
+	counts [topicKinds]int
+}
+
+// channels are the subscriptions of an event loop's clients.
+type channels struct {
+	ears
+	listeners map[topic]map[*session]struct{}
+	copies    dedup
+	limit     subscriberLimit
+	resync    timer
+}
+
+func (c *channels) init(b *branch) {
+	c.ears.init(b, linkKind{proto: 2}, c)
+	c.listeners, c.resync.fn = map[topic]map[*session]struct{}{}, c.tend
+	c.copies.init(c)
+	c.limit.init(b)
+}
+
+// belongs reports whether a link has to subscribe to a topic. In a cluster only one node has a shard channel.
+func (c *channels) belongs(t topic, e *ear) bool {
+	b := c.branch
+	return c.listeners[t] != nil && (t.kind != shardTopic || b.layout.options.Kind != Cluster || b.masterOf([]byte(t.name)) == e.link.peer)
+}
+
+// sync subscribes a link to a topic, or unsubscribes it, as it belongs.
+func (c *channels) sync(t topic, e *ear) {
+	switch belongs := c.belongs(t, e); {
+	case belongs && !e.has[t]:
+		e.has[t] = true
+		e.send(words(t.kind.prefix()+"subscribe", t.name)...)
+	case !belongs && e.has[t]:
+		delete(e.has, t)
+		e.send(words(t.kind.prefix()+"unsubscribe", t.name)...)
+	}
+}
+
+// earsFor returns the links that subscribe to some channels or patterns.
+func (c *channels) earsFor(kind topicKind, names [][]byte) []*ear {
+	b, all := c.branch, c.list()
+	if kind != shardTopic || b.layout.options.Kind != Cluster {
+		return all
+	}
+	return slices.DeleteFunc(all, func(e *ear) bool {
+		return !slices.ContainsFunc(names, func(name []byte) bool { return b.masterOf(name) == e.link.peer })
+	})
+}
+
+// tend brings links and subscriptions in line with the layout.
+func (c *channels) tend() {
+	c.ears.tend()
+	for t := range c.listeners {
+		if t.kind == shardTopic {
+			c.syncAll(t)
+		}
+	}
+}
+
+func (c *channels) syncAll(t topic) {
+	for _, e := range c.all {
+		c.sync(t, e)
+	}
+}
+
+// join subscribes a client, and reports whether it was not subscribed before.
+func (c *channels) join(s *session, t topic) bool {
+	if s.topics == nil {
+		s.topics = &topics{all: map[topic]struct{}{}}
+		s.review()
+	}
+	if _, has := s.topics.all[t]; has {
+		return false
+	}
+	s.topics.all[t] = struct{}{}
+	s.topics.counts[t.kind]++
+	if c.listeners[t] != nil {
+		c.listeners[t][s] = struct{}{}
+		c.branch.pool.audience.add(t, 1)
+		return true
+	}
+	c.listeners[t] = map[*session]struct{}{s: {}}
+	c.branch.pool.audience.subscriptions.Add(1)
+	c.syncAll(t)
+	return true
+}
+
+// leave unsubscribes a client.
+func (c *channels) leave(s *session, t topic) {
+	if _, has := c.listeners[t][s]; !has {
+		return
+	}
+	delete(s.topics.all, t)
+	if s.topics.counts[t.kind]--; len(s.topics.all) == 0 {
+		s.topics = nil
+		s.review()
+	}
+	if delete(c.listeners[t], s); len(c.listeners[t]) > 0 {
+		c.branch.pool.audience.add(t, -1)
+		return
+	}
+	delete(c.listeners, t)
+	c.branch.pool.audience.subscriptions.Add(-1)
+	c.syncAll(t)
+}
+
+// leaveAll ends all subscriptions of a client.
+func (c *channels) leaveAll(s *session) {
+	if s.topics == nil {
+		return
+	}
+	for t := range s.topics.all {
+		c.leave(s, t)
+	}
+}
+
+// confirm appends the reply that tells a client of a subscription or its end. name is nil if the client had none to end.
+func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []byte) {
+	w.Push(3)
+	if w.BulkString(word); name == nil {
+		w.Null()
+	} else {
+		w.Bulk(name)
+	}
+	switch {
+	case s.topics == nil:
+		w.Int(0)
+	case kind == shardTopic:
+		w.Int(int64(s.topics.counts[shardTopic]))
+	default:
+		w.Int(int64(s.topics.counts[channelTopic] + s.topics.counts[patternTopic]))
+	}
+}
+
+// subscribe serves SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. The client gets its reply when the servers have the subscriptions.
+func (j *job) subscribe(r *rule, args [][]byte) []byte {
+	c, w := &j.branch.channels, j.writer()
+	kind, _ := kindOf(r.spec.Name, "subscribe")
+	if j.awaitMasters(); j.gone {
+		return errGone
+	}
+	c.want(true)
+	var added []topic
+	for _, name := range args[1:] {
+		if t := (topic{kind, string(name)}); c.join(j.session, t) {
+			added = append(added, t)
+		}
+		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
+	}
+	complaint, _ := j.catchUp(c.earsFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
+	if complaint == nil || refusalOf(complaint, j.branch.layout.options) != notRefused {
+		return w.B
+	}
+	for _, t := range added {
+		c.leave(j.session, t)
+	}
+	return complaint
+}
+
+// unsubscribe serves UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE.
+func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
+	c, w, names := &j.branch.channels, j.writer(), args[1:]
+	kind, _ := kindOf(r.spec.Name, "unsubscribe")
+	w.B, j.pushes = j.pushes, nil // messages that have come already go first
+	if len(names) == 0 && j.topics != nil {
+		for t := range j.topics.all {
+			if t.kind == kind {
+				names = append(names, []byte(t.name))
+			}
+		}
+		slices.SortFunc(names, bytes.Compare)
+	}
+	if len(names) == 0 {
+		j.confirm(w, r.spec.Name, kind, nil)
+	}
+	for _, name := range names {
+		c.leave(j.session, topic{kind, string(name)})
+		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
+	}
+	j.catchUp(c.earsFor(kind, names)) // PUBLISH does not count the client any more
+	return w.B
+}
+
+// begun implements hearer.
+func (c *channels) begun(e *ear) {
+	e.has = map[topic]bool{}
+	for t := range c.listeners {
+		c.sync(t, e)
+	}
+	e.ping(func([]byte, bool) {})
+}
+
+// ended implements hearer.
+func (c *channels) ended(e *ear) { c.copies.ended(e) }
+
+// heard implements hearer.
+func (c *channels) heard(e *ear, v *resp.Value) {
+	if v.IsError() {
+		if refusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.options) != notRefused {
+			c.shardChannelsMoved(e)
+		}
+		return
+	}
+	if len(v.Elems) < 3 {
+		return
+	}
+	word, channel, text := string(v.Elems[0].Str), v.Elems[len(v.Elems)-2].Str, v.Elems[len(v.Elems)-1].Str
+	kind, isMessage := kindOf(word, "message")
+	event := bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@"))
+	switch {
+	case word == "sunsubscribe" && e.has[topic{shardTopic, string(channel)}]:
+		c.shardChannelsMoved(e)
+	case !isMessage, event && (isMark(channel) || isMark(text)):
+	case c.branch.layout.options.Kind != Cluster || event || kind == shardTopic:
+		c.deliver(topic{kind, string(v.Elems[1].Str)}, v.AppendWire(nil))
+	default:
+		c.copies.heard(e, topic{kind, string(v.Elems[1].Str)}, v)
+	}
+}
+
+// shardChannelsMoved subscribes to the shard channels of a link anew, a moment later: its node has refused one, or given one away.
+func (c *channels) shardChannelsMoved(e *ear) {
+	maps.DeleteFunc(e.has, func(t topic, _ bool) bool { return t.kind == shardTopic })
+	c.branch.pool.hurry()
+	c.branch.loop.soon(&c.resync, pauseMax)
+}
+
+// deliver sends a message to the clients of a topic. It changes the message's first byte.
+func (c *channels) deliver(t topic, message []byte) {
+	for s := range c.listeners[t] {
+		if s.revokedAtNode() {
+			continue
+		}
+		if message[0] = '*'; s.kind.proto == 3 {
+			message[0] = '>'
+		}
+		s.push(message)
+	}
+}
+
+// audience counts the subscribers that servers do not know of: an event loop subscribes once for any number of clients.
+type audience struct {
+	size          atomic.Int64 // sum of all counts
+	subscriptions atomic.Int64 // those of the event loops, which the servers do know of
+
+	mu     sync.Mutex
+	counts [topicKinds]map[string]int64
+}
+
+func (a *audience) add(t topic, n int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.counts[t.kind] == nil {
+		a.counts[t.kind] = map[string]int64{}
+	}
+	if a.counts[t.kind][t.name] += n; a.counts[t.kind][t.name] == 0 {
+		delete(a.counts[t.kind], t.name)
+	}
+	a.size.Add(n)
+}
+
+// of returns the count of a channel. withPatterns adds the counts of the patterns that match it.
+func (a *audience) of(kind topicKind, channel []byte, withPatterns bool) int64 {
+	if a.size.Load() == 0 {
+		return 0
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	n := a.counts[kind][string(channel)]
+	if withPatterns {
+		for pattern, count := range a.counts[patternTopic] {
+			if glob.Match([]byte(pattern), channel) {
+				n += count
+			}
+		}
+	}
+	return n
+}
+
+// countSubscribers serves PUBSUB NUMSUB and PUBSUB SHARDNUMSUB.
+func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
+	kind, w := channelTopic, j.writer()
+	if r.spec.Name == "shardnumsub" {
+		kind = shardTopic
+	}
+	w.Array(2 * len(args[2:]))
+	for _, channel := range args[2:] {
+		key := channel
+		if kind != shardTopic || j.branch.layout.options.Kind != Cluster {
+			key = j.liveKey(j.kind, channel)
+		}
+		reply := j.run(newErrand(key, true, args[0], args[1], channel))
+		pair := elementsOf(reply)
+		if len(pair) != 2 {
+			return reply
+		}
+		n, _ := num.ParseInt64(textOf(pair[1])) // what is no number counts as no subscriber
+		w.Bulk(channel)
+		w.Int(n + j.branch.pool.audience.of(kind, channel, false))
+	}
+	return w.B
+}
+
+// listSubscriptions serves PUBSUB CHANNELS and PUBSUB NUMPAT. Every master has the subscriptions of the proxies, so those that are down or
+// hang are left out.
+func (j *job) listSubscriptions(r *rule, args [][]byte) []byte {
+	b := j.branch
+	if b.hasChoice() {
+		live := slices.DeleteFunc(slices.Clone(b.all), func(p *peer) bool { return !j.responsive(p, j.kind, silenceLong) })
+		replies, why := j.askEach(live, newErrand(nil, true, args...))
+		if len(live) > 0 && !slices.Contains(why, unable) {
+			return r.merge(nil, replies, nil)
+		}
+	}
+	return j.everywhere(r, args)
+}

@@ -1,0 +1,143 @@
+package proxy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/resp"
+)
+
+// The proxy reads all messages at once, so a server never sees a subscriber that does not read. The proxy therefore applies the servers'
+// client-output-buffer-limit for the class pubsub itself. It asks them for the limit only while a subscriber lags. At a node's proxy
+// port the node does all this, as for its other clients.
+
+// outputLimit is client-output-buffer-limit for one class of clients. A size of 0 means no limit.
+type outputLimit struct {
+	hardBytes, softBytes int
+	softFor              time.Duration
+}
+
+// defaultSubscriberLimit is that of Redis. It holds if the servers do not tell theirs.
+var defaultSubscriberLimit = outputLimit{32 << 20, 8 << 20, time.Minute}
+
+const (
+	lagFrom      = 16 << 10 // bytes of output that never count, as in a server
+	lagLookEvery = time.Second
+	limitRetry   = time.Minute // pause after a server has refused to tell its limit
+)
+
+// subscriberLimit disconnects the subscribers of an event loop that let too much output wait.
+type subscriberLimit struct {
+	branch     *branch
+	limit      outputLimit
+	validUntil int64 // nobody is disconnected by an older limit: it may have been raised
+	asking     map[*peer]bool
+
+	lagging map[*session]int64 // since when each has been over the soft limit; 0 if it is not
+	timer   timer
+}
+
+func (sl *subscriberLimit) init(b *branch) {
+	*sl = subscriberLimit{branch: b, asking: map[*peer]bool{}, lagging: map[*session]int64{}}
+	sl.timer.fn = sl.look
+}
+
+// check is called when output waits for a subscriber.
+func (sl *subscriberLimit) check(s *session) {
+	lp, backlog := s.loop, s.backlog()
+	if backlog <= lagFrom || s.topics == nil || s.gone || s.conn.Closing() {
+		delete(sl.lagging, s)
+		return
+	}
+	lp.soon(&sl.timer, 0) // unless it is set already
+	since, now := sl.lagging[s], lp.net.Now
+	if now >= sl.validUntil {
+		sl.lagging[s] = since
+		return
+	}
+
+	switch limit := &sl.limit; {
+	case limit.softBytes == 0 || backlog < limit.softBytes:
+		since = 0
+	case since == 0:
+		since = now
+	}
+	sl.lagging[s] = since
+	overSoft := since != 0 && now-since > int64(sl.limit.softFor)
+	if overSoft || sl.limit.hardBytes != 0 && backlog >= sl.limit.hardBytes {
+		lp.proxy.log.Warningf("Pool %s: disconnecting subscriber %s: %d bytes of unread output exceed client-output-buffer-limit",
+			s.branch.pool.name, s.remote(), backlog)
+		s.conn.Close()
+	}
+}
+
+// look checks all subscribers that lag, and keeps the limit up to date while there are some.
+func (sl *subscriberLimit) look() {
+	if len(sl.lagging) == 0 {
+		return
+	}
+	lp := sl.branch.loop
+	lp.soon(&sl.timer, lagLookEvery)
+	if lp.now()+int64(lagLookEvery) >= sl.validUntil {
+		sl.ask()
+	}
+	sl.checkAll()
+}
+
+func (sl *subscriberLimit) checkAll() {
+	for s := range sl.lagging {
+		sl.check(s)
+	}
+}
+
+var limitRequest = resp.AppendCommandStrings(nil, "CONFIG", "GET", "client-output-buffer-limit")
+
+// ask asks all masters for the limit, since any of them may hang. The first answer counts.
+func (sl *subscriberLimit) ask() {
+	answered := false
+	for _, p := range sl.branch.all {
+		if sl.asking[p] {
+			continue
+		}
+		sl.asking[p] = true
+		p.query(linkKind{proto: 2}, limitRequest, 1, func(reply []byte) {
+			delete(sl.asking, p)
+			if reply == nil || cannotWork(reply) || answered {
+				return
+			}
+			answered = true
+			limit, told := subscriberLimitIn(reply)
+			validFor := 2 * lagLookEvery
+			if !told {
+				limit, validFor = defaultSubscriberLimit, limitRetry
+			}
+			sl.limit, sl.validUntil = limit, sl.branch.loop.now()+int64(validFor)
+			sl.checkAll()
+		})
+	}
+}
+
+// subscriberLimitIn returns the limit of the class pubsub in a reply to limitRequest.
+func subscriberLimitIn(reply []byte) (limit outputLimit, ok bool) {
+	pair := elementsOf(reply)
+	if len(pair) != 2 {
+		return limit, false
+	}
+	fields := strings.Fields(string(textOf(pair[1])))
+	at := slices.Index(fields, "pubsub")
+	if at < 0 || at+3 >= len(fields) {
+		return limit, false
+	}
+	var numbers [3]int
+	for i := range numbers {
+		n, err := strconv.Atoi(fields[at+1+i])
+		if err != nil {
+			return limit, false
+		}
+		numbers[i] = n
+	}
+	const secondsMax = 1 << 30 // a longer time would overflow
+	return outputLimit{numbers[0], numbers[1], time.Duration(min(numbers[2], secondsMax)) * time.Second}, true
+}

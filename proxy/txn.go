@@ -1,0 +1,372 @@
+package proxy
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"kvorum/base/num"
+
+	"kvorum/command"
+	"kvorum/proxy/order"
+	"kvorum/resp"
+)
+
+// The proxy keeps the commands of a transaction until EXEC, and then sends MULTI, the commands and EXEC to the server of their keys in
+// one piece. So a transaction takes the link that clients share, and is sent again like any write. Only WATCH needs a private link:
+// the server forgets the watched keys with the connection, so EXEC fails, as if a key had changed, when the link has ended.
+//
+// COMPAT: proxy-queued: the server sees the commands only at EXEC.
+
+// transaction is the commands between MULTI and EXEC.
+type transaction struct {
+	queue  []queued
+	key    []byte // the first key; nil if no command names one
+	size   int    // bytes of all arguments
+	failed bool   // a command was refused
+}
+
+// queued is a command of a transaction.
+type queued struct {
+	rule *rule
+	args [][]byte
+}
+
+// watch is the keys that a client watches.
+type watch struct {
+	link   *link // nil if EXEC has to fail
+	key    []byte
+	asking bool // the keys are at the node that their slot is moving to
+}
+
+func multi(s *session, _ [][]byte) []byte {
+	if s.txn != nil {
+		return lineReply("-ERR MULTI calls can not be nested")
+	}
+	s.txn = &transaction{}
+	s.review()
+	return okReply
+}
+
+func discard(s *session, _ [][]byte) []byte {
+	if s.txn == nil {
+		return lineReply("-ERR DISCARD without MULTI")
+	}
+	s.txn = nil
+	s.review()
+	s.unwatch()
+	return okReply
+}
+
+var queuedReply = []byte("+QUEUED\r\n")
+
+// enqueue adds a command to the client's transaction, or refuses it.
+func (s *session) enqueue(r *rule, args [][]byte) {
+	t := s.txn
+	if problem := s.unfitForTxn(r, args); problem != "" {
+		s.refuse(r, problem)
+		return
+	}
+	for _, a := range args {
+		t.size += len(a)
+	}
+	if int64(t.size) > s.loop.proxy.inputMax {
+		s.conn.Close()
+		return
+	}
+	args = cloneArgs(args)
+	if keys := s.loop.keysOf(r, args); t.key == nil && s.branch.layout.pins(r) && len(keys) > 0 {
+		t.key = keys[0]
+	}
+	if r.byText {
+		s.branch.noteScript(args[1])
+	} else if r.spec.FullName() == "script|load" {
+		s.branch.noteScript(args[2]) // a later command of the transaction may run it
+	}
+	t.queue = append(t.queue, queued{r, args})
+	s.Answer(queuedReply)
+}
+
+// pins reports whether a command ties its transaction to one place. In a cluster a shard channel has a slot, as a key has.
+func (l *layout) pins(r *rule) bool {
+	return r.keyed || r.spec.Name == "spublish" && l.options.Kind == Cluster
+}
+
+// unfitForTxn returns why a command cannot be a part of the client's transaction, "" if it can.
+func (s *session) unfitForTxn(r *rule, args [][]byte) string {
+	l, t := s.branch.layout, s.txn
+	switch {
+	case r.spec.Flags&command.NoMulti != 0:
+		return "-ERR Command not allowed inside a transaction"
+	case r.way == refused:
+		return r.why
+	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
+		return errOneDatabase
+	case r.txn == oneServer && len(s.branch.all) > 1:
+		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
+	case !l.pins(r):
+		return ""
+	case isKeyless(r, args):
+		return "" // exec checks the script
+	}
+	first := t.key
+	if first == nil {
+		first = s.loop.firstKey(r, args)
+	}
+	if s.noteSlots("MULTI", r, args, first); s.loop.apart(l, r, args, l.placeOf(first)) {
+		return string(errApart(l))
+	}
+	return ""
+}
+
+var (
+	multiRequest = resp.AppendCommandStrings(nil, "MULTI")
+	execRequest  = resp.AppendCommandStrings(nil, "EXEC")
+)
+
+func (j *job) exec(*rule, [][]byte) []byte {
+	t := j.txn
+	if t == nil {
+		return lineReply("-ERR EXEC without MULTI")
+	}
+	j.txn = nil
+	j.review()
+	defer j.unwatch()
+	if t.failed {
+		return lineReply("-EXECABORT Transaction discarded because of previous errors.")
+	}
+	for _, c := range t.queue {
+		if !isKeyless(c.rule, c.args) {
+			continue
+		}
+		if refusal := j.checkKeyless(c.rule, c.args, t.key != nil); refusal != nil {
+			return append([]byte(execRefused), refusal[1:]...)
+		}
+	}
+	for _, c := range t.queue {
+		if j.cache != nil {
+			j.branch.caches.note(j.session, c.rule, c.args)
+		}
+	}
+	reply := j.execAtServer(t)
+	if isError(reply) || isNull(reply) || !slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.txn == beside || c.rule.spec.Name == "select" }) {
+		return reply
+	}
+	results, all := elementsOf(reply), resp.AppendArrayHead(nil, len(t.queue))
+	for _, c := range t.queue {
+		switch {
+		case j.gone:
+			return errGone
+		case c.rule.spec.Name == "ssubscribe":
+			all = append(all, lineReply("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
+		case c.rule.txn == beside:
+			all = append(all, j.perform(c.rule, c.args)...)
+		case len(results) == 0:
+			return lineReply("-ERR the server has sent too few replies to the transaction")
+		default:
+			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !isError(results[0]) {
+				j.kind.db = int32(db)
+			}
+			all, results = append(all, inPlainWords(results[0])...), results[1:]
+		}
+	}
+	return all
+}
+
+// execAtServer has the server of a transaction execute the commands that the proxy does not serve, and returns the reply to EXEC.
+func (j *job) execAtServer(t *transaction) []byte {
+	e := &errand{key: t.key, request: bytes.Clone(multiRequest), count: 2, reads: true}
+	own := false
+	for _, c := range t.queue {
+		if c.rule.txn == beside {
+			continue
+		}
+		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownLink
+		e.message = e.message || c.rule.way == published
+		if e.count++; e.key == nil && c.rule.way == published {
+			e.key = j.liveOutletFor(c.rule, c.args[1])
+		}
+		if text := j.branch.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
+			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
+		}
+	}
+	e.request = append(e.request, execRequest...)
+	if e.key == nil {
+		e.key = j.branch.anyKey()
+	}
+	switch {
+	case j.watch != nil:
+		return j.execWatched(t, e)
+	case e.count == 2:
+		return []byte("*0\r\n")
+	case own:
+		return j.runAlone(e)
+	}
+	return j.run(e)
+}
+
+// runAlone does what run does on a private link, which is closed afterwards: the requests may have changed it.
+func (j *job) runAlone(e *errand) []byte {
+	e.own = func(k *link) *order.Question {
+		q := j.send(k, e)
+		j.awaitReply(k, q)
+		k.close()
+		return q
+	}
+	return j.run(e)
+}
+
+// execWatched does what execAtServer does, on the link that watches the client's keys.
+func (j *job) execWatched(t *transaction, e *errand) []byte {
+	w, l := j.watch, j.branch.layout
+	aborted := j.writer()
+	aborted.NullArray()
+	switch {
+	case t.key != nil && j.watchesElsewhere(t.key):
+		return append([]byte(execRefused), errApart(l)[1:]...)
+	case !j.updateWatchLink():
+		return aborted.B
+	case (l.options.Kind != Cluster || !w.link.peer.server.inCluster) && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
+		return aborted.B // another master has the keys now, and nobody has watched them there
+	}
+	k := w.link
+	j.watch, e.asking = nil, w.asking
+	q := j.send(k, e)
+	j.awaitReply(k, q)
+	if slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.spec.Name == "select" }) {
+		k.close()
+	} else {
+		k.giveBack()
+	}
+	reply, why := j.result(e, k, q)
+	if why == notRefused {
+		return reply
+	}
+	j.branch.pool.hurry()
+	return aborted.B
+}
+
+// updateWatchLink gives the link that watches the client's keys the database and the protocol that the client has now, and reports whether
+// the link can be used. A link cannot be used if the client has become another user since WATCH.
+func (j *job) updateWatchLink() bool {
+	k, kind := j.watch.link, j.kind
+	if k == nil || k.state != ready || k.conn.Closing() {
+		return false
+	}
+	accepts := func(request ...string) bool {
+		q := j.send(k, newErrand(nil, true, words(request...)...))
+		j.awaitReply(k, q)
+		return !j.gone && !isError(q.Reply) && k.state == ready
+	}
+	if kind.db != k.kind.db && accepts("SELECT", strconv.Itoa(int(kind.db))) {
+		k.kind.db = kind.db
+	}
+	if kind.proto != k.kind.proto && !j.gone && accepts("HELLO", strconv.Itoa(int(kind.proto))) {
+		k.kind.proto = kind.proto
+	}
+	if kind.use = private; kind != k.kind {
+		k.close()
+	}
+	return k.state == ready
+}
+
+// watchesElsewhere reports whether a key is on another server than the keys that the client watches.
+func (s *session) watchesElsewhere(key []byte) bool {
+	b, w := s.branch, s.watch
+	return b.layout.options.Place.Distribution != "random" && b.masterOf(key) != b.masterOf(w.key)
+}
+
+func (j *job) watchKeys(r *rule, args [][]byte) []byte {
+	l := j.branch.layout
+	if j.txn != nil {
+		return lineReply("-ERR WATCH inside MULTI is not allowed")
+	}
+	j.noteSlots("", r, args, args[1])
+	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watchesElsewhere(args[1]) {
+		j.unwatch()
+		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check
+		return errApart(l)
+	}
+	e := newErrand(args[1], true, args...)
+	if j.watch != nil {
+		return j.watchMore(e)
+	}
+	var newest *link
+	e.own = func(k *link) *order.Question {
+		if newest != nil {
+			newest.giveBack()
+		}
+		newest = k
+		q := j.send(k, e)
+		j.awaitReply(k, q)
+		return q
+	}
+	reply := j.run(e)
+	switch {
+	case newest == nil:
+	case isError(reply):
+		newest.close()
+	default:
+		j.watch = &watch{link: newest, key: args[1], asking: e.asking}
+	}
+	return reply
+}
+
+// watchMore adds keys to those that the client watches.
+func (j *job) watchMore(e *errand) []byte {
+	w := j.watch
+	k := w.link
+	if !j.updateWatchLink() {
+		return okReply // EXEC fails anyway
+	}
+	e.asking = w.asking
+	q := j.send(k, e)
+	j.awaitReply(k, q)
+	reply, why := j.result(e, k, q)
+	if why == notRefused {
+		return reply
+	}
+	k.close()
+	return okReply
+}
+
+func unwatch(s *session, _ [][]byte) []byte {
+	s.unwatch()
+	return okReply
+}
+
+var unwatchRequest = resp.AppendCommandStrings(nil, "UNWATCH")
+
+// unwatch forgets the keys that the client watches.
+func (s *session) unwatch() {
+	w := s.watch
+	if s.watch = nil; w == nil || w.link == nil {
+		return
+	}
+	if k := w.link; k.state == ready && k.Idle() {
+		c := &cleanup{link: k}
+		c.Asker = c
+		k.send(unwatchRequest)
+		k.Ask(&c.Question, 1, len(unwatchRequest), s.loop.now())
+	} else {
+		k.close()
+	}
+}
+
+// cleanup gives a private link back when its server has answered UNWATCH.
+type cleanup struct {
+	order.Question
+	link *link
+}
+
+// Wake is called when the reply has come.
+func (c *cleanup) Wake() {
+	k := c.link
+	k.peer.branch.loop.net.Post(func() {
+		if isError(c.Reply) {
+			k.close()
+		} else {
+			k.giveBack()
+		}
+	})
+}
