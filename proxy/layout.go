@@ -7,9 +7,9 @@ import (
 
 	"kvorum/base/slot"
 
+	"kvorum/client/topology"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/place"
-	"kvorum/route/view"
 )
 
 // layout says which server has each key of a pool. It never changes: a failover, an ejection or a new file makes another one.
@@ -144,11 +144,11 @@ func (pool *Pool) lay() *layout {
 }
 
 // knownShards returns the shards as far as they are known. pool.mu is held.
-func (pool *Pool) knownShards() []view.Shard {
+func (pool *Pool) knownShards() []topology.Shard {
 	o := pool.setup.options
-	var all []view.Shard
+	var all []topology.Shard
 	if o.Kind != Cluster {
-		all = make([]view.Shard, len(o.Place.Servers))
+		all = make([]topology.Shard, len(o.Place.Servers))
 	}
 	if pool.view != nil {
 		all = slices.Clone(pool.view.Shards)
@@ -163,7 +163,7 @@ func (pool *Pool) knownShards() []view.Shard {
 
 // readersOf returns the addresses of the replicas that answer reads: those in the proxy's zone whose data are new enough. If there
 // is none, the master answers if it is in this zone, and otherwise replicas of any zone do. ejected says that the master is ejected.
-func readersOf(sh *view.Shard, o *PoolOptions, ejected bool) []string {
+func readersOf(sh *topology.Shard, o *PoolOptions, ejected bool) []string {
 	switch {
 	case ejected && o.EjectPolicy == ReadReplica:
 		return sh.Standbys

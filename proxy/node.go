@@ -5,9 +5,9 @@ import (
 
 	"kvorum/base/logx"
 
+	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
-	"kvorum/route/view"
 )
 
 // Node is the proxy inside of a node of a cluster, behind the node's plain port. It has one pool, the node's cluster, and runs on the
@@ -93,7 +93,7 @@ func (n *Node) Configure(set NodeSettings) {
 }
 
 // Show tells the Node who the masters are. Any goroutine.
-func (n *Node) Show(v *view.View) { n.pool.show(v) }
+func (n *Node) Show(v *topology.View) { n.pool.show(v) }
 
 // sourceFor returns the local address of a connection to a server; "" for any.
 func (p *Proxy) sourceFor(address string) string {

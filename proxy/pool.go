@@ -10,13 +10,13 @@ import (
 
 	"kvorum/acl"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 	"kvorum/proxy/trunk"
-	"kvorum/route/view"
 )
 
 // Pool is one address for clients and the servers behind it. All event loops share it.
@@ -24,7 +24,7 @@ type Pool struct {
 	proxy        *Proxy
 	name         string
 	branches     []*branch // by netloop.Loop.ID
-	follower     atomic.Pointer[view.Follower]
+	follower     atomic.Pointer[topology.Follower]
 	certificates atomic.Pointer[tls.Config] // for the next client
 	wantsHeader  atomic.Bool                // ClientOptions.ProxyProtocol for the next client with TLS
 
@@ -50,7 +50,7 @@ type Pool struct {
 	given      *setup     // the setup that the file describes
 	setup      *setup     // given, or what follows from it when the keys have moved to a cluster
 	listener   *netloop.Listener
-	view       *view.View            // what the follower has told last; nil before its first word
+	view       *topology.View        // what the follower has told last; nil before its first word
 	servers    map[serverKey]*server // the servers of the layout
 	slots      []*codis.Slot         // what Codis's dashboard has told; never changed, only replaced
 	layout     *layout
@@ -170,7 +170,7 @@ func (pool *Pool) follow() {
 	pool.background, pool.endFollow = ctx, cancel
 	pool.startGossip(ctx)
 	o := pool.setup.options
-	asked := view.Options{
+	asked := topology.Options{
 		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.Access.Connect(ctx, address, o.patience())
@@ -178,7 +178,7 @@ func (pool *Pool) follow() {
 		DialSentinel: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.SentinelAccess.Connect(ctx, address, o.patience())
 		},
-		Changed: func(v *view.View) {
+		Changed: func(v *topology.View) {
 			pool.mu.Lock()
 			defer pool.mu.Unlock()
 			if ctx.Err() == nil {
@@ -192,19 +192,19 @@ func (pool *Pool) follow() {
 	}
 	switch {
 	case o.Kind == Cluster:
-		pool.follower.Store(view.FollowCluster(ctx, asked))
+		pool.follower.Store(topology.FollowCluster(ctx, asked))
 	case o.Kind == Sentinels && len(o.Sentinels) > 0:
 		asked.Known, asked.Seeds = asked.Seeds, o.Sentinels
-		pool.follower.Store(view.FollowSentinels(ctx, asked))
+		pool.follower.Store(topology.FollowSentinels(ctx, asked))
 	case o.ReadReplicas && o.Kind == Fixed:
-		pool.follower.Store(view.FollowServers(ctx, asked))
+		pool.follower.Store(topology.FollowServers(ctx, asked))
 	default:
 		pool.follower.Store(nil)
 	}
 }
 
 // show gives a pool without a follower a view. Any goroutine.
-func (pool *Pool) show(v *view.View) {
+func (pool *Pool) show(v *topology.View) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	pool.view = v

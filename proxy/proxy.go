@@ -11,10 +11,10 @@ import (
 
 	"kvorum/base/logx"
 
+	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/netloop"
-	"kvorum/route/view"
 )
 
 // Proxy serves the clients of all pools.
@@ -153,7 +153,7 @@ func (p *Proxy) Addresses() (all []string) {
 }
 
 // Show names the masters of a proxy whose only pool is of the kind Sentinels and has none to ask. Any goroutine.
-func (p *Proxy) Show(v *view.View) { p.allPools()[0].show(v) }
+func (p *Proxy) Show(v *topology.View) { p.allPools()[0].show(v) }
 
 // closeMax is how long Close waits for an event loop.
 const closeMax = 2 * time.Second

@@ -9,9 +9,9 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/process"
 	"kvorum/proxy"
-	"kvorum/route/view"
 	"kvorum/rules/cluster"
 )
 
@@ -134,11 +134,11 @@ func (p *plainPort) follow() {
 // show tells the proxy the newest View. The caller holds mu.
 func (p *plainPort) show() {
 	v := p.s.cluster.latest.Load()
-	told, numbers := &view.View{Slots: make([]uint16, slot.Count)}, map[*cluster.Place]uint16{}
+	told, numbers := &topology.View{Slots: make([]uint16, slot.Count)}, map[*cluster.Place]uint16{}
 	for _, served := range v.Served() {
 		m := served.Master
 		if numbers[m] == 0 {
-			shard := view.Shard{Name: m.ID.String(), Master: view.Node{Address: p.addressOf(m, v)}}
+			shard := topology.Shard{Name: m.ID.String(), Master: topology.Node{Address: p.addressOf(m, v)}}
 			for _, replica := range served.Replicas {
 				if address := p.addressOf(replica, v); address != "" {
 					shard.Candidates = append(shard.Candidates, address)

@@ -13,7 +13,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/bench/load"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
 
@@ -149,7 +149,7 @@ func (s *Server) busPort() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	nodes, err := plan.ParseNodes(text)
+	nodes, err := nodetable.Parse(text)
 	for _, n := range nodes {
 		if n.Is("myself") {
 			return strconv.Itoa(n.BusPort), nil

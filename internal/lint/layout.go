@@ -39,7 +39,8 @@ var layout = []room{
 	{folder: "proxy/pools", zone: pure, sees: []string{"base", "config", "proxy/place"}},
 	{folder: "proxy/memcache", zone: pure, sees: []string{"base"}},
 	{folder: "proxy/stats", zone: pure, sees: []string{"proxy/place"}},
-	{folder: "programs/manager/plan", zone: pure, sees: []string{"base"}},
+	{folder: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
+	{folder: "programs/manager/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
 	{folder: "acl", zone: pure},
 	{folder: "pubsub", zone: pure},
@@ -51,24 +52,24 @@ var layout = []room{
 
 	{folder: "certs", zone: shell},
 	{folder: "client", zone: shell},
+	{folder: "client/topology", zone: shell, sees: []string{"base", "resp", "client/topology/nodetable", "client"}},
 	{folder: "metrics", zone: shell, sees: []string{"base"}},
 	{folder: "netloop", zone: shell},
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
-	{folder: "route/view", zone: shell, sees: []string{"base", "resp", "programs/manager/plan", "client"}},
-	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "programs/manager/plan", "client"}},
+	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client"}},
 	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "route/view", "proxy/move", "proxy/codis", "proxy/trunk", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "route/view", "proxy/move", "proxy/codis"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

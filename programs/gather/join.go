@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -35,7 +36,7 @@ func (c *Cluster) Tend(index int) {
 			continue
 		}
 		own.conn.Close()
-		if slices.ContainsFunc(own.others, func(n plan.Node) bool { return failed(&n) }) {
+		if slices.ContainsFunc(own.others, func(n nodetable.Node) bool { return failed(&n) }) {
 			s := c.survey(c.Hosts)
 			if m := s.byHost[index]; m != nil && c.meet(s, m, false) == nil {
 				_ = c.succeed(s, m) // the next look goes on
@@ -128,7 +129,7 @@ func (c *Cluster) follow(m, master *member) error {
 // missesOwner reports whether a node knows a master with slots that is not among those that serve: its host has not answered, or did
 // so just before it got the slots.
 func (s *survey) missesOwner(m *member) bool {
-	return slices.ContainsFunc(m.others, func(n plan.Node) bool {
+	return slices.ContainsFunc(m.others, func(n nodetable.Node) bool {
 		owner := s.byID(n.ID)
 		return n.Slots.Len() > 0 && (owner == nil && s.silent != nil || owner != nil && owner.Slots.Len() == 0)
 	})
@@ -179,7 +180,7 @@ func (c *Cluster) succeed(s *survey, m *member) error {
 }
 
 // orphans returns the slots of an absent node that no node which has answered serves.
-func (s *survey) orphans(n *plan.Node) slot.Set {
+func (s *survey) orphans(n *nodetable.Node) slot.Set {
 	left := n.Slots
 	for _, m := range s.serving() {
 		for number := m.Slots.Next(0); number < slot.Count; number = m.Slots.Next(number + 1) {
@@ -191,7 +192,7 @@ func (s *survey) orphans(n *plan.Node) slot.Set {
 
 // inherit finds a master for the slots of a node that is lost: its replica with the most data, else the empty node m. The other
 // masters need not agree, as a majority of them may be lost, too.
-func (c *Cluster) inherit(s *survey, m *member, former *plan.Node, slots *slot.Set) error {
+func (c *Cluster) inherit(s *survey, m *member, former *nodetable.Node, slots *slot.Set) error {
 	if replicas := s.replicasOf(former.ID); len(replicas) > 0 {
 		best := slices.MaxFunc(replicas, func(a, b *member) int {
 			return cmp.Or(cmp.Compare(min(a.info.Keys(), 1), min(b.info.Keys(), 1)), cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset")))

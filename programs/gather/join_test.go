@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"kvorum/base/logx"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // The only master that lacks a replica has not answered, or has answered just before it took its slots. The empty node must not
 // conclude that nobody needs it.
 func TestEmptyNodeWaitsForEveryOwner(t *testing.T) {
 	for _, silent := range []bool{true, false} {
-		nodes, err := plan.ParseNodes(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
+		nodes, err := nodetable.Parse(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
 b 127.0.0.1:1@2 master - 0 0 2 connected 5001-10000
 c 127.0.0.1:1@2 master - 0 0 3 connected 10001-16383
 d 127.0.0.1:1@2 slave b 0 0 2 connected

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager"
-	"kvorum/programs/manager/plan"
 	"kvorum/programs/manager/wire"
 )
 
@@ -97,7 +97,7 @@ func askForUnevenKey(s *survey, words ...string) (int64, error) {
 // equalParts reports whether a node knows no two masters whose numbers of slots differ by more than rounding explains.
 func equalParts(m *member) bool {
 	var parts []int
-	for _, n := range append([]plan.Node{m.Node}, m.others...) {
+	for _, n := range append([]nodetable.Node{m.Node}, m.others...) {
 		if n.Slots.Len() > 0 {
 			parts = append(parts, n.Slots.Len())
 		}
@@ -110,7 +110,7 @@ func (r *resizing) fits(m *member) bool {
 	if owned := m.owned(); owned.Len() == 0 && !r.Create {
 		return true // an operator builds the cluster
 	}
-	nodes := append([]plan.Node{m.Node}, m.others...)
+	nodes := append([]nodetable.Node{m.Node}, m.others...)
 	followers, masters := map[string]int{}, 0
 	for i := range nodes {
 		followers[nodes[i].MasterID]++

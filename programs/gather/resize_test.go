@@ -7,14 +7,14 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
 
 // Five masters are wanted. Three serve slots, the fourth is empty, and the only replica follows the empty one.
 func TestReplicaOfAnEmptyMasterBecomesAMaster(t *testing.T) {
-	nodes, err := plan.ParseNodes(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
+	nodes, err := nodetable.Parse(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
 b 127.0.0.1:1@2 master - 0 0 2 connected 5001-10000
 c 127.0.0.1:1@2 master - 0 0 3 connected 10001-16383
 d 127.0.0.1:1@2 master - 0 0 4 connected

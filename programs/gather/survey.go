@@ -31,6 +31,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/health"
 	"kvorum/programs/manager/plan"
 	"kvorum/programs/manager/wire"
@@ -66,10 +67,10 @@ func (c *Cluster) Check() error {
 
 // member is a node that has answered. The embedded Node is its line about itself, with the address that its name leads to.
 type member struct {
-	plan.Node
+	nodetable.Node
 	name   string
 	conn   *wire.Conn
-	others []plan.Node // what the node says about the other nodes
+	others []nodetable.Node // what the node says about the other nodes
 	info   client.Info
 }
 
@@ -140,7 +141,7 @@ func (m *member) read() error {
 	if text, err = m.conn.Text("CLUSTER", "NODES"); err != nil {
 		return err
 	}
-	lines, err := plan.ParseNodes(text)
+	lines, err := nodetable.Parse(text)
 	for i := range lines {
 		if lines[i].Is("myself") {
 			m.Node = lines[i]
@@ -168,7 +169,7 @@ func (s *survey) byID(id string) *member {
 }
 
 // knows returns what the node says about another one, nil if it does not know that one.
-func (m *member) knows(id string) *plan.Node {
+func (m *member) knows(id string) *nodetable.Node {
 	for i := range m.others {
 		if m.others[i].ID == id {
 			return &m.others[i]
@@ -192,16 +193,16 @@ func (m *member) owned() slot.Set {
 
 // absent returns the nodes of which a member knows and which have not answered, each with all that the members know of it: a
 // member that has only heard of a node from others knows neither its name nor its slots.
-func (s *survey) absent() (nodes []*plan.Node) {
+func (s *survey) absent() (nodes []*nodetable.Node) {
 	for _, m := range s.members {
 		for i := range m.others {
 			seen := &m.others[i]
 			if s.byID(seen.ID) != nil {
 				continue
 			}
-			at := slices.IndexFunc(nodes, func(n *plan.Node) bool { return n.ID == seen.ID })
+			at := slices.IndexFunc(nodes, func(n *nodetable.Node) bool { return n.ID == seen.ID })
 			if at < 0 {
-				at, nodes = len(nodes), append(nodes, &plan.Node{ID: seen.ID})
+				at, nodes = len(nodes), append(nodes, &nodetable.Node{ID: seen.ID})
 			}
 			n := nodes[at]
 			n.Hostname, n.MasterID, n.Flags = cmp.Or(n.Hostname, seen.Hostname), cmp.Or(n.MasterID, seen.MasterID), append(n.Flags, seen.Flags...)
@@ -214,11 +215,11 @@ func (s *survey) absent() (nodes []*plan.Node) {
 }
 
 // failed reports whether a node is thought to be down.
-func failed(n *plan.Node) bool { return n.Is("fail") || n.Is("fail?") || n.Is("noaddr") }
+func failed(n *nodetable.Node) bool { return n.Is("fail") || n.Is("fail?") || n.Is("noaddr") }
 
 // replaced reports whether the host of an absent node now has another node. So the absent one never comes back. A node of
 // Redis announces no host name: it is replaced if it has failed and all hosts have answered.
-func (s *survey) replaced(n *plan.Node) bool {
+func (s *survey) replaced(n *nodetable.Node) bool {
 	if n.Hostname == "" {
 		return s.silent == nil && failed(n)
 	}

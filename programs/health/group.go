@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/wire"
 )
 
@@ -95,11 +95,11 @@ func nodeServes(c *wire.Conn) bool {
 	if err != nil {
 		return false
 	}
-	nodes, err := plan.ParseNodes(text)
+	nodes, err := nodetable.Parse(text)
 	if err != nil {
 		return false
 	}
-	if slices.ContainsFunc(nodes, func(n plan.Node) bool { return n.Is("myself") && n.Slots.Len() == 0 }) {
+	if slices.ContainsFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") && n.Slots.Len() == 0 }) {
 		return true
 	}
 	_, err = c.Do("DBSIZE") // a master that commits nothing refuses all commands with data

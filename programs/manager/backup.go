@@ -12,9 +12,9 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/check/hidden"
 	"kvorum/programs/manager/ingest"
-	"kvorum/programs/manager/plan"
 )
 
 // backup is the command of this name: it saves the data of all masters, and what the cluster looks like.
@@ -148,13 +148,13 @@ func (s *session) nodeJSON(n *node, withErrors bool) string {
     "slots": [%s],
     "slots_count": %d,
     "flags": "%s",
-    "current_epoch": %d`, n.ID, n.Host, n.Port, master, strings.ReplaceAll(plan.SlotText(&n.Slots), "-", ","), n.Slots.Len(), n.FlagText(), n.Epoch)
+    "current_epoch": %d`, n.ID, n.Host, n.Port, master, strings.ReplaceAll(nodetable.SlotText(&n.Slots), "-", ","), n.Slots.Len(), n.FlagText(), n.Epoch)
 	if withErrors {
 		text += fmt.Sprintf(",\n    \"cluster_errors\": %d", len(s.problems))
 	}
 	for _, open := range []struct {
 		name  string
-		slots []plan.OpenSlot
+		slots []nodetable.OpenSlot
 	}{{"migrating", n.Migrating}, {"importing", n.Importing}} {
 		if len(open.slots) == 0 {
 			continue

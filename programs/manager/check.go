@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // check is the command of this name.
@@ -108,7 +108,7 @@ func (s *session) openSlots() []int {
 	for _, n := range s.nodes {
 		for _, kind := range []struct {
 			name  string
-			slots []plan.OpenSlot
+			slots []nodetable.OpenSlot
 		}{{"migrating", n.Migrating}, {"importing", n.Importing}} {
 			if len(kind.slots) == 0 {
 				continue

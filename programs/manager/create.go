@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -89,7 +90,7 @@ func (s *session) admitToNew(n *node) error {
 	if err := s.admit(n); err != nil || n.Slots.Len() == 0 {
 		return err
 	}
-	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.", n.address(), plan.SlotText(&n.Slots))
+	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.", n.address(), nodetable.SlotText(&n.Slots))
 }
 
 // admit connects to a node that is to enter a cluster. The node must be empty.
@@ -306,7 +307,7 @@ func (s *session) whyNotJoined() error {
 			return err
 		}
 		for _, other := range s.nodes {
-			if other != n && !slices.ContainsFunc(lines, func(l plan.Node) bool { return l.ID == other.ID && l.Connected && !l.Is("handshake") }) {
+			if other != n && !slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.ID == other.ID && l.Connected && !l.Is("handshake") }) {
 				missing[other] = append(missing[other], n.address())
 			}
 		}

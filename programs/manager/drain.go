@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -25,7 +26,7 @@ func (s *session) drain(words []string) error {
 	if err := s.mustBeSane(false, "draining"); err != nil {
 		return err
 	}
-	var others []*plan.Node
+	var others []*nodetable.Node
 	for _, m := range s.masters() {
 		if !slices.Contains(drained, m) && m.Slots.Len() > 0 {
 			others = append(others, &m.Node)

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // fix is the command of this name: it checks the cluster and repairs what it finds. A dry run goes the same way
@@ -39,7 +39,7 @@ func (s *session) mayFix(what string) error {
 //
 // COMPAT: fix-replaced-master: redis-cli refuses while any master is unreachable.
 func (s *session) isMissed(gone *node) bool {
-	isPeer := func(o plan.OpenSlot) bool { return o.Peer == gone.ID }
+	isPeer := func(o nodetable.OpenSlot) bool { return o.Peer == gone.ID }
 	return !gone.IsReplica() && (gone.Slots.Len() > 0 || slices.ContainsFunc(s.masters(), func(n *node) bool {
 		return slices.ContainsFunc(n.Migrating, isPeer) || slices.ContainsFunc(n.Importing, isPeer)
 	}))
@@ -66,8 +66,8 @@ type broken struct {
 	importing []*node // masters that import the slot, or have keys of it without owning it
 }
 
-func isOpen(list []plan.OpenSlot, number int) bool {
-	return slices.ContainsFunc(list, func(o plan.OpenSlot) bool { return o.Slot == number })
+func isOpen(list []nodetable.OpenSlot, number int) bool {
+	return slices.ContainsFunc(list, func(o nodetable.OpenSlot) bool { return o.Slot == number })
 }
 
 func addresses(nodes []*node) string {
@@ -158,7 +158,7 @@ func (s *session) fixAllOpen(open []int) error {
 			if err := owner.own(number, false); err != nil {
 				return err
 			}
-			owner.Importing = slices.DeleteFunc(owner.Importing, func(o plan.OpenSlot) bool { return o.Slot == number })
+			owner.Importing = slices.DeleteFunc(owner.Importing, func(o nodetable.OpenSlot) bool { return o.Slot == number })
 		}
 	}
 	for _, number := range open {
@@ -222,7 +222,7 @@ func (s *session) closeLeftovers(b *broken) error {
 		return nil
 	}
 	isTarget := func(n *node) bool {
-		return slices.Contains(b.migrating[0].Migrating, plan.OpenSlot{Slot: b.slot, Peer: n.ID})
+		return slices.Contains(b.migrating[0].Migrating, nodetable.OpenSlot{Slot: b.slot, Peer: n.ID})
 	}
 	if !slices.ContainsFunc(b.importing, isTarget) {
 		return nil
@@ -375,7 +375,7 @@ func (s *session) finish(b *broken) error {
 		if count > 0 {
 			return b.unknown()
 		}
-		if slices.Contains(from.Migrating, plan.OpenSlot{Slot: b.slot, Peer: n.ID}) {
+		if slices.Contains(from.Migrating, nodetable.OpenSlot{Slot: b.slot, Peer: n.ID}) {
 			to = n
 		}
 	}
@@ -469,7 +469,7 @@ func (n *node) tryOwn(set *slot.Set, closeThem bool) error {
 	for number := set.Next(0); number < slot.Count; number = set.Next(number + 1) {
 		text := strconv.Itoa(number)
 		add = append(add, text)
-		if slices.ContainsFunc(lines, func(l plan.Node) bool { return l.Slots.Has(number) }) {
+		if slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.Slots.Has(number) }) {
 			remove = append(remove, text) // ADDSLOTS refuses slots that have an owner
 		}
 		if closeThem {
@@ -551,7 +551,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 		if set.Len() == 0 {
 			continue
 		}
-		s.printf("%s\n%s\n", q[0], plan.SlotText(set))
+		s.printf("%s\n%s\n", q[0], nodetable.SlotText(set))
 		if !s.dryRun && !s.covers && !s.confirm(q[1]) {
 			continue
 		}

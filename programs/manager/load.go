@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -78,7 +79,7 @@ func (s *session) rebalanceLoad(masters []*plan.Weighted) error {
 	if err != nil {
 		return err
 	}
-	nodes, weights := make([]*plan.Node, len(masters)), make([]float32, len(masters))
+	nodes, weights := make([]*nodetable.Node, len(masters)), make([]float32, len(masters))
 	for i, m := range masters {
 		nodes[i], weights[i] = m.Node, m.Weight
 	}

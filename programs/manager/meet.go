@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // meetAgain is how long nodes may take to answer a CLUSTER MEET before they get another one.
@@ -14,7 +14,7 @@ const meetAgain = 5 * time.Second
 
 // meetAll is the command meet: it introduces the nodes of a cluster to each other again after their addresses have changed.
 func (s *session) meetAll(words []string) error {
-	known := map[*node][]plan.Node{} // what each node says about the others
+	known := map[*node][]nodetable.Node{} // what each node says about the others
 	for _, w := range words {
 		n, err := parseAddress(w)
 		if err != nil {
@@ -77,7 +77,7 @@ func (s *session) mustDiffer() error {
 
 // mustBeOneCluster returns an error if the nodes are of several clusters, which would become one. It names members of the
 // cluster that are not among the nodes.
-func (s *session) mustBeOneCluster(known map[*node][]plan.Node) error {
+func (s *session) mustBeOneCluster(known map[*node][]nodetable.Node) error {
 	found := []*node{s.nodes[0]} // nodes that know the first one, or of which it has heard through others
 	for i := 0; i < len(found); i++ {
 		for _, n := range s.nodes {
@@ -103,8 +103,8 @@ func (s *session) mustBeOneCluster(known map[*node][]plan.Node) error {
 	return nil
 }
 
-func knows(lines []plan.Node, other *node) bool {
-	return slices.ContainsFunc(lines, func(l plan.Node) bool { return l.ID == other.ID })
+func knows(lines []nodetable.Node, other *node) bool {
+	return slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.ID == other.ID })
 }
 
 // strangers returns pairs of nodes of which the first one does not reach the other.
@@ -112,7 +112,7 @@ func (s *session) strangers() (pairs [][2]*node) {
 	for _, n := range s.nodes {
 		lines, err := n.view()
 		for _, other := range s.nodes {
-			if other != n && (err != nil || !slices.ContainsFunc(lines, func(l plan.Node) bool {
+			if other != n && (err != nil || !slices.ContainsFunc(lines, func(l nodetable.Node) bool {
 				return l.ID == other.ID && l.Connected && !strings.Contains(l.FlagText(), "fail") && !l.Is("noaddr")
 			})) {
 				pairs = append(pairs, [2]*node{n, other})

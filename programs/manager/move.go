@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/data/rdb"
-	"kvorum/programs/manager/plan"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
@@ -332,7 +332,7 @@ func (o *options) auth() []string {
 // serves reports whether a node knows somebody who serves a slot.
 func (n *node) serves(slot int) (bool, error) {
 	lines, err := n.view()
-	return slices.ContainsFunc(lines, func(l plan.Node) bool { return l.Slots.Has(slot) }), err
+	return slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.Slots.Has(slot) }), err
 }
 
 // noDigest is the digest of a key that a node does not have.

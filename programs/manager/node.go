@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
@@ -17,7 +17,7 @@ import (
 // node is a node of the cluster and a connection to it. The embedded Node is the line that the node has
 // about itself, with the address that leads to it from here.
 type node struct {
-	plan.Node
+	nodetable.Node
 	conn     *wire.Conn
 	replicas int  // how many nodes say that they follow this one
 	dry      bool // a dry run: nobody changes slots of the node
@@ -51,7 +51,7 @@ func (n *node) text(words ...string) (string, error) { return n.conn.Text(words.
 func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
 
 // view returns CLUSTER NODES of the node.
-func (n *node) view() ([]plan.Node, error) {
+func (n *node) view() ([]nodetable.Node, error) {
 	text, err := n.text("CLUSTER", "NODES")
 	if err != nil {
 		if !errors.As(err, new(*replyError)) {
@@ -59,11 +59,11 @@ func (n *node) view() ([]plan.Node, error) {
 		}
 		return nil, err
 	}
-	return plan.ParseNodes(text)
+	return nodetable.Parse(text)
 }
 
 // load reads what the node says about itself, and returns what it says about the others.
-func (n *node) load() (others []plan.Node, err error) {
+func (n *node) load() (others []nodetable.Node, err error) {
 	lines, err := n.view()
 	if err != nil {
 		return nil, err

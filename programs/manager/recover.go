@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -34,7 +35,7 @@ const (
 func (s *session) disturbed() bool {
 	return errors.Join(each(s.nodes, func(n *node) error {
 		lines, err := n.view()
-		promoted := n.IsReplica() && slices.ContainsFunc(lines, func(l plan.Node) bool { return l.Is("myself") && !l.IsReplica() })
+		promoted := n.IsReplica() && slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.Is("myself") && !l.IsReplica() })
 		if promoted {
 			return errFailed
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager/plan"
 )
 
@@ -159,7 +160,7 @@ func (s *session) sources(to *node) ([]*node, error) {
 // showPlan chooses the slots that move, and prints them.
 func (s *session) showPlan(sources []*node, to *node) []plan.Move {
 	s.printf("\nReady to move %d slots.\n  Source nodes:\n", s.slots)
-	from := make([]*plan.Node, len(sources))
+	from := make([]*nodetable.Node, len(sources))
 	for i, n := range sources {
 		s.printf("%s\n", n.describe(4))
 		from[i] = &n.Node
@@ -236,7 +237,7 @@ func (s *session) weigh() (masters []*plan.Weighted, total float32, err error) {
 func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 	for _, t := range list {
 		moved := s.newTransfer(t.From.ID, t.To.ID)
-		for _, m := range plan.Take([]*plan.Node{t.From}, t.To, t.Slots) {
+		for _, m := range plan.Take([]*nodetable.Node{t.From}, t.To, t.Slots) {
 			moved.slots = append(moved.slots, m.Slot)
 			t.From.Slots.Remove(m.Slot)
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // session is a cluster as its nodes describe it.
@@ -172,7 +172,7 @@ func (s *session) agree() bool {
 	}
 	errs := each(s.nodes, func(n *node) error {
 		lines, err := n.view()
-		signatures[byNode[n]] = plan.Signature(lines)
+		signatures[byNode[n]] = nodetable.Signature(lines)
 		return err
 	})
 	for i := range signatures {

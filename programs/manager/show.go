@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // describe returns the lines about a node, each after indent blanks.
@@ -16,7 +16,7 @@ func (n *node) describe(indent int) string {
 		role = "S"
 	}
 	text := fmt.Sprintf("%s%s: %s %s\n%s   slots:%s (%d slots) %s", space, role, n.ID, n.address(), space,
-		plan.SlotText(&n.Slots), n.Slots.Len(), n.FlagText())
+		nodetable.SlotText(&n.Slots), n.Slots.Len(), n.FlagText())
 	if n.MasterID != "" {
 		text += fmt.Sprintf("\n%s   replicates %s", space, n.MasterID)
 	} else if n.replicas > 0 {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
 
@@ -65,7 +65,7 @@ func (s *session) checkStrays() error {
 		if one.keys == 0 {
 			continue
 		}
-		s.problem("[ERR] Node %s has %d keys that clients do not see, because other nodes serve their slots: %s", n.address(), one.keys, plan.SlotText(&one.slots))
+		s.problem("[ERR] Node %s has %d keys that clients do not see, because other nodes serve their slots: %s", n.address(), one.keys, nodetable.SlotText(&one.slots))
 		if !s.repair || s.dryRun {
 			failed = errFailed
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // refuseForeignSlots returns an error if a backup has keys in slots that the node's nodes.conf, at path, gives to another shard. The
@@ -21,8 +21,8 @@ func refuseForeignSlots(server Server, dir, path string, slots *slot.Set) error 
 		return nil // without this file the node knows no other shard
 	}
 	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.Contains(line, "connected") })
-	nodes, err := plan.ParseNodes(strings.Join(lines, "\n"))
-	own := slices.IndexFunc(nodes, func(n plan.Node) bool { return n.Is("myself") })
+	nodes, err := nodetable.Parse(strings.Join(lines, "\n"))
+	own := slices.IndexFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") })
 	if err != nil || own < 0 {
 		return nil // the server judges a damaged file at its start, and the restore is rolled back
 	}

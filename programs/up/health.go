@@ -13,7 +13,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
 
@@ -102,8 +102,8 @@ type state struct {
 	loading bool   // the node loads its data
 	master  int    // port of the master that a replica follows, 0 for a master
 	keys    int64
-	memory  string      // used memory, for people
-	cluster []plan.Node // CLUSTER NODES
+	memory  string           // used memory, for people
+	cluster []nodetable.Node // CLUSTER NODES
 
 	warning  string // what the user should know about a master, although waiting may not change it
 	readOnly bool   // min-replicas-to-write wants more replicas than the deployment has; warning says so
@@ -172,7 +172,7 @@ func (n *node) lookAtCluster(s *state) {
 	}
 	text, err := n.health.ask(n.port, "CLUSTER", "NODES")
 	if err == nil {
-		s.cluster, err = plan.ParseNodes(text)
+		s.cluster, err = nodetable.Parse(text)
 	}
 	if err != nil && s.trouble == "" {
 		s.trouble = err.Error()

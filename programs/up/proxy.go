@@ -10,11 +10,11 @@ import (
 	"kvorum/base/logx"
 	"kvorum/certs"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/netloop"
 	"kvorum/process"
 	"kvorum/proxy"
 	"kvorum/proxy/place"
-	"kvorum/route/view"
 )
 
 // A master with replicas gets one address that follows the master, for programs that know neither Sentinels nor failovers. It is a proxy
@@ -143,8 +143,8 @@ func (r *run) showMaster() {
 	if r.proxy == nil || r.d.Kind != replication {
 		return
 	}
-	master := view.Node{Address: client.Address(host, r.succession.master)}
-	r.proxy.Show(&view.View{Shards: []view.Shard{{Name: masterName, Master: master}}})
+	master := topology.Node{Address: client.Address(host, r.succession.master)}
+	r.proxy.Show(&topology.View{Shards: []topology.Shard{{Name: masterName, Master: master}}})
 }
 
 // proxyOf returns the address that follows the master of a running deployment, or "".

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // slotsEvery is the shortest time between two lines about moved slots: a resharding moves many.
@@ -168,7 +168,7 @@ func ranges(set *slot.Set) string {
 // owners returns the master of each slot: its port, or the address of a node on another host. A node knows
 // best which slots it serves itself; if two claim a slot, the later epoch counts.
 func owners(views []state) (list [slot.Count]string) {
-	lines := map[string]*plan.Node{}
+	lines := map[string]*nodetable.Node{}
 	for i := range views {
 		for j := range views[i].cluster {
 			n := &views[i].cluster[j]

@@ -12,7 +12,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
 
@@ -221,7 +221,7 @@ func timeAt(c *client.Conn) (time.Time, error) {
 
 // isEmpty reports whether all masters of the cluster answer and have no keys. Nodes of kvorum do not count the records.
 func (s *Store) isEmpty() bool {
-	var nodes []plan.Node
+	var nodes []nodetable.Node
 	if s.use(func(c *client.Conn) (err error) { nodes, err = nodesOf(c.Do); return err }) != nil {
 		return false
 	}
@@ -350,12 +350,12 @@ func (d Do) must(words ...string) (resp.Value, error) {
 	return v, err
 }
 
-func nodesOf(d Do) ([]plan.Node, error) {
+func nodesOf(d Do) ([]nodetable.Node, error) {
 	v, err := d.must("CLUSTER", "NODES")
 	if err != nil {
 		return nil, err
 	}
-	return plan.ParseNodes(string(v.Str))
+	return nodetable.Parse(string(v.Str))
 }
 
 // AwaitReplicas waits until all replicas of a master of a cluster have what was written on a connection, except for replicas
@@ -366,7 +366,7 @@ func AwaitReplicas(d Do, most time.Duration) error {
 		return err
 	}
 	count := 0
-	if at := slices.IndexFunc(nodes, func(n plan.Node) bool { return n.Is("myself") }); at >= 0 {
+	if at := slices.IndexFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") }); at >= 0 {
 		for _, n := range nodes {
 			if n.MasterID == nodes[at].ID && !n.Is("fail") {
 				count++

@@ -20,8 +20,8 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/certs/certstest"
+	"kvorum/client/topology/nodetable"
 	"kvorum/internal/wait"
-	"kvorum/programs/manager/plan"
 	"kvorum/resp"
 	"kvorum/test/peer"
 )
@@ -199,8 +199,8 @@ func (c *Cluster) Until(what string, ok func() bool) {
 
 // busPort returns the port on which the node talks to others.
 func (n *Node) busPort() string {
-	nodes, err := plan.ParseNodes(n.Ask("CLUSTER", "NODES"))
-	own := slices.IndexFunc(nodes, func(one plan.Node) bool { return one.Is("myself") })
+	nodes, err := nodetable.Parse(n.Ask("CLUSTER", "NODES"))
+	own := slices.IndexFunc(nodes, func(one nodetable.Node) bool { return one.Is("myself") })
 	if own < 0 {
 		n.t.Fatalf("%s does not name itself in CLUSTER NODES: %v", n.Server, err)
 	}

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/manager/plan"
 )
 
 // clusterView is a reply of CLUSTER NODES.
 type clusterView struct {
 	author *member
 	epoch  int64 // cluster_current_epoch of the author
-	lines  []plan.Node
+	lines  []nodetable.Node
 	own    ownView
 }
 
@@ -25,7 +25,7 @@ type clusterView struct {
 type ownView struct {
 	id      string
 	covered slot.Set // the slots that have a master, as far as the node knows
-	open    []plan.OpenSlot
+	open    []nodetable.OpenSlot
 	moves   []move
 }
 
@@ -49,10 +49,10 @@ func (p *probe) askCluster(r *report) error {
 		return err
 	}
 	view := &clusterView{author: p.member, epoch: r.cluster.Number("cluster_current_epoch")}
-	if view.lines, err = plan.ParseNodes(string(v.Str)); err != nil {
+	if view.lines, err = nodetable.Parse(string(v.Str)); err != nil {
 		return &reach.Refusal{Address: p.address, Reply: err.Error()}
 	}
-	view.lines = slices.DeleteFunc(view.lines, func(n plan.Node) bool { return n.Is("handshake") })
+	view.lines = slices.DeleteFunc(view.lines, func(n nodetable.Node) bool { return n.Is("handshake") })
 	for i := range view.lines {
 		n := &view.lines[i]
 		for at, bits := range n.Slots {
@@ -95,7 +95,7 @@ func (p *probe) askMoves(own *ownView) error {
 }
 
 // addressOf returns the address of a line. A node whose address is lost gets a name with the port 0, which nobody connects to.
-func addressOf(n *plan.Node) string {
+func addressOf(n *nodetable.Node) string {
 	if address := reach.Join(n.Host, strconv.Itoa(n.Port)); address != "" && !n.Is("noaddr") {
 		return address
 	}
@@ -112,7 +112,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 		old = nil // the view before came from a node which has not joined the cluster yet
 	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
-		known := slices.ContainsFunc(old.lines, func(n plan.Node) bool { return n.ID == view.own.id })
+		known := slices.ContainsFunc(old.lines, func(n nodetable.Node) bool { return n.ID == view.own.id })
 		cutOff := view.author.cluster["cluster_state"] != "ok" && old.author.cluster["cluster_state"] == "ok"
 		if !known || cutOff || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
 			return

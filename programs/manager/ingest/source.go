@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/client/topology/nodetable"
 	"kvorum/command"
 	"kvorum/command/all"
-	"kvorum/programs/manager/plan"
 	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
@@ -288,7 +288,7 @@ func (src *source) unmoved() error {
 	if err != nil {
 		return err
 	}
-	nodes, err := plan.ParseNodes(string(v.Str))
+	nodes, err := nodetable.Parse(string(v.Str))
 	if err != nil {
 		return err
 	}

@@ -6,19 +6,20 @@ import (
 	"slices"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 )
 
 // Move is a slot that goes from one master to another one.
 type Move struct {
 	Slot     int
-	From, To *Node
+	From, To *nodetable.Node
 }
 
 // Take chooses count slots of the sources for the target: from each source as many as it has its part of
 // all slots, the lowest ones first.
-func Take(sources []*Node, to *Node, count int) []Move {
+func Take(sources []*nodetable.Node, to *nodetable.Node, count int) []Move {
 	sorted := slices.Clone(sources)
-	slices.SortStableFunc(sorted, func(a, b *Node) int { return cmp.Compare(b.Slots.Len(), a.Slots.Len()) })
+	slices.SortStableFunc(sorted, func(a, b *nodetable.Node) int { return cmp.Compare(b.Slots.Len(), a.Slots.Len()) })
 	total := 0
 	for _, n := range sorted {
 		total += n.Slots.Len()
@@ -44,14 +45,14 @@ func Take(sources []*Node, to *Node, count int) []Move {
 
 // Weighted is a master with what it should hold, relative to the others.
 type Weighted struct {
-	*Node
+	*nodetable.Node
 	Weight  float32
 	Balance int // slots that the master has too many; negative if it has too few
 }
 
 // Transfer is a number of slots that one master gives to another one.
 type Transfer struct {
-	From, To *Node
+	From, To *nodetable.Node
 	Slots    int
 }
 
@@ -119,7 +120,7 @@ func Transfers(masters []*Weighted) []Transfer {
 }
 
 // Drain divides the slots of a master among others, so that these have about the same number then.
-func Drain(from *Node, to []*Node) []Transfer {
+func Drain(from *nodetable.Node, to []*nodetable.Node) []Transfer {
 	if len(to) == 0 {
 		return nil
 	}
@@ -147,7 +148,7 @@ func Drain(from *Node, to []*Node) []Transfer {
 
 // Even chooses slots so that no master has more than threshold percent above its part of the load. load has
 // what each slot costs, in any unit. weights are those of the masters, in their order.
-func Even(masters []*Node, weights []float32, load *[slot.Count]float64, threshold float64) []Move {
+func Even(masters []*nodetable.Node, weights []float32, load *[slot.Count]float64, threshold float64) []Move {
 	total, totalWeight := 0.0, 0.0
 	has, part := make([]float64, len(masters)), make([]float64, len(masters))
 	for i, m := range masters {

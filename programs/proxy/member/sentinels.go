@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/proxy"
 	"kvorum/proxy/codis"
-	"kvorum/route/view"
 )
 
 // Sentinels know each group as PRODUCT-NUMBER. When they name another master of a group, the proxy changes its slots by itself, and they
@@ -80,18 +80,18 @@ func (m *Member) watchSentinels(anew bool) {
 	}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(m.ctx)
-	o := view.Options{Seeds: s.servers, Log: m.Log, Title: "Pool " + m.model.Product, DialSentinel: dialer(""), DialServer: dialer(m.file.Load().ProductAuth)}
+	o := topology.Options{Seeds: s.servers, Log: m.Log, Title: "Pool " + m.model.Product, DialSentinel: dialer(""), DialServer: dialer(m.file.Load().ProductAuth)}
 	for _, g := range groups {
 		o.Names = append(o.Names, m.model.Product+"-"+strconv.Itoa(g))
 	}
-	o.Changed = func(v *view.View) {
+	o.Changed = func(v *topology.View) {
 		m.changeSlots(func() {
 			if ctx.Err() == nil {
 				m.switchMasters(groups, v)
 			}
 		})
 	}
-	view.FollowSentinels(ctx, o)
+	topology.FollowSentinels(ctx, o)
 }
 
 // dialer returns a function that connects to a server or a Sentinel.
@@ -104,7 +104,7 @@ func dialer(password string) func(ctx context.Context, address string) (*client.
 }
 
 // switchMasters gives the slots of groups the masters that the Sentinels have newly named. Member.filling is held.
-func (m *Member) switchMasters(groups []int, v *view.View) {
+func (m *Member) switchMasters(groups []int, v *topology.View) {
 	s, news := &m.sentinels, map[int]string{}
 	var list []*codis.Slot
 	s.mu.Lock()

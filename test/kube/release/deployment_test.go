@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 	"kvorum/test/kube/node"
 )
 
@@ -91,9 +91,9 @@ func (d *deployment) masters() []string {
 }
 
 // nodes returns what a node of a cluster says, its own line first.
-func (d *deployment) nodes(pod string) []plan.Node {
-	lines, _ := plan.ParseNodes(d.ask(pod, 6379, "CLUSTER", "NODES")) // an error has no lines
-	if at := slices.IndexFunc(lines, func(n plan.Node) bool { return n.Is("myself") }); at > 0 {
+func (d *deployment) nodes(pod string) []nodetable.Node {
+	lines, _ := nodetable.Parse(d.ask(pod, 6379, "CLUSTER", "NODES")) // an error has no lines
+	if at := slices.IndexFunc(lines, func(n nodetable.Node) bool { return n.Is("myself") }); at > 0 {
 		lines[0], lines[at] = lines[at], lines[0]
 	}
 	return lines
@@ -104,11 +104,11 @@ func (d *deployment) clusterDisagreement() string {
 	keys := map[string]int64{} // number of keys, by the ID of a master
 	for _, name := range names {
 		lines, info := d.nodes(name), d.info(name)
-		if len(lines) != len(names) || slices.ContainsFunc(lines, func(n plan.Node) bool { return strings.Contains(n.FlagText(), "fail") || !n.Connected }) ||
+		if len(lines) != len(names) || slices.ContainsFunc(lines, func(n nodetable.Node) bool { return strings.Contains(n.FlagText(), "fail") || !n.Connected }) ||
 			!strings.Contains(d.ask(name, 6379, "CLUSTER", "INFO"), "cluster_state:ok") {
 			return name + " says " + d.ask(name, 6379, "CLUSTER", "NODES")
 		}
-		if signature = cmp.Or(signature, plan.Signature(lines)); signature != plan.Signature(lines) {
+		if signature = cmp.Or(signature, nodetable.Signature(lines)); signature != nodetable.Signature(lines) {
 			return name + " knows other owners of slots"
 		}
 		shard := cmp.Or(lines[0].MasterID, lines[0].ID)

@@ -1,4 +1,4 @@
-package view
+package topology
 
 // What is sent to a Sentinel, and how its replies are read. All of this runs beside the owner.
 

@@ -1,4 +1,7 @@
-package plan
+// Package nodetable reads the reply of CLUSTER NODES: what one node knows about its cluster.
+//
+// The package is pure, so that code which only decides can use it. Any goroutine may call its functions.
+package nodetable
 
 import (
 	"fmt"
@@ -49,8 +52,8 @@ func (n *Node) Address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 // nodeFields is the number of words of a line before its slots.
 const nodeFields = 8
 
-// ParseNodes reads the reply of CLUSTER NODES of any version since Redis 4.0.
-func ParseNodes(text string) ([]Node, error) {
+// Parse reads the reply of CLUSTER NODES of any version since Redis 4.0.
+func Parse(text string) ([]Node, error) {
 	var nodes []Node
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
@@ -58,7 +61,7 @@ func ParseNodes(text string) ([]Node, error) {
 			continue
 		}
 		if len(words) < nodeFields {
-			return nil, fmt.Errorf("plan: a line of CLUSTER NODES has %d words instead of %d: %q", len(words), nodeFields, line)
+			return nil, fmt.Errorf("nodetable: a line of CLUSTER NODES has %d words instead of %d: %q", len(words), nodeFields, line)
 		}
 		n := Node{ID: words[0], Flags: strings.Split(words[2], ","), Connected: words[7] == "connected"}
 		if err := n.parseAddress(words[1]); err != nil {
@@ -69,7 +72,7 @@ func ParseNodes(text string) ([]Node, error) {
 		}
 		var err error
 		if n.Epoch, err = strconv.ParseUint(words[6], 10, 64); err != nil {
-			return nil, fmt.Errorf("plan: the epoch %q of CLUSTER NODES is not a number", words[6])
+			return nil, fmt.Errorf("nodetable: the epoch %q of CLUSTER NODES is not a number", words[6])
 		}
 		for _, word := range words[nodeFields:] {
 			if err := n.parseSlots(word); err != nil {
@@ -88,14 +91,14 @@ func (n *Node) parseAddress(word string) error {
 	address, busPort, hasBus := strings.Cut(address, "@")
 	colon := strings.LastIndexByte(address, ':')
 	if colon < 0 {
-		return fmt.Errorf("plan: the address %q of CLUSTER NODES has no port", word)
+		return fmt.Errorf("nodetable: the address %q of CLUSTER NODES has no port", word)
 	}
 	port, err := strconv.Atoi(address[colon+1:])
 	if err == nil && hasBus {
 		n.BusPort, err = strconv.Atoi(busPort)
 	}
 	if err != nil {
-		return fmt.Errorf("plan: the address %q of CLUSTER NODES has no valid port", word)
+		return fmt.Errorf("nodetable: the address %q of CLUSTER NODES has no valid port", word)
 	}
 	n.Host, n.Port = address[:colon], port
 	return nil
@@ -103,7 +106,7 @@ func (n *Node) parseAddress(word string) error {
 
 // parseSlots reads 5, 0-100, [93->-ID] for a slot that moves away or [77-<-ID] for one that comes.
 func (n *Node) parseSlots(word string) error {
-	wrong := fmt.Errorf("plan: %q of CLUSTER NODES names no slots", word)
+	wrong := fmt.Errorf("nodetable: %q of CLUSTER NODES names no slots", word)
 	if open, ok := strings.CutPrefix(word, "["); ok {
 		number, rest, _ := strings.Cut(strings.TrimSuffix(open, "]"), "-")
 		s, err := strconv.Atoi(number)

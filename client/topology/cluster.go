@@ -1,4 +1,4 @@
-package view
+package topology
 
 // The nodes of a cluster are asked in turn for CLUSTER NODES: one in a regular round, several in a hurried one. The
 // seeds are asked only while no node that was learned answers. Each answer is merged into the table of slots
@@ -15,7 +15,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 const (
@@ -64,8 +64,8 @@ type member struct {
 
 // nodes is the answer of one node.
 type nodes struct {
-	lines  []plan.Node // without the nodes that are only being met
-	myself *plan.Node
+	lines  []nodetable.Node // without the nodes that are only being met
+	myself *nodetable.Node
 	byName bool // the cluster wants clients to use host names
 }
 
@@ -169,7 +169,7 @@ func (c *cluster) belongs(answer nodes) bool {
 	if m := c.members[answer.myself.ID]; m != nil && c.slots.sharesSlot(m, answer.myself) {
 		return true
 	}
-	return slices.ContainsFunc(answer.lines, func(n plan.Node) bool {
+	return slices.ContainsFunc(answer.lines, func(n nodetable.Node) bool {
 		m := c.members[n.ID]
 		return m != nil && m.serves && n.ID != answer.myself.ID
 	})
@@ -207,7 +207,7 @@ func (c *cluster) merge(answer nodes, from *source) {
 // locate sets the address of a member from its line in an answer. A node may have a wrong idea of its own address, and
 // an old one of a node that it is not connected to: such an address replaces only one that does not work, unless the
 // cluster has no other node.
-func (c *cluster) locate(m *member, n *plan.Node, answer nodes, from *source) {
+func (c *cluster) locate(m *member, n *nodetable.Node, answer nodes, from *source) {
 	address := ""
 	switch {
 	case answer.byName && n.Hostname != "" && n.Port != 0:
@@ -295,14 +295,14 @@ func askNodes(c *client.Conn) (nodes, error) {
 	if err != nil {
 		return nodes{}, err
 	}
-	lines, err := plan.ParseNodes(string(v.Str))
-	lines = slices.DeleteFunc(lines, func(n plan.Node) bool { return n.Is("handshake") })
-	own := slices.IndexFunc(lines, func(n plan.Node) bool { return n.Is("myself") })
+	lines, err := nodetable.Parse(string(v.Str))
+	lines = slices.DeleteFunc(lines, func(n nodetable.Node) bool { return n.Is("handshake") })
+	own := slices.IndexFunc(lines, func(n nodetable.Node) bool { return n.Is("myself") })
 	if err != nil || own < 0 {
 		return nodes{}, errors.New("the reply to CLUSTER NODES cannot be read")
 	}
 	answer := nodes{lines: lines, myself: &lines[own]}
-	if !slices.ContainsFunc(lines, func(n plan.Node) bool { return n.Hostname != "" }) {
+	if !slices.ContainsFunc(lines, func(n nodetable.Node) bool { return n.Hostname != "" }) {
 		return answer, nil
 	}
 	// CLUSTER SLOTS names each master as redirections do, according to cluster-preferred-endpoint-type.
@@ -315,6 +315,6 @@ func askNodes(c *client.Conn) (nodes, error) {
 			endpoints[string(served.Elems[2].Elems[0].Str)] = true
 		}
 	}
-	answer.byName = slices.ContainsFunc(lines, func(n plan.Node) bool { return n.Hostname != "" && endpoints[n.Hostname] })
+	answer.byName = slices.ContainsFunc(lines, func(n nodetable.Node) bool { return n.Hostname != "" && endpoints[n.Hostname] })
 	return answer, nil
 }

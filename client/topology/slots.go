@@ -1,4 +1,4 @@
-package view
+package topology
 
 // Nodes disagree about a slot for a moment after each change, and for long if one of them is cut off. The table gives a
 // slot to another master only if
@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/plan"
+	"kvorum/client/topology/nodetable"
 )
 
 // table has the master of each slot.
@@ -52,7 +52,7 @@ func newTable() *table {
 func (t *table) isEmpty() bool { return len(t.masters) == 0 }
 
 // sharesSlot reports whether a member has one of the slots of a line in the table, too.
-func (t *table) sharesSlot(m *member, line *plan.Node) bool {
+func (t *table) sharesSlot(m *member, line *nodetable.Node) bool {
 	for s := line.Slots.Next(0); s < slot.Count; s = line.Slots.Next(s + 1) {
 		if t.entries[s].master == m {
 			return true
@@ -144,4 +144,4 @@ func (m move) what() string {
 	return fmt.Sprintf("%d slots from %d on", m.count, m.first)
 }
 
-func hasSlots(n plan.Node) bool { return n.Slots.Next(0) < slot.Count }
+func hasSlots(n nodetable.Node) bool { return n.Slots.Next(0) < slot.Count }

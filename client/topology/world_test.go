@@ -1,7 +1,7 @@
-package view
+package topology
 
 // The tests of this package play servers over pipes, with the clock of testing/synctest: time passes only while every
-// goroutine waits, so the tests can say exactly how soon a view is told. Real servers are in test/view.
+// goroutine waits, so the tests can say exactly how soon a view is told. Real servers are in test/topology.
 
 import (
 	"context"

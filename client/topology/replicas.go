@@ -1,4 +1,4 @@
-package view
+package topology
 
 // How far a replica is behind is measured with the offsets of the replication stream. Once a second the master is
 // asked for its offset, and right afterwards each replica for its own.

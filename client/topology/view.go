@@ -1,4 +1,4 @@
-// Package view follows, in the background, which server is the master of what: by asking Sentinels, by asking the nodes
+// Package topology follows, in the background, which server is the master of what: by asking Sentinels, by asking the nodes
 // of a cluster, or for fixed masters whose replicas are wanted.
 //
 //	Sentinels, nodes ◄── questions ── Follower ── Options.Changed ──► View
@@ -16,7 +16,7 @@
 //  5. The log has each change of a master, and each problem once.
 //
 // The package must not know the clients of the proxy, or how to log in: it gets its connections from Options.
-package view
+package topology
 
 import (
 	"context"

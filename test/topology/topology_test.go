@@ -1,4 +1,4 @@
-package view
+package topology
 
 import (
 	"context"
@@ -16,9 +16,9 @@ import (
 	"kvorum/base/slot"
 	"kvorum/certs/certstest"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
-	"kvorum/route/view"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
@@ -45,14 +45,14 @@ func forBoth(t *testing.T, test func(t *testing.T, kind string)) {
 
 // followed is a Follower with its newest view.
 type followed struct {
-	*view.Follower
+	*topology.Follower
 	t      *testing.T
-	newest atomic.Pointer[view.View]
+	newest atomic.Pointer[topology.View]
 	log    child.Log
 }
 
 // follow starts a Follower with the rest of its options. secure is nil without TLS.
-func follow(t *testing.T, how func(context.Context, view.Options) *view.Follower, o view.Options, secure *tls.Config) *followed {
+func follow(t *testing.T, how func(context.Context, topology.Options) *topology.Follower, o topology.Options, secure *tls.Config) *followed {
 	f := &followed{t: t}
 	o.DialServer = func(ctx context.Context, address string) (*client.Conn, error) {
 		network := "tcp"
@@ -75,7 +75,7 @@ func follow(t *testing.T, how func(context.Context, view.Options) *view.Follower
 }
 
 // until waits for a view for which holds is true.
-func (f *followed) until(what string, holds func(*view.View) bool) {
+func (f *followed) until(what string, holds func(*topology.View) bool) {
 	f.t.Helper()
 	wait.For(f.t, what, func() bool {
 		v := f.newest.Load()
@@ -91,10 +91,10 @@ func (f *followed) until(what string, holds func(*view.View) bool) {
 // await waits until all is well and the shards have these addresses: that of the master, then those of its replicas.
 func (f *followed) await(shards ...[]string) {
 	f.t.Helper()
-	f.until(fmt.Sprint("the view ", shards), func(v *view.View) bool {
-		return f.Problem() == "" && slices.EqualFunc(v.Shards, shards, func(have view.Shard, want []string) bool {
+	f.until(fmt.Sprint("the view ", shards), func(v *topology.View) bool {
+		return f.Problem() == "" && slices.EqualFunc(v.Shards, shards, func(have topology.Shard, want []string) bool {
 			return have.Master.Address == want[0] &&
-				slices.EqualFunc(have.Replicas, slices.Sorted(slices.Values(want[1:])), func(n view.Node, address string) bool { return n.Address == address })
+				slices.EqualFunc(have.Replicas, slices.Sorted(slices.Values(want[1:])), func(n topology.Node, address string) bool { return n.Address == address })
 		})
 	})
 }
@@ -115,7 +115,7 @@ func TestFailoverOfSentinelsIsFollowed(t *testing.T) {
 		})
 		old, next := r.Nodes[0][0], r.Nodes[0][1]
 		seed, other := r.Sentinels[0], r.Sentinels[1]
-		named := follow(t, view.FollowSentinels, view.Options{Seeds: at(seed.Port), Names: []string{"m0"}, Replicas: true}, nil)
+		named := follow(t, topology.FollowSentinels, topology.Options{Seeds: at(seed.Port), Names: []string{"m0"}, Replicas: true}, nil)
 		named.await(at(old.Port, next.Port))
 
 		r.Until("that the replica is fit for a failover", func() bool { return other.Ask("SENTINEL", "FAILOVER", "m0") == "OK" })
@@ -123,16 +123,16 @@ func TestFailoverOfSentinelsIsFollowed(t *testing.T) {
 		if err := seed.Kill(); err != nil {
 			t.Fatal(err)
 		}
-		named.until("the new master", func(v *view.View) bool { return v.Shards[0].Master.Address == at(next.Port)[0] })
+		named.until("the new master", func(v *topology.View) bool { return v.Shards[0].Master.Address == at(next.Port)[0] })
 
 		// A file of twemproxy has its own name for the server, and the address of the former master.
-		byAddress := follow(t, view.FollowSentinels, view.Options{
+		byAddress := follow(t, topology.FollowSentinels, topology.Options{
 			Seeds: at(seed.Port, other.Port), Names: []string{"server1"}, Known: []string{"localhost:" + strconv.Itoa(old.Port)},
 		}, nil)
 		byAddress.await(at(next.Port))
 
-		unknown := follow(t, view.FollowSentinels, view.Options{Seeds: at(other.Port), Names: []string{"other"}}, nil)
-		unknown.until("the problem", func(v *view.View) bool {
+		unknown := follow(t, topology.FollowSentinels, topology.Options{Seeds: at(other.Port), Names: []string{"other"}}, nil)
+		unknown.until("the problem", func(v *topology.View) bool {
 			return v.Shards[0].Master.Address == "" && unknown.Problem() == "the Sentinels know no master other"
 		})
 	})
@@ -142,13 +142,13 @@ func TestFailoverAndMovedSlotOfAClusterAreFollowed(t *testing.T) {
 	forBoth(t, func(t *testing.T, kind string) {
 		c := cluster.Start(t, kind+kind, kind+kind, "--cluster-node-timeout", "60000")
 		a, b, nextA, nextB := c.Masters[0], c.Masters[1], c.Replicas[0], c.Replicas[1]
-		f := follow(t, view.FollowCluster, view.Options{Seeds: at(b.Port), Replicas: true}, nil)
+		f := follow(t, topology.FollowCluster, topology.Options{Seeds: at(b.Port), Replicas: true}, nil)
 		f.await(at(a.Port, nextA.Port), at(b.Port, nextB.Port))
 
 		last := strconv.Itoa(slot.Count - 1)
 		a.Must("CLUSTER", "SETSLOT", last, "IMPORTING", b.ID)
 		a.Must("CLUSTER", "SETSLOT", last, "NODE", a.ID)
-		f.until("the moved slot", func(v *view.View) bool {
+		f.until("the moved slot", func(v *topology.View) bool {
 			f.Hurry()
 			return v.Slots[0] == 1 && v.Slots[slot.Count-2] == 2 && v.Slots[slot.Count-1] == 1 && v.Shards[0].Name == a.ID
 		})
@@ -169,7 +169,7 @@ func TestNodeIsNamedAsTheClusterPrefers(t *testing.T) {
 		n := cluster.StartNode(t, kind == "k")
 		n.Must("CLUSTER", "ADDSLOTSRANGE", "0", strconv.Itoa(slot.Count-1))
 		n.Must("CONFIG", "SET", "cluster-announce-hostname", "localhost")
-		f := follow(t, view.FollowCluster, view.Options{Seeds: at(n.Port)}, nil)
+		f := follow(t, topology.FollowCluster, topology.Options{Seeds: at(n.Port)}, nil)
 		f.await(at(n.Port)) // a node that is alone does not know its IP address
 		n.Must("CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname")
 		f.await([]string{"localhost:" + strconv.Itoa(n.Port)})
@@ -180,7 +180,7 @@ func TestClusterWithTLSIsFollowed(t *testing.T) {
 	t.Parallel()
 	a := certstest.New(t)
 	c := cluster.StartSecure(t, a, "kr", "")
-	f := follow(t, view.FollowCluster, view.Options{Seeds: at(c.Masters[0].Port)}, &tls.Config{
+	f := follow(t, topology.FollowCluster, topology.Options{Seeds: at(c.Masters[0].Port)}, &tls.Config{
 		ServerName: "127.0.0.1", RootCAs: a.Pool, Certificates: []tls.Certificate{a.Client("client").TLS},
 	})
 	f.await(at(c.Masters[0].Port), at(c.Masters[1].Port))
@@ -195,9 +195,9 @@ func TestLagOfAReplicaGrowsWhileItExecutesNothing(t *testing.T) {
 		}
 		r := ring.Start(t, plan)
 		master, replica := r.Nodes[0][0], r.Nodes[0][1]
-		f := follow(t, view.FollowServers, view.Options{Seeds: []string{master.Sock()}, Replicas: true}, nil)
+		f := follow(t, topology.FollowServers, topology.Options{Seeds: []string{master.Sock()}, Replicas: true}, nil)
 		lagIs := func(what string, fits func(time.Duration) bool) {
-			f.until(what, func(v *view.View) bool {
+			f.until(what, func(v *topology.View) bool {
 				s := v.Shards[0]
 				return len(s.Replicas) == 1 && s.Replicas[0].Address == at(replica.Port)[0] && fits(s.Replicas[0].Lag) &&
 					s.Master.Zone == zone && s.Replicas[0].Zone == zone

@@ -1,4 +1,4 @@
-package view
+package topology
 
 // Every round asks all Sentinels about all masters. A Sentinel that announces a failover is asked at once.
 //

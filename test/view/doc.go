@@ -1,3 +1,0 @@
-// Package view tests that route/view follows real Sentinels, clusters and replicas: kvorum and the server that it is
-// compared with. Servers that are behind, hang or belong elsewhere are played by the tests in route/view.
-package view
