@@ -132,7 +132,10 @@ func start(t testing.TB, masters, replicas string, newNode func(ours bool, i int
 				}
 			}
 		}
-		return !slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return len(n.Lines()) != len(c.Nodes()) })
+		return !slices.ContainsFunc(c.Nodes(), func(n *Node) bool { // during a handshake a node is listed under a random ID
+			known := n.Ask("CLUSTER", "NODES")
+			return strings.Contains(known, "handshake") || slices.ContainsFunc(c.Nodes(), func(o *Node) bool { return !strings.Contains(known, o.ID) })
+		})
 	})
 	for i, r := range c.Replicas {
 		r.Must("CLUSTER", "REPLICATE", c.Masters[i%len(masters)].ID)
