@@ -89,8 +89,10 @@ func (s *session) checkPoolOptions() error {
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
 	case o.back && o.close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
-	case (o.back || o.close) && (s.resume || s.replace || s.databasesGiven || o.strays != "" || o.leftovers != ""):
-		return usageError("[ERR] Options --resume, --replace, --databases, --strays and --leftovers mean nothing with --back or --close.")
+	case o.close && s.replace:
+		return usageError("[ERR] Option --replace means nothing with --close.")
+	case (o.back || o.close) && (s.resume || s.databasesGiven || o.strays != "" || o.leftovers != ""):
+		return usageError("[ERR] Options --resume, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
 	return nil
 }
@@ -422,7 +424,7 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if !e.InCluster {
 		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
 	}
-	if err := s.refuseEmptied(job, p); err != nil {
+	if err := s.confirmEmptied(job, p); err != nil {
 		return err
 	}
 	if s.dryRun {

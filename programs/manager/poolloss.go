@@ -36,19 +36,34 @@ func (p *oldPool) checkLoss(e move.Entry) error {
 	return nil
 }
 
-// checkRestarts warns of masters that have restarted since the cutover, and reports whether one of them has come back empty.
+// checkRestarts warns of masters that have started since the cutover, and reports whether one of them is empty.
 func (s *session) checkRestarts(job *ingest.Job, p *oldPool) (emptied bool, err error) {
 	lines, emptied, err := p.RestartedMasters(job.Masters)
-	s.warnOf("These masters have restarted since the cutover. Make sure that they have lost no keys, before the old servers are emptied or stopped:", lines)
+	s.warnOf("These masters have started since the cutover. Make sure that they have lost no keys, before the old servers are emptied or stopped:", lines)
 	return emptied, err
 }
 
-// refuseEmptied does what checkRestarts does, and returns an error if the old servers may have the only copy of a master's keys.
+// emptiedMaster says what the result of checkRestarts means.
+const emptiedMaster = "A master has started since the cutover and is empty, so the old servers may have the only copy of its keys."
+
+// refuseEmptied does what checkRestarts does, and returns an error if a rollback may delete the only copy of a master's keys.
 func (s *session) refuseEmptied(job *ingest.Job, p *oldPool) error {
 	emptied, err := s.checkRestarts(job, p)
-	if err == nil && emptied {
-		return errors.New("[ERR] A master that had keys at the cutover has restarted and is empty, so the old servers may have the only copy. " +
-			"Nothing was changed. " + p.Store.LossAdvice())
+	if err == nil && emptied && !s.replace {
+		return fmt.Errorf("[ERR] %s Nothing was changed. If it has lost no keys that you need, add --replace. %s", emptiedMaster, p.Store.LossAdvice())
 	}
 	return err
+}
+
+// confirmEmptied does what checkRestarts does, and asks before a migration is closed whose old servers may have the only copy of keys.
+func (s *session) confirmEmptied(job *ingest.Job, p *oldPool) error {
+	emptied, err := s.checkRestarts(job, p)
+	if err != nil || !emptied {
+		return err
+	}
+	s.warn("*** %s %s\n", emptiedMaster, p.Store.LossAdvice())
+	if !s.dryRun && !s.yes && !s.confirm("Close the migration although keys may be lost?") {
+		return errors.New("*** Nothing was changed.")
+	}
+	return nil
 }

@@ -70,8 +70,6 @@ type Origin struct {
 	ReplIDs   []string `json:"repl_ids,omitempty"`   // their replication IDs, which their replicas have, too
 	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
 	Shared    bool     `json:"shared,omitempty"`     // the cluster had keys that are not the pool's
-
-	Holders map[string]string `json:"holders,omitempty"` // run_id of each master of the cluster that had keys at the cutover, by its node ID
 }
 
 // With returns the origin with some running servers, and their replicas, among those that it is about.

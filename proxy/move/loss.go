@@ -70,10 +70,10 @@ func (w *Watcher) wasFlushed(found Entry) bool {
 
 // contradictsServers reports whether an old server has been through a cutover that an entry does not know.
 func (w *Watcher) contradictsServers(found Entry) bool {
-	if found.Step == "" { // the proxy reopens no server for this entry, so it need not wait for their answers
-		server := w.server.Load()
-		return server != nil && server.Frozen
+	if server := w.server.Load(); found.Step == "" && server != nil && server.Frozen { // one that has answered late, or Codis has named late
+		return true
 	}
+	// All servers are asked only at the first look that finds the entry, because one that hangs delays the look until its time limit.
 	return found.PrecedesFreeze() && !(w.known && found.Is(w.entry)) && AnyFrozen(Probe(w.Identity().Names, w.AddressOf, w.DialOld))
 }
 

@@ -4,15 +4,22 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"kvorum/internal/wait"
+	"kvorum/route/move"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
 
-const refused = "requests are refused"
+const (
+	refused = "requests are refused"
+	emptied = "has started since the cutover and is empty"
+)
 
 // crash kills a server and starts it again.
 func (w *world) crash(s *peer.Server) {
@@ -25,6 +32,12 @@ func (w *world) crash(s *peer.Server) {
 func (w *world) crashNode() {
 	w.crash(w.cluster.Masters[0].Server)
 	w.connect(w.cluster.Masters[0].Sock()).Await("CLUSTER INFO", "cluster_state:ok")
+}
+
+// outliveCutover returns when the uptime of a node that starts now shows that it has started after a cutover that is over.
+func (w *world) outliveCutover() {
+	end := time.Now().Add(move.UptimeError)
+	w.cluster.Until("that the cutover is older than the error of an uptime", func() bool { return time.Now().After(end) })
 }
 
 // advice is in each message that names the two procedures below.
@@ -70,13 +83,14 @@ func TestResultOfACutoverIsSaved(t *testing.T) {
 	w, node, c := newSnapshotWorld(t)
 	c.Want("SET key moved", "OK")
 	w.imports("", 0, "The cluster has all keys")
+	w.outliveCutover()
 	w.crashNode()
 	c = w.restart(w.proxies[0])
 	c.Want("GET key", "moved")
 	c.Want("SET key back", "OK")
 
 	node.Must("CONFIG", "SET", "save", "100000 1")
-	w.imports("--back --yes", 0, "have restarted since the cutover", "The old servers have all keys")
+	w.imports("--back --yes", 0, "have started since the cutover", "The old servers have all keys")
 	w.crashNode()
 	w.crash(w.old[0])
 	c = w.restart(w.proxies[0])
@@ -191,10 +205,11 @@ func TestOldServersOutliveAMasterThatRestartsEmpty(t *testing.T) {
 	c := w.connect(w.proxies[0].sock)
 	c.Want("MSET a 1 b 2 c 3", "OK") // one key for each master
 	w.imports("", 0, "The cluster has all keys")
+	w.outliveCutover()
 	w.crash(w.otherMaster().Server)
 	w.cluster.AwaitHealthy()
-	w.imports("--back --yes", 1, "has restarted and is empty", advice)
-	w.imports("--close", 1, "has restarted and is empty")
+	w.imports("--back --yes", 1, emptied, advice)
+	w.imports("--close", 1, emptied, "Nothing was changed")
 	c = w.returnToOldServers()
 	c.Want("MGET a b c", "[1 2 3]")
 	c.Want("DEL a", "1")
@@ -203,6 +218,84 @@ func TestOldServersOutliveAMasterThatRestartsEmpty(t *testing.T) {
 	}
 	w.imports("", 0, "The cluster has all keys")
 	c.Want("EXISTS a b c", "2")
+}
+
+// The shard's master is another node than at the cutover.
+func TestOldServersOutliveAPromotedReplicaThatRestartsEmpty(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "kkk", "--repl-diskless-sync-delay", "0")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	w.connect(w.proxies[0].sock).Want("MSET a 1 b 2 c 3", "OK") // one key for each master
+	w.imports("", 0, "The cluster has all keys")
+	former := w.otherMaster()
+	promoted := w.cluster.Replicas[slices.Index(w.cluster.Masters, former)]
+	w.cluster.Promote(promoted, former)
+	w.outliveCutover()
+	for _, n := range []*cluster.Node{former, promoted} {
+		n.Must("CLUSTER", "SAVECONFIG")
+		dir := string(n.Must("CONFIG", "GET", "dir").Elems[1].Str)
+		w.must(os.RemoveAll(filepath.Join(dir, "dump.rdb"))) // a full resync may have left it
+		w.must(n.Kill())
+	}
+	for _, n := range []*cluster.Node{promoted, former} {
+		w.must(n.StartAgain())
+	}
+	w.cluster.AwaitHealthy()
+	w.imports("--back --yes", 1, emptied)
+	w.returnToOldServers().Want("MGET a b c", "[1 2 3]")
+}
+
+func TestRestartOfAShardWithoutKeysIsNoDeadEnd(t *testing.T) {
+	for way, want := range map[string]string{"--back --replace --yes": "The old servers have all keys", "--close --yes": "The migration is closed"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "")
+			w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+			w.addPool(1)
+			c, key := w.connect(w.proxies[0].sock), "{"+record+"}key"
+			c.Want("SET "+key+" before", "OK")
+			w.imports("", 0, "The cluster has all keys")
+			c.Want("SET "+key+" after", "OK")
+			w.imports("--back --dry-run", 0)
+			w.outliveCutover()
+			w.crash(w.otherMaster().Server)
+			w.cluster.AwaitHealthy()
+			w.imports("--back --yes", 1, emptied, "add --replace")
+			w.imports(way, 0, want)
+			c.Want("GET "+key, "after")
+		})
+	}
+}
+
+// Only the last of three old servers still shows that there has been a cutover: the first has restarted, and the second hangs.
+func TestAnyFrozenServerShowsTheLossOfTheRecord(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "k", "")
+	for range 3 {
+		w.old = append(w.old, peer.StartOracle(t, oldArgs...))
+	}
+	w.addPool(1)
+	w.imports("", 0, "The cluster has all keys")
+	p := w.proxies[0]
+	w.signal(p.program, syscall.SIGKILL)
+	p.end(t)
+	w.crashNode()
+	w.crash(w.old[0])
+	w.must(w.old[1].Pause())
+	w.startAgain(p)
+	wait.For(t, "the proxy decides", func() bool { return strings.Contains(p.text(), refused) || strings.Contains(p.text(), "record says") })
+	if !strings.Contains(p.text(), refused) {
+		t.Fatal("the proxy uses the old servers")
+	}
+
+	// Without a frozen server, the one that hangs does not keep the proxy from serving.
+	w.crash(w.old[2])
+	w.restart(p)
+	w.awaitLog(p, "record says keys=old-servers")
+	w.connect(p.sock).Want("PING", "PONG")
+	w.must(w.old[1].Resume())
 }
 
 func TestMovedPoolRefusesAnotherCluster(t *testing.T) {

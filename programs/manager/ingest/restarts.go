@@ -101,16 +101,13 @@ func (s *Server) save(runID string, announce func()) error {
 	}
 }
 
-// processesOf returns the run_id of each server, and move.Origin.Holders for them.
-func processesOf(servers []*Server) (runIDs map[*Server]string, holders map[string]string, err error) {
-	runIDs, holders = map[*Server]string{}, map[string]string{}
-	err = eachInfo(servers, func(s *Server, _ string, info client.Info) error {
-		if runIDs[s] = info["run_id"]; info.Keys() > 0 {
-			holders[s.ID] = info["run_id"]
-		}
+// runIDsOf returns the run_id of each server.
+func runIDsOf(servers []*Server) (map[*Server]string, error) {
+	runIDs := map[*Server]string{}
+	return runIDs, eachInfo(servers, func(s *Server, _ string, info client.Info) error {
+		runIDs[s] = info["run_id"]
 		return nil
 	})
-	return runIDs, holders, err
 }
 
 // RestartedServers returns the names of the old servers that are other processes than in the attempt that has failed last.
@@ -127,11 +124,19 @@ func (p *Pool) RestartedServers() (names []string) {
 	return names
 }
 
-// RestartedMasters returns a line for each master of the cluster that had keys at the cutover and has restarted since. emptied says that
-// one of them has no keys now.
+// RestartedMasters returns a line for each master with slots whose process has started since the cutover. emptied says that one of them
+// has no keys now.
 func (p *Pool) RestartedMasters(masters []*Server) (lines []string, emptied bool, err error) {
+	if p.entry.Origin.CutoverMs == 0 { // a record of version 4044435a
+		return nil, false, nil
+	}
+	var now time.Time // taken before the uptimes, so that the cutover seems newer rather than older
+	if err := patiently(func() (err error) { now, err = p.Store.Now(); return err }); err != nil {
+		return nil, false, err
+	}
+	since := now.Sub(time.UnixMilli(p.entry.Origin.CutoverMs))
 	err = eachInfo(masters, func(s *Server, address string, info client.Info) error {
-		if was := p.entry.Origin.Holders[s.ID]; was != "" && was != info["run_id"] {
+		if s.Slots.Len() > 0 && time.Duration(info.Number("uptime_in_seconds"))*time.Second+move.UptimeError < since {
 			lines, emptied = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys())), emptied || info.Keys() == 0
 		}
 		return nil

@@ -74,7 +74,7 @@ func (m *mover) switchOver() error {
 	}
 	err := m.job.functions()
 	if err == nil {
-		m.runIDs, m.Origin.Holders, err = processesOf(m.job.Masters)
+		m.runIDs, err = runIDsOf(m.job.Masters)
 	}
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	closing := m.entry.With(move.Closing)
 	closing.Attempt = attempt
 	if !m.back {
-		closing.Origin.Replicas, closing.Origin.ReplIDs, closing.Origin.Holders = m.Origin.Replicas, m.Origin.ReplIDs, m.Origin.Holders
+		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
 		if err := patiently(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
