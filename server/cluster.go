@@ -300,7 +300,7 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.LeadGroup:
 		c.s.group.Elect()
 	case cluster.LeaveGroup:
-		c.s.group.LeaveShard()
+		c.s.group.LeaveShard(a.Flushes)
 	case cluster.DismissNode:
 		c.s.group.Dismiss(a.Node.String())
 	case cluster.PauseWrites:

@@ -80,9 +80,9 @@ func (g *Group) Leave() (reason string) {
 	return g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call} })
 }
 
-// LeaveShard makes a node that leaves its shard the master of a new group. It waits.
-func (g *Group) LeaveShard() {
-	g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call, Alone: true} })
+// LeaveShard makes a node that leaves its shard the master of a new group. flushes says that it drops its data next. It waits.
+func (g *Group) LeaveShard(flushes bool) {
+	g.order(orderWait, func(call rules.Call) rules.Event { return rules.Leave{Call: call, Alone: true, Flushes: flushes} })
 }
 
 // Dismiss says that the cluster has forgotten a node, and does not wait. Any goroutine.

@@ -303,7 +303,7 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 		return errors.New("CLUSTER RESET can't be called with master nodes containing keys")
 	}
 	if m.sight.Group.On {
-		m.act(DataAction{Kind: LeaveGroup})
+		m.act(DataAction{Kind: LeaveGroup, Flushes: m.self.is(bus.Replica)})
 	}
 	// COMPAT: cluster-reset-shard: after a soft reset Redis keeps the ID, which two shards have when the node is added again.
 	if !hard && slices.ContainsFunc(m.list, func(n *Node) bool { return n != m.self && n.Shard == m.self.Shard }) {

@@ -44,6 +44,8 @@ type DataAction struct {
 	Same bool   // FollowMaster: this node already has the data of the master's shard
 	Node bus.ID // DismissNode: the node that the cluster has forgotten
 	Ms   int64  // PauseWrites: for how long at most
+	// Flushes is for LeaveGroup: Flush follows.
+	Flushes bool
 	// Slots are those of DeleteLost: other nodes have claimed them. Nobody changes the set.
 	Slots *slot.Set
 }

@@ -91,10 +91,11 @@ type (
 	}
 	// Dismiss says that the cluster has forgotten a node. If that is a member, the master removes it as soon as it is away.
 	Dismiss struct{ Node string }
-	// Leave wants this server to leave its group. With Alone it leaves its master, too.
+	// Leave wants this server to leave its group. With Alone it leaves its master, too. Flushes says that it drops its data next.
 	Leave struct {
-		Call  Call
-		Alone bool
+		Call    Call
+		Alone   bool
+		Flushes bool
 	}
 	// Note wants the master to give the group a note. Outcome follows when all later masters will know it.
 	Note struct {

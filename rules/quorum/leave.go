@@ -52,6 +52,12 @@ func (m *Machine) renew() { m.quit(func(master Address) { m.begin(master, false)
 
 // orderLeave handles Leave.
 func (m *Machine) orderLeave(e Leave) {
+	// A replica of a cluster may have won an election, and still wait for the slots. If it left as the master, the other members would
+	// go on following it, and replicate the flush. As a replica it leaves alone, and begins another history.
+	if e.Flushes && m.leading != nil {
+		m.stop(func() { m.orderLeave(e) })
+		return
+	}
 	m.notice("This server leaves its group.")
 	m.quit(func(master Address) {
 		if e.Alone {

@@ -310,3 +310,27 @@ func TestNoMemberIsDeletedFromAShardWithoutAMaster(t *testing.T) {
 	shard[0].must(shard[0].Kill())
 	sound[0].wantNoRemoval(shard[2].id(), "an election may need")
 }
+
+// The cluster lets a replica be reset, which flushes it. This one leads its group already, and waits for the votes of the other masters.
+func TestResetOfAReplicaThatHasWonAnElection(t *testing.T) {
+	t.Parallel()
+	shard, second, third := startNodes(t, 3), startNodes(t, 1), startNodes(t, 1)
+	formCluster(shard, second, third)
+	shard.awaitWhole().want("SET b acknowledged", "OK")
+	voters, winner, rest := slices.Concat(second, third), shard[1], shard.without(shard[1])
+	for _, m := range voters {
+		m.must(m.Pause())
+	}
+	winner.await("CLUSTER FAILOVER FORCE", "OK")
+	winner.awaitInfo("role", "master")
+	winner.awaitInfo("connected_slaves", "2")
+	for _, m := range rest {
+		m.want("CLUSTER FORGET "+winner.id(), "OK")
+	}
+	winner.want("CLUSTER RESET", "OK")
+	for _, m := range voters {
+		m.must(m.Resume())
+	}
+	rest.awaitWhole().await("GET b", "acknowledged")
+	winner.want("DBSIZE", "0")
+}
