@@ -157,13 +157,20 @@ func (s *survey) awaited() string {
 
 // firstMissing returns the address of the first member that does not answer, or at whose address another server does. "": all are there.
 // A server that is no member may have lost its disk, so it does not wait for one that runs under a new ID: that could be itself.
+// For the same reason no server waits for the former ID at its own address.
 func (s *survey) firstMissing() string {
 	for i, p := range s.others {
-		if id := s.answers[i]["sync_id"]; id != p.id && (s.isMember || id == "") {
+		if id := s.answers[i]["sync_id"]; id != p.id && id != s.info["sync_id"] && (s.isMember || id == "") {
 			return p.address()
 		}
 	}
 	return ""
+}
+
+// awaitsElection reports whether a server is in a group without a master. It refuses replicas that lack the setting until that has one.
+func (n Note) awaitsElection(p peer) bool {
+	info := n.askAll([]peer{p}, time.Now().Add(peerAnswerMax/2))[0]
+	return info["sync_promise"] == "broken" && info["role"] == "slave" && info["master_link_status"] == "down"
 }
 
 // askAll returns INFO replication of each server, nil for those that do not answer in time.

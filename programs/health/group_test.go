@@ -67,6 +67,9 @@ func TestMembersThatCannotServe(t *testing.T) {
 		"its master's group is complete":       {broken + follows(listing(third), "down"), 1, 1},
 		"its master's group lacks a member":    {broken + follows(listing(down), "down"), 1, 0},
 		"its master's group lists its address": {broken + follows(listing(itself), "up"), 1, 1},
+		"a member's former ID is still listed": {member(itself, third) + "role:master", 1, 1},
+		"a plain replica of a candidate":       {follows(peerWith(broken+follows(down, "down")), "down"), 0, 0},
+		"a plain replica of a sound member":    {follows(fellow, "down"), 1, 1},
 		"a new replica waits for its data":     {broken + follows(plain, "down"), 1, 1},
 		"a new replica waits for an election":  {broken + follows(candidate, "down"), 1, 0},
 	} {

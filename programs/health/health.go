@@ -212,5 +212,8 @@ func (n Note) readyWithoutLink(info client.Info) (remark string, err error) {
 		return "the replica serves what it has while its master " + address + " is unreachable", nil
 	}
 	_ = conn.Close() // nothing was sent
+	if info["sync_promise"] == "" && n.awaitsElection(masterOf(info)) {
+		return "the replica serves what it has while the group of " + address + " has no master", nil
+	}
 	return "", fmt.Errorf("the replica is not in sync with its master %s", address)
 }
