@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +18,8 @@ import (
 // shutdown leaves a newer RDB file, and after a start with appendonly no it may be empty. So this program notes when a server runs
 // without its AOF, and lets the user choose before that AOF is loaded again. It moves no file itself.
 
-// aofOffFile is in the directory of an AOF that has missed writes. Whoever moves the AOF away, as kvorum restore does, moves it too.
+// aofOffFile is in the directory of an AOF that has missed writes, and names its base file. Whoever moves the AOF away, as kvorum restore
+// does, moves it too.
 const aofOffFile = "kvorum-up-aof-was-off"
 
 // dataFiles are the files from which a server can load its data.
@@ -90,6 +92,26 @@ func (f *dataFiles) written() (aof, rdb time.Time) {
 	return aof, rdb
 }
 
+// base returns the manifest's line about the base file, which changes when a rewrite of the AOF is complete.
+func (f *dataFiles) base() string {
+	manifest, _ := os.ReadFile(filepath.Join(f.aofDir, f.aofName+".manifest")) // the server reports a file that it cannot read
+	for line := range strings.Lines(string(manifest)) {
+		if strings.Contains(line, " type b") {
+			return line
+		}
+	}
+	return ""
+}
+
+// outdated reports whether the AOF was turned off, and has not been rewritten since.
+func (f *dataFiles) outdated() bool {
+	noted, err := os.ReadFile(f.offPath())
+	return err == nil && string(noted) == f.base()
+}
+
+// dated returns the name under which a file is set aside.
+func dated(path string, at time.Time) string { return path + at.Format("-20060102-150405") }
+
 // checkFiles returns an error if a server's next start may discard writes that are on disk, and a warning if it leaves some unloaded or
 // lost.
 func (n *node) checkFiles() (warning string, err error) {
@@ -98,45 +120,114 @@ func (n *node) checkFiles() (warning string, err error) {
 	}
 	f := n.nextFiles()
 	aof, rdb := f.written()
-	_, errOff := os.Stat(f.offPath())
 	switch {
 	case aof.IsZero():
 	case !f.loadsAOF && aof.After(rdb):
 		return fmt.Sprintf("%d has appendonly no, so it does not load its AOF %s, although %s is older or missing. To get the data of the AOF, "+
 			"start again with -- --appendonly yes. CONFIG SET appendonly yes would overwrite it.", n.port, f.aofDir, f.rdb), nil
-	case !f.loadsAOF || errOff != nil:
+	case !f.loadsAOF || !f.outdated():
 	case aof.After(rdb):
-		return fmt.Sprintf("%d has run with appendonly no and saved no snapshot since, so the writes of that time are lost. It loads %s.", n.port, f.aofDir), nil
+		return fmt.Sprintf("%d has run with appendonly no and saved no snapshot since. It loads %s, which lacks the writes of that time.", n.port, f.aofDir), nil
 	default:
 		return "", fmt.Errorf("node %d has run with appendonly no, and would now load an AOF that lacks the writes of that time.\n"+
 			"The snapshot %s has what the node held then, which may lack the data of the AOF; kvorum check-rdb counts its keys. Choose one:\n"+
 			"  load the snapshot:  mv %s %s\n  load the AOF:       cp %[2]s %[5]s && rm %[6]s",
-			n.port, shellWord(f.rdb), shellWord(f.aofDir), shellWord(f.aofDir+rdb.Format("-20060102-150405")),
-			shellWord(f.rdb+rdb.Format("-20060102-150405")), shellWord(f.offPath()))
+			n.port, shellWord(f.rdb), shellWord(f.aofDir), shellWord(dated(f.aofDir, rdb)), shellWord(dated(f.rdb, rdb)), shellWord(f.offPath()))
 	}
 	return "", nil
 }
 
-// checkFiles checks the files of servers that are about to start, and prints the warnings.
-func (r *run) checkFiles(nodes ...*node) error {
+// checkFiles checks the files of all servers before a start, and prints the warnings. An outdated AOF does not stop the start if only
+// replicas have one, because they get the data of their masters.
+func (r *run) checkFiles(nodes []*node) error {
 	var errs []error
+	var outdated []*node
 	for _, n := range nodes {
 		warning, err := n.checkFiles()
 		if warning != "" {
 			r.say("Warning: %s", warning)
 		}
-		errs = append(errs, err)
+		if err != nil {
+			errs, outdated = append(errs, err), append(outdated, n)
+		}
 	}
-	return errors.Join(errs...)
+	for _, n := range outdated {
+		hasSource := slices.ContainsFunc(nodes, func(other *node) bool { return n.sharesDataWith(other) && !slices.Contains(outdated, other) })
+		if !hasSource || !n.startsAsReplica() {
+			return errors.Join(errs...)
+		}
+	}
+	for _, n := range outdated {
+		r.keepSnapshot(n)
+	}
+	return nil
+}
+
+// checkRestart checks the files of a node that has crashed, and prints the warnings. The running nodes decide what an outdated AOF means:
+// nothing if one of them has taken over or stays the master, and a rollback of all that still replicate from this node.
+func (r *run) checkRestart(n *node) error {
+	warning, err := n.checkFiles()
+	hasSource := false
+	for _, other := range r.nodes {
+		if !n.sharesDataWith(other) || other.ended() || other.isRemoved() || n.isRemoved() {
+			continue
+		}
+		hasSource = hasSource || r.d.Sync || other.seen.master == 0 // with --sync, the group finds the member with the newest data
+		if r.d.Sync || n.seen.master != 0 || other.seen.master != n.port {
+			continue
+		}
+		if f := n.nextFiles(); f.loadsAOF && f.outdated() {
+			return fmt.Errorf("node %d has run with appendonly no, and its AOF lacks the writes of that time. A restart would roll back its replica %d.\n"+
+				"Promote a replica: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it. Or:\n"+
+				"  discard those writes:  rm %s", n.port, other.port, shellWord(f.offPath()))
+		}
+	}
+	if warning != "" {
+		r.say("Warning: %s", warning)
+	}
+	if err != nil && hasSource {
+		r.keepSnapshot(n)
+		return nil
+	}
+	return err
+}
+
+// keepSnapshot gives a second name to the snapshot of a server that is about to load an outdated AOF, so that the next save leaves it.
+func (r *run) keepSnapshot(n *node) {
+	f := n.nextFiles()
+	_, at := f.written()
+	if err := os.Link(f.rdb, dated(f.rdb, at)); err != nil && !errors.Is(err, fs.ErrExist) {
+		r.say("Warning: %d has run with appendonly no, and loads an outdated AOF. Its snapshot cannot be kept: %v", n.port, err)
+		return
+	}
+	r.say("Warning: %d has run with appendonly no, and loads an outdated AOF; another node has the current data. Its snapshot is kept as %s, "+
+		"which you can delete once the node is in sync.", n.port, dated(f.rdb, at))
+}
+
+// sharesDataWith reports whether two different servers belong to the same shard, as the deployment was created.
+func (n *node) sharesDataWith(other *node) bool {
+	return n != other && n.hasData() && other.hasData() && cmp.Or(n.master, n.port) == cmp.Or(other.master, other.port)
+}
+
+// startsAsReplica reports whether the files of a server make it a replica at its next start.
+func (n *node) startsAsReplica() bool {
+	values := n.nextSettings()
+	if strings.EqualFold(values["cluster-enabled"], "yes") {
+		path := within(within(n.dir, values["dir"]), cmp.Or(values["cluster-config-file"], "nodes.conf"))
+		text, _ := os.ReadFile(path) // without the file a node is a master
+		return strings.Contains(string(text), "myself,slave")
+	}
+	master := cmp.Or(values["replicaof"], values["slaveof"])
+	return master != "" && !strings.EqualFold(master, "no")
 }
 
 // noteAOF saves whether a server runs without its AOF.
 func (n *node) noteAOF(off bool) error {
 	var err error
-	if off {
-		err = replaceFile(n.files.offPath(), "", 0o644)
-	} else {
+	if !off {
 		err = os.Remove(n.files.offPath())
+	} else if !n.files.outdated() {
+		err = replaceFile(n.files.offPath(), n.files.base(), 0o644)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a server without an AOF needs no note
 		return err
@@ -145,11 +236,13 @@ func (n *node) noteAOF(off bool) error {
 	return nil
 }
 
-// followAOF notes an appendonly that was changed at runtime. An AOF that is turned on counts once it has been rewritten.
+// followAOF notes that a server answers with appendonly no. An AOF that is turned on counts once it has been rewritten.
 func (n *node) followAOF(f client.Info) {
 	switch {
 	case n.cmd == nil || f["loading"] == "1": // up status changes nothing
-	case !n.aofOff && f["aof_enabled"] == "0":
+	case n.aofOff && f["aof_enabled"] == "0":
+		_ = n.noteAOF(true) // BGREWRITEAOF may have replaced the base file; the next look tries again
+	case f["aof_enabled"] == "0":
 		v, err := n.health.do(n.port, "CONFIG", "GET", "appendonly")
 		if err != nil || len(v.Elems) != 2 || string(v.Elems[1].Str) == "no" { // a full resync also stops the AOF for a while
 			_ = n.noteAOF(true) // the next look tries again

@@ -1,6 +1,7 @@
 package up_test
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -72,4 +73,89 @@ func TestAOFOutlastsAStartWithoutIt(t *testing.T) {
 	choose(t, refusedStart(t, "has run with appendonly no", args...), "load the AOF")
 	started(t, args...)
 	wantReply(t, ask(t, port, "GET", "a"), "kept")
+}
+
+func TestFailedStartLeavesTheAOFValid(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 1)
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
+	p := started(t, args...)
+	wantReply(t, ask(t, port, "SET", "a", "kept"), "OK")
+	p.stop()
+	refusedStart(t, "exited with status", append(args, "--", "--appendonly", "no", "--maxmemroy", "1gb")...)
+	started(t, args...)
+	wantReply(t, ask(t, port, "GET", "a"), "kept")
+}
+
+// turnAOFOff returns when the program has noted it.
+func turnAOFOff(t *testing.T, p *program, dir string, port int) {
+	t.Helper()
+	wantReply(t, ask(t, port, "CONFIG", "SET", "appendonly", "no"), "OK")
+	until(t, "for the note", p, func() bool {
+		_, err := os.Stat(nodeFile(dir, port, "appendonlydir/kvorum-up-aof-was-off"))
+		return err == nil
+	})
+}
+
+// The rewrite ends after the program's last look at the node.
+func TestRewrittenAOFIsValid(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 1), t.TempDir()
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, args...)
+	turnAOFOff(t, p, dir, port)
+	note := nodeFile(dir, port, "appendonlydir/kvorum-up-aof-was-off")
+	text := editFile(t, note, func(old string) string { return old })
+	wantReply(t, ask(t, port, "SET", "a", "later")+ask(t, port, "CONFIG", "SET", "appendonly", "yes"), "OKOK")
+	until(t, "that the AOF is rewritten", p, func() bool {
+		_, err := os.Stat(note)
+		return err != nil
+	})
+	p.stop()
+	if err := os.WriteFile(note, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	started(t, args...)
+	wantReply(t, ask(t, port, "GET", "a"), "later")
+}
+
+func TestReplicaStartsWithAnOutdatedAOF(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, args...)
+	for _, value := range []string{"crash", "stop"} {
+		hasValue := func() bool { return ask(t, port+1, "GET", "a") == value }
+		turnAOFOff(t, p, dir, port+1)
+		wantReply(t, ask(t, port, "SET", "a", value), "OK")
+		until(t, "for the write", p, hasValue)
+		until(t, "for the snapshot", p, func() bool { return ask(t, port+1, "SAVE") == "OK" })
+		if value == "crash" {
+			crash(t, p, port+1, "")
+			p.await("all nodes are healthy again")
+		} else {
+			p.stop()
+			p = started(t, args...)
+		}
+		p.await("Its snapshot is kept as")
+		until(t, "for the resync", p, hasValue)
+		until(t, "that the AOF is rewritten", p, func() bool {
+			info := ask(t, port+1, "INFO", "persistence")
+			return strings.Contains(info, "aof_enabled:1") && strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
+		})
+	}
+}
+
+func TestOutdatedMasterDoesNotRollBackItsReplica(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	p := started(t, "replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir)
+	turnAOFOff(t, p, dir, port)
+	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
+	until(t, "for the write", p, func() bool { return ask(t, port+1, "GET", "a") == "later" })
+	crash(t, p, port, "")
+	p.await("Promote a replica")
+	wantReply(t, ask(t, port+1, "REPLICAOF", "NO", "ONE"), "OK")
+	p.await(strconv.Itoa(port) + " restarted")
+	wantReply(t, ask(t, port+1, "GET", "a"), "later")
 }

@@ -129,6 +129,9 @@ func (n *node) look(d *deployment) state {
 	}
 	info, err := n.health.ask(n.port, "INFO")
 	if err != nil {
+		if n.cmd != nil && !n.files.loadsAOF && !n.aofOff && refusesLogin(err.Error()) {
+			_ = n.noteAOF(true) // the next look tries again
+		}
 		return unanswered(err)
 	}
 	f := client.ParseInfo(info)

@@ -70,8 +70,10 @@ func (n *node) start(s child.Starter) error {
 		}
 	}
 	if n.hasData() {
-		n.files = n.nextFiles()
-		if err := n.noteAOF(!n.files.loadsAOF); err != nil {
+		n.files, n.aofOff = n.nextFiles(), false
+	}
+	if n.files.loadsAOF { // appendonly no is noted only when the server answers, because the start may fail
+		if err := n.noteAOF(false); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -83,15 +84,42 @@ func (r *run) checkPasswords(nodes []*node) error {
 	last, next = slices.Compact(last), slices.Compact(next)
 	const step = "Add -- --requirepass PASSWORD to set the password on all nodes, or -- --requirepass '' for none."
 	switch {
-	case len(last) != 1 || last[0] == "":
+	case len(last) != 1:
+	case len(next) > 1 && slices.ContainsFunc(nodes, func(n *node) bool { return n.cannotAuthenticate(nodes) }):
+		return errors.New("a replica could not authenticate to its master: the servers' configuration files have different passwords, or only some have one. " +
+			step + " That holds for one start; for all starts, make requirepass and masterauth agree in the nodes' " + configFile + ".")
+	case last[0] == "":
 	case len(next) > 1:
-		return errors.New("the servers last had a common password, but their configuration files now have different ones, or only some have one. " + step)
+		r.say("Warning: the servers last had a common password, and their configuration files have different ones, or only some have one. %s", step)
 	case next[0] == "":
 		r.say("Warning: the servers last had a password, and their configuration files have no requirepass. %s", step)
 	case next[0] != last[0]:
 		r.say("Warning: requirepass in the servers' configuration files is not the password that they last had. %s", step)
 	}
 	return nil
+}
+
+// cannotAuthenticate reports whether a node starts as a replica whose masterauth no master of its shard accepts. In doubt it returns false.
+func (n *node) cannotAuthenticate(nodes []*node) bool {
+	own := n.nextSettings()
+	if user := cmp.Or(own["masteruser"], own["primaryuser"]); !n.startsAsReplica() || user != "" && user != "default" {
+		return false
+	}
+	password, refused := cmp.Or(own["masterauth"], own["primaryauth"]), false
+	for _, master := range nodes {
+		if !n.sharesDataWith(master) || master.startsAsReplica() {
+			continue
+		}
+		values := master.nextSettings()
+		hasRule := slices.ContainsFunc(directivesIn(master.configPath()), func(words []string) bool {
+			return words[0] == "user" && words[1] == "default" && (slices.Contains(words, passwordRule(password)) || slices.Contains(words, ">"+password))
+		})
+		if values["requirepass"] == password || values["aclfile"] != "" || hasRule {
+			return false
+		}
+		refused = true
+	}
+	return refused
 }
 
 // passwordHint returns advice for a start that stalls, if the cause may be a password that the user's directives lack; else "".

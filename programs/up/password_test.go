@@ -227,3 +227,27 @@ func TestStartWithoutTheEarlierPassword(t *testing.T) {
 	started(t, append(args, "--", "--requirepass", "new")...).stop()
 	started(t, args...).await("is not the password that they last had")
 }
+
+func TestReplicaWithAPasswordOfItsOwn(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, append(args, "--", "--requirepass", "pw")...).stop()
+	for i, password := range []string{"pw", "readers"} {
+		editFile(t, nodeFile(dir, port+i, "kvorum.conf"), func(old string) string { return old + "masterauth pw\nrequirepass " + password + "\n" })
+	}
+	started(t, args...).await("Healthy")
+	wantReply(t, askWith(port+1, "readers", "PING"), "PONG")
+}
+
+// An empty --requirepass leaves the password in the master's file.
+func TestStartAfterAnEmptyPassword(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 2)
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
+	p := started(t, append(args, "--", "--requirepass", "old")...)
+	wantReply(t, askWith(port, "old", "CONFIG", "REWRITE"), "OK")
+	p.stop()
+	started(t, append(args, "--", "--requirepass", "")...).stop()
+	refusedStart(t, "holds for one start", args...)
+}

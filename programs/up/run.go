@@ -119,7 +119,7 @@ func (r *run) begin(args []string) (bool, error) {
 		n.first = append(n.first, n.passwordArgs()...)
 		nodes = append(nodes, n)
 	}
-	if err := errors.Join(r.checkFiles(nodes...), r.checkPasswords(nodes)); err != nil {
+	if err := errors.Join(r.checkFiles(nodes), r.checkPasswords(nodes)); err != nil {
 		return false, err
 	}
 	for _, n := range nodes {
@@ -320,7 +320,7 @@ func (r *run) revive() (allDown bool) {
 		if time.Since(n.endsAt) < returnAfter {
 			continue
 		}
-		err := r.checkFiles(n)
+		err := r.checkRestart(n)
 		if err == nil {
 			err = n.start(r.starter)
 		} else {
