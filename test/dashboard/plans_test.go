@@ -111,6 +111,7 @@ func TestPlansNameTheirRisks(t *testing.T) {
 		setting("min-replicas-to-write", "2", ""):      "risk.replicas",
 		setting("min-replicas-to-write", "1", ""):      "",
 		setting("appendfsync", "no", ""):               "risk.persistence",
+		setting("appendonly", "yes", ""):               "risk.aof.on",
 		setting("maxmemory", "1kb", replica.address()): "risk.maxmemory.replica",
 		setting("maxmemory-clients", "1", ""):          "risk.disconnect",
 		setting("repl-timeout", "1", ""):               "risk.disconnect",

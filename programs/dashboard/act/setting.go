@@ -175,6 +175,8 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.risk("risk.address", name)
 	case name == "appendonly" && value == "no":
 		p.risk("risk.aof.off")
+	case name == "appendonly":
+		p.risk("risk.aof.on")
 	case name == "save" && value == "", name == "appendfsync" && value != "always",
 		strings.HasPrefix(name, "shutdown-on-") && (strings.Contains(value, "nosave") || strings.Contains(value, "force") || strings.Contains(value, "now")),
 		name == "no-appendfsync-on-rewrite" && value == "yes", name == "stop-writes-on-bgsave-error" && value == "no":
@@ -194,7 +196,7 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		for _, t := range targets {
 			p.riskOfLimit(name, t.Node)
 		}
-	case name == "appendonly", name == "appendfsync", reach.Harmless(name):
+	case name == "appendfsync", reach.Harmless(name):
 	default:
 		p.risk("risk.unjudged", name)
 	}
