@@ -159,3 +159,22 @@ func TestOutdatedMasterDoesNotRollBackItsReplica(t *testing.T) {
 	p.await(strconv.Itoa(port) + " restarted")
 	wantReply(t, ask(t, port+1, "GET", "a"), "later")
 }
+
+func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, args...)
+	wantReply(t, ask(t, port, "SET", "a", "kept"), "OK")
+	until(t, "that the replica has the key", p, func() bool { return ask(t, port+1, "GET", "a") == "kept" })
+	p.stop()
+	for _, name := range []string{"appendonlydir", "dump.rdb"} {
+		if err := os.RemoveAll(nodeFile(dir, port, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p = start(t, args...)
+	p.await("REPLICAOF 127.0.0.1 " + strconv.Itoa(port))
+	wantReply(t, ask(t, port+1, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)), "OK")
+	p.await("Healthy")
+}

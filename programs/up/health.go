@@ -15,6 +15,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
+	"kvorum/rules/repl"
 )
 
 // answerMost is how long a node may take to answer before it counts as silent.
@@ -147,6 +148,10 @@ func (n *node) look(d *deployment) state {
 		s.master, _ = strconv.Atoi(f["master_port"]) // always a number
 		if f["master_link_status"] != "up" {
 			s.trouble = fmt.Sprintf("is not in sync with %d", s.master)
+			if f["master_sync_last_error"] == repl.ReasonEmpty && !d.isCluster() && !d.Sync {
+				s.trouble += fmt.Sprintf(", which is empty (to keep this replica's keys, send it REPLICAOF NO ONE; to discard them, REPLICAOF %s %d)",
+					f["master_host"], s.master)
+			}
 		}
 	}
 	if d.isCluster() {
