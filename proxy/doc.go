@@ -11,18 +11,18 @@
 //	shared by all loops   Pool    its layout: which server has which keys    server   address, ejection
 //	of one loop           branch  its clients, subscriptions, waiting keys   peer     links, counters
 //
-// The keys of a pool can move to a cluster while clients go on (moving.go). A proxy can also be one of Codis: slottable.go has its
-// slots, codisclients.go its rules.
+// The keys of a pool can move to a cluster while clients go on (migration.go). A proxy can also be one of Codis: codisslots.go has its
+// slots, codiscommands.go its rules.
 //
 // A pool can have a cache of replies for hot keys (cache.go).
 //
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs
-// on the event loops. Bequest, Inherit, Dismiss and Receive let another process take over (carry.go).
+// on the event loops. Bequest, Inherit, Dismiss and Receive let another process take over (handover.go).
 //
 //  1. A request that may change data is sent again only if its server has certainly not executed it. Blocking commands
-//     have their own rule (resume.go).
+//     have their own rule (blockingfailover.go).
 //  2. Between two connections to a server no reply is carried over.
 //  3. Requests are sent only after the server has accepted the password and the database, and has not said that it is a replica
 //     where Sentinels name it as the master (role.go).

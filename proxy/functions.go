@@ -7,7 +7,7 @@ import (
 	"kvorum/base/ascii"
 )
 
-// To check FCALL without keys (keyless.go) the proxy needs the source of the function. A pool fetches all libraries at most once in
+// To check FCALL without keys (scriptkeyless.go) the proxy needs the source of the function. A pool fetches all libraries at most once in
 // functionsTTL, by the job of one client. Other clients do not wait for it: they use the previous table, or go unchecked if there is none.
 
 // functionsTTL is how long a change of the libraries may go unnoticed that has not passed through this proxy.

@@ -78,7 +78,7 @@ type PoolOptions struct {
 	EjectPolicy  EjectPolicy   // what becomes of the keys of an ejected server
 	FailureLimit int           // failures in a row after which a server is ejected
 	RetryAfter   time.Duration // how often an ejected server is asked whether it answers
-	// ShareEjections lets the proxies of a pool eject the same servers: see gossip.go.
+	// ShareEjections lets the proxies of a pool eject the same servers: see ejectgossip.go.
 	ShareEjections bool
 
 	// CloseOnLoss disconnects a client whose request may have been executed although its reply is lost, as the failure of one server

@@ -15,7 +15,7 @@ import (
 )
 
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
-// wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (dedup.go);
+// wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (subscribededup.go);
 // only keyspace events stay on their node. publish.go has the other direction.
 //
 // COMPAT: proxy-messages: messages and replies take different links.

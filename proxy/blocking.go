@@ -15,7 +15,8 @@ import (
 )
 
 // A command that waits for keys of one place waits at their server, on a private link. One that waits for keys of several places
-// never waits at a server, because two servers could each give it an element: see bell.go. Both outlast a failover: see resume.go.
+// never waits at a server, because two servers could each give it an element: see blockingshards.go. Both outlast a failover:
+// see blockingfailover.go.
 
 // waiter is the state of a client that waits for keys or replicas.
 type waiter struct {
