@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 
 	"kvorum/acl"
 	"kvorum/command"
@@ -92,7 +93,7 @@ func (s *session) admitAny(free bool) verdict {
 // refuse answers a request with an error, which lets the client's transaction fail. r is nil for an unknown command.
 func (s *session) refuse(r *rule, text string) {
 	if r != nil && r.spec.Name == "exec" {
-		s.txn, text = nil, execRefused+strings.TrimPrefix(string(errorText([]byte(text))), "ERR ")
+		s.txn, text = nil, wire.ExecRefused+strings.TrimPrefix(string(wire.ErrorText([]byte(text))), "ERR ")
 		s.unwatch()
 		s.review()
 	} else if s.txn != nil {

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/client"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -81,7 +82,7 @@ func (j *job) tryAnonymous() {
 
 func (j *job) auth(_ *rule, args [][]byte) []byte {
 	if len(args) > 3 {
-		return lineReply("-ERR syntax error")
+		return wire.Line("-ERR syntax error")
 	}
 	who := credentials{password: string(args[len(args)-1])}
 	if len(args) == 3 {
@@ -99,16 +100,16 @@ func (j *job) logIn(who credentials) (refusal []byte) {
 	o := &l.options.Clients
 	switch {
 	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.password)) == nil:
-		return lineReply("-WRONGPASS invalid username-password pair or user is disabled.")
+		return wire.Line("-WRONGPASS invalid username-password pair or user is disabled.")
 	case l.users != nil, o.ServerUsers:
 	case o.Password == "":
 		if who.user != acl.DefaultName { // some client libraries always log in as default, and a server without a password lets them
-			return lineReply("-ERR Client sent AUTH, but no password is set")
+			return wire.Line("-ERR Client sent AUTH, but no password is set")
 		}
 	case subtle.ConstantTimeCompare([]byte(who.password), []byte(o.Password)) != 1:
 		j.known = false
 		j.review()
-		return lineReply("-ERR invalid password")
+		return wire.Line("-ERR invalid password")
 	}
 	if o.ServerUsers {
 		accepted, problem := j.checkAtServer(who)
@@ -139,13 +140,13 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 	}
 	var reply []byte
 	if who == (credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
-		e := newErrand(j.anyLiveKey(), true, words("PING")...)
+		e := newErrand(j.anyLiveKey(), true, wire.Words("PING")...)
 		e.kind = &linkKind{login: nobodyLoggedIn, proto: 2}
 		reply = j.runAlone(e)
 	} else {
-		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(j.anyLiveKey(), true, words(client.Login(who.user, who.password)...)...))
+		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(j.anyLiveKey(), true, wire.Words(client.Login(who.user, who.password)...)...))
 	}
-	if isError(reply) {
+	if wire.IsError(reply) {
 		return nil, reply
 	}
 	return b.remember(who), nil
@@ -178,16 +179,16 @@ func (j *job) askForRight(r *rule, args [][]byte) []byte {
 		return nil
 	}
 	if int(r.id) >= len(j.loop.proxy.rules) { // servers do not know PROXY, which tells as much as the slow log
-		args = words("SLOWLOG", "GET")
+		args = wire.Words("SLOWLOG", "GET")
 	}
-	question := append(words("ACL", "DRYRUN", j.userName), args...)
+	question := append(wire.Words("ACL", "DRYRUN", j.userName), args...)
 	switch reply := j.runAs(linkKind{proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
 	case reply[0] == '+':
 		return nil
-	case isError(reply):
-		return lineReply("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(errorText(reply)))
+	case wire.IsError(reply):
+		return wire.Line("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(wire.ErrorText(reply)))
 	default:
-		return lineReply("-NOPERM " + string(textOf(reply)))
+		return wire.Line("-NOPERM " + string(wire.Text(reply)))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -22,7 +23,7 @@ import (
 
 // rejectsCredentials reports whether a reply in the greeting of a link says that its credentials are not valid, or that it needs some.
 func rejectsCredentials(reply []byte) bool {
-	return isWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
+	return wire.IsWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
 }
 
 // needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the link works without one.
@@ -50,7 +51,7 @@ func (k *link) disconnectRejected() {
 	if now := b.loop.now(); closed && (b.rejectedAt == 0 || now-b.rejectedAt >= int64(rejectionsEvery)) {
 		b.rejectedAt = now
 		b.loop.proxy.log.Warningf("Pool %s: disconnecting clients of user %q: server %s rejects their credentials (%s). Either the user or its "+
-			"password has changed, or the servers do not have the same users", b.pool.name, rejected.name(), k.peer.server.title, errorText(k.refusal))
+			"password has changed, or the servers do not have the same users", b.pool.name, rejected.name(), k.peer.server.title, wire.ErrorText(k.refusal))
 	}
 }
 
@@ -90,7 +91,7 @@ func (b *branch) recheckPermissions() {
 		if !s.needsRecheck() {
 			return
 		}
-		b.loop.soon(&b.recheck, recheckEvery)
+		b.loop.timers.Soon(&b.recheck, recheckEvery)
 		if b.loop.proxy.node != nil { // the node itself disconnects the clients of a deleted user
 			s.checkedRules = nil
 			s.revokedAtNode()

@@ -11,6 +11,7 @@ import (
 	"kvorum/base/num"
 
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -38,7 +39,7 @@ const errUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK"
 // emptyReply returns the reply for a client whose wait has ended without an element.
 func (j *job) emptyReply(w *waiter) []byte {
 	if w.asError {
-		return lineReply(errUnblocked)
+		return wire.Line(errUnblocked)
 	}
 	nothing := j.writer()
 	nothing.NullArray()
@@ -163,15 +164,15 @@ func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *time
 		if string(ids[i]) != "$" {
 			continue
 		}
-		reply := j.runWhileWaiting(newErrand(key, true, slices.Insert(words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
+		reply := j.runWhileWaiting(newErrand(key, true, slices.Insert(wire.Words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
 		switch {
 		case reply == nil:
 			return j.abandonWait(w)
-		case isError(reply) && (needed || j.gone):
+		case wire.IsError(reply) && (needed || j.gone):
 			return reply
-		case isError(reply):
-		case len(elementsOf(reply)) > 0:
-			ids[i] = textOf(elementsOf(elementsOf(reply)[0])[0])
+		case wire.IsError(reply):
+		case len(wire.Elements(reply)) > 0:
+			ids[i] = wire.Text(wire.Elements(wire.Elements(reply)[0])[0])
 		default:
 			ids[i] = []byte("0-0")
 		}
@@ -229,7 +230,7 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 			return j.disconnect()
 		case shortened && !t.whole && bytes.HasPrefix(reply, []byte("-ERR timeout is not an integer")):
 			t.whole = true
-		case !w.moved || !isNull(reply) || w.unblocked || j.loop.now() >= t.until:
+		case !w.moved || !wire.IsNull(reply) || w.unblocked || j.loop.now() >= t.until:
 			return reply
 		}
 	}
@@ -281,11 +282,11 @@ func (j *job) unblockAtServer(k *link, q *order.Question, asError bool) {
 	if asError {
 		how = "ERROR"
 	}
-	e := newErrand(nil, true, words("CLIENT", "UNBLOCK", string(k.id), how)...)
+	e := newErrand(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.id), how)...)
 	e.kind = &linkKind{proto: 2}
 	for limit := j.replyLimit(); !q.Done && !j.gone && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
-		if reply, _ := j.attempt(e, k.peer); isError(reply) {
-			k.fail("CLIENT UNBLOCK has failed: " + string(errorText(reply)))
+		if reply, _ := j.attempt(e, k.peer); wire.IsError(reply) {
+			k.fail("CLIENT UNBLOCK has failed: " + string(wire.ErrorText(reply)))
 		}
 		j.await(j.loop.now()+int64(pauseMax), func() bool { return q.Done })
 	}

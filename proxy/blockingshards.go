@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 
 	"kvorum/resp"
 )
@@ -37,7 +38,7 @@ func (j *job) sourcesOf(r *rule, args [][]byte, timeoutAt int) (all []source) {
 			s.take, s.alone = [][]byte{[]byte(name[1:]), key}, [][]byte{args[0], key, args[timeoutAt]}
 		case "blmpop", "bzmpop":
 			rest := slices.Concat([][]byte{[]byte("1"), key}, args[3+len(keys):])
-			s.take, s.alone = slices.Concat(words(name[1:]), rest), slices.Concat(args[:2], rest)
+			s.take, s.alone = slices.Concat(wire.Words(name[1:]), rest), slices.Concat(args[:2], rest)
 		case "xread", "xreadgroup":
 			s.alone = slices.Concat(args[:len(args)-2*len(keys)], [][]byte{key, args[len(args)-len(keys)+i]})
 			s.take = slices.Clone(s.alone)
@@ -124,13 +125,13 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		if at < 0 || at+1 == len(s.take) {
 			return nil // the first source gets the error
 		}
-		pending := slices.Concat(words("XPENDING"), [][]byte{s.key, s.take[at+1]}, words("+", "+", "1"))
+		pending := slices.Concat(wire.Words("XPENDING"), [][]byte{s.key, s.take[at+1]}, wire.Words("+", "+", "1"))
 		if streamID.Match(s.take[len(s.take)-1]) {
 			reply := j.runWhileWaiting(newErrand(s.key, true, pending...), w, t)
 			if reply == nil {
 				return j.abandonWait(w)
 			}
-			if !isError(reply) {
+			if !wire.IsError(reply) {
 				continue
 			}
 		}
@@ -142,7 +143,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		if reply == nil {
 			return j.abandonWait(w)
 		}
-		if isError(reply) {
+		if wire.IsError(reply) {
 			return reply
 		}
 	}
@@ -166,12 +167,12 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 			unavailable = j.branch.masterOf(s.key)
 			continue
 		}
-		elements := elementsOf(reply)
+		elements := wire.Elements(reply)
 		switch {
-		case isError(reply) && !first && bytes.HasPrefix(reply, []byte("-WRONGTYPE")) && r.spec.Name != "xreadgroup":
-		case isError(reply) && (streams == nil || r.reads): // entries that a group has handed out must reach the client
+		case wire.IsError(reply) && !first && bytes.HasPrefix(reply, []byte("-WRONGTYPE")) && r.spec.Name != "xreadgroup":
+		case wire.IsError(reply) && (streams == nil || r.reads): // entries that a group has handed out must reach the client
 			return reply, nil
-		case isError(reply) || isNull(reply) || reply[0] == '*' && len(elements) == 0:
+		case wire.IsError(reply) || wire.IsNull(reply) || reply[0] == '*' && len(elements) == 0:
 		case r.spec.Group == "stream":
 			streams = append(streams, bytes.Join(elements, nil))
 		case len(s.take) > 2: // the reply names the key
@@ -304,7 +305,7 @@ func (bl *bell) ringAll() {
 
 // begun implements hearer.
 func (bl *bell) begun(e *ear) {
-	e.send(words("CLIENT", "TRACKING", "ON")...)
+	e.send(wire.Words("CLIENT", "TRACKING", "ON")...)
 	e.ping(func(complaint []byte, heard bool) {
 		if e.deaf = complaint != nil; heard {
 			bl.ringAll()
@@ -314,7 +315,7 @@ func (bl *bell) begun(e *ear) {
 
 // heard implements hearer.
 func (bl *bell) heard(_ *ear, v *resp.Value) {
-	keys, all, ok := invalidation(v)
+	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		bl.ringAll()
 	}
@@ -325,11 +326,3 @@ func (bl *bell) heard(_ *ear, v *resp.Value) {
 
 // ended implements hearer.
 func (bl *bell) ended(*ear) {}
-
-// invalidation returns the keys of a message of CLIENT TRACKING. all says that the message is about all keys.
-func invalidation(v *resp.Value) (keys []resp.Value, all, ok bool) {
-	if v.Type != '>' || len(v.Elems) != 2 || !ascii.EqualFold(v.Elems[0].Str, "invalidate") {
-		return nil, false, false
-	}
-	return v.Elems[1].Elems, v.Elems[1].Null, true
-}

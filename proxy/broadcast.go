@@ -9,6 +9,7 @@ import (
 	"kvorum/base/num"
 
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -107,7 +108,7 @@ func (j *job) askAllFor(e *errand) [][]byte {
 // everywhere serves a command that all masters execute.
 func (j *job) everywhere(r *rule, args [][]byte) []byte {
 	if r.spec.Name == "swapdb" && j.branch.layout.options.DB != 0 {
-		return lineReply(errOneDatabase)
+		return wire.Line(errOneDatabase)
 	}
 	return r.merge(nil, j.askAll(r.reads, args), nil)
 }
@@ -122,7 +123,7 @@ func (j *job) flushAll(_ *rule, args [][]byte) []byte {
 
 // failure returns the first answer that is an error, nil if there is none.
 func failure(answers [][]byte) []byte {
-	if i := slices.IndexFunc(answers, isError); i >= 0 {
+	if i := slices.IndexFunc(answers, wire.IsError); i >= 0 {
 		return answers[i]
 	}
 	return nil
@@ -135,7 +136,7 @@ func joined(dst []byte, answers [][]byte, _ []uint16) []byte {
 	}
 	count := 0
 	for i, answer := range answers {
-		n, _ := num.ParseInt64(textOf(answer)) // the link has checked the header
+		n, _ := num.ParseInt64(wire.Text(answer)) // the link has checked the header
 		count, answers[i] = count+int(n), answer[bytes.IndexByte(answer, '\n')+1:]
 	}
 	return slices.Concat(slices.Insert(answers, 0, resp.AppendArrayHead(dst, count))...)
@@ -148,7 +149,7 @@ func union(dst []byte, answers [][]byte, _ []uint16) []byte {
 	}
 	var all [][]byte
 	for _, answer := range answers {
-		all = append(all, elementsOf(answer)...)
+		all = append(all, wire.Elements(answer)...)
 	}
 	slices.SortFunc(all, bytes.Compare)
 	all = slices.CompactFunc(all, bytes.Equal)
@@ -157,8 +158,8 @@ func union(dst []byte, answers [][]byte, _ []uint16) []byte {
 
 // byNumber compares two replies that are numbers.
 func byNumber(a, b []byte) int {
-	x, _ := num.ParseInt64(textOf(a)) // what is no number counts as 0
-	y, _ := num.ParseInt64(textOf(b))
+	x, _ := num.ParseInt64(wire.Text(a)) // what is no number counts as 0
+	y, _ := num.ParseInt64(wire.Text(b))
 	return cmp.Compare(x, y)
 }
 
@@ -183,7 +184,7 @@ func anyOne(_ []byte, answers [][]byte, _ []uint16) []byte {
 	if problem := failure(answers); problem != nil {
 		return problem
 	}
-	if keys := slices.DeleteFunc(slices.Clone(answers), isNull); len(keys) > 0 {
+	if keys := slices.DeleteFunc(slices.Clone(answers), wire.IsNull); len(keys) > 0 {
 		return keys[rand.IntN(len(keys))]
 	}
 	return answers[0]

@@ -11,6 +11,7 @@ import (
 	"kvorum/base/num"
 
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -128,7 +129,7 @@ func (c *replyCache) init(b *branch) {
 		c.cacheable[p.commands.Lookup([]byte(name)).ID] = true
 	}
 	c.ears.init(b, linkKind{proto: 3}, c)
-	c.leases, c.pulse.fn = map[string]*lease{}, c.beat
+	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
 }
 
 // useCache shows the cache a request that is admitted, which is loop.request and in[from:to].
@@ -291,7 +292,7 @@ func (e *cachedReply) Copied() {
 			e.failure = k.ending
 		}
 		c.drop(e)
-	case e.Reply == nil || isError(e.Reply) || !isNumber:
+	case e.Reply == nil || wire.IsError(e.Reply) || !isNumber:
 		e.Reply, e.until = nil, min(e.until, e.askedAt+int64(uncachedFor))
 	case ms == noKey && o.Kind == Cluster: // while its slot moves, the key may be made at a node that the proxy does not know yet
 		c.drop(e)

@@ -3,6 +3,8 @@ package proxy
 import (
 	"time"
 
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -14,7 +16,7 @@ type cacheEars struct {
 	ears
 	leases   map[string]*lease // by the address of the master, one for each link
 	shortest lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
-	pulse    timer
+	pulse    timer.Timer
 	warnedAt int64 // when the log was told last that a server does not tell of changes
 }
 
@@ -37,7 +39,7 @@ func (c *replyCache) listen() {
 	c.wanted = true
 	c.tend()
 	c.findShortest()
-	c.branch.loop.soon(&c.pulse, pulseEvery)
+	c.branch.loop.timers.Soon(&c.pulse, pulseEvery)
 }
 
 // leaseOf returns the lease for the replies of a master; nil if there is no link to the master.
@@ -91,7 +93,7 @@ func (c *replyCache) beat() {
 		}
 	}
 	c.dropExpired(now)
-	lp.soon(&c.pulse, pulseEvery)
+	lp.timers.Soon(&c.pulse, pulseEvery)
 }
 
 // renew sends PING. A server sends its answer behind the invalidations for all changes before.
@@ -114,17 +116,17 @@ func (c *replyCache) warn(p *peer, complaint []byte) {
 	if now := lp.now(); lp.net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
 		c.warnedAt = now
 		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
-			c.branch.pool.name, p.server.title, errorText(complaint))
+			c.branch.pool.name, p.server.title, wire.ErrorText(complaint))
 	}
 }
 
 // begun implements hearer.
 func (c *replyCache) begun(e *ear) {
-	track := words("CLIENT", "TRACKING", "ON", "BCAST")
+	track := wire.Words("CLIENT", "TRACKING", "ON", "BCAST")
 	for _, prefix := range c.options.shortestPrefixes() {
-		track = append(track, words("PREFIX", prefix)...)
+		track = append(track, wire.Words("PREFIX", prefix)...)
 	}
-	e.send(words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
+	e.send(wire.Words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
 	e.send(track...)
 	c.leases[e.link.peer.address()] = &lease{}
 	c.renew(e)
@@ -132,7 +134,7 @@ func (c *replyCache) begun(e *ear) {
 
 // heard implements hearer.
 func (c *replyCache) heard(_ *ear, v *resp.Value) {
-	keys, all, ok := invalidation(v)
+	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.dropAll()
 	}

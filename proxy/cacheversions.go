@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"hash/maphash"
+	"kvorum/proxy/timer"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -47,7 +48,7 @@ func (pool *Pool) keyVersions() *keyVersions {
 // cacheClient is what the cache of replies knows of a client.
 type cacheClient struct {
 	underWay map[int32]keyRequest // by the word of a key: the client's newest request for the key that went to a server
-	sweep    timer                // ends the requests in underWay that have their replies
+	sweep    timer.Timer          // ends the requests in underWay that have their replies
 	pause    time.Duration        // time until the next sweep
 
 	blind     bool   // a request that may change keys without naming them was sent, and may have no reply yet
@@ -75,7 +76,7 @@ const (
 // cacheState returns what the cache knows of the client.
 func (s *session) cacheState() *cacheClient {
 	if s.cacheClient == nil {
-		s.cacheClient = &cacheClient{sweep: timer{fn: s.sweepUnderWay}}
+		s.cacheClient = &cacheClient{sweep: timer.Timer{Fn: s.sweepUnderWay}}
 	}
 	return s.cacheClient
 }
@@ -128,7 +129,7 @@ func (s *session) noteUnderWay(word int32, writes bool) {
 	cc := s.cacheState()
 	if cc.underWay == nil {
 		cc.underWay, cc.pause = map[int32]keyRequest{}, sweepPauseMin
-		s.loop.soon(&cc.sweep, cc.pause)
+		s.loop.timers.Soon(&cc.sweep, cc.pause)
 	}
 	wrote := cc.underWay[word].writes
 	if writes && !wrote {
@@ -162,7 +163,7 @@ func (s *session) sweepUnderWay() {
 	if len(cc.underWay) == 0 {
 		cc.underWay = nil
 	} else {
-		s.loop.soon(&cc.sweep, cc.pause)
+		s.loop.timers.Soon(&cc.sweep, cc.pause)
 	}
 }
 

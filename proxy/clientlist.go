@@ -9,6 +9,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/command"
 	"kvorum/netloop"
@@ -141,7 +142,7 @@ func (s *session) parseFilter(args [][]byte, kill bool) (f filter, problem strin
 func (j *job) listClients(_ *rule, args [][]byte) []byte {
 	f, problem := j.parseFilter(args[2:], false)
 	if problem != "" {
-		return lineReply(problem)
+		return wire.Line(problem)
 	}
 	type listed struct {
 		id   uint64
@@ -174,7 +175,7 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 	}
 	f, problem := j.parseFilter(options, !old)
 	if problem != "" {
-		return lineReply(problem)
+		return wire.Line(problem)
 	}
 	killed, me := int64(0), false
 	if !j.onAllLoops(func(b *branch) {
@@ -194,7 +195,7 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 	reply := intReply(killed)
 	if old {
 		if reply = okReply; killed == 0 {
-			reply = lineReply("-ERR No such client")
+			reply = wire.Line("-ERR No such client")
 		}
 	}
 	j.final = me // a client that kills itself still gets its reply
@@ -215,11 +216,11 @@ func (j *job) unblock(_ *rule, args [][]byte) []byte {
 	asError := len(args) == 4 && ascii.EqualFold(args[3], "error")
 	switch {
 	case len(args) > 4:
-		return lineReply("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try CLIENT HELP.")
+		return wire.Line("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try CLIENT HELP.")
 	case len(args) == 4 && !asError && !ascii.EqualFold(args[3], "timeout"):
-		return lineReply("-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+		return wire.Line("-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 	case !isNumber:
-		return lineReply(command.ErrNotInt)
+		return wire.Line(command.ErrNotInt)
 	}
 	target, freed := j.branch.clientBy(uint64(id)), int64(0)
 	if target != nil && !j.onAllLoops(func(b *branch) {

@@ -13,6 +13,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/proxy/codis"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -80,7 +81,7 @@ func withAnyArity(spec *command.Spec) *command.Spec {
 }
 
 func errCodisArity(name string) []byte {
-	return lineReply("-ERR wrong number of arguments for '" + name + "' command")
+	return wire.Line("-ERR wrong number of arguments for '" + name + "' command")
 }
 
 func (j *job) codisAuth(r *rule, args [][]byte) []byte {
@@ -97,9 +98,9 @@ func codisSelect(s *session, args [][]byte) []byte {
 	n, err := strconv.Atoi(string(args[1])) // Codis takes 01 and +1, too
 	switch count := s.layout.options.Codis.Databases; {
 	case err != nil:
-		return lineReply("-ERR invalid DB index")
+		return wire.Line("-ERR invalid DB index")
 	case n < 0 || n >= count:
-		return lineReply(fmt.Sprintf("-ERR invalid DB index, only accept DB [0,%d)", count))
+		return wire.Line(fmt.Sprintf("-ERR invalid DB index, only accept DB [0,%d)", count))
 	}
 	s.kind.db = int32(n)
 	return okReply
@@ -121,17 +122,17 @@ func (j *job) codisInfo(r *rule, args [][]byte) []byte {
 			return reply
 		}
 	}
-	return lineReply("-ERR backend server '" + command.Text(args[1]) + "' not found")
+	return wire.Line("-ERR backend server '" + command.Text(args[1]) + "' not found")
 }
 
 // slotNamed returns the slot with a number, or an error reply.
 func (s *session) slotNamed(number []byte) (*codis.Slot, []byte) {
 	n, ok := num.ParseInt64(number)
 	if !ok || n < 0 || n >= codis.SlotCount {
-		return nil, lineReply("-ERR parse slotnum '" + command.Text(number) + "' failed, out of range")
+		return nil, wire.Line("-ERR parse slotnum '" + command.Text(number) + "' failed, out of range")
 	}
 	if s.branch.layout.codis == nil {
-		return nil, lineReply("-ERR the keys have moved to a cluster, which does not have the slots of Codis")
+		return nil, wire.Line("-ERR the keys have moved to a cluster, which does not have the slots of Codis")
 	}
 	return s.branch.layout.codis.slots[n], nil
 }
@@ -172,7 +173,7 @@ func slotsMapping(s *session, args [][]byte) []byte {
 		}
 		reply = resp.AppendArrayHead(reply, 4)
 		for _, text := range []string{strconv.Itoa(slot.ID), slot.Master, slot.From} {
-			reply = append(reply, lineReply("+"+text)...)
+			reply = append(reply, wire.Line("+"+text)...)
 		}
 		if len(slot.Replicas) == 0 {
 			reply = append(reply, "*-1\r\n"...)
@@ -182,7 +183,7 @@ func slotsMapping(s *session, args [][]byte) []byte {
 		for _, near := range slot.Replicas {
 			reply = resp.AppendArrayHead(reply, len(near))
 			for _, address := range near {
-				reply = append(reply, lineReply("+"+address)...)
+				reply = append(reply, wire.Line("+"+address)...)
 			}
 		}
 	}
@@ -200,7 +201,7 @@ func (s *session) admitToCodis(o *CodisOptions) {
 		s.say("-ERR router is not online")
 		s.End()
 	case o.IdleMax > 0:
-		b.loop.soon(&b.idleSweep, min(o.IdleMax/4, sweepEvery))
+		b.loop.timers.Soon(&b.idleSweep, min(o.IdleMax/4, sweepEvery))
 	}
 }
 
@@ -216,7 +217,7 @@ func (b *branch) closeIdle() {
 		}
 	})
 	if b.counts.ClientConnections > 0 {
-		b.loop.soon(&b.idleSweep, min(most/4, sweepEvery))
+		b.loop.timers.Soon(&b.idleSweep, min(most/4, sweepEvery))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"kvorum/base/num"
 
 	"kvorum/proxy/codis"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -125,7 +126,7 @@ func (j *job) attemptInSlot(e *errand) (p *peer, reply []byte, why refusal) {
 		j.since = j.loop.now()
 		return b.nobody, nil, outdated
 	case s.Master == "":
-		return b.nobody, lineReply("-ERR handle request, slot is not ready, may be offline"), notRefused
+		return b.nobody, wire.Line("-ERR handle request, slot is not ready, may be offline"), notRefused
 	}
 	if s.From != "" && len(e.key) > 0 && e.own == nil {
 		ask := j.askFormerMaster
@@ -147,7 +148,7 @@ const pauseLongest = 10
 // fetchKey has the former master of a slot hand the key of an errand over. It returns no reply if the new master has the key now.
 func (j *job) fetchKey(e *errand, from *peer) (reply []byte, why refusal) {
 	host, port, _ := net.SplitHostPort(e.slot.Master) // Slot.Check has read the address
-	fetch := newErrand(e.key, true, append(words("SLOTSMGRTTAGONE", host, port, "3000"), e.key)...)
+	fetch := newErrand(e.key, true, append(wire.Words("SLOTSMGRTTAGONE", host, port, "3000"), e.key)...)
 	fetch.slot, fetch.kind = e.slot, e.kind
 	switch reply, why = j.attempt(fetch, from); {
 	case why != notRefused:
@@ -155,24 +156,24 @@ func (j *job) fetchKey(e *errand, from *peer) (reply []byte, why refusal) {
 	case reply[0] == ':':
 		return nil, notRefused
 	}
-	return errorReply("handle request, bad slotsmgrt resp: " + string(textOf(reply))), notRefused
+	return wire.Error("handle request, bad slotsmgrt resp: " + string(wire.Text(reply))), notRefused
 }
 
 // askFormerMaster has the former master of a slot execute an errand of one request. It returns no reply if the key is not there.
 func (j *job) askFormerMaster(e *errand, from *peer) (reply []byte, why refusal) {
-	count, _ := num.ParseInt64(textOf(e.request[:bytes.IndexByte(e.request, '\n')+1])) // the proxy has written the request
+	count, _ := num.ParseInt64(wire.Text(e.request[:bytes.IndexByte(e.request, '\n')+1])) // the proxy has written the request
 	wrapped := *e
 	wrapped.request = resp.AppendBulk(resp.AppendBulk(resp.AppendArrayHead(nil, int(count)+2), []byte("SLOTSMGRT-EXEC-WRAPPER")), e.key)
 	wrapped.request = append(wrapped.request, e.request[bytes.IndexByte(e.request, '\n')+1:]...)
 	for try := 0; ; try++ {
-		if reply, why = j.attempt(&wrapped, from); why != notRefused || isError(reply) {
+		if reply, why = j.attempt(&wrapped, from); why != notRefused || wire.IsError(reply) {
 			return reply, why
 		}
-		pair := elementsOf(reply)
+		pair := wire.Elements(reply)
 		if len(pair) != 2 {
-			return errorReply("handle request, bad slotsmgrt-exec-wrapper resp: it is no pair"), notRefused
+			return wire.Error("handle request, bad slotsmgrt-exec-wrapper resp: it is no pair"), notRefused
 		}
-		switch string(textOf(pair[0])) {
+		switch string(wire.Text(pair[0])) {
 		case "0":
 			return nil, notRefused
 		case "1": // the key is on its way, and the request would change it

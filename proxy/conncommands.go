@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/command"
 	"kvorum/command/conncmd"
@@ -25,7 +26,7 @@ func intReply(n int64) []byte { return append(num.AppendInt([]byte{':'}, n), "\r
 func ping(s *session, args [][]byte) []byte {
 	switch {
 	case len(args) > 2:
-		return lineReply("-ERR wrong number of arguments for 'ping' command")
+		return wire.Line("-ERR wrong number of arguments for 'ping' command")
 	case s.topics != nil && s.kind.proto == 2:
 		return resp.AppendCommand(nil, []byte("pong"), append(args[1:], nil)[0])
 	case len(args) == 2:
@@ -48,7 +49,7 @@ func role(*session, [][]byte) []byte { return []byte("*3\r\n$6\r\nmaster\r\n:0\r
 
 // noCluster answers as a server does that is no node of a cluster: client libraries find out by this reply how to talk to it.
 func noCluster(*session, [][]byte) []byte {
-	return lineReply("-ERR This instance has cluster support disabled")
+	return wire.Line("-ERR This instance has cluster support disabled")
 }
 
 func reset(s *session, _ [][]byte) []byte {
@@ -67,9 +68,9 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 	n, isNumber := num.ParseInt64(args[1])
 	switch {
 	case n != 0 && b.layout.options.DB != 0:
-		return lineReply(errOneDatabase)
+		return wire.Line(errOneDatabase)
 	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
-		if reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...)); isError(reply) {
+		if reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...)); wire.IsError(reply) {
 			return inPlainWords(reply)
 		}
 		b.databases = max(b.databases, int(n)+1)
@@ -81,14 +82,14 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 // inPlainWords returns the error of a cluster node with one database as a server with one database words it, and adds the way out.
 func inPlainWords(reply []byte) []byte {
 	if bytes.HasPrefix(reply, []byte("-ERR SELECT is not allowed in cluster mode")) {
-		return lineReply("-ERR DB index is out of range: use database 0, or start all nodes of the cluster with cluster-databases")
+		return wire.Line("-ERR DB index is out of range: use database 0, or start all nodes of the cluster with cluster-databases")
 	}
 	return reply
 }
 
 func (j *job) noTouch(_ *rule, args [][]byte) []byte {
 	reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...))
-	if !isError(reply) {
+	if !wire.IsError(reply) {
 		j.kind.noTouch = ascii.EqualFold(args[2], "on")
 	}
 	return reply
@@ -96,7 +97,7 @@ func (j *job) noTouch(_ *rule, args [][]byte) []byte {
 
 func noEvict(s *session, args [][]byte) []byte {
 	if !ascii.EqualFold(args[2], "on") && !ascii.EqualFold(args[2], "off") {
-		return lineReply(command.ErrSyntax)
+		return wire.Line(command.ErrSyntax)
 	}
 	s.noEvict = ascii.EqualFold(args[2], "on")
 	return okReply
@@ -105,7 +106,7 @@ func noEvict(s *session, args [][]byte) []byte {
 func (j *job) hello(_ *rule, args [][]byte) []byte {
 	o, problem := conncmd.ParseHello(args)
 	if problem != "" {
-		return lineReply(problem)
+		return wire.Line(problem)
 	}
 	if o.Login {
 		if refusal := j.logIn(credentials{string(o.User), string(o.Password)}); refusal != nil {
@@ -115,7 +116,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 		j.tryAnonymous()
 	}
 	if !j.known {
-		return lineReply(conncmd.ErrHelloNoAuth)
+		return wire.Line(conncmd.ErrHelloNoAuth)
 	}
 	if o.Named {
 		j.name = string(o.Name)
@@ -144,7 +145,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 
 func setName(s *session, args [][]byte) []byte {
 	if !conncmd.Printable(args[2]) {
-		return lineReply(conncmd.ErrClientName)
+		return wire.Line(conncmd.ErrClientName)
 	}
 	s.name = string(args[2])
 	return okReply
@@ -166,10 +167,10 @@ func setInfo(s *session, args [][]byte) []byte {
 	case ascii.EqualFold(args[2], "lib-ver"):
 		field = &s.version
 	case !ascii.EqualFold(args[2], "lib-name"):
-		return lineReply("-ERR Unrecognized option '" + command.Text(args[2]) + "'")
+		return wire.Line("-ERR Unrecognized option '" + command.Text(args[2]) + "'")
 	}
 	if !conncmd.Printable(args[3]) {
-		return lineReply("-ERR " + command.Text(args[2]) + " cannot contain spaces, newlines or special characters.")
+		return wire.Line("-ERR " + command.Text(args[2]) + " cannot contain spaces, newlines or special characters.")
 	}
 	*field = string(args[3])
 	return okReply
@@ -194,7 +195,7 @@ func clientReply(s *session, args [][]byte) []byte {
 	case ascii.EqualFold(args[2], "off"):
 		s.setReplies(repliesOff)
 	case !ascii.EqualFold(args[2], "skip"):
-		return lineReply(command.ErrSyntax)
+		return wire.Line(command.ErrSyntax)
 	case s.replies != repliesOff:
 		s.skipped = s.requests + 1
 		s.setReplies(replySkipped)

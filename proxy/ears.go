@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/timer"
 
 	"kvorum/resp"
 )
@@ -18,7 +19,7 @@ type ears struct {
 	hearer hearer
 	all    map[*peer]*ear
 	wanted bool
-	retry  timer
+	retry  timer.Timer
 	pause  time.Duration // before the next attempt to make the missing links
 }
 
@@ -51,7 +52,7 @@ const (
 func (es *ears) init(b *branch, kind linkKind, h hearer) {
 	kind.use = listening
 	*es = ears{branch: b, kind: kind, hearer: h, all: map[*peer]*ear{}, pause: earPauseMin}
-	es.retry.fn = es.tend
+	es.retry.Fn = es.tend
 }
 
 // want says whether the links are needed.
@@ -87,8 +88,8 @@ func (es *ears) tend() {
 
 // tendLater calls tend after a pause, which grows while links keep failing.
 func (es *ears) tendLater() {
-	if es.wanted && es.retry.place == 0 {
-		es.branch.loop.soon(&es.retry, es.pause)
+	if es.wanted && !es.retry.IsSet() {
+		es.branch.loop.timers.Soon(&es.retry, es.pause)
 		es.pause = min(2*es.pause, earPauseMax)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 )
 
 // To check FCALL without keys (scriptkeyless.go) the proxy needs the source of the function. A pool fetches all libraries at most once in
@@ -61,27 +62,27 @@ func (j *job) functions() *functionTable {
 func (j *job) fetchFunctions() *functionTable {
 	key := j.liveKey(linkKind{proto: 2}, j.branch.anyKey())
 	list := func(who *login) []byte {
-		e := newErrand(key, true, words("FUNCTION", "LIST", "WITHCODE")...)
+		e := newErrand(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
 		e.impatient = true
 		return j.runAs(linkKind{login: who, proto: 2, use: heavy}, e)
 	}
 	libraries := list(nil)
-	if isError(libraries) && !lacksAnswer(libraries) && j.kind.login != nil { // the client's user may have a permission that the pool's user lacks
+	if wire.IsError(libraries) && !wire.LacksAnswer(libraries) && j.kind.login != nil { // the client's user may have a permission that the pool's user lacks
 		libraries = list(j.kind.login)
 	}
 
-	proxy, table := j.loop.proxy, &functionTable{reaches: map[string]func() *reach{}, unknown: isError(libraries)}
-	for _, library := range elementsOf(libraries) {
-		functions := elementsOf(fieldOf(library, "functions"))
+	proxy, table := j.loop.proxy, &functionTable{reaches: map[string]func() *reach{}, unknown: wire.IsError(libraries)}
+	for _, library := range wire.Elements(libraries) {
+		functions := wire.Elements(fieldOf(library, "functions"))
 		scan := sync.OnceValue(func() *reach {
-			found := proxy.reachOf(textOf(fieldOf(library, "library_code")))
+			found := proxy.reachOf(wire.Text(fieldOf(library, "library_code")))
 			if len(functions) > 1 { // a call may belong to another function
 				return &reach{unsure: *found != reach{}}
 			}
 			return found
 		})
 		for _, f := range functions {
-			table.reaches[ascii.Lower(string(textOf(fieldOf(f, "name"))))] = scan
+			table.reaches[ascii.Lower(string(wire.Text(fieldOf(f, "name"))))] = scan
 		}
 	}
 	return table
@@ -96,8 +97,8 @@ func (j *job) changeFunctions(r *rule, args [][]byte) []byte {
 
 // fieldOf returns the value of a field in a reply that has names and values in turn; null if it lacks the field.
 func fieldOf(reply []byte, name string) []byte {
-	for pairs := elementsOf(reply); len(pairs) >= 2; pairs = pairs[2:] {
-		if string(textOf(pairs[0])) == name {
+	for pairs := wire.Elements(reply); len(pairs) >= 2; pairs = pairs[2:] {
+		if string(wire.Text(pairs[0])) == name {
 			return pairs[1]
 		}
 	}

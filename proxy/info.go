@@ -12,6 +12,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/command"
 )
@@ -114,8 +115,8 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 	if len(args) != 2 || !ascii.EqualFold(args[1], "proxy") { // the proxy's own section must not wait for servers
 		replies, why := j.askMasters(newErrand(nil, true, args...))
 		for i, reply := range replies {
-			if !isError(reply) {
-				all = addInfo(all, string(textOf(reply)))
+			if !wire.IsError(reply) {
+				all = addInfo(all, string(wire.Text(reply)))
 			} else if why[i] == notRefused {
 				return reply
 			}

@@ -3,6 +3,8 @@ package proxy
 import (
 	"bytes"
 	"iter"
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 	"math"
 	"time"
 )
@@ -20,7 +22,7 @@ type job struct {
 	*session
 	resume  func() (struct{}, bool)
 	yield   func(struct{}) bool
-	alarm   timer
+	alarm   timer.Timer
 	queued  bool    // the job is in loop.runnable
 	since   int64   // when the request came, or the server answered last: the time for waiting counts from here
 	delayed int64   // nanoseconds for which the job has waited for connections and masters
@@ -37,7 +39,7 @@ const never = math.MaxInt64
 // begin starts a job for the client, which has none.
 func (s *session) begin(steps func(j *job)) {
 	j := &job{session: s, since: s.loop.net.Now}
-	j.alarm.fn = j.Wake
+	j.alarm.Fn = j.Wake
 	j.resume, _ = iter.Pull(func(yield func(struct{}) bool) { // a job always runs to its end, so nobody has to stop it
 		j.yield = yield
 		steps(j)
@@ -61,7 +63,7 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 		if j.dismisses(reply) {
 			reply, j.final = nil, j.final || s.unserved == nil
 		}
-		if r.confirms && !isError(reply) {
+		if r.confirms && !wire.IsError(reply) {
 			j.pushes = append(reply, j.pushes...)
 		} else {
 			s.Answer(reply)
@@ -131,7 +133,7 @@ func (j *job) end() {
 // Whoever makes the condition true must wake the job.
 func (j *job) await(until int64, holds func() bool) bool {
 	lp := j.loop
-	defer lp.timers.stop(&j.alarm)
+	defer lp.timers.Stop(&j.alarm)
 	for !j.gone {
 		if holds() {
 			return true
@@ -140,7 +142,7 @@ func (j *job) await(until int64, holds func() bool) bool {
 			if lp.now() >= until {
 				return false
 			}
-			lp.timers.set(&j.alarm, until)
+			lp.timers.Set(&j.alarm, until)
 		}
 		j.yield(struct{}{})
 	}

@@ -9,6 +9,7 @@ import (
 	"kvorum/base/logx"
 
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -45,9 +46,9 @@ func (j *job) keys(_ *rule, args [][]byte) []byte {
 		replaced := j.branch.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
 		again := false
 		switch {
-		case isError(reply) || f.donors == nil:
+		case wire.IsError(reply) || f.donors == nil:
 		case f.err != nil:
-			reply = errorReply("the reply to KEYS is too long for memory, and cannot be buffered in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
+			reply = wire.Error("the reply to KEYS is too long for memory, and cannot be buffered in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
 		case replaced: // the file may have keys of a reply that does not count
 			again = true
 		default:

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"kvorum/proxy/timer"
 	"maps"
 	"time"
 )
@@ -41,14 +42,14 @@ func (b *branch) afterReplies(ctx context.Context, concerns func(address string)
 			}
 		}
 	}
-	t := &timer{}
-	t.fn = func() {
+	t := &timer.Timer{}
+	t.Fn = func() {
 		maps.DeleteFunc(due, func(k *link, replies int64) bool { return k.state == broken || k.Replies >= replies })
 		if len(due) == 0 {
 			done <- struct{}{}
 		} else if ctx.Err() == nil {
-			b.loop.soon(t, time.Millisecond)
+			b.loop.timers.Soon(t, time.Millisecond)
 		}
 	}
-	t.fn()
+	t.Fn()
 }

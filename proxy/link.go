@@ -3,13 +3,12 @@ package proxy
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"kvorum/netloop"
 	"kvorum/proxy/memcache"
 	"kvorum/proxy/order"
-	"kvorum/resp"
+	"kvorum/proxy/wire"
 )
 
 type linkState uint8
@@ -121,42 +120,14 @@ func newLink(p *peer, kind linkKind) *link {
 	return k
 }
 
-// Words of the errors that the proxy gives in place of a server's answer. Only after notAnswered and closedByProxy may the server have
-// got the request.
-const (
-	noConnection  = "no connection to server "
-	serverEjected = "the server of this request is ejected until it answers again: "
-	allEjected    = "all servers of the pool are ejected"
-	noMaster      = "the proxy knows no master for this request: "
-	closedByProxy = "the proxy has closed the connection to server "
-	notAnswered   = " did not answer, the command may have been executed: "
-)
-
-// lacksAnswer reports whether a reply is one of the errors that the proxy gives in place of a server's answer.
-func lacksAnswer(reply []byte) bool {
-	text, isError := bytes.CutPrefix(reply, []byte("-ERR "))
-	return isError && slices.ContainsFunc([]string{noConnection, serverEjected, allEjected, noMaster, closedByProxy, notAnswered},
-		func(words string) bool { return bytes.Contains(text, []byte(words)) })
-}
-
-// errorReply returns an error as it is sent. A text without a code, such as "-NOAUTH", gets the code ERR.
-//
-// COMPAT: proxy-errors: twemproxy has the texts of the C library.
-func errorReply(text string) []byte {
-	if text[0] != '-' {
-		text = "-ERR " + text
-	}
-	return append(resp.AppendLine(nil, text), "\r\n"...)
-}
-
 // unreachable ends a link that has not become ready.
 func (k *link) unreachable(why string) {
 	if k.state == broken {
 		return
 	}
 	p := k.peer
-	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError(noConnection+p.server.title+": "+why)
-	if b.layout.options.Clients.AsTwemproxy && isWrongPassword(k.refusal) {
+	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError(wire.NoConnection+p.server.title+": "+why)
+	if b.layout.options.Clients.AsTwemproxy && wire.IsWrongPassword(k.refusal) {
 		reply = []byte(errPoolPassword)
 	}
 	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
@@ -210,7 +181,7 @@ func (k *link) close() {
 		return
 	}
 	k.hangUp()
-	k.end(errorReply(closedByProxy + k.peer.server.title))
+	k.end(wire.Error(wire.ClosedByProxy + k.peer.server.title))
 }
 
 // fail closes the connection because of a fault. The errors that requests get say why.
@@ -281,7 +252,7 @@ func (k *link) timeOut(since int64) {
 	}
 	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String() + " (Connection timed out)" // programs look for twemproxy's words
 	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
-		p.away.reply = errorReply(noConnection + p.server.title + ": " + why)
+		p.away.reply = wire.Error(wire.NoConnection + p.server.title + ": " + why)
 	}
 	k.fail(why)
 }
@@ -307,7 +278,7 @@ func (k *link) closed() {
 	if k.kind.use <= heavy {
 		p.server.failed(k.begun)
 	}
-	k.end(p.branch.layout.options.serverError("server " + p.server.title + notAnswered + k.problem))
+	k.end(p.branch.layout.options.serverError("server " + p.server.title + wire.NotAnswered + k.problem))
 }
 
 // serve passes replies on.

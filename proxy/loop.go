@@ -6,6 +6,7 @@ import (
 	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/order"
+	"kvorum/proxy/timer"
 	"kvorum/resp"
 )
 
@@ -34,7 +35,7 @@ type loop struct {
 	replies   *resp.ReplyParser
 
 	runnable []*job // jobs that go on at the end of the round
-	timers   timers
+	timers   timer.Queue
 	parting  Parting // set when the proxy is about to end
 
 	connections int64 // made since the start, of clients and to servers
@@ -45,7 +46,7 @@ type loop struct {
 
 func newLoop(p *Proxy, l *netloop.Loop) *loop {
 	lp := &loop{
-		proxy: p, net: l, calls: order.Calls{HeldMax: int(p.outputMax)},
+		proxy: p, net: l, timers: timer.NewQueue(l), calls: order.Calls{HeldMax: int(p.outputMax)},
 		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(), replies: resp.NewReplyParser(inputMax),
 	}
 	lp.strangers.Unauth = true
@@ -116,14 +117,14 @@ const lingerAwaitedMax = 4
 // Tick implements netloop.Handler: it runs timers and jobs, and closes connections to servers that do not answer in time.
 func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	lp := h.proxy.loops[l.ID]
-	lp.timers.fire(now)
+	lp.timers.Fire(now)
 	lp.runJobs()
 	if lp.gathering.goesOn(now) {
 		return 0
 	}
 	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0 && lp.calls.Awaited <= lingerAwaitedMax
 	next := lp.closeLate(now)
-	if at, ok := lp.timers.next(); ok && (next < 0 || at < next) {
+	if at, ok := lp.timers.Next(); ok && (next < 0 || at < next) {
 		next = at
 	}
 	if since, waits := lp.calls.Hurry(now - int64(bundleWait)); waits && (next < 0 || since+int64(bundleWait) < next) {

@@ -7,6 +7,7 @@ import (
 	"kvorum/base/hist"
 
 	"kvorum/proxy/stats"
+	"kvorum/proxy/timer"
 )
 
 // branch is what one event loop has of a pool.
@@ -23,10 +24,10 @@ type branch struct {
 
 	paused    map[*job]struct{} // jobs that wait for another layout
 	heldUntil int64             // when the newest hold of a move has ended, or is to end; the time limits of requests count from here
-	sweep     timer
-	idleSweep timer // disconnects the idle clients of a proxy for Codis
-	recheck   timer // calls recheckPermissions
-	databases int   // every database below this number is known to exist
+	sweep     timer.Timer
+	idleSweep timer.Timer // disconnects the idle clients of a proxy for Codis
+	recheck   timer.Timer // calls recheckPermissions
+	databases int         // every database below this number is known to exist
 
 	channels channels
 	caches   caches
@@ -53,11 +54,11 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 		peers: map[*server]*peer{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
 		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{}, retired: map[string]*hist.Histogram{},
 	}
-	b.nobody, b.sweep.fn = &peer{branch: b}, b.closeUnused
+	b.nobody, b.sweep.Fn = &peer{branch: b}, b.closeUnused
 	b.channels.init(b)
 	b.caches.init(b)
-	b.idleSweep.fn = b.closeIdle
-	b.recheck.fn = b.recheckPermissions
+	b.idleSweep.Fn = b.closeIdle
+	b.recheck.Fn = b.recheckPermissions
 	for name, r := range lp.ownRules {
 		b.foreign[name] = &foreignCommand{rule: r}
 	}
@@ -205,7 +206,7 @@ func (b *branch) closeUnused() {
 			delete(b.peers, s)
 		}
 		if len(p.open) > 0 {
-			b.loop.soon(&b.sweep, sweepEvery)
+			b.loop.timers.Soon(&b.sweep, sweepEvery)
 		}
 	}
 	for db, bell := range b.bells {

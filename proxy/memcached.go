@@ -11,6 +11,7 @@ import (
 	"kvorum/netloop"
 	"kvorum/proxy/memcache"
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 )
 
 // A pool for memcached has the sessions, links and layouts of every pool. Only the form of requests and replies differs, and no request is
@@ -169,9 +170,9 @@ func (p *parts) divideLine(l *layout, r *memcache.Request) {
 	}
 }
 
-// memcachedError returns a result of errorReply as a client of memcached gets it.
+// memcachedError returns a result of wire.Error as a client of memcached gets it.
 func memcachedError(reply []byte) []byte {
-	return memcache.ServerError(string(bytes.TrimPrefix(errorText(reply), []byte("ERR "))))
+	return memcache.ServerError(string(bytes.TrimPrefix(wire.ErrorText(reply), []byte("ERR "))))
 }
 
 // unobserved is the order.Observer of links to memcached, whose pools have no slow log and no histograms.

@@ -17,6 +17,7 @@ import (
 	"kvorum/proxy/move"
 	"kvorum/proxy/order"
 	"kvorum/proxy/place"
+	"kvorum/proxy/timer"
 	"kvorum/resp"
 )
 
@@ -222,7 +223,7 @@ func (k *link) checkSide(w *move.Watcher) {
 		case q.Lost || runIDIn(q.Reply) != k.runID:
 			k.checkEntry(w)
 		case b.layout.held: // the import may have been told that no request is under way
-			b.loop.soon(&timer{fn: func() { k.checkSide(w) }}, pauseMax/5)
+			b.loop.timers.Soon(&timer.Timer{Fn: func() { k.checkSide(w) }}, pauseMax/5)
 		default:
 			k.greeted()
 		}

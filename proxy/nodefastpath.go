@@ -6,6 +6,7 @@ import (
 	"kvorum/acl"
 	"kvorum/netloop"
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -70,7 +71,7 @@ func (s *session) welcomeAtNode(host Host) {
 // checkAtNode does what checkAtServer does, for a client of the plain port: the node itself decides who may use its port.
 func (s *session) checkAtNode(host Host, who credentials) (*login, []byte) {
 	if refusal := host.LogIn(who.user, who.password); refusal != "" {
-		return nil, lineReply(refusal)
+		return nil, wire.Line(refusal)
 	}
 	return s.branch.remember(who), nil
 }
@@ -202,7 +203,7 @@ func (g *Guest) Ran(run Run, count int) {
 // Take, and so has the missing one.
 func (g *Guest) Recover(requests, replies []byte) bool {
 	refused := false
-	for _, reply := range cutReplies(replies) {
+	for _, reply := range wire.Cut(replies) {
 		refused = refused || g.Refuses(reply)
 	}
 	if refused {

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/netloop"
 	"kvorum/proxy/place"
+	"kvorum/proxy/wire"
 )
 
 // Options are what New needs.
@@ -195,5 +196,5 @@ func (o *PoolOptions) serverError(text string) []byte {
 	if o.Codis != nil {
 		text = "handle response, backend conn failure, " + text
 	}
-	return errorReply(text)
+	return wire.Error(text)
 }

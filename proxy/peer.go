@@ -9,6 +9,8 @@ import (
 	"kvorum/base/hist"
 
 	"kvorum/proxy/stats"
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 )
 
 // peer is what one event loop has of a server: its connections and its counters.
@@ -78,7 +80,7 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 	}
 	if k != nil && k.closing() {
 		if p.branch.layout.options.follows() { // the requests of the old link are to be sent again before new ones
-			return nil, errorReply(noConnection + p.server.title + ": it has ended")
+			return nil, wire.Error(wire.NoConnection + p.server.title + ": it has ended")
 		}
 		p.links, k = slices.Delete(p.links, at, at+1), nil
 	}
@@ -110,29 +112,29 @@ func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
 	}
 	p.open[k] = struct{}{}
 	p.branch.peers[p.server] = p // a job may have kept a server that the branch has forgotten
-	lp.soon(&p.branch.sweep, sweepEvery)
+	lp.timers.Soon(&p.branch.sweep, sweepEvery)
 	return k, nil
 }
 
 // whyNobody returns the error reply for keys without a master.
 func (b *branch) whyNobody() []byte {
 	if b.loop.proxy.node != nil {
-		return errorReply("-CLUSTERDOWN Hash slot not served")
+		return wire.Error("-CLUSTERDOWN Hash slot not served")
 	}
 	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
-		return errorReply(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
+		return wire.Error(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
 	}
 	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
-		return errorReply(serverEjected + titles)
+		return wire.Error(wire.ServerEjected + titles)
 	}
 	f := b.pool.follower.Load()
 	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
-		return errorReply(allEjected)
+		return wire.Error(wire.AllEjected)
 	}
 	if problem := f.Problem(); problem != "" {
-		return errorReply(noMaster + problem)
+		return wire.Error(wire.NoMaster + problem)
 	}
-	return errorReply(noMaster + "no server has said that it serves these keys")
+	return wire.Error(wire.NoMaster + "no server has said that it serves these keys")
 }
 
 // spareMax is how many private links of a server are kept while no client needs them.
@@ -233,7 +235,7 @@ func (p *peer) depose() {
 		}
 	}
 	end(func(*link) bool { return false })
-	lp.soon(&timer{fn: func() {
+	lp.timers.Soon(&timer.Timer{Fn: func() {
 		if p.deposed() {
 			end(func(k *link) bool { return lp.now()-k.Since() >= int64(deposedGrace) })
 		}

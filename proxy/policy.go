@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"kvorum/command"
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 )
 
 // policy is what a pool allows all its clients together: which commands, and how often. Only its rates change.
@@ -90,7 +92,7 @@ func commandsCalled(word string, commands *command.Table) (names []string, err e
 type throttle struct {
 	paid  uint64 // 1 + the number of the newest request that the rates have counted
 	dueAt int64  // when that request may go on
-	alarm timer
+	alarm timer.Timer
 }
 
 // withinPolicy refuses a request that the pool does not allow, and lets a request wait until its rates allow it.
@@ -114,7 +116,7 @@ func (s *session) withinPolicy(p *policy, r *rule, args [][]byte) verdict {
 	if now >= s.throttle.dueAt {
 		return admitted
 	}
-	s.loop.timers.set(&s.throttle.alarm, s.throttle.dueAt)
+	s.loop.timers.Set(&s.throttle.alarm, s.throttle.dueAt)
 	return deferred
 }
 
@@ -148,7 +150,7 @@ func (s *session) book(rates []*rate, now int64) (full *rate) {
 		}
 	}
 	if s.throttle == nil {
-		s.throttle = &throttle{alarm: timer{fn: func() {
+		s.throttle = &throttle{alarm: timer.Timer{Fn: func() {
 			if !s.gone {
 				s.conn.Resume()
 			}
@@ -169,7 +171,7 @@ func (s *session) refuseBad(r *rule, text string) {
 		s.refuse(r, text)
 		return
 	}
-	s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: %s", s.branch.pool.name, s.remote(), errorText([]byte(text)))
+	s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: %s", s.branch.pool.name, s.remote(), wire.ErrorText([]byte(text)))
 	s.branch.counts.ClientErrors++
 	s.End()
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kvorum/netloop"
+	"kvorum/proxy/wire"
 )
 
 // A load balancer that speaks the PROXY protocol begins each connection with the address of the client, in one of two forms:
@@ -101,7 +102,7 @@ func (s *session) readHeader(in []byte) (consumed int) {
 	size, address, err := parseHeader(in)
 	if err != nil {
 		s.branch.counts.ClientErrors++
-		s.Answer(errorReply(err.Error()))
+		s.Answer(wire.Error(err.Error()))
 		s.End()
 		return len(in)
 	}

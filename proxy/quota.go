@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"fmt"
+	"kvorum/proxy/timer"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ type quota struct {
 	counted bool   // usage.clients includes the client
 	paid    uint64 // 1 + the number of the newest request that usage.booked includes
 	dueAt   int64  // when that request may go on
-	alarm   timer
+	alarm   timer.Timer
 }
 
 // burst is for how long a user that was idle may send faster than its rate.
@@ -74,8 +75,8 @@ func (s *session) leaveQuota() {
 	if q.counted {
 		q.usage.clients.Add(-1)
 	}
-	if q.alarm.place != 0 {
-		s.loop.timers.stop(&q.alarm)
+	if q.alarm.IsSet() {
+		s.loop.timers.Stop(&q.alarm)
 		s.conn.Resume()
 	}
 	s.quota = nil
@@ -106,7 +107,7 @@ func (s *session) withinQuota() verdict {
 	if now >= q.dueAt {
 		return admitted
 	}
-	q.alarm.fn = s.conn.Resume
-	s.loop.timers.set(&q.alarm, q.dueAt)
+	q.alarm.Fn = s.conn.Resume
+	s.loop.timers.Set(&q.alarm, q.dueAt)
 	return deferred
 }

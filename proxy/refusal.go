@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/client"
+	"kvorum/proxy/wire"
 )
 
 // refusal says why a server has not executed a request that may succeed later or elsewhere.
@@ -62,11 +63,8 @@ func isWithheld(reply []byte) bool {
 
 // refusesOnlyWrites reports whether a reply is the error of min-replicas-to-write, whose server goes on answering reads.
 func refusesOnlyWrites(reply []byte) bool {
-	return bytes.HasPrefix(errorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))
+	return bytes.HasPrefix(wire.ErrorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))
 }
-
-// execRefused begins the reply to an EXEC that is refused itself; the reason follows.
-const execRefused = "-EXECABORT Transaction discarded because of: "
 
 // refusalOf returns what a reply means in a pool.
 func refusalOf(reply []byte, o *PoolOptions) refusal {
@@ -79,7 +77,7 @@ func refusalOf(reply []byte, o *PoolOptions) refusal {
 	if !o.follows() && !o.ReadReplicas {
 		return notRefused
 	}
-	text := errorText(reply)
+	text := wire.ErrorText(reply)
 	if o.Move != nil && refusesForMove(text) {
 		return unable
 	}
@@ -98,18 +96,10 @@ func refusesForMove(text []byte) bool {
 		bytes.HasPrefix(text, []byte("ERR Error running script")) && bytes.Contains(text, []byte("-READONLY You can't write against a read only"))
 }
 
-// errorText returns an error reply without its dash and its line end; of a refused EXEC the reason.
-func errorText(reply []byte) []byte {
-	if reason, ok := bytes.CutPrefix(reply, []byte(execRefused)); ok {
-		return bytes.TrimSpace(reason)
-	}
-	return bytes.TrimSpace(reply[1:])
-}
-
 // redirection returns the address in MOVED or ASK, "" if it has none. from is the address of the node that has sent the reply: a node
 // may leave out a host that is its own.
 func redirection(reply []byte, from string) string {
-	words := strings.Fields(string(errorText(reply)))
+	words := strings.Fields(string(wire.ErrorText(reply)))
 	if len(words) < 3 {
 		return ""
 	}

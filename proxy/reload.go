@@ -8,6 +8,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/netloop"
+	"kvorum/proxy/timer"
 )
 
 // Reload gives a proxy that has started other pools. A pool that keeps its name keeps its clients; those of a pool that is gone are
@@ -145,8 +146,8 @@ const (
 
 // drain serves no further requests, and ends the branch when its clients have their replies.
 func (b *branch) drain() {
-	limit, look := b.loop.now()+int64(drainMax), &timer{}
-	look.fn = func() {
+	limit, look := b.loop.now()+int64(drainMax), &timer.Timer{}
+	look.Fn = func() {
 		remaining := 0
 		b.eachClient(func(s *session) {
 			switch remaining++; {
@@ -162,10 +163,10 @@ func (b *branch) drain() {
 		if remaining == 0 || b.loop.now() >= limit {
 			b.end()
 		} else {
-			b.loop.soon(look, drainEvery)
+			b.loop.timers.Soon(look, drainEvery)
 		}
 	}
-	look.fn()
+	look.Fn()
 }
 
 // end closes all connections of the branch.

@@ -1,6 +1,9 @@
 package proxy
 
-import "kvorum/acl"
+import (
+	"kvorum/acl"
+	"kvorum/proxy/wire"
+)
 
 // Sentinels learn of a failover some time after it has happened. Until then they name the former master, which as a replica would answer
 // reads with old data. So the greeting of a link asks the server for its role, and a link to a replica never becomes ready: its requests
@@ -29,13 +32,13 @@ func (k *link) roleSteps() (steps []step) {
 
 // saysReplica reports whether a reply is that of a replica to ROLE or HELLO.
 func saysReplica(reply []byte) bool {
-	elements := elementsOf(reply)
-	if len(elements) > 0 && string(textOf(elements[0])) == "slave" {
+	elements := wire.Elements(reply)
+	if len(elements) > 0 && string(wire.Text(elements[0])) == "slave" {
 		return true
 	}
 	for ; len(elements) >= 2; elements = elements[2:] {
-		if string(textOf(elements[0])) == "role" {
-			return string(textOf(elements[1])) != "master"
+		if string(wire.Text(elements[0])) == "role" {
+			return string(wire.Text(elements[1])) != "master"
 		}
 	}
 	return false

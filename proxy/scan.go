@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/resp"
 )
@@ -49,16 +50,16 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 			try++
 			continue
 		}
-		pair := elementsOf(reply)
+		pair := wire.Elements(reply)
 		if len(pair) != 2 {
 			return reply
 		}
-		keys = append(keys, elementsOf(pair[1])...)
-		if inner, _ = strconv.ParseUint(string(textOf(pair[0])), 10, 64); inner == 0 { // what is no number ends the scan of this server
+		keys = append(keys, wire.Elements(pair[1])...)
+		if inner, _ = strconv.ParseUint(string(wire.Text(pair[0])), 10, 64); inner == 0 { // what is no number ends the scan of this server
 			at++
 		}
 		if bits.Len64(inner)+bits.Len64(count)+stampBits > 64 {
-			return errorReply("the cursor of server " + masters[at].server.title + " is too large for the proxy")
+			return wire.Error("the cursor of server " + masters[at].server.title + " is too large for the proxy")
 		}
 		cursor = (inner*count+at)<<stampBits | stamp
 		if at == count && b.layout.sharedStamp == l.sharedStamp {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 )
 
 // A script or function that is called without keys runs on one master, and sees only the keys of this master. It would report success
@@ -128,10 +129,10 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 	case len(b.all) == 1:
 	case calls.keyspace != nil:
 		name := nameOf(calls.keyspace)
-		return lineReply("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +
+		return wire.Line("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +
 			"master only: send " + name + " outside of the script, or pass a key with the hash tag of the keys that it needs")
 	case keyed != nil && b.layout.options.Kind != Cluster && !s.toleratesKeyless(r):
-		return lineReply("-CROSSSLOT The " + what + " uses " + nameOf(keyed) + " and the call names no keys, so the proxy cannot tell which " +
+		return wire.Line("-CROSSSLOT The " + what + " uses " + nameOf(keyed) + " and the call names no keys, so the proxy cannot tell which " +
 			"server has them: pass them as keys, not as arguments")
 	case calls.unsure:
 		s.warnOfKeyless(r, args)

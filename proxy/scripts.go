@@ -12,6 +12,7 @@ import (
 	"kvorum/base/ascii"
 
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -131,7 +132,7 @@ func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	// A master that is away gets the script when it is asked to run it.
 	replies, why := j.askMasters(newErrand(nil, true, args...))
 	reply := replies[max(slices.Index(why, notRefused), 0)]
-	if !isError(reply) { // the pool's own user must not load what the client's user may not
+	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
 		j.branch.pool.scripts.add(args[2], true)
 		j.tellReplicas(args)
 	}
@@ -140,7 +141,7 @@ func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 
 func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 	reply := order.First(nil, j.askAll(true, args), nil)
-	if !isError(reply) {
+	if !wire.IsError(reply) {
 		j.branch.pool.scripts.clear()
 		j.tellReplicas(args)
 	}
@@ -174,7 +175,7 @@ func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
 	names := args[2:]
 	holders := make([]int, len(names))
 	for _, answer := range answers {
-		for i, has := range elementsOf(answer) {
+		for i, has := range wire.Elements(answer) {
 			if i < len(holders) && bytes.HasPrefix(has, []byte(":1")) {
 				holders[i]++
 			}

@@ -4,6 +4,7 @@ import (
 	"kvorum/acl"
 	"kvorum/netloop"
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -91,7 +92,7 @@ func (s *session) review() {
 	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
 		s.branch.layout.options.checksRequests() || s.kind.name != linkName{}
 	if s.needsRecheck() {
-		s.loop.soon(&s.branch.recheck, recheckEvery)
+		s.loop.timers.Soon(&s.branch.recheck, recheckEvery)
 	}
 }
 
@@ -187,7 +188,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)
 		if err != nil {
 			s.branch.counts.ClientErrors++
-			s.Answer(errorReply(err.Text))
+			s.Answer(wire.Error(err.Text))
 			s.End()
 			return len(in), 0
 		}
@@ -215,10 +216,7 @@ func (s *session) alone() bool {
 }
 
 // say answers with a text that is one line.
-func (s *session) say(line string) { s.Answer(lineReply(line)) }
-
-// lineReply returns a status or an error, whose text begins with + or -, as it is sent.
-func lineReply(line string) []byte { return append(resp.AppendLine(nil, line), "\r\n"...) }
+func (s *session) say(line string) { s.Answer(wire.Line(line)) }
 
 // writer returns a writer of replies in the client's protocol.
 func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.proto} }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/client"
 	"kvorum/command"
@@ -133,10 +134,10 @@ const errSlowlogCount = "-ERR count should be greater than or equal to -1"
 func slowlogGet(s *session, args [][]byte) []byte {
 	count, ok := countArg(args[2:], slowlogCount)
 	if len(args) > 3 {
-		return lineReply("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try SLOWLOG HELP.")
+		return wire.Line("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try SLOWLOG HELP.")
 	}
 	if !ok {
-		return lineReply(errSlowlogCount)
+		return wire.Line(errSlowlogCount)
 	}
 	entries, w := s.branch.pool.slowlog.newest(count), s.writer()
 	w.Array(len(entries))

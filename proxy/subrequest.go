@@ -1,11 +1,11 @@
 package proxy
 
 import (
-	"bytes"
 	"cmp"
 
 	"kvorum/proxy/codis"
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -44,15 +44,6 @@ func newErrand(key []byte, reads bool, args ...[]byte) *errand {
 
 // replyLost reports whether the newest attempt may have been executed although its link has ended before the reply.
 func (e *errand) replyLost() bool { return e.asked != nil && e.asked.Lost && !e.asked.Unsent }
-
-// words returns texts as the arguments of a request.
-func words(texts ...string) [][]byte {
-	args := make([][]byte, len(texts))
-	for i, t := range texts {
-		args[i] = []byte(t)
-	}
-	return args
-}
 
 // hopsAtOnce is how many redirections in a row are followed without a pause.
 const hopsAtOnce = 3
@@ -179,7 +170,7 @@ func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []by
 	case k.state == broken:
 		problem, why = k.ending, unable
 	default:
-		problem, why = errorReply(noConnection+p.server.title+": it does not answer"), unable
+		problem, why = wire.Error(wire.NoConnection+p.server.title+": it does not answer"), unable
 	}
 	if k.jobs = without(k.jobs, j); own {
 		k.close()
@@ -240,7 +231,7 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 	if e.count == 1 && e.extra == 0 && !e.asking {
 		return q.Reply, e.refusalOf(q.Reply, o)
 	}
-	all := cutReplies(q.Reply)
+	all := wire.Cut(q.Reply)
 	all = all[len(all)-e.count:]
 	last := all[len(all)-1]
 	if e.count == 1 || last[0] != '-' {
@@ -259,7 +250,7 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 	}
 	for _, r := range all[:len(all)-1] {
 		if r[0] == '-' { // the proxy has said QUEUED to this command, so only the reply to EXEC can tell the reason
-			return append([]byte(execRefused), r[1:]...), notRefused
+			return append([]byte(wire.ExecRefused), r[1:]...), notRefused
 		}
 	}
 	return last, notRefused
@@ -272,46 +263,3 @@ func (e *errand) refusalOf(reply []byte, o *PoolOptions) refusal {
 	}
 	return refusalOf(reply, o)
 }
-
-// cutReplies returns the replies that lie one behind the other in b.
-func cutReplies(b []byte) (all [][]byte) {
-	for len(b) > 0 {
-		var c resp.ReplyCutter
-		n, ended, _ := c.Next(b) // the link has checked the replies
-		if !ended {
-			break
-		}
-		all, b = append(all, b[:n:n]), b[n:]
-	}
-	return all
-}
-
-// elementsOf returns the elements of a reply that is an array, a set or a map; nil for any other reply.
-func elementsOf(reply []byte) [][]byte {
-	if reply[0] != '*' && reply[0] != '~' && reply[0] != '%' {
-		return nil
-	}
-	return cutReplies(reply[bytes.IndexByte(reply, '\n')+1:])
-}
-
-// textOf returns the text of a reply that is a string, a status or a number.
-func textOf(reply []byte) []byte {
-	line := bytes.IndexByte(reply, '\n') + 1
-	switch {
-	case isNull(reply):
-		return nil
-	case reply[0] == '$':
-		return reply[line : len(reply)-2]
-	case reply[0] == '=':
-		return reply[min(line+len("txt:"), len(reply)-2) : len(reply)-2]
-	}
-	return reply[1:max(line-2, 1)]
-}
-
-// isNull reports whether a reply is the null of either protocol.
-func isNull(reply []byte) bool {
-	return reply[0] == '_' || (reply[0] == '$' || reply[0] == '*') && reply[1] == '-'
-}
-
-// isError reports whether a reply is an error.
-func isError(reply []byte) bool { return reply[0] == '-' }

@@ -10,6 +10,8 @@ import (
 
 	"kvorum/base/glob"
 	"kvorum/base/num"
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 
 	"kvorum/resp"
 )
@@ -61,12 +63,12 @@ type channels struct {
 	listeners map[topic]map[*session]struct{}
 	copies    dedup
 	limit     subscriberLimit
-	resync    timer
+	resync    timer.Timer
 }
 
 func (c *channels) init(b *branch) {
 	c.ears.init(b, linkKind{proto: 2}, c)
-	c.listeners, c.resync.fn = map[topic]map[*session]struct{}{}, c.tend
+	c.listeners, c.resync.Fn = map[topic]map[*session]struct{}{}, c.tend
 	c.copies.init(c)
 	c.limit.init(b)
 }
@@ -82,10 +84,10 @@ func (c *channels) sync(t topic, e *ear) {
 	switch belongs := c.belongs(t, e); {
 	case belongs && !e.has[t]:
 		e.has[t] = true
-		e.send(words(t.kind.prefix()+"subscribe", t.name)...)
+		e.send(wire.Words(t.kind.prefix()+"subscribe", t.name)...)
 	case !belongs && e.has[t]:
 		delete(e.has, t)
-		e.send(words(t.kind.prefix()+"unsubscribe", t.name)...)
+		e.send(wire.Words(t.kind.prefix()+"unsubscribe", t.name)...)
 	}
 }
 
@@ -275,7 +277,7 @@ func (c *channels) heard(e *ear, v *resp.Value) {
 func (c *channels) shardChannelsMoved(e *ear) {
 	maps.DeleteFunc(e.has, func(t topic, _ bool) bool { return t.kind == shardTopic })
 	c.branch.pool.hurry()
-	c.branch.loop.soon(&c.resync, pauseMax)
+	c.branch.loop.timers.Soon(&c.resync, pauseMax)
 }
 
 // deliver sends a message to the clients of a topic. It changes the message's first byte.
@@ -343,11 +345,11 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 			key = j.liveKey(j.kind, channel)
 		}
 		reply := j.run(newErrand(key, true, args[0], args[1], channel))
-		pair := elementsOf(reply)
+		pair := wire.Elements(reply)
 		if len(pair) != 2 {
 			return reply
 		}
-		n, _ := num.ParseInt64(textOf(pair[1])) // what is no number counts as no subscriber
+		n, _ := num.ParseInt64(wire.Text(pair[1])) // what is no number counts as no subscriber
 		w.Bulk(channel)
 		w.Int(n + j.branch.pool.audience.of(kind, channel, false))
 	}

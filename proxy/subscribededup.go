@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"kvorum/proxy/timer"
 	"kvorum/resp"
 )
 
@@ -28,7 +29,7 @@ type dedup struct {
 	channels *channels
 	primary  *ear // may be nil
 	seed     maphash.Seed
-	timer    timer
+	timer    timer.Timer
 }
 
 // copyLog is how one subscriber connection differs from what has been delivered.
@@ -47,7 +48,7 @@ const (
 )
 
 func (d *dedup) init(c *channels) {
-	d.channels, d.seed, d.timer.fn = c, maphash.MakeSeed(), d.compare
+	d.channels, d.seed, d.timer.Fn = c, maphash.MakeSeed(), d.compare
 }
 
 // heard is told of each copy of a message. v is borrowed.
@@ -62,7 +63,7 @@ func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
 	log.untracked = false
 
 	lp := d.channels.branch.loop
-	lp.soon(&d.timer, compareEvery)
+	lp.timers.Soon(&d.timer, compareEvery)
 	m := loggedMessage{at: lp.net.Now, topic: t}
 	for i := range v.Elems {
 		m.hash = 31*m.hash + maphash.Bytes(d.seed, v.Elems[i].Str)
@@ -156,7 +157,7 @@ func (d *dedup) compare() {
 		})
 	}
 	if someAhead || someBehind {
-		lp.soon(&d.timer, compareEvery)
+		lp.timers.Soon(&d.timer, compareEvery)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -36,12 +38,12 @@ type subscriberLimit struct {
 	asking     map[*peer]bool
 
 	lagging map[*session]int64 // since when each has been over the soft limit; 0 if it is not
-	timer   timer
+	timer   timer.Timer
 }
 
 func (sl *subscriberLimit) init(b *branch) {
 	*sl = subscriberLimit{branch: b, asking: map[*peer]bool{}, lagging: map[*session]int64{}}
-	sl.timer.fn = sl.look
+	sl.timer.Fn = sl.look
 }
 
 // check is called when output waits for a subscriber.
@@ -51,7 +53,7 @@ func (sl *subscriberLimit) check(s *session) {
 		delete(sl.lagging, s)
 		return
 	}
-	lp.soon(&sl.timer, 0) // unless it is set already
+	lp.timers.Soon(&sl.timer, 0) // unless it is set already
 	since, now := sl.lagging[s], lp.net.Now
 	if now >= sl.validUntil {
 		sl.lagging[s] = since
@@ -79,7 +81,7 @@ func (sl *subscriberLimit) look() {
 		return
 	}
 	lp := sl.branch.loop
-	lp.soon(&sl.timer, lagLookEvery)
+	lp.timers.Soon(&sl.timer, lagLookEvery)
 	if lp.now()+int64(lagLookEvery) >= sl.validUntil {
 		sl.ask()
 	}
@@ -121,11 +123,11 @@ func (sl *subscriberLimit) ask() {
 
 // subscriberLimitIn returns the limit of the class pubsub in a reply to limitRequest.
 func subscriberLimitIn(reply []byte) (limit outputLimit, ok bool) {
-	pair := elementsOf(reply)
+	pair := wire.Elements(reply)
 	if len(pair) != 2 {
 		return limit, false
 	}
-	fields := strings.Fields(string(textOf(pair[1])))
+	fields := strings.Fields(string(wire.Text(pair[1])))
 	at := slices.Index(fields, "pubsub")
 	if at < 0 || at+3 >= len(fields) {
 		return limit, false

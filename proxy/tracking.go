@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 
 	"kvorum/command"
 	"kvorum/command/conncmd"
@@ -74,7 +75,7 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 		problem = conncmd.RefuseMode(j.trackMode(), &mode)
 	}
 	if problem != "" {
-		return lineReply(problem)
+		return wire.Line(problem)
 	}
 	if j.awaitMasters(); j.gone {
 		return errGone
@@ -84,7 +85,7 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 	c.settled = c.wanted
 	if slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
 		c.turnOff(j.session)
-		return lineReply("-ERR a server of the pool does not send invalidations to the proxy: CLIENT TRACKING needs Redis 6 or later, and permission to use it")
+		return wire.Line("-ERR a server of the pool does not send invalidations to the proxy: CLIENT TRACKING needs Redis 6 or later, and permission to use it")
 	}
 	return okReply
 }
@@ -262,7 +263,7 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 
 // begun implements hearer.
 func (c *caches) begun(e *ear) {
-	e.send(words("CLIENT", "TRACKING", "ON", "BCAST")...)
+	e.send(wire.Words("CLIENT", "TRACKING", "ON", "BCAST")...)
 	e.ping(func(complaint []byte, heard bool) {
 		if e.deaf = complaint != nil; heard && c.settled {
 			c.allChanged()
@@ -272,7 +273,7 @@ func (c *caches) begun(e *ear) {
 
 // heard implements hearer.
 func (c *caches) heard(_ *ear, v *resp.Value) {
-	keys, all, ok := invalidation(v)
+	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.allChanged()
 	}
@@ -292,7 +293,7 @@ func (c *caches) ended(e *ear) {
 
 func caching(s *session, args [][]byte) []byte {
 	if problem := conncmd.RefuseCaching(s.trackMode(), args[2]); problem != "" {
-		return lineReply(problem)
+		return wire.Line(problem)
 	}
 	s.cache.caching = true
 	return okReply

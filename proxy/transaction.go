@@ -9,6 +9,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -41,7 +42,7 @@ type watch struct {
 
 func multi(s *session, _ [][]byte) []byte {
 	if s.txn != nil {
-		return lineReply("-ERR MULTI calls can not be nested")
+		return wire.Line("-ERR MULTI calls can not be nested")
 	}
 	s.txn = &transaction{}
 	s.review()
@@ -50,7 +51,7 @@ func multi(s *session, _ [][]byte) []byte {
 
 func discard(s *session, _ [][]byte) []byte {
 	if s.txn == nil {
-		return lineReply("-ERR DISCARD without MULTI")
+		return wire.Line("-ERR DISCARD without MULTI")
 	}
 	s.txn = nil
 	s.review()
@@ -127,20 +128,20 @@ var (
 func (j *job) exec(*rule, [][]byte) []byte {
 	t := j.txn
 	if t == nil {
-		return lineReply("-ERR EXEC without MULTI")
+		return wire.Line("-ERR EXEC without MULTI")
 	}
 	j.txn = nil
 	j.review()
 	defer j.unwatch()
 	if t.failed {
-		return lineReply("-EXECABORT Transaction discarded because of previous errors.")
+		return wire.Line("-EXECABORT Transaction discarded because of previous errors.")
 	}
 	for _, c := range t.queue {
 		if !isKeyless(c.rule, c.args) {
 			continue
 		}
 		if refusal := j.checkKeyless(c.rule, c.args, t.key != nil); refusal != nil {
-			return append([]byte(execRefused), refusal[1:]...)
+			return append([]byte(wire.ExecRefused), refusal[1:]...)
 		}
 	}
 	for _, c := range t.queue {
@@ -149,22 +150,22 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		}
 	}
 	reply := j.execAtServer(t)
-	if isError(reply) || isNull(reply) || !slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.txn == beside || c.rule.spec.Name == "select" }) {
+	if wire.IsError(reply) || wire.IsNull(reply) || !slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.txn == beside || c.rule.spec.Name == "select" }) {
 		return reply
 	}
-	results, all := elementsOf(reply), resp.AppendArrayHead(nil, len(t.queue))
+	results, all := wire.Elements(reply), resp.AppendArrayHead(nil, len(t.queue))
 	for _, c := range t.queue {
 		switch {
 		case j.gone:
 			return errGone
 		case c.rule.spec.Name == "ssubscribe":
-			all = append(all, lineReply("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
+			all = append(all, wire.Line("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
 		case c.rule.txn == beside:
 			all = append(all, j.perform(c.rule, c.args)...)
 		case len(results) == 0:
-			return lineReply("-ERR the server has sent too few replies to the transaction")
+			return wire.Line("-ERR the server has sent too few replies to the transaction")
 		default:
-			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !isError(results[0]) {
+			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !wire.IsError(results[0]) {
 				j.kind.db = int32(db)
 			}
 			all, results = append(all, inPlainWords(results[0])...), results[1:]
@@ -223,7 +224,7 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 	aborted.NullArray()
 	switch {
 	case t.key != nil && j.watchesElsewhere(t.key):
-		return append([]byte(execRefused), errApart(l)[1:]...)
+		return append([]byte(wire.ExecRefused), errApart(l)[1:]...)
 	case !j.updateWatchLink():
 		return aborted.B
 	case (l.options.Kind != Cluster || !w.link.peer.server.inCluster) && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
@@ -254,9 +255,9 @@ func (j *job) updateWatchLink() bool {
 		return false
 	}
 	accepts := func(request ...string) bool {
-		q := j.send(k, newErrand(nil, true, words(request...)...))
+		q := j.send(k, newErrand(nil, true, wire.Words(request...)...))
 		j.awaitReply(k, q)
-		return !j.gone && !isError(q.Reply) && k.state == ready
+		return !j.gone && !wire.IsError(q.Reply) && k.state == ready
 	}
 	if kind.db != k.kind.db && accepts("SELECT", strconv.Itoa(int(kind.db))) {
 		k.kind.db = kind.db
@@ -279,7 +280,7 @@ func (s *session) watchesElsewhere(key []byte) bool {
 func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	l := j.branch.layout
 	if j.txn != nil {
-		return lineReply("-ERR WATCH inside MULTI is not allowed")
+		return wire.Line("-ERR WATCH inside MULTI is not allowed")
 	}
 	j.noteSlots("", r, args, args[1])
 	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watchesElsewhere(args[1]) {
@@ -304,7 +305,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	reply := j.run(e)
 	switch {
 	case newest == nil:
-	case isError(reply):
+	case wire.IsError(reply):
 		newest.close()
 	default:
 		j.watch = &watch{link: newest, key: args[1], asking: e.asking}
@@ -363,7 +364,7 @@ type cleanup struct {
 func (c *cleanup) Wake() {
 	k := c.link
 	k.peer.branch.loop.net.Post(func() {
-		if isError(c.Reply) {
+		if wire.IsError(c.Reply) {
 			k.close()
 		} else {
 			k.giveBack()

@@ -1,9 +1,8 @@
 package proxy
 
 import (
-	"bytes"
-
 	"kvorum/proxy/order"
+	"kvorum/proxy/wire"
 )
 
 // With ClientOptions.AsTwemproxy a pool gives twemproxy's replies instead of its own, more detailed ones, for programs that depend on them.
@@ -18,7 +17,7 @@ const (
 func hidingErrors(merge order.Merge) order.Merge {
 	return func(dst []byte, answers [][]byte, parts []uint16) []byte {
 		for _, answer := range answers {
-			if lacksAnswer(answer) {
+			if wire.LacksAnswer(answer) {
 				return append(dst, answer...)
 			}
 		}
@@ -27,9 +26,4 @@ func hidingErrors(merge order.Merge) order.Merge {
 		}
 		return dst
 	}
-}
-
-// isWrongPassword reports whether a reply to AUTH refuses the password, in the words of Redis 6 and later, or of earlier versions.
-func isWrongPassword(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-WRONGPASS")) || bytes.HasPrefix(reply, []byte("-ERR invalid password"))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/wire"
 
 	"kvorum/command"
 	"kvorum/resp"
@@ -75,7 +76,7 @@ func (s *session) serveUnknown(args [][]byte) bool {
 // learn asks a server about a command.
 func (j *job) learn(name string) {
 	b := j.branch
-	reply := j.runAs(linkKind{proto: 2}, newErrand(b.anyKey(), true, words("COMMAND", "INFO", name)...))
+	reply := j.runAs(linkKind{proto: 2}, newErrand(b.anyKey(), true, wire.Words("COMMAND", "INFO", name)...))
 	v, _, _, _ := resp.NewReplyParser(inputMax).Next(reply) // the link has checked the reply
 	if known := b.foreign[name]; len(v.Elems) != 1 || known != nil && known.rule != nil {
 		return
@@ -139,11 +140,11 @@ func (lp *loop) foreignRuleOf(name string, row []resp.Value) *rule {
 // serveForeign serves a command whose keys only a server can find, or that may wait.
 func (j *job) serveForeign(r *rule, args [][]byte) []byte {
 	l, key := j.branch.layout, j.branch.anyKey()
-	keys := elementsOf(j.runAs(linkKind{proto: 2}, newErrand(key, true, append(words("COMMAND", "GETKEYS"), args...)...)))
+	keys := wire.Elements(j.runAs(linkKind{proto: 2}, newErrand(key, true, append(wire.Words("COMMAND", "GETKEYS"), args...)...)))
 	if len(keys) > 0 { // otherwise any server executes the request, or says what is wrong with it
-		key = textOf(keys[0])
+		key = wire.Text(keys[0])
 	}
-	if slices.ContainsFunc(keys, func(other []byte) bool { return l.placeOf(textOf(other)) != l.placeOf(key) }) && !j.toleratesApart(r) {
+	if slices.ContainsFunc(keys, func(other []byte) bool { return l.placeOf(wire.Text(other)) != l.placeOf(key) }) && !j.toleratesApart(r) {
 		return errApart(l)
 	}
 	return j.waitAtServer(r, key, args, &waiter{}, &timeout{until: never})

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
+	"kvorum/proxy/wire"
 
 	"kvorum/resp"
 )
@@ -126,15 +127,15 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 	q := j.send(k, e)
 	j.awaitWaiting(k, q, w, t, nil)
 	reply, why := j.result(e, k, q)
-	if isError(reply) {
+	if wire.IsError(reply) {
 		return nil, reply, q.Lost || why == unable
 	}
-	numbers := elementsOf(reply)
+	numbers := wire.Elements(reply)
 	if numbers == nil {
 		numbers = [][]byte{reply}
 	}
 	for _, text := range numbers[:min(len(numbers), len(args)-1)] {
-		n, _ := num.ParseInt64(textOf(text)) // what is no number counts as no replica
+		n, _ := num.ParseInt64(wire.Text(text)) // what is no number counts as no replica
 		counts = append(counts, n)
 	}
 	return counts, nil, false
@@ -143,7 +144,7 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 // mark makes a change through a private link, or returns an error reply. failed is as for waitAt.
 func (j *job) mark(k *link) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
-	problem = errorReply("server " + k.peer.server.title + " is not the master any more")
+	problem = wire.Error("server " + k.peer.server.title + " is not the master any more")
 	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
 		key := []byte(markPrefix + strconv.Itoa(n))
 		if j.branch.layout.options.Kind == Cluster && j.branch.masterOf(key) != k.peer {
@@ -156,10 +157,10 @@ func (j *job) mark(k *link) (problem []byte, failed bool) {
 		q := j.send(k, e)
 		j.awaitReply(k, q)
 		reply, why := j.result(e, k, q)
-		if !isError(reply) {
+		if !wire.IsError(reply) {
 			return nil, false
 		}
-		problem = errorReply("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(errorText(reply)))
+		problem = wire.Error("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(wire.ErrorText(reply)))
 		if why != moved && why != asked {
 			return problem, q.Lost || why == unable
 		}
