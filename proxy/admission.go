@@ -4,11 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"kvorum/base/ascii"
-	"kvorum/proxy/wire"
-
 	"kvorum/acl"
+	"kvorum/base/ascii"
 	"kvorum/command"
+	"kvorum/proxy/wire"
 )
 
 // verdict is what admit says of a request.

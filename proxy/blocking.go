@@ -9,7 +9,6 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
-
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

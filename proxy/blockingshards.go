@@ -8,7 +8,6 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/proxy/wire"
-
 	"kvorum/resp"
 )
 

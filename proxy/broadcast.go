@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"kvorum/base/num"
-
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kvorum/base/num"
-
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

@@ -2,11 +2,12 @@ package proxy
 
 import (
 	"hash/maphash"
-	"kvorum/proxy/timer"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"kvorum/proxy/timer"
 )
 
 // A server tells of a change on another connection than the one that has the reply to the write, and may do so later. So the proxy

@@ -9,10 +9,9 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
-	"kvorum/proxy/wire"
-
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/proxy/wire"
 )
 
 // CLIENT LIST and CLIENT KILL are about the clients of one pool of the proxy, not about those of the servers.

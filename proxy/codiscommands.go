@@ -10,75 +10,13 @@ import (
 
 	"kvorum/base/hist"
 	"kvorum/base/num"
-
 	"kvorum/command"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
-// The clients of a proxy for Codis meet Codis's rules, so that they cannot tell it from the codis-proxy beside it. The rules stay when the
-// keys have moved to a cluster.
-//
-// COMPAT: proxy-codis: where Codis has no rule, the proxy's own ones hold.
-
-// codisRefuses are the commands that Codis does not allow.
-const codisRefuses = `asking bgrewriteaof bgsave bitop blpop brpop brpoplpush client cluster config dbsize debug discard exec flushall flushdb keys
-	lastsave latency migrate monitor move msetnx multi object psubscribe psync publish punsubscribe randomkey readonly readwrite rename renamenx
-	replconf restore restore-asking save scan script shutdown slaveof slowlog subscribe sync time unsubscribe unwatch wait watch
-	swapdb waitaof spublish ssubscribe sunsubscribe`
-
-// codisServerOnly are the commands of codis-server that only the dashboard and the proxies may send.
-const codisServerOnly = `slotscheck slotsdel slotsmgrtone slotsmgrtslot slotsmgrttagone slotsmgrttagslot slotsmgrtone-async slotsmgrtslot-async
-	slotsmgrttagone-async slotsmgrttagslot-async slotsmgrt-async-fence slotsmgrt-async-cancel slotsmgrt-async-status slotsmgrt-exec-wrapper
-	slotsrestore-async slotsrestore-async-auth slotsrestore-async-select slotsrestore-async-ack`
-
-func notAllowed(name string) string {
-	return "-ERR handle request, command '" + strings.ToUpper(name) + "' is not allowed"
-}
-
-// useCodisRules gives a proxy that has no pools yet the rules of Codis.
-func (p *Proxy) useCodisRules() {
-	p.forCodis = true
-	refusedNames := strings.Fields(codisRefuses)
-	for i := range p.rules {
-		r := &p.rules[i]
-		switch name, _, _ := strings.Cut(r.spec.FullName(), "|"); name {
-		case "eval", "evalsha", "zinterstore", "zunionstore":
-			r.first = 3
-		case "hscan", "sscan", "zscan": // a cursor holds only at one server, so no replica answers
-			r.reads = false
-		case "auth":
-			r.steps, r.spec = (*job).codisAuth, withAnyArity(r.spec)
-		case "select":
-			r.way, r.answer, r.alone, r.spec = here, codisSelect, true, withAnyArity(r.spec)
-		case "ping", "info":
-			r.way, r.steps = inSteps, (*job).codisInfo
-		default:
-			if slices.Contains(refusedNames, name) || r.spec.MayBlock { // a request that waits would hold the move of its slot up
-				r.way, r.why, r.spec = refused, notAllowed(name), withAnyArity(r.spec)
-			}
-		}
-	}
-	for _, lp := range p.loops {
-		add := func(name string, r rule) {
-			lp.ownRules[name] = lp.addRule(r, &command.Spec{Name: name, Arity: -1})
-		}
-		for _, name := range strings.Fields(codisServerOnly) {
-			add(name, rule{way: refused, why: notAllowed(name)})
-		}
-		add("slotsinfo", rule{way: inSteps, steps: (*job).codisInfo})
-		add("slotsscan", rule{way: inSteps, steps: (*job).scanSlot})
-		add("slotsmapping", rule{way: here, answer: slotsMapping})
-	}
-}
-
-// withAnyArity returns a copy of a command's row that leaves it to the rule to count the arguments.
-func withAnyArity(spec *command.Spec) *command.Spec {
-	lenient := *spec
-	lenient.Arity = -1
-	return &lenient
-}
+// The commands that dialect.Codis names handlers for, the limits of CodisOptions, and what Codis's dashboard asks of a proxy.
 
 func errCodisArity(name string) []byte {
 	return wire.Line("-ERR wrong number of arguments for '" + name + "' command")

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"kvorum/base/num"
-
 	"kvorum/proxy/codis"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

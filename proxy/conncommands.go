@@ -6,10 +6,9 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
-	"kvorum/proxy/wire"
-
 	"kvorum/command"
 	"kvorum/command/conncmd"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -38,7 +37,7 @@ func ping(s *session, args [][]byte) []byte {
 func echo(_ *session, args [][]byte) []byte { return resp.AppendBulk(nil, args[1]) }
 
 func quit(s *session, _ [][]byte) []byte {
-	if !s.layout.options.Clients.AsTwemproxy {
+	if !s.layout.options.Dialect.SilentQuit {
 		s.Answer(okReply)
 	}
 	s.End()

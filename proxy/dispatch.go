@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
-
 	"kvorum/command"
 	"kvorum/proxy/order"
 	"kvorum/resp"
@@ -242,8 +241,8 @@ func (lp *loop) firstKey(r *rule, args [][]byte) []byte {
 	if r.first > 0 && r.first < len(args) {
 		return args[r.first]
 	}
-	if r.first > 0 && lp.proxy.forCodis {
-		return nil // Codis takes the empty key for one that is missing
+	if r.first > 0 && lp.proxy.dialect.MissingKeyIsEmpty {
+		return nil
 	}
 	if keys := lp.keysOf(r, args); len(keys) > 0 {
 		return keys[0]
@@ -316,7 +315,7 @@ func errApart(l *layout) []byte {
 	case o.Kind == Cluster:
 		return []byte("-CROSSSLOT Keys in request don't hash to the same slot: keys that are used together need the same hash tag, " +
 			"as in {app}:a and {app}:b. Give the library a key prefix such as {app}, or use one master instead of a cluster\r\n")
-	case o.Kind != Codis && o.Place.Tag == "":
+	case !o.Dialect.BuiltInHashTag && o.Place.Tag == "":
 		return []byte(otherServers + ", and the pool needs the directive hash_tag\r\n")
 	}
 	return []byte(otherServers + "\r\n")
@@ -345,7 +344,7 @@ func (s *session) tolerates(r *rule, what, advice string) bool {
 		return false
 	}
 	count, last := pool.apart.Add(1), pool.apartAt.Load()
-	if o.Kind != Codis && (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
+	if !o.Dialect.QuietCrossShard && (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
 		pool.proxy.log.Warningf("Pool %s: %s %s (%d such commands so far). %s", pool.name, nameOf(r.spec), what, count, advice)
 	}
 	return true

@@ -11,8 +11,8 @@
 //	shared by all loops   Pool    its layout: which server has which keys    server   address, ejection
 //	of one loop           branch  its clients, subscriptions, waiting keys   peer     links, counters
 //
-// The keys of a pool can move to a cluster while clients go on (migration.go). A proxy can also be one of Codis: codisslots.go has its
-// slots, codiscommands.go its rules.
+// The keys of a pool can move to a cluster while clients go on (migration.go). Package dialect says how a pool imitates twemproxy,
+// Codis or memcached. A proxy for Codis also has its slots (codisslots.go) and commands (codiscommands.go).
 //
 // A pool can have a cache of replies for hot keys (cache.go).
 //

@@ -7,7 +7,6 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/proxy/timer"
-
 	"kvorum/resp"
 )
 

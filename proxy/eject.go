@@ -1,9 +1,12 @@
 package proxy
 
 import (
+	"bufio"
 	"context"
 	"strings"
 	"time"
+
+	"kvorum/proxy/dialect"
 )
 
 // failed counts a failure of the server: a connection that was refused or has ended, or a reply that says that the
@@ -27,8 +30,8 @@ func (s *server) failed(since int64) {
 	pool.ejects++
 	pool.change()
 	probe := "PING"
-	if o.Memcached {
-		probe = "the request version"
+	if protocol := o.Dialect.Protocol; protocol != nil {
+		probe = "the request " + protocol.Probe
 	}
 	meanwhile := [...]string{
 		Rehash:      "its keys go to the other servers",
@@ -97,10 +100,10 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 	}
 }
 
-// answers reports whether the server answers PING, or as a memcached the request version.
+// answers reports whether the server answers PING, or the probe of its protocol.
 func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
-	if o.Memcached {
-		return s.tellsVersion(ctx, o.patience())
+	if protocol := o.Dialect.Protocol; protocol != nil {
+		return s.answersProbe(ctx, protocol, o.patience())
 	}
 	conn, err := s.access.Connect(ctx, s.address, o.patience())
 	if err != nil {
@@ -109,4 +112,19 @@ func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 	defer conn.Close()
 	reply, err := conn.Do("PING")
 	return err == nil && !reply.IsError()
+}
+
+// answersProbe reports whether a server that does not speak RESP answers the probe of its protocol.
+func (s *server) answersProbe(ctx context.Context, protocol *dialect.Protocol, patience time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	conn, err := s.access.dial(ctx, s.address)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(patience))     // a connection that is broken already fails below
+	_, _ = conn.Write([]byte(protocol.Probe + "\r\n")) // without the request no reply comes
+	line, err := bufio.NewReader(conn).ReadSlice('\n')
+	return err == nil && strings.HasPrefix(string(line), protocol.ProbeReply)
 }

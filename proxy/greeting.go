@@ -35,7 +35,7 @@ func (k *link) credentials() credentials {
 // greeting returns what a server has to answer before a link is ready.
 func (k *link) greeting() (steps []step) {
 	s, o := k.peer.server, k.peer.branch.layout.options
-	if o.Memcached {
+	if o.Dialect.Protocol != nil {
 		return nil
 	}
 	switch who := k.credentials(); {

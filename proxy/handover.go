@@ -74,7 +74,7 @@ func (s *session) movable() bool {
 func (s *session) pack(socket int, input []byte) *Carried {
 	now := s.loop.now()
 	c := &Carried{
-		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Memcached, Input: append(s.unserved, input...),
+		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
 		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,
@@ -138,7 +138,7 @@ type arrival struct {
 // opened makes the session of a carried client, and returns false if the pool does not take the client.
 func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	b := a.pool.branches[l.ID]
-	if o := b.layout.options; b.ended || o.Clients.TLS != nil || o.Memcached != a.Memcached {
+	if o := b.layout.options; b.ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
 		return false
 	}
 	s := newSession(b, c)

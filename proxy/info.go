@@ -12,9 +12,8 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
-	"kvorum/proxy/wire"
-
 	"kvorum/command"
+	"kvorum/proxy/wire"
 )
 
 // INFO describes the pool as one server. Amounts are the sums of all masters, what concerns the connection is the proxy's own, and the

@@ -3,10 +3,11 @@ package proxy
 import (
 	"bytes"
 	"iter"
-	"kvorum/proxy/timer"
-	"kvorum/proxy/wire"
 	"math"
 	"time"
+
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 )
 
 // A request that takes several steps, such as SCAN over all servers or a transaction, is a job: straight-line code that runs as a

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

@@ -2,9 +2,10 @@ package proxy
 
 import (
 	"context"
-	"kvorum/proxy/timer"
 	"maps"
 	"time"
+
+	"kvorum/proxy/timer"
 )
 
 // awaitLayout waits until all event loops use the newest layout, or ctx ends.

@@ -8,12 +8,6 @@ import (
 
 // What the proxy keeps from its clients: file descriptors for its backend connections, and memory.
 
-// Replies to a client for which there is no file descriptor.
-const (
-	refusalOfRedis     = "-ERR max number of clients reached\r\n"
-	refusalOfMemcached = "ERROR Too many open connections\r\n"
-)
-
 const (
 	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private links.
 	filesSpare = 16
@@ -40,14 +34,6 @@ func (p *peer) reserveFiles() {
 	}
 	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
 	p.filesReserved = missing
-}
-
-// refusal returns the reply to a client of the pool for which there is no file descriptor.
-func (o *PoolOptions) refusal() string {
-	if o.Memcached {
-		return refusalOfMemcached
-	}
-	return refusalOfRedis
 }
 
 // logRefusal implements netloop.Config.Refused.

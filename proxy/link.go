@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"kvorum/netloop"
-	"kvorum/proxy/memcache"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 )
@@ -71,7 +70,7 @@ type link struct {
 	jobs     []*job // jobs that wait until the link is ready or broken
 	ear      *ear   // not nil for a listening link
 
-	memcached *memcache.Cutter // not nil for a link to memcached
+	cutter order.Cutter // nil for RESP
 
 	begun     int64 // netloop.Server.Mono when the link was made
 	readyAt   int64
@@ -86,10 +85,11 @@ type link struct {
 func newLink(p *peer, kind linkKind) *link {
 	lp, s := p.branch.loop, p.server
 	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now(), sharing: p.branch.sharing(kind)}
-	if k.Init(&lp.calls, k); p.branch.layout.options.Memcached {
-		k.memcached = &memcache.Cutter{}
+	if protocol := p.branch.layout.options.Dialect.Protocol; protocol != nil {
+		k.cutter = protocol.NewCutter()
 		k.Init(&lp.calls, unobserved{})
 	} else {
+		k.Init(&lp.calls, k)
 		k.Large = k.largeReply
 	}
 	if kind.use != private {
@@ -126,9 +126,9 @@ func (k *link) unreachable(why string) {
 		return
 	}
 	p := k.peer
-	b, a, reply := p.branch, &p.away, p.branch.layout.options.serverError(wire.NoConnection+p.server.title+": "+why)
-	if b.layout.options.Clients.AsTwemproxy && wire.IsWrongPassword(k.refusal) {
-		reply = []byte(errPoolPassword)
+	b, a, reply := p.branch, &p.away, p.branch.layout.options.Dialect.ServerError(wire.NoConnection+p.server.title+": "+why)
+	if text := b.layout.options.Dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.refusal) {
+		reply = []byte(text)
 	}
 	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
 		if a.reply == nil {
@@ -152,8 +152,8 @@ func (k *link) unreachable(why string) {
 // end sets all requests of the link aside or answers them with an error, and gives up the link's place.
 func (k *link) end(reply []byte) {
 	lp, unsent := k.peer.branch.loop, k.state != ready
-	if k.memcached != nil {
-		reply = memcachedError(reply)
+	if protocol := k.peer.branch.layout.options.Dialect.Protocol; protocol != nil {
+		reply = protocol.Error(reply)
 	}
 	k.state, k.waiting, k.ending = broken, nil, reply
 	k.peer.forget(k)
@@ -278,7 +278,7 @@ func (k *link) closed() {
 	if k.kind.use <= heavy {
 		p.server.failed(k.begun)
 	}
-	k.end(p.branch.layout.options.serverError("server " + p.server.title + wire.NotAnswered + k.problem))
+	k.end(p.branch.layout.options.Dialect.ServerError("server " + p.server.title + wire.NotAnswered + k.problem))
 }
 
 // serve passes replies on.
@@ -295,10 +295,10 @@ func (k *link) serve(in []byte) (consumed, need int) {
 	p, before := k.peer, k.Replies
 	var n int
 	var err error
-	if k.memcached == nil {
+	if k.cutter == nil {
 		n, err = k.Take(in[consumed:])
 	} else {
-		n, err = k.TakeBy(k.memcached, in[consumed:])
+		n, err = k.TakeBy(k.cutter, in[consumed:])
 	}
 	p.counts.Responses += k.Replies - before
 	p.counts.ResponseBytes += int64(n)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kvorum/base/hist"
-
 	"kvorum/proxy/stats"
 	"kvorum/proxy/timer"
 )

@@ -1,17 +1,9 @@
 package proxy
 
 import (
-	"bufio"
-	"bytes"
-	"context"
-	"strings"
-	"time"
-
-	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/proxy/memcache"
 	"kvorum/proxy/order"
-	"kvorum/proxy/wire"
 )
 
 // A pool for memcached has the sessions, links and layouts of every pool. Only the form of requests and replies differs, and no request is
@@ -120,7 +112,7 @@ func (s *session) forwardMemcached(r *memcache.Request, key, whole []byte) {
 	k, problem := s.branch.masterOf(key).link(s.kind)
 	if k == nil {
 		s.branch.counts.ForwardErrors++
-		queue.Answer(memcachedError(problem))
+		queue.Answer(s.layout.options.Dialect.Protocol.Error(problem))
 		return
 	}
 	k.Expect(queue, &order.Request{Bytes: whole, Now: s.loop.net.Now, Command: uint16(r.Kind)})
@@ -145,7 +137,7 @@ func (s *session) splitMemcached(r *memcache.Request) {
 			k.send(t.request)
 		} else {
 			s.branch.counts.ForwardErrors++
-			whole.AnswerPart(memcachedError(problem))
+			whole.AnswerPart(s.layout.options.Dialect.Protocol.Error(problem))
 		}
 		if cap(t.request) > partKept {
 			t.request = nil
@@ -170,12 +162,7 @@ func (p *parts) divideLine(l *layout, r *memcache.Request) {
 	}
 }
 
-// memcachedError returns a result of wire.Error as a client of memcached gets it.
-func memcachedError(reply []byte) []byte {
-	return memcache.ServerError(string(bytes.TrimPrefix(wire.ErrorText(reply), []byte("ERR "))))
-}
-
-// unobserved is the order.Observer of links to memcached, whose pools have no slow log and no histograms.
+// unobserved is the order.Observer of connections that speak a dialect.Protocol.
 type unobserved struct{}
 
 // Refuses implements order.Observer.
@@ -183,21 +170,3 @@ func (unobserved) Refuses([]byte) bool { return false }
 
 // Answered implements order.Observer.
 func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}
-
-// tellsVersion reports whether a memcached answers the request version.
-func (s *server) tellsVersion(ctx context.Context, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	conn, err := dial(ctx, "", s.address)
-	if err == nil && s.access.TLS != nil && !isSocket(s.address) {
-		conn, err = client.Encrypt(ctx, conn, s.access.TLS, hostOf(s.address))
-	}
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience)) // a connection that is broken already fails below
-	_, _ = conn.Write([]byte("version\r\n"))       // without the request no reply comes
-	line, err := bufio.NewReader(conn).ReadSlice('\n')
-	return err == nil && strings.HasPrefix(string(line), "VERSION ")
-}

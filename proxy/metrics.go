@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"kvorum/base/hist"
-
 	"kvorum/proxy/stats"
 )
 

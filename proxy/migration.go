@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kvorum/base/slot"
-
 	"kvorum/client"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"

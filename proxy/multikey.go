@@ -92,8 +92,9 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		return
 	}
 	p, merge := &lp.parts, r.merge
-	if p.divide(s.layout, args, r.step); s.layout.options.Clients.AsTwemproxy {
-		merge = hidingErrors(merge)
+	p.divide(s.layout, args, r.step)
+	if wrap := s.layout.options.Dialect.WrapMerge; wrap != nil {
+		merge = wrap(merge)
 	} else if len(p.list) == 1 {
 		p.list[0].key = nil
 		s.forward(r, p.list[0].place, in, from, to)

@@ -1,9 +1,8 @@
 package proxy
 
 import (
-	"kvorum/base/slot"
-
 	"kvorum/acl"
+	"kvorum/base/slot"
 	"kvorum/netloop"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"

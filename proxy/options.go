@@ -5,10 +5,9 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/netloop"
+	"kvorum/proxy/dialect"
 	"kvorum/proxy/place"
-	"kvorum/proxy/wire"
 )
 
 // Options are what New needs.
@@ -69,7 +68,7 @@ type PoolOptions struct {
 	// SharedConnections is how many connections of each kind all event loops and databases share to a server; 0: each has its own.
 	SharedConnections int
 
-	Memcached bool // clients and servers speak memcached's text protocol; Kind is Fixed
+	Dialect dialect.Dialect // how the pool imitates another program; the zero value: not at all
 
 	Sentinels      []string // addresses; without any, Proxy.Show names the masters
 	SentinelAccess Access
@@ -98,7 +97,7 @@ type PoolOptions struct {
 
 	Cache *CacheOptions // nil unless the proxy answers some reads by itself
 	Move  *MoveOptions  // nil unless the keys are going to move to a cluster, or have moved
-	Codis *CodisOptions // not nil: clients meet the rules of Codis, and the proxy has no other pool
+	Codis *CodisOptions // nil unless Dialect is dialect.Codis
 
 	Unused []string // directives of the file that have no effect, for the log
 
@@ -147,8 +146,6 @@ type ClientOptions struct {
 	CommandRates, PrefixRates map[string]int
 	// CloseOnBad disconnects a client without a reply if its request is unknown or wrong, as twemproxy does.
 	CloseOnBad bool
-	// AsTwemproxy gives twemproxy's replies instead of the proxy's more detailed ones: see twemproxy.go. It needs CloseOnBad.
-	AsTwemproxy bool
 	// ForwardNames gives the connections to the servers the names that their clients have set.
 	ForwardNames bool
 	// ProxyProtocol says that each connection begins with a header of the PROXY protocol, which has the client's address.
@@ -189,12 +186,4 @@ func (o *PoolOptions) patience() time.Duration {
 		return o.Timeout
 	}
 	return max(o.Timeout, timeoutDefault)
-}
-
-// serverError returns the error reply for a request that a server has not answered.
-func (o *PoolOptions) serverError(text string) []byte {
-	if o.Codis != nil {
-		text = "handle response, backend conn failure, " + text
-	}
-	return wire.Error(text)
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/netloop"
 	"kvorum/proxy/order"
 )

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kvorum/base/hist"
-
 	"kvorum/proxy/stats"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"

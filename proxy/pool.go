@@ -124,7 +124,7 @@ const handshakeMax = 10 * time.Second
 // listen opens a socket for the pool's clients.
 func (pool *Pool) listen(o *PoolOptions) (*netloop.Listener, error) {
 	listen := o.Listen
-	listen.Refusal = o.refusal()
+	listen.Refusal = o.Dialect.TooManyClients()
 	if listen.Data = pool; o.Clients.TLS != nil {
 		if pool.certificates.CompareAndSwap(nil, o.Clients.TLS) {
 			pool.wantsHeader.Store(o.Clients.ProxyProtocol)

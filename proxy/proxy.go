@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/netloop"
+	"kvorum/proxy/dialect"
 )
 
 // Proxy serves the clients of all pools.
@@ -34,8 +34,8 @@ type Proxy struct {
 	context   context.Context
 	end       context.CancelFunc // ends what runs beside the event loops
 
-	forCodis bool   // the only pool has PoolOptions.Codis
-	name     string // what the proxy is called in the cluster of a move; "": its host and its address
+	dialect dialect.Commands // of the only pool; with several pools the zero value
+	name    string           // what the proxy is called in the cluster of a move; "": its host and its address
 
 	node         *Node // nil unless the proxy is part of a node of a cluster
 	nodeSettings atomic.Pointer[NodeSettings]
@@ -76,8 +76,8 @@ func New(o Options) (*Proxy, error) {
 		return nil, err
 	}
 	p.useLoops(net)
-	if len(o.Pools) == 1 && o.Pools[0].Codis != nil {
-		p.useCodisRules()
+	if len(o.Pools) == 1 {
+		p.useCommands(o.Pools[0].Dialect.Commands)
 	}
 	for i := range o.Pools {
 		s, err := prepare(&o.Pools[i], commands)

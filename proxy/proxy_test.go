@@ -16,7 +16,6 @@ import (
 	"unique"
 
 	"kvorum/base/logx"
-
 	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/netloop"

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"kvorum/base/ascii"
-
 	"kvorum/command"
 	"kvorum/resp"
 )

@@ -2,10 +2,11 @@ package proxy
 
 import (
 	"fmt"
-	"kvorum/proxy/timer"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kvorum/proxy/timer"
 )
 
 // quotas count what the users of a pool have in use, on all event loops together.

@@ -59,7 +59,7 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 func (pool *Pool) canBecome(o *PoolOptions) error {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	if pool.setup.options.Memcached != o.Memcached {
+	if pool.setup.options.Dialect.Protocol != o.Dialect.Protocol {
 		return fmt.Errorf("pool %s: changing between Redis and memcached needs a restart", o.Name)
 	}
 	if old := pool.setup.options; old.Listen.Addr == o.Listen.Addr && (old.Clients.TLS == nil) != (o.Clients.TLS == nil) {

@@ -130,7 +130,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 
 // executeParts does what execute does for a command that may be split. whole is the errand for all of the request.
 func (j *job) executeParts(r *rule, args [][]byte, whole *errand) []byte {
-	if o := j.branch.layout.options; o.Move != nil || o.Codis != nil {
+	if o := j.branch.layout.options; o.Move != nil || o.Dialect.RetryByKey {
 		return j.executeByKey(r, args)
 	}
 	var p parts

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"kvorum/base/ascii"
-
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"

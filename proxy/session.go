@@ -141,7 +141,7 @@ func (s *session) serve(in []byte) (consumed, need int) {
 			return consumed, 0
 		}
 	}
-	if s.layout.options.Memcached {
+	if s.layout.options.Dialect.Protocol != nil {
 		n, need := s.serveMemcached(in[consumed:])
 		return consumed + n, need
 	}
@@ -177,8 +177,8 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 			return consumed, 0
 		case s.conn.Full():
 			return consumed, netloop.Later
-		case in[consumed] != '*' && s.layout.options.Clients.AsTwemproxy:
-			s.refuseBad(nil, "-ERR twemproxy knows neither inline requests nor empty lines")
+		case in[consumed] != '*' && s.layout.options.Dialect.InlineError != "":
+			s.refuseBad(nil, s.layout.options.Dialect.InlineError)
 			return len(in), 0
 		}
 		limits := &lp.limits

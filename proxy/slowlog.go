@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"kvorum/base/num"
-	"kvorum/proxy/wire"
-
 	"kvorum/client"
 	"kvorum/command"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 

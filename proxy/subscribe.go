@@ -12,7 +12,6 @@ import (
 	"kvorum/base/num"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
-
 	"kvorum/resp"
 )
 

@@ -5,10 +5,9 @@ import (
 	"strings"
 
 	"kvorum/base/ascii"
-	"kvorum/proxy/wire"
-
 	"kvorum/command"
 	"kvorum/command/conncmd"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 	"kvorum/tracking"
 )

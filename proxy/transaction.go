@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
-
 	"kvorum/command"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"

@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
-	"kvorum/proxy/wire"
-
 	"kvorum/command"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -105,8 +104,9 @@ func (lp *loop) addRule(r rule, spec *command.Spec) *rule {
 	if id < 0 {
 		id, lp.names = len(lp.names), append(lp.names, spec.Name)
 	}
-	if r.describe(spec, id); lp.proxy.forCodis && !r.keyed {
-		r.first = 1 // Codis takes the first argument of a command that it does not know for the key
+	r.describe(spec, id)
+	if lp.proxy.dialect.FirstArgIsKey && !r.keyed {
+		r.first = 1
 	}
 	return &r
 }

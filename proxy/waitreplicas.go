@@ -7,7 +7,6 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/proxy/wire"
-
 	"kvorum/resp"
 )
 

@@ -39,6 +39,9 @@ var layout = []room{
 	{folder: "proxy/pools", zone: pure, sees: []string{"base", "config", "proxy/place"}},
 	{folder: "proxy/memcache", zone: pure, sees: []string{"base"}},
 	{folder: "proxy/stats", zone: pure, sees: []string{"proxy/place"}},
+	{folder: "proxy/wire", zone: pure, sees: []string{"base", "resp"}},
+	{folder: "proxy/order", zone: pure, sees: []string{"base", "resp"}},
+	{folder: "proxy/dialect", zone: pure, sees: []string{"proxy/memcache", "proxy/wire", "proxy/order"}},
 	{folder: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
 	{folder: "programs/manager/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
@@ -60,16 +63,18 @@ var layout = []room{
 	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client"}},
 	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
+	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk",
+		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "client/topology/nodetable", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

@@ -13,11 +13,11 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
-	"kvorum/config"
-
 	"kvorum/certs"
+	"kvorum/config"
 	"kvorum/netloop"
 	"kvorum/proxy"
+	"kvorum/proxy/dialect"
 	"kvorum/proxy/pools"
 )
 
@@ -85,7 +85,7 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	o := proxy.PoolOptions{
 		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: proxy.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
-		Memcached: !p.Redis, Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
+		Dialect: dialectOf(p), Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
 		Sentinels: p.Sentinels, SentinelAccess: proxy.Access{User: p.SentinelUser, Password: p.SentinelAuth},
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs), ShareEjections: p.ShareEjections,
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,
@@ -101,7 +101,7 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 	o.EjectPolicy = map[string]proxy.EjectPolicy{"error": proxy.Refuse, "replica": proxy.ReadReplica}[p.EjectPolicy]
 	o.CloseOnLoss = p.CloseOnLoss
 	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
-	o.Clients.ForwardNames, o.Clients.AsTwemproxy = p.ForwardNames, p.AsTwemproxy
+	o.Clients.ForwardNames = p.ForwardNames
 	if p.CachePrefixes != nil {
 		o.Cache = &proxy.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
 	}
@@ -115,6 +115,17 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 		o.Clients.Limits[user] = proxy.Limits(limits)
 	}
 	return o
+}
+
+// dialectOf returns the dialect that a pool of the file asks for.
+func dialectOf(p *pools.Pool) dialect.Dialect {
+	switch {
+	case !p.Redis:
+		return dialect.Memcached
+	case p.AsTwemproxy:
+		return dialect.Twemproxy
+	}
+	return dialect.Dialect{}
 }
 
 // addFiles reads the users and the certificates of a pool.

@@ -2,8 +2,9 @@ package wire
 
 import (
 	"bytes"
-	"kvorum/resp"
 	"slices"
+
+	"kvorum/resp"
 )
 
 // Words of the errors that the proxy gives in place of a server's answer. Only after NotAnswered and ClosedByProxy may the server have

@@ -6,6 +6,7 @@ package wire
 
 import (
 	"bytes"
+
 	"kvorum/base/ascii"
 	"kvorum/resp"
 )

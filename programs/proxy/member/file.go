@@ -22,6 +22,7 @@ import (
 	"kvorum/programs/proxy/coordinator"
 	"kvorum/proxy"
 	"kvorum/proxy/codis"
+	"kvorum/proxy/dialect"
 	"kvorum/proxy/pools"
 )
 
@@ -213,6 +214,7 @@ func (f *File) Pool() proxy.PoolOptions {
 		Name: f.Product, Kind: proxy.Codis, Access: proxy.Access{Password: f.ProductAuth}, Timeout: time.Duration(f.ReplyTimeout), ReadReplicas: !f.PrimaryOnly,
 		Listen:  netloop.ListenOptions{Network: "tcp", Addr: f.Address, Backlog: backlog, KeepAlive: int(time.Duration(f.KeepAlive).Seconds())},
 		Clients: proxy.ClientOptions{Password: f.SessionAuth},
+		Dialect: dialect.Codis,
 		Codis:   &proxy.CodisOptions{Databases: f.Databases, ClientsMax: f.ClientsMax, IdleMax: time.Duration(f.IdleMax)},
 		Unused:  f.unused, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax,
 	}
