@@ -33,7 +33,6 @@ import (
 	"kvorum/config"
 	"kvorum/engine"
 	"kvorum/netloop"
-	"kvorum/proxy"
 	"kvorum/pubsub"
 	"kvorum/rules/quorum"
 )
@@ -93,8 +92,7 @@ type Frontend struct {
 	loops    []*loopState
 	stats    counters
 
-	node  *proxy.Node     // the proxy behind cluster-plain-port; nil without this port
-	links netloop.Handler // serves the connections that node has made
+	proxy ProxyPort // nil without cluster-plain-port
 
 	Sockets Sockets
 	Memory  ClientMemory
@@ -156,8 +154,8 @@ type loopState struct {
 type Client struct {
 	*command.Session
 	Conn   *netloop.Conn
-	state  *loopState   // state of the loop that serves the connection
-	guest  *proxy.Guest // nil unless the client has come through cluster-plain-port
+	state  *loopState // state of the loop that serves the connection
+	guest  Guest      // nil unless the client has come through cluster-plain-port
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool
@@ -286,8 +284,8 @@ func (f *Frontend) Start() { f.net.Start() }
 
 // Shutdown ends all connections and loops. Pending replies are written until ctx ends.
 func (f *Frontend) Shutdown(ctx context.Context) error {
-	if f.node != nil {
-		f.node.Stop()
+	if f.proxy != nil {
+		f.proxy.Stop()
 	}
 	return f.net.Shutdown(ctx)
 }
@@ -297,8 +295,8 @@ func (f *Frontend) Shutdown(ctx context.Context) error {
 func (f *Frontend) Close() {
 	f.tasks.Wait()
 	f.net.Wait()
-	if f.node != nil {
-		f.node.Close()
+	if f.proxy != nil {
+		f.proxy.Close()
 	}
 	for _, l := range f.loops {
 		l.worker.Close()

@@ -7,7 +7,6 @@ import (
 	"kvorum/base/quote"
 	"kvorum/command"
 	"kvorum/netloop"
-	"kvorum/proxy"
 )
 
 // handler implements netloop.Handler: it connects the event loops with the engine.
@@ -20,8 +19,8 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		out.Opened(c)
 		return true
 	}
-	if proxy.IsLink(c) {
-		return f.links.Open(l, c)
+	if f.ownedByProxy(c) {
+		return f.proxy.Open(l, c)
 	}
 	if f.Log.Enabled(logx.LevelVerbose) {
 		f.logAccepted(c)
@@ -48,7 +47,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	cl := &Client{Session: f.eng.NewSession(c), Conn: c, state: state, waitUsec: -1}
 	_, plain := c.Data.(plainPort)
 	if c.Data = cl; plain {
-		cl.guest = f.node.Welcome(c)
+		cl.guest = f.proxy.Welcome(c)
 	}
 	cl.ReplyRoom, cl.peakSince = replyRoomMax, cl.Created
 	cl.Inbox = state.inbox
@@ -65,8 +64,8 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	cl, ok := c.Data.(*Client)
 	switch {
-	case proxy.IsLink(c):
-		h.f.links.Closed(l, c)
+	case !ok && h.f.ownedByProxy(c):
+		h.f.proxy.Closed(l, c)
 		return
 	case !ok:
 		c.Data.(Outgoing).Ended()
@@ -131,7 +130,7 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	if len(state.probations) > 0 {
 		wait = state.expireProbations(nowMono, wait)
 	}
-	if h.f.links != nil {
+	if h.f.proxy != nil {
 		wait = h.f.tickLinks(l, nowMono, wait)
 	}
 	return wait

@@ -2,39 +2,72 @@ package frontend
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"net/netip"
 	"slices"
 	"time"
 
 	"kvorum/acl"
+	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/netloop"
-	"kvorum/proxy"
 )
 
 // On the port cluster-plain-port a cluster looks like one server. A client of this port is an ordinary Client, with all limits of
-// such, that also has a proxy.Guest. The Guest says which requests the engine may execute; it serves all others itself, over
+// such, that also has a Guest. The Guest says which requests the engine may execute; it serves all others itself, over
 // connections to the nodes. So the engine never sees a request of such a client that names no keys.
+
+// ProxyPort is the proxy behind cluster-plain-port. It runs on the event loops of the Frontend.
+type ProxyPort interface {
+	// Handler gets the events of the connections for which Owns holds, and every Tick.
+	netloop.Handler
+	// Owns reports whether a connection is one that the proxy has made to a node.
+	Owns(c *netloop.Conn) bool
+	// Welcome returns the Guest for a new connection, whose Data is its Client.
+	Welcome(c *netloop.Conn) Guest
+	// Stop is called before the event loops end, and Close afterwards.
+	Stop()
+	Close()
+}
+
+// Guest is the proxy's side of one client of the ProxyPort. Only the client's event loop uses it. proxy.Guest describes the methods.
+type Guest interface {
+	// The client's state at the proxy.
+	Busy() bool
+	Alone() bool
+	Subscribed() bool
+	Choices() (db int, proto uint8, noTouch bool)
+	Closed()
+
+	// Direct and First choose a run of requests that the engine executes, and Ran follows. Serve takes all other requests.
+	Direct(in []byte, own *slot.Set) (requests, bytes int)
+	First(in []byte) (bytes int)
+	Ran(count int)
+	Serve(in []byte) (consumed, need int)
+
+	// The proxy sends requests of a run again if the node has refused them, or withholds their replies.
+	Recover(requests, replies []byte) bool
+	Keep(requests []byte)
+	Retry() bool
+	Recovers() bool
+	Take(replies []byte)
+}
+
+// directRun is the requests at the front of a client's input that the engine executes, although the client has a Guest.
+type directRun struct{ requests, bytes int }
 
 // plainPort is the Data of a connection that the plain port has accepted, until Open.
 type plainPort struct{}
 
-// OpenPlainPort returns the proxy behind the plain port. It must be called after Attach and before Sockets.Listen. outputMax is how
-// many bytes of replies may wait for earlier ones.
-func (f *Frontend) OpenPlainPort(outputMax int64) *proxy.Node {
-	f.node = proxy.NewNode(proxy.NodeOptions{Net: f.net, Commands: f.eng.Table, Log: f.Log, OutputMax: outputMax, Script: f.scriptSource})
-	f.links, f.Sockets.routed.data = f.node.Handler(), plainPort{}
-	return f.node
-}
+// EventLoops returns the event loops, on which a ProxyPort has to run. It must be called after Attach.
+func (f *Frontend) EventLoops() *netloop.Server { return f.net }
 
-// scriptSource is proxy.NodeOptions.Script.
-func (f *Frontend) scriptSource(name []byte) []byte {
-	if s := f.eng.Scripts.Find(name); s != nil {
-		return []byte(s.Text)
-	}
-	return nil
-}
+// OpenPlainPort lets a proxy serve the clients of cluster-plain-port. It must be called after Attach and before Sockets.Listen.
+func (f *Frontend) OpenPlainPort(p ProxyPort) { f.proxy, f.Sockets.routed.data = p, plainPort{} }
+
+// ownedByProxy reports whether a connection is one that the proxy behind the plain port has made.
+func (f *Frontend) ownedByProxy(c *netloop.Conn) bool { return f.proxy != nil && f.proxy.Owns(c) }
 
 // listenRouted opens the sockets of cluster-plain-port, or makes them follow bind and the encryption of the node. It returns false
 // after a failure, which has been logged.
@@ -71,31 +104,31 @@ func (s *Sockets) relistenRouted() error {
 
 // NodeAccess returns where the node reaches its own port for clients, and the encryption for this port and those of other nodes;
 // address is "" if the node has no such port. The caller holds the lock of the configuration.
-func (s *Sockets) NodeAccess() (address string, access proxy.Access) {
+func (s *Sockets) NodeAccess() (address string, config *tls.Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := &s.plain
 	if e := s.encryption.Load(); e != nil && s.nodesUseTLS() {
-		at, access.TLS = &s.tls, e.Client
+		at, config = &s.tls, e.Client
 	}
 	for _, t := range at.list {
 		own := netip.MustParseAddrPort(t.Addr())
 		switch ip := own.Addr(); {
 		case ip.IsLoopback():
-			return t.Addr(), access
+			return t.Addr(), config
 		case ip.IsUnspecified() && ip.Is4():
-			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), own.Port()).String(), access
+			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), own.Port()).String(), config
 		case ip.IsUnspecified():
-			return netip.AddrPortFrom(netip.IPv6Loopback(), own.Port()).String(), access
+			return netip.AddrPortFrom(netip.IPv6Loopback(), own.Port()).String(), config
 		case address == "":
 			address = t.Addr()
 		}
 	}
-	return address, access
+	return address, config
 }
 
 // Guest implements proxy.Host.
-func (cl *Client) Guest() *proxy.Guest { return cl.guest }
+func (cl *Client) Guest() any { return cl.guest }
 
 // Permissions implements proxy.Host.
 func (cl *Client) Permissions() *acl.Rules { return cl.User.Limits() }
@@ -141,24 +174,25 @@ func (cl *Client) LogOut() (known bool) {
 
 // direct returns the requests at the front of the input that the engine executes now, and prepares the session for them. waits says
 // that the client must not be served at all now.
-func (cl *Client) direct(in []byte) (run proxy.Run, waits bool) {
+func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 	g, eng := cl.guest, cl.state.f.eng
 	switch {
-	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after proxy.Guest.Recover
+	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after Guest.Recover
 		cl.Conn.Pause()
 		return run, true
 	case cl.Flags&command.Postponed != 0, cl.Task != nil, cl.held.size > 0:
 		cl.Conn.Park()
 		return run, true
 	case cl.PinWait != nil: // only the engine can end the wait of its request
-		return g.First(in), !g.Alone()
+		return directRun{1, g.First(in)}, !g.Alone()
 	}
-	if run = g.Direct(in, &eng.View().Own); run.Requests == 0 {
+	run.requests, run.bytes = g.Direct(in, &eng.View().Own)
+	if run.requests == 0 {
 		return run, false
 	}
 	db, proto, noTouch := g.Choices()
 	if eng.KS.DB(db) == nil { // other nodes have more databases than this one
-		return proxy.Run{}, false
+		return directRun{}, false
 	}
 	cl.DB, cl.Proto = eng.KS.DB(db), proto
 	if cl.Flags &^= command.NoTouch; noTouch {
@@ -173,15 +207,15 @@ func (cl *Client) route(in []byte) (consumed, need int) {
 	return cl.guest.Serve(in)
 }
 
-// ran is called when the engine has consumed requests of a Run, has executed count of them, and has appended their replies to the loop's
+// ran is called when the engine has consumed requests of a run, has executed count of them, and has appended their replies to the loop's
 // output from a position on. If the node has sent a request away, ran holds the replies and returns true: the Guest gets them when the
 // log has the writes among the requests.
-func (cl *Client) ran(run proxy.Run, count int, requests []byte, from int) (held bool) {
+func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held bool) {
 	state, l := cl.state, cl.state.loop
-	cl.guest.Ran(run, count)
-	if count == run.Requests || !cl.guest.Recover(requests, l.Out[from:]) {
+	cl.guest.Ran(count)
+	if count == run.requests || !cl.guest.Recover(requests, l.Out[from:]) {
 		if state.f.safety.on() && cl.Task == nil {
-			cl.guest.Keep(run, requests)
+			cl.guest.Keep(requests)
 		}
 		return false
 	}
@@ -225,7 +259,7 @@ func (cl *Client) subscribed() bool {
 // tickLinks lets the proxy behind the plain port do its work. It returns the time until it has more, at most wait; a negative time
 // means no limit.
 func (f *Frontend) tickLinks(l *netloop.Loop, nowMono int64, wait time.Duration) time.Duration {
-	if next := f.links.Tick(l, nowMono); next >= 0 && (wait < 0 || next < wait) {
+	if next := f.proxy.Tick(l, nowMono); next >= 0 && (wait < 0 || next < wait) {
 		return next
 	}
 	return wait

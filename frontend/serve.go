@@ -4,7 +4,6 @@ import (
 	"kvorum/command"
 	"kvorum/engine"
 	"kvorum/netloop"
-	"kvorum/proxy"
 )
 
 // Serve executes the requests that have arrived, in steps that follow one another here. Where the place of a step matters,
@@ -13,8 +12,8 @@ import (
 func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, need int) {
 	cl, ok := c.Data.(*Client)
 	if !ok {
-		if proxy.IsLink(c) {
-			return h.f.links.Serve(l, c, in)
+		if h.f.ownedByProxy(c) {
+			return h.f.proxy.Serve(l, c, in)
 		}
 		return c.Data.(Outgoing).Heard(in), 0
 	}
@@ -26,16 +25,16 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if cl.Dialogue != nil || in[0] == tlsRecord && cl.beginsTLS(in) {
 		return h.f.hearOther(cl, in), 0
 	}
-	var run proxy.Run // the requests that the engine gets of a client of the plain port
+	var run directRun // the requests that the engine gets of a client of the plain port
 	whole := len(in)
 	if cl.guest != nil {
 		var waits bool
 		if run, waits = cl.direct(in); waits {
 			return 0, 0
-		} else if run.Requests == 0 {
+		} else if run.requests == 0 {
 			return cl.route(in)
 		}
-		in = in[:run.Bytes]
+		in = in[:run.bytes]
 	}
 	replica := cl.Flags&command.Replica != 0
 	if replica {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
@@ -16,9 +15,9 @@ import (
 //	client ─► Guest ─┬─ own keys ─► the server executes the requests directly
 //	                 └─ session ──► links to all masters, the node itself among them
 type Node struct {
-	proxy *Proxy
-	pool  *Pool
-	loops []nodeLoop // by netloop.Loop.ID
+	handler // gets the events of the connections for which Owns holds, and every Tick
+	pool    *Pool
+	loops   []nodeLoop // by netloop.Loop.ID
 
 	script func(name []byte) []byte // NodeOptions.Script
 }
@@ -59,7 +58,7 @@ const nodePool = "cluster-plain-port"
 func NewNode(o NodeOptions) *Node {
 	p := newProxy(o.Log, o.Commands, o.OutputMax/int64(len(o.Net.Loops())))
 	p.useLoops(o.Net)
-	n := &Node{proxy: p, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script}
+	n := &Node{handler: handler{p}, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script}
 	p.node = n
 	return n
 }
@@ -117,14 +116,11 @@ func (n *Node) selfLink(b *branch) *link {
 	return nl.self
 }
 
-// IsLink reports whether a connection of the event loops is one that a Node has made to a node.
-func IsLink(c *netloop.Conn) bool {
+// Owns reports whether a connection of the event loops is one that the Node has made to a node.
+func (*Node) Owns(c *netloop.Conn) bool {
 	_, is := c.Data.(*link)
 	return is
 }
-
-// Handler returns what has to get the events of the connections for which IsLink holds, and every Tick.
-func (n *Node) Handler() netloop.Handler { return handler{n.proxy} }
 
 // Stop is called before the event loops end: no further connections are made.
 func (n *Node) Stop() { n.proxy.end() }

@@ -22,7 +22,7 @@ import (
 // Host is the server's record of a client of the plain port. It is the Data of the client's connection.
 type Host interface {
 	// Guest returns what Welcome has returned; nil for a client of another port.
-	Guest() *Guest
+	Guest() any
 	// LogIn makes the client a user of the node, or returns the error. user is "" for AUTH with a password alone.
 	LogIn(user, password string) (refusal string)
 	// LogOut makes the client the user default, and reports whether this user needs no password.
@@ -37,7 +37,8 @@ type Host interface {
 type Guest struct {
 	session *session
 	late    *order.Link // not nil while the server owes replies to requests that Recover has taken
-	kept    []byte      // copy of the requests of the newest Run, if Keep has been called for it
+	kept    []byte      // copy of the requests of the newest run, if Keep has been called for it
+	writes  bool        // a request of the newest run may change data
 }
 
 // Welcome returns the Guest for a new connection, whose Data is its Host.
@@ -53,7 +54,7 @@ func sessionOf(c *netloop.Conn) *session {
 	case *session:
 		return d
 	case Host:
-		if g := d.Guest(); g != nil {
+		if g, ok := d.Guest().(*Guest); ok {
 			return g.session
 		}
 	}
@@ -99,44 +100,42 @@ func (g *Guest) Choices() (db int, proto uint8, noTouch bool) {
 	return int(kind.db), kind.proto, kind.noTouch
 }
 
-// Run is requests at the front of a client's input that the server executes directly.
-type Run struct {
-	Requests, Bytes int
-	writes          bool
-}
+// A run is the requests at the front of a client's input that the server executes directly.
 
 const (
 	runMin = 16 // requests for own keys that are executed directly although other requests follow them
-	// runBytesMax is the size in bytes of a Run of several requests. The server may destroy a very large request that it executes, so
-	// such a request must not share a Run with one that Recover has to read.
+	// runBytesMax is the size in bytes of a run of several requests. The server may destroy a very large request that it executes, so
+	// such a request must not share a run with one that Recover has to read.
 	runBytesMax = 64 << 10
 )
 
-// Direct returns the requests at the front of the input that the server may execute directly; there may be none. own has the slots that
+// Direct returns the number and the size of the requests of the next run; there may be none. own has the slots that
 // the node serves and that are not moving.
-func (g *Guest) Direct(in []byte, own *slot.Set) (run Run) {
+func (g *Guest) Direct(in []byte, own *slot.Set) (requests, bytes int) {
 	s := g.session
 	lp := s.loop
 	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfLink(s.branch) == nil {
-		return Run{}
+		return 0, 0
 	}
 	var parser resp.Parser
-	for run.Bytes < len(in) {
-		n, ok, _, _ := parser.Next(in[run.Bytes:], &lp.request, &lp.limits) // the session reports what is no request
-		if !ok || run.Requests > 0 && run.Bytes+n > runBytesMax {
+	writes := false
+	for bytes < len(in) {
+		n, ok, _, _ := parser.Next(in[bytes:], &lp.request, &lp.limits) // the session reports what is no request
+		if !ok || requests > 0 && bytes+n > runBytesMax {
 			break
 		}
 		args := lp.request.Args
 		r := s.branch.ruleOf(args)
 		if r == nil || lp.request.Inline || !lp.hasOwnKeys(r, args, own) {
-			if run.Requests < runMin {
-				return Run{}
+			if requests < runMin {
+				return 0, 0
 			}
 			break
 		}
-		run.Requests, run.Bytes, run.writes, s.last = run.Requests+1, run.Bytes+n, run.writes || !r.reads, r.id
+		requests, bytes, writes, s.last = requests+1, bytes+n, writes || !r.reads, r.id
 	}
-	return run
+	g.writes = writes
+	return requests, bytes
 }
 
 // completes reports whether the input has the end of the request that the session's parser has begun. The parser goes on where it has
@@ -172,24 +171,25 @@ func (lp *loop) hasOwnKeys(r *rule, args [][]byte, own *slot.Set) bool {
 	return own.Has(at)
 }
 
-// First returns the first request of the input as a Run, whatever its keys are. It is for a request of an earlier Run that the server
-// has begun and wants to get once more.
-func (g *Guest) First(in []byte) Run {
+// First makes the first request of the input a run, whatever its keys are, and returns its size. It is for a request of an earlier run
+// that the server has begun and wants to get once more.
+func (g *Guest) First(in []byte) (bytes int) {
 	var parser resp.Parser
 	lp := g.session.loop
 	n, _, _, _ := parser.Next(in, &lp.request, &lp.limits) // after an error the server gets all input, and finds the error too
 	if n == 0 {
 		n = len(in)
 	}
-	return Run{Requests: 1, Bytes: n, writes: true}
+	g.writes = true
+	return n
 }
 
-// Ran is told that the server has executed count requests of a Run.
-func (g *Guest) Ran(run Run, count int) {
+// Ran is told that the server has executed count requests of the newest run.
+func (g *Guest) Ran(count int) {
 	s := g.session
 	g.kept = g.kept[:0]
 	s.requests, s.seen = s.requests+uint64(count), s.loop.net.Now
-	if !run.writes {
+	if !g.writes {
 		return
 	}
 	if k, n := s.loop.proxy.node.selfLink(s.branch), len(s.wrote); k != nil && (n == 0 || s.wrote[n-1] != k) {
@@ -197,7 +197,7 @@ func (g *Guest) Ran(run Run, count int) {
 	}
 }
 
-// Recover looks at the replies to the requests of a Run that the server has consumed; the last reply may be missing. It reports whether
+// Recover looks at the replies to the requests of a run that the server has consumed; the last reply may be missing. It reports whether
 // the node has refused a request that may succeed later or elsewhere. The client must not get these replies then: they have to go to
 // Take, and so has the missing one.
 func (g *Guest) Recover(requests, replies []byte) bool {
@@ -211,14 +211,14 @@ func (g *Guest) Recover(requests, replies []byte) bool {
 	return refused
 }
 
-// Keep copies the requests of a Run that only reads, for Retry. The server has executed them, and has made all their replies.
-func (g *Guest) Keep(run Run, requests []byte) {
-	if !run.writes && len(requests) <= runBytesMax {
+// Keep copies the requests of the newest run if it only reads, for Retry. The server has executed them, and has made all their replies.
+func (g *Guest) Keep(requests []byte) {
+	if !g.writes && len(requests) <= runBytesMax {
 		g.kept = append(g.kept, requests...)
 	}
 }
 
-// Retry is told that the server withholds all replies to the newest Run, which has changed nothing. It reports whether the Guest has the
+// Retry is told that the server withholds all replies to the newest run, which has changed nothing. It reports whether the Guest has the
 // requests. The errors in place of the replies have to go to Take then, and the requests are sent again.
 func (g *Guest) Retry() bool {
 	if g.late == nil && len(g.kept) > 0 {

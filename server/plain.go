@@ -10,6 +10,8 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/frontend"
+	"kvorum/netloop"
 	"kvorum/process"
 	"kvorum/proxy"
 	"kvorum/rules/cluster"
@@ -39,7 +41,11 @@ func (s *Server) newPlainPort() *plainPort {
 	if s.cfg.Int("cluster-plain-port") == 0 {
 		return nil
 	}
-	p := &plainPort{s: s, node: s.front.OpenPlainPort(process.OutputLimit()), changed: make(chan struct{}, 1)}
+	node := proxy.NewNode(proxy.NodeOptions{
+		Net: s.front.EventLoops(), Commands: s.eng.Table, Log: s.log, OutputMax: process.OutputLimit(), Script: s.scriptSource,
+	})
+	s.front.OpenPlainPort(proxyPort{node})
+	p := &plainPort{s: s, node: node, changed: make(chan struct{}, 1)}
 	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
 		if !p.begun() {
 			return nil
@@ -47,6 +53,22 @@ func (s *Server) newPlainPort() *plainPort {
 		return p.configure()
 	})
 	return p
+}
+
+// proxyPort is a proxy.Node as a frontend.ProxyPort. Neither of the two packages imports the other.
+type proxyPort struct{ *proxy.Node }
+
+// Welcome implements frontend.ProxyPort.
+func (p proxyPort) Welcome(c *netloop.Conn) frontend.Guest { return p.Node.Welcome(c) }
+
+var _ proxy.Host = (*frontend.Client)(nil) // the proxy finds its Host by a type assertion, which would fail silently
+
+// scriptSource is proxy.NodeOptions.Script.
+func (s *Server) scriptSource(name []byte) []byte {
+	if script := s.eng.Scripts.Find(name); script != nil {
+		return []byte(script.Text)
+	}
+	return nil
 }
 
 func (p *plainPort) begun() bool {
@@ -72,7 +94,8 @@ func (p *plainPort) begin() error {
 // configure gives the proxy the present settings. The caller holds the lock of the configuration.
 func (p *plainPort) configure() error {
 	cfg := p.s.cfg
-	address, access := p.s.front.Sockets.NodeAccess()
+	address, encryption := p.s.front.Sockets.NodeAccess()
+	access := proxy.Access{TLS: encryption}
 	if address == "" {
 		return errors.New("cluster-plain-port needs the port for clients that the other nodes use: port, or tls-port with tls-cluster")
 	}

@@ -60,6 +60,10 @@ var layout = []room{
 	{folder: "netloop", zone: shell},
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
+	{folder: "persist", zone: shell},
+	{folder: "frontend", zone: shell},
+	{folder: "nodes", zone: shell},
+	// Of the data server only package server knows the proxy: frontend has the interface ProxyPort.
 	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client"}},
 	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
@@ -68,9 +72,6 @@ var layout = []room{
 	{folder: "proxy", zone: shell, sees: []string{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk",
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "acl", "tracking", "command", "client", "netloop"}},
-	{folder: "persist", zone: shell},
-	{folder: "frontend", zone: shell},
-	{folder: "nodes", zone: shell},
 	{folder: "server", zone: shell},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
