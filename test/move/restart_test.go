@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kvorum/internal/wait"
-	"kvorum/route/move"
+	"kvorum/proxy/move"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
