@@ -117,3 +117,12 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 	}
 	return c.Read()
 }
+
+// Call does what Do does, and returns an error reply as a *ReplyError.
+func (c *Conn) Call(words ...string) (resp.Value, error) {
+	v, err := c.Do(words...)
+	if err != nil {
+		return v, err
+	}
+	return v, ErrorOf(v)
+}

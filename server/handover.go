@@ -23,7 +23,7 @@ func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 	o := handover.Options{
 		Master: handingOver{sh.s}, Heard: &sh.s.heard, RunID: sh.s.runID,
 		User: sh.s.cfg.String("masteruser"), Password: sh.s.cfg.String("masterauth"),
-		Encrypt: sh.s.front.Sockets.EncryptLink,
+		TLS: sh.s.front.Sockets.LinkTLS,
 	}
 	sh.s.cfgMu.RUnlock()
 	if c := sh.s.cluster; c != nil {

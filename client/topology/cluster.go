@@ -291,7 +291,7 @@ func (m *member) setSource(s *source) {
 // askNodes asks a node what it knows. The ports in the reply are those for the kind of connection that asks, with or
 // without TLS.
 func askNodes(c *client.Conn) (nodes, error) {
-	v, err := do(c, "CLUSTER", "NODES")
+	v, err := c.Call("CLUSTER", "NODES")
 	if err != nil {
 		return nodes{}, err
 	}

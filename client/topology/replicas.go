@@ -227,7 +227,7 @@ func askState(c *client.Conn) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	if err := refusal(replies[0]); err != nil {
+	if err := client.ErrorOf(replies[0]); err != nil {
 		return state{}, err
 	}
 	info := client.ParseInfo(string(replies[0].Str))

@@ -141,7 +141,7 @@ func (r *report) read(name string, master, address resp.Value) error {
 		return nil
 	}
 	for _, v := range []resp.Value{master, address} {
-		if err := refusal(v); err != nil {
+		if err := client.ErrorOf(v); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,7 @@ func (r *report) readOthers(master, sentinels resp.Value, replicas []resp.Value)
 // askMembers returns for the name of each master of a Sentinel the addresses of the master and its replicas. Former
 // masters are among the replicas, even if they are down.
 func askMembers(c *client.Conn) (map[string][]string, error) {
-	masters, err := do(c, "SENTINEL", "MASTERS")
+	masters, err := c.Call("SENTINEL", "MASTERS")
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +252,7 @@ func listen(ctx context.Context, s *source, announced func()) (refused error) {
 	for ; err == nil && !v.IsError(); v, err = c.Read() {
 		announced()
 	}
-	return refusal(v)
+	return client.ErrorOf(v)
 }
 
 // fields returns a reply that has names and values in turn.

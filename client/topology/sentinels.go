@@ -336,7 +336,7 @@ func (all *sentinels) problem() string {
 
 // askRole returns the first word of the reply to ROLE.
 func askRole(c *client.Conn) (string, error) {
-	v, err := do(c, "ROLE")
+	v, err := c.Call("ROLE")
 	if err != nil || len(v.Elems) == 0 {
 		return "", err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"time"
 
 	"kvorum/base/logx"
@@ -53,7 +52,7 @@ func ask[T any](s *source, question func(*client.Conn) (T, error), answered func
 		}
 		reused := s.conn != nil
 		err := s.use(exchange)
-		if err != nil && reused && !isTimeout(err) { // servers close idle connections, and all of them in a failover
+		if err != nil && reused && !client.IsTimeout(err) { // servers close idle connections, and all of them in a failover
 			err = s.use(exchange)
 		}
 		s.f.post(func() {
@@ -147,35 +146,10 @@ func exchange(c *client.Conn, commands ...[]string) ([]resp.Value, error) {
 	return replies, nil
 }
 
-// do sends one command. An error reply becomes the error.
-func do(c *client.Conn, words ...string) (resp.Value, error) {
-	v, err := c.Do(words...)
-	if err != nil {
-		return v, err
-	}
-	return v, refusal(v)
-}
-
-// refusal returns an error with the text of an error reply, and nil for other replies.
-func refusal(v resp.Value) error {
-	if v.IsError() {
-		return errors.New(string(v.Str))
-	}
-	return nil
-}
-
-func isTimeout(err error) bool {
-	var e net.Error
-	return errors.As(err, &e) && e.Timeout()
-}
-
 // reason returns why a question has failed, in a few words.
 func reason(err error) string {
-	switch {
-	case isTimeout(err):
-		return "Connection timed out"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "Connection closed by the server"
 	}
-	return logx.Reason(err)
+	return client.Reason(err)
 }

@@ -12,8 +12,8 @@ package handover
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -56,9 +56,7 @@ type Options struct {
 	// Shard returns what is known of the other nodes of the shard if the server is a node of a cluster;
 	// otherwise Shard is nil.
 	Shard func() rules.Shard
-	// Encrypt encrypts a connection that was made to another server at host, or returns it as it is. After
-	// an error conn is closed. nil encrypts nothing.
-	Encrypt func(ctx context.Context, conn net.Conn, host string) (net.Conn, error)
+	TLS   func() *tls.Config // returns the settings for connections to other servers, or nil for plain ones; may be nil
 }
 
 // world is what the Core of a handover acts on.
@@ -215,26 +213,16 @@ func (w *world) ask(a rules.Ask) rules.Event {
 
 // login connects to a server, with the password if the server wants one, and returns its INFO.
 func (o *Options) login(ctx context.Context, address string) (*client.Conn, string, error) {
-	conn, err := client.Dial(ctx, net.Dialer{Timeout: askTimeout}, "", address, nil)
-	if err == nil && o.Encrypt != nil {
-		shaking, cancel := context.WithTimeout(ctx, askTimeout)
-		defer cancel()
-		host, _, _ := net.SplitHostPort(address) // Dial has accepted it
-		conn, err = o.Encrypt(shaking, conn, host)
+	d := client.Dialer{Timeout: askTimeout}
+	if o.TLS != nil {
+		d.TLS = o.TLS()
 	}
+	c, err := d.Dial(ctx, address)
 	if err != nil {
 		return nil, "", err
 	}
-	c := client.New(conn, askTimeout)
-	info, err := c.Do("INFO", "server")
-	if err == nil && strings.HasPrefix(info.Text(), "-NOAUTH") && o.Password != "" {
-		if _, err = c.Do(client.Login(o.User, o.Password)...); err == nil {
-			info, err = c.Do("INFO", "server")
-		}
-	}
-	if err == nil && info.IsError() {
-		err = errors.New(string(info.Str))
-	}
+	d.User, d.Password = o.User, o.Password // a Sentinel may need none, or have no such user
+	info, _, err := d.CallOrAuth(c, "INFO", "server")
 	if err != nil {
 		c.Close()
 		return nil, "", err

@@ -23,12 +23,7 @@ type standing struct {
 	linked  bool   // the server is a replica, and takes the link to its master for up
 }
 
-// refusedError is the answer of a server that does not allow the question.
-type refusedError string
-
-func (e refusedError) Error() string { return string(e) }
-
-const errNoHistory = refusedError("it does not report its replication ID")
+var errNoHistory = errors.New("it does not report its replication ID")
 
 // askStanding asks a master or a replica about its data. It gives up when ctx ends.
 func (r *Node) askStanding(ctx context.Context, host string, port int) (s standing, err error) {
@@ -53,22 +48,18 @@ func (r *Node) askInfo(ctx context.Context, host string, port int, section strin
 	other := client.New(conn, askTimeout)
 	wrongPassword := ""
 	if auth := cfg.Auth(); auth != nil {
-		reply, err := other.Do(auth...)
-		if err != nil {
+		_, err := other.Call(auth...)
+		if client.IsReply(err) { // a server that wants no password refuses AUTH, and answers INFO
+			wrongPassword = err.Error() + ", "
+		} else if err != nil {
 			return "", err
 		}
-		if reply.IsError() { // a server that wants no password refuses AUTH, and answers INFO
-			wrongPassword = string(reply.Str) + ", "
-		}
 	}
-	reply, err := other.Do("INFO", section)
-	switch {
-	case err != nil:
-		return "", err
-	case reply.IsError():
-		return "", refusedError(wrongPassword + string(reply.Str))
+	reply, err := other.Call("INFO", section)
+	if client.IsReply(err) {
+		return "", &client.ReplyError{Text: wrongPassword + err.Error()}
 	}
-	return string(reply.Str), nil
+	return string(reply.Str), err
 }
 
 func parseStanding(info string) (s standing, err error) {
@@ -103,8 +94,7 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 		s, err := r.askStanding(context.Background(), host, port)
 		answer := rules.Told{Name: name, ID: s.id, End: s.end, Linked: s.linked}
 		if err != nil {
-			var refused refusedError
-			answer.Reason, answer.Refused = logx.Reason(err), errors.As(err, &refused)
+			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)
 		}
 		told(answer)
 	})

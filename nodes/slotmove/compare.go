@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
 	"kvorum/resp"
@@ -38,9 +39,9 @@ func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
 	}
 	for id, slots := range owners {
 		kept, err := cl.compareWith(id, slots)
-		var refused refusal
+		var refused *client.ReplyError
 		switch {
-		case errors.As(err, &refused) && !isPassing(string(refused[1:])):
+		case errors.As(err, &refused) && !isPassing(refused.Text):
 			cl.m.Log.Warningf("The keys of slots %s stay here: node %s serves these slots, but does not say whether it has the keys: %s",
 				rules.Text(slots.Ranges()), id, err)
 		case err != nil:
@@ -144,7 +145,7 @@ func (l *targetConn) has(keys [][]byte) (there [][]byte, err error) {
 		case err != nil:
 			return nil, err
 		case v.IsError():
-			return nil, refusal("-" + string(v.Str))
+			return nil, refusal(string(v.Str))
 		case v.Int > 0:
 			there = append(there, key)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/data/keyspace"
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
@@ -75,8 +76,7 @@ func (x *outbound) do(job func() (rules.Event, error)) {
 
 // broken returns the event that says why a move cannot go on.
 func (x *outbound) broken(err error) rules.Event {
-	var refused refusal
-	return rules.Broken{Link: x.id, Reason: err.Error(), Refused: errors.As(err, &refused)}
+	return rules.Broken{Link: x.id, Reason: err.Error(), Refused: client.IsReply(err)}
 }
 
 // carryOut begins what the machine wants for this connection. The mutex is held.
@@ -183,7 +183,7 @@ func (x *outbound) checkDatabases(slots *slot.Set) error {
 	case err != nil:
 		return err
 	case !there:
-		return refusal("-ERR " + rules.ReasonNoDatabase(int64(db)))
+		return refusal("ERR " + rules.ReasonNoDatabase(int64(db)))
 	}
 	return x.to.request("SELECT", "0")
 }

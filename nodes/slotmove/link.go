@@ -33,10 +33,8 @@ type targetConn struct {
 	err   error         // why the connection has ended; valid when ended is closed
 }
 
-// refusal is an error reply.
-type refusal string
-
-func (r refusal) Error() string { return string(r) }
+// refusal returns an error reply with its minus sign, as Valkey's messages have it. It wraps a *client.ReplyError.
+func refusal(text string) error { return fmt.Errorf("-%w", &client.ReplyError{Text: text}) }
 
 // dial connects to a node and logs in. It calls loggingIn, if this is not nil, before it sends a password.
 func (m *Mover) dial(ctx context.Context, target bus.ID, loggingIn func()) (*targetConn, error) {
@@ -76,7 +74,7 @@ func (l *targetConn) status(words ...string) (string, error) {
 	case err != nil:
 		return "", errors.New(logx.Reason(err))
 	case v.IsError():
-		return "", refusal("-" + string(v.Str))
+		return "", refusal(string(v.Str))
 	}
 	return string(v.Str), nil
 }
@@ -90,15 +88,14 @@ func (l *targetConn) request(words ...string) error {
 // use selects a database, and reports whether the other node has it.
 func (l *targetConn) use(db int) (there bool, err error) {
 	err = l.request("SELECT", strconv.Itoa(db))
-	var refused refusal
-	if errors.As(err, &refused) && slices.Contains(noDatabase, refused) {
+	if client.IsReply(err) && slices.Contains(noDatabase, err.Error()) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
 // noDatabase are the replies to SELECT of nodes that do not have the database.
-var noDatabase = []refusal{command.ErrBadDB, command.ErrClusterSelect}
+var noDatabase = []string{command.ErrBadDB, command.ErrClusterSelect}
 
 // listen reads replies until the connection ends, and returns why. It calls answered for each answer to a message.
 func (l *targetConn) listen(answered func(text string)) error {
@@ -118,7 +115,7 @@ func (l *targetConn) read(in *bufio.Reader, answered func(text string)) error {
 		text := line[1 : len(line)-2]
 		switch line[0] {
 		case '-':
-			return refusal("-" + string(text))
+			return refusal(string(text))
 		case '+':
 			if string(text) != "OK" && string(text) != "QUEUED" {
 				answered(string(text))

@@ -56,7 +56,7 @@ type errReply string
 func (e errReply) Error() string { return string(e) }
 
 func isConnectError(err error) bool {
-	var e *link.ConnectError
+	var e *client.ConnectError
 	return errors.As(err, &e)
 }
 

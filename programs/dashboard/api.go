@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/reach"
@@ -102,9 +103,9 @@ func answer(w http.ResponseWriter, result any, err error) {
 	if err != nil {
 		says := text.Of(err)
 		switch status = http.StatusBadRequest; {
-		case says.Key == errLogin.Key, reach.Refused(err, "NOAUTH"):
+		case says.Key == errLogin.Key, client.IsReply(err, "NOAUTH"):
 			status, says = http.StatusUnauthorized, errLogin
-		case reach.Refused(err, "NOPERM", "WRONGPASS"):
+		case client.IsReply(err, "NOPERM", "WRONGPASS"):
 			status = http.StatusForbidden
 		case errors.As(err, new(*reach.Silence)):
 			status = http.StatusConflict // proxies replace the answers that have a status from 500 on

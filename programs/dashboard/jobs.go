@@ -153,7 +153,7 @@ func (d *Dashboard) run(asking context.Context, who *person, r struct{ ID string
 	}
 	delete(js.offers, r.ID)
 	ctx, stop := context.WithCancel(d.ctx)
-	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name())}, loggedIn: who.login.On, stop: stop, ended: make(chan struct{})}
+	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name())}, loggedIn: who.login.Authenticates(), stop: stop, ended: make(chan struct{})}
 	js.newest = j
 	go func() {
 		defer close(j.ended)
@@ -174,7 +174,7 @@ func (d *Dashboard) run(asking context.Context, who *person, r struct{ ID string
 // job tells how far the newest action is, to the user who has begun it, and stops it if that is wanted.
 func (d *Dashboard) job(_ context.Context, who *person, r struct{ Stop bool }) (any, error) {
 	j := d.jobs.last()
-	if j == nil || j.User != text.Line(who.name()) || j.loggedIn && !who.login.On {
+	if j == nil || j.User != text.Line(who.name()) || j.loggedIn && !who.login.Authenticates() {
 		return nil, text.Say("error.job")
 	}
 	if r.Stop {

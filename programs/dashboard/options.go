@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"kvorum/base/usage"
+	"kvorum/client"
 	"kvorum/process"
 	"kvorum/programs/cli/link"
 	"kvorum/programs/dashboard/reach"
@@ -107,7 +108,7 @@ func parse(args []string) (*commandLine, error) {
 	case !c.security.On && c.security != link.Security{}:
 		return nil, errors.New("the options for encrypted connections to servers need --tls")
 	}
-	own := reach.Login{User: c.user, Password: c.password, On: c.password != ""}
+	own := client.Dialer{User: c.user, Password: c.password}
 	if c.security.On {
 		if own.TLS, err = c.security.Config(); err != nil {
 			return nil, err
@@ -118,7 +119,7 @@ func parse(args []string) (*commandLine, error) {
 	}
 	c.Survey = survey.Options{Name: c.Survey.Name, Seeds: c.Survey.Seeds, Login: own, SentinelLogin: own}
 	if c.sentinelPassword != "" {
-		c.Survey.SentinelLogin = reach.Login{User: c.sentinelUser, Password: c.sentinelPassword, On: true, TLS: own.TLS}
+		c.Survey.SentinelLogin = client.Dialer{User: c.sentinelUser, Password: c.sentinelPassword, Auth: client.AuthAlways, TLS: own.TLS}
 	}
 	return c, nil
 }

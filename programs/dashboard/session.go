@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -31,8 +32,8 @@ const (
 
 // person is the sender of a request.
 type person struct {
-	login reach.Login // without a login the servers decide what their default user may do
-	from  string      // address of the browser or the proxy
+	login client.Dialer // without a login the servers decide what their default user may do
+	from  string        // address of the browser or the proxy
 	token string
 }
 
@@ -40,7 +41,7 @@ func (p *person) name() string { return cmp.Or(p.login.User, "default") }
 
 // session is a login. The password is kept, in memory only, because each request needs it at the servers.
 type session struct {
-	login      reach.Login
+	login      client.Dialer
 	began      time.Time
 	verifiedAt time.Time // when a server was last asked about the login
 }
@@ -53,7 +54,7 @@ type sessions struct {
 	all map[[sha256.Size]byte]*session
 }
 
-func (s *sessions) begin(login reach.Login) (token string) {
+func (s *sessions) begin(login client.Dialer) (token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all == nil {
@@ -69,12 +70,12 @@ func (s *sessions) begin(login reach.Login) (token string) {
 }
 
 // find returns the login of a token. Once in verifyEvery, due tells one caller to ask a server about the login.
-func (s *sessions) find(token string) (login reach.Login, due, ok bool) {
+func (s *sessions) find(token string) (login client.Dialer, due, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := s.all[sha256.Sum256([]byte(token))]
 	if found == nil || time.Since(found.began) > sessionAge {
-		return reach.Login{}, false, false
+		return client.Dialer{}, false, false
 	}
 	if due = time.Since(found.verifiedAt) > verifyEvery; due {
 		found.verifiedAt = time.Now()
@@ -90,7 +91,7 @@ func (s *sessions) end(token string) {
 
 // stranger returns the sender of a request as somebody without a login.
 func (d *Dashboard) stranger(r *http.Request) *person {
-	p := &person{login: reach.Login{TLS: d.options.Survey.Login.TLS, Name: userConnName}, from: r.RemoteAddr}
+	p := &person{login: client.Dialer{TLS: d.options.Survey.Login.TLS, Name: userConnName}, from: r.RemoteAddr}
 	if forwarded := r.Header.Get("X-Forwarded-For"); forwarded != "" && d.public != nil {
 		p.from += " for " + text.Line(text.Head(forwarded, 200))
 	}
@@ -119,7 +120,7 @@ func (d *Dashboard) identify(r *http.Request) (*person, error) {
 }
 
 // isWrongPassword reports whether a login was rejected. A proxy with redis_auth answers as twemproxy does.
-func isWrongPassword(err error) bool { return reach.Refused(err, "WRONGPASS", "ERR invalid password") }
+func isWrongPassword(err error) bool { return client.IsReply(err, "WRONGPASS", "ERR invalid password") }
 
 type credentials struct {
 	User     string `json:"user"`
@@ -135,7 +136,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 		return nil, r.Context().Err()
 	}
 	who := d.stranger(r)
-	who.login.User, who.login.Password, who.login.On = cmp.Or(text.Head(c.User, 200), "default"), c.Password, true
+	who.login.User, who.login.Password, who.login.Auth = cmp.Or(text.Head(c.User, 200), "default"), c.Password, client.AuthAlways
 	err := d.verify(r.Context(), who.login)
 	if err == nil && d.requiresLogin() {
 		// A user without a password accepts any. It is meant for a closed network, which the page would open.
@@ -153,8 +154,8 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 		if isWrongPassword(err) {
 			return nil, text.Say("error.password")
 		}
-		if refusal, ok := errors.AsType[*reach.Refusal](err); ok {
-			return nil, errors.New(refusal.Reply) // somebody without a login is told no addresses
+		if refusal, ok := errors.AsType[*client.ReplyError](err); ok {
+			return nil, errors.New(refusal.Text) // somebody without a login is told no addresses
 		}
 		return nil, err
 	}
@@ -165,7 +166,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 }
 
 // verify asks a server with data whether it accepts a login; Sentinels only if no such server answers.
-func (d *Dashboard) verify(ctx context.Context, login reach.Login) error {
+func (d *Dashboard) verify(ctx context.Context, login client.Dialer) error {
 	login.Name = "" // the connection is closed after AUTH
 	p, _ := d.survey.Picture()
 	servers := p.Where(func(n *survey.Node) bool { return n.State != survey.Silent })
@@ -177,7 +178,7 @@ func (d *Dashboard) verify(ctx context.Context, login reach.Login) error {
 		if c, err = reach.Dial(ctx, n.Address, login); err == nil {
 			c.Close()
 		}
-		if err == nil || reach.Refused(err) {
+		if err == nil || client.IsReply(err) {
 			return err
 		}
 	}

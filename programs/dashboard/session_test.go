@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 )
 
@@ -62,7 +61,7 @@ func TestLoginEndsWhenTheServersNoLongerAcceptIt(t *testing.T) {
 	d := startWithRefusal(t, "WRONGPASS")
 	for password, want := range map[string]error{"right": nil, "revoked": errLogin} {
 		r := httptest.NewRequest(http.MethodPost, "/api/history", nil)
-		r.Header.Set(sessionHeader, d.sessions.begin(reach.Login{User: "ada", Password: password, On: true}))
+		r.Header.Set(sessionHeader, d.sessions.begin(client.Dialer{User: "ada", Password: password, Auth: client.AuthAlways}))
 		for _, s := range d.sessions.all {
 			s.verifiedAt = s.verifiedAt.Add(-2 * verifyEvery)
 		}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/programs/manager"
-	"kvorum/programs/manager/wire"
 )
 
 // resizing is one call of Resize.
@@ -68,7 +68,7 @@ func (r *resizing) recall(s *survey) error {
 		return nil
 	}
 	found, err := askForUnevenKey(s, "EXISTS", unevenKey)
-	var refusal *wire.ReplyError
+	var refusal *client.ReplyError
 	switch {
 	case errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, "ASK "): // the slot of the key is still moving
 		r.uneven = true
@@ -284,12 +284,9 @@ func (r *resizing) removeLeaving(s *survey, staying []*member) error {
 // manage runs a command of kvorum cluster. It returns errChanged if the command succeeds.
 func (r *resizing) manage(words ...string) error {
 	r.Log.Noticef("kvorum cluster %s", strings.Join(words, " "))
-	login := wire.Login{User: r.Access.User, Password: r.Access.Password, On: r.Access.Password != ""}
-	if t := r.Access.TLS; t != nil {
-		var err error
-		if login.TLS, err = t.Config(); err != nil {
-			return err
-		}
+	login, err := r.Access.Dialer()
+	if err != nil {
+		return err
 	}
 	if !manager.Run(context.Background(), append(words, "--yes", "--resume"), login, os.Stdout) {
 		time.Sleep(time.Second) // the command prints much, and what it lacks seldom comes sooner

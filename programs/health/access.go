@@ -11,7 +11,6 @@ import (
 	"kvorum/certs"
 	"kvorum/client"
 	"kvorum/config"
-	"kvorum/programs/cli/link"
 	"kvorum/programs/manager/wire"
 )
 
@@ -42,35 +41,23 @@ func AccessOf(cfg *config.Config) Access {
 	return a
 }
 
-// Dial connects to the server on a host and logs in. With port 0, host is the path of a Unix socket.
-// Errors: *wire.ReplyError if the server refuses the login. A server that needs no password is no error.
-func (a Access) Dial(host string) (*wire.Conn, error) {
-	to := link.Target{Host: host, Port: a.Port, Timeout: answerMax}
-	c := &wire.Conn{Address: client.Address(host, a.Port)}
-	if a.Port == 0 {
-		to.Socket, c.Address = host, host
-	}
-	var err error
+// Dialer returns the settings for one connection. A server that needs no password is no error.
+func (a Access) Dialer() (d client.Dialer, err error) {
+	d = client.Dialer{User: a.User, Password: a.Password, Auth: client.AuthOptional, Timeout: answerMax}
 	if a.TLS != nil {
-		if to.TLS, err = a.TLS.Config(); err != nil {
-			return nil, err
-		}
+		d.TLS, err = a.TLS.Config()
 	}
-	conn, err := to.Connect()
+	return d, err
+}
+
+// Dial connects to the server on a host and authenticates. With port 0, host is the path of a Unix socket.
+// Errors: *client.ReplyError if the server refuses the password.
+func (a Access) Dial(host string) (*wire.Conn, error) {
+	d, err := a.Dialer()
 	if err != nil {
 		return nil, err
 	}
-	c.Conn = client.New(conn, answerMax)
-	if a.Password == "" {
-		return c, nil
-	}
-	_, err = c.Do(client.Login(a.User, a.Password)...)
-	var reply *wire.ReplyError
-	if err != nil && !(errors.As(err, &reply) && strings.Contains(reply.Text, "without any password configured")) {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
+	return wire.Dial(host, a.Port, d)
 }
 
 // NoteVariable is the variable that names the file of the Note. The container image sets it.

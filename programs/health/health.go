@@ -20,7 +20,6 @@ import (
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/programs/cli/link"
-	"kvorum/programs/manager/wire"
 )
 
 // options are the command line.
@@ -137,7 +136,7 @@ func (n Note) live() (remark string, err error) {
 		defer c.Close()
 		_, err = c.Do("PING")
 	}
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	switch {
 	case errors.As(err, &reply):
 		return reply.Text, nil
@@ -164,7 +163,7 @@ func (n Note) ready() (remark string, err error) {
 	}
 	defer c.Close()
 	text, err := c.Text("INFO", "default")
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	if errors.As(err, &reply) && (strings.HasPrefix(reply.Text, "NOAUTH") || strings.HasPrefix(reply.Text, "NOPERM") ||
 		strings.HasPrefix(reply.Text, "ERR unknown command")) {
 		return "the server answers, and tells no more: " + reply.Text, nil

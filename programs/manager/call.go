@@ -1,10 +1,12 @@
 package manager
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"kvorum/client"
 	"kvorum/resp"
 )
 
@@ -94,7 +96,7 @@ func (s *session) setTimeout(words []string) error {
 		}
 		if err != nil {
 			text := err.Error()
-			if reply, ok := err.(*replyError); ok {
+			if reply, ok := errors.AsType[*client.ReplyError](err); ok {
 				text = reply.Text
 			}
 			s.bad("ERR setting node-timeout for %s: %s\n", n.address(), text)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 )
 
 // del-node makes all nodes forget one of them, and resets that one. Both steps can lose data: a reset empties a replica, and a source
@@ -208,7 +209,7 @@ func (s *session) remove(gone *node) error {
 			master.replicas++
 		}
 		_, err := n.do("CLUSTER", "FORGET", gone.ID)
-		var reply *replyError
+		var reply *client.ReplyError
 		if err != nil && !(errors.As(err, &reply) && strings.HasPrefix(reply.Text, unknownNode)) {
 			return err
 		}

@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
+	"kvorum/programs/manager/wire"
 )
 
 // fix is the command of this name: it checks the cluster and repairs what it finds. A dry run goes the same way
@@ -492,7 +494,7 @@ func (n *node) tryOwn(set *slot.Set, closeThem bool) error {
 	}
 	for i := range v.Elems {
 		if v.Elems[i].IsError() {
-			return &replyError{Address: n.address(), Text: string(v.Elems[i].Str)}
+			return wire.Replied(n.address(), string(v.Elems[i].Str))
 		}
 	}
 	return nil
@@ -505,8 +507,7 @@ func (n *node) disown(number int) error {
 		return nil
 	}
 	_, err := n.do("CLUSTER", "DELSLOTS", strconv.Itoa(number))
-	var reply *replyError
-	if !errors.As(err, &reply) {
+	if !client.IsReply(err) {
 		return err
 	}
 	if served, errServes := n.serves(number); errServes != nil || served {

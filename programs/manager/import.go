@@ -183,7 +183,7 @@ func (s *session) importServers(job *ingest.Job) error {
 	}
 	var source *node
 	if s.fromMaster != "" {
-		sentinels := wire.Login{User: s.sentinelUser, Password: s.sentinelPassword, On: s.sentinelPassword != "", TLS: login.TLS}
+		sentinels := client.Dialer{User: s.sentinelUser, Password: s.sentinelPassword, TLS: login.TLS}
 		source, err = askSentinels(strings.Split(s.fromSentinels, ","), sentinels, s.fromMaster)
 	} else if source, err = parseAddress(s.from); err != nil {
 		err = usageError("[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
@@ -238,13 +238,13 @@ func (s *session) announceServers(job *ingest.Job) error {
 }
 
 // sourceLogin returns how the imported server lets somebody in.
-func (s *session) sourceLogin() (l wire.Login, err error) {
+func (s *session) sourceLogin() (l client.Dialer, err error) {
 	if s.fromAsk {
 		if s.fromPassword, err = s.askPassword("Please input import source node password: "); err != nil {
 			return l, err
 		}
 	}
-	l = wire.Login{User: s.fromUser, Password: s.fromPassword, On: s.fromPassword != ""}
+	l = client.Dialer{User: s.fromUser, Password: s.fromPassword}
 	if s.fromTLS {
 		l.TLS, err = s.security.Config()
 	}
@@ -252,7 +252,7 @@ func (s *session) sourceLogin() (l wire.Login, err error) {
 }
 
 // askSentinels asks Sentinels for the address of a master, one after the other until one knows it.
-func askSentinels(addresses []string, login wire.Login, master string) (*node, error) {
+func askSentinels(addresses []string, login client.Dialer, master string) (*node, error) {
 	var reasons []string
 	for _, address := range addresses {
 		sentinel, err := parseAddress(strings.TrimSpace(address))
@@ -276,7 +276,7 @@ func askSentinels(addresses []string, login wire.Login, master string) (*node, e
 }
 
 // sourceCluster makes all masters of a cluster the sources of an import.
-func (s *session) sourceCluster(job *ingest.Job, first *node, login wire.Login) error {
+func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Dialer) error {
 	lines, err := first.view()
 	if err != nil {
 		return err

@@ -114,7 +114,7 @@ func (n *node) serving() bool {
 func (s *session) copyFunctions(from, to *node) error {
 	s.step(">>> Getting functions from cluster\n")
 	functions, err := from.text("FUNCTION", "DUMP")
-	if reply, ok := err.(*replyError); ok {
+	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
 		s.step(">>> Failed retrieving Functions from the cluster, skip this step as Redis version do not support function command (error = '%s')\n", reply.Text)
 		return nil
 	}

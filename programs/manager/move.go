@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/data/rdb"
 	"kvorum/programs/manager/wire"
@@ -197,7 +198,7 @@ func (p *pair) assign(slots []int) error {
 	if err := p.to.setSlots(slots, "NODE", p.to.ID); err != nil {
 		return err
 	}
-	var reply *replyError
+	var reply *client.ReplyError
 	if err := p.from.setSlots(slots, "NODE", p.to.ID); err != nil && !(errors.As(err, &reply) && strings.HasPrefix(reply.Text, onlyMasters)) {
 		return err
 	}
@@ -265,7 +266,7 @@ const clusterDown = "CLUSTERDOWN"
 // passes.
 func patiently(send func() error) error {
 	err := send()
-	var reply *replyError
+	var reply *client.ReplyError
 	for end := time.Now().Add(downMost); errors.As(err, &reply) && strings.Contains(reply.Text, clusterDown) && time.Now().Before(end); {
 		time.Sleep(downPause)
 		err = send()
@@ -276,7 +277,7 @@ func patiently(send func() error) error {
 // migrate moves keys, and returns them. It deals with keys that the target has already.
 func (p *pair) migrate(slot int, keys []string) ([]string, error) {
 	err := patiently(func() error { return p.send(keys, false) })
-	var reply *replyError
+	var reply *client.ReplyError
 	if !errors.As(err, &reply) {
 		return keys, err
 	}
@@ -386,8 +387,7 @@ func (p *pair) differing(keys []string, read func(n *node, keys []string) ([]str
 func (p *pair) compare(keys []string) error {
 	p.s.warn("*** Checking key values on both nodes...\n")
 	differ, err := p.differing(keys, (*node).digests, func(a, b string) bool { return a == b || a == noDigest || b == noDigest })
-	var reply *replyError
-	if errors.As(err, &reply) { // servers allow DEBUG only if their configuration says so
+	if client.IsReply(err) { // servers allow DEBUG only if their configuration says so
 		var c rdb.Comparer
 		differ, err = p.differing(keys, (*node).dumps, func(a, b string) bool { return a == "" || b == "" || c.Same([]byte(a), []byte(b)) })
 	}

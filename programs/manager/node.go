@@ -26,9 +26,6 @@ type node struct {
 // address is the HOST:PORT of messages.
 func (n *node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 
-// replyError is an error reply of a node.
-type replyError = wire.ReplyError
-
 // connect opens the connection and logs in.
 func (n *node) connect(o *options) (err error) {
 	n.dry = o.dryRun
@@ -38,7 +35,7 @@ func (n *node) connect(o *options) (err error) {
 
 func (n *node) close() { n.conn.Close() }
 
-// do sends a command. An error reply becomes a *replyError.
+// do sends a command. An error reply becomes a *client.ReplyError.
 func (n *node) do(words ...string) (resp.Value, error) { return n.conn.Do(words...) }
 
 // failed returns what is wrong with a reply.
@@ -54,7 +51,7 @@ func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
 func (n *node) view() ([]nodetable.Node, error) {
 	text, err := n.text("CLUSTER", "NODES")
 	if err != nil {
-		if !errors.As(err, new(*replyError)) {
+		if !client.IsReply(err) {
 			n.close() // a late reply must not be taken for that to the next question
 		}
 		return nil, err
@@ -87,7 +84,7 @@ func (n *node) load() (others []nodetable.Node, err error) {
 // checkIsCluster returns an error unless the node is in cluster mode.
 func (n *node) checkIsCluster() error {
 	enabled, err := n.info("cluster_enabled")
-	var reply *replyError
+	var reply *client.ReplyError
 	if errors.As(err, &reply) {
 		return fmt.Errorf("[ERR] Node %s %s", n.address(), reply.Text)
 	}
@@ -186,8 +183,7 @@ func (n *node) lacks(databases []int) (missing []int, err error) {
 			continue
 		}
 		_, err := n.do("SELECT", strconv.Itoa(database))
-		var reply *replyError
-		if errors.As(err, &reply) {
+		if client.IsReply(err) {
 			missing = append(missing, database)
 			continue
 		}

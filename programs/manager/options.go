@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/client"
 	"kvorum/programs/cli/link"
-	"kvorum/programs/manager/wire"
 )
 
 // options are the options of all commands.
@@ -66,8 +66,12 @@ const (
 )
 
 // nodeLogin returns how the nodes of the cluster let somebody in.
-func (o *options) nodeLogin() wire.Login {
-	return wire.Login{User: o.user, Password: o.password, On: o.login, TLS: o.tls, Name: o.connName}
+func (o *options) nodeLogin() client.Dialer {
+	d := client.Dialer{User: o.user, Password: o.password, TLS: o.tls, Name: o.connName}
+	if o.login {
+		d.Auth = client.AuthAlways
+	}
+	return d
 }
 
 // option is an option and what it does.

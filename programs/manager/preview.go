@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"kvorum/base/slot"
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 )
 
 // ChangeKind says what happens to the slots of a Change.
@@ -28,7 +28,7 @@ type Change struct {
 }
 
 // Preview does what Run does with --dry-run, and also returns the changes of slots that the command would make, in their order.
-func Preview(ctx context.Context, args []string, login wire.Login, out io.Writer) (changes []Change, ok bool) {
+func Preview(ctx context.Context, args []string, login client.Dialer, out io.Writer) (changes []Change, ok bool) {
 	s, ok := runEmbedded(ctx, append(slices.Clone(args), "--dry-run"), login, out)
 	return s.foreseen, ok
 }

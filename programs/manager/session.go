@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -60,13 +61,12 @@ func parseAddress(words ...string) (*node, error) {
 // report prints an error in the way that redis-cli does: what nodes say goes to standard output, mistakes of
 // the command line and failed connections to standard error.
 func (s *session) report(err error) {
-	var reply *replyError
 	var usage usageError
 	switch {
 	case errors.Is(err, errFailed):
 	case errors.As(err, &usage):
 		fmt.Fprintln(s.errOut, err)
-	case errors.As(err, &reply), strings.HasPrefix(err.Error(), "[ERR]"), strings.HasPrefix(err.Error(), "***"):
+	case client.IsReply(err), strings.HasPrefix(err.Error(), "[ERR]"), strings.HasPrefix(err.Error(), "***"):
 		s.bad("%s\n", err)
 	default:
 		fmt.Fprintln(s.errOut, err)

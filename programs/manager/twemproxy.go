@@ -8,8 +8,8 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/certs"
+	"kvorum/client"
 	"kvorum/programs/manager/ingest"
-	"kvorum/programs/manager/wire"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 	"kvorum/proxy/pools"
@@ -30,8 +30,8 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !login.On {
-		login.User, login.Password, login.On = given.RedisUser, given.RedisAuth, given.RedisAuth != ""
+	if !login.Authenticates() {
+		login.User, login.Password = given.RedisUser, given.RedisAuth
 	}
 	if t := given.ServerTLS; given.EncryptServers && login.TLS == nil {
 		if login.TLS, err = (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config(); err != nil {
@@ -93,11 +93,11 @@ func (s *session) readPool() (*pools.Pool, error) {
 }
 
 // mastersOf returns the masters that a pool has now, in the order of its file.
-func mastersOf(p *pools.Pool, login wire.Login) (all []*ingest.Server, err error) {
+func mastersOf(p *pools.Pool, login client.Dialer) (all []*ingest.Server, err error) {
 	for _, server := range p.Servers {
 		m := &ingest.Server{Name: server.Name, Host: server.Host, Port: server.Port, Login: login}
 		if p.Sentinels != nil {
-			sentinels := wire.Login{User: p.SentinelUser, Password: p.SentinelAuth, On: p.SentinelAuth != "", TLS: login.TLS}
+			sentinels := client.Dialer{User: p.SentinelUser, Password: p.SentinelAuth, TLS: login.TLS}
 			n, err := askSentinels(p.Sentinels, sentinels, server.Name)
 			if err != nil {
 				return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/rules/slotmove"
 )
 
@@ -148,7 +149,7 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 	words := append([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, slotmove.Words(ranges)...)
 	_, err := p.from.do(append(words, "NODE", p.to.ID)...)
-	var reply *replyError
+	var reply *client.ReplyError
 	if errors.As(err, &reply) {
 		return refused(reply.Text)
 	}

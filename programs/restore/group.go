@@ -281,7 +281,7 @@ func withServer(cfg *config.Config, use func(*wire.Conn) error) (err error) {
 		}
 		own.User, own.Password = login[0], login[1]
 		err = withConn(own, use)
-		if !errors.As(err, new(*wire.ReplyError)) {
+		if !client.IsReply(err) {
 			break
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"syscall"
@@ -47,47 +46,33 @@ func (l *healthConn) ask(port int, words ...string) (string, error) {
 // do returns a reply that is no error.
 func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 	if l.conn == nil {
-		d := net.Dialer{Timeout: answerMost}
-		c, err := client.Dial(context.Background(), d, "", client.Address(host, port), nil)
-		if err == nil && l.trust != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), answerMost)
-			defer cancel()
-			c, err = client.Encrypt(ctx, c, l.trust, host)
-		}
+		c, err := client.Dialer{TLS: l.trust, Timeout: answerMost}.Dial(context.Background(), client.Address(host, port))
 		if err != nil {
 			return resp.Value{}, err
 		}
-		l.conn = client.New(c, answerMost)
-		if _, err := l.send(client.SetName(client.UpName)); err != nil { // after an error reply the connection has no name
-			l.close()
+		l.conn = c
+		_, err = l.send(client.SetName(client.UpName))
+		if err != nil && !client.IsReply(err) { // after an error reply the connection has no name
 			return resp.Value{}, err
 		}
 	}
-	v, err := l.send(words)
-	if err != nil {
-		l.close()
-		return resp.Value{}, err
-	}
-	if v.IsError() {
-		return resp.Value{}, fmt.Errorf("%s", v.Str)
-	}
-	return v, nil
+	return l.send(words)
 }
 
-// send returns the reply to a command, and authenticates first if the node asks for it.
+// send returns the reply to a command, and authenticates first if the node asks for it. It closes a connection that has failed.
 func (l *healthConn) send(words []string) (resp.Value, error) {
-	v, err := l.conn.Do(words...)
-	if err == nil && l.password != "" && v.IsError() && strings.HasPrefix(string(v.Str), "NOAUTH") {
-		v, err = l.conn.Do(client.Login("", l.password)...)
-		if err == nil && !v.IsError() {
-			l.admitted, l.accepted = true, l.password
-			v, err = l.conn.Do(words...)
-		}
+	v, authenticated, err := client.Dialer{Password: l.password}.CallOrAuth(l.conn, words...)
+	if authenticated {
+		l.accepted = l.password
 	}
-	if err == nil && !v.IsError() {
-		l.admitted = true
+	l.admitted = l.admitted || authenticated || err == nil
+	if err == nil {
+		return v, nil
 	}
-	return v, err
+	if !client.IsReply(err) {
+		l.close()
+	}
+	return resp.Value{}, err
 }
 
 // The troubles of a node that says nothing about itself.

@@ -79,7 +79,7 @@ func (r *run) startPage(port string) error {
 	if !agreed {
 		remark = "   (the servers' passwords differ, so it monitors only those without one)"
 	} else if password != "" && r.requiresAuth() {
-		o.RequireLogin, o.Survey.Login.Password, o.Survey.Login.On = true, password, true
+		o.RequireLogin, o.Survey.Login.Password, o.Survey.Login.Auth = true, password, client.AuthAlways
 		remark = "   (log in with the servers' password)"
 	}
 	started, err := dashboard.Start(o)

@@ -1,9 +1,9 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -15,27 +15,8 @@ import (
 	"kvorum/resp"
 )
 
-// keepAlive is the interval of probes that find out that a server has vanished. It is short because
-// some firewalls forget quiet connections soon.
-const keepAlive = 15 * time.Second
-
 // patience is the time limit of sending, long enough never to be reached by a server that lives.
 const patience = 365 * 24 * time.Hour
-
-// ConnectError says that there is no connection.
-type ConnectError struct {
-	Address   string
-	Reason    string // in the words of the system
-	Handshake bool   // the server was there, yet the connection could not be encrypted
-}
-
-// Error returns the message of redis-cli.
-func (e *ConnectError) Error() string {
-	if e.Handshake {
-		return "Could not negotiate a TLS connection: " + e.Reason
-	}
-	return fmt.Sprintf("Could not connect to Redis at %s: %s", e.Address, e.Reason)
-}
 
 // LoginError says that a connected server has refused a part of the login. The connection can be
 // used nevertheless.
@@ -47,34 +28,15 @@ type LoginError struct {
 // Error returns the message of redis-cli.
 func (e *LoginError) Error() string { return e.Command + " failed: " + e.Reply }
 
-// Connect opens a connection without logging in. Errors are *ConnectError.
+// Connect opens a connection without logging in. Errors are *client.ConnectError.
 func (t *Target) Connect() (net.Conn, error) {
-	network, address := "unix", t.Socket
-	if t.Socket == "" {
-		network, address = "tcp", client.Address(t.Host, t.Port)
-		if t.Network != "" {
-			network = t.Network
-		}
+	d, address := client.Dialer{Network: cmp.Or(t.Network, "tcp"), TLS: t.TLS, Timeout: t.Timeout}, client.Address(t.Host, t.Port)
+	if t.Socket != "" {
+		d.Network, address = "unix", t.Socket
 	}
-	d := net.Dialer{Timeout: t.Timeout, KeepAlive: keepAlive}
-	conn, err := d.DialContext(context.Background(), network, address)
+	conn, err := d.Connect(context.Background(), address)
 	if err != nil {
-		return nil, &ConnectError{Address: t.shownAddress(), Reason: dialReason(err)}
-	}
-	if t.TLS == nil {
-		return conn, nil
-	}
-	ctx, name := context.Background(), t.Host
-	if t.Timeout > 0 {
-		limited, cancel := context.WithTimeout(ctx, t.Timeout)
-		defer cancel()
-		ctx = limited
-	}
-	if t.TLS.ServerName != "" {
-		name = t.TLS.ServerName
-	}
-	if conn, err = client.Encrypt(ctx, conn, t.TLS, name); err != nil {
-		return nil, &ConnectError{Address: t.shownAddress(), Reason: logx.Reason(err), Handshake: true}
+		return nil, &client.ConnectError{Address: t.shownAddress(), Err: err}
 	}
 	return conn, nil
 }
@@ -105,18 +67,6 @@ func (t *Target) shownAddress() string {
 		return t.Socket
 	}
 	return t.Host + ":" + strconv.Itoa(t.Port)
-}
-
-func dialReason(err error) string {
-	var lookup *net.DNSError
-	var late net.Error
-	switch {
-	case errors.As(err, &lookup):
-		return client.ErrNoName.Error()
-	case errors.As(err, &late) && late.Timeout():
-		return "Connection timed out"
-	}
-	return logx.Reason(err)
 }
 
 // Dial connects and logs in: AUTH, SELECT and HELLO as far as t asks for them. After a *LoginError

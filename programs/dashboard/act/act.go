@@ -57,7 +57,7 @@ const hidden = "(hidden)"
 // Scene is where an action takes place, and who does it.
 type Scene struct {
 	Survey    *survey.Survey
-	Login     reach.Login
+	Login     client.Dialer
 	BackupDir string // "" if backups are not offered
 
 	Supervisor Supervisor
@@ -126,8 +126,8 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 		return nil, text.Say("error.unknown", r.Action)
 	}
 	// A person who has to log in hears so now, not when the first step fails.
-	if servers := p.servers(); len(servers) > 0 && !scene.Login.On {
-		if _, err := reach.Once(ctx, servers[0].Address, scene.Login, "PING"); reach.Refused(err, "NOAUTH") {
+	if servers := p.servers(); len(servers) > 0 && !scene.Login.Authenticates() {
+		if _, err := reach.Once(ctx, servers[0].Address, scene.Login, "PING"); client.IsReply(err, "NOAUTH") {
 			return nil, err
 		}
 	}
@@ -247,7 +247,7 @@ func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
 
 // maybeRewrite adds a step that keeps a change over a restart, or a risk if the server has no configuration file. A failure is reported
 // at the end of the action: the change is in effect, and the deployment must not be left with half of it.
-func (p *planner) maybeRewrite(address string, hasFile bool, login reach.Login) {
+func (p *planner) maybeRewrite(address string, hasFile bool, login client.Dialer) {
 	if !hasFile {
 		p.withoutFile = append(p.withoutFile, address)
 		return
@@ -269,7 +269,7 @@ const (
 func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, error)) {
 	p.step(says, func(ctx context.Context, _ Progress) error {
 		for end := time.Now().Add(awaitMost); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(awaitEvery) {
-			if ok, err := done(ctx); ok || reach.Refused(err) && !reach.Refused(err, "LOADING") {
+			if ok, err := done(ctx); ok || client.IsReply(err) && !client.IsReply(err, "LOADING") {
 				return err
 			}
 		}

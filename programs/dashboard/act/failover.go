@@ -223,8 +223,8 @@ func (p *planner) lockedOut(replica, master string) bool {
 	if err != nil || !readable {
 		return false
 	}
-	_, err = reach.Once(p.ctx, master, reach.Login{User: own["masteruser"], Password: password, On: password != "", TLS: p.Login.TLS}, "PING")
-	return reach.Refused(err, "NOAUTH", "WRONGPASS", "ERR AUTH")
+	_, err = reach.Once(p.ctx, master, client.Dialer{User: own["masteruser"], Password: password, TLS: p.Login.TLS}, "PING")
+	return client.IsReply(err, "NOAUTH", "WRONGPASS", "ERR AUTH")
 }
 
 // riskOfFewReplicas warns if a master needs more replicas for writes than it is about to have.

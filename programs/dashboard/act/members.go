@@ -164,7 +164,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 			commands = append(commands, []string{"SENTINEL", "SET", name, setting, reach.Fields(v)[setting]})
 		}
 	}
-	if p.Login.On { // the person's own password is not handed on
+	if p.Login.Authenticates() { // the person's own password is not handed on
 		p.risk("risk.sentinel.login", address, g.Name)
 	}
 	p.send(text.Say("step.add.sentinel", address, g.Name, g.Quorum), address, commands...)

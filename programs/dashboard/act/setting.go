@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/num"
+	"kvorum/client"
 	"kvorum/config"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
@@ -47,10 +48,10 @@ func (p *planner) setting() error {
 }
 
 // loginAfter returns the login that works once a setting has its new value: requirepass is the password of the default user.
-func (p *planner) loginAfter(name string) reach.Login {
+func (p *planner) loginAfter(name string) client.Dialer {
 	login := p.Login
-	if name == "requirepass" && (!login.On || login.User == "" || login.User == "default") {
-		login.User, login.Password, login.On = "", p.Value, p.Value != ""
+	if name == "requirepass" && (!login.Authenticates() || login.User == "" || login.User == "default") {
+		login.User, login.Password, login.Auth = "", p.Value, client.AuthIfSet
 	}
 	return login
 }
@@ -118,11 +119,11 @@ func validate(c *reach.Conn, name, value string) error {
 		invalid = "timeout"
 	}
 	_, err := c.Do("CONFIG", "SET", name, value, invalid, "dry-run")
-	refusal, ok := errors.AsType[*reach.Refusal](err)
-	if !ok || !reach.Refused(err, "ERR") {
+	refusal, ok := errors.AsType[*client.ReplyError](err)
+	if !ok || !client.IsReply(err, "ERR") {
 		return err
 	}
-	rest, failed := strings.CutPrefix(refusal.Reply, "ERR CONFIG SET failed (possibly related to argument '")
+	rest, failed := strings.CutPrefix(refusal.Text, "ERR CONFIG SET failed (possibly related to argument '")
 	if !failed || strings.HasPrefix(rest, invalid+"'") {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
@@ -111,7 +112,7 @@ func (p *planner) purge() error {
 	defer cancel()
 	count, err := store.Count(counting, prefix)
 	switch {
-	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !reach.Refused(err):
+	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !client.IsReply(err):
 		p.risk("risk.purge.least", p.counted(prefix, count))
 	case err != nil:
 		return err

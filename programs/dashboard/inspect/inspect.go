@@ -44,7 +44,7 @@ func (t *Table) add(cells ...string) {
 
 // Details returns one part of what a node of a picture tells: info, commands, slow, clients, config or explain; of a proxy
 // also backends, latency or hot.
-func Details(ctx context.Context, p *survey.Picture, login reach.Login, address, part string) ([]*Table, error) {
+func Details(ctx context.Context, p *survey.Picture, login client.Dialer, address, part string) ([]*Table, error) {
 	if p.Node(address) == nil {
 		return nil, text.Say("error.node", address)
 	}
@@ -176,7 +176,7 @@ func clientType(flags string) string {
 }
 
 // config returns the settings of a server, first those in which other servers differ from it.
-func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login reach.Login) ([]*Table, error) {
+func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login client.Dialer) ([]*Table, error) {
 	v, err := c.Do("CONFIG", "GET", "*")
 	if err != nil {
 		return nil, err
@@ -227,10 +227,10 @@ func explain(c *reach.Conn, p *survey.Picture) (tables []*Table, err error) {
 		}
 		name, _ := text.Unescape(g.Name) // the survey has escaped the name
 		v, err := c.Do("SENTINEL", "EXPLAIN", name)
-		if reach.Refused(err, "ERR") {
+		if client.IsReply(err, "ERR") {
 			v, err = c.Do("SENTINEL", "CKQUORUM", name)
 		}
-		if err != nil && !reach.Refused(err, "NOQUORUM", "ERR") {
+		if err != nil && !client.IsReply(err, "NOQUORUM", "ERR") {
 			return nil, err
 		}
 		t := &Table{Title: g.Name, Columns: []string{"column.says"}}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/base/quote"
+	"kvorum/client"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
@@ -151,7 +152,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 			if cut {
 				return nil
 			}
-			if l.Node != "" && reach.Refused(err, "MOVED ", "ASK ") {
+			if l.Node != "" && client.IsReply(err, "MOVED ", "ASK ") {
 				return nil // the person wants this node's reply
 			}
 			return err
@@ -160,7 +161,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 			answers[i].Text, answers[i].Failed = text.Line(errs[i].Error()), true
 		}
 	})
-	if reach.Refused(errs[0], "NOAUTH") {
+	if client.IsReply(errs[0], "NOAUTH") {
 		return nil, errs[0]
 	}
 	return answers, nil

@@ -3,7 +3,7 @@ package keys
 import (
 	"strconv"
 
-	"kvorum/programs/dashboard/reach"
+	"kvorum/client"
 	"kvorum/programs/dashboard/text"
 )
 
@@ -26,9 +26,9 @@ func (p *Page) readFieldTTLs(c keyConn) error {
 	}
 	v, err := c.about("HPTTL", append([]string{"FIELDS", strconv.Itoa(len(names))}, names...)...)
 	switch {
-	case reach.Refused(err, "NOPERM"):
+	case client.IsReply(err, "NOPERM"):
 		p.FieldTTLs = "denied"
-	case reach.Refused(err, "ERR"):
+	case client.IsReply(err, "ERR"):
 	case err != nil:
 		return err
 	default:
@@ -45,7 +45,7 @@ func (e *edit) setField() error {
 	return e.transact(func() ([][]string, error) {
 		// The TTL is read first: a field that has expired by then fails the check below.
 		v, err := e.about("HPTTL", "FIELDS", "1", e.name)
-		if err != nil && !reach.Refused(err, "ERR", "NOPERM") {
+		if err != nil && !client.IsReply(err, "ERR", "NOPERM") {
 			return nil, err
 		}
 		writes := [][]string{{"HSET", e.key, e.name, e.value}}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
@@ -65,7 +66,7 @@ func records(v resp.Value) (list []map[string]resp.Value) {
 // readGroups adds the consumer groups to a page of a stream.
 func (p *Page) readGroups(c keyConn) error {
 	v, err := c.skim(groupsBudget, "XINFO", "GROUPS", c.key)
-	if err != nil && !errors.Is(err, reach.ErrTooLarge) && !reach.Refused(err, "NOPERM", "ERR") {
+	if err != nil && !errors.Is(err, reach.ErrTooLarge) && !client.IsReply(err, "NOPERM", "ERR") {
 		return err
 	}
 	for _, f := range records(v) {

@@ -20,6 +20,7 @@ import (
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -28,7 +29,7 @@ import (
 // Store is one database of a deployment, as a person may use it.
 type Store struct {
 	Picture  *survey.Picture
-	Login    reach.Login
+	Login    client.Dialer
 	Database int
 }
 
@@ -89,11 +90,11 @@ func (s Store) at(ctx context.Context, address string, work func(c *reach.Conn, 
 		}
 		err = work(c, asking)
 		c.Close()
-		refusal, _ := errors.AsType[*reach.Refusal](err)
-		if !reach.Refused(err, "MOVED ", "ASK ") || tries == redirectionsMax {
+		refusal, _ := errors.AsType[*client.ReplyError](err)
+		if !client.IsReply(err, "MOVED ", "ASK ") || tries == redirectionsMax {
 			return err
 		}
-		words := strings.Fields(refusal.Reply)
+		words := strings.Fields(refusal.Text)
 		address, asking = reach.Join(reach.Split(words[len(words)-1])), words[0] == "ASK"
 		if s.Picture.Node(address) == nil { // scripts can make up such a reply
 			return err

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -53,7 +54,7 @@ func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 		}
 		return finishRename(e.keyConn, target)
 	})
-	if reach.Refused(err, "BUSYKEY") {
+	if client.IsReply(err, "BUSYKEY") {
 		return to, text.Say("error.exists")
 	}
 	return to, err
@@ -115,7 +116,7 @@ func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (gr
 	if source.Address != e.Address {
 		return "", false, nil
 	}
-	if _, err := c.Do("SELECT", "1"); !reach.Refused(err, oneDatabase) {
+	if _, err := c.Do("SELECT", "1"); !client.IsReply(err, oneDatabase) {
 		return s.Picture.GroupOf(target.Address).Name, true, nil
 	}
 	// The pool has a redis_db, which is not 0 and which the proxy calls 0. So only a key of another database can be the pool's.

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -115,7 +116,7 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 	w.slice.Done = true
 	var looked, all int64
 	for i, g := range groups {
-		if reach.Refused(errs[i], "NOAUTH", "NOPERM", "WRONGPASS") {
+		if client.IsReply(errs[i], "NOAUTH", "NOPERM", "WRONGPASS") {
 			return nil, errs[i]
 		}
 		if errs[i] != nil {
@@ -187,7 +188,7 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 			f.Type = text.Line(string(own[0].Str))
 		}
 		if w.Mode == "largest" {
-			if err := c.Failed(own[1]); reach.Refused(err, "NOPERM", "ERR") {
+			if err := c.Failed(own[1]); client.IsReply(err, "NOPERM", "ERR") {
 				return err
 			}
 			f.Size = own[1].Int

@@ -167,7 +167,7 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 			return err
 		}
 		page.TTLMs = v.Int
-		if v, err = c.send("MEMORY", "USAGE", c.key); err != nil && !reach.Refused(err) {
+		if v, err = c.send("MEMORY", "USAGE", c.key); err != nil && !client.IsReply(err) {
 			return err
 		}
 		page.Memory = v.Int

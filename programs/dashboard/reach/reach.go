@@ -1,6 +1,6 @@
 // Package reach connects the dashboard with servers, as its own account or as a person.
 //
-//	Dial ─► Conn ─┬─ Do     one request; an error reply is a *Refusal
+//	Dial ─► Conn ─┬─ Do     one request; an error reply is a *client.ReplyError
 //	              ├─ Batch  several requests at once
 //	              └─ Skim   one request, of whose reply only the beginning is kept
 //
@@ -12,7 +12,7 @@ package reach
 import (
 	"bufio"
 	"context"
-	"errors"
+	"fmt"
 	"math"
 	"net"
 	"regexp"
@@ -22,10 +22,8 @@ import (
 	"sync"
 	"time"
 
-	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/programs/dashboard/text"
-	"kvorum/programs/manager/wire"
 	"kvorum/resp"
 )
 
@@ -36,32 +34,12 @@ const (
 	togetherMax   = 16       // servers that Each works on at the same time
 )
 
-// Login has the user and the password of connections, and says whether connections are encrypted.
-type Login = wire.Login
-
 // Conn is a connection to a server.
 type Conn struct {
 	Address string
 	conn    *client.Conn
 	replies replyReader
 	unwatch func() bool // after this call the end of the context no longer closes the connection
-}
-
-// Refusal is an error reply.
-type Refusal struct{ Address, Reply string }
-
-// Error names the server and its reply.
-func (r *Refusal) Error() string { return r.Address + ": " + r.Reply }
-
-// Refused reports whether err is an error reply that begins with one of the codes, or any error reply if there are no codes.
-func Refused(err error, codes ...string) bool {
-	r, ok := errors.AsType[*Refusal](err)
-	for _, code := range codes {
-		if ok && strings.HasPrefix(r.Reply, code) {
-			return true
-		}
-	}
-	return ok && len(codes) == 0
 }
 
 // ErrTooLarge says that a reply has exceeded its Budget. The connection is closed then.
@@ -85,10 +63,7 @@ func (s *Silence) Error() string { return s.Unwrap().Error() }
 func (s *Silence) Unwrap() error { return text.Say("error.silent", s.Address, s.Reason) }
 
 func silence(address string, err error) error {
-	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
-		return &Silence{address, "Connection timed out", true}
-	}
-	return &Silence{address, logx.Reason(err), false}
+	return &Silence{address, client.Reason(err), client.IsTimeout(err)}
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:%-]{0,252}$`)
@@ -107,8 +82,8 @@ func Split(address string) (host, port string) {
 	return strings.Trim(address[:max(colon, 0)], "[]"), address[colon+1:]
 }
 
-// Dial connects to HOST:PORT and logs in. Errors: *Silence, *Refusal.
-func Dial(ctx context.Context, address string, login Login) (*Conn, error) {
+// Dial connects to HOST:PORT and logs in. Errors: *Silence, *client.ReplyError.
+func Dial(ctx context.Context, address string, login client.Dialer) (*Conn, error) {
 	c, err := DialWithin(ctx, address, login, dialMost)
 	if err == nil {
 		c.SetTimeout(answerMost)
@@ -117,50 +92,29 @@ func Dial(ctx context.Context, address string, login Login) (*Conn, error) {
 }
 
 // DialWithin does what Dial does, with one limit for the connecting and for each later wait.
-func DialWithin(ctx context.Context, address string, login Login, most time.Duration) (*Conn, error) {
+func DialWithin(ctx context.Context, address string, login client.Dialer, most time.Duration) (*Conn, error) {
 	host, port := Split(address)
 	if Join(host, port) == "" {
 		return nil, &Silence{Address: address, Reason: "No address is known"}
 	}
-	limited, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
 	number, _ := strconv.Atoi(port) // Join has checked the port
-	socket, err := client.Dial(limited, net.Dialer{}, "", client.Address(host, number), nil)
-	if err == nil && login.TLS != nil {
-		socket, err = client.Encrypt(limited, socket, login.TLS, host)
-	}
+	login.Timeout = most
+	socket, err := login.Connect(ctx, client.Address(host, number))
 	if err != nil {
 		return nil, silence(address, err)
 	}
 	c := &Conn{Address: address, conn: client.New(socket, most)}
 	c.replies.in = bufio.NewReader(c.conn.Rest())
 	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
-	if err := c.greet(login); err != nil {
+	if err := login.Greet(c.Do); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// greet authenticates, and names the connection.
-func (c *Conn) greet(login Login) error {
-	if login.On {
-		if _, err := c.Do(client.Login(login.User, login.Password)...); err != nil {
-			return err
-		}
-	}
-	if login.Name == "" {
-		return nil
-	}
-	_, err := c.Do(client.SetName(login.Name)...)
-	if refusal, ok := errors.AsType[*Refusal](err); ok && !client.TurnsAway(refusal.Reply) {
-		return nil // the connection works without a name, or the next command gets the same error
-	}
-	return err
-}
-
 // Once sends one command on a connection of its own.
-func Once(ctx context.Context, address string, login Login, words ...string) (resp.Value, error) {
+func Once(ctx context.Context, address string, login client.Dialer, words ...string) (resp.Value, error) {
 	c, err := Dial(ctx, address, login)
 	if err != nil {
 		return resp.Value{}, err
@@ -186,7 +140,7 @@ func (c *Conn) Select(database int) (err error) {
 	return err
 }
 
-// Do sends a command and returns its reply. Errors: *Silence, *Refusal, ErrTooLarge.
+// Do sends a command and returns its reply. Errors: *Silence, *client.ReplyError, ErrTooLarge.
 func (c *Conn) Do(words ...string) (resp.Value, error) {
 	replies, err := c.Batch(words)
 	if err != nil {
@@ -195,12 +149,10 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 	return replies[0], c.Failed(replies...)
 }
 
-// Failed returns the first error reply as a *Refusal, or nil.
+// Failed returns the first error reply, wrapped with the address of the server, or nil.
 func (c *Conn) Failed(replies ...resp.Value) error {
-	for i := range replies {
-		if replies[i].IsError() {
-			return &Refusal{c.Address, string(replies[i].Str)}
-		}
+	if err := client.ErrorOf(replies...); err != nil {
+		return fmt.Errorf("%s: %w", c.Address, err)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/programs/dashboard/reach"
 )
@@ -50,7 +51,7 @@ func (p *probe) askCluster(r *report) error {
 	}
 	view := &clusterView{author: p.member, epoch: r.cluster.Number("cluster_current_epoch")}
 	if view.lines, err = nodetable.Parse(string(v.Str)); err != nil {
-		return &reach.Refusal{Address: p.address, Reply: err.Error()}
+		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
 	}
 	view.lines = slices.DeleteFunc(view.lines, func(n nodetable.Node) bool { return n.Is("handshake") })
 	for i := range view.lines {
@@ -83,7 +84,7 @@ const movesMax = 8
 // askMoves adds the moves of whole slots that a master has under way.
 func (p *probe) askMoves(own *ownView) error {
 	v, err := p.conn.Do("CLUSTER", "GETSLOTMIGRATIONS")
-	if reach.Refused(err) {
+	if client.IsReply(err) {
 		return nil // if the account may not ask, moves are seen when they have ended
 	}
 	for _, e := range v.Elems {

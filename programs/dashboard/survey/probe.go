@@ -103,22 +103,22 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 // need no password although others do.
 func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
 	o := &p.s.options
-	logins := []reach.Login{o.Login, o.SentinelLogin}
+	logins := []client.Dialer{o.Login, o.SentinelLogin}
 	if p.sentinel {
 		logins = logins[1:]
 	}
 	var refusal error
 	for _, login := range slices.Compact(logins) {
-		if !login.On {
+		if !login.Authenticates() {
 			continue
 		}
 		c, err := reach.DialWithin(ctx, p.address, login, answerMost)
-		if !reach.Refused(err) {
+		if !client.IsReply(err) {
 			return c, err
 		}
 		refusal = cmp.Or(refusal, err)
 	}
-	c, err := reach.DialWithin(ctx, p.address, reach.Login{TLS: o.Login.TLS, Name: o.Login.Name}, answerMost)
+	c, err := reach.DialWithin(ctx, p.address, client.Dialer{TLS: o.Login.TLS, Name: o.Login.Name}, answerMost)
 	if err == nil && refusal != nil {
 		if _, err = c.Do("PING"); err != nil {
 			c.Close()

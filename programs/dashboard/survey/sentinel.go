@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
@@ -67,7 +68,7 @@ func (p *probe) askSentinel(r *report) error {
 		if err != nil {
 			return err
 		}
-		if err := p.conn.Failed(replies...); reach.Refused(err, "NOPERM") { // other errors: the master was removed just now
+		if err := p.conn.Failed(replies...); client.IsReply(err, "NOPERM") { // other errors: the master was removed just now
 			return err
 		}
 		for i := range watches {

@@ -23,8 +23,8 @@ const (
 type Options struct {
 	Name          string   // name of the deployment; "" derives one
 	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
-	Login         reach.Login
-	SentinelLogin reach.Login
+	Login         client.Dialer
+	SentinelLogin client.Dialer
 }
 
 // Survey watches a deployment.
@@ -168,8 +168,8 @@ func (s *Survey) take(r *report) (news bool) {
 		return true
 	}
 	state, reason := Answers, ""
-	if refusal, ok := errors.AsType[*reach.Refusal](r.err); ok {
-		state, reason = Refuses, refusal.Reply
+	if refusal, ok := errors.AsType[*client.ReplyError](r.err); ok {
+		state, reason = Refuses, refusal.Text
 	} else if silence, ok := errors.AsType[*reach.Silence](r.err); ok {
 		state, reason = Silent, silence.Reason
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 	"kvorum/resp"
 )
 
@@ -234,8 +234,7 @@ func (p *part) empty() error {
 	r.requests = resp.AppendCommandStrings(r.requests, p.src.emptying(strconv.FormatInt(p.offset, 10))...)
 	p.paused = false
 	err := r.exchange(count, func(i int, v *resp.Value) { p.emptied = i == count-1 && v.Int == 1 })
-	var reply *wire.ReplyError
-	p.unsure = err != nil && !errors.As(err, &reply)
+	p.unsure = err != nil && !client.IsReply(err)
 	return err
 }
 

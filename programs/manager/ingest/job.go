@@ -12,7 +12,7 @@ import (
 
 	"kvorum/base/glob"
 	"kvorum/base/slot"
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 )
 
 // Job says what is copied, and how.
@@ -427,7 +427,7 @@ func (p *part) flush() error {
 // functions gives the libraries of functions of the first source to the cluster.
 func (j *Job) functions() error {
 	v, err := j.parts[0].src.asks.Do("FUNCTION", "LIST", "WITHCODE")
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	if errors.As(err, &reply) {
 		if !strings.Contains(reply.Text, "unknown command") { // Redis before 7.0 has no functions
 			j.Out.Warn("*** Function libraries are not copied: %s\n", reply.Text)
@@ -458,7 +458,7 @@ func (j *Job) function(code string) error {
 	}
 	for _, k := range j.parts[0].sinks {
 		_, err := k.to.Do(words...)
-		var reply *wire.ReplyError
+		var reply *client.ReplyError
 		if errors.As(err, &reply) {
 			j.Out.Warn("*** A function library is unchanged in %s: %s\n", k.to.Address, reply.Text)
 		} else if err != nil {

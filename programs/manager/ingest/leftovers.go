@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 	"kvorum/proxy/move"
 	"kvorum/resp"
 )
@@ -220,7 +220,7 @@ func (p *Pool) has(old connections, j *Job, db int, keys []string) (map[string]b
 	found := map[string]bool{}
 	for home, keys := range byHome {
 		err := home.use(from)
-		if errors.As(err, new(*wire.ReplyError)) { // the server has fewer databases than the cluster
+		if client.IsReply(err) { // the server has fewer databases than the cluster
 			continue
 		}
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/client"
 	"kvorum/data/aof"
 	"kvorum/process/child"
 	"kvorum/programs/check/hidden"
@@ -128,7 +129,7 @@ func (p *Private) await(ctx context.Context) error {
 			return errUntouched
 		case <-time.After(pause):
 		}
-		c, err := wire.Dial(p.Host, 0, wire.Login{})
+		c, err := wire.Dial(p.Host, 0, client.Dialer{})
 		if err != nil {
 			continue // the server does not listen yet
 		}

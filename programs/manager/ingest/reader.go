@@ -26,7 +26,7 @@ import (
 type Server struct {
 	Host  string // or the path of a Unix socket
 	Port  int    // 0 for a Unix socket
-	Login wire.Login
+	Login client.Dialer
 	ID    string   // name of the node in its cluster; "" for a server outside of clusters
 	Slots slot.Set // slots that the node of a cluster serves
 
@@ -95,7 +95,7 @@ func (r *reader) Close() {
 	r.Conn.Close()
 }
 
-// Do sends a command. An error reply becomes a *wire.ReplyError.
+// Do sends a command. An error reply becomes a *client.ReplyError.
 func (r *reader) Do(words ...string) (resp.Value, error) {
 	r.busy.Lock()
 	defer r.busy.Unlock()
@@ -167,7 +167,7 @@ func (r *reader) dump(keys []string) ([]dumped, error) {
 	if r.due == "" { // Redis before 7.0 does not know PEXPIRETIME
 		r.due = "PEXPIRETIME"
 		_, err := r.Do(r.due, "")
-		var reply *wire.ReplyError
+		var reply *client.ReplyError
 		switch {
 		case errors.As(err, &reply):
 			if strings.Contains(reply.Text, "unknown command") { // else a cluster has the key elsewhere
@@ -251,14 +251,14 @@ func (r *reader) bulk() ([]byte, error) {
 // number reads a reply that is a number.
 func (r *reader) number() (int64, error) { return r.head(':') }
 
-// head reads the first line of a reply of a kind, and returns its number. An error reply becomes a *wire.ReplyError.
+// head reads the first line of a reply of a kind, and returns its number. An error reply becomes a *client.ReplyError.
 func (r *reader) head(kind byte) (int64, error) {
 	line, err := r.Line()
 	if err != nil {
 		return 0, r.Failed(nil, err)
 	}
 	if len(line) > 0 && line[0] == '-' {
-		return 0, &wire.ReplyError{Address: r.Address, Text: string(line[1:])}
+		return 0, wire.Replied(r.Address, string(line[1:]))
 	}
 	if len(line) > 1 && line[0] == kind {
 		if n, ok := num.ParseInt64(line[1:]); ok && (kind == ':' || n <= bulkMost) {

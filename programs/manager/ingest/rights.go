@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 )
 
 // What a server refuses is found out before the first key is copied.
@@ -17,7 +17,7 @@ var refusals = []string{"permissions to run", "unknown command", "not allowed", 
 
 // refused reports whether a server refuses a command whatever its arguments are.
 func refused(err error) bool {
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	return errors.As(err, &reply) && slices.ContainsFunc(refusals, func(s string) bool { return strings.Contains(reply.Text, s) })
 }
 
@@ -34,7 +34,7 @@ func (src *source) mayRead() error {
 // mayPause finds out whether the server can let its writers wait.
 func (p *part) mayPause() error {
 	_, err := p.src.asks.Do("CLIENT", "PAUSE", "0", "WRITE")
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	switch {
 	case refused(err):
 		errors.As(err, &reply)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 )
 
 // Managed services refuse PSYNC. Such a source is copied as any client can do it:
@@ -24,7 +24,7 @@ var later = []string{"LOADING", "NOMASTERLINK", "MASTERDOWN", "BUSY"}
 
 // refusal returns the reply of a server that never sends its data as to a replica, "" for other errors.
 func refusal(err error) string {
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	if !errors.As(err, &reply) || slices.ContainsFunc(later, func(s string) bool { return strings.HasPrefix(reply.Text, s) }) {
 		return ""
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/command"
 	"kvorum/command/all"
@@ -304,7 +305,7 @@ func (src *source) unmoved() error {
 func (src *source) snapshot() (io.Reader, error) {
 	// With this the server sends its data without writing them to its disk, where they would replace its own
 	// file.
-	var reply *wire.ReplyError
+	var reply *client.ReplyError
 	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !errors.As(err, &reply) {
 		return nil, err
 	}

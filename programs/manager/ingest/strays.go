@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/manager/wire"
+	"kvorum/client"
 )
 
 // Stray is a key that an old server has although the proxies look for it on another one, which does not have it. An ejection, a change of
@@ -112,7 +112,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 			ttl = max(found[0].due-time.Now().UnixMilli(), 1)
 		}
 		_, err = home.Do("RESTORE", s.Key, strconv.FormatInt(ttl, 10), string(found[0].value))
-		var reply *wire.ReplyError
+		var reply *client.ReplyError
 		if errors.As(err, &reply) && strings.HasPrefix(reply.Text, "BUSYKEY") {
 			continue
 		}

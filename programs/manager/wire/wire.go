@@ -1,13 +1,14 @@
-// Package wire connects the manager of clusters with servers. Its errors name the server.
+// Package wire is package client with the error messages of redis-cli --cluster, which name the server.
 //
-//	Login ─► Dial ─► Conn ─┬─ Do, Text, Info   one request, one reply
-//	                       └─ Snapshot         all data of the server
+//	Dial ─► Conn ─┬─ Do, Text, Info   one request, one reply
+//	              └─ Snapshot         all data of the server
 //
 // A Conn belongs to one goroutine. Every wait has a limit, except the wait for a snapshot.
 package wire
 
 import (
-	"crypto/tls"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -16,7 +17,6 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/programs/cli/link"
 	"kvorum/resp"
 	"kvorum/rules/repl"
 )
@@ -26,53 +26,34 @@ const (
 	AnswerMost = 30 * time.Second // longest wait for a reply
 )
 
-// Login is how a server lets somebody in.
-type Login struct {
-	User, Password string
-	On             bool        // the server wants a password
-	TLS            *tls.Config // nil for a plain connection
-	Name           string      // name of the connection in CLIENT LIST; "" for none
-}
-
 // Conn is a connection to a server.
 type Conn struct {
 	*client.Conn
 	Address string // HOST:PORT, or the path of a socket
 }
 
-// ReplyError is an error reply of a server.
-type ReplyError struct{ Address, Text string }
-
-// Error names the server and its reply in the words of redis-cli.
-func (e *ReplyError) Error() string {
-	return fmt.Sprintf("Node %s replied with error:\n%s", e.Address, e.Text)
+// Replied returns an error reply of the server at an address in the words of redis-cli. It wraps a *client.ReplyError.
+func Replied(address, text string) error {
+	return fmt.Errorf("Node %s replied with error:\n%w", address, &client.ReplyError{Text: text})
 }
 
-// Dial connects to a server and logs in. With port 0, host is the path of a Unix socket.
-func Dial(host string, port int, l Login) (*Conn, error) {
-	c := &Conn{Address: host}
-	to := link.Target{Timeout: DialMost, TLS: l.TLS}
+// Dial connects to a server and authenticates. With port 0, host is the path of a Unix socket. Without d.Timeout the limits are
+// DialMost and AnswerMost.
+func Dial(host string, port int, d client.Dialer) (*Conn, error) {
+	c := &Conn{Address: host + ":" + strconv.Itoa(port)}
+	address := client.Address(strings.Trim(host, "[]"), port)
+	shown := strings.Trim(host, "[]") + ":" + strconv.Itoa(port)
 	if port == 0 {
-		to.Socket = host
-	} else {
-		c.Address = host + ":" + strconv.Itoa(port)
-		to.Host, to.Port = strings.Trim(host, "[]"), port
+		d.Network, c.Address, address, shown = "unix", host, host, host
 	}
-	conn, err := to.Connect()
+	answerLimit := cmp.Or(d.Timeout, AnswerMost)
+	d.Timeout = cmp.Or(d.Timeout, DialMost)
+	conn, err := d.Connect(context.Background(), address)
 	if err != nil {
-		return nil, err
+		return nil, &client.ConnectError{Address: shown, Err: err}
 	}
-	c.Conn = client.New(conn, AnswerMost)
-	if l.On {
-		_, err = c.Do(client.Login(l.User, l.Password)...)
-	}
-	if err == nil && l.Name != "" {
-		_, err = c.Do(client.SetName(l.Name)...)
-		if reply, ok := errors.AsType[*ReplyError](err); ok && !client.TurnsAway(reply.Text) {
-			err = nil // the connection works without a name
-		}
-	}
-	if err != nil {
+	c.Conn = client.New(conn, answerLimit)
+	if err := d.Greet(c.Do); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -86,7 +67,7 @@ func (c *Conn) Close() {
 	}
 }
 
-// Do sends a command. An error reply becomes a *ReplyError.
+// Do sends a command. An error reply becomes the error of Replied.
 func (c *Conn) Do(words ...string) (resp.Value, error) {
 	v, err := c.Conn.Do(words...)
 	return v, c.Failed(&v, err)
@@ -98,7 +79,7 @@ func (c *Conn) Failed(v *resp.Value, err error) error {
 		return fmt.Errorf("Node %s does not answer: %s", c.Address, logx.Reason(err))
 	}
 	if v.IsError() {
-		return &ReplyError{c.Address, string(v.Str)}
+		return Replied(c.Address, string(v.Str))
 	}
 	return nil
 }
@@ -118,8 +99,7 @@ func (c *Conn) Info(field string) (string, error) {
 // Snapshot asks for all data of the server by SYNC or PSYNC.
 func (c *Conn) Snapshot(request string) (*client.Snapshot, error) {
 	// Only Valkey knows the version: without it, Valkey 9 refuses to send TTLs of fields.
-	var refused *ReplyError
-	if _, err := c.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil && !errors.As(err, &refused) {
+	if _, err := c.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil && !client.IsReply(err) {
 		return nil, err
 	}
 	if err := c.Send([]byte(request)); err != nil {
@@ -129,7 +109,7 @@ func (c *Conn) Snapshot(request string) (*client.Snapshot, error) {
 	s, err := c.Conn.Snapshot()
 	var line client.UnexpectedLine
 	if errors.As(err, &line) {
-		return nil, &ReplyError{c.Address, strings.TrimPrefix(string(line), "-")}
+		return nil, Replied(c.Address, strings.TrimPrefix(string(line), "-"))
 	}
 	if err != nil {
 		return nil, c.Failed(nil, err)
