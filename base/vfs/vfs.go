@@ -4,6 +4,8 @@
 //
 //	Create, Write, Sync, Close, Rename, SyncDir    how to replace a file safely
 //
+// Programs, which have only the real file system, call Replace for these steps.
+//
 // Names are paths with slashes. Relative ones are relative to the working directory of the
 // process (OS), or to a working folder that is not the root (Mem).
 //

@@ -1,13 +1,14 @@
 package health
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/certs"
 	"kvorum/client"
 	"kvorum/config"
@@ -99,18 +100,10 @@ func (n Note) Leave() error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
-	if err != nil {
-		return err
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
+		return nil // a waiting pod repeats its Note many times a second
 	}
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // the first error is the one to report
-	}
-	return err
+	return vfs.ReplaceText(path, string(text), 0o600)
 }
 
 // readNote fills in what the Note of this container says. Without a Note it changes nothing.

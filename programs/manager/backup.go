@@ -128,10 +128,7 @@ func commitBackup(index, text string, fetched map[string]string) error {
 	if err := disk.SyncDir(dir); err != nil {
 		return err
 	}
-	if err := os.Rename(temp, index); err != nil {
-		return err
-	}
-	return disk.SyncDir(dir)
+	return vfs.Install(temp, index)
 }
 
 // nodeJSON returns the entry of a node in nodes.json.
@@ -174,10 +171,7 @@ func (s *session) fetchRDB(n *node, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Rename(temp, path); err != nil {
-		return errors.Join(err, os.Remove(temp))
-	}
-	return nil
+	return vfs.Install(temp, path)
 }
 
 // fetchTemp saves the data of a node in a temporary file next to path.
@@ -196,18 +190,14 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 		case <-returned:
 		}
 	}()
-	out, err := os.CreateTemp(filepath.Dir(path), "backup-*.tmp")
+	return vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o600, func(out *os.File) error { return s.download(from, out, path) })
+}
+
+// download writes the data of a connected node to out, without the keys of migrated slots. path is the name in messages.
+func (s *session) download(n *node, out *os.File, path string) error {
+	data, err := n.conn.Snapshot("SYNC\r\n")
 	if err != nil {
-		return "", err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, out.Close(), os.Remove(out.Name()))
-		}
-	}()
-	data, err := from.conn.Snapshot("SYNC\r\n")
-	if err != nil {
-		return "", err
+		return err
 	}
 	if data.Size >= 0 {
 		fmt.Fprintf(s.errOut, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
@@ -215,14 +205,11 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 		fmt.Fprintf(s.errOut, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
 	}
 	if _, err := io.Copy(out, data); err != nil {
-		return "", fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
+		return fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
 	}
 	fmt.Fprintf(s.errOut, "Transfer finished with success.\n")
 	if err := hidden.Strip(out); err != nil {
-		return "", fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
+		return fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
 	}
-	if err := errors.Join(out.Chmod(0o644), out.Sync()); err != nil {
-		return "", err
-	}
-	return out.Name(), out.Close()
+	return out.Chmod(0o644)
 }

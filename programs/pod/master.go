@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/programs/container"
@@ -222,7 +223,7 @@ func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
 	if !saves(w.Setup) {
 		go removeWhenLoaded(health.NoteOf(w.Config), name)
 	}
-	return os.Rename(temp, name)
+	return vfs.Install(temp, name)
 }
 
 // send sends one command to the server on a host.

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/programs/container"
 	"kvorum/programs/health"
@@ -363,21 +364,12 @@ func handedOver() bool {
 }
 
 func writeHandedOver() error {
-	return errors.Join(os.WriteFile(handedOverFile, nil, 0o644), syncFolder())
+	return errors.Join(os.WriteFile(handedOverFile, nil, 0o644), vfs.OS{}.SyncDir("."))
 }
 
 func removeHandedOver() error {
 	if !handedOver() {
 		return nil
 	}
-	return errors.Join(os.Remove(handedOverFile), syncFolder())
-}
-
-// syncFolder brings the names in the data folder to the disk.
-func syncFolder() error {
-	folder, err := os.Open(".")
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(os.Remove(handedOverFile), vfs.OS{}.SyncDir("."))
 }

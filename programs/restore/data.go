@@ -9,8 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/config"
 )
+
+// disk is the file system of the machine.
+var disk vfs.OS
 
 // The RDB file, the AOF and the group file cannot be replaced in one step, and every mixture of them is wrong: with the mark, old or
 // missing data would replace those of the group, and without it the backup would pass for the history that the group file names. So a
@@ -66,23 +70,12 @@ func (d *data) take(backup string) (err error) {
 
 // writeTemp makes a new file that is readable for its owner only, fsyncs it, and returns its path. After an error there is no file.
 func writeTemp(folder, pattern string, from io.Reader, o owner) (path string, err error) {
-	to, err := os.CreateTemp(folder, pattern)
-	if err != nil {
-		return "", err
-	}
-	_, err = io.Copy(to, from)
-	if err == nil {
-		err = o.own(to)
-	}
-	if err == nil {
-		err = to.Sync()
-	}
-	err = errors.Join(err, to.Close())
-	if err != nil {
-		_ = os.Remove(to.Name()) // a file that stays has a name that says what it is
-		return "", err
-	}
-	return to.Name(), nil
+	return vfs.WriteTemp(folder, pattern, 0o600, func(to *os.File) error {
+		if _, err := io.Copy(to, from); err != nil {
+			return err
+		}
+		return o.own(to)
+	})
 }
 
 // dropCopy removes the copy of the backup unless it is in place.
@@ -135,7 +128,7 @@ func (d *data) makeAside(now time.Time) error {
 		return err
 	}
 	d.aside = aside
-	return errors.Join(d.owner.ownPath(aside), syncPath(d.folder))
+	return errors.Join(d.owner.ownPath(aside), disk.SyncDir(d.folder))
 }
 
 // back gives the server its old data and its old group file again. The backup, and a log that a server has begun with it, are removed.
@@ -181,11 +174,11 @@ func (d *data) guarded(change func() error) error {
 		return err
 	}
 	if d.aside != "" {
-		if err := syncPath(d.aside); err != nil {
+		if err := disk.SyncDir(d.aside); err != nil {
 			return err
 		}
 	}
-	if err := syncPath(d.folder); err != nil {
+	if err := disk.SyncDir(d.folder); err != nil {
 		return err
 	}
 	return d.step(d.dropGuard())
@@ -197,7 +190,7 @@ func (d *data) raiseGuard() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(renameOrDrop(temp, d.guard()), syncPath(d.folder))
+	return vfs.Install(temp, d.guard())
 }
 
 // dropGuard durably removes the guard, if there is one.
@@ -205,7 +198,7 @@ func (d *data) dropGuard() error {
 	if err := os.Remove(d.guard()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return syncPath(d.folder)
+	return disk.SyncDir(d.folder)
 }
 
 // step returns the error of a step that has just been made.
@@ -214,22 +207,4 @@ func (d *data) step(err error) error {
 		d.stepped()
 	}
 	return err
-}
-
-// renameOrDrop gives a temporary file its name, or removes it.
-func renameOrDrop(temp, path string) error {
-	err := os.Rename(temp, path)
-	if err != nil {
-		_ = os.Remove(temp) // the first error is the one to report
-	}
-	return err
-}
-
-// syncPath fsyncs a file or a directory.
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -146,7 +146,8 @@ func (g *groupFile) replace(text []byte) error {
 	if err != nil {
 		return err
 	}
-	return renameOrDrop(temp, g.path)
+	defer os.Remove(temp) // it is gone if all went well
+	return os.Rename(temp, g.path)
 }
 
 // writeTemp makes a file beside the group file, with its owner and its mode.

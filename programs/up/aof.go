@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/client"
 )
 
@@ -227,7 +228,7 @@ func (n *node) noteAOF(off bool) error {
 	if !off {
 		err = os.Remove(n.files.offPath())
 	} else if !n.files.outdated() {
-		err = replaceFile(n.files.offPath(), n.files.base(), 0o644)
+		err = vfs.ReplaceText(n.files.offPath(), n.files.base(), 0o644)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a server without an AOF needs no note
 		return err

@@ -89,23 +89,7 @@ func makeNodes(dir string, d *deployment) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
-}
-
-// replaceFile writes a file atomically and durably.
-func replaceFile(path, text string, mode os.FileMode) error {
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(filepath.Dir(path))
+	return vfs.ReplaceText(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
 }
 
 // tryLock opens a file and locks it. It returns nil if another process has the lock.

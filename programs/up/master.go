@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kvorum/base/vfs"
 )
 
 // Without Sentinels nobody decides which of two masters is the right one, and their roles do not tell: a removed replica is a master, and
@@ -85,7 +87,7 @@ func (r *run) findMaster() {
 }
 
 func (r *run) saveMaster() {
-	if err := replaceFile(filepath.Join(r.dir, masterFile), fmt.Sprintln(r.succession.master), 0o644); err != nil {
+	if err := vfs.ReplaceText(filepath.Join(r.dir, masterFile), fmt.Sprintln(r.succession.master), 0o644); err != nil {
 		r.event("cannot save that %d is the master: %v", r.succession.master, err)
 	}
 }

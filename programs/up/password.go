@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/config"
 )
 
@@ -139,7 +140,7 @@ func (n *node) usePassword(password string) error {
 
 func notePassword(path, password string) error {
 	if password != "" {
-		return replaceFile(path, password, secretMode)
+		return vfs.ReplaceText(path, password, secretMode)
 	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -205,7 +206,7 @@ func (r *run) setProxyPassword(n *node, password string) (generated bool, err er
 	want := heading + r.d.proxyConfig(password)
 	generated = string(have) == want || string(have) == heading+r.d.proxyConfig(string(written))
 	if generated && string(have) != want {
-		err = replaceFile(path, want, secretMode)
+		err = vfs.ReplaceText(path, want, secretMode)
 	}
 	if generated && err == nil {
 		err = notePassword(authPath, password)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/programs/dashboard/act"
 )
@@ -20,7 +21,9 @@ func (n *node) isRemoved() bool {
 	return err == nil
 }
 
-func (n *node) markRemoved() error { return replaceFile(filepath.Join(n.dir, removedFile), "", 0o644) }
+func (n *node) markRemoved() error {
+	return vfs.ReplaceText(filepath.Join(n.dir, removedFile), "", 0o644)
+}
 
 func (n *node) unmarkRemoved() {
 	_ = os.Remove(filepath.Join(n.dir, removedFile)) // most nodes have no such file

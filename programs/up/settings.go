@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kvorum/base/quote"
+	"kvorum/base/vfs"
 	"kvorum/config"
 )
 
@@ -133,7 +134,7 @@ func (n *node) prepareConfig() error {
 	if text.String() == string(old) {
 		return nil
 	}
-	return replaceFile(path, text.String(), secretMode)
+	return vfs.ReplaceText(path, text.String(), secretMode)
 }
 
 // configLine is the inverse of wordsOf.

@@ -13,10 +13,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/programs/cli/link"
 	"kvorum/programs/cli/reply"
@@ -125,26 +125,19 @@ func save(t *tool.Tool, data io.Reader, name string) (int64, error) {
 		return n, errors.Join(err, f.Close())
 	}
 	// COMPAT: cli-rdb-file: a transfer that fails leaves the old file as it was.
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
-	if err != nil {
+	size, opened := int64(0), false
+	err := vfs.Replace(name, 0o600, func(f *os.File) (err error) {
+		opened = true
+		size, err = io.Copy(f, data)
+		if err != nil {
+			return fmt.Errorf("the snapshot has ended early: %s", link.Reason(err))
+		}
+		return f.Chmod(0o644)
+	})
+	if !opened {
 		return 0, fmt.Errorf("Error opening '%s': %s", name, logx.Reason(err))
 	}
-	n, err := io.Copy(f, data)
-	if err != nil {
-		err = fmt.Errorf("the snapshot has ended early: %s", link.Reason(err))
-	} else {
-		err = errors.Join(f.Chmod(0o644), f.Sync())
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return n, errors.Join(err, os.Remove(f.Name()))
-	}
-	return n, nil
+	return size, err
 }
 
 // Replica acts as a replica without data: it prints the commands that the master sends, as CSV.

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -305,8 +304,7 @@ func (src *source) unmoved() error {
 func (src *source) snapshot() (io.Reader, error) {
 	// With this the server sends its data without writing them to its disk, where they would replace its own
 	// file.
-	var reply *client.ReplyError
-	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !errors.As(err, &reply) {
+	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !client.IsReply(err) {
 		return nil, err
 	}
 	data, err := src.link.Snapshot("PSYNC ? -1\r\n")
