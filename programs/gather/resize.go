@@ -172,11 +172,11 @@ func (r *resizing) fewerMasters(s *survey, staying []*member) error {
 		return 2
 	}
 	slices.SortStableFunc(masters, func(a, b *member) int { return cmp.Compare(goes(a), goes(b)) })
-	words := []string{"drain", masters[0].Address()}
+	op := manager.Drain{Node: masters[0].Address()}
 	for _, m := range masters[r.masters():] {
-		words = append(words, m.ID)
+		op.IDs = append(op.IDs, m.ID)
 	}
-	return r.manage(words...)
+	return r.manage("drain", op)
 }
 
 // moreMasters gives slots to empty nodes while the masters are too few. If no node is empty, a replica becomes empty.
@@ -186,14 +186,14 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 	if missing <= 0 && !r.uneven {
 		return nil
 	}
-	words := []string{"rebalance", masters[0].Address(), "--use-empty-masters", "--threshold", "0.01"}
+	op := manager.Rebalance{Node: masters[0].Address(), UseEmpty: true, Threshold: 0.01}
 	for _, m := range s.members {
 		switch {
 		case m.IsReplica() || m.Slots.Len() > 0:
 		case missing > 0 && slices.Contains(staying, m):
 			missing--
 		default:
-			words = append(words, "--weight", m.ID+"=0")
+			op.Weights = append(op.Weights, m.ID+"=0")
 		}
 	}
 	if missing > 0 {
@@ -203,7 +203,7 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
 		r.Log.Warningf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
 	}
-	err := r.manage(words...)
+	err := r.manage("rebalance", op)
 	r.uneven, r.divided = err != errChanged, err == errChanged
 	return err
 }
@@ -275,22 +275,25 @@ func (r *resizing) spreadReplicas(s *survey, staying []*member) error {
 func (r *resizing) removeLeaving(s *survey, staying []*member) error {
 	for _, m := range s.members {
 		if !slices.Contains(staying, m) {
-			return r.manage("del-node", staying[0].Address(), m.ID)
+			return r.manage("del-node", manager.DelNode{Node: staying[0].Address(), ID: m.ID})
 		}
 	}
 	return nil
 }
 
-// manage runs a command of kvorum cluster. It returns errChanged if the command succeeds.
-func (r *resizing) manage(words ...string) error {
-	r.Log.Noticef("kvorum cluster %s", strings.Join(words, " "))
-	login, err := r.Access.Dialer()
+// manage runs an operation, which has this name in kvorum cluster. It returns errChanged if the operation succeeds.
+func (r *resizing) manage(name string, op manager.Operation) error {
+	r.Log.Noticef("kvorum cluster %s %+v", name, op)
+	d, err := r.Access.Dialer()
 	if err != nil {
 		return err
 	}
-	if !manager.Run(context.Background(), append(words, "--yes", "--resume"), login, os.Stdout) {
-		time.Sleep(time.Second) // the command prints much, and what it lacks seldom comes sooner
-		return fmt.Errorf("kvorum cluster %s has failed", words[0])
+	// Slot migration needs longer time limits than a probe, and MIGRATE fails with a password that the nodes do not have.
+	d.Timeout, d.Auth = 0, client.AuthIfSet
+	o := manager.Options{Console: manager.Console{Out: os.Stdout, Err: os.Stdout}, Dialer: d, Yes: true, CoverSlots: true, Resume: true}
+	if _, err := manager.Run(context.Background(), op, o); err != nil {
+		time.Sleep(time.Second) // the operation prints much, and what it lacks seldom comes sooner
+		return fmt.Errorf("kvorum cluster %s has failed", name)
 	}
 	return errChanged
 }

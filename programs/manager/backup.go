@@ -17,13 +17,13 @@ import (
 	"kvorum/programs/manager/ingest"
 )
 
-// backup is the command of this name: it saves the data of all masters, and what the cluster looks like.
-func (s *session) backup(words []string) error {
-	if err := s.openFrom(words[0]); err != nil {
+// run saves the data of all masters, and what the cluster looks like.
+func (op Backup) run(s *session) error {
+	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
 	healthy := s.inspect(true) == nil
-	dir := words[1]
+	dir := op.Dir
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Errorf("Could not write into the directory %s: it does not exist", dir)
 	}
@@ -36,7 +36,7 @@ func (s *session) backup(words []string) error {
 	if covered := s.covered(); covered.Len() < slot.Count && ingest.IsCompleteBackup(dir) {
 		return fmt.Errorf("[ERR] Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
 	}
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
 		return nil
 	}
@@ -177,7 +177,7 @@ func (s *session) fetchRDB(n *node, path string) error {
 // fetchTemp saves the data of a node in a temporary file next to path.
 func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 	from := &node{Node: n.Node}
-	if err := from.connect(s.options); err != nil {
+	if err := from.connect(&s.Options); err != nil {
 		return "", err
 	}
 	defer from.close()
@@ -200,14 +200,14 @@ func (s *session) download(n *node, out *os.File, path string) error {
 		return err
 	}
 	if data.Size >= 0 {
-		fmt.Fprintf(s.errOut, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
+		fmt.Fprintf(s.Err, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
 	} else {
-		fmt.Fprintf(s.errOut, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
+		fmt.Fprintf(s.Err, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
 	}
 	if _, err := io.Copy(out, data); err != nil {
 		return fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
 	}
-	fmt.Fprintf(s.errOut, "Transfer finished with success.\n")
+	fmt.Fprintf(s.Err, "Transfer finished with success.\n")
 	if err := hidden.Strip(out); err != nil {
 		return fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
 	}

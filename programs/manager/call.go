@@ -19,24 +19,24 @@ func countRequests(first, count int) []byte {
 	return b
 }
 
-// call is the command of this name: it sends a command to all nodes.
-func (s *session) call(words []string) error {
-	if err := s.openFrom(words[0]); err != nil {
+// run sends a command to all nodes.
+func (op Call) run(s *session) error {
+	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
-	if !s.dryRun {
+	if !s.DryRun {
 		s.step(">>> Calling")
-		s.printf(" %s\n", strings.Join(words[1:], " "))
+		s.printf(" %s\n", strings.Join(op.Command, " "))
 	}
 	for _, n := range s.nodes {
-		if s.onlyMasters && n.MasterID != "" || s.onlyReplicas && n.MasterID == "" {
+		if op.OnlyMasters && n.MasterID != "" || op.OnlyReplicas && n.MasterID == "" {
 			continue
 		}
-		if s.dryRun {
-			s.wouldDo("%s would get %s", n.address(), strings.Join(words[1:], " "))
+		if s.DryRun {
+			s.wouldDo("%s would get %s", n.address(), strings.Join(op.Command, " "))
 			continue
 		}
-		v, err := n.conn.Conn.Do(words[1:]...) // an error is shown as any other reply
+		v, err := n.conn.Conn.Do(op.Command...) // an error is shown as any other reply
 		if err != nil {
 			s.printf("%s: Failed!\n", n.address())
 			continue
@@ -70,14 +70,13 @@ func rawText(v *resp.Value) string {
 // leastNodeTimeout is the smallest timeout that set-timeout accepts, in milliseconds.
 const leastNodeTimeout = 100
 
-// setTimeout is the command set-timeout.
-func (s *session) setTimeout(words []string) error {
-	first, err := parseAddress(words[0])
+// run sets the timeout on each node, and rewrites its configuration file.
+func (op SetTimeout) run(s *session) error {
+	first, err := parseAddress(op.Node)
 	if err != nil {
 		return err
 	}
-	timeout, err := strconv.Atoi(words[1])
-	if err != nil || timeout < leastNodeTimeout {
+	if op.TimeoutMs < leastNodeTimeout {
 		return fmt.Errorf("Setting a node timeout of less than %d milliseconds is a bad idea.", leastNodeTimeout)
 	}
 	if err := s.open(first); err != nil {
@@ -86,11 +85,11 @@ func (s *session) setTimeout(words []string) error {
 	s.step(">>> Reconfiguring node timeout in every cluster node...\n")
 	good, bad := 0, 0
 	for _, n := range s.nodes {
-		if s.dryRun {
+		if s.DryRun {
 			s.wouldDo("%s would get the timeout.", n.address())
 			continue
 		}
-		_, err := n.do("CONFIG", "SET", "cluster-node-timeout", strconv.Itoa(timeout))
+		_, err := n.do("CONFIG", "SET", "cluster-node-timeout", strconv.Itoa(op.TimeoutMs))
 		if err == nil {
 			_, err = n.do("CONFIG", "REWRITE")
 		}
@@ -106,7 +105,7 @@ func (s *session) setTimeout(words []string) error {
 		s.warn("*** New timeout set for %s\n", n.address())
 		good++
 	}
-	if s.dryRun {
+	if s.DryRun {
 		return nil
 	}
 	s.step(">>> New node timeout set. %d OK, %d ERR.\n", good, bad)

@@ -12,9 +12,9 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// check is the command of this name.
-func (s *session) check(words []string) error {
-	if err := s.openFrom(words...); err != nil {
+// run prints what is wrong with the cluster.
+func (op Check) run(s *session) error {
+	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
 	if err := s.showKeys(); err != nil {
@@ -25,12 +25,12 @@ func (s *session) check(words []string) error {
 	if err != nil && !errors.Is(err, errFailed) {
 		return err
 	}
-	if !s.owners { // else the search for several owners has found such keys
+	if !s.SearchOwners { // else the search for several owners has found such keys
 		if errStrays := s.checkStrays(); errStrays != nil {
 			return errStrays
 		}
 	}
-	if s.repair && !s.dryRun && err == nil && len(s.problems) > 0 {
+	if s.repair && !s.DryRun && err == nil && len(s.problems) > 0 {
 		return s.await(s.agree) // the next command finds the repaired cluster wherever it asks
 	}
 	if errReplicas := s.checkReplicas(); err == nil && !s.repair { // a repair is about slots
@@ -72,7 +72,7 @@ func (s *session) inspect(list bool) error {
 			if err := s.fixAllOpen(open); err != nil {
 				return err
 			}
-			healthy = !s.dryRun
+			healthy = !s.DryRun
 		}
 	}
 	s.step(">>> Check slots coverage...\n")
@@ -86,10 +86,10 @@ func (s *session) inspect(list bool) error {
 			if err != nil {
 				return err
 			}
-			healthy = fixed > 0 && !s.dryRun
+			healthy = fixed > 0 && !s.DryRun
 		}
 	}
-	if s.owners {
+	if s.SearchOwners {
 		several, err := s.severalOwners()
 		if err != nil {
 			return err
@@ -168,7 +168,7 @@ func (s *session) severalOwners() (found bool, err error) {
 		for _, o := range owners {
 			s.bad("    %s\n", o.address())
 		}
-		found = found || !s.repair || s.dryRun
+		found = found || !s.repair || s.DryRun
 		if !s.repair {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 
 // codisPool returns the groups of the dashboard that --from-codis names, as a pool.
 func (s *session) codisPool() (*oldPool, error) {
-	dashboard, ctx := codis.Dashboard(s.pool.dashboard), context.Background()
+	dashboard, ctx := codis.Dashboard(s.source.Pool.Dashboard), context.Background()
 	login, err := s.sourceLogin()
 	if err != nil {
 		return nil, err

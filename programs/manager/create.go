@@ -17,9 +17,9 @@ import (
 	"kvorum/programs/manager/plan"
 )
 
-// create is the command of this name.
-func (s *session) create(words []string) error {
-	for _, w := range words {
+// run plans the cluster, and joins the nodes once the plan is accepted.
+func (op Create) run(s *session) error {
+	for _, w := range op.Nodes {
 		n, err := parseAddress(w)
 		if err != nil {
 			return fmt.Errorf("Invalid address format: %s", w)
@@ -31,21 +31,21 @@ func (s *session) create(words []string) error {
 			return err
 		}
 	}
-	count := len(s.nodes) / (s.replicas + 1)
+	count := len(s.nodes) / (op.Replicas + 1)
 	if count < plan.LeastMasters {
 		return fmt.Errorf("*** ERROR: Invalid configuration for cluster creation.\n"+
 			"*** Redis Cluster requires at least %d master nodes.\n"+
 			"*** This is not possible with %d nodes and %d replicas per node.\n"+
-			"*** At least %d nodes are required.", plan.LeastMasters, len(s.nodes), s.replicas, plan.LeastMasters*(s.replicas+1))
+			"*** At least %d nodes are required.", plan.LeastMasters, len(s.nodes), op.Replicas, plan.LeastMasters*(op.Replicas+1))
 	}
 	if err := s.mustDiffer(); err != nil {
 		return err
 	}
-	s.arrange()
-	if s.replicas > 0 {
+	s.arrange(op.Replicas)
+	if op.Replicas > 0 {
 		s.warnOfLogin()
 	}
-	if s.dryRun || !s.yes && !s.confirm("Can I set the above configuration?") {
+	if s.DryRun || !s.Yes && !s.confirm("Can I set the above configuration?") {
 		return nil
 	}
 	if err := s.joinOrUndo(); err != nil {
@@ -95,7 +95,7 @@ func (s *session) admitToNew(n *node) error {
 
 // admit connects to a node that is to enter a cluster. The node must be empty.
 func (s *session) admit(n *node) error {
-	if err := n.connect(s.options); err != nil {
+	if err := n.connect(&s.Options); err != nil {
 		return err
 	}
 	if err := n.checkIsCluster(); err != nil {
@@ -108,13 +108,13 @@ func (s *session) admit(n *node) error {
 }
 
 // arrange decides who becomes a master of which slots and who a replica, and prints that.
-func (s *session) arrange() {
+func (s *session) arrange(replicas int) {
 	s.step(">>> Performing hash slots allocation on %d nodes...\n", len(s.nodes))
 	hosts := make([]string, len(s.nodes))
 	for i, n := range s.nodes {
 		hosts[i] = n.Host
 	}
-	l := plan.New(hosts, s.replicas)
+	l := plan.New(hosts, replicas)
 	for i, m := range l.Masters {
 		s.printf("Master[%d] -> Slots %d - %d\n", i, m.First, m.Last)
 		for number := m.First; number <= m.Last; number++ {
@@ -209,7 +209,7 @@ func isIPv6(address string) bool { return strings.Contains(address, ":") }
 const busOffset = 10000
 
 // meet makes a node join the cluster of another one.
-func (o *options) meet(n, other *node) error {
+func (o *Options) meet(n, other *node) error {
 	// CLUSTER MEET takes no host names.
 	host := strings.Trim(other.Host, "[]")
 	if net.ParseIP(host) == nil {
@@ -222,7 +222,7 @@ func (o *options) meet(n, other *node) error {
 			if isIPv6(a) == isIPv6(b) {
 				return 0
 			}
-			if isIPv6(a) == o.ipv6 {
+			if isIPv6(a) == o.PreferIPv6 {
 				return -1
 			}
 			return 1

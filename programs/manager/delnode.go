@@ -13,20 +13,20 @@ import (
 // del-node makes all nodes forget one of them, and resets that one. Both steps can lose data: a reset empties a replica, and a source
 // that forgets the target of a key-by-key migration closes the slot, which hides the keys that have moved.
 
-// delNode is the command del-node.
-func (s *session) delNode(words []string) error {
-	first, err := parseAddress(words[0])
+// run makes the cluster forget a node.
+func (op DelNode) run(s *session) error {
+	first, err := parseAddress(op.Node)
 	if err != nil {
 		return err
 	}
-	s.step(">>> Removing node %s from cluster %s\n", words[1], first.address())
+	s.step(">>> Removing node %s from cluster %s\n", op.ID, first.address())
 	if err := s.open(first); err != nil {
 		return err
 	}
-	gone := s.byID(words[1])
+	gone := s.byID(op.ID)
 	down := gone == nil
 	if down {
-		gone = withID(s.lost, words[1])
+		gone = withID(s.lost, op.ID)
 	}
 	if down && gone != nil { // the first node may not have heard yet who serves the slots now
 		for number := range slot.Count {
@@ -37,7 +37,7 @@ func (s *session) delNode(words []string) error {
 	}
 	switch {
 	case gone == nil:
-		return fmt.Errorf("[ERR] No such node ID %s", words[1])
+		return fmt.Errorf("[ERR] No such node ID %s", op.ID)
 	case down && s.expectsFailover(gone):
 		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
 			"kvorum cluster check and the replicas' logs say what delays it.", gone.address())
@@ -66,7 +66,7 @@ func (s *session) delNode(words []string) error {
 			return err
 		}
 	}
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
 		return nil
 	}
@@ -220,7 +220,7 @@ func (s *session) remove(gone *node) error {
 		}
 	}
 	if gone.conn == nil {
-		if err := gone.connect(s.options); err != nil {
+		if err := gone.connect(&s.Options); err != nil {
 			s.warn("*** The deleted node does not answer. Should it start again, CLUSTER RESET makes it forget the cluster.\n")
 			return nil
 		}

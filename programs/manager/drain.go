@@ -8,13 +8,13 @@ import (
 	"kvorum/programs/manager/plan"
 )
 
-// drain is the command of this name: it gives all slots of some masters to the others. No slot moves twice.
-func (s *session) drain(words []string) error {
-	if err := s.openAgreed(words[0]); err != nil {
+// run gives all slots of some masters to the others. No slot moves twice.
+func (op Drain) run(s *session) error {
+	if err := s.openAgreed(op.Node); err != nil {
 		return err
 	}
 	var drained []*node
-	for _, id := range words[1:] {
+	for _, id := range op.IDs {
 		n, err := s.master(id, nil)
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func (s *session) drain(words []string) error {
 		if err := s.carryOrShow(plans[i]); err != nil {
 			return err
 		}
-		if !s.dryRun {
+		if !s.DryRun {
 			s.good("[OK] Node %s has no slots.\n", from.address())
 		}
 	}

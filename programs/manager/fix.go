@@ -15,21 +15,21 @@ import (
 	"kvorum/programs/manager/wire"
 )
 
-// fix is the command of this name: it checks the cluster and repairs what it finds. A dry run goes the same way
+// run checks the cluster and repairs what it finds. A dry run goes the same way
 // and says the same, yet the nodes get only questions.
-func (s *session) fix(words []string) error {
+func (op Fix) run(s *session) error {
 	s.repair = true
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("the repairs below are only shown.")
 	}
-	return s.check(words)
+	return Check(op).run(s)
 }
 
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
 // would give them away without their keys.
 func (s *session) mayFix(what string) error {
 	covered := s.covered()
-	if s.unreachable == 0 || s.force || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
+	if s.unreachable == 0 || s.WithUnreachable || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
 		return nil
 	}
 	return fmt.Errorf("*** Fixing %s with %d unreachable masters is dangerous: redis-cli will assume that slots about masters that are not reachable are not covered, "+
@@ -402,7 +402,7 @@ func (s *session) finish(b *broken) error {
 
 // moveOne moves the keys of a slot and, unless keysOnly is set, the slot.
 func (s *session) moveOne(from, to *node, number int, keysOnly bool) error {
-	if s.dryRun {
+	if s.DryRun {
 		keys, err := from.count(number)
 		s.printf("Moving slot %d from %s to %s: %d keys\n", number, from.address(), to.address(), keys)
 		if keysOnly {
@@ -553,7 +553,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 			continue
 		}
 		s.printf("%s\n%s\n", q[0], nodetable.SlotText(set))
-		if !s.dryRun && !s.covers && !s.confirm(q[1]) {
+		if !s.DryRun && !s.CoverSlots && !s.confirm(q[1]) {
 			continue
 		}
 		owners := map[int]*node{}

@@ -8,34 +8,37 @@ import (
 	"kvorum/base/usage"
 )
 
+// subcommand is a row of the table of commands.
+type subcommand struct {
+	name      string
+	arity     int                                        // number of arguments; negative: at least as many
+	operation func(o *options, words []string) Operation // nil for help
+	args      string
+	options   string
+}
+
 // anyNode is what commands say that take the address of any node.
 const anyNode = "<host:port> or <host> <port> - separated by either colon or space"
 
 // commands returns the table of commands, in the order of the help text.
 func commands() []subcommand {
 	return []subcommand{
-		{"create", -2, (*session).create, "host1:port1 ... hostN:portN", "replicas <arg>"},
-		{"check", -1, (*session).check, anyNode, "search-multiple-owners"},
-		{"info", -1, (*session).info, anyNode, ""},
-		{"fix", -1, (*session).fix, anyNode, "search-multiple-owners,fix-with-unreachable-masters"},
-		{"reshard", -1, (*session).reshard, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key"},
-		{"rebalance", -1, (*session).rebalance, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,by <slots|keys|bytes|requests>"},
-		{"drain", -2, (*session).drain, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key"},
-		{"add-node", 2, (*session).addNode, "new_host:new_port existing_host:existing_port", "slave,master-id <arg>"},
-		{"del-node", 2, (*session).delNode, "host:port node_id", ""},
-		{"meet", -1, (*session).meetAll, "host1:port1 ... hostN:portN", ""},
-		{"call", -2, (*session).call, "host:port command arg arg .. arg", "only-masters,only-replicas"},
-		{"set-timeout", 2, (*session).setTimeout, "host:port milliseconds", ""},
-		{"import", 1, (*session).importKeys, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,resume,from-pool <arg>,from-codis <arg>,pool <arg>,strays <leave|take>,leftovers <delete|keep>,same-pool,hold <arg>,back,close"},
-		{"backup", 2, (*session).backup, "host:port backup_directory", ""},
-		{"help", 0, (*session).help, "", ""},
+		{"create", -2, createOperation, "host1:port1 ... hostN:portN", "replicas <arg>"},
+		{"check", -1, checkOperation, anyNode, "search-multiple-owners"},
+		{"info", -1, infoOperation, anyNode, ""},
+		{"fix", -1, fixOperation, anyNode, "search-multiple-owners,fix-with-unreachable-masters"},
+		{"reshard", -1, reshardOperation, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key"},
+		{"rebalance", -1, rebalanceOperation, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,by <slots|keys|bytes|requests>"},
+		{"drain", -2, drainOperation, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key"},
+		{"add-node", 2, addNodeOperation, "new_host:new_port existing_host:existing_port", "slave,master-id <arg>"},
+		{"del-node", 2, delNodeOperation, "host:port node_id", ""},
+		{"meet", -1, meetOperation, "host1:port1 ... hostN:portN", ""},
+		{"call", -2, callOperation, "host:port command arg arg .. arg", "only-masters,only-replicas"},
+		{"set-timeout", 2, setTimeoutOperation, "host:port milliseconds", ""},
+		{"import", 1, importOperation, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,resume,from-pool <arg>,from-codis <arg>,pool <arg>,strays <leave|take>,leftovers <delete|keep>,same-pool,hold <arg>,back,close"},
+		{"backup", 2, backupOperation, "host:port backup_directory", ""},
+		{"help", 0, nil, "", ""},
 	}
-}
-
-// help is the command of this name.
-func (s *session) help([]string) error {
-	s.printf("%s\n", helpText())
-	return errFailed // the exit status is 1, as that of redis-cli
 }
 
 func helpText() string {

@@ -20,17 +20,18 @@ import (
 	"kvorum/programs/manager/wire"
 )
 
-// importKeys is the command import.
-func (s *session) importKeys(words []string) error {
-	first, err := parseAddress(words...)
+// run checks the cluster, and imports from the source that op names.
+func (op Import) run(s *session) error {
+	s.source = op
+	first, err := parseAddress(op.Node)
 	if err != nil {
 		return err
 	}
 	if err := s.checkImport(); err != nil {
 		return err
 	}
-	what := s.from + s.fromFile + s.fromMaster + s.pool.source()
-	if !s.pool.back && !s.pool.close {
+	what := s.source.From + s.source.File + s.source.Master + s.source.Pool.source()
+	if !s.source.Pool.Back && !s.source.Pool.Close {
 		s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
 	}
 	if err := s.open(first); err != nil {
@@ -42,14 +43,14 @@ func (s *session) importKeys(words []string) error {
 	if err := s.inspect(true); err != nil {
 		return err
 	}
-	if !s.pool.back && !s.pool.close { // these two write nothing to the cluster
+	if !s.source.Pool.Back && !s.source.Pool.Close { // these two write nothing to the cluster
 		if err := s.awaitGroups(); err != nil {
 			return err
 		}
 	}
 	job := &ingest.Job{
-		What: what, Pattern: s.pattern, Replace: s.replace, Move: !s.copy && s.fromFile == "", Resume: s.resume, Databases: s.databases,
-		Out: ingest.Messages{Writer: s.out, Terminal: isTerminal(s.out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
+		What: what, Pattern: s.source.Pattern, Replace: s.Replace, Move: !s.source.Copy && s.source.File == "", Resume: s.Resume, Databases: s.source.Databases,
+		Out: ingest.Messages{Writer: s.Out, Terminal: isTerminal(s.Out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
 	}
 	if job.Journal, err = journalPath(what, first.address()); err != nil {
 		return err
@@ -62,15 +63,15 @@ func (s *session) importKeys(words []string) error {
 		if len(missing) == 0 {
 			job.Layout = ingest.Apart
 		}
-		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.nodeLogin(), ID: m.ID, Slots: m.Slots})
+		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.Dialer, ID: m.ID, Slots: m.Slots})
 	}
 	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer end()
 	defer context.AfterFunc(ctx, job.Interrupt)()
-	if s.fromFile != "" {
+	if s.source.File != "" {
 		return s.importFile(ctx, job)
 	}
-	if s.pool.source() != "" {
+	if s.source.Pool.source() != "" {
 		return s.importPool(job)
 	}
 	return s.importServers(job)
@@ -79,7 +80,7 @@ func (s *session) importKeys(words []string) error {
 // checkImport returns an error if the options of import do not fit together.
 func (s *session) checkImport() error {
 	given := 0
-	for _, o := range []string{s.from, s.fromFile, s.fromMaster, s.pool.file, s.pool.dashboard} {
+	for _, o := range []string{s.source.From, s.source.File, s.source.Master, s.source.Pool.File, s.source.Pool.Dashboard} {
 		if o != "" {
 			given++
 		}
@@ -89,9 +90,9 @@ func (s *session) checkImport() error {
 		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
 	case given > 1:
 		return usageError("[ERR] Options --from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
-	case (s.fromMaster == "") != (s.fromSentinels == ""):
+	case (s.source.Master == "") != (s.source.Sentinels == ""):
 		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
-	case s.pattern != "" && s.fromFile == "" && !s.copy:
+	case s.source.Pattern != "" && s.source.File == "" && !s.source.Copy:
 		return usageError("[ERR] Only all keys can be moved: --pattern needs --copy.")
 	}
 	return s.checkPoolOptions()
@@ -109,17 +110,17 @@ func journalPath(what, cluster string) (string, error) {
 
 // importFile imports an RDB file or a log.
 func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
-	file, err := job.OpenFile(s.fromFile)
+	file, err := job.OpenFile(s.source.File)
 	if err != nil {
 		return err
 	}
 	if file.Log == nil {
-		if err := s.announceImport(job, file.Keys); err != nil || s.dryRun {
+		if err := s.announceImport(job, file.Keys); err != nil || s.DryRun {
 			return err
 		}
 		return job.RunFile(file)
 	}
-	s.step(">>> Loading the AOF %s into a server for this import\n", s.fromFile)
+	s.step(">>> Loading the AOF %s into a server for this import\n", s.source.File)
 	server, err := job.LoadLog(ctx, file.Log)
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 // lacks a database that is to get keys.
 func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
 	total, all := int64(0), slices.Sorted(maps.Keys(sizes))
-	chosen, rest := s.databases, []int(nil)
+	chosen, rest := s.source.Databases, []int(nil)
 	if chosen == nil {
 		chosen = all
 	}
@@ -182,10 +183,10 @@ func (s *session) importServers(job *ingest.Job) error {
 		return err
 	}
 	var source *node
-	if s.fromMaster != "" {
-		sentinels := client.Dialer{User: s.sentinelUser, Password: s.sentinelPassword, TLS: login.TLS}
-		source, err = askSentinels(strings.Split(s.fromSentinels, ","), sentinels, s.fromMaster)
-	} else if source, err = parseAddress(s.from); err != nil {
+	if s.source.Master != "" {
+		sentinels := client.Dialer{User: s.source.SentinelUser, Password: s.source.SentinelPassword, TLS: login.TLS}
+		source, err = askSentinels(strings.Split(s.source.Sentinels, ","), sentinels, s.source.Master)
+	} else if source, err = parseAddress(s.source.From); err != nil {
 		err = usageError("[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
 	}
 	if err != nil {
@@ -211,7 +212,7 @@ func (s *session) importServers(job *ingest.Job) error {
 
 // importFrom runs the import of servers.
 func (s *session) importFrom(job *ingest.Job) error {
-	if err := s.announceServers(job); err != nil || s.dryRun {
+	if err := s.announceServers(job); err != nil || s.DryRun {
 		return err
 	}
 	return job.Run()
@@ -239,16 +240,12 @@ func (s *session) announceServers(job *ingest.Job) error {
 
 // sourceLogin returns how the imported server lets somebody in.
 func (s *session) sourceLogin() (l client.Dialer, err error) {
-	if s.fromAsk {
-		if s.fromPassword, err = s.askPassword("Please input import source node password: "); err != nil {
+	if s.source.AskPassword {
+		if s.source.Dialer.Password, err = s.AskPassword("Please input import source node password: "); err != nil {
 			return l, err
 		}
 	}
-	l = client.Dialer{User: s.fromUser, Password: s.fromPassword}
-	if s.fromTLS {
-		l.TLS, err = s.security.Config()
-	}
-	return l, err
+	return s.source.Dialer, nil
 }
 
 // askSentinels asks Sentinels for the address of a master, one after the other until one knows it.
@@ -264,7 +261,7 @@ func askSentinels(addresses []string, login client.Dialer, master string) (*node
 			v, errReply := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", master)
 			c.Close()
 			if err = errReply; err == nil && len(v.Elems) == 2 {
-				return parseAddress(string(v.Elems[0].Str), string(v.Elems[1].Str))
+				return parseAddress(string(v.Elems[0].Str) + ":" + string(v.Elems[1].Str))
 			}
 			if err == nil {
 				err = fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), master)

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,15 +16,15 @@ import (
 	"kvorum/proxy/move"
 )
 
-// poolOptions are the options of import for servers behind proxies.
-type poolOptions struct {
-	file, name  string // file of the proxies, and the pool in it
-	dashboard   string // address of Codis's dashboard
-	strays      string // one of strayChoices, or ""
-	leftovers   string // one of leftoverChoices, or ""
-	holdMs      int
-	back, close bool
-	same        bool // the record with the pool's name is this pool's, whatever its servers are
+// PoolImport is the part of an Import that concerns servers behind proxies.
+type PoolImport struct {
+	File, Name  string // file of the proxies, and the pool in it
+	Dashboard   string // address of Codis's dashboard
+	Strays      string // one of StrayChoices, or ""
+	Leftovers   string // one of LeftoverChoices, or ""
+	HoldMs      int    // longest pause of clients in the cutover; 0 is 300
+	Back, Close bool   // roll the migration back, or finalize it
+	Same        bool   // the record with the pool's name is this pool's, whatever its servers are
 }
 
 const (
@@ -33,65 +32,35 @@ const (
 	straysShown = 100
 )
 
+// The values of PoolImport.Strays and PoolImport.Leftovers.
 var (
-	strayChoices    = []string{"leave", "take"}
-	leftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
+	StrayChoices    = []string{"leave", "take"}
+	LeftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
 )
 
-var poolRows = []option{
-	{names: "from-pool", value: "FILE", help: "migrate a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
-		set: func(o *options, v string) error { o.pool.file = v; return nil }},
-	textOption("from-codis", "HOST:PORT", "migrate all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.pool.dashboard }),
-	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.pool.name }),
-	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: strayChoices,
-		set: func(o *options, v string) error {
-			if o.pool.strays = v; !slices.Contains(strayChoices, v) {
-				return fmt.Errorf("%q is neither leave nor take", v)
-			}
-			return nil
-		}},
-	{names: "leftovers", value: "CHOICE", help: "what to do with keys in the cluster that an earlier attempt or a rollback may have left", kinds: leftoverChoices,
-		set: func(o *options, v string) error {
-			if !slices.Contains(leftoverChoices, v) {
-				return fmt.Errorf("%q is neither delete nor keep", v)
-			}
-			o.pool.leftovers = v
-			return nil
-		}},
-	{names: "hold", value: "MS", help: "abort the cutover if clients are paused for longer than this (300)", set: func(o *options, v string) (err error) {
-		if o.pool.holdMs, err = strconv.Atoi(v); err != nil || o.pool.holdMs < 1 {
-			return fmt.Errorf("%q is not a number of milliseconds", v)
-		}
-		return nil
-	}},
-	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.pool.same }),
-	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.pool.back }),
-	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.pool.close }),
-}
-
 // source returns what names the servers; "" if no pool is imported.
-func (o *poolOptions) source() string {
-	if o.name != "" {
-		return o.file + " (" + o.name + ")"
+func (o *PoolImport) source() string {
+	if o.Name != "" {
+		return o.File + " (" + o.Name + ")"
 	}
-	return o.file + o.dashboard
+	return o.File + o.Dashboard
 }
 
 // checkPoolOptions returns an error if the options for pools do not fit the others.
 func (s *session) checkPoolOptions() error {
-	switch o := s.pool; {
-	case o.file == "" && o.name != "":
+	switch o := s.source.Pool; {
+	case o.File == "" && o.Name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
-	case o.source() == "" && o != poolOptions{}:
+	case o.source() == "" && o != PoolImport{}:
 		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
-	case s.copy:
+	case s.source.Copy:
 		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
-	case o.back && o.close:
+	case o.Back && o.Close:
 		return usageError("[ERR] Options --back and --close exclude each other.")
-	case o.close && s.replace:
+	case o.Close && s.Replace:
 		return usageError("[ERR] Option --replace means nothing with --close.")
-	case (o.back || o.close) && (s.resume || s.databasesGiven || o.strays != "" || o.leftovers != ""):
+	case (o.Back || o.Close) && (s.Resume || s.source.DatabasesGiven || o.Strays != "" || o.Leftovers != ""):
 		return usageError("[ERR] Options --resume, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
 	return nil
@@ -109,7 +78,7 @@ type oldPool struct {
 // importPool moves the keys of a pool to the cluster or back, or closes the way back.
 func (s *session) importPool(job *ingest.Job) error {
 	open := s.twemproxyPool
-	if s.pool.dashboard != "" {
+	if s.source.Pool.Dashboard != "" {
 		open = s.codisPool
 	}
 	p, err := open()
@@ -118,9 +87,9 @@ func (s *session) importPool(job *ingest.Job) error {
 	}
 	var addresses []string
 	for _, n := range s.nodes {
-		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.nodeLogin()}), append(addresses, n.address())
+		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.Dialer}), append(addresses, n.address())
 	}
-	p.Hold, p.Store = time.Duration(cmp.Or(s.pool.holdMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
+	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	e, err := p.Look()
 	if err == nil {
@@ -132,9 +101,9 @@ func (s *session) importPool(job *ingest.Job) error {
 	switch {
 	case err != nil:
 		return err
-	case s.pool.close:
+	case s.source.Pool.Close:
 		return s.closeWayBack(job, p, e)
-	case s.pool.back:
+	case s.source.Pool.Back:
 		return s.moveBack(job, p, e)
 	case e.InCluster:
 		if _, err := s.checkRestarts(job, p); err != nil {
@@ -147,19 +116,19 @@ func (s *session) importPool(job *ingest.Job) error {
 		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
 		return nil
 	}
-	p.Leftovers = s.pool.leftovers
+	p.Leftovers = s.source.Pool.Leftovers
 	return s.movePool(job, p)
 }
 
 // checkRecord returns an error if the record that has the pool's name is in use for other servers.
 func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 	underWay := e.Step == move.Copying || e.Step == move.Closing
-	if !e.InCluster && (s.pool.same || !underWay || move.Overlap(p.Identity.Names, e.Names())) {
+	if !e.InCluster && (s.source.Pool.Same || !underWay || move.Overlap(p.Identity.Names, e.Names())) {
 		return nil // no client depends on the record, and the import records its own servers
 	}
 	_ = p.findServers(true) // without servers the names decide; whatever needs the servers reports the error
 	defer func() { p.Servers = nil }()
-	if s.pool.same {
+	if s.source.Pool.Same {
 		return s.adoptRecord(p, e)
 	}
 	verdict, err := p.Store.Identify(e, p.Identity, p.Probe)
@@ -188,10 +157,10 @@ func (s *session) adoptRecord(p *oldPool, e move.Entry) error {
 	s.warn("*** --same-pool adds this pool's servers to the record of the migration from %s, which cannot be undone. "+
 		"The pool's proxies then use the cluster at once: clients no longer see the keys on these servers, none of them is copied, "+
 		"and --back deletes them.\n", e.DescribeServers())
-	if s.dryRun {
+	if s.DryRun {
 		return nil
 	}
-	if !s.yes && !s.confirm("Are the keys on these servers outdated copies of those in the cluster?") {
+	if !s.Yes && !s.confirm("Are the keys on these servers outdated copies of those in the cluster?") {
 		return errors.New("*** Nothing was changed.")
 	}
 	err := p.Adopt()
@@ -207,7 +176,7 @@ func (s *session) dialNode(address string) (*client.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := wire.Dial(n.Host, n.Port, s.nodeLogin())
+	c, err := wire.Dial(n.Host, n.Port, s.Dialer)
 	if err != nil {
 		return nil, err
 	}
@@ -217,25 +186,25 @@ func (s *session) dialNode(address string) (*client.Conn, error) {
 
 // movePool looks for all that stands in the way, and then moves the keys to the cluster.
 func (s *session) movePool(job *ingest.Job, p *oldPool) error {
-	if err := p.findServers(s.dryRun); err != nil {
+	if err := p.findServers(s.DryRun); err != nil {
 		return err
 	}
-	if !s.dryRun {
+	if !s.DryRun {
 		if err := p.Settle(); err != nil {
 			return err
 		}
 	}
 	switch {
-	case p.DB != 0 && s.databasesGiven:
+	case p.DB != 0 && s.source.DatabasesGiven:
 		return usageError("[ERR] The pool has only the database of its redis_db: leave out --databases.")
 	case p.DB != 0:
-		s.databases, job.Layout = []int{p.DB}, ingest.Merged
-	case !s.databasesGiven:
-		s.databases, job.Layout = nil, ingest.Apart
+		s.source.Databases, job.Layout = []int{p.DB}, ingest.Merged
+	case !s.source.DatabasesGiven:
+		s.source.Databases, job.Layout = nil, ingest.Apart
 	default:
 		job.Layout = ingest.Apart
 	}
-	job.Databases, job.Sources = s.databases, p.Servers
+	job.Databases, job.Sources = s.source.Databases, p.Servers
 	settings, err := p.Settings()
 	if err != nil {
 		return err
@@ -257,27 +226,27 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	risk, err := s.checkCluster(job, p)
-	p.MayEvict = s.yes || risk.memory // the operator is asked below
+	p.MayEvict = s.Yes || risk.memory // the operator is asked below
 	switch {
 	case err != nil:
 		return err
-	case s.dryRun && risk.memory:
+	case s.DryRun && risk.memory:
 		return errMemory
-	case s.dryRun:
+	case s.DryRun:
 		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
 		return nil
-	case len(strays) > 0 && s.pool.strays == "":
+	case len(strays) > 0 && s.source.Pool.Strays == "":
 		return errors.New("[ERR] Choose what to do with these keys: with --strays leave they stay behind; with --strays take they first move " +
 			"to the server that they hash to, so that clients see them. Nothing was imported.")
-	case refuses && !s.yes && !s.confirm("Move the keys although these commands will fail?"):
+	case refuses && !s.Yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
-	case risk.outdated && !s.yes && !s.confirm("Move the keys although they may be outdated?"),
-		risk.restarted && !s.yes && !s.confirm("Delete the cluster's copies, and move the keys that the servers have now?"),
-		risk.revival && !s.yes && !s.confirm("Keep these keys although deleted ones may return?"):
+	case risk.outdated && !s.Yes && !s.confirm("Move the keys although they may be outdated?"),
+		risk.restarted && !s.Yes && !s.confirm("Delete the cluster's copies, and move the keys that the servers have now?"),
+		risk.revival && !s.Yes && !s.confirm("Keep these keys although deleted ones may return?"):
 		return errors.New("*** Nothing was imported.")
-	case risk.memory && !s.yes && !s.confirm("Move the keys although the memory may run out?"):
+	case risk.memory && !s.Yes && !s.confirm("Move the keys although the memory may run out?"):
 		return errMemory
-	case s.pool.strays == "take":
+	case s.source.Pool.Strays == "take":
 		if err := p.BringHome(strays); err != nil {
 			return err
 		}
@@ -374,7 +343,7 @@ func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) 
 		s.warn("*** %d keys are only on a server that they do not hash to:\n", len(strays))
 	}
 	for i, stray := range strays {
-		if i == straysShown && !s.verbose {
+		if i == straysShown && !s.Verbose {
 			s.warn("    --verbose lists the others\n")
 			break
 		}
@@ -399,7 +368,7 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	case len(s.lost) > 0:
 		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
 	}
-	if err := p.findServers(s.dryRun); err != nil {
+	if err := p.findServers(s.DryRun); err != nil {
 		return err
 	}
 	if _, err := s.proxiesOf(p); err != nil {
@@ -408,11 +377,11 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if err := s.checkRollback(job, p); err != nil {
 		return err
 	}
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("%d old servers would be emptied and get all keys of the cluster", len(p.Servers))
 		return nil
 	}
-	if !s.yes && !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
+	if !s.Yes && !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
 		return errors.New("*** Nothing was changed.")
 	}
 	s.step(">>> Moving the keys of the pool %s back\n", p.Name)
@@ -427,7 +396,7 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if err := s.confirmEmptied(job, p); err != nil {
 		return err
 	}
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil
 	}

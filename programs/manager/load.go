@@ -17,7 +17,8 @@ const (
 	byRequests = "requests"
 )
 
-var measures = []string{bySlots, byKeys, byBytes, byRequests}
+// Measures are the values of Rebalance.By.
+var Measures = []string{bySlots, byKeys, byBytes, byRequests}
 
 // finishMoves ends the moves of slots that an earlier command has begun.
 func (s *session) finishMoves() error {
@@ -38,7 +39,7 @@ func (s *session) finishMoves() error {
 
 // measure returns what each slot costs: its keys, or its part of the memory or of the requests of its
 // master, which are divided in proportion to the keys.
-func (s *session) measure(masters []*plan.Weighted) (*[slot.Count]float64, error) {
+func (s *session) measure(by string, masters []*plan.Weighted) (*[slot.Count]float64, error) {
 	load := &[slot.Count]float64{}
 	for _, m := range masters {
 		n := s.byID(m.ID)
@@ -53,7 +54,7 @@ func (s *session) measure(masters []*plan.Weighted) (*[slot.Count]float64, error
 			}
 		}
 		each := 1.0
-		if field := map[string]string{byBytes: "used_memory_dataset", byRequests: "instantaneous_ops_per_sec"}[s.by]; field != "" && keys > 0 {
+		if field := map[string]string{byBytes: "used_memory_dataset", byRequests: "instantaneous_ops_per_sec"}[by]; field != "" && keys > 0 {
 			text, err := n.info(field)
 			if err != nil {
 				return nil, err
@@ -74,8 +75,8 @@ func (s *session) measure(masters []*plan.Weighted) (*[slot.Count]float64, error
 }
 
 // rebalanceLoad moves slots until keys, memory or requests are divided as the weights say.
-func (s *session) rebalanceLoad(masters []*plan.Weighted) error {
-	load, err := s.measure(masters)
+func (s *session) rebalanceLoad(op Rebalance, masters []*plan.Weighted) error {
+	load, err := s.measure(op.By, masters)
 	if err != nil {
 		return err
 	}
@@ -83,9 +84,9 @@ func (s *session) rebalanceLoad(masters []*plan.Weighted) error {
 	for i, m := range masters {
 		nodes[i], weights[i] = m.Node, m.Weight
 	}
-	moves := plan.Even(nodes, weights, load, s.threshold)
+	moves := plan.Even(nodes, weights, load, op.Threshold)
 	if len(moves) == 0 {
-		s.warn("*** No rebalancing needed! The %s of all nodes are within the %.2f%% threshold.\n", s.by, s.threshold)
+		s.warn("*** No rebalancing needed! The %s of all nodes are within the %.2f%% threshold.\n", op.By, op.Threshold)
 		return nil
 	}
 	return s.carryOrShow(s.transfers(moves))

@@ -12,16 +12,16 @@ import (
 // meetAgain is how long nodes may take to answer a CLUSTER MEET before they get another one.
 const meetAgain = 5 * time.Second
 
-// meetAll is the command meet: it introduces the nodes of a cluster to each other again after their addresses have changed.
-func (s *session) meetAll(words []string) error {
+// run introduces the nodes of a cluster to each other again after their addresses have changed.
+func (op Meet) run(s *session) error {
 	known := map[*node][]nodetable.Node{} // what each node says about the others
-	for _, w := range words {
+	for _, w := range op.Nodes {
 		n, err := parseAddress(w)
 		if err != nil {
 			return err
 		}
 		s.nodes = append(s.nodes, n)
-		if err := n.connect(s.options); err != nil {
+		if err := n.connect(&s.Options); err != nil {
 			return err
 		}
 		if err := n.checkIsCluster(); err != nil {
@@ -37,7 +37,7 @@ func (s *session) meetAll(words []string) error {
 	if err := s.mustBeOneCluster(known); err != nil {
 		return err
 	}
-	if s.dryRun {
+	if s.DryRun {
 		s.wouldDo("%d nodes would be introduced to each other.", len(s.nodes))
 		return nil
 	}

@@ -19,13 +19,13 @@ func (s *session) leastReplicas(except *node) *node {
 	return slices.MinFunc(masters, func(a, b *node) int { return cmp.Compare(a.replicas, b.replicas) })
 }
 
-// addNode is the command add-node.
-func (s *session) addNode(words []string) error {
-	added, err := parseAddress(words[0])
+// run lets an empty node join the cluster.
+func (op AddNode) run(s *session) error {
+	added, err := parseAddress(op.New)
 	if err != nil {
 		return err
 	}
-	first, err := parseAddress(words[1])
+	first, err := parseAddress(op.Node)
 	if err != nil {
 		return err
 	}
@@ -36,14 +36,14 @@ func (s *session) addNode(words []string) error {
 	if err := s.awaitAgreement(); err != nil {
 		return err
 	}
-	if err := s.inspect(true); err != nil && !(errors.Is(err, errFailed) && s.mayAddReplicaToOpenSlots()) {
+	if err := s.inspect(true); err != nil && !(errors.Is(err, errFailed) && op.Replica && s.mayAddReplicaToOpenSlots()) {
 		return err
 	}
 	var master *node
-	if s.replica {
-		if s.masterID != "" {
-			if master = s.byID(s.masterID); master == nil {
-				return fmt.Errorf("[ERR] No such master ID %s", s.masterID)
+	if op.Replica {
+		if op.MasterID != "" {
+			if master = s.byID(op.MasterID); master == nil {
+				return fmt.Errorf("[ERR] No such master ID %s", op.MasterID)
 			}
 		} else {
 			master = s.leastReplicas(nil)
@@ -55,7 +55,7 @@ func (s *session) addNode(words []string) error {
 		return err
 	}
 	s.nodes = append(s.nodes, added)
-	if s.dryRun {
+	if s.DryRun {
 		role := "a master without slots"
 		if master != nil {
 			role = "a replica of " + master.address()
@@ -101,7 +101,7 @@ func (s *session) addNode(words []string) error {
 // the replica to finish their migration.
 func (s *session) mayAddReplicaToOpenSlots() bool {
 	hasSetting := func(n *node) bool { return n.memberID() != "" }
-	return s.replica && slices.ContainsFunc(s.masters(), hasSetting) && s.covered().Len() == slot.Count && s.agree()
+	return slices.ContainsFunc(s.masters(), hasSetting) && s.covered().Len() == slot.Count && s.agree()
 }
 
 // serving reports whether a node accepts keys.

@@ -58,13 +58,13 @@ type pair struct {
 // newPair connects to both nodes.
 func (s *session) newPair(from, to *node) (*pair, error) {
 	p := &pair{s: s, from: &node{Node: from.Node}, to: &node{Node: to.Node}, keys: keysFirst}
-	if s.pipeline > 0 {
-		p.keys = s.pipeline
+	if s.Pipeline > 0 {
+		p.keys = s.Pipeline
 	}
-	if err := p.from.connect(s.options); err != nil {
+	if err := p.from.connect(&s.Options); err != nil {
 		return nil, err
 	}
-	if err := p.to.connect(s.options); err != nil {
+	if err := p.to.connect(&s.Options); err != nil {
 		p.close()
 		return nil, err
 	}
@@ -242,7 +242,7 @@ func (p *pair) emptyHere(slot int) (count int, err error) {
 
 // adapt chooses the number of keys for the next MIGRATE, which stops both nodes of Redis.
 func (p *pair) adapt(keys int, took time.Duration) {
-	if p.s.pipeline > 0 || keys < p.keys && took < migrateAbout {
+	if p.s.Pipeline > 0 || keys < p.keys && took < migrateAbout {
 		return
 	}
 	fits := float64(keys) * float64(migrateAbout) / float64(max(took, 1))
@@ -296,7 +296,7 @@ func (p *pair) migrate(slot int, keys []string) ([]string, error) {
 		return keys, p.send(keys, false)
 	}
 	p.s.warn("\n*** Target key exists\n")
-	if !p.s.replace {
+	if !p.s.Replace {
 		if err := p.compare(keys); err != nil {
 			return nil, err
 		}
@@ -307,27 +307,27 @@ func (p *pair) migrate(slot int, keys []string) ([]string, error) {
 
 // send sends MIGRATE.
 func (p *pair) send(keys []string, replace bool) error {
-	words := []string{"MIGRATE", strings.Trim(p.to.Host, "[]"), strconv.Itoa(p.to.Port), "", strconv.Itoa(p.database), strconv.Itoa(p.s.timeout)}
+	words := []string{"MIGRATE", strings.Trim(p.to.Host, "[]"), strconv.Itoa(p.to.Port), "", strconv.Itoa(p.database), strconv.Itoa(p.s.migrateTimeoutMs())}
 	if replace {
 		words = append(words, "REPLACE")
 	}
 	words = append(words, p.s.auth()...)
 	words = append(append(words, "KEYS"), keys...)
-	p.from.conn.SetTimeout(time.Duration(p.s.timeout)*time.Millisecond + answerMigrate)
+	p.from.conn.SetTimeout(time.Duration(p.s.migrateTimeoutMs())*time.Millisecond + answerMigrate)
 	_, err := p.from.do(words...)
 	p.from.conn.SetTimeout(wire.AnswerMost)
 	return err
 }
 
 // auth returns the words by which MIGRATE logs in.
-func (o *options) auth() []string {
+func (o *Options) auth() []string {
 	switch {
-	case !o.login:
+	case !o.Dialer.Authenticates():
 		return nil
-	case o.user != "":
-		return []string{"AUTH2", o.user, o.password}
+	case o.Dialer.User != "":
+		return []string{"AUTH2", o.Dialer.User, o.Dialer.Password}
 	}
-	return []string{"AUTH", o.password}
+	return []string{"AUTH", o.Dialer.Password}
 }
 
 // serves reports whether a node knows somebody who serves a slot.

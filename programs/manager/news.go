@@ -15,7 +15,7 @@ const newsMost = 10 * time.Second
 
 // awaitNews waits until heard returns true, for newsMost at most. A dry run does not wait.
 func (s *session) awaitNews(heard func() bool) {
-	for end := time.Now().Add(newsMost); !s.dryRun && !heard() && time.Now().Before(end); time.Sleep(joinLook) {
+	for end := time.Now().Add(newsMost); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinLook) {
 		if s.interrupted != nil && s.interrupted() != nil {
 			return
 		}
@@ -25,7 +25,7 @@ func (s *session) awaitNews(heard func() bool) {
 // awaitAgreement gives the nodes time to agree about the slots, before a command that would refuse to work otherwise. Right after
 // a move or a failover some of them have not heard of it.
 func (s *session) awaitAgreement() error {
-	if s.dryRun || s.agree() {
+	if s.DryRun || s.agree() {
 		return nil
 	}
 	s.awaitNews(s.agree)

@@ -27,9 +27,9 @@ type node struct {
 func (n *node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 
 // connect opens the connection and logs in.
-func (n *node) connect(o *options) (err error) {
-	n.dry = o.dryRun
-	n.conn, err = wire.Dial(n.Host, n.Port, o.nodeLogin())
+func (n *node) connect(o *Options) (err error) {
+	n.dry = o.DryRun
+	n.conn, err = wire.Dial(n.Host, n.Port, o.Dialer)
 	return err
 }
 

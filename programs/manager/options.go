@@ -1,7 +1,7 @@
 package manager
 
 import (
-	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -14,64 +14,24 @@ import (
 
 // options are the options of all commands.
 type options struct {
-	user, password string
-	login          bool // there is a password
-	ask            bool // ask for the password
-	yes            bool
-	ipv6           bool // prefer IPv6 addresses of host names
-	verbose        bool
-	replicas       int
-	owners         bool // look for slots with several owners
-	force          bool // repair although masters cannot be reached
-	onlyMasters    bool
-	onlyReplicas   bool
+	Options
+	askPassword bool
+	security    link.Security
+	from        string // of reshard and of import
+	fromTLS     bool   // the server that is imported wants TLS, too
 
-	from, to               string // IDs of nodes; from may be several, or all
-	slots                  int
-	timeout                int  // longest time for a MIGRATE, in milliseconds
-	pipeline               int  // keys per MIGRATE; 0 lets their number follow from how long they take
-	replace                bool // overwrite keys that the target has already
-	keyByKey               bool // MIGRATE moves the keys even if the nodes could move whole slots
-	weights                []string
-	empty                  bool // masters without slots get some, too
-	simulate               bool
-	threshold              float64
-	security               link.Security
-	tls                    *tls.Config // for connections to nodes; nil: plain connections
-	connName               string      // name of the connections to nodes; "" for none
-	fromTLS                bool        // the server that is imported wants TLS, too
-	fromUser, fromPassword string      // login at the server that is imported
-	fromAsk                bool        // ask for that password
-	fromFile               string      // RDB file or log to import
-	fromMaster             string      // name by which Sentinels know the server that is imported
-	fromSentinels          string      // addresses of these Sentinels
-	sentinelUser           string      // login at these Sentinels
-	sentinelPassword       string
-	pool                   poolOptions
-	databasesGiven         bool
-	databases              []int  // databases to import; nil for all
-	pattern                string // only keys that match
-	copy                   bool   // the source keeps its keys
-	resume                 bool   // finish moves that were interrupted, then go on
-	by                     string // what a rebalancing makes equal: one of measures
-	dryRun                 bool   // show what would be done
-	replica                bool   // the new node becomes a replica
-	masterID               string // ID of the master that the new replica gets
+	// The operations that have options of their own.
+	create    Create
+	reshard   Reshard
+	rebalance Rebalance
+	addNode   AddNode
+	call      Call
+	source    Import
 }
 
-// Defaults of redis-cli.
-const (
-	migrateTimeout     = 60000 // milliseconds
-	rebalanceThreshold = 2     // percent
-)
-
-// nodeLogin returns how the nodes of the cluster let somebody in.
-func (o *options) nodeLogin() client.Dialer {
-	d := client.Dialer{User: o.user, Password: o.password, TLS: o.tls, Name: o.connName}
-	if o.login {
-		d.Auth = client.AuthAlways
-	}
-	return d
+// setPassword sets the password of the nodes. Even an empty one is sent.
+func (o *options) setPassword(password string) {
+	o.Dialer.Password, o.Dialer.Auth = password, client.AuthAlways
 }
 
 // option is an option and what it does.
@@ -112,15 +72,15 @@ func optionSections() []optionSection {
 	return []optionSection{
 		{"For every command", commonRows},
 		{"Encryption", securityRows()},
-		{"For create", []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.replicas })}},
+		{"For create", []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.create.Replicas })}},
 		{"For check and fix", checkRows},
 		{"For call", []option{
-			flagOption("only-masters only-primaries", "ask only masters", func(o *options) *bool { return &o.onlyMasters }),
-			flagOption("only-replicas", "ask only replicas", func(o *options) *bool { return &o.onlyReplicas }),
+			flagOption("only-masters only-primaries", "ask only masters", func(o *options) *bool { return &o.call.OnlyMasters }),
+			flagOption("only-replicas", "ask only replicas", func(o *options) *bool { return &o.call.OnlyReplicas }),
 		}},
 		{"For add-node", []option{
-			flagOption("slave replica", "the new node becomes a replica", func(o *options) *bool { return &o.replica }),
-			textOption("master-id primary-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.masterID }),
+			flagOption("slave replica", "the new node becomes a replica", func(o *options) *bool { return &o.addNode.Replica }),
+			textOption("master-id primary-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.addNode.MasterID }),
 		}},
 		{"For reshard, rebalance and drain", moveRows},
 		{"For import", importRows},
@@ -130,17 +90,17 @@ func optionSections() []optionSection {
 
 var commonRows = []option{
 	{names: "a pass password", value: "PASSWORD", help: "password of the nodes; safer in the variable REDISCLI_AUTH", set: func(o *options, v string) error {
-		o.password, o.login = v, true
+		o.setPassword(v)
 		return nil
 	}},
-	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.ask }),
-	textOption("user", "NAME", "ACL username", func(o *options) *string { return &o.user }),
-	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.yes }),
-	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.dryRun }),
-	flagOption("resume", "first finish what an interrupted command started", func(o *options) *bool { return &o.resume }),
-	flagOption("verbose", "say more", func(o *options) *bool { return &o.verbose }),
+	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.askPassword }),
+	textOption("user", "NAME", "ACL username", func(o *options) *string { return &o.Dialer.User }),
+	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.Yes }),
+	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.DryRun }),
+	flagOption("resume", "first finish what an interrupted command started", func(o *options) *bool { return &o.Resume }),
+	flagOption("verbose", "say more", func(o *options) *bool { return &o.Verbose }),
 	flagOption("4", "prefer IPv4 addresses of names", func(*options) *bool { return new(bool) }), // IPv4 addresses are preferred already, unless -6 is given
-	flagOption("6", "prefer IPv6 addresses of names", func(o *options) *bool { return &o.ipv6 }),
+	flagOption("6", "prefer IPv6 addresses of names", func(o *options) *bool { return &o.PreferIPv6 }),
 	flagOption("no-auth-warning", "accepted, without effect: there is no such warning", func(*options) *bool { return new(bool) }),
 }
 
@@ -153,59 +113,91 @@ func securityRows() (rows []option) {
 }
 
 var checkRows = []option{
-	flagOption("search-multiple-owners", "look for slots that several masters serve or have keys of", func(o *options) *bool { return &o.owners }),
+	flagOption("search-multiple-owners", "look for slots that several masters serve or have keys of", func(o *options) *bool { return &o.SearchOwners }),
 	flagOption("fix-with-unreachable-masters fix-with-unreachable-primaries", "repair although masters cannot be reached: their slots go to others, without their keys",
-		func(o *options) *bool { return &o.force }),
+		func(o *options) *bool { return &o.WithUnreachable }),
 }
 
 var moveRows = []option{
 	textOption("from", "ID,...", "source masters of reshard; all for all masters", func(o *options) *string { return &o.from }),
-	textOption("to", "ID", "target master", func(o *options) *string { return &o.to }),
-	numberOption("slots", "COUNT", "number of slots to migrate", func(o *options) *int { return &o.slots }),
+	textOption("to", "ID", "target master", func(o *options) *string { return &o.reshard.To }),
+	numberOption("slots", "COUNT", "number of slots to migrate", func(o *options) *int { return &o.reshard.Slots }),
 	{names: "weight", value: "ID=WEIGHT", help: "weight of a master for rebalance (1); 0 drains the master", set: func(o *options, v string) error {
-		o.weights = append(o.weights, v)
+		o.rebalance.Weights = append(o.rebalance.Weights, v)
 		return nil
 	}},
-	flagOption("use-empty-masters use-empty-primaries", "also assign slots to masters that have none", func(o *options) *bool { return &o.empty }),
-	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: measures, set: func(o *options, v string) error {
-		if !slices.Contains(measures, v) {
-			return fmt.Errorf("%q is none of %s", v, strings.Join(measures, ", "))
+	flagOption("use-empty-masters use-empty-primaries", "also assign slots to masters that have none", func(o *options) *bool { return &o.rebalance.UseEmpty }),
+	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: Measures, set: func(o *options, v string) error {
+		if !slices.Contains(Measures, v) {
+			return fmt.Errorf("%q is none of %s", v, strings.Join(Measures, ", "))
 		}
-		o.by = v
+		o.rebalance.By = v
 		return nil
 	}},
 	{names: "threshold", value: "PERCENT", help: "imbalance that rebalance tolerates (2)", set: func(o *options, v string) (err error) {
-		if o.threshold, err = strconv.ParseFloat(v, 32); err != nil {
+		if o.rebalance.Threshold, err = strconv.ParseFloat(v, 32); err != nil {
 			return fmt.Errorf("%q is not a number", v)
 		}
 		return nil
 	}},
-	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.simulate }),
-	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.keyByKey }),
-	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.timeout }),
-	numberOption("pipeline", "COUNT", "keys per MIGRATE; by default adapted to how long one takes", func(o *options) *int { return &o.pipeline }),
-	flagOption("replace", "overwrite keys that the target has already, also those of an import", func(o *options) *bool { return &o.replace }),
+	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.Simulate }),
+	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.KeyByKey }),
+	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.MigrateTimeoutMs }),
+	numberOption("pipeline", "COUNT", "keys per MIGRATE; by default adapted to how long one takes", func(o *options) *int { return &o.Pipeline }),
+	flagOption("replace", "overwrite keys that the target has already, also those of an import", func(o *options) *bool { return &o.Replace }),
 }
 
 var importRows = []option{
 	textOption("from", "HOST:PORT", "the source: a server, or any node of a cluster", func(o *options) *string { return &o.from }),
 	{names: "from-file", value: "FILE", help: "import an RDB file, an AOF (its file, manifest or directory), or the directory of a cluster backup", file: true,
-		set: func(o *options, v string) error { o.fromFile = v; return nil }},
-	textOption("from-master from-primary", "NAME", "import the master that Sentinels know by this name", func(o *options) *string { return &o.fromMaster }),
-	textOption("from-sentinels", "HOST:PORT,...", "addresses of these Sentinels", func(o *options) *string { return &o.fromSentinels }),
-	textOption("from-sentinel-user", "NAME", "user of the Sentinels", func(o *options) *string { return &o.sentinelUser }),
-	textOption("from-sentinel-pass", "PASSWORD", "password of the Sentinels", func(o *options) *string { return &o.sentinelPassword }),
-	textOption("from-user", "NAME", "username for the source", func(o *options) *string { return &o.fromUser }),
-	textOption("from-pass", "PASSWORD", "password for the source", func(o *options) *string { return &o.fromPassword }),
-	flagOption("from-askpass", "ask for this password", func(o *options) *bool { return &o.fromAsk }),
+		set: func(o *options, v string) error { o.source.File = v; return nil }},
+	textOption("from-master from-primary", "NAME", "import the master that Sentinels know by this name", func(o *options) *string { return &o.source.Master }),
+	textOption("from-sentinels", "HOST:PORT,...", "addresses of these Sentinels", func(o *options) *string { return &o.source.Sentinels }),
+	textOption("from-sentinel-user", "NAME", "user of the Sentinels", func(o *options) *string { return &o.source.SentinelUser }),
+	textOption("from-sentinel-pass", "PASSWORD", "password of the Sentinels", func(o *options) *string { return &o.source.SentinelPassword }),
+	textOption("from-user", "NAME", "username for the source", func(o *options) *string { return &o.source.Dialer.User }),
+	textOption("from-pass", "PASSWORD", "password for the source", func(o *options) *string { return &o.source.Dialer.Password }),
+	flagOption("from-askpass", "ask for this password", func(o *options) *bool { return &o.source.AskPassword }),
 	flagOption("from-tls", "use TLS for the source", func(o *options) *bool { return &o.fromTLS }),
-	flagOption("copy", "the source keeps its keys", func(o *options) *bool { return &o.copy }),
+	flagOption("copy", "the source keeps its keys", func(o *options) *bool { return &o.source.Copy }),
 	{names: "databases", value: "N,...", help: "databases to import (0); all for all of them", set: setDatabases},
-	textOption("pattern", "PATTERN", "import only keys that match; needs --copy", func(o *options) *string { return &o.pattern }),
+	textOption("pattern", "PATTERN", "import only keys that match; needs --copy", func(o *options) *string { return &o.source.Pattern }),
+}
+
+var poolRows = []option{
+	{names: "from-pool", value: "FILE", help: "migrate a pool of this nutcracker.yml to the cluster, and switch its proxies", file: true,
+		set: func(o *options, v string) error { o.source.Pool.File = v; return nil }},
+	textOption("from-codis", "HOST:PORT", "migrate all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.source.Pool.Dashboard }),
+	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.source.Pool.Name }),
+	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: StrayChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(StrayChoices, v) {
+				return fmt.Errorf("%q is neither leave nor take", v)
+			}
+			o.source.Pool.Strays = v
+			return nil
+		}},
+	{names: "leftovers", value: "CHOICE", help: "what to do with keys in the cluster that an earlier attempt or a rollback may have left", kinds: LeftoverChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(LeftoverChoices, v) {
+				return fmt.Errorf("%q is neither delete nor keep", v)
+			}
+			o.source.Pool.Leftovers = v
+			return nil
+		}},
+	{names: "hold", value: "MS", help: "abort the cutover if clients are paused for longer than this (300)", set: func(o *options, v string) (err error) {
+		if o.source.Pool.HoldMs, err = strconv.Atoi(v); err != nil || o.source.Pool.HoldMs < 1 {
+			return fmt.Errorf("%q is not a number of milliseconds", v)
+		}
+		return nil
+	}},
+	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.source.Pool.Same }),
+	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.source.Pool.Back }),
+	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.source.Pool.Close }),
 }
 
 func setDatabases(o *options, v string) error {
-	o.databases, o.databasesGiven = nil, true
+	o.source.Databases, o.source.DatabasesGiven = nil, true
 	if v == "all" {
 		return nil
 	}
@@ -214,8 +206,8 @@ func setDatabases(o *options, v string) error {
 		if err != nil || n < 0 {
 			return fmt.Errorf("%q is not the number of a database. Write numbers with commas between them, or all", word)
 		}
-		if !slices.Contains(o.databases, n) {
-			o.databases = append(o.databases, n)
+		if !slices.Contains(o.source.Databases, n) {
+			o.source.Databases = append(o.source.Databases, n)
 		}
 	}
 	return nil
@@ -240,16 +232,12 @@ func findOption(word string, sections []optionSection) *option {
 	return nil
 }
 
-// usageError is a mistake in the command line. redis-cli reports it in the same words.
-type usageError string
-
-func (e usageError) Error() string { return string(e) }
-
 // parse divides a command line into the command, its arguments and the options. Options may be anywhere.
 // The word --cluster before the command may be left out. Behind the command that call sends to the nodes, only
 // --dry-run and names that begin with --cluster- are options.
 func parse(args []string) (command string, words []string, o *options, err error) {
-	o = &options{yes: os.Getenv("REDISCLI_CLUSTER_YES") == "1", timeout: migrateTimeout, threshold: rebalanceThreshold, databases: []int{0}}
+	o = &options{rebalance: Rebalance{Threshold: DefaultThreshold}, source: Import{Databases: []int{0}}}
+	o.Yes = os.Getenv("REDISCLI_CLUSTER_YES") == "1"
 	sections := optionSections()
 	for i := 0; i < len(args); i++ {
 		word := args[i]
@@ -267,7 +255,7 @@ func parse(args []string) (command string, words []string, o *options, err error
 		}
 		opt := findOption(word, sections)
 		if opt == nil || opt.value != "" && i+1 == len(args) {
-			return "", nil, nil, usageError("Unrecognized option or bad number of args for: '" + word + "'")
+			return "", nil, nil, errors.New("Unrecognized option or bad number of args for: '" + word + "'")
 		}
 		value := ""
 		if opt.value != "" {
@@ -275,21 +263,31 @@ func parse(args []string) (command string, words []string, o *options, err error
 			value = args[i]
 		}
 		if err := opt.set(o, value); err != nil {
-			return "", nil, nil, usageError(word + ": " + err.Error())
+			return "", nil, nil, errors.New(word + ": " + err.Error())
 		}
 		// --cluster-weight takes several words, as in redis-cli.
 		for opt.names == "weight" && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && strings.Contains(args[i+1], "=") {
 			i++
-			o.weights = append(o.weights, args[i])
+			o.rebalance.Weights = append(o.rebalance.Weights, args[i])
 		}
 	}
-	if auth := os.Getenv("REDISCLI_AUTH"); auth != "" && !o.login {
-		o.password, o.login = auth, true
+	if auth := os.Getenv("REDISCLI_AUTH"); auth != "" && !o.Dialer.Authenticates() {
+		o.setPassword(auth)
 	}
+	return command, words, o, o.loadTLS()
+}
+
+// loadTLS reads the certificates for the connections that use TLS.
+func (o *options) loadTLS() error {
+	if !o.security.On && !o.fromTLS {
+		return nil
+	}
+	config, err := o.security.Config()
 	if o.security.On {
-		if o.tls, err = o.security.Config(); err != nil {
-			return "", nil, nil, usageError(err.Error())
-		}
+		o.Dialer.TLS = config
 	}
-	return command, words, o, nil
+	if o.fromTLS {
+		o.source.Dialer.TLS = config
+	}
+	return err
 }

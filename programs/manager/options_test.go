@@ -17,13 +17,13 @@ func TestSpellingsOfOptions(t *testing.T) {
 		"-4 create a:1 --yes b:2 --pass secret --replicas 1",
 	} {
 		name, words, o, err := parse(strings.Fields(line))
-		if err != nil || name != "create" || !slices.Equal(words, []string{"a:1", "b:2"}) || o.replicas != 1 || !o.yes || o.password != "secret" {
+		if err != nil || name != "create" || !slices.Equal(words, []string{"a:1", "b:2"}) || o.create.Replicas != 1 || !o.Yes || o.Dialer.Password != "secret" {
 			t.Errorf("%s: %s %q %+v %v", line, name, words, o, err)
 		}
 	}
 	for _, line := range []string{"rebalance a:1 --cluster-weight x=1 y=2 --cluster-yes", "rebalance --weight x=1 --weight y=2 --yes a:1"} {
 		_, words, o, err := parse(strings.Fields(line))
-		if err != nil || !slices.Equal(words, []string{"a:1"}) || !slices.Equal(o.weights, []string{"x=1", "y=2"}) || !o.yes {
+		if err != nil || !slices.Equal(words, []string{"a:1"}) || !slices.Equal(o.rebalance.Weights, []string{"x=1", "y=2"}) || !o.Yes {
 			t.Errorf("%s: %q %+v %v", line, words, o, err)
 		}
 	}

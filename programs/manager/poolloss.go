@@ -12,7 +12,7 @@ import (
 
 // savePool has the pool's keys and the migration record written to disk, except in a dry run.
 func (s *session) savePool(job *ingest.Job, p *oldPool) error {
-	if s.dryRun {
+	if s.DryRun {
 		return nil
 	}
 	return p.Save(job.Out, job.Masters)
@@ -49,7 +49,7 @@ const emptiedMaster = "A master has started since the cutover and is empty, so t
 // refuseEmptied does what checkRestarts does, and returns an error if a rollback may delete the only copy of a master's keys.
 func (s *session) refuseEmptied(job *ingest.Job, p *oldPool) error {
 	emptied, err := s.checkRestarts(job, p)
-	if err == nil && emptied && !s.replace {
+	if err == nil && emptied && !s.Replace {
 		return fmt.Errorf("[ERR] %s Nothing was changed. If it has lost no keys that you need, add --replace. %s", emptiedMaster, p.Store.LossAdvice())
 	}
 	return err
@@ -62,7 +62,7 @@ func (s *session) confirmEmptied(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	s.warn("*** %s %s\n", emptiedMaster, p.Store.LossAdvice())
-	if !s.dryRun && !s.yes && !s.confirm("Close the migration although keys may be lost?") {
+	if !s.DryRun && !s.Yes && !s.confirm("Close the migration although keys may be lost?") {
 		return errors.New("*** Nothing was changed.")
 	}
 	return nil

@@ -48,19 +48,19 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 		return r, err
 	}
 	if n := census.Leftovers(); n > 0 {
-		if asked := s.resume || s.replace || s.pool.leftovers != ""; !asked && !s.dryRun {
+		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers != ""; !asked && !s.DryRun {
 			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
 		s.warn("*** %d outdated keys are deleted from the cluster before the copy.\n", n)
 		restarted := p.RestartedServers()
 		s.warnOf("These servers have restarted or were replaced since the earlier attempt. If they have lost keys, the cluster may have the only "+
 			"copy; if they have loaded an older snapshot, deleted keys are back:", restarted)
-		r.restarted = len(restarted) > 0 && !s.replace && s.pool.leftovers != ingest.DeleteLeftovers
+		r.restarted = len(restarted) > 0 && !s.Replace && s.source.Pool.Leftovers != ingest.DeleteLeftovers
 	}
 	if n := census.Foreign(); n > 0 {
 		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers. Such as:\n%s", n, census.ForeignExamples())
 	}
-	r.revival = census.MayRevive() && s.pool.leftovers == ""
+	r.revival = census.MayRevive() && s.source.Pool.Leftovers == ""
 	if r.revival {
 		s.warn("*** If the pool has been in this cluster before, these may be keys that its clients have deleted since. " +
 			"--leftovers keep leaves them; --leftovers delete is right if no client uses the cluster.\n")
@@ -106,8 +106,8 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	s.warnOf("The old servers seem to have too little memory:", short)
-	p.MayEvict = s.yes || len(short) > 0 // the operator is asked next
-	if s.dryRun && len(missing)+len(short) > 0 {
+	p.MayEvict = s.Yes || len(short) > 0 // the operator is asked next
+	if s.DryRun && len(missing)+len(short) > 0 {
 		return errors.New("[ERR] The rollback would probably fail.")
 	}
 	return nil

@@ -1,12 +1,9 @@
 package manager
 
 import (
-	"context"
-	"io"
 	"slices"
 
 	"kvorum/base/slot"
-	"kvorum/client"
 )
 
 // ChangeKind says what happens to the slots of a Change.
@@ -27,15 +24,9 @@ type Change struct {
 	Slots    slot.Set
 }
 
-// Preview does what Run does with --dry-run, and also returns the changes of slots that the command would make, in their order.
-func Preview(ctx context.Context, args []string, login client.Dialer, out io.Writer) (changes []Change, ok bool) {
-	s, ok := runEmbedded(ctx, append(slices.Clone(args), "--dry-run"), login, out)
-	return s.foreseen, ok
-}
-
 // foresee notes, in a dry run, what would happen to slots. from and to may be nil.
 func (s *session) foresee(kind ChangeKind, from, to *node, slots ...int) {
-	if !s.dryRun {
+	if !s.DryRun {
 		return
 	}
 	var source, target string

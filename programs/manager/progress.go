@@ -9,7 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kvorum/programs/cli/edit"
+	"golang.org/x/term"
+
 	"kvorum/programs/manager/bar"
 )
 
@@ -30,13 +31,13 @@ type progress struct {
 
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	return ok && edit.IsTerminal(f)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 func (s *session) newProgress(transfers, slots int) *progress {
-	p := &progress{out: s.out, total: slots, texts: make([]strings.Builder, transfers), closed: make([]bool, transfers)}
-	if isTerminal(s.out) {
-		p.bar = bar.Start(s.out, p.line)
+	p := &progress{out: s.Out, total: slots, texts: make([]strings.Builder, transfers), closed: make([]bool, transfers)}
+	if isTerminal(s.Out) {
+		p.bar = bar.Start(s.Out, p.line)
 	}
 	return p
 }

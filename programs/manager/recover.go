@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"kvorum/base/slot"
@@ -101,7 +100,8 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	for try, end := 0, time.Now().Add(settleMost); ; try++ {
 		// Each look goes through another node, because any of them may be down or know outdated news.
 		entry := &node{Node: known[try%len(known)].Node}
-		look := &session{console: newConsole(strings.NewReader(""), io.Discard, io.Discard), options: s.options}
+		look := &session{Options: s.Options}
+		look.Console = Console{Out: io.Discard, Err: io.Discard}
 		err := look.open(entry)
 		if err == nil {
 			err = look.whyUnsettled(list)

@@ -12,46 +12,46 @@ import (
 	"kvorum/programs/manager/plan"
 )
 
-// reshard is the command of this name: it moves a number of slots to one master.
-func (s *session) reshard(words []string) error {
-	if err := s.openAgreed(words...); err != nil {
+// run moves a number of slots to one master.
+func (op Reshard) run(s *session) error {
+	if err := s.openAgreed(op.Node); err != nil {
 		return err
 	}
 	if err := s.mustBeSane(true, "resharding"); err != nil {
 		return usageError(err.Error())
 	}
-	if s.slots > slot.Count {
+	if op.Slots > slot.Count {
 		return fmt.Errorf("*** There are only %d slots.", slot.Count)
 	}
-	for s.slots == 0 {
+	for op.Slots == 0 {
 		s.printf("How many slots do you want to move (from 1 to %d)? ", slot.Count)
 		text, err := s.answer()
 		if err != nil {
 			return err
 		}
 		if n, err := strconv.Atoi(text); err == nil && n > 0 && n <= slot.Count {
-			s.slots = n
+			op.Slots = n
 		}
 	}
-	to, err := s.receiver()
+	to, err := s.receiver(op.To)
 	if err != nil {
 		return err
 	}
-	sources, err := s.sources(to)
+	sources, err := s.sources(op.From, to)
 	if err != nil {
 		return err
 	}
 	if len(sources) == 0 {
 		return usageError("*** No source nodes given, operation aborted.")
 	}
-	moves := s.showPlan(sources, to)
-	if s.dryRun {
+	moves := s.showPlan(sources, to, op.Slots)
+	if s.DryRun {
 		for _, t := range s.transfers(moves) {
 			s.foresee(Migrate, t.from, t.to, t.slots...)
 		}
 		return nil
 	}
-	if !s.yes {
+	if !s.Yes {
 		s.printf("Do you want to proceed with the proposed reshard plan (yes/no)? ")
 		if text, err := s.answer(); err != nil || text != "yes" {
 			return errFailed
@@ -87,9 +87,9 @@ func (s *session) master(id string, target *node) (*node, error) {
 }
 
 // receiver returns the master that gets slots, as the option or the user says.
-func (s *session) receiver() (*node, error) {
-	if s.to != "" {
-		return s.master(s.to, nil)
+func (s *session) receiver(given string) (*node, error) {
+	if given != "" {
+		return s.master(given, nil)
 	}
 	for {
 		s.printf("What is the receiving node ID? ")
@@ -108,7 +108,7 @@ func (s *session) receiver() (*node, error) {
 }
 
 // sources returns the masters that give slots, as the option or the user says.
-func (s *session) sources(to *node) ([]*node, error) {
+func (s *session) sources(given []string, to *node) ([]*node, error) {
 	all := func() []*node {
 		return slices.DeleteFunc(s.masters(), func(n *node) bool { return n == to })
 	}
@@ -124,8 +124,8 @@ func (s *session) sources(to *node) ([]*node, error) {
 		}
 		return err
 	}
-	if s.from != "" {
-		for id := range strings.SplitSeq(s.from, ",") {
+	if len(given) > 0 {
+		for _, id := range given {
 			if id == "all" {
 				return all(), nil
 			}
@@ -158,42 +158,45 @@ func (s *session) sources(to *node) ([]*node, error) {
 }
 
 // showPlan chooses the slots that move, and prints them.
-func (s *session) showPlan(sources []*node, to *node) []plan.Move {
-	s.printf("\nReady to move %d slots.\n  Source nodes:\n", s.slots)
+func (s *session) showPlan(sources []*node, to *node, count int) []plan.Move {
+	s.printf("\nReady to move %d slots.\n  Source nodes:\n", count)
 	from := make([]*nodetable.Node, len(sources))
 	for i, n := range sources {
 		s.printf("%s\n", n.describe(4))
 		from[i] = &n.Node
 	}
 	s.printf("  Destination node:\n%s\n  Resharding plan:\n", to.describe(4))
-	moves := plan.Take(from, &to.Node, s.slots)
+	moves := plan.Take(from, &to.Node, count)
 	for _, m := range moves {
 		s.printf("    Moving slot %d from %s\n", m.Slot, m.From.ID)
 	}
 	return moves
 }
 
-// rebalance is the command of this name: it gives each master its part of the slots.
-func (s *session) rebalance(words []string) error {
-	if err := s.openAgreed(words...); err != nil {
+// run gives each master its part of the slots.
+func (op Rebalance) run(s *session) error {
+	if op.By != "" && !slices.Contains(Measures, op.By) {
+		return usageError(fmt.Sprintf("--by: %q is none of %s", op.By, strings.Join(Measures, ", ")))
+	}
+	if err := s.openAgreed(op.Node); err != nil {
 		return err
 	}
-	masters, weight, err := s.weigh()
+	masters, weight, err := s.weigh(op)
 	if err != nil {
 		return err
 	}
 	if err := s.mustBeSane(false, "rebalancing"); err != nil {
 		return err
 	}
-	if s.by != "" && s.by != bySlots {
-		return s.rebalanceLoad(masters)
+	if op.By != "" && op.By != bySlots {
+		return s.rebalanceLoad(op, masters)
 	}
-	if !plan.Balance(masters, float32(s.threshold)) {
-		s.warn("*** No rebalancing needed! All nodes are within the %.2f%% threshold.\n", s.threshold)
+	if !plan.Balance(masters, float32(op.Threshold)) {
+		s.warn("*** No rebalancing needed! All nodes are within the %.2f%% threshold.\n", op.Threshold)
 		return nil
 	}
 	s.step(">>> Rebalancing across %d nodes. Total weight = %.2f\n", len(masters), weight)
-	if s.verbose {
+	if s.Verbose {
 		for _, m := range masters {
 			s.printf("%s balance is %d slots\n", m.Address(), m.Balance)
 		}
@@ -202,9 +205,9 @@ func (s *session) rebalance(words []string) error {
 }
 
 // weigh returns the masters that take part, with their weights.
-func (s *session) weigh() (masters []*plan.Weighted, total float32, err error) {
+func (s *session) weigh(op Rebalance) (masters []*plan.Weighted, total float32, err error) {
 	weights := map[*node]float32{}
-	for _, w := range s.weights {
+	for _, w := range op.Weights {
 		id, value, ok := strings.Cut(w, "=")
 		weight, err := strconv.ParseFloat(value, 32)
 		if !ok || err != nil || weight < 0 {
@@ -217,7 +220,7 @@ func (s *session) weigh() (masters []*plan.Weighted, total float32, err error) {
 		weights[s.nodes[at]] = float32(weight)
 	}
 	for _, n := range s.masters() {
-		if !s.empty && n.Slots.Len() == 0 {
+		if !op.UseEmpty && n.Slots.Len() == 0 {
 			continue
 		}
 		weight, given := weights[n]
@@ -248,7 +251,7 @@ func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 
 // carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
-	if !s.simulate && !s.dryRun {
+	if !s.Simulate && !s.DryRun {
 		return s.carry(work, slotMarks)
 	}
 	for _, t := range work {

@@ -3,7 +3,6 @@ package manager
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,8 +14,8 @@ import (
 
 // session is a cluster as its nodes describe it.
 type session struct {
-	console
-	*options
+	Options
+	source      Import // what an import was asked to do
 	nodes       []*node
 	telling     sync.Mutex      // held to use the connections of nodes while slots move
 	repair      bool            // check repairs what it finds
@@ -24,31 +23,30 @@ type session struct {
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
 	foreseen    []Change        // what a dry run would have done to slots
-	covers      bool            // fix covers slots without a question: the user has accepted its dry run
 	epochShared bool            // shareEpoch has waited already
 	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil
-	interrupted func() error    // returns an error when somebody has interrupted create or Run; nil outside of them
+	interrupted func() error    // returns an error when somebody has interrupted the operation; may be nil
 }
 
 // errFailed ends a command whose message has been printed.
 var errFailed = errors.New("failed")
 
+// usageError is a mistake in what the user has asked for. It goes to standard error, as in redis-cli.
+type usageError string
+
+func (e usageError) Error() string { return string(e) }
+
 // invalidAddress is what redis-cli says about a wrong address.
 const invalidAddress = usageError("[ERR] Invalid arguments: you need to pass either a valid address (ie. 120.0.0.1:7000) or space separated IP and port (ie. 120.0.0.1 7000)")
 
-// parseAddress reads HOST:PORT, or HOST and PORT as two words. A bus port behind @ is ignored.
-func parseAddress(words ...string) (*node, error) {
-	host, port := words[0], ""
-	if len(words) > 1 {
-		port = words[1]
-	} else {
-		address, _, _ := strings.Cut(words[0], "@")
-		colon := strings.LastIndexByte(address, ':')
-		if colon < 0 {
-			return nil, invalidAddress
-		}
-		host, port = address[:colon], address[colon+1:]
+// parseAddress reads HOST:PORT. A bus port behind @ is ignored.
+func parseAddress(address string) (*node, error) {
+	address, _, _ = strings.Cut(address, "@")
+	colon := strings.LastIndexByte(address, ':')
+	if colon < 0 {
+		return nil, invalidAddress
 	}
+	host, port := address[:colon], address[colon+1:]
 	number, err := strconv.Atoi(port)
 	if err != nil || number < 1 || number > 65535 || host == "" {
 		return nil, invalidAddress
@@ -65,11 +63,11 @@ func (s *session) report(err error) {
 	switch {
 	case errors.Is(err, errFailed):
 	case errors.As(err, &usage):
-		fmt.Fprintln(s.errOut, err)
+		fmt.Fprintln(s.Err, err)
 	case client.IsReply(err), strings.HasPrefix(err.Error(), "[ERR]"), strings.HasPrefix(err.Error(), "***"):
 		s.bad("%s\n", err)
 	default:
-		fmt.Fprintln(s.errOut, err)
+		fmt.Fprintln(s.Err, err)
 	}
 }
 
@@ -81,7 +79,7 @@ func (s *session) open(first *node) error {
 		}
 	}
 	if first.conn == nil {
-		if err := first.connect(s.options); err != nil {
+		if err := first.connect(&s.Options); err != nil {
 			return err
 		}
 	}
@@ -100,7 +98,7 @@ func (s *session) open(first *node) error {
 		if n.Host == "" || n.Port == 0 || n.Is("noaddr") {
 			return errFailed
 		}
-		if err := n.connect(s.options); err != nil {
+		if err := n.connect(&s.Options); err != nil {
 			return err
 		}
 		_, err := n.load()
@@ -183,71 +181,22 @@ func (s *session) agree() bool {
 	return true
 }
 
-// subcommand is a row of the table of commands.
-type subcommand struct {
-	name    string
-	arity   int // number of arguments; negative: at least as many
-	run     func(s *session, words []string) error
-	args    string
-	options string
-}
-
-// openFrom opens the cluster of the node that the words name.
-func (s *session) openFrom(words ...string) error {
-	first, err := parseAddress(words...)
+// openFrom opens the cluster of the node at an address.
+func (s *session) openFrom(address string) error {
+	first, err := parseAddress(address)
 	if err != nil {
 		return err
 	}
-	if err := s.open(first); err != nil || !s.resume || s.dryRun {
+	if err := s.open(first); err != nil || !s.Resume || s.DryRun {
 		return err
 	}
 	return s.finishMoves()
 }
 
 // openAgreed does what openFrom does for a command that needs nodes which agree about the slots.
-func (s *session) openAgreed(words ...string) error {
-	if err := s.openFrom(words...); err != nil {
+func (s *session) openAgreed(address string) error {
+	if err := s.openFrom(address); err != nil {
 		return err
 	}
 	return s.awaitAgreement()
-}
-
-// Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
-// and --cluster- before its options, or that of redis-trib. It returns the exit status.
-func Main(args []string, in io.Reader, out, errOut io.Writer) int {
-	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
-		fmt.Fprint(out, Page().Help("All options: kvorum help cluster"))
-		return 0
-	}
-	name, words, o, err := parse(args)
-	s := &session{console: newConsole(in, out, errOut), options: o}
-	if err == nil && o.ask {
-		o.password, err = s.askPassword("Please input password: ")
-		o.login = true
-	}
-	if err == nil {
-		err = s.run(name, words)
-	}
-	s.close()
-	if err != nil {
-		s.report(err)
-		return 1
-	}
-	return 0
-}
-
-func (s *session) run(name string, words []string) error {
-	if name == "" {
-		return usageError(helpText())
-	}
-	for _, c := range commands() {
-		if c.name != name {
-			continue
-		}
-		if c.arity >= 0 && len(words) != c.arity || len(words) < -c.arity {
-			return usageError("[ERR] Wrong number of arguments for specified --cluster sub command")
-		}
-		return c.run(s, words)
-	}
-	return usageError("Unknown --cluster subcommand")
 }

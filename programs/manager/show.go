@@ -26,8 +26,8 @@ func (n *node) describe(indent int) string {
 }
 
 // info is the command of this name: keys, slots and replicas of each master.
-func (s *session) info(words []string) error {
-	if err := s.openFrom(words...); err != nil {
+func (op Info) run(s *session) error {
+	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
 	return s.showKeys()

@@ -66,7 +66,7 @@ func (s *session) checkStrays() error {
 			continue
 		}
 		s.problem("[ERR] Node %s has %d keys that clients do not see, because other nodes serve their slots: %s", n.address(), one.keys, nodetable.SlotText(&one.slots))
-		if !s.repair || s.dryRun {
+		if !s.repair || s.DryRun {
 			failed = errFailed
 		}
 		for number := one.slots.Next(0); s.repair && number < slot.Count; number = one.slots.Next(number + 1) {
@@ -101,7 +101,7 @@ func (s *session) ownerOf(number int) *node {
 // rescue moves invisible keys of a slot to its owner. A key that the owner has, too, stays as clients see it. whole is false if
 // the node still has such keys.
 func (s *session) rescue(from, owner *node, number int) (whole bool, err error) {
-	if s.dryRun || s.replace {
+	if s.DryRun || s.Replace {
 		return true, s.bring(from, owner, number)
 	}
 	if err := from.hold(number, owner); err != nil {

@@ -58,7 +58,7 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 
 // readPool returns the pool of the file that is to move.
 func (s *session) readPool() (*pools.Pool, error) {
-	file := s.pool.file
+	file := s.source.Pool.File
 	text, err := vfs.ReadLimited(file, pools.FileBytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("[ERR] %s cannot be read: %s", file, logx.Reason(err))
@@ -67,10 +67,12 @@ func (s *session) readPool() (*pools.Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("[ERR] %s: %w", file, err)
 	}
-	moving := slices.DeleteFunc(slices.Clone(all), func(p pools.Pool) bool { return p.MovesTo == nil || s.pool.name != "" && p.Name != s.pool.name })
+	moving := slices.DeleteFunc(slices.Clone(all), func(p pools.Pool) bool {
+		return p.MovesTo == nil || s.source.Pool.Name != "" && p.Name != s.source.Pool.Name
+	})
 	switch {
-	case len(moving) == 0 && s.pool.name != "":
-		return nil, fmt.Errorf("[ERR] %s has no pool %s with the directive moves_to.", file, s.pool.name)
+	case len(moving) == 0 && s.source.Pool.Name != "":
+		return nil, fmt.Errorf("[ERR] %s has no pool %s with the directive moves_to.", file, s.source.Pool.Name)
 	case len(moving) == 0:
 		return nil, fmt.Errorf("[ERR] No pool of %s has the directive moves_to. Add it with some nodes of the cluster, and send each proxy SIGUSR1.", file)
 	case len(moving) > 1:

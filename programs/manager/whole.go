@@ -61,7 +61,7 @@ func (n *node) mover() string {
 
 // chooseWays finds out which transfers the nodes can do by themselves, and puts these first.
 func (s *session) chooseWays(list []*transfer) {
-	if s.keyByKey {
+	if s.KeyByKey {
 		return
 	}
 	var nodes []*node

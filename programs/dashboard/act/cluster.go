@@ -3,6 +3,7 @@ package act
 import (
 	"context"
 	"fmt"
+	"io"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,18 +27,29 @@ func (p *planner) entry(except *survey.Node) (string, error) {
 	return working[0].Address, nil
 }
 
-// manage adds a command of the manager as a step, and what its dry run foresees to the plan.
-func (p *planner) manage(says text.Phrase, args ...string) error {
+// adminOptions are those of an operation whose dry run the person accepts in the page: it asks nothing.
+func (p *planner) adminOptions(out io.Writer) manager.Options {
+	return manager.Options{
+		Console: manager.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true,
+		WithUnreachable: p.Action == "repair" && p.Abandon == "yes",
+	}
+}
+
+// manage adds an operation as a step, and what its dry run foresees to the plan.
+func (p *planner) manage(says text.Phrase, op manager.Operation) error {
 	var out strings.Builder
-	changes, ok := manager.Preview(p.ctx, args, p.Login, &out)
+	dry := p.adminOptions(&out)
+	dry.DryRun = true
+	changes, err := manager.Run(p.ctx, op, dry)
 	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
-	if last := lastLine(out.String()); !ok && (args[0] != "fix" || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
+	_, fixes := op.(manager.Fix)
+	if last := lastLine(out.String()); err != nil && (!fixes || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
 		return text.Say("error.manager", strings.TrimPrefix(strings.TrimLeft(last, "* "), "[ERR] "))
 	}
 	p.describe(changes)
 	p.DryRun = Condense(out.String())
 	p.step(says, func(ctx context.Context, progress Progress) error {
-		if !manager.Run(ctx, args, p.Login, progress) {
+		if _, err := manager.Run(ctx, op, p.adminOptions(progress)); err != nil {
 			return text.Say("error.failed")
 		}
 		return nil
@@ -181,7 +193,7 @@ func (p *planner) move() error {
 	if err != nil || count < 1 || count > min(from.SlotCount, slot.Count) {
 		return text.Say("error.slots", from.Address, from.SlotCount)
 	}
-	return p.manage(text.Say("step.move", count, from.Address, to.Address), "reshard", entry, "--from", from.ID, "--to", to.ID, "--slots", p.Slots)
+	return p.manage(text.Say("step.move", count, from.Address, to.Address), manager.Reshard{Node: entry, From: []string{from.ID}, To: to.ID, Slots: count})
 }
 
 func (p *planner) drain() error {
@@ -193,7 +205,7 @@ func (p *planner) drain() error {
 	if err != nil {
 		return err
 	}
-	return p.manage(text.Say("step.drain", n.Address, n.SlotCount), "drain", entry, n.ID)
+	return p.manage(text.Say("step.drain", n.Address, n.SlotCount), manager.Drain{Node: entry, IDs: []string{n.ID}})
 }
 
 func (p *planner) balance() error {
@@ -205,7 +217,7 @@ func (p *planner) balance() error {
 	if p.By != "" && p.By != "slots" {
 		says = text.Say("step.balance.load")
 	}
-	return p.manage(says, "rebalance", entry, "--use-empty-masters", "--by", p.By)
+	return p.manage(says, manager.Rebalance{Node: entry, UseEmpty: true, Threshold: manager.DefaultThreshold, By: p.By})
 }
 
 func (p *planner) repair() error {
@@ -214,7 +226,7 @@ func (p *planner) repair() error {
 		return err
 	}
 	if p.Abandon != "yes" {
-		err := p.manage(text.Say("step.repair"), "fix", entry)
+		err := p.manage(text.Say("step.repair"), manager.Fix{Node: entry})
 		silent := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.State == survey.Silent })
 		if err != nil && len(silent) > 0 { // the manager's reason names an option of the command line
 			return text.Say("error.repair", silent[0].Address)
@@ -227,5 +239,5 @@ func (p *planner) repair() error {
 		}
 		p.risk("risk.abandon", n.Address, n.SlotCount)
 	}
-	return p.manage(text.Say("step.repair"), "fix", entry, "--fix-with-unreachable-masters")
+	return p.manage(text.Say("step.repair"), manager.Fix{Node: entry})
 }

@@ -74,7 +74,7 @@ func (p *planner) backup() error {
 		}
 		// There is no dry run, because the manager's would want a folder that exists.
 		p.step(text.Say("step.backup.cluster", len(p.picture.Groups)), func(ctx context.Context, progress Progress) error {
-			if !manager.Run(ctx, []string{"backup", entry, dir}, p.Login, progress) {
+			if _, err := manager.Run(ctx, manager.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
 				return text.Say("error.failed")
 			}
 			return nil
@@ -89,7 +89,7 @@ func (p *planner) backup() error {
 			if p.currentMaster(ctx, g) != master {
 				return text.Say("error.outdated")
 			}
-			return manager.SaveData(ctx, master.Address, p.Login, filepath.Join(dir, file), progress)
+			return manager.SaveData(ctx, master.Address, filepath.Join(dir, file), p.adminOptions(progress))
 		})
 	}
 	return nil

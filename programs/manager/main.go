@@ -1,0 +1,134 @@
+package manager
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/programs/cli/edit"
+)
+
+// Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
+// and --cluster- before its options, or that of redis-trib. It returns the exit status.
+func Main(args []string, in io.Reader, out, errOut io.Writer) int {
+	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
+		fmt.Fprint(out, Page().Help("All options: kvorum help cluster"))
+		return 0
+	}
+	op, o, err := prepare(args, newConsole(in, out, errOut))
+	switch {
+	case err != nil:
+		fmt.Fprintln(errOut, err)
+		return 1
+	case op == nil:
+		fmt.Fprintln(out, helpText())
+		return 1 // as redis-cli
+	}
+	if _, err := Run(context.Background(), op, o.Options); err != nil {
+		return 1
+	}
+	return 0
+}
+
+func newConsole(in io.Reader, out, errOut io.Writer) Console {
+	// As in redis-cli, the terminal's name decides, even if the output goes to a file.
+	c := Console{In: bufio.NewReader(in), Out: out, Err: errOut, Colors: strings.Contains(os.Getenv("TERM"), "xterm")}
+	if f, ok := in.(*os.File); ok && edit.IsTerminal(f) {
+		c.ReadSecret = func(question string) (string, error) { return edit.Password(f, question, stringWriter{out}) }
+	}
+	return c
+}
+
+type stringWriter struct{ w io.Writer }
+
+func (s stringWriter) WriteString(text string) (int, error) { return io.WriteString(s.w, text) }
+
+// prepare turns a command line into an operation, which is nil for the command help.
+func prepare(args []string, console Console) (Operation, *options, error) {
+	name, words, o, err := parse(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	o.Console = console
+	if o.askPassword {
+		password, err := o.AskPassword("Please input password: ")
+		if err != nil {
+			return nil, nil, err
+		}
+		o.setPassword(password)
+	}
+	if name == "" {
+		return nil, nil, errors.New(helpText())
+	}
+	all := commands()
+	at := slices.IndexFunc(all, func(c subcommand) bool { return c.name == name })
+	if at < 0 {
+		return nil, nil, errors.New("Unknown --cluster subcommand")
+	}
+	c := all[at]
+	if c.arity >= 0 && len(words) != c.arity || len(words) < -c.arity {
+		return nil, nil, errors.New("[ERR] Wrong number of arguments for specified --cluster sub command")
+	}
+	if c.operation == nil {
+		return nil, o, nil
+	}
+	return c.operation(o, words), o, nil
+}
+
+// address returns the node that is named by HOST:PORT, or by HOST and PORT as two words.
+func address(words []string) string { return strings.Join(words[:min(len(words), 2)], ":") }
+
+func checkOperation(_ *options, w []string) Operation   { return Check{Node: address(w)} }
+func infoOperation(_ *options, w []string) Operation    { return Info{Node: address(w)} }
+func fixOperation(_ *options, w []string) Operation     { return Fix{Node: address(w)} }
+func drainOperation(_ *options, w []string) Operation   { return Drain{Node: w[0], IDs: w[1:]} }
+func delNodeOperation(_ *options, w []string) Operation { return DelNode{Node: w[0], ID: w[1]} }
+func meetOperation(_ *options, w []string) Operation    { return Meet{Nodes: w} }
+func backupOperation(_ *options, w []string) Operation  { return Backup{Node: w[0], Dir: w[1]} }
+
+func createOperation(o *options, w []string) Operation {
+	o.create.Nodes = w
+	return o.create
+}
+
+func reshardOperation(o *options, w []string) Operation {
+	o.reshard.Node = address(w)
+	if o.from != "" {
+		o.reshard.From = strings.Split(o.from, ",")
+	}
+	return o.reshard
+}
+
+func rebalanceOperation(o *options, w []string) Operation {
+	o.rebalance.Node = address(w)
+	return o.rebalance
+}
+
+func addNodeOperation(o *options, w []string) Operation {
+	o.addNode.New, o.addNode.Node = w[0], w[1]
+	return o.addNode
+}
+
+func callOperation(o *options, w []string) Operation {
+	o.call.Node, o.call.Command = w[0], w[1:]
+	return o.call
+}
+
+func setTimeoutOperation(_ *options, w []string) Operation {
+	ms, err := strconv.Atoi(w[1])
+	if err != nil {
+		ms = 0 // refused as too short, as by redis-cli
+	}
+	return SetTimeout{Node: w[0], TimeoutMs: ms}
+}
+
+func importOperation(o *options, w []string) Operation {
+	o.source.Node, o.source.From = w[0], o.from
+	return o.source
+}
