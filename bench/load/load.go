@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kvorum/base/hist"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 	"kvorum/programs/loadgen/drive"
 )
 

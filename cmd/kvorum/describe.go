@@ -9,10 +9,10 @@ import (
 	"kvorum/base/usage"
 	"kvorum/programs/cli"
 	"kvorum/programs/dashboard"
-	"kvorum/programs/health"
+	"kvorum/programs/kube/health"
+	"kvorum/programs/kube/pod"
 	"kvorum/programs/loadgen"
 	"kvorum/programs/manager"
-	"kvorum/programs/pod"
 	"kvorum/programs/proxy"
 )
 

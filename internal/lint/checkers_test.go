@@ -79,7 +79,7 @@ func TestArrows(t *testing.T) {
 		{"machine sees bytes", "rules/sentinel", "a.go", imports("sentinel", "kvorum/resp"), ""},
 		{"machine and its codec", "rules/cluster", "a.go", imports("cluster", "kvorum/rules/cluster/bus"), ""},
 		{"data know no machine", "data/mem", "a.go", imports("mem", "kvorum/rules/repl"), "data/mem/a.go:2 must not see"},
-		{"planner of the manager", "programs/manager/plan", "a.go", imports("plan", "kvorum/resp"), "programs/manager/plan/a.go:2 must not see"},
+		{"planner of the manager", "admin/plan", "a.go", imports("plan", "kvorum/resp"), "admin/plan/a.go:2 must not see"},
 		{"programs run no server", "programs/up", "a.go", imports("up", "kvorum/server"), "programs/up/a.go:2 must not see"},
 		{"nobody uses programs", "server", "a.go", imports("server", "kvorum/programs/cli"), "server/a.go:2 arrows point down"},
 		{"test imports anything", "test/chaos", "a.go", imports("chaos", "kvorum/server", "kvorum/test/sim"), ""},

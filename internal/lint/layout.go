@@ -43,7 +43,7 @@ var layout = []room{
 	{folder: "proxy/order", zone: pure, sees: []string{"base", "resp"}},
 	{folder: "proxy/dialect", zone: pure, sees: []string{"proxy/memcache", "proxy/wire", "proxy/order"}},
 	{folder: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
-	{folder: "programs/manager/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
+	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
 	{folder: "acl", zone: pure},
 	{folder: "pubsub", zone: pure},
@@ -73,9 +73,13 @@ var layout = []room{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk",
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
+	// Nothing that runs a server depends on the operations that change a cluster from outside.
+	{folder: "admin", zone: shell, sees: []string{
+		"base", "resp", "rules", "client/topology/nodetable", "admin/plan", "data", "command", "certs", "client", "client/topology", "process",
+		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "client/topology/nodetable", "programs/manager/plan", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

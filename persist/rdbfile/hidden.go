@@ -11,7 +11,7 @@ import (
 )
 
 // hiddenAux is the name of the aux field with the slots whose keys clients do not see, such as "0-9 20-20".
-// Other servers pass over it. The programs read it in programs/check/hidden.
+// Other servers pass over it. The programs read it in admin/hidden.
 const hiddenAux = "kvorum-hidden-slots"
 
 func rangesText(slots *slot.Set) string {

@@ -16,12 +16,12 @@ import (
 	"io"
 	"time"
 
+	"kvorum/admin/hidden"
 	"kvorum/base/quote"
 	"kvorum/base/vfs"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/rdb"
-	"kvorum/programs/check/hidden"
 )
 
 const (

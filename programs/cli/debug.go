@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/logx"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"kvorum/base/quote"
-	"kvorum/programs/cli/guide"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/guide"
 )
 
 // table returns the commands of the server, or ours if there is no server.

@@ -15,9 +15,9 @@ import (
 
 	"kvorum/base/quote"
 	"kvorum/config"
-	"kvorum/programs/cli/edit"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/edit"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 )
 
 // lines is where commands come from.

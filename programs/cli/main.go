@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"kvorum/command"
-	"kvorum/programs/cli/edit"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/edit"
+	"kvorum/programs/cmdline/link"
 )
 
 // program is a run of the client.

@@ -10,8 +10,8 @@ import (
 	"kvorum/base/quote"
 	"kvorum/base/usage"
 	"kvorum/programs/cli/keyscan"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 )
 
 // options are the command line of the program.

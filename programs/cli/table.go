@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"kvorum/base/usage"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 )
 
 // page is the part of the description that is not in sections.

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 
 	"kvorum/command"
-	"kvorum/programs/cli/edit"
-	"kvorum/programs/cli/guide"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/edit"
+	"kvorum/programs/cmdline/guide"
 	"kvorum/resp"
 )
 

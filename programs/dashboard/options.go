@@ -14,7 +14,7 @@ import (
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/process"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 )

@@ -11,8 +11,8 @@ import (
 
 	"kvorum/base/usage"
 	"kvorum/command"
-	"kvorum/programs/cli/edit"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/edit"
+	"kvorum/programs/cmdline/link"
 	"kvorum/programs/loadgen/drive"
 	"kvorum/resp"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kvorum/base/usage"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 )
 
 // options are the command line of the program.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 	"kvorum/programs/loadgen/drive"
 )
 

@@ -5,14 +5,15 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin"
 	"kvorum/base/usage"
 )
 
 // subcommand is a row of the table of commands.
 type subcommand struct {
 	name      string
-	arity     int                                        // number of arguments; negative: at least as many
-	operation func(o *options, words []string) Operation // nil for help
+	arity     int                                              // number of arguments; negative: at least as many
+	operation func(o *options, words []string) admin.Operation // nil for help
 	args      string
 	options   string
 }

@@ -11,7 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"kvorum/programs/cli/edit"
+	"kvorum/admin"
+	"kvorum/programs/cmdline/edit"
 )
 
 // Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
@@ -30,15 +31,15 @@ func Main(args []string, in io.Reader, out, errOut io.Writer) int {
 		fmt.Fprintln(out, helpText())
 		return 1 // as redis-cli
 	}
-	if _, err := Run(context.Background(), op, o.Options); err != nil {
+	if _, err := admin.Run(context.Background(), op, o.Options); err != nil {
 		return 1
 	}
 	return 0
 }
 
-func newConsole(in io.Reader, out, errOut io.Writer) Console {
+func newConsole(in io.Reader, out, errOut io.Writer) admin.Console {
 	// As in redis-cli, the terminal's name decides, even if the output goes to a file.
-	c := Console{In: bufio.NewReader(in), Out: out, Err: errOut, Colors: strings.Contains(os.Getenv("TERM"), "xterm")}
+	c := admin.Console{In: bufio.NewReader(in), Out: out, Err: errOut, Colors: strings.Contains(os.Getenv("TERM"), "xterm")}
 	if f, ok := in.(*os.File); ok && edit.IsTerminal(f) {
 		c.ReadSecret = func(question string) (string, error) { return edit.Password(f, question, stringWriter{out}) }
 	}
@@ -50,7 +51,7 @@ type stringWriter struct{ w io.Writer }
 func (s stringWriter) WriteString(text string) (int, error) { return io.WriteString(s.w, text) }
 
 // prepare turns a command line into an operation, which is nil for the command help.
-func prepare(args []string, console Console) (Operation, *options, error) {
+func prepare(args []string, console admin.Console) (admin.Operation, *options, error) {
 	name, words, o, err := parse(args)
 	if err != nil {
 		return nil, nil, err
@@ -84,20 +85,26 @@ func prepare(args []string, console Console) (Operation, *options, error) {
 // address returns the node that is named by HOST:PORT, or by HOST and PORT as two words.
 func address(words []string) string { return strings.Join(words[:min(len(words), 2)], ":") }
 
-func checkOperation(_ *options, w []string) Operation   { return Check{Node: address(w)} }
-func infoOperation(_ *options, w []string) Operation    { return Info{Node: address(w)} }
-func fixOperation(_ *options, w []string) Operation     { return Fix{Node: address(w)} }
-func drainOperation(_ *options, w []string) Operation   { return Drain{Node: w[0], IDs: w[1:]} }
-func delNodeOperation(_ *options, w []string) Operation { return DelNode{Node: w[0], ID: w[1]} }
-func meetOperation(_ *options, w []string) Operation    { return Meet{Nodes: w} }
-func backupOperation(_ *options, w []string) Operation  { return Backup{Node: w[0], Dir: w[1]} }
+func checkOperation(_ *options, w []string) admin.Operation { return admin.Check{Node: address(w)} }
+func infoOperation(_ *options, w []string) admin.Operation  { return admin.Info{Node: address(w)} }
+func fixOperation(_ *options, w []string) admin.Operation   { return admin.Fix{Node: address(w)} }
+func drainOperation(_ *options, w []string) admin.Operation {
+	return admin.Drain{Node: w[0], IDs: w[1:]}
+}
+func delNodeOperation(_ *options, w []string) admin.Operation {
+	return admin.DelNode{Node: w[0], ID: w[1]}
+}
+func meetOperation(_ *options, w []string) admin.Operation { return admin.Meet{Nodes: w} }
+func backupOperation(_ *options, w []string) admin.Operation {
+	return admin.Backup{Node: w[0], Dir: w[1]}
+}
 
-func createOperation(o *options, w []string) Operation {
+func createOperation(o *options, w []string) admin.Operation {
 	o.create.Nodes = w
 	return o.create
 }
 
-func reshardOperation(o *options, w []string) Operation {
+func reshardOperation(o *options, w []string) admin.Operation {
 	o.reshard.Node = address(w)
 	if o.from != "" {
 		o.reshard.From = strings.Split(o.from, ",")
@@ -105,30 +112,30 @@ func reshardOperation(o *options, w []string) Operation {
 	return o.reshard
 }
 
-func rebalanceOperation(o *options, w []string) Operation {
+func rebalanceOperation(o *options, w []string) admin.Operation {
 	o.rebalance.Node = address(w)
 	return o.rebalance
 }
 
-func addNodeOperation(o *options, w []string) Operation {
+func addNodeOperation(o *options, w []string) admin.Operation {
 	o.addNode.New, o.addNode.Node = w[0], w[1]
 	return o.addNode
 }
 
-func callOperation(o *options, w []string) Operation {
+func callOperation(o *options, w []string) admin.Operation {
 	o.call.Node, o.call.Command = w[0], w[1:]
 	return o.call
 }
 
-func setTimeoutOperation(_ *options, w []string) Operation {
+func setTimeoutOperation(_ *options, w []string) admin.Operation {
 	ms, err := strconv.Atoi(w[1])
 	if err != nil {
 		ms = 0 // refused as too short, as by redis-cli
 	}
-	return SetTimeout{Node: w[0], TimeoutMs: ms}
+	return admin.SetTimeout{Node: w[0], TimeoutMs: ms}
 }
 
-func importOperation(o *options, w []string) Operation {
+func importOperation(o *options, w []string) admin.Operation {
 	o.source.Node, o.source.From = w[0], o.from
 	return o.source
 }

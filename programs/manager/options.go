@@ -8,25 +8,26 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin"
 	"kvorum/client"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 )
 
 // options are the options of all commands.
 type options struct {
-	Options
+	admin.Options
 	askPassword bool
 	security    link.Security
 	from        string // of reshard and of import
 	fromTLS     bool   // the server that is imported wants TLS, too
 
 	// The operations that have options of their own.
-	create    Create
-	reshard   Reshard
-	rebalance Rebalance
-	addNode   AddNode
-	call      Call
-	source    Import
+	create    admin.Create
+	reshard   admin.Reshard
+	rebalance admin.Rebalance
+	addNode   admin.AddNode
+	call      admin.Call
+	source    admin.Import
 }
 
 // setPassword sets the password of the nodes. Even an empty one is sent.
@@ -127,9 +128,9 @@ var moveRows = []option{
 		return nil
 	}},
 	flagOption("use-empty-masters use-empty-primaries", "also assign slots to masters that have none", func(o *options) *bool { return &o.rebalance.UseEmpty }),
-	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: Measures, set: func(o *options, v string) error {
-		if !slices.Contains(Measures, v) {
-			return fmt.Errorf("%q is none of %s", v, strings.Join(Measures, ", "))
+	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: admin.Measures, set: func(o *options, v string) error {
+		if !slices.Contains(admin.Measures, v) {
+			return fmt.Errorf("%q is none of %s", v, strings.Join(admin.Measures, ", "))
 		}
 		o.rebalance.By = v
 		return nil
@@ -169,17 +170,17 @@ var poolRows = []option{
 		set: func(o *options, v string) error { o.source.Pool.File = v; return nil }},
 	textOption("from-codis", "HOST:PORT", "migrate all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.source.Pool.Dashboard }),
 	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.source.Pool.Name }),
-	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: StrayChoices,
+	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: admin.StrayChoices,
 		set: func(o *options, v string) error {
-			if !slices.Contains(StrayChoices, v) {
+			if !slices.Contains(admin.StrayChoices, v) {
 				return fmt.Errorf("%q is neither leave nor take", v)
 			}
 			o.source.Pool.Strays = v
 			return nil
 		}},
-	{names: "leftovers", value: "CHOICE", help: "what to do with keys in the cluster that an earlier attempt or a rollback may have left", kinds: LeftoverChoices,
+	{names: "leftovers", value: "CHOICE", help: "what to do with keys in the cluster that an earlier attempt or a rollback may have left", kinds: admin.LeftoverChoices,
 		set: func(o *options, v string) error {
-			if !slices.Contains(LeftoverChoices, v) {
+			if !slices.Contains(admin.LeftoverChoices, v) {
 				return fmt.Errorf("%q is neither delete nor keep", v)
 			}
 			o.source.Pool.Leftovers = v
@@ -236,7 +237,7 @@ func findOption(word string, sections []optionSection) *option {
 // The word --cluster before the command may be left out. Behind the command that call sends to the nodes, only
 // --dry-run and names that begin with --cluster- are options.
 func parse(args []string) (command string, words []string, o *options, err error) {
-	o = &options{rebalance: Rebalance{Threshold: DefaultThreshold}, source: Import{Databases: []int{0}}}
+	o = &options{rebalance: admin.Rebalance{Threshold: admin.DefaultThreshold}, source: admin.Import{Databases: []int{0}}}
 	o.Yes = os.Getenv("REDISCLI_CLUSTER_YES") == "1"
 	sections := optionSections()
 	for i := 0; i < len(args); i++ {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/config"
-	"kvorum/programs/health"
-	"kvorum/programs/manager/wire"
+	"kvorum/programs/kube/health"
 	"kvorum/rules/quorum"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/command/all"
-	"kvorum/programs/cli/guide"
+	"kvorum/programs/cmdline/guide"
 )
 
 // groups are the groups of COMMAND DOCS in the order of the page.

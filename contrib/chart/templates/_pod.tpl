@@ -79,7 +79,7 @@
     {{- $env := list "REDIS_PORT_NUMBER" $port "REDIS_TLS_PORT_NUMBER" $port "KVORUM_MAXMEMORY_PERCENT" (int $v.maxmemoryPercent) -}}
     {{- if include "kvorum.userSecret" $root }}{{ $env = concat $env (list "KVORUM_USERS" (include "kvorum.users" (list $root false))) }}{{ end -}}
     {{- if $standIn }}{{ $env = concat $env (list "KVORUM_RELAY_PORT" (int $v.master.standIn.containerPort)) }}{{ end -}}
-    {{- /* A member of a group with min-sync-replicas must not wait, unready, for pods that start only after it: programs/health/group.go. */ -}}
+    {{- /* A member of a group with min-sync-replicas must not wait, unready, for pods that start only after it: programs/kube/health/group.go. */ -}}
     {{- if and (ne $set.role "master") (ne (toString $set.pod.podManagementPolicy) "Parallel") }}{{ $env = concat $env (list "KVORUM_ORDERED_START" "yes") }}{{ end -}}
     {{- if eq $set.role "master" }}
     - name: KVORUM_POD_IP

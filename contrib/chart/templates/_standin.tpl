@@ -1,4 +1,4 @@
-{{/* The first replica stands in for the master while the master's pod is replaced. programs/pod/standin.go has the steps. */}}
+{{/* The first replica stands in for the master while the master's pod is replaced. programs/kube/pod/standin.go has the steps. */}}
 
 {{/* Why the values of a master with replicas rule a stand-in out. Empty if they do not. */}}
 {{- define "kvorum.noStandIn" -}}

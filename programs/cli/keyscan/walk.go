@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"kvorum/base/quote"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 )
 

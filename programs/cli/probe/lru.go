@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"kvorum/programs/cli/link"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
 	"kvorum/resp"
 )
 

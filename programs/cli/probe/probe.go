@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"time"
 
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"kvorum/client"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/reply"
 )
 
 func TestWhatChildrenDo(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 )
 

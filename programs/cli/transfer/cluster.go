@@ -12,8 +12,8 @@ import (
 	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/command/all"
-	"kvorum/programs/cli/link"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
 	"kvorum/resp"
 )
 

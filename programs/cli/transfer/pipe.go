@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
-	"kvorum/programs/cli/link"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
 	"kvorum/resp"
 )
 

@@ -18,9 +18,9 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/client"
-	"kvorum/programs/cli/link"
-	"kvorum/programs/cli/reply"
 	"kvorum/programs/cli/tool"
+	"kvorum/programs/cmdline/link"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 	"kvorum/rules/repl"
 )

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin"
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
-	"kvorum/programs/manager"
 )
 
 // entry returns the address of a node of the cluster through which the manager finds the others. The node except is never chosen.
@@ -28,28 +28,28 @@ func (p *planner) entry(except *survey.Node) (string, error) {
 }
 
 // adminOptions are those of an operation whose dry run the person accepts in the page: it asks nothing.
-func (p *planner) adminOptions(out io.Writer) manager.Options {
-	return manager.Options{
-		Console: manager.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true,
+func (p *planner) adminOptions(out io.Writer) admin.Options {
+	return admin.Options{
+		Console: admin.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true,
 		WithUnreachable: p.Action == "repair" && p.Abandon == "yes",
 	}
 }
 
 // manage adds an operation as a step, and what its dry run foresees to the plan.
-func (p *planner) manage(says text.Phrase, op manager.Operation) error {
+func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	var out strings.Builder
 	dry := p.adminOptions(&out)
 	dry.DryRun = true
-	changes, err := manager.Run(p.ctx, op, dry)
+	changes, err := admin.Run(p.ctx, op, dry)
 	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
-	_, fixes := op.(manager.Fix)
+	_, fixes := op.(admin.Fix)
 	if last := lastLine(out.String()); err != nil && (!fixes || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
 		return text.Say("error.manager", strings.TrimPrefix(strings.TrimLeft(last, "* "), "[ERR] "))
 	}
 	p.describe(changes)
 	p.DryRun = Condense(out.String())
 	p.step(says, func(ctx context.Context, progress Progress) error {
-		if _, err := manager.Run(ctx, op, p.adminOptions(progress)); err != nil {
+		if _, err := admin.Run(ctx, op, p.adminOptions(progress)); err != nil {
 			return text.Say("error.failed")
 		}
 		return nil
@@ -58,19 +58,19 @@ func (p *planner) manage(says text.Phrase, op manager.Operation) error {
 }
 
 // describe puts the changes of slots into words.
-func (p *planner) describe(changes []manager.Change) {
+func (p *planner) describe(changes []admin.Change) {
 	given := map[string]int{} // slots that each master loses
 	for _, c := range changes {
 		count, ranges := c.Slots.Len(), rangesText(&c.Slots)
 		switch c.Kind {
-		case manager.Migrate:
+		case admin.Migrate:
 			given[c.From] += count
 			p.Changes = append(p.Changes, text.Say("change.migrate", count, ranges, c.From, c.To))
-		case manager.Collect:
+		case admin.Collect:
 			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
-		case manager.Assign:
+		case admin.Assign:
 			p.Changes = append(p.Changes, text.Say("change.assign", count, ranges, c.To))
-		case manager.Close:
+		case admin.Close:
 			p.Changes = append(p.Changes, text.Say("change.close", ranges))
 		}
 	}
@@ -88,10 +88,10 @@ func (p *planner) describe(changes []manager.Change) {
 
 // riskOfFullTarget warns if the slots that migrate to a master may take it over its maxmemory. The sizes of slots are unknown, and one
 // slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes equal slots.
-func (p *planner) riskOfFullTarget(target *survey.Node, changes []manager.Change) {
+func (p *planner) riskOfFullTarget(target *survey.Node, changes []admin.Change) {
 	slotsFrom := map[*survey.Node]int{}
 	for _, c := range changes {
-		if source := p.picture.Resolve(c.From); c.Kind == manager.Migrate && source != nil && p.picture.Resolve(c.To) == target {
+		if source := p.picture.Resolve(c.From); c.Kind == admin.Migrate && source != nil && p.picture.Resolve(c.To) == target {
 			slotsFrom[source] += c.Slots.Len()
 		}
 	}
@@ -193,7 +193,7 @@ func (p *planner) move() error {
 	if err != nil || count < 1 || count > min(from.SlotCount, slot.Count) {
 		return text.Say("error.slots", from.Address, from.SlotCount)
 	}
-	return p.manage(text.Say("step.move", count, from.Address, to.Address), manager.Reshard{Node: entry, From: []string{from.ID}, To: to.ID, Slots: count})
+	return p.manage(text.Say("step.move", count, from.Address, to.Address), admin.Reshard{Node: entry, From: []string{from.ID}, To: to.ID, Slots: count})
 }
 
 func (p *planner) drain() error {
@@ -205,7 +205,7 @@ func (p *planner) drain() error {
 	if err != nil {
 		return err
 	}
-	return p.manage(text.Say("step.drain", n.Address, n.SlotCount), manager.Drain{Node: entry, IDs: []string{n.ID}})
+	return p.manage(text.Say("step.drain", n.Address, n.SlotCount), admin.Drain{Node: entry, IDs: []string{n.ID}})
 }
 
 func (p *planner) balance() error {
@@ -217,7 +217,7 @@ func (p *planner) balance() error {
 	if p.By != "" && p.By != "slots" {
 		says = text.Say("step.balance.load")
 	}
-	return p.manage(says, manager.Rebalance{Node: entry, UseEmpty: true, Threshold: manager.DefaultThreshold, By: p.By})
+	return p.manage(says, admin.Rebalance{Node: entry, UseEmpty: true, Threshold: admin.DefaultThreshold, By: p.By})
 }
 
 func (p *planner) repair() error {
@@ -226,7 +226,7 @@ func (p *planner) repair() error {
 		return err
 	}
 	if p.Abandon != "yes" {
-		err := p.manage(text.Say("step.repair"), manager.Fix{Node: entry})
+		err := p.manage(text.Say("step.repair"), admin.Fix{Node: entry})
 		silent := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.State == survey.Silent })
 		if err != nil && len(silent) > 0 { // the manager's reason names an option of the command line
 			return text.Say("error.repair", silent[0].Address)
@@ -239,5 +239,5 @@ func (p *planner) repair() error {
 		}
 		p.risk("risk.abandon", n.Address, n.SlotCount)
 	}
-	return p.manage(text.Say("step.repair"), manager.Fix{Node: entry})
+	return p.manage(text.Say("step.repair"), admin.Fix{Node: entry})
 }

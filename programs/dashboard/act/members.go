@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
-	"kvorum/programs/manager"
 )
 
 func (p *planner) add() error {
@@ -31,7 +31,7 @@ func (p *planner) add() error {
 		if err != nil {
 			return err
 		}
-		return p.manage(text.Say("step.add.master", address), manager.AddNode{Node: entry, New: address})
+		return p.manage(text.Say("step.add.master", address), admin.AddNode{Node: entry, New: address})
 	}
 	g, err := p.group()
 	switch {
@@ -48,7 +48,7 @@ func (p *planner) add() error {
 	if err != nil {
 		return err
 	}
-	return p.manage(text.Say("step.follow", address, g.Master), manager.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID})
+	return p.manage(text.Say("step.follow", address, g.Master), admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID})
 }
 
 // mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
@@ -188,7 +188,7 @@ func (p *planner) remove() error {
 		if err != nil {
 			return err
 		}
-		if err := p.manage(text.Say("step.remove", n.Address), manager.DelNode{Node: entry, ID: n.ID}); err != nil {
+		if err := p.manage(text.Say("step.remove", n.Address), admin.DelNode{Node: entry, ID: n.ID}); err != nil {
 			return err
 		}
 		p.announceRemoval(gone)

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"kvorum/admin"
 	"kvorum/client"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
-	"kvorum/programs/manager"
 )
 
 // save lets a server write its data to its own disk, which ends its refusal of writes when there is room again.
@@ -74,7 +74,7 @@ func (p *planner) backup() error {
 		}
 		// There is no dry run, because the manager's would want a folder that exists.
 		p.step(text.Say("step.backup.cluster", len(p.picture.Groups)), func(ctx context.Context, progress Progress) error {
-			if _, err := manager.Run(ctx, manager.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
+			if _, err := admin.Run(ctx, admin.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
 				return text.Say("error.failed")
 			}
 			return nil
@@ -89,7 +89,7 @@ func (p *planner) backup() error {
 			if p.currentMaster(ctx, g) != master {
 				return text.Say("error.outdated")
 			}
-			return manager.SaveData(ctx, master.Address, filepath.Join(dir, file), p.adminOptions(progress))
+			return admin.SaveData(ctx, master.Address, filepath.Join(dir, file), p.adminOptions(progress))
 		})
 	}
 	return nil

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/manager"
 )
 
 // ACL users are not replicated, and neither they nor functions migrate with slots. So clients may miss them on the server that gets
@@ -76,13 +76,13 @@ func (p *planner) librariesOf(n *survey.Node) (names []string) {
 }
 
 // risksOfNewOwners names the ACL users and function libraries that clients will miss on the masters to which slots migrate.
-func (p *planner) risksOfNewOwners(changes []manager.Change) {
+func (p *planner) risksOfNewOwners(changes []admin.Change) {
 	cache := rulesCache{}
 	for _, source := range p.picture.Nodes {
 		var targets []*survey.Node
 		for _, c := range changes {
 			target := p.picture.Resolve(c.To)
-			if c.Kind == manager.Migrate && p.picture.Resolve(c.From) == source && target != nil && !slices.Contains(targets, target) {
+			if c.Kind == admin.Migrate && p.picture.Resolve(c.From) == source && target != nil && !slices.Contains(targets, target) {
 				targets = append(targets, target)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
-	"kvorum/programs/cli/reply"
+	"kvorum/programs/cmdline/reply"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 	"kvorum/resp"

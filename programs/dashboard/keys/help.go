@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"kvorum/programs/cli/guide"
+	"kvorum/programs/cmdline/guide"
 	"kvorum/programs/dashboard/text"
 )
 

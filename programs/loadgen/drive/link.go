@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kvorum/netloop/sock"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 )
 
 // conn is one connection of a worker. The worker reads and writes its socket without Go's runtime.

@@ -10,7 +10,7 @@ import (
 
 	"kvorum/base/hist"
 	"kvorum/base/slot"
-	"kvorum/programs/cli/link"
+	"kvorum/programs/cmdline/link"
 )
 
 // Run is a load. Requests or Duration must be set.

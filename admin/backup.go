@@ -1,0 +1,215 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"kvorum/admin/hidden"
+	"kvorum/admin/ingest"
+	"kvorum/base/logx"
+	"kvorum/base/slot"
+	"kvorum/base/vfs"
+	"kvorum/client/topology/nodetable"
+)
+
+// run saves the data of all masters, and what the cluster looks like.
+func (op Backup) run(s *session) error {
+	if err := s.openFrom(op.Node); err != nil {
+		return err
+	}
+	healthy := s.inspect(true) == nil
+	dir := op.Dir
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return fmt.Errorf("Could not write into the directory %s: it does not exist", dir)
+	}
+	// COMPAT: backup-without-a-master: redis-cli only warns, exits with 0, and overwrites an earlier backup.
+	index, missing := filepath.Join(dir, ingest.BackupIndex), s.lostOwner()
+	if missing != nil && vfs.Exists(vfs.OS{}, index) {
+		return fmt.Errorf("[ERR] The master %s does not answer, so the earlier backup in %s is not replaced. To save the other masters, "+
+			"use an empty directory.", missing.address(), dir)
+	}
+	if covered := s.covered(); covered.Len() < slot.Count && ingest.IsCompleteBackup(dir) {
+		return fmt.Errorf("[ERR] Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
+	}
+	if s.DryRun {
+		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
+		return nil
+	}
+	var parts []string
+	fetched := map[string]string{} // temporary files by their final paths
+	defer func() {
+		for _, temp := range fetched {
+			_ = os.Remove(temp) // it is gone if all went well
+		}
+	}()
+	for _, n := range s.nodes {
+		parts = append(parts, s.nodeJSON(n, !healthy))
+		if n.MasterID != "" {
+			continue
+		}
+		s.step(">>> Node %s -> Saving RDB...\n", n.address())
+		path := filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))
+		temp, err := s.fetchTemp(n, path)
+		if err != nil {
+			return err
+		}
+		fetched[path] = temp
+	}
+	if err := s.checkSlotsStayed(); err != nil {
+		return err
+	}
+	s.step("Saving cluster configuration to: %s\n", index)
+	if err := commitBackup(index, "[\n"+strings.Join(parts, ",\n")+"\n]", fetched); err != nil {
+		return err
+	}
+	if missing != nil {
+		return fmt.Errorf("[ERR] The backup in %s is incomplete: the master %s does not answer.", dir, missing.address())
+	}
+	if !healthy {
+		s.warn("*** Cluster seems to have some problems, please be aware of it if you're going to restore this backup.\n")
+	}
+	s.good("[OK] Backup created into: %s\n", dir)
+	return nil
+}
+
+// checkSlotsStayed returns an error if a master has other slots than before the snapshots. Their keys may be in two files, or in none.
+// A master that has failed or was replaced since does not spoil its file.
+//
+// COMPAT: backup-during-reshard: redis-cli does not notice.
+func (s *session) checkSlotsStayed() error {
+	for _, n := range s.masters() {
+		lines, _ := n.view() // none after an error
+		for _, line := range lines {
+			if line.Is("myself") && !line.IsReplica() && line.Slots != n.Slots {
+				return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
+					"run the backup again after the resharding.", n.address())
+			}
+		}
+	}
+	return nil
+}
+
+// lostOwner returns a master that does not answer, and whose slots no other master serves. It returns nil if there is none.
+func (s *session) lostOwner() *node {
+	for _, n := range s.lost {
+		for number := range slot.Count {
+			if n.Slots.Has(number) && s.ownerOf(number) == nil {
+				return n
+			}
+		}
+	}
+	return nil
+}
+
+// commitBackup gives the fetched files their final paths, and writes their index. An earlier backup stays whole until all new files
+// are on disk. A crash between the renames leaves a mix of both without an index, which is not imported.
+func commitBackup(index, text string, fetched map[string]string) error {
+	disk, dir, temp := vfs.OS{}, filepath.Dir(index), index+".tmp"
+	defer os.Remove(temp) // it is gone if all went well
+	if err := vfs.WriteFile(disk, temp, []byte(text)); err != nil {
+		return err
+	}
+	if err := os.Remove(index); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := disk.SyncDir(dir); err != nil {
+		return err
+	}
+	for final, temp := range fetched {
+		if err := os.Rename(temp, final); err != nil {
+			return err
+		}
+	}
+	if err := disk.SyncDir(dir); err != nil {
+		return err
+	}
+	return vfs.Install(temp, index)
+}
+
+// nodeJSON returns the entry of a node in nodes.json.
+func (s *session) nodeJSON(n *node, withErrors bool) string {
+	master := "null"
+	if n.MasterID != "" {
+		master = strconv.Quote(n.MasterID)
+	}
+	text := fmt.Sprintf(`  {
+    "name": "%s",
+    "host": "%s",
+    "port": %d,
+    "replicate": %s,
+    "slots": [%s],
+    "slots_count": %d,
+    "flags": "%s",
+    "current_epoch": %d`, n.ID, n.Host, n.Port, master, strings.ReplaceAll(nodetable.SlotText(&n.Slots), "-", ","), n.Slots.Len(), n.FlagText(), n.Epoch)
+	if withErrors {
+		text += fmt.Sprintf(",\n    \"cluster_errors\": %d", len(s.problems))
+	}
+	for _, open := range []struct {
+		name  string
+		slots []nodetable.OpenSlot
+	}{{"migrating", n.Migrating}, {"importing", n.Importing}} {
+		if len(open.slots) == 0 {
+			continue
+		}
+		pairs := make([]string, len(open.slots))
+		for i, o := range open.slots {
+			pairs[i] = fmt.Sprintf("\"%d\": \"%s\"", o.Slot, o.Peer)
+		}
+		text += fmt.Sprintf(",\n    \"%s\": {%s}", open.name, strings.Join(pairs, ","))
+	}
+	return text + "\n  }"
+}
+
+// fetchRDB saves the data of a node in a file. The file appears when it is complete.
+func (s *session) fetchRDB(n *node, path string) error {
+	temp, err := s.fetchTemp(n, path)
+	if err != nil {
+		return err
+	}
+	return vfs.Install(temp, path)
+}
+
+// fetchTemp saves the data of a node in a temporary file next to path.
+func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
+	from := &node{Node: n.Node}
+	if err := from.connect(&s.Options); err != nil {
+		return "", err
+	}
+	defer from.close()
+	returned := make(chan struct{})
+	defer close(returned)
+	go func() {
+		select {
+		case <-s.stop:
+			from.close() // ends the wait for the snapshot, and its transfer
+		case <-returned:
+		}
+	}()
+	return vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o600, func(out *os.File) error { return s.download(from, out, path) })
+}
+
+// download writes the data of a connected node to out, without the keys of migrated slots. path is the name in messages.
+func (s *session) download(n *node, out *os.File, path string) error {
+	data, err := n.conn.Snapshot("SYNC\r\n")
+	if err != nil {
+		return err
+	}
+	if data.Size >= 0 {
+		fmt.Fprintf(s.Err, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
+	} else {
+		fmt.Fprintf(s.Err, "SYNC sent to master, writing bytes of bulk transfer until EOF marker to '%s'\n", path)
+	}
+	if _, err := io.Copy(out, data); err != nil {
+		return fmt.Errorf("Node %s: the snapshot is not complete: %s", n.address(), logx.Reason(err))
+	}
+	fmt.Fprintf(s.Err, "Transfer finished with success.\n")
+	if err := hidden.Strip(out); err != nil {
+		return fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
+	}
+	return out.Chmod(0o644)
+}

@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/client"
+)
+
+// With min-sync-replicas a master and its replicas are a group with its own list of members. add-node and del-node change the
+// cluster, and then wait until the lists have followed, so that the next command of a script finds the groups as it expects them.
+
+// syncGroup is what a master says about its group in INFO.
+type syncGroup struct {
+	master   *node
+	needed   int  // replicas that a write needs; 0: the node leads no group
+	changing bool // the list of members is being changed
+	members  []syncMember
+}
+
+// syncMember is a member of a syncGroup.
+type syncMember struct {
+	id, address string
+	away        bool
+}
+
+// replication returns that section of a node's INFO; it is empty after an error.
+func (n *node) replication() client.Info {
+	text, _ := n.text("INFO", "replication")
+	return client.ParseInfo(text)
+}
+
+// group returns the group that the node leads. A node that does not answer leads none.
+func (n *node) group() syncGroup {
+	g := syncGroup{master: n}
+	info := n.replication()
+	if info["role"] != "master" {
+		return g
+	}
+	g.needed = int(info.Number("sync_replicas_needed"))
+	g.changing = info["sync_members_changing"] == "1"
+	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
+		fields := parsePairs(info["sync_member"+strconv.Itoa(i)])
+		g.members = append(g.members, syncMember{fields["id"], fields["ip"] + ":" + fields["port"], fields["state"] == "away"})
+	}
+	return g
+}
+
+// parsePairs reads a value of INFO of the form a=1,b=2.
+func parsePairs(text string) map[string]string {
+	pairs := map[string]string{}
+	for pair := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		pairs[name] = value
+	}
+	return pairs
+}
+
+// memberID returns the ID that the node has in its group, "" if it has none or does not tell it.
+func (n *node) memberID() string {
+	if n.conn == nil {
+		return ""
+	}
+	id, _ := n.info("sync_id") // "" after an error
+	return id
+}
+
+// has reports whether the group lists a member.
+func (g *syncGroup) has(id string) bool {
+	return slices.ContainsFunc(g.members, func(m syncMember) bool { return m.id == id })
+}
+
+// membership is the place of a node in the group of another one.
+type membership struct {
+	group  syncGroup
+	member syncMember
+}
+
+// membershipOf returns the group of another master that lists a node, nil if there is none. All masters are asked, because the
+// cluster still takes a member for a master if it was one when it failed. A node that is down is recognized by its address.
+func (s *session) membershipOf(n *node) *membership {
+	id := n.memberID()
+	for _, master := range s.masters() {
+		if master == n {
+			continue
+		}
+		g := master.group()
+		for _, m := range g.members {
+			if m.id == id || n.conn == nil && m.away && m.address == n.address() {
+				return &membership{g, m}
+			}
+		}
+	}
+	return nil
+}
+
+// checkCanLeave returns an error if the shard could acknowledge no writes without the member.
+func (ms *membership) checkCanLeave(n *node) error {
+	g := &ms.group
+	if g.master.Slots.Len() == 0 && len(g.master.Importing) == 0 {
+		return nil
+	}
+	// The removal of a member that is away stops nothing now, so then those count that may come back.
+	replicas := -1 // the master is a member, too
+	for _, m := range g.members {
+		if m.id != ms.member.id && (!m.away || ms.member.away) {
+			replicas++
+		}
+	}
+	if replicas >= g.needed {
+		return nil
+	}
+	return fmt.Errorf("[ERR] Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. "+
+		"First add a replica with add-node --replica --master-id %s and let it catch up, or lower min-sync-replicas on the master.",
+		n.address(), g.master.address(), replicas, g.needed, g.master.ID)
+}
+
+// awaitLeft waits until the group no longer lists the member. Until then elections need its answer.
+func (ms *membership) awaitLeft(n *node) error {
+	master := ms.group.master
+	if master.awaitGroup(func(g *syncGroup) bool { return !g.has(ms.member.id) }) {
+		return nil
+	}
+	return fmt.Errorf("[ERR] Node %s has left the cluster, but the group of %s still lists it. Stop the node, and send SYNCGROUP FORGET %s to %s.",
+		n.address(), master.address(), ms.member.id, master.address())
+}
+
+// awaitMember waits until a new replica counts for its master, if both have min-sync-replicas. A large data set takes longer, which
+// is no error.
+func (s *session) awaitMember(replica, master *node) {
+	if replica.memberID() == "" || master.group().needed == 0 {
+		return
+	}
+	// The replica gets another ID when it leaves its former group.
+	if !master.awaitGroup(func(g *syncGroup) bool { return g.has(replica.memberID()) && !g.changing }) {
+		s.warn("*** Replica %s does not count for min-sync-replicas yet. 'kvorum cluster check' says why.\n", replica.address())
+	}
+}
+
+// awaitGroup reports whether the group of a master meets a condition within formMost.
+func (n *node) awaitGroup(condition func(*syncGroup) bool) bool {
+	for end := time.Now().Add(formMost); time.Now().Before(end); time.Sleep(joinLook) {
+		if g := n.group(); condition(&g) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,311 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
+	"kvorum/base/checksum"
+	"kvorum/base/slot"
+	"kvorum/client"
+)
+
+// run checks the cluster, and imports from the source that op names.
+func (op Import) run(s *session) error {
+	s.source = op
+	first, err := parseAddress(op.Node)
+	if err != nil {
+		return err
+	}
+	if err := s.checkImport(); err != nil {
+		return err
+	}
+	what := s.source.From + s.source.File + s.source.Master + s.source.Pool.source()
+	if !s.source.Pool.Back && !s.source.Pool.Close {
+		s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
+	}
+	if err := s.open(first); err != nil {
+		return err
+	}
+	if err := s.awaitAgreement(); err != nil {
+		return err
+	}
+	if err := s.inspect(true); err != nil {
+		return err
+	}
+	if !s.source.Pool.Back && !s.source.Pool.Close { // these two write nothing to the cluster
+		if err := s.awaitGroups(); err != nil {
+			return err
+		}
+	}
+	job := &ingest.Job{
+		What: what, Pattern: s.source.Pattern, Replace: s.Replace, Move: !s.source.Copy && s.source.File == "", Resume: s.Resume, Databases: s.source.Databases,
+		Out: ingest.Messages{Writer: s.Out, Terminal: isTerminal(s.Out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
+	}
+	if job.Journal, err = journalPath(what, first.address()); err != nil {
+		return err
+	}
+	for _, m := range s.masters() {
+		missing, err := m.lacks([]int{1})
+		if err != nil {
+			return err
+		}
+		if len(missing) == 0 {
+			job.Layout = ingest.Apart
+		}
+		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.Dialer, ID: m.ID, Slots: m.Slots})
+	}
+	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer end()
+	defer context.AfterFunc(ctx, job.Interrupt)()
+	if s.source.File != "" {
+		return s.importFile(ctx, job)
+	}
+	if s.source.Pool.source() != "" {
+		return s.importPool(job)
+	}
+	return s.importServers(job)
+}
+
+// checkImport returns an error if the options of import do not fit together.
+func (s *session) checkImport() error {
+	given := 0
+	for _, o := range []string{s.source.From, s.source.File, s.source.Master, s.source.Pool.File, s.source.Pool.Dashboard} {
+		if o != "" {
+			given++
+		}
+	}
+	switch {
+	case given == 0:
+		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
+	case given > 1:
+		return usageError("[ERR] Options --from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
+	case (s.source.Master == "") != (s.source.Sentinels == ""):
+		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
+	case s.source.Pattern != "" && s.source.File == "" && !s.source.Copy:
+		return usageError("[ERR] Only all keys can be moved: --pattern needs --copy.")
+	}
+	return s.checkPoolOptions()
+}
+
+// journalPath returns where the notes about an import are, by which it can be continued.
+func journalPath(what, cluster string) (string, error) {
+	folder, err := os.UserCacheDir()
+	if err != nil { // there is no home folder
+		folder = os.TempDir()
+	}
+	sum := checksum.CRC64(0, []byte(what+"\n"+cluster))
+	return filepath.Join(folder, "kvorum", "import-"+strconv.FormatUint(sum, 16)), nil
+}
+
+// importFile imports an RDB file or a log.
+func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
+	file, err := job.OpenFile(s.source.File)
+	if err != nil {
+		return err
+	}
+	if file.Log == nil {
+		if err := s.announceImport(job, file.Keys); err != nil || s.DryRun {
+			return err
+		}
+		return job.RunFile(file)
+	}
+	s.step(">>> Loading the AOF %s into a server for this import\n", s.source.File)
+	server, err := job.LoadLog(ctx, file.Log)
+	if err != nil {
+		return err
+	}
+	job.Sources = []*ingest.Server{&server.Server}
+	err = s.importFrom(job)
+	return errors.Join(err, server.Close())
+}
+
+// announceImport says which databases are imported, from the number of keys in each. It returns an error if a master
+// lacks a database that is to get keys.
+func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
+	total, all := int64(0), slices.Sorted(maps.Keys(sizes))
+	chosen, rest := s.source.Databases, []int(nil)
+	if chosen == nil {
+		chosen = all
+	}
+	if len(chosen) == 0 {
+		chosen = []int{0}
+	}
+	for _, db := range all {
+		if slices.Contains(chosen, db) {
+			total += sizes[db]
+		} else {
+			rest = append(rest, db)
+		}
+	}
+	s.warn("*** Importing %d keys from DB %s\n", total, numbers(chosen))
+	if len(rest) > 0 {
+		s.warn("*** DB %s has keys, too. They are not imported without --databases all.\n", numbers(rest))
+	}
+	if job.Layout == ingest.Merged {
+		return nil
+	}
+	for _, m := range s.masters() {
+		missing, err := m.lacks(chosen)
+		if err != nil {
+			return err
+		}
+		if len(missing) > 0 {
+			return fmt.Errorf("[ERR] Keys keep their databases in a cluster that has several, and node %s has no database %s. "+
+				"Start all nodes with 'cluster-databases %d' or more, or choose other databases with --databases.", m.address(), numbers(missing), slices.Max(chosen)+1)
+		}
+	}
+	return nil
+}
+
+func numbers(list []int) string {
+	words := make([]string, len(list))
+	for i, n := range list {
+		words[i] = strconv.Itoa(n)
+	}
+	return strings.Join(words, ",")
+}
+
+// importServers imports a server, or all masters of a cluster.
+func (s *session) importServers(job *ingest.Job) error {
+	login, err := s.sourceLogin()
+	if err != nil {
+		return err
+	}
+	var source *node
+	if s.source.Master != "" {
+		sentinels := client.Dialer{User: s.source.SentinelUser, Password: s.source.SentinelPassword, TLS: login.TLS}
+		source, err = askSentinels(strings.Split(s.source.Sentinels, ","), sentinels, s.source.Master)
+	} else if source, err = parseAddress(s.source.From); err != nil {
+		err = usageError("[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
+	}
+	if err != nil {
+		return err
+	}
+	if source.conn, err = wire.Dial(source.Host, source.Port, login); err != nil {
+		return err
+	}
+	defer source.close()
+	clustered, err := source.info("cluster_enabled")
+	if err != nil {
+		return err
+	}
+	if clustered != "1" {
+		job.Sources = []*ingest.Server{{Host: source.Host, Port: source.Port, Login: login}}
+		return s.importFrom(job)
+	}
+	if err := s.sourceCluster(job, source, login); err != nil {
+		return err
+	}
+	return s.importFrom(job)
+}
+
+// importFrom runs the import of servers.
+func (s *session) importFrom(job *ingest.Job) error {
+	if err := s.announceServers(job); err != nil || s.DryRun {
+		return err
+	}
+	return job.Run()
+}
+
+// announceServers does what announceImport does for the sources of a job.
+func (s *session) announceServers(job *ingest.Job) error {
+	sizes := map[int]int64{}
+	for _, from := range job.Sources {
+		c, err := wire.Dial(from.Host, from.Port, from.Login)
+		if err != nil {
+			return err
+		}
+		text, err := c.Text("INFO", "keyspace")
+		c.Close()
+		if err != nil {
+			return err
+		}
+		for db, keys := range client.ParseInfo(text).Databases() {
+			sizes[db] += keys
+		}
+	}
+	return s.announceImport(job, sizes)
+}
+
+// sourceLogin returns how the imported server lets somebody in.
+func (s *session) sourceLogin() (l client.Dialer, err error) {
+	if s.source.AskPassword {
+		if s.source.Dialer.Password, err = s.AskPassword("Please input import source node password: "); err != nil {
+			return l, err
+		}
+	}
+	return s.source.Dialer, nil
+}
+
+// askSentinels asks Sentinels for the address of a master, one after the other until one knows it.
+func askSentinels(addresses []string, login client.Dialer, master string) (*node, error) {
+	var reasons []string
+	for _, address := range addresses {
+		sentinel, err := parseAddress(strings.TrimSpace(address))
+		if err != nil {
+			return nil, usageError(fmt.Sprintf("[ERR] %q is no address of a Sentinel. --from-sentinels takes them with commas: 10.0.0.1:26379,10.0.0.2:26379", address))
+		}
+		c, err := wire.Dial(sentinel.Host, sentinel.Port, login)
+		if err == nil {
+			v, errReply := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", master)
+			c.Close()
+			if err = errReply; err == nil && len(v.Elems) == 2 {
+				return parseAddress(string(v.Elems[0].Str) + ":" + string(v.Elems[1].Str))
+			}
+			if err == nil {
+				err = fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), master)
+			}
+		}
+		reasons = append(reasons, err.Error())
+	}
+	return nil, fmt.Errorf("[ERR] No Sentinel tells the address of the master %s:\n%s", master, strings.Join(reasons, "\n"))
+}
+
+// sourceCluster makes all masters of a cluster the sources of an import.
+func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Dialer) error {
+	lines, err := first.view()
+	if err != nil {
+		return err
+	}
+	missing, err := first.lacks(job.Databases)
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		return fmt.Errorf("[ERR] The nodes of the source cluster have no database %s.", numbers(missing))
+	}
+	var served slot.Set
+	for _, n := range lines {
+		if n.Slots.Len() == 0 {
+			continue
+		}
+		if s.byID(n.ID) != nil {
+			return errors.New("[ERR] The source is the cluster itself.")
+		}
+		if n.Is("myself") {
+			n.Host, n.Port = first.Host, first.Port
+		}
+		for number := n.Slots.Next(0); number < slot.Count; number = n.Slots.Next(number + 1) {
+			served.Add(number)
+		}
+		job.Sources = append(job.Sources, &ingest.Server{Host: n.Host, Port: n.Port, Login: login, ID: n.ID, Slots: n.Slots})
+	}
+	if len(job.Sources) == 0 {
+		return errors.New("[ERR] No node of the source cluster serves slots.")
+	}
+	if served.Len() < slot.Count {
+		s.warn("*** Only %d of %d slots of the source are served: the keys of the others are not imported.\n", served.Len(), slot.Count)
+	}
+	return nil
+}

@@ -1,0 +1,412 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/proxy/move"
+)
+
+// PoolImport is the part of an Import that concerns servers behind proxies.
+type PoolImport struct {
+	File, Name  string // file of the proxies, and the pool in it
+	Dashboard   string // address of Codis's dashboard
+	Strays      string // one of StrayChoices, or ""
+	Leftovers   string // one of LeftoverChoices, or ""
+	HoldMs      int    // longest pause of clients in the cutover; 0 is 300
+	Back, Close bool   // roll the migration back, or finalize it
+	Same        bool   // the record with the pool's name is this pool's, whatever its servers are
+}
+
+const (
+	holdDefault = 300 // milliseconds
+	straysShown = 100
+)
+
+// The values of PoolImport.Strays and PoolImport.Leftovers.
+var (
+	StrayChoices    = []string{"leave", "take"}
+	LeftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
+)
+
+// source returns what names the servers; "" if no pool is imported.
+func (o *PoolImport) source() string {
+	if o.Name != "" {
+		return o.File + " (" + o.Name + ")"
+	}
+	return o.File + o.Dashboard
+}
+
+// checkPoolOptions returns an error if the options for pools do not fit the others.
+func (s *session) checkPoolOptions() error {
+	switch o := s.source.Pool; {
+	case o.File == "" && o.Name != "":
+		return usageError("[ERR] Option --pool needs --from-pool.")
+	case o.source() == "" && o != PoolImport{}:
+		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
+	case o.source() == "":
+	case s.source.Copy:
+		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
+	case o.Back && o.Close:
+		return usageError("[ERR] Options --back and --close exclude each other.")
+	case o.Close && s.Replace:
+		return usageError("[ERR] Option --replace means nothing with --close.")
+	case (o.Back || o.Close) && (s.Resume || s.source.DatabasesGiven || o.Strays != "" || o.Leftovers != ""):
+		return usageError("[ERR] Options --resume, --databases, --strays and --leftovers mean nothing with --back or --close.")
+	}
+	return nil
+}
+
+// oldPool is a pool with what only the command needs of it.
+type oldPool struct {
+	ingest.Pool
+	// findServers sets Servers, Home, Placement and Unchanged. With onlyLook it changes nothing.
+	findServers func(onlyLook bool) error
+	// checkProxies returns an error if a proxy that is known otherwise is not among those that have a report; nil if none is known.
+	checkProxies func(reports map[string]move.Report) error
+}
+
+// importPool moves the keys of a pool to the cluster or back, or closes the way back.
+func (s *session) importPool(job *ingest.Job) error {
+	open := s.twemproxyPool
+	if s.source.Pool.Dashboard != "" {
+		open = s.codisPool
+	}
+	p, err := open()
+	if err != nil {
+		return err
+	}
+	var addresses []string
+	for _, n := range s.nodes {
+		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.Dialer}), append(addresses, n.address())
+	}
+	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
+	defer p.Store.Close()
+	e, err := p.Look()
+	if err == nil {
+		err = p.checkLoss(e)
+	}
+	if err == nil && e.Step != "" {
+		err = s.checkRecord(p, e)
+	}
+	switch {
+	case err != nil:
+		return err
+	case s.source.Pool.Close:
+		return s.closeWayBack(job, p, e)
+	case s.source.Pool.Back:
+		return s.moveBack(job, p, e)
+	case e.InCluster:
+		if _, err := s.checkRestarts(job, p); err != nil {
+			return err
+		}
+		if err := s.savePool(job, p); err != nil {
+			return err
+		}
+		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
+		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
+		return nil
+	}
+	p.Leftovers = s.source.Pool.Leftovers
+	return s.movePool(job, p)
+}
+
+// checkRecord returns an error if the record that has the pool's name is in use for other servers.
+func (s *session) checkRecord(p *oldPool, e move.Entry) error {
+	underWay := e.Step == move.Copying || e.Step == move.Closing
+	if !e.InCluster && (s.source.Pool.Same || !underWay || move.Overlap(p.Identity.Names, e.Names())) {
+		return nil // no client depends on the record, and the import records its own servers
+	}
+	_ = p.findServers(true) // without servers the names decide; whatever needs the servers reports the error
+	defer func() { p.Servers = nil }()
+	if s.source.Pool.Same {
+		return s.adoptRecord(p, e)
+	}
+	verdict, err := p.Store.Identify(e, p.Identity, p.Probe)
+	switch {
+	case err != nil:
+		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
+	case verdict == move.Doubtful, verdict == move.Disputed:
+		return fmt.Errorf("[ERR] The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
+			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies. %s",
+			e.DescribeServers(), p.Name, p.Store.RehearsalAdvice())
+	case verdict == move.Other, verdict == move.Pending:
+		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
+			"Use another cluster, or rename this pool and restart its proxies. If it is the same pool, add --same-pool. %s",
+			p.Name, e.DescribeServers(), p.Store.RehearsalAdvice())
+	case verdict == move.Assumed:
+		s.warn("*** The servers have restarted or were replaced since the migration from %s. If that was another pool with the same names, "+
+			"this pool's keys have not moved and --back would delete them: rename this pool and restart its proxies. %s\n",
+			e.DescribeServers(), p.Store.RehearsalAdvice())
+	}
+	return nil
+}
+
+// adoptRecord adds the servers of a pool to a record whose keys are in the cluster, if the operator agrees.
+func (s *session) adoptRecord(p *oldPool, e move.Entry) error {
+	p.Renames = true
+	s.warn("*** --same-pool adds this pool's servers to the record of the migration from %s, which cannot be undone. "+
+		"The pool's proxies then use the cluster at once: clients no longer see the keys on these servers, none of them is copied, "+
+		"and --back deletes them.\n", e.DescribeServers())
+	if s.DryRun {
+		return nil
+	}
+	if !s.Yes && !s.confirm("Are the keys on these servers outdated copies of those in the cluster?") {
+		return errors.New("*** Nothing was changed.")
+	}
+	err := p.Adopt()
+	if err == nil {
+		s.good("[OK] The migration record now has this pool's servers.\n")
+	}
+	return err
+}
+
+// dialNode connects to a node of the cluster for questions that are short.
+func (s *session) dialNode(address string) (*client.Conn, error) {
+	n, err := parseAddress(address)
+	if err != nil {
+		return nil, err
+	}
+	c, err := wire.Dial(n.Host, n.Port, s.Dialer)
+	if err != nil {
+		return nil, err
+	}
+	c.SetTimeout(wire.DialMost)
+	return c.Conn, nil
+}
+
+// movePool looks for all that stands in the way, and then moves the keys to the cluster.
+func (s *session) movePool(job *ingest.Job, p *oldPool) error {
+	if err := p.findServers(s.DryRun); err != nil {
+		return err
+	}
+	if !s.DryRun {
+		if err := p.Settle(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.DB != 0 && s.source.DatabasesGiven:
+		return usageError("[ERR] The pool has only the database of its redis_db: leave out --databases.")
+	case p.DB != 0:
+		s.source.Databases, job.Layout = []int{p.DB}, ingest.Merged
+	case !s.source.DatabasesGiven:
+		s.source.Databases, job.Layout = nil, ingest.Apart
+	default:
+		job.Layout = ingest.Apart
+	}
+	job.Databases, job.Sources = s.source.Databases, p.Servers
+	settings, err := p.Settings()
+	if err != nil {
+		return err
+	}
+	if err := s.checkCommands(job, p); err != nil {
+		return err
+	}
+	reports, err := s.proxiesOf(p)
+	if err != nil {
+		return err
+	}
+	p.Recognize(reports)
+	refuses := s.tellRefused(reports)
+	if err := s.announceServers(job); err != nil {
+		return err
+	}
+	strays, err := s.straysOf(p, job.Databases)
+	if err != nil {
+		return err
+	}
+	risk, err := s.checkCluster(job, p)
+	p.MayEvict = s.Yes || risk.memory // the operator is asked below
+	switch {
+	case err != nil:
+		return err
+	case s.DryRun && risk.memory:
+		return errMemory
+	case s.DryRun:
+		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
+		return nil
+	case len(strays) > 0 && s.source.Pool.Strays == "":
+		return errors.New("[ERR] Choose what to do with these keys: with --strays leave they stay behind; with --strays take they first move " +
+			"to the server that they hash to, so that clients see them. Nothing was imported.")
+	case refuses && !s.Yes && !s.confirm("Move the keys although these commands will fail?"):
+		return errors.New("*** Nothing was imported.")
+	case risk.outdated && !s.Yes && !s.confirm("Move the keys although they may be outdated?"),
+		risk.restarted && !s.Yes && !s.confirm("Delete the cluster's copies, and move the keys that the servers have now?"),
+		risk.revival && !s.Yes && !s.confirm("Keep these keys although deleted ones may return?"):
+		return errors.New("*** Nothing was imported.")
+	case risk.memory && !s.Yes && !s.confirm("Move the keys although the memory may run out?"):
+		return errMemory
+	case s.source.Pool.Strays == "take":
+		if err := p.BringHome(strays); err != nil {
+			return err
+		}
+	}
+	if err := p.Move(job, settings); err != nil {
+		return err
+	}
+	s.printf("The old servers refuse clients now. The same command with --back rolls back to them; with --close it finalizes the migration.\n")
+	return nil
+}
+
+// proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
+func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
+	p.Origin = p.Origin.With(p.Probe())
+	var others map[string]move.Report
+	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
+		if reports, others, err = p.Reports(); err != nil {
+			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
+		}
+		if err = p.judge(reports); err == nil {
+			break
+		}
+		if time.Now().After(end) {
+			return nil, err
+		}
+	}
+	s.step(">>> These proxies follow the migration. Any other program that uses the old servers will be refused.\n")
+	for _, name := range slices.Sorted(maps.Keys(reports)) {
+		if r := reports[name]; r.Age >= ingest.ReportMost {
+			s.warn("    %s has been silent for %s\n", name, r.Age)
+		} else {
+			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
+			if len(r.Addresses) == 0 {
+				s.warn("        It is of an older version, which follows any pool of this name. Make sure that it serves these servers.\n")
+			}
+		}
+	}
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if r := others[name]; r.Age < ingest.ReportMost {
+			lines = append(lines, name+" with "+strings.Join(r.Addresses, ", "))
+		}
+	}
+	s.warnOf("These proxies have a pool of this name with other servers. Unless those are replicas of the old servers, the proxies stay on them:", lines)
+	return reports, nil
+}
+
+// judge returns an error if the reports of the proxies do not allow a move.
+func (p *oldPool) judge(reports map[string]move.Report) error {
+	alive := maps.Clone(reports)
+	maps.DeleteFunc(alive, func(_ string, r move.Report) bool { return r.Age >= ingest.ReportMost })
+	if p.checkProxies != nil {
+		if err := p.checkProxies(alive); err != nil {
+			return err
+		}
+	}
+	if len(alive) == 0 {
+		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1.", p.Name)
+	}
+	for name, r := range alive {
+		if r.Placement != p.Placement {
+			return fmt.Errorf("[ERR] The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
+		}
+	}
+	return nil
+}
+
+// tellRefused lists the commands in use that a cluster refuses, and reports whether there are any.
+func (s *session) tellRefused(reports map[string]move.Report) bool {
+	counts := map[string]int64{}
+	for _, r := range reports {
+		for command, n := range r.Refused {
+			counts[command] += n
+		}
+	}
+	if len(counts) == 0 {
+		s.good("[OK] The proxies have seen no command that a cluster refuses.\n")
+		return false
+	}
+	s.warn("*** A cluster refuses these commands, because their keys are in several slots or are not named. Keys with the same {hash tag} are in one slot.\n")
+	for _, command := range slices.Sorted(maps.Keys(counts)) {
+		s.warn("    %s: %d times\n", command, counts[command])
+	}
+	return true
+}
+
+// straysOf returns and lists the keys that are only on a server where the proxies do not look for them.
+func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) {
+	strays, shadowed, err := p.Strays(databases)
+	if shadowed > 0 {
+		s.warn("*** %d keys are on several servers. The copy on the server that a key hashes to wins.\n", shadowed)
+	}
+	if len(strays) > 0 {
+		s.warn("*** %d keys are only on a server that they do not hash to:\n", len(strays))
+	}
+	for i, stray := range strays {
+		if i == straysShown && !s.Verbose {
+			s.warn("    --verbose lists the others\n")
+			break
+		}
+		s.warn("    %s\n", stray)
+	}
+	return strays, err
+}
+
+// moveBack moves the keys of the cluster to the old servers.
+func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
+	switch {
+	case !e.InCluster:
+		if e.Step == move.Moved && p.findServers(true) == nil { // the rollback may have been interrupted before it has saved
+			if err := s.savePool(job, p); err != nil {
+				return err
+			}
+		}
+		s.good("[OK] The keys of the pool %s are on the old servers.\n", p.Name)
+		return nil
+	case e.Step == move.Final:
+		return fmt.Errorf("[ERR] The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
+	case len(s.lost) > 0:
+		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
+	}
+	if err := p.findServers(s.DryRun); err != nil {
+		return err
+	}
+	if _, err := s.proxiesOf(p); err != nil {
+		return err
+	}
+	if err := s.checkRollback(job, p); err != nil {
+		return err
+	}
+	if s.DryRun {
+		s.wouldDo("%d old servers would be emptied and get all keys of the cluster", len(p.Servers))
+		return nil
+	}
+	if !s.Yes && !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
+		return errors.New("*** Nothing was changed.")
+	}
+	s.step(">>> Moving the keys of the pool %s back\n", p.Name)
+	return p.MoveBack(job)
+}
+
+// closeWayBack makes the move final.
+func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error {
+	if !e.InCluster {
+		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
+	}
+	if err := s.confirmEmptied(job, p); err != nil {
+		return err
+	}
+	if s.DryRun {
+		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
+		return nil
+	}
+	if err := p.Close(); err != nil {
+		return err
+	}
+	if err := s.savePool(job, p); err != nil {
+		return err
+	}
+	s.good("[OK] The migration is closed: rollback is no longer possible, and the old servers can be stopped.\n")
+	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s.\n", move.Key(p.Name))
+	return nil
+}

@@ -1,0 +1,259 @@
+package ingest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvorum/admin/wire"
+	"kvorum/base/num"
+	"kvorum/base/slot"
+	"kvorum/client"
+	"kvorum/proxy/move"
+	"kvorum/resp"
+)
+
+// What would make the migration of a pool fail later is found out before the first key is copied: missing commands, and too little memory.
+
+// The requests that each side must allow, with enough arguments to pass the check of their number. None is executed.
+var (
+	sourceNeeds = []string{"psync ? -1", "scan 0", "dump k", "pttl k", "exists k", "type k", "info", "client list", "client setname a", "client kill id 0"}
+	fenceNeeds  = []string{"exec", "multi", "slaveof a 0"}
+	targetNeeds = []string{"scan 0", "dump k", "info", "client list", "client setname a"}
+	nodeNeeds   = []string{"restore k 0 v", "unlink k"}
+	// A rollback rebuilds the values by ordinary commands.
+	rebuildNeeds = []string{"del k", "set k v", "rpush k v", "sadd k v", "zadd k 0 v", "hmset k f v", "pexpireat k 0"}
+	// Values whose encodings differ between the two sides are compared by their contents, and WAIT is for servers with replicas.
+	sometimesNeeds = []string{"replconf a b", "wait 0 0", "get k", "lrange k 0 0", "smembers k", "hgetall k", "zrange k 0 0"}
+)
+
+// MissingCommands returns a line for each server that lacks commands. toMove is about the migration to the cluster of a job, and toRollBack
+// about the rollback. sometimes is about commands that both need only in some cases.
+func (p *Pool) MissingCommands(j *Job) (toMove, toRollBack, sometimes []string, err error) {
+	for _, side := range []struct {
+		servers    []*Server
+		move, back []string
+	}{
+		{p.Servers, slices.Concat(fenceNeeds, sourceNeeds), slices.Concat(targetNeeds, rebuildNeeds)},
+		{j.Masters, slices.Concat(targetNeeds, nodeNeeds), sourceNeeds},
+	} {
+		for _, s := range side.servers {
+			address, missing, err := s.refuses(slices.Concat(side.move, side.back, sometimesNeeds))
+			if err != nil {
+				return nil, nil, nil, err
+			}
+			note := func(lines, needs []string) []string {
+				var names []string
+				for _, request := range needs {
+					if missing[request] {
+						names = append(names, commandOf(request))
+					}
+				}
+				if names == nil {
+					return lines
+				}
+				return append(lines, fmt.Sprintf("%s has renamed or denies %s", address, strings.Join(names, ", ")))
+			}
+			toMove, toRollBack, sometimes = note(toMove, side.move), note(toRollBack, side.back), note(sometimes, sometimesNeeds)
+		}
+	}
+	return toMove, toRollBack, sometimes, nil
+}
+
+// commandOf returns the name of the command of a request, for the user.
+func commandOf(request string) string {
+	words := strings.Fields(strings.ToUpper(request))
+	if words[0] == "CLIENT" {
+		return words[0] + " " + words[1]
+	}
+	return words[0]
+}
+
+// refuses returns the requests that a server does not know or allow. They are queued in a transaction that is never executed: a server
+// checks the name and the permissions of a command when it queues it.
+func (s *Server) refuses(requests []string) (address string, missing map[string]bool, err error) {
+	c, err := wire.Dial(s.Host, s.Port, s.Login)
+	if err != nil {
+		return "", nil, err
+	}
+	defer c.Close()
+	missing = map[string]bool{}
+	denies := func(text []byte) bool {
+		return strings.Contains(string(text), "unknown command") || strings.Contains(string(text), "permissions to run")
+	}
+	// No transaction may have PSYNC, so its permission is not checked there. Not every user may ask for it in this way.
+	v, err := c.Conn.Do("ACL", "DRYRUN", cmp.Or(s.Login.User, "default"), "psync", "?", "-1")
+	if err != nil {
+		return "", nil, c.Failed(nil, err)
+	}
+	missing["psync ? -1"] = !v.IsError() && denies(v.Str)
+	queued := slices.DeleteFunc(slices.Clone(requests), func(r string) bool { return r == "exec" || r == "multi" })
+	for _, request := range slices.Concat([]string{"exec", "multi"}, queued) {
+		if v, err = c.Conn.Do(strings.Fields(request)...); err != nil {
+			return "", nil, c.Failed(nil, err)
+		}
+		if v.IsError() && denies(v.Str) {
+			missing[request] = true
+		}
+		if request == "multi" && v.IsError() { // the others would be executed
+			break
+		}
+	}
+	return c.Address, missing, nil
+}
+
+// MemoryShortage returns a line for each master of the cluster that seems to have too little memory for the pool's keys.
+func (p *Pool) MemoryShortage(j *Job, c *Census) ([]string, error) {
+	var master [slot.Count]int
+	for i, m := range j.Masters {
+		for n := m.Slots.Next(0); n < slot.Count; n = m.Slots.Next(n + 1) {
+			master[n] = i
+		}
+	}
+	emptied := c.Leftovers() > 0 && c.Foreign() == 0
+	return shortage(p.sources(), j.Databases, j.Masters, emptied, func(key []byte) int { return master[slot.Of(key)] })
+}
+
+// MemoryShortageBack is MemoryShortage for the old servers in a rollback.
+func (p *Pool) MemoryShortageBack(j *Job) ([]string, error) {
+	return shortage(j.Masters, p.databasesBack(), p.Servers, true, p.Home)
+}
+
+// shortage compares the free memory of the targets with the memory that their keys take at the sources. This is an estimate: the two
+// sides may be different programs. emptied says that the present keys of the targets are deleted first.
+func shortage(sources []*Server, databases []int, targets []*Server, emptied bool, targetOf func(key []byte) int) (lines []string, err error) {
+	from, err := dialAll(sources)
+	if err != nil {
+		return nil, err
+	}
+	defer from.close()
+	to, err := dialAll(targets)
+	if err != nil {
+		return nil, err
+	}
+	defer to.close()
+	total := int64(0)
+	for _, r := range from {
+		info, err := r.info("memory")
+		if err != nil {
+			return nil, err
+		}
+		total += info.Number("used_memory")
+	}
+	var needs []int64 // measured only if some target could not take everything
+	for i, target := range targets {
+		info, err := to[target].info("memory")
+		if err != nil {
+			return nil, err
+		}
+		limit, limitName := info.Number("maxmemory"), "maxmemory"
+		if limit == 0 {
+			limit, limitName = info.Number("total_system_memory"), "system memory"
+		}
+		free := limit - info.Number("used_memory")
+		if emptied {
+			free = limit - info.Number("used_memory_startup")
+		}
+		if limit == 0 || total <= free {
+			continue
+		}
+		if needs == nil {
+			needs = make([]int64, len(targets))
+			for s, r := range from {
+				if err := r.measure(databases, s.has, func(key []byte, bytes int64) { needs[targetOf(key)] += bytes }); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if needs[i] > free {
+			lines = append(lines, fmt.Sprintf("%s needs about %s for its keys, and has %s free of its %s of %s",
+				to[target].Address, num.HumanBytes(needs[i]), num.HumanBytes(max(free, 0)), limitName, num.HumanBytes(limit)))
+		}
+	}
+	return lines, nil
+}
+
+// measure tells the memory of each key in some databases, in all if there are none. wanted may be nil. A server without MEMORY USAGE, such
+// as Redis 3.2, gives each key the average.
+func (r *reader) measure(databases []int, wanted func(key []byte) bool, tell func(key []byte, bytes int64)) error {
+	const startupDefault = 1 << 20 // Redis before 4.0 does not tell used_memory_startup
+	info, err := r.info("default")
+	if err != nil {
+		return err
+	}
+	average := max(info.Number("used_memory")-cmp.Or(info.Number("used_memory_startup"), startupDefault), 0) / max(info.Keys(), 1)
+	return r.scanAll(func(db int, keys []string) error {
+		if databases != nil && !slices.Contains(databases, db) {
+			return nil
+		}
+		keys = slices.DeleteFunc(keys, func(key string) bool { return wanted != nil && !wanted([]byte(key)) })
+		r.requests = r.requests[:0]
+		for _, key := range keys {
+			r.requests = resp.AppendCommandStrings(r.requests, "MEMORY", "USAGE", key)
+		}
+		return r.together(func() error {
+			for _, key := range keys {
+				v, err := r.Read()
+				if err != nil {
+					return r.Failed(nil, err)
+				}
+				if v.IsError() {
+					v.Int = average
+				}
+				tell([]byte(key), v.Int)
+			}
+			return nil
+		})
+	})
+}
+
+// Unprotected returns the addresses of the masters that may evict the migration record: they are not kvorum's, and evict keys without a TTL.
+func (j *Job) Unprotected() (addresses []string, err error) {
+	err = eachInfo(j.Masters, func(_ *Server, address string, info client.Info) error {
+		if info["kvorum_version"] == "" && info.Number("maxmemory") > 0 && strings.HasPrefix(info["maxmemory_policy"], "allkeys") {
+			addresses = append(addresses, address)
+		}
+		return nil
+	})
+	return addresses, err
+}
+
+// InUse returns a line for each old server that has keys and serves clients, although the migration has left it refusing them. An error
+// says that a rollback would empty a server that has never been a part of the pool.
+func (p *Pool) InUse() (lines []string, err error) {
+	if p.entry.Step != move.Moved { // an earlier rollback has reopened the servers, and copied keys to them
+		return nil, nil
+	}
+	err = eachInfo(p.Servers, func(s *Server, address string, info client.Info) error {
+		switch {
+		case info.Keys() == 0 || info["role"] != "master":
+		case !p.Renames && !slices.Contains(p.entry.Names(), s.Name):
+			return fmt.Errorf("[ERR] The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
+				"Take it out of the pool, or name an empty server. If it is an old server under a new name, add --same-pool.", s.Name, address, info.Keys())
+		default:
+			lines = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys()))
+		}
+		return nil
+	})
+	return lines, err
+}
+
+// eachInfo calls f with the INFO of each server, until an error.
+func eachInfo(servers []*Server, f func(s *Server, address string, info client.Info) error) error {
+	all, err := dialAll(servers)
+	if err != nil {
+		return err
+	}
+	defer all.close()
+	for _, s := range servers {
+		info, err := all[s].info("default")
+		if err == nil {
+			err = f(s, all[s].Address, info)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,160 @@
+package ingest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"kvorum/admin/hidden"
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/data/aof"
+	"kvorum/process/child"
+)
+
+// A log has commands, not keys. So a server that exists only for the import executes them, and is then imported as
+// any other one. Its folder has links to the files of the log, and an empty file behind them to which it could write:
+//
+//	appendonlydir/appendonly.aof.manifest     names the files below
+//	appendonlydir/appendonly.aof ─► first file of the user: only under this name may commands follow RDB data
+//	appendonlydir/2.aof ─► second file of the user
+//	appendonlydir/3.aof    empty
+//	s                      the server's socket: nobody else reaches it
+
+const (
+	logName          = "appendonly.aof"
+	privateDatabases = "4096"           // a log does not tell how many databases its server had
+	loadEvery        = time.Millisecond // pause between the first two looks at the server; later ones grow
+	loadMost         = 100 * time.Millisecond
+	logLines         = 3 // last lines of the server's log that explain why it has not started
+)
+
+// Private is a server that exists only for an import.
+type Private struct {
+	Server
+	dir  string
+	cmd  *exec.Cmd
+	done chan struct{} // closed when the process has ended
+	log  bytes.Buffer  // may be read when the process has ended
+}
+
+// LoadLog starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
+func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
+	slots, errSlots := hidden.AfterAOF(ctx, l.Files) // the server is no cluster node, so it hides nothing itself
+	p, err := l.load(ctx)
+	if err != nil {
+		return nil, err // explains a damaged file better than errSlots
+	}
+	if errSlots != nil {
+		return nil, errors.Join(fmt.Errorf("[ERR] The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
+	}
+	j.tellHidden("The AOF", slots)
+	p.private, p.hidden = true, slots
+	p.has = func(key []byte) bool { return !slots.Hides(key) && !isRecord(string(key)) } // only loadKey deals with a migration record
+	return p, nil
+}
+
+// load starts the server, and waits until it has loaded the log.
+func (l *Log) load(ctx context.Context) (*Private, error) {
+	program, err := child.Self()
+	if err != nil {
+		return nil, err
+	}
+	p := &Private{done: make(chan struct{})}
+	p.dir, err = os.MkdirTemp("", "kvorum") // short: the path of a socket has at most 107 bytes
+	if err != nil {
+		return nil, err
+	}
+	p.Host = filepath.Join(p.dir, "s")
+	if err := l.link(filepath.Join(p.dir, logFolder)); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(p.dir))
+	}
+	p.cmd = &exec.Cmd{Path: program, SysProcAttr: child.EndsWithParent(), Stdout: &p.log, Stderr: &p.log, Dir: p.dir, Args: []string{
+		"kvorum", "server", "--port", "0", "--unixsocket", p.Host, "--dir", p.dir, "--databases", privateDatabases, "--save", "",
+		"--appendonly", "yes", "--appenddirname", logFolder, "--appendfilename", logName, "--appendfsync", "no",
+		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
+	}}
+	if err := child.NewStarter().Start(p.cmd); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(p.dir))
+	}
+	go func() {
+		_ = p.cmd.Wait() // the log tells why the process has ended
+		close(p.done)
+	}()
+	if err := p.await(ctx); err != nil {
+		return nil, errors.Join(err, p.Close())
+	}
+	return p, nil
+}
+
+// link makes a folder with a manifest and links to the files of the log.
+func (l *Log) link(folder string) error {
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		return err
+	}
+	var text []byte
+	for i, path := range l.Files {
+		path, err := filepath.Abs(path)
+		if err != nil {
+			return err
+		}
+		name, kind := fmt.Sprintf("%d.aof", i+1), aof.Incr
+		if i == 0 {
+			name, kind = logName, aof.Base
+		}
+		if err := os.Symlink(path, filepath.Join(folder, name)); err != nil {
+			return err
+		}
+		text = fmt.Appendf(text, "file %s seq %d type %c\n", name, i+1, kind)
+	}
+	last := fmt.Sprintf("%d.aof", len(l.Files)+1)
+	text = fmt.Appendf(text, "file %s seq %d type %c\n", last, len(l.Files)+1, aof.Incr)
+	return errors.Join(os.WriteFile(filepath.Join(folder, last), nil, 0o600), os.WriteFile(filepath.Join(folder, logName+manifestEnd), text, 0o600))
+}
+
+// await waits until the server has loaded the log.
+func (p *Private) await(ctx context.Context) error {
+	for pause := loadEvery; ; pause = min(2*pause, loadMost) {
+		select {
+		case <-p.done:
+			return fmt.Errorf("[ERR] The AOF cannot be loaded, and nothing was imported:\n%s", p.reason())
+		case <-ctx.Done():
+			return errUntouched
+		case <-time.After(pause):
+		}
+		c, err := wire.Dial(p.Host, 0, client.Dialer{})
+		if err != nil {
+			continue // the server does not listen yet
+		}
+		_, err = c.Do("PING")
+		c.Close()
+		if err == nil {
+			return nil
+		}
+	}
+}
+
+// reason returns the last lines of the server's log, without times and marks, and with the names of the user's files.
+func (p *Private) reason() string {
+	var lines []string
+	for line := range strings.Lines(p.log.String()) {
+		if _, text, ok := strings.Cut(line, " # "); ok { // the mark of warnings
+			lines = append(lines, strings.TrimSpace(text))
+		}
+	}
+	return strings.Join(lines[max(0, len(lines)-logLines):], "\n")
+}
+
+// Close ends the server and removes its folder.
+func (p *Private) Close() error {
+	_ = p.cmd.Process.Signal(syscall.SIGKILL) // fails if the process has ended; the files of the log are only read
+	<-p.done
+	return os.RemoveAll(p.dir)
+}

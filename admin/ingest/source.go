@@ -1,0 +1,389 @@
+package ingest
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+	"kvorum/command"
+	"kvorum/command/all"
+	"kvorum/resp"
+)
+
+// source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
+type source struct {
+	asks     *reader    // for requests
+	link     *wire.Conn // the connection of a replica
+	table    *command.Table
+	server   *Server
+	layout   Layout
+	every    bool      // all databases are copied, also those that get their first key later
+	start    int64     // offset of the stream at the snapshot
+	compared time.Time // when the newest comparison of all keys began, if the source is copied by SCAN and DUMP; else zero
+	stopping chan struct{}
+
+	mu      sync.Mutex
+	dbs     []int         // databases that are copied
+	written map[name]bool // keys that were written and not copied since
+	offset  int64         // how far the stream has been read
+	err     error         // why the stream has ended, or is of no use
+	frozen  bool          // the server is told to change no more, and may end the stream
+	ended   bool          // the stream has ended after frozen was set
+}
+
+// openSource connects to a server whose databases dbs are copied. Without any, all are.
+func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
+	src := &source{server: s, layout: layout, dbs: slices.Clone(dbs), every: len(dbs) == 0, written: map[name]bool{}, stopping: make(chan struct{})}
+	var err error
+	if src.table, err = command.NewTable(all.Families()...); err != nil {
+		return nil, err
+	}
+	if src.asks, err = s.dial(); err != nil {
+		return nil, err
+	}
+	if src.link, err = wire.Dial(s.Host, s.Port, s.Login); err != nil {
+		src.asks.Close()
+		return nil, err
+	}
+	info, err := src.asks.info("default")
+	if err == nil && info["role"] == "slave" {
+		err = fmt.Errorf("[ERR] Node %s is a replica. Import its master, which is %s:%s.", src.asks.Address, info["master_host"], info["master_port"])
+	}
+	if err != nil {
+		src.close()
+		return nil, err
+	}
+	if src.every {
+		src.dbs = slices.Sorted(maps.Keys(info.Databases()))
+	}
+	return src, nil
+}
+
+func (src *source) close() {
+	close(src.stopping)
+	src.asks.Close()
+	src.link.Close()
+}
+
+// countingReader counts what has been read.
+type countingReader struct {
+	in io.Reader
+	n  int64
+}
+
+func (r *countingReader) Read(p []byte) (int, error) {
+	n, err := r.in.Read(p)
+	r.n += int64(n)
+	return n, err
+}
+
+// ackEvery is the time between two acknowledgements, without which a master gives a replica up.
+const ackEvery = time.Second
+
+// follow reads the stream that comes after the snapshot.
+func (src *source) follow() {
+	count := &countingReader{in: src.link.Rest()}
+	replies := resp.NewReplyReader(count)
+	go func() {
+		db := 0
+		for {
+			v, err := replies.Read()
+			if err != nil && src.endsInOrder() {
+				return
+			}
+			if err != nil {
+				src.fail(fmt.Errorf("%w\nIf its log file says that the output buffer of a replica was full: raise client-output-buffer-limit there", src.link.Failed(nil, err)))
+				return
+			}
+			db = src.note(db, &v, src.start+count.n-int64(replies.Buffered()))
+		}
+	}()
+	go func() {
+		t := time.NewTicker(ackEvery)
+		defer t.Stop()
+		// The import is no replica that could take over. With its true offset, WAIT at the server would count it as one.
+		ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0")
+		for { // the server sends no stream before the first acknowledgement
+			if err := src.link.Send(ack); err != nil {
+				return // the other goroutine reports it
+			}
+			select {
+			case <-src.stopping:
+				return
+			case <-t.C:
+			}
+		}
+	}()
+}
+
+// endsInOrder notes the end of the stream, and reports whether it is expected.
+func (src *source) endsInOrder() bool {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	src.ended = src.frozen
+	return src.ended
+}
+
+// fail records why the stream is of no use. The first reason stays.
+func (src *source) fail(err error) {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	if src.err == nil {
+		src.err = err
+	}
+}
+
+// copies reports whether a database is copied. mu is held.
+func (src *source) copies(db int) bool {
+	if !slices.Contains(src.dbs, db) {
+		if !src.every {
+			return false
+		}
+		src.dbs = append(src.dbs, db)
+	}
+	return true
+}
+
+// note remembers the keys of a command of the stream. It returns the database that is selected then.
+func (src *source) note(db int, v *resp.Value, offset int64) int {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	src.offset = offset
+	if len(v.Elems) == 0 {
+		return db
+	}
+	args := make([][]byte, len(v.Elems))
+	for i := range args {
+		args[i] = v.Elems[i].Str
+	}
+	emptied := false
+	switch strings.ToLower(string(args[0])) {
+	case "select":
+		if len(args) > 1 {
+			db, _ = strconv.Atoi(string(args[1])) // a master sends only numbers
+		}
+		return db
+	case "swapdb", "flushall":
+		emptied = true
+	case "flushdb":
+		emptied = src.copies(db)
+	case "move", "copy": // both may write to another database than the selected one
+	default:
+		if !src.copies(db) {
+			return db
+		}
+	}
+	if emptied && src.err == nil {
+		src.err = fmt.Errorf("[ERR] A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.asks.Address)
+	}
+	spec := src.table.Lookup(args[0])
+	if spec == nil {
+		if src.err == nil {
+			src.err = fmt.Errorf("[ERR] Clients of %s write with the command %q, whose keys are not known here. Import the server while nobody uses this command.", src.asks.Address, args[0])
+		}
+		return db
+	}
+	if len(args) > 1 && len(spec.Subs) > 0 {
+		if sub := spec.Sub(args[1]); sub != nil {
+			spec = sub
+		}
+	}
+	refs, _ := spec.AppendKeys(args, nil) // a command without keys has none
+	if spec.TargetDB != nil && len(refs) > 0 && spec.TargetDB(args) >= 0 {
+		src.writes(int(spec.TargetDB(args)), args[refs[len(refs)-1].Arg])
+		refs = refs[:1] // the key from which the value comes
+	}
+	for _, r := range refs {
+		src.writes(db, args[r.Arg])
+	}
+	return db
+}
+
+// writes remembers that a key was written, if its database is copied. mu is held.
+func (src *source) writes(db int, key []byte) {
+	if src.copies(db) {
+		src.written[name{src.layout.into(db), string(key)}] = true
+	}
+}
+
+// take returns the keys that were written since the last call.
+func (src *source) take() (keys []name, err error) {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	for k := range src.written {
+		keys = append(keys, k)
+	}
+	clear(src.written)
+	return keys, src.err
+}
+
+// quiet reports whether nobody has written since the last call of take, and how far the stream has been read.
+func (src *source) quiet() (bool, int64) {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	return len(src.written) == 0, src.offset
+}
+
+// databases returns the databases that are copied.
+func (src *source) databases() []int {
+	src.mu.Lock()
+	defer src.mu.Unlock()
+	return slices.Clone(src.dbs)
+}
+
+// feeding returns the databases that are copied into a database of the cluster.
+func (src *source) feeding(db int) []int {
+	return slices.DeleteFunc(src.databases(), func(from int) bool { return src.layout.into(from) != db })
+}
+
+// reach waits until the stream has been read to the end that it has now.
+func (src *source) reach() error {
+	if src.scans() { // there is no stream
+		return nil
+	}
+	info, err := src.asks.info("replication")
+	if err != nil {
+		return err
+	}
+	offset, err := strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	if err != nil {
+		return fmt.Errorf("Node %s does not tell its master_repl_offset", src.asks.Address)
+	}
+	return src.reachOffset(offset)
+}
+
+// reachOffset waits until the stream has been read up to an offset.
+func (src *source) reachOffset(offset int64) error {
+	for end := time.Now().Add(wire.AnswerMost); ; time.Sleep(time.Millisecond) {
+		src.mu.Lock()
+		at, ended, err := src.offset, src.ended, src.err
+		src.mu.Unlock()
+		switch {
+		case err != nil:
+			return err
+		case at >= offset:
+			return nil
+		case ended:
+			return fmt.Errorf("[ERR] Node %s closed its replication stream before the last writes.", src.asks.Address)
+		case time.Now().After(end):
+			return fmt.Errorf("[ERR] Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
+		}
+	}
+}
+
+// unmoved returns an error if the node of a cluster serves other slots than at the beginning, or if one is being moved.
+func (src *source) unmoved() error {
+	if src.server.ID == "" {
+		return nil
+	}
+	v, err := src.asks.Do("CLUSTER", "NODES")
+	if err != nil {
+		return err
+	}
+	nodes, err := nodetable.Parse(string(v.Str))
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.Is("myself") && n.Slots == src.server.Slots && len(n.Migrating)+len(n.Importing) == 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("[ERR] Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
+}
+
+// snapshot begins replication and returns the data as an RDB file.
+func (src *source) snapshot() (io.Reader, error) {
+	// With this the server sends its data without writing them to its disk, where they would replace its own
+	// file.
+	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !client.IsReply(err) {
+		return nil, err
+	}
+	data, err := src.link.Snapshot("PSYNC ? -1\r\n")
+	if err != nil {
+		return nil, err
+	}
+	words := strings.Fields(data.Begun)
+	if len(words) != 3 {
+		return nil, fmt.Errorf("Node %s: unexpected reply to PSYNC: %q", src.link.Address, data.Begun)
+	}
+	src.start, err = strconv.ParseInt(words[2], 10, 64)
+	src.offset = src.start
+	return data, err
+}
+
+// dump reads keys from all databases that are copied into a database of the cluster. A key must not be in several of them.
+func (src *source) dump(r *reader, into int, keys []string) ([]dumped, error) {
+	all := make([]dumped, len(keys))
+	for _, db := range src.feeding(into) {
+		if err := r.use(db); err != nil {
+			return nil, err
+		}
+		list, err := r.dump(keys)
+		if err != nil {
+			return nil, err
+		}
+		for i := range list {
+			if list[i].value == nil {
+				continue
+			}
+			if all[i].value != nil {
+				return nil, collision(1, keys[i])
+			}
+			all[i] = list[i]
+		}
+	}
+	return all, nil
+}
+
+// collision is the error for keys that several databases have.
+func collision(count int, first string) error {
+	return fmt.Errorf("[ERR] The cluster has only one database, and %d keys are in several of those that are imported, such as %q. "+
+		"Rename them, choose other databases with --databases, or start the nodes with more (cluster-databases).", count, first)
+}
+
+// compareDatabases returns an error if several of the databases that are copied into database 0 have the same key.
+func (src *source) compareDatabases() error {
+	dbs := src.feeding(0)
+	count, first := 0, ""
+	for i := range dbs {
+		if i+1 == len(dbs) {
+			break
+		}
+		if err := src.asks.use(dbs[i]); err != nil {
+			return err
+		}
+		var names []string
+		if err := src.asks.scan(func(keys []string) error { names = append(names, keys...); return nil }); err != nil {
+			return err
+		}
+		for _, other := range dbs[i+1:] {
+			if err := src.asks.use(other); err != nil {
+				return err
+			}
+			for some := range slices.Chunk(names, scanKeys) {
+				there, err := src.asks.exist(some)
+				if err != nil {
+					return err
+				}
+				for at, yes := range there {
+					if yes {
+						count, first = count+1, some[at]
+					}
+				}
+			}
+		}
+	}
+	if count > 0 {
+		return collision(count, first)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/client/topology/nodetable"
+)
+
+// meetAgain is how long nodes may take to answer a CLUSTER MEET before they get another one.
+const meetAgain = 5 * time.Second
+
+// run introduces the nodes of a cluster to each other again after their addresses have changed.
+func (op Meet) run(s *session) error {
+	known := map[*node][]nodetable.Node{} // what each node says about the others
+	for _, w := range op.Nodes {
+		n, err := parseAddress(w)
+		if err != nil {
+			return err
+		}
+		s.nodes = append(s.nodes, n)
+		if err := n.connect(&s.Options); err != nil {
+			return err
+		}
+		if err := n.checkIsCluster(); err != nil {
+			return err
+		}
+		if known[n], err = n.load(); err != nil {
+			return err
+		}
+	}
+	if err := s.mustDiffer(); err != nil {
+		return err
+	}
+	if err := s.mustBeOneCluster(known); err != nil {
+		return err
+	}
+	if s.DryRun {
+		s.wouldDo("%d nodes would be introduced to each other.", len(s.nodes))
+		return nil
+	}
+	s.step(">>> Sending CLUSTER MEET messages\n")
+	var next time.Time
+	if err := s.await(func() bool {
+		strangers := s.strangers()
+		if len(strangers) > 0 && time.Now().After(next) {
+			next = time.Now().Add(meetAgain)
+			for _, pair := range strangers {
+				_ = s.meet(pair[0], pair[1]) // the next turn tries again
+			}
+		}
+		return len(strangers) == 0
+	}); err != nil {
+		return err
+	}
+	s.good("[OK] All %d nodes reach each other.\n", len(s.nodes))
+	if err := s.open(s.nodes[0]); err != nil {
+		return err
+	}
+	if err := s.inspect(true); err != nil {
+		return err
+	}
+	return s.awaitServing()
+}
+
+// mustDiffer returns an error if a node was named twice, perhaps by two of its addresses.
+func (s *session) mustDiffer() error {
+	for _, n := range s.nodes {
+		if same := s.byID(n.ID); same != n {
+			return fmt.Errorf("[ERR] %s and %s are the same node.", same.address(), n.address())
+		}
+	}
+	return nil
+}
+
+// mustBeOneCluster returns an error if the nodes are of several clusters, which would become one. It names members of the
+// cluster that are not among the nodes.
+func (s *session) mustBeOneCluster(known map[*node][]nodetable.Node) error {
+	found := []*node{s.nodes[0]} // nodes that know the first one, or of which it has heard through others
+	for i := 0; i < len(found); i++ {
+		for _, n := range s.nodes {
+			if !slices.Contains(found, n) && (knows(known[n], found[i]) || knows(known[found[i]], n)) {
+				found = append(found, n)
+			}
+		}
+	}
+	for _, n := range s.nodes {
+		if !slices.Contains(found, n) {
+			return fmt.Errorf("[ERR] Nodes %s and %s are not of the same cluster: neither knows the other. The command add-node adds empty nodes.", s.nodes[0].address(), n.address())
+		}
+	}
+	missing := map[string]bool{}
+	for _, lines := range known {
+		for _, l := range lines {
+			if s.byID(l.ID) == nil && !l.Is("handshake") && !missing[l.ID] {
+				missing[l.ID] = true
+				s.warn("*** The node %s, once at %s, is not among these. If it still exists, call the command with its address, too.\n", l.ID, l.Address())
+			}
+		}
+	}
+	return nil
+}
+
+func knows(lines []nodetable.Node, other *node) bool {
+	return slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.ID == other.ID })
+}
+
+// strangers returns pairs of nodes of which the first one does not reach the other.
+func (s *session) strangers() (pairs [][2]*node) {
+	for _, n := range s.nodes {
+		lines, err := n.view()
+		for _, other := range s.nodes {
+			if other != n && (err != nil || !slices.ContainsFunc(lines, func(l nodetable.Node) bool {
+				return l.ID == other.ID && l.Connected && !strings.Contains(l.FlagText(), "fail") && !l.Is("noaddr")
+			})) {
+				pairs = append(pairs, [2]*node{n, other})
+			}
+		}
+	}
+	return pairs
+}

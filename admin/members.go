@@ -1,0 +1,135 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"kvorum/base/slot"
+	"kvorum/client"
+)
+
+// leastReplicas returns the master with the fewest replicas.
+func (s *session) leastReplicas(except *node) *node {
+	masters := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == except })
+	if len(masters) == 0 {
+		return nil
+	}
+	return slices.MinFunc(masters, func(a, b *node) int { return cmp.Compare(a.replicas, b.replicas) })
+}
+
+// run lets an empty node join the cluster.
+func (op AddNode) run(s *session) error {
+	added, err := parseAddress(op.New)
+	if err != nil {
+		return err
+	}
+	first, err := parseAddress(op.Node)
+	if err != nil {
+		return err
+	}
+	s.step(">>> Adding node %s to cluster %s\n", added.address(), first.address())
+	if err := s.open(first); err != nil {
+		return err
+	}
+	if err := s.awaitAgreement(); err != nil {
+		return err
+	}
+	if err := s.inspect(true); err != nil && !(errors.Is(err, errFailed) && op.Replica && s.mayAddReplicaToOpenSlots()) {
+		return err
+	}
+	var master *node
+	if op.Replica {
+		if op.MasterID != "" {
+			if master = s.byID(op.MasterID); master == nil {
+				return fmt.Errorf("[ERR] No such master ID %s", op.MasterID)
+			}
+		} else {
+			master = s.leastReplicas(nil)
+			s.printf("Automatically selected master %s\n", master.address())
+		}
+	}
+	if err := s.admit(added); err != nil {
+		added.close()
+		return err
+	}
+	s.nodes = append(s.nodes, added)
+	if s.DryRun {
+		role := "a master without slots"
+		if master != nil {
+			role = "a replica of " + master.address()
+		}
+		s.wouldDo("%s would join the cluster as %s.", added.address(), role)
+		return nil
+	}
+	if master == nil {
+		if err := s.copyFunctions(first, added); err != nil {
+			return err
+		}
+	}
+	s.step(">>> Send CLUSTER MEET to node %s to make it join the cluster.\n", added.address())
+	if err := s.meet(added, first); err != nil {
+		return err
+	}
+	if master == nil {
+		// The next command finds the node wherever it asks, and can give it slots.
+		if err := s.await(func() bool { return s.joined() && added.serving() }); err != nil {
+			return err
+		}
+	} else {
+		if err := s.awaitJoin(); err != nil {
+			return err
+		}
+		s.step(">>> Configure node as replica of %s.\n", master.address())
+		if _, err := added.do("CLUSTER", "REPLICATE", master.ID); err != nil {
+			return err
+		}
+		added.MasterID = master.ID
+		s.countReplicas()
+		if s.awaitReplicas() != nil {
+			s.warn("*** New node added, without the data of its master.\n")
+			return nil
+		}
+		s.awaitMember(added, master)
+	}
+	s.good("[OK] New node added correctly.\n")
+	return nil
+}
+
+// mayAddReplicaToOpenSlots reports whether add-node --replica goes on although slots are open. With min-sync-replicas, a shard may need
+// the replica to finish their migration.
+func (s *session) mayAddReplicaToOpenSlots() bool {
+	hasSetting := func(n *node) bool { return n.memberID() != "" }
+	return slices.ContainsFunc(s.masters(), hasSetting) && s.covered().Len() == slot.Count && s.agree()
+}
+
+// serving reports whether a node accepts keys.
+func (n *node) serving() bool {
+	text, err := n.text("CLUSTER", "INFO")
+	return err == nil && client.ParseInfo(text)["cluster_state"] == "ok"
+}
+
+// copyFunctions gives a new master the functions that the cluster has. A replica gets them from its master.
+func (s *session) copyFunctions(from, to *node) error {
+	s.step(">>> Getting functions from cluster\n")
+	functions, err := from.text("FUNCTION", "DUMP")
+	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
+		s.step(">>> Failed retrieving Functions from the cluster, skip this step as Redis version do not support function command (error = '%s')\n", reply.Text)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.step(">>> Send FUNCTION LIST to %s to verify there is no functions in it\n", to.address())
+	had, err := to.do("FUNCTION", "LIST")
+	if err != nil {
+		return err
+	}
+	if len(had.Elems) > 0 {
+		return fmt.Errorf("[ERR] New node already contains functions and can not be added to the cluster. Use FUNCTION FLUSH and try again.")
+	}
+	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
+	_, err = to.do("FUNCTION", "RESTORE", functions)
+	return err
+}

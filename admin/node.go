@@ -1,0 +1,209 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+	"kvorum/resp"
+)
+
+// node is a node of the cluster and a connection to it. The embedded Node is the line that the node has
+// about itself, with the address that leads to it from here.
+type node struct {
+	nodetable.Node
+	conn     *wire.Conn
+	replicas int  // how many nodes say that they follow this one
+	dry      bool // a dry run: nobody changes slots of the node
+}
+
+// address is the HOST:PORT of messages.
+func (n *node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
+
+// connect opens the connection and logs in.
+func (n *node) connect(o *Options) (err error) {
+	n.dry = o.DryRun
+	n.conn, err = wire.Dial(n.Host, n.Port, o.Dialer)
+	return err
+}
+
+func (n *node) close() { n.conn.Close() }
+
+// do sends a command. An error reply becomes a *client.ReplyError.
+func (n *node) do(words ...string) (resp.Value, error) { return n.conn.Do(words...) }
+
+// failed returns what is wrong with a reply.
+func (n *node) failed(v *resp.Value, err error) error { return n.conn.Failed(v, err) }
+
+// text sends a command and returns the text of its reply.
+func (n *node) text(words ...string) (string, error) { return n.conn.Text(words...) }
+
+// info returns a field of INFO, "" if there is none.
+func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
+
+// view returns CLUSTER NODES of the node.
+func (n *node) view() ([]nodetable.Node, error) {
+	text, err := n.text("CLUSTER", "NODES")
+	if err != nil {
+		if !client.IsReply(err) {
+			n.close() // a late reply must not be taken for that to the next question
+		}
+		return nil, err
+	}
+	return nodetable.Parse(text)
+}
+
+// load reads what the node says about itself, and returns what it says about the others.
+func (n *node) load() (others []nodetable.Node, err error) {
+	lines, err := n.view()
+	if err != nil {
+		return nil, err
+	}
+	found := false
+	for i := range lines {
+		if !lines[i].Is("myself") {
+			others = append(others, lines[i])
+			continue
+		}
+		host, port := n.Host, n.Port
+		n.Node, found = lines[i], true
+		n.Host, n.Port = host, port
+	}
+	if !found {
+		return nil, fmt.Errorf("Node %s does not name itself in CLUSTER NODES", n.address())
+	}
+	return others, nil
+}
+
+// checkIsCluster returns an error unless the node is in cluster mode.
+func (n *node) checkIsCluster() error {
+	enabled, err := n.info("cluster_enabled")
+	var reply *client.ReplyError
+	if errors.As(err, &reply) {
+		return fmt.Errorf("[ERR] Node %s %s", n.address(), reply.Text)
+	}
+	if err == nil && enabled != "1" {
+		return fmt.Errorf("[ERR] Node %s is not configured as a cluster node.", n.address())
+	}
+	return err
+}
+
+// checkIsEmpty returns an error if the node has keys or knows other nodes.
+func (n *node) checkIsEmpty() error {
+	databases, err := n.databases()
+	if err != nil {
+		return err
+	}
+	known, err := n.text("CLUSTER", "INFO")
+	if err != nil {
+		return err
+	}
+	if len(databases) > 0 || client.ParseInfo(known)["cluster_known_nodes"] != "1" {
+		database := 0
+		if len(databases) > 0 {
+			database = databases[0]
+		}
+		return fmt.Errorf("[ERR] Node %s is not empty. Either the node already knows other nodes (check with CLUSTER NODES) or contains some key in database %d.",
+			n.address(), database)
+	}
+	return nil
+}
+
+// databases returns the numbers of the databases in which the node has keys.
+func (n *node) databases() ([]int, error) {
+	text, err := n.text("INFO", "keyspace")
+	return slices.Sorted(maps.Keys(client.ParseInfo(text).Databases())), err
+}
+
+// inEach calls f while the connection uses the database 0, and then each of the others. It stops at an error.
+func (n *node) inEach(databases []int, f func(database int) error) error {
+	err := f(0)
+	for _, database := range databases {
+		if database == 0 || err != nil {
+			continue
+		}
+		if _, err = n.do("SELECT", strconv.Itoa(database)); err != nil {
+			return err
+		}
+		err = f(database)
+		if _, back := n.do("SELECT", "0"); back != nil {
+			return errors.Join(err, back)
+		}
+	}
+	return err
+}
+
+// size returns the number of keys in all databases.
+func (n *node) size() (sum int64, err error) {
+	databases, err := n.databases()
+	if err != nil {
+		return 0, err
+	}
+	err = n.inEach(databases, func(int) error {
+		v, err := n.do("DBSIZE")
+		sum += v.Int
+		return err
+	})
+	return sum, err
+}
+
+// count returns the number of keys that the node has of a slot, in all databases.
+func (n *node) count(slot int) (sum int64, err error) {
+	sum, _, err = n.holding(slot)
+	return sum, err
+}
+
+// holding returns the number of keys that the node has of a slot, and the numbers of the databases that have them.
+func (n *node) holding(slot int) (sum int64, where []int, err error) {
+	databases, err := n.databases()
+	if err != nil {
+		return 0, nil, err
+	}
+	err = n.inEach(databases, func(database int) error {
+		v, err := n.do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
+		if v.Int > 0 {
+			sum += v.Int
+			where = append(where, database)
+		}
+		return err
+	})
+	return sum, where, err
+}
+
+// lacks returns those of some databases that the node does not have.
+func (n *node) lacks(databases []int) (missing []int, err error) {
+	for _, database := range databases {
+		if database == 0 {
+			continue
+		}
+		_, err := n.do("SELECT", strconv.Itoa(database))
+		if client.IsReply(err) {
+			missing = append(missing, database)
+			continue
+		}
+		if err == nil {
+			_, err = n.do("SELECT", "0")
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return missing, nil
+}
+
+// each calls f for several nodes at once and waits. The errors are in the order of the nodes.
+func each(nodes []*node, f func(n *node) error) []error {
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { errs[i] = f(n) })
+	}
+	wg.Wait()
+	return errs
+}

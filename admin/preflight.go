@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"kvorum/admin/ingest"
+)
+
+// The checks before the migration of a pool and before its rollback. --dry-run makes the same ones.
+
+var errMemory = errors.New("[ERR] The keys may not fit into the memory. Raise maxmemory, add masters, or try it with --yes. Nothing was changed.")
+
+// warnOf prints a warning with a list, unless the list is empty.
+func (s *session) warnOf(title string, lines []string) {
+	if len(lines) > 0 {
+		s.warn("*** %s\n    %s\n", title, strings.Join(lines, "\n    "))
+	}
+}
+
+// checkCommands returns an error if a server lacks a command that the migration needs, and warns of those that a rollback would need.
+func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
+	toMove, toRollBack, sometimes, err := p.MissingCommands(job)
+	if err != nil {
+		return err
+	}
+	if len(toMove) > 0 {
+		return fmt.Errorf("[ERR] The migration needs commands that are missing:\n    %s", strings.Join(toMove, "\n    "))
+	}
+	s.warnOf("The migration fails if it needs one of these commands:", sometimes)
+	s.warnOf("A rollback with --back would fail without these commands:", toRollBack)
+	return nil
+}
+
+// risks are what the operator has to accept before the keys of a pool move to the cluster.
+type risks struct {
+	memory    bool // the cluster's memory may run out
+	revival   bool // keys that stay in the cluster may be deleted keys of the pool
+	outdated  bool // the servers may have moved to the cluster before, as another pool
+	restarted bool // the cluster may have the only copy of keys that an old server has lost
+}
+
+// checkCluster returns an error if the keys that the cluster has stand in the way, and warns of the risks.
+func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error) {
+	census, err := p.Inspect(job)
+	if err != nil {
+		return r, err
+	}
+	if n := census.Leftovers(); n > 0 {
+		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers != ""; !asked && !s.DryRun {
+			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
+		}
+		s.warn("*** %d outdated keys are deleted from the cluster before the copy.\n", n)
+		restarted := p.RestartedServers()
+		s.warnOf("These servers have restarted or were replaced since the earlier attempt. If they have lost keys, the cluster may have the only "+
+			"copy; if they have loaded an older snapshot, deleted keys are back:", restarted)
+		r.restarted = len(restarted) > 0 && !s.Replace && s.source.Pool.Leftovers != ingest.DeleteLeftovers
+	}
+	if n := census.Foreign(); n > 0 {
+		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers. Such as:\n%s", n, census.ForeignExamples())
+	}
+	r.revival = census.MayRevive() && s.source.Pool.Leftovers == ""
+	if r.revival {
+		s.warn("*** If the pool has been in this cluster before, these may be keys that its clients have deleted since. " +
+			"--leftovers keep leaves them; --leftovers delete is right if no client uses the cluster.\n")
+	}
+	s.warnOf("These pools share the cluster's keyspace with this one. A rollback of any of them copies the keys of all to its old servers:", census.Tenants)
+	s.warnOf("These pools have moved to the cluster from the same addresses. If they had the same servers, the keys there are outdated:", census.Lookalikes)
+	r.outdated = len(census.Lookalikes) > 0
+	unprotected, err := job.Unprotected()
+	if err != nil {
+		return r, err
+	}
+	s.warnOf("These nodes are not kvorum's, and may evict the migration record. Give them another maxmemory-policy than allkeys-*:", unprotected)
+	lines, err := p.MemoryShortage(job, census)
+	s.warnOf("The cluster seems to have too little memory:", lines)
+	r.memory = len(lines) > 0
+	return r, err
+}
+
+// checkRollback warns of what may make a rollback fail or delete data, before the operator is asked. A dry run fails instead.
+func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
+	if err := s.refuseEmptied(job, p); err != nil {
+		return err
+	}
+	inUse, err := p.InUse()
+	if err != nil {
+		return err
+	}
+	s.warnOf("These servers accept clients again, as after a restart. Whatever was written there since the migration will be deleted:", inUse)
+	p.Origin.Shared, err = p.SharesCluster(job)
+	if err != nil {
+		return err
+	}
+	if p.Origin.Shared {
+		s.warn("*** The cluster has keys of others, too. The old servers get copies of them.\n")
+	}
+	_, missing, sometimes, err := p.MissingCommands(job)
+	if err != nil {
+		return err
+	}
+	s.warnOf("The rollback fails if it needs one of these commands:", append(missing, sometimes...))
+	short, err := p.MemoryShortageBack(job)
+	if err != nil {
+		return err
+	}
+	s.warnOf("The old servers seem to have too little memory:", short)
+	p.MayEvict = s.Yes || len(short) > 0 // the operator is asked next
+	if s.DryRun && len(missing)+len(short) > 0 {
+		return errors.New("[ERR] The rollback would probably fail.")
+	}
+	return nil
+}

@@ -1,0 +1,232 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"kvorum/admin/plan"
+	"kvorum/base/slot"
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+)
+
+// Any node may restart or fail over while slots move. The manager's connections and its picture of the cluster are outdated then, and it
+// cannot know how its last order has ended. So it does not try to deduce that, and asks the cluster:
+//
+//	attempt ─ error ─► was the cluster disturbed? ─ no ─► the command fails
+//	   ▲                      │ yes
+//	   │               connect anew, until the cluster has settled
+//	   │               finish the slots that MIGRATE has left open
+//	   └────────────── plan the slots that the target's shard does not serve yet
+//
+// The goal of a transfer is a shard, whichever of its nodes is the master. Its source is whoever serves the slots.
+
+const (
+	settleMost   = 90 * time.Second // longest wait for a restart or a failover
+	disturbLate  = time.Second      // a failover ends a move up to so long before the new master shows itself
+	fruitlessMax = 10               // attempts in a row that move no slot, after which the command fails
+)
+
+// disturbed reports whether a node has lost its connection to the manager, as by a restart, or a replica has been promoted.
+func (s *session) disturbed() bool {
+	return errors.Join(each(s.nodes, func(n *node) error {
+		lines, err := n.view()
+		promoted := n.IsReplica() && slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.Is("myself") && !l.IsReplica() })
+		if promoted {
+			return errFailed
+		}
+		return err
+	})...) != nil
+}
+
+// disturbedSoon reports whether the cluster is disturbed, now or within disturbLate.
+func (s *session) disturbedSoon(interrupted func() bool) bool {
+	for end := time.Now().Add(disturbLate); !s.disturbed(); time.Sleep(joinLook) {
+		if interrupted() || time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
+// errDisturbed ends a wait for nodes that agree: the connections of the session cannot show this any more.
+var errDisturbed = errors.New("*** A node has restarted, failed over or stopped answering. The command check shows who serves the slots.")
+
+// awaitUndisturbed waits until all nodes agree about the slots, or returns errDisturbed.
+func (s *session) awaitUndisturbed() error {
+	var outcome error
+	err := s.await(func() bool {
+		if s.agree() {
+			return true
+		}
+		if s.disturbed() {
+			outcome = errDisturbed
+		}
+		return outcome != nil
+	})
+	if err != nil {
+		return err
+	}
+	return outcome
+}
+
+// shardOf returns the IDs of a master and of its replicas, the master's first.
+func (s *session) shardOf(master *node) []string {
+	ids := []string{master.ID}
+	for _, n := range slices.Concat(s.nodes, s.lost) {
+		if n.MasterID == master.ID {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// masterAmong returns the reachable master among the nodes of a shard, or nil.
+func (s *session) masterAmong(shard []string) *node {
+	for _, id := range shard {
+		if n := s.byID(id); n != nil && !n.IsReplica() {
+			return n
+		}
+	}
+	return nil
+}
+
+// settle waits until the cluster can go on with some transfers, and gives the session new connections to the nodes that are reachable then.
+func (s *session) settle(list []*transfer, interrupted func() bool) error {
+	known := slices.DeleteFunc(slices.Concat(s.nodes, s.lost), func(n *node) bool { return n.Host == "" || n.Port == 0 })
+	for try, end := 0, time.Now().Add(settleMost); ; try++ {
+		// Each look goes through another node, because any of them may be down or know outdated news.
+		entry := &node{Node: known[try%len(known)].Node}
+		look := &session{Options: s.Options}
+		look.Console = Console{Out: io.Discard, Err: io.Discard}
+		err := look.open(entry)
+		if err == nil {
+			err = look.whyUnsettled(list)
+		}
+		if err == nil {
+			s.close()
+			s.nodes, s.lost, s.unreachable = look.nodes, look.lost, look.unreachable
+			return nil
+		}
+		entry.close()
+		look.close()
+
+		const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster is healthy."
+		if interrupted() {
+			return fmt.Errorf("*** Interrupted while the cluster recovers: %w\n%s", err, next)
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("*** The cluster has not recovered within %.0f s: %w\n%s", settleMost.Seconds(), err, next)
+		}
+		time.Sleep(joinLook)
+	}
+}
+
+// whyUnsettled returns what keeps some transfers from going on, or nil. Nodes that are down do not matter if no slot needs them.
+func (s *session) whyUnsettled(list []*transfer) error {
+	claims, open := 0, false
+	for _, n := range s.masters() {
+		claims += n.Slots.Len()
+		open = open || len(n.Migrating)+len(n.Importing) > 0
+	}
+	if covered := s.covered().Len(); covered < slot.Count {
+		return fmt.Errorf("%d slots have no master that answers.", slot.Count-covered)
+	}
+	// A node that imports a slot ignores what others say of it, so nodes need not agree while slots are open.
+	if claims != slot.Count || !open && !s.agree() {
+		return errors.New("the nodes do not agree about the slots.")
+	}
+
+	involved := map[*node]bool{}
+	for _, t := range list {
+		to := s.masterAmong(t.shard)
+		if to == nil {
+			return fmt.Errorf("neither the target %s nor one of its replicas answers as a master.", t.to.address())
+		}
+		for _, number := range t.slots {
+			if from := s.ownerOf(number); from != to {
+				involved[from], involved[to] = true, true
+			}
+		}
+	}
+	for n := range involved {
+		if err := n.whyUnready(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// whyUnready returns why a master cannot give or take slots now, or nil.
+func (n *node) whyUnready() error {
+	text, err := n.text("INFO")
+	if err != nil {
+		return err
+	}
+	info := client.ParseInfo(text)
+	switch {
+	case info["loading"] == "1":
+		return fmt.Errorf("node %s is loading its data.", n.address())
+	case !n.serving():
+		return fmt.Errorf("node %s finds the cluster down.", n.address())
+	case info["sync_promise"] == "broken" && len(n.Migrating) == 0: // with an open slot it stays broken until the move is finished
+		return fmt.Errorf("node %s acknowledges no writes: %s.", n.address(), info["sync_promise_reason"])
+	}
+	jobs, _ := n.jobs() // Redis does not know the command, and has no such moves
+	if at := slices.IndexFunc(jobs, func(j job) bool { return !j.ended() }); at >= 0 {
+		return fmt.Errorf("node %s is still busy with the migration of the slots %s.", n.address(), jobs[at]["slot_ranges"])
+	}
+	return nil
+}
+
+// finishOpen finishes the slots of a transfer that MIGRATE was working on. They always go forward, one at a time: the target may have
+// all keys of such a slot already, and closing it in any other way would hide them.
+func (s *session) finishOpen(t *transfer) error {
+	to := s.masterAmong(t.shard)
+	for _, number := range t.open {
+		if from := s.ownerOf(number); from != to {
+			if err := s.moveOne(from, to, number, false); err != nil {
+				return err
+			}
+			continue
+		}
+		for _, n := range s.masters() { // the target has the slot, and the source may not have been told
+			if !isOpen(n.Migrating, number) && !isOpen(n.Importing, number) {
+				continue
+			}
+			if err := n.setSlots([]int{number}, "NODE", to.ID); err != nil {
+				return err
+			}
+		}
+	}
+	t.open = nil
+	return nil
+}
+
+// remaining returns the transfers of the slots that are not at their targets yet, between the masters of now. The cluster has settled.
+func (s *session) remaining(list []*transfer) []*transfer {
+	var moves []plan.Move
+	for _, t := range list {
+		to := s.masterAmong(t.shard)
+		for _, number := range t.slots {
+			if from := s.ownerOf(number); from != to {
+				moves = append(moves, plan.Move{Slot: number, From: &from.Node, To: &to.Node})
+			}
+		}
+	}
+	return s.transfers(moves)
+}
+
+// replan prepares another attempt at some transfers in a cluster that has settled. It returns what is left of them; after an error
+// the list itself.
+func (s *session) replan(list []*transfer) ([]*transfer, error) {
+	for _, t := range list {
+		if err := s.finishOpen(t); err != nil {
+			return list, err
+		}
+	}
+	return s.remaining(list), nil
+}

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+
+	"kvorum/client"
+)
+
+// Operation is something that Run can do to a cluster.
+type Operation interface{ run(*session) error }
+
+// Options are what all operations have in common.
+type Options struct {
+	Console
+	Dialer     client.Dialer // for the nodes of the cluster
+	PreferIPv6 bool          // among the addresses of a host name
+	Verbose    bool
+
+	DryRun     bool // show what would be done, and change nothing
+	Yes        bool // accept plans without a question
+	CoverSlots bool // also give unserved slots to masters without a question: the user has accepted the dry run
+	Resume     bool // first finish the slot migrations or the import that were interrupted
+
+	SearchOwners    bool // checks look for slots with several owners
+	WithUnreachable bool // repair although masters are unreachable: their slots go to others, without their keys
+
+	Simulate         bool // Rebalance and Drain only show which slots they would migrate
+	MigrateTimeoutMs int  // time limit of a MIGRATE; 0 is a minute
+	Pipeline         int  // keys per MIGRATE; 0 adapts their number to how long they take
+	Replace          bool // overwrite keys that the target has already
+	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
+}
+
+// migrateTimeoutMs returns the time limit of a MIGRATE. The default is that of redis-cli.
+func (o *Options) migrateTimeoutMs() int { return cmp.Or(o.MigrateTimeoutMs, 60000) }
+
+// Run carries out an operation. It tells the console what it does, and why it fails. The end of ctx has the effect of Ctrl-C on slot
+// migrations, and ends waits for nodes. A dry run returns the changes of slots that it foresees, in their order, even with an error.
+func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
+	s := &session{Options: o, stop: ctx.Done(), interrupted: ctx.Err}
+	err := op.run(s)
+	s.close()
+	if err != nil {
+		s.report(err)
+	}
+	return s.foreseen, err
+}
+
+// SaveData saves the data of any server in an RDB file, as Backup does for each master of a cluster. The end of ctx stops it.
+func SaveData(ctx context.Context, address, path string, o Options) error {
+	n, err := parseAddress(address)
+	if err != nil {
+		return err
+	}
+	s := &session{Options: o, stop: ctx.Done()}
+	return s.fetchRDB(n, path)
+}

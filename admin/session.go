@@ -1,0 +1,202 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+)
+
+// session is a cluster as its nodes describe it.
+type session struct {
+	Options
+	source      Import // what an import was asked to do
+	nodes       []*node
+	telling     sync.Mutex      // held to use the connections of nodes while slots move
+	repair      bool            // check repairs what it finds
+	lost        []*node         // nodes that cannot be reached, as the first node describes them
+	unreachable int             // number of masters in lost
+	problems    []string        // what check has found
+	foreseen    []Change        // what a dry run would have done to slots
+	epochShared bool            // shareEpoch has waited already
+	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil
+	interrupted func() error    // returns an error when somebody has interrupted the operation; may be nil
+}
+
+// errFailed ends a command whose message has been printed.
+var errFailed = errors.New("failed")
+
+// usageError is a mistake in what the user has asked for. It goes to standard error, as in redis-cli.
+type usageError string
+
+func (e usageError) Error() string { return string(e) }
+
+// invalidAddress is what redis-cli says about a wrong address.
+const invalidAddress = usageError("[ERR] Invalid arguments: you need to pass either a valid address (ie. 120.0.0.1:7000) or space separated IP and port (ie. 120.0.0.1 7000)")
+
+// parseAddress reads HOST:PORT. A bus port behind @ is ignored.
+func parseAddress(address string) (*node, error) {
+	address, _, _ = strings.Cut(address, "@")
+	colon := strings.LastIndexByte(address, ':')
+	if colon < 0 {
+		return nil, invalidAddress
+	}
+	host, port := address[:colon], address[colon+1:]
+	number, err := strconv.Atoi(port)
+	if err != nil || number < 1 || number > 65535 || host == "" {
+		return nil, invalidAddress
+	}
+	n := &node{}
+	n.Host, n.Port = host, number
+	return n, nil
+}
+
+// report prints an error in the way that redis-cli does: what nodes say goes to standard output, mistakes of
+// the command line and failed connections to standard error.
+func (s *session) report(err error) {
+	var usage usageError
+	switch {
+	case errors.Is(err, errFailed):
+	case errors.As(err, &usage):
+		fmt.Fprintln(s.Err, err)
+	case client.IsReply(err), strings.HasPrefix(err.Error(), "[ERR]"), strings.HasPrefix(err.Error(), "***"):
+		s.bad("%s\n", err)
+	default:
+		fmt.Fprintln(s.Err, err)
+	}
+}
+
+// open connects to a node and to all others that this one knows. Connections to other nodes end before.
+func (s *session) open(first *node) error {
+	for _, n := range s.nodes {
+		if n != first {
+			n.close()
+		}
+	}
+	if first.conn == nil {
+		if err := first.connect(&s.Options); err != nil {
+			return err
+		}
+	}
+	if err := first.checkIsCluster(); err != nil {
+		return err
+	}
+	others, err := first.load()
+	if err != nil {
+		return err
+	}
+	friends := make([]*node, len(others))
+	for i := range others {
+		friends[i] = &node{Node: others[i]}
+	}
+	errs := each(friends, func(n *node) error {
+		if n.Host == "" || n.Port == 0 || n.Is("noaddr") {
+			return errFailed
+		}
+		if err := n.connect(&s.Options); err != nil {
+			return err
+		}
+		_, err := n.load()
+		return err
+	})
+	s.nodes, s.lost, s.unreachable, s.problems = []*node{first}, nil, 0, nil
+	for i, n := range friends {
+		if errs[i] == nil && !others[i].Is("fail") {
+			s.nodes = append(s.nodes, n)
+			continue
+		}
+		n.close()
+		s.lost = append(s.lost, &node{Node: others[i]})
+		if errs[i] != nil {
+			s.report(errs[i])
+		}
+		if !others[i].IsReplica() {
+			s.unreachable++
+		}
+	}
+	s.countReplicas()
+	return nil
+}
+
+func (s *session) countReplicas() {
+	for _, n := range s.nodes {
+		n.replicas = 0
+	}
+	for _, n := range s.nodes {
+		if n.MasterID == "" {
+			continue
+		}
+		if m := s.byID(n.MasterID); m != nil {
+			m.replicas++
+		} else {
+			s.warn("*** WARNING: %s claims to be slave of unknown node ID %s.\n", n.address(), n.MasterID)
+		}
+	}
+}
+
+func (s *session) close() {
+	for _, n := range s.nodes {
+		n.close()
+	}
+}
+
+// byID returns the reachable node with an ID, or nil.
+func (s *session) byID(id string) *node { return withID(s.nodes, id) }
+
+func withID(nodes []*node, id string) *node {
+	at := slices.IndexFunc(nodes, func(n *node) bool { return n.ID == strings.ToLower(id) })
+	if at < 0 {
+		return nil
+	}
+	return nodes[at]
+}
+
+// masters returns the nodes that are no replicas.
+func (s *session) masters() []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.IsReplica() })
+}
+
+// agree reports whether all nodes say the same about who serves which slots.
+func (s *session) agree() bool {
+	signatures := make([]string, len(s.nodes))
+	byNode := map[*node]int{}
+	for i, n := range s.nodes {
+		byNode[n] = i
+	}
+	errs := each(s.nodes, func(n *node) error {
+		lines, err := n.view()
+		signatures[byNode[n]] = nodetable.Signature(lines)
+		return err
+	})
+	for i := range signatures {
+		if errs[i] != nil || signatures[i] != signatures[0] {
+			return false
+		}
+	}
+	return true
+}
+
+// openFrom opens the cluster of the node at an address.
+func (s *session) openFrom(address string) error {
+	first, err := parseAddress(address)
+	if err != nil {
+		return err
+	}
+	if err := s.open(first); err != nil || !s.Resume || s.DryRun {
+		return err
+	}
+	return s.finishMoves()
+}
+
+// openAgreed does what openFrom does for a command that needs nodes which agree about the slots.
+func (s *session) openAgreed(address string) error {
+	if err := s.openFrom(address); err != nil {
+		return err
+	}
+	return s.awaitAgreement()
+}

@@ -1,0 +1,235 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"kvorum/admin/plan"
+)
+
+// transfer is a list of slots that one master gives to another one.
+type transfer struct {
+	from, to *node
+	slots    []int
+	shard    []string // IDs of the target and its replicas, one of which may take its place
+	open     []int    // slots that MIGRATE may have left half moved
+	done     int      // how many of the slots have moved
+	whole    bool     // the nodes move the slots by themselves
+	refused  bool     // the nodes have refused to do so
+	begun    bool     // the head line has been shown
+}
+
+// newTransfer returns a transfer without slots between two masters.
+func (s *session) newTransfer(fromID, toID string) *transfer {
+	to := s.byID(toID)
+	return &transfer{from: s.byID(fromID), to: to, shard: s.shardOf(to)}
+}
+
+// countSlots returns the number of slots in some transfers.
+func countSlots(list []*transfer) (count int) {
+	for _, t := range list {
+		count += len(t.slots)
+	}
+	return count
+}
+
+// transfers turns moves into one transfer per pair of masters, in the order of the moves.
+func (s *session) transfers(moves []plan.Move) []*transfer {
+	var list []*transfer
+	for _, m := range moves {
+		at := slices.IndexFunc(list, func(t *transfer) bool { return t.from.ID == m.From.ID && t.to.ID == m.To.ID })
+		if at < 0 {
+			at = len(list)
+			list = append(list, s.newTransfer(m.From.ID, m.To.ID))
+		}
+		list[at].slots = append(list[at].slots, m.Slot)
+	}
+	return list
+}
+
+// style says how transfers are shown where the output is no terminal.
+type style struct {
+	head func(t *transfer) string           // before the first slot
+	slot func(t *transfer, n, k int) string // after slot n, which had k keys
+	tail string                             // after the last slot
+}
+
+// carry carries out transfers. Different sources give their slots at the same time. Ctrl-C ends the work
+// after the slots that are under way. The work goes on after restarts and failovers (recover.go), which replace the nodes of the session.
+func (s *session) carry(list []*transfer, look style) error {
+	var interrupted atomic.Bool
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	finished := make(chan struct{})
+	defer func() {
+		signal.Stop(signals)
+		close(finished)
+	}()
+	go func() {
+		select {
+		case <-signals:
+			interrupted.Store(true)
+		case <-s.stop:
+			interrupted.Store(true)
+		case <-finished:
+		}
+	}()
+
+	return s.persevere(list, look, interrupted.Load)
+}
+
+// persevere makes attempts at some transfers until all slots have moved, or an error has another cause than a restart or a failover.
+func (s *session) persevere(list []*transfer, look style, interrupted func() bool) error {
+	total := countSlots(list)
+	outdated := slices.ContainsFunc(list, func(t *transfer) bool { return s.byID(t.from.ID) != t.from })
+	recovers := outdated || s.disturbed() // the user may have thought about the plan for long
+	for fruitless := 0; ; recovers = true {
+		var err error
+		if recovers {
+			if err := s.settle(list, interrupted); err != nil {
+				return err
+			}
+			before := countSlots(list)
+			list, err = s.replan(list)
+			if countSlots(list) < before {
+				fruitless = 0
+			}
+			fruitless++
+		}
+		left := countSlots(list)
+		if err == nil {
+			var moved int
+			moved, err = s.attempt(list, look, interrupted)
+			left -= moved
+		}
+
+		switch {
+		case err == nil && left > 0:
+			return fmt.Errorf("*** Interrupted: %d of %d slots have moved, and the others are where they were.", total-left, total)
+		case err == nil:
+			return nil
+		case interrupted(), errors.As(err, new(cancelled)), fruitless >= fruitlessMax:
+			return err
+		case !s.disturbedSoon(interrupted) && !recovers: // after a disturbance nodes refuse for a while, for many reasons
+			return err
+		}
+		if !errors.Is(err, errDisturbed) {
+			s.warn("\n%s\n", err)
+		}
+		s.warn("*** A node has restarted, failed over or stopped answering. The command continues when the cluster has recovered.\n")
+	}
+}
+
+// attempt carries out transfers until one of them fails, and returns how many slots have moved.
+func (s *session) attempt(list []*transfer, look style, interrupted func() bool) (moved int, err error) {
+	s.chooseWays(list)
+	total := countSlots(list)
+	shown := s.newProgress(len(list), total)
+	stop := &brake{interrupted: interrupted}
+	// A node that moves slots by itself refuses SETSLOT meanwhile. So transfers with MIGRATE come afterwards.
+	errs := s.carryAll(list, true, look, shown, stop)
+	errs = append(errs, s.carryAll(list, false, look, shown, stop)...)
+	shown.end()
+	moved, err = int(shown.slots.Load()), errors.Join(errs...)
+	if err == nil && moved == total && slices.ContainsFunc(list, func(t *transfer) bool { return t.whole }) {
+		err = s.awaitUndisturbed() // the masters hear from each other who serves the slots
+	}
+	return moved, err
+}
+
+// brake ends the transfers of an attempt in order, after Ctrl-C or after the failure of one of them.
+type brake struct {
+	interrupted func() bool
+	failed      atomic.Bool
+}
+
+func (b *brake) pulled() bool { return b.failed.Load() || b.interrupted() }
+
+// carryAll carries out the transfers that the nodes do by themselves, or the others.
+func (s *session) carryAll(list []*transfer, whole bool, look style, shown *progress, stop *brake) []error {
+	bySource := map[*node][]int{}
+	for i, t := range list {
+		if t.whole == whole {
+			bySource[t.from] = append(bySource[t.from], i)
+		}
+	}
+	var wg sync.WaitGroup
+	errs := make([]error, len(list))
+	for _, numbers := range bySource {
+		wg.Go(func() {
+			for _, i := range numbers {
+				errs[i] = s.carryOne(list[i], look, shown, i, stop)
+				if list[i].whole == whole { // else MIGRATE goes on with the transfer
+					shown.close(i)
+				}
+				if errs[i] != nil {
+					stop.failed.Store(true)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return errs
+}
+
+// carryOne carries out a transfer. If the nodes refuse to do it by themselves, the slots that have not moved
+// are left to MIGRATE.
+func (s *session) carryOne(t *transfer, look style, shown *progress, number int, stop *brake) error {
+	p, err := s.newPair(t.from, t.to)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	if stop.pulled() {
+		return nil
+	}
+	if t.refused {
+		if err := p.mustRest(); err != nil {
+			return err
+		}
+	}
+	if look.head != nil && !t.begun {
+		shown.print(number, look.head(t))
+	}
+	t.begun = true
+	carry := p.move
+	if t.whole {
+		carry = p.moveWhole
+	}
+	err = carry(t.slots[t.done:], stop.pulled, func(slot, keys int) {
+		t.done++
+		shown.moved(keys)
+		shown.print(number, look.slot(t, slot, keys))
+	})
+	t.open = p.open
+	var why refused
+	if t.whole && errors.As(err, &why) {
+		t.whole, t.refused = false, true
+		shown.note(number, fmt.Sprintf("*** The nodes cannot migrate the slots atomically, so MIGRATE is used: %s\n", why))
+		return nil
+	}
+	if err == nil {
+		shown.print(number, look.tail)
+	}
+	return err
+}
+
+// slotLines shows a line per slot with a dot per key.
+var slotLines = style{slot: func(t *transfer, slot, keys int) string {
+	return fmt.Sprintf("Moving slot %d from %s to %s: %s\n", slot, t.from.address(), t.to.address(), strings.Repeat(".", keys))
+}}
+
+// slotMarks shows a mark per slot.
+var slotMarks = style{head: headLine, slot: func(*transfer, int, int) string { return "#" }, tail: "\n"}
+
+func headLine(t *transfer) string {
+	return fmt.Sprintf("Moving %d slots from %s to %s\n", len(t.slots), t.from.address(), t.to.address())
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvorum/admin/ingest"
+	"kvorum/base/logx"
+	"kvorum/base/vfs"
+	"kvorum/certs"
+	"kvorum/client"
+	"kvorum/proxy/move"
+	"kvorum/proxy/place"
+	"kvorum/proxy/pools"
+)
+
+// twemproxyPool returns the pool that --from-pool names.
+func (s *session) twemproxyPool() (*oldPool, error) {
+	given, err := s.readPool()
+	if err != nil {
+		return nil, err
+	}
+	options := given.Options(nil)
+	places, err := place.New(options)
+	if err != nil {
+		return nil, err
+	}
+	login, err := s.sourceLogin()
+	if err != nil {
+		return nil, err
+	}
+	if !login.Authenticates() {
+		login.User, login.Password = given.RedisUser, given.RedisAuth
+	}
+	if t := given.ServerTLS; given.EncryptServers && login.TLS == nil {
+		if login.TLS, err = (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config(); err != nil {
+			return nil, err
+		}
+	}
+	p := &oldPool{Pool: ingest.Pool{Name: given.Name, DB: given.RedisDB, Home: places.Find, Placement: move.Placement(options, given.RedisDB)}}
+	p.Identity = move.IdentityOf(given.Servers, given.Sentinels)
+	p.findServers = func(bool) (err error) {
+		p.Servers, err = mastersOf(given, login)
+		return err
+	}
+	p.Unchanged = func() error {
+		now, err := mastersOf(given, login)
+		for i, m := range now {
+			if was := p.Servers[i]; m.Host != was.Host || m.Port != was.Port {
+				return fmt.Errorf("[ERR] The Sentinels have failed over the master %s during the migration.", m.Name)
+			}
+		}
+		return err
+	}
+	return p, nil
+}
+
+// readPool returns the pool of the file that is to move.
+func (s *session) readPool() (*pools.Pool, error) {
+	file := s.source.Pool.File
+	text, err := vfs.ReadLimited(file, pools.FileBytesMax)
+	if err != nil {
+		return nil, fmt.Errorf("[ERR] %s cannot be read: %s", file, logx.Reason(err))
+	}
+	all, err := pools.Read(text)
+	if err != nil {
+		return nil, fmt.Errorf("[ERR] %s: %w", file, err)
+	}
+	moving := slices.DeleteFunc(slices.Clone(all), func(p pools.Pool) bool {
+		return p.MovesTo == nil || s.source.Pool.Name != "" && p.Name != s.source.Pool.Name
+	})
+	switch {
+	case len(moving) == 0 && s.source.Pool.Name != "":
+		return nil, fmt.Errorf("[ERR] %s has no pool %s with the directive moves_to.", file, s.source.Pool.Name)
+	case len(moving) == 0:
+		return nil, fmt.Errorf("[ERR] No pool of %s has the directive moves_to. Add it with some nodes of the cluster, and send each proxy SIGUSR1.", file)
+	case len(moving) > 1:
+		return nil, fmt.Errorf("[ERR] The pools %s and %s both have the directive moves_to: choose one with --pool.", moving[0].Name, moving[1].Name)
+	}
+	p := &moving[0]
+	for i, server := range p.Servers {
+		same := func(other place.Server) bool { return other.Host == server.Host && other.Port == server.Port }
+		if slices.ContainsFunc(p.Servers[:i], same) {
+			return nil, fmt.Errorf("[ERR] The pool %s has the server of %s twice. Such a pool cannot be moved.", p.Name, server.Name)
+		}
+		for _, other := range all {
+			if other.Name != p.Name && slices.ContainsFunc(other.Servers, same) {
+				return nil, fmt.Errorf("[ERR] The pool %s uses the server %s, too, which will refuse all clients after the migration. Give that pool servers of its own first.",
+					other.Name, server.Name)
+			}
+		}
+	}
+	return p, nil
+}
+
+// mastersOf returns the masters that a pool has now, in the order of its file.
+func mastersOf(p *pools.Pool, login client.Dialer) (all []*ingest.Server, err error) {
+	for _, server := range p.Servers {
+		m := &ingest.Server{Name: server.Name, Host: server.Host, Port: server.Port, Login: login}
+		if p.Sentinels != nil {
+			sentinels := client.Dialer{User: p.SentinelUser, Password: p.SentinelAuth, TLS: login.TLS}
+			n, err := askSentinels(p.Sentinels, sentinels, server.Name)
+			if err != nil {
+				return nil, err
+			}
+			m.Host, m.Port = strings.Trim(n.Host, "[]"), n.Port
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}

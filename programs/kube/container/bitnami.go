@@ -1,0 +1,112 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/programs/kube/gather"
+	"kvorum/programs/kube/health"
+)
+
+const (
+	defaultPort         = 6379
+	defaultSentinelPort = 26379
+	sentinelWaitMax     = time.Minute // how long a replica asks the Sentinel for its master before the start fails
+	sentinelAskEvery    = 500 * time.Millisecond
+)
+
+var errEmptyPassword = errors.New("REDIS_PASSWORD is empty. Set it, or set ALLOW_EMPTY_PASSWORD=yes for a server without authentication")
+
+// bitnami completes the configuration as Bitnami's images do.
+func (s *Setup) bitnami() error {
+	s.Variables()
+	if s.err != nil {
+		return s.err
+	}
+	cfg := s.Config
+	if cfg.String("requirepass") == "" && cfg.String("aclfile") == "" && yesOrNo(os.Getenv("ALLOW_EMPTY_PASSWORD")) != "yes" {
+		return errEmptyPassword
+	}
+	if mounted("redis.conf", "valkey.conf") == "" { // such a file replaces Bitnami's defaults
+		s.Default("appendonly", "yes")
+		if cfg.Bool("appendonly") {
+			s.Default("save", "")
+		}
+	}
+	s.Defaults()
+	switch mode := s.Variable("REPLICATION_MODE"); mode {
+	case "", "master", "primary":
+	case "slave", "replica":
+		s.follow()
+	default:
+		return fmt.Errorf("REDIS_REPLICATION_MODE is %q, and must be master, slave or replica", mode)
+	}
+	if nodes := s.Variable("NODES"); nodes != "" {
+		s.joinCluster(strings.FieldsFunc(nodes, func(r rune) bool { return strings.ContainsRune(" ,;", r) }))
+	}
+	return nil
+}
+
+// follow makes the server a replica. The variables name its master, or a Sentinel that knows the master.
+func (s *Setup) follow() {
+	host, port := s.Variable("MASTER_HOST"), strconv.Itoa(s.number("MASTER_PORT_NUMBER", defaultPort))
+	if sentinel := s.Variable("SENTINEL_HOST"); sentinel != "" {
+		a, name := s.Access(), s.Variable("SENTINEL_MASTER_NAME")
+		if a.Port = s.number("SENTINEL_PORT_NUMBER", defaultSentinelPort); name == "" {
+			s.Fail(errors.New("REDIS_SENTINEL_HOST needs REDIS_SENTINEL_MASTER_NAME"))
+		}
+		for end := time.Now().Add(sentinelWaitMax); s.err == nil; time.Sleep(sentinelAskEvery) {
+			var err error
+			if host, port, err = askForMaster(a, sentinel, name); err == nil {
+				break
+			} else if time.Now().After(end) {
+				s.Fail(fmt.Errorf("the Sentinel does not report the master: %w", err))
+			}
+		}
+	}
+	if host == "" {
+		s.Fail(errors.New("a replica needs REDIS_MASTER_HOST or REDIS_SENTINEL_HOST"))
+	}
+	s.from("REPLICATION_MODE", "replicaof", host, port)
+}
+
+// askForMaster asks a Sentinel for the address of a master.
+func askForMaster(a health.Access, sentinel, name string) (host, port string, err error) {
+	c, err := a.Dial(sentinel)
+	if err != nil {
+		return "", "", err
+	}
+	defer c.Close()
+	v, err := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
+	if err != nil {
+		return "", "", err
+	}
+	if len(v.Elems) != 2 {
+		return "", "", fmt.Errorf("%s knows no master called %s", c.Address, name)
+	}
+	return string(v.Elems[0].Str), string(v.Elems[1].Str), nil
+}
+
+// joinCluster makes the server a node of the cluster of these hosts. The creator forms the cluster; the other nodes only find
+// their cluster again at its new addresses.
+func (s *Setup) joinCluster(hosts []string) {
+	s.Default("cluster-enabled", "yes")
+	c := &gather.Cluster{Hosts: hosts, Access: s.Access(), Replicas: s.number("CLUSTER_REPLICAS", 1), Log: s.Log}
+	if c.Create = s.is("CLUSTER_CREATOR", false); c.Create {
+		s.Fail(c.Check())
+	}
+	if s.err != nil {
+		return
+	}
+	note := health.NoteOf(s.Config)
+	s.Then(note, func() {
+		if c.Create {
+			c.Form()
+		}
+		c.Reunite(note.Host)
+	})
+}

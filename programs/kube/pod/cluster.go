@@ -1,0 +1,128 @@
+package pod
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/programs/kube/container"
+	"kvorum/programs/kube/gather"
+	"kvorum/programs/kube/health"
+)
+
+// gapMax is how many pods in a row may be missing before the search for further pods of a set ends.
+const gapMax = 8
+
+// cluster returns what the cluster of the set is to be.
+func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
+	return &gather.Cluster{
+		Hosts: p.hosts(), Access: a, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
+		Log: log, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
+	}
+}
+
+// clusterNode is the role "cluster". The node is not ready until it has its place in the cluster.
+func (p *set) clusterNode(s *container.Setup) error {
+	if err := p.dataServer(s); err != nil {
+		return err
+	}
+	s.Add("cluster-enabled", "yes")
+	stepsDown := !s.Config.IsSet("shutdown-on-sigterm")
+	s.Default("shutdown-on-sigterm", "failover") // for a pod with a hook of the user's, and if StepDown fails
+	c, index := p.cluster(s.Access(), s.Log), p.index()
+	if index < 0 {
+		return fmt.Errorf("the pod %s is not one of the set %s", p.pod, p.name)
+	}
+	p.announce(s, index)
+	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
+		return err
+	}
+	own := health.NoteOf(s.Config)
+	err := whenEnding(func() {
+		together := endTogether(own, s.Log, stepsDown, deletionSkewMax)
+		if stepsDown && !together {
+			c.StepDown(index)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	note := own
+	note.Joining = true
+	s.Then(note, func() {
+		c.Join(index)
+		note.Joining = false
+		if err := note.Leave(); err != nil {
+			s.Log.Warningf("The pod cannot become ready: %v", err)
+		}
+		c.Tend(index)
+	})
+	return nil
+}
+
+// announce sets the name under which a node is known. With access from outside the node announces its own service.
+func (p *set) announce(s *container.Setup, index int) {
+	hosts, ips := strings.Fields(os.Getenv("KVORUM_OUTER_HOSTS")), strings.Fields(os.Getenv("KVORUM_OUTER_IPS"))
+	s.Add("cluster-announce-hostname", p.own())
+	switch {
+	case index < len(hosts):
+		s.Add("cluster-announce-hostname", hosts[index])
+		s.Default("cluster-preferred-endpoint-type", "hostname")
+	case index < len(ips):
+		s.Add("cluster-announce-ip", ips[index])
+	default:
+		return
+	}
+	if s.Config.Bool("tls-cluster") {
+		s.Default("cluster-announce-tls-port", p.text("KVORUM_OUTER_PORT"))
+	} else {
+		s.Default("cluster-announce-port", p.text("KVORUM_OUTER_PORT"))
+	}
+}
+
+// resize is the roles "shrink" and "resize". Before an upgrade it does nothing unless pods are to go, so that an upgrade can repair
+// a cluster that is down.
+func (p *set) resize(beforeUpgrade bool) error {
+	log := logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice})
+	c := p.cluster(p.access(), log)
+	deadline := time.Now().Add(time.Duration(p.number("KVORUM_RESIZE_SECONDS")) * time.Second)
+	if err := cmp.Or(p.err, c.Check()); err != nil {
+		return err
+	}
+	var leaving []string
+	if beforeUpgrade {
+		var err error
+		if leaving, err = p.leaving(net.LookupHost); err != nil {
+			return err
+		}
+		if len(leaving) == 0 {
+			log.Noticef("No pod leaves the cluster.")
+			return nil
+		}
+	}
+	if err := c.Resize(leaving, deadline); err != nil {
+		return err
+	}
+	log.Noticef("The cluster has its %d nodes.", p.size)
+	return nil
+}
+
+// leaving returns the hosts of the pods that exist beyond the size of the set. A name service that fails is an error: a pod
+// that is overlooked would go with its slots.
+func (p *set) leaving(lookUp func(host string) ([]string, error)) (hosts []string, err error) {
+	for i, missing := p.size, 0; missing < gapMax; i++ {
+		switch exists, err := podExists(p.host(i), lookUp); {
+		case err != nil:
+			return nil, fmt.Errorf("the name service does not say which pods leave the cluster: %w", err)
+		case exists:
+			hosts, missing = append(hosts, p.host(i)), 0
+		default:
+			missing++
+		}
+	}
+	return hosts, nil
+}
