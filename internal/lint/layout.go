@@ -43,7 +43,6 @@ var layout = []room{
 	{folder: "proxy/order", zone: pure, sees: []string{"base", "resp"}},
 	{folder: "proxy/dialect", zone: pure, sees: []string{"proxy/memcache", "proxy/wire", "proxy/order"}},
 	{folder: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
-	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
 	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
 	{folder: "acl", zone: pure},
 	{folder: "pubsub", zone: pure},
@@ -74,6 +73,7 @@ var layout = []room{
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
+	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
 	{folder: "admin", zone: shell, sees: []string{
 		"base", "resp", "rules", "client/topology/nodetable", "admin/plan", "data", "command", "certs", "client", "client/topology", "process",
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
@@ -133,15 +133,14 @@ func matchesAny(patterns []string, dir string) bool {
 func CheckArrows(t *Tree) []Finding {
 	var out []Finding
 	for _, p := range t.Packages {
-		from := find(p.Dir)
-		if from < 0 {
+		if find(p.Dir) < 0 {
 			out = append(out, Finding{p.Files[0].Path, "layout", fmt.Sprintf(
 				"folder %s belongs to no room: move it into one, or add a row to the table in internal/lint/layout.go and to ARCHITECTURE.md", p.Dir)})
 			continue
 		}
 		for _, f := range p.Files {
 			for _, spec := range f.AST.Imports {
-				if msg := arrow(from, f.Test, importPath(spec)); msg != "" {
+				if msg := arrow(p.Dir, f.Test, importPath(spec)); msg != "" {
 					out = append(out, Finding{t.pos(spec.Pos()), "arrow", msg})
 				}
 			}
@@ -150,8 +149,29 @@ func CheckArrows(t *Tree) []Finding {
 	return sorted(out)
 }
 
-// arrow returns what is wrong with one import, or "". From is the place of the importing room in the layout.
-func arrow(from int, inTest bool, imp string) string {
+// programOf returns the top package of the program that a package belongs to, or "" if it belongs to none. The folder
+// programs/kube holds several programs, and programs/cmdline is shared by all.
+func programOf(dir string) string {
+	parts := strings.Split(dir, "/")
+	switch {
+	case len(parts) < 2 || parts[0] != "programs" || parts[1] == "cmdline":
+		return ""
+	case parts[1] == "kube" && len(parts) > 2:
+		return path.Join(parts[:3]...)
+	}
+	return path.Join(parts[:2]...)
+}
+
+// isInsideAnotherProgram reports whether the package from may not import the package to: a program is known to others only by its
+// top package.
+func isInsideAnotherProgram(from, to string) bool {
+	program := programOf(to)
+	return program != "" && to != program && programOf(from) != program
+}
+
+// arrow returns what is wrong with one import, or "". The package importer belongs to a room.
+func arrow(importer string, inTest bool, imp string) string {
+	from := find(importer)
 	dir, isOurs := ours(imp)
 	if !isOurs {
 		return foreignArrow(&layout[from], inTest, imp)
@@ -164,6 +184,8 @@ func arrow(from int, inTest bool, imp string) string {
 	switch {
 	case b.zone == outside:
 		return fmt.Sprintf("nothing imports %s: move what is needed into a room of its own", dir)
+	case !inTest && isInsideAnotherProgram(importer, dir):
+		return fmt.Sprintf("%s is the inside of another program: move what both need to programs/cmdline, admin or client", dir)
 	case inTest || from == to:
 		return ""
 	case b.zone == tool:

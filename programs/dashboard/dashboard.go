@@ -21,6 +21,9 @@ import (
 	"kvorum/programs/dashboard/survey"
 )
 
+// Supervisor is what the dashboard needs of a program that starts the servers.
+type Supervisor = act.Supervisor
+
 // Options say what a dashboard shows, and to whom.
 type Options struct {
 	Survey            survey.Options
@@ -31,7 +34,7 @@ type Options struct {
 	BackupDir         string    // "": no backups
 	Log               io.Writer // the log gets a line of JSON for each login and each change
 
-	Supervisor act.Supervisor
+	Supervisor Supervisor
 }
 
 // Dashboard is a page that is being served.

@@ -7,7 +7,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/client"
-	"kvorum/programs/dashboard/act"
+	"kvorum/programs/dashboard"
 )
 
 // A replica that the dashboard removes looks like one that is promoted, so the dashboard says which nodes it removes. With kvorum up
@@ -30,8 +30,8 @@ func (n *node) unmarkRemoved() {
 }
 
 // supervisor returns what the dashboard must know about this program.
-func (r *run) supervisor() act.Supervisor {
-	s := act.Supervisor{Remove: r.remove, HasEndpoint: r.proxy != nil}
+func (r *run) supervisor() dashboard.Supervisor {
+	s := dashboard.Supervisor{Remove: r.remove, HasEndpoint: r.proxy != nil}
 	for _, n := range r.nodes {
 		if n.hasData() {
 			s.Servers = append(s.Servers, client.Address(host, n.port))
