@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"cmp"
 	"crypto/subtle"
 	"time"
 
@@ -14,19 +13,6 @@ import (
 // Who a client is can be decided in three ways: by the pool's one password, as with twemproxy; by an ACL file of the pool; and by the
 // servers. In the last case the client's requests take links that are logged in as its user, so the servers check every right, those
 // of scripts too.
-
-// credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
-// stand for a client that has not logged in.
-type credentials struct{ user, password string }
-
-// name returns the name of the user.
-func (c credentials) name() string { return cmp.Or(c.user, acl.DefaultName) }
-
-// login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
-type login struct {
-	credentials
-	checked int64 // when a server has accepted them last
-}
 
 // checkedFor is how long credentials that a server has accepted are taken without asking again.
 const checkedFor = time.Second

@@ -21,17 +21,6 @@ import (
 //
 // COMPAT: proxy-credentials: a server never disconnects a client because a password has changed.
 
-// rejectsCredentials reports whether a reply in the greeting of a link says that its credentials are not valid, or that it needs some.
-func rejectsCredentials(reply []byte) bool {
-	return wire.IsWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
-}
-
-// needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the link works without one.
-func needsNoPassword(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-ERR AUTH <password> called without any password")) ||
-		bytes.HasPrefix(reply, []byte("-ERR Client sent AUTH, but no password is set"))
-}
-
 // rejectionsEvery is the shortest time between two log lines of an event loop about rejected credentials.
 const rejectionsEvery = 10 * time.Second
 

@@ -5,9 +5,6 @@ import "unique"
 // With ClientOptions.ForwardNames, servers see the names of clients in their slow log and in CLIENT LIST: the name is a part of linkKind,
 // so only clients with the same name share a link.
 
-// linkName is the name that a link has at its server. The zero value means none.
-type linkName = unique.Handle[string]
-
 // forwardName lets the client's next request take a link with the client's name. The name changes only while no request of the client is
 // on a link, because requests keep their order on one link only, and not between WATCH and EXEC.
 func (s *session) forwardName() {

@@ -185,34 +185,3 @@ func (e *ear) ended() {
 	es.hearer.ended(e)
 	es.tendLater()
 }
-
-// catchUp waits until the servers have executed all that was sent through some links. It returns the first of their errors; whole
-// says that all have answered. It does not wait for servers that are down, and only for silenceLong for those that hang while another
-// one answers.
-func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
-	down := func(e *ear) bool {
-		return e.link.state == broken || e.link.state != ready && e.link.peer.away.reply != nil
-	}
-	someWork := slices.ContainsFunc(ears, func(e *ear) bool { return !down(e) && !e.silentFor(silenceLong) })
-	open, answered := 0, 0
-	for _, e := range ears {
-		if down(e) || someWork && e.silentFor(silenceLong) {
-			continue
-		}
-		open++
-		e.ping(func(problem []byte, heard bool) {
-			if complaint == nil {
-				complaint = problem
-			}
-			if heard {
-				answered++
-			}
-			open--
-			j.Wake()
-		})
-	}
-	begun := j.loop.now()
-	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
-	j.await(begun+int64(j.branch.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
-	return complaint, answered == len(ears)
-}

@@ -2,12 +2,15 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
 	"strings"
 
+	"kvorum/acl"
 	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/proxy/move"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -159,3 +162,33 @@ func (k *link) acceptGreeting(in []byte) (consumed int) {
 	k.greeted()
 	return consumed
 }
+
+// credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
+// stand for a client that has not logged in.
+type credentials struct{ user, password string }
+
+// name returns the name of the user.
+func (c credentials) name() string { return cmp.Or(c.user, acl.DefaultName) }
+
+// login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
+type login struct {
+	credentials
+	checked int64 // when a server has accepted them last
+}
+
+// rejectsCredentials reports whether a reply in the greeting of a link says that its credentials are not valid, or that it needs some.
+func rejectsCredentials(reply []byte) bool {
+	return wire.IsWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
+}
+
+// needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the link works without one.
+func needsNoPassword(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-ERR AUTH <password> called without any password")) ||
+		bytes.HasPrefix(reply, []byte("-ERR Client sent AUTH, but no password is set"))
+}
+
+// whoRuns is the request whose reply has the run_id of a server.
+var whoRuns = []string{"INFO", "server"}
+
+// runIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
+func runIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }

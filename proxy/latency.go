@@ -6,23 +6,10 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
-	"time"
 
 	"kvorum/base/ascii"
 	"kvorum/base/hist"
-
-	"kvorum/proxy/order"
 )
-
-// Answered implements order.Observer: it counts how long the requests have taken.
-func (k *link) Answered(cl *order.Client, command uint16, count int, since int64, request []byte) {
-	b := k.peer.branch
-	took := max(b.loop.net.Now-since, 0)
-	k.peer.time(command, count, took)
-	if b.isSlow(took) {
-		cl.Owner.(*session).logSlow(shownRequest(request), k, took, max(k.readyAt-since, 0))
-	}
-}
 
 // record counts how long a job has taken for a request that came at a time. Waiting for keys or replicas is what the client has asked for.
 func (j *job) record(r *rule, args [][]byte, since int64) {
@@ -39,18 +26,6 @@ func (j *job) record(r *rule, args [][]byte, since int64) {
 	if j.branch.isSlow(took) && !secret(r) {
 		j.logSlow(shownArgs(args, len(args)), j.served, took, j.delayed)
 	}
-}
-
-// time counts requests of a command that have taken some nanoseconds.
-func (p *peer) time(command uint16, count int, took int64) {
-	if missing := int(command) + 1 - len(p.latency); missing > 0 {
-		p.latency = append(p.latency, make([]*hist.Histogram, missing)...)
-	}
-	if p.latency[command] == nil {
-		p.latency[command] = hist.New()
-		p.branch.noteServed(command) // once for each command is enough, and costs later requests nothing
-	}
-	p.latency[command].Add(took/int64(time.Microsecond), uint64(count))
 }
 
 // latencyKey names a histogram.

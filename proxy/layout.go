@@ -3,10 +3,11 @@ package proxy
 import (
 	"hash/crc32"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kvorum/base/slot"
-
+	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/place"
@@ -184,4 +185,45 @@ func readersOf(sh *topology.Shard, o *PoolOptions, ejected bool) []string {
 		return near
 	}
 	return far
+}
+
+// serverKey tells the servers of a pool apart.
+type serverKey struct {
+	name    string // the server's name in the file; "" in a cluster
+	address string // HOST:PORT, or the path of a Unix socket
+}
+
+// server is a server of a pool. All event loops share it.
+type server struct {
+	serverKey
+	pool   *Pool
+	title  string // for messages: the name and the address, or only the address if that is the name
+	access Access
+	db     int // PoolOptions.DB
+
+	inCluster bool // the server is a node of a cluster
+
+	failing atomic.Bool // failures is not 0
+	// Pool.mu guards the fields below.
+	failures int       // failures in a row
+	failedAt int64     // netloop.Server.Mono at the newest failure
+	ejected  bool      // the server gets no requests until it answers again
+	reported bool      // the server gets no requests, because another proxy has ejected it
+	ejectAt  time.Time // when the server was ejected last
+}
+
+func newServer(pool *Pool, o *PoolOptions, key serverKey) *server {
+	s := &server{serverKey: key, pool: pool, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster}
+	if key.name != "" && key.name != key.address {
+		s.title = key.name + " (" + key.address + ")"
+	}
+	return s
+}
+
+// addressOf returns the address of a server of the file.
+func addressOf(s place.Server) string {
+	if isSocket(s.Host) {
+		return s.Host
+	}
+	return client.Address(s.Host, s.Port)
 }

@@ -26,16 +26,6 @@ type fileReserve struct {
 // size implements netloop.Config.FileReserve.
 func (r *fileReserve) size(int) int { return filesSpare + int(r.links.Load()) }
 
-// reserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
-func (p *peer) reserveFiles() {
-	missing := 0
-	if p.inLayout && p.server != nil && !p.branch.ended {
-		missing = max(linksPerServer-len(p.links), 0)
-	}
-	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
-	p.filesReserved = missing
-}
-
 // logRefusal implements netloop.Config.Refused.
 func (p *Proxy) logRefusal() {
 	now, next := p.net.Mono(), p.files.nextWarn.Load()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"time"
+	"unique"
 
 	"kvorum/netloop"
 	"kvorum/proxy/order"
@@ -376,3 +377,30 @@ func (k *link) write(b []byte) {
 		k.conn.SendNow(b)
 	}
 }
+
+// Answered implements order.Observer: it counts how long the requests have taken.
+func (k *link) Answered(cl *order.Client, command uint16, count int, since int64, request []byte) {
+	b := k.peer.branch
+	took := max(b.loop.net.Now-since, 0)
+	k.peer.time(command, count, took)
+	if b.isSlow(took) {
+		cl.Owner.(*session).logSlow(shownRequest(request), k, took, max(k.readyAt-since, 0))
+	}
+}
+
+// unobserved is the order.Observer of connections that speak a dialect.Protocol.
+type unobserved struct{}
+
+// Refuses implements order.Observer.
+func (unobserved) Refuses([]byte) bool { return false }
+
+// Answered implements order.Observer.
+func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}
+
+// silentFor reports whether the server of a link owes a reply, and has sent none for some time.
+func (k *link) silentFor(limit time.Duration) bool {
+	return !k.Idle() && k.peer.branch.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
+}
+
+// linkName is the name that a link has at its server. The zero value means none.
+type linkName = unique.Handle[string]

@@ -85,11 +85,6 @@ func (j *job) probe(k *link) *order.Question {
 	return j.send(k, e)
 }
 
-// silentFor reports whether the server of a link owes a reply, and has sent none for some time.
-func (k *link) silentFor(limit time.Duration) bool {
-	return !k.Idle() && k.peer.branch.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
-}
-
 // hasChoice reports whether a request that any master can serve has several to choose from.
 func (b *branch) hasChoice() bool {
 	return len(b.all) > 1 && !b.layout.held && b.layout.options.Kind != Codis
@@ -150,4 +145,35 @@ func (b *branch) keyAt(p *peer) []byte {
 		}
 	}
 	return nil
+}
+
+// catchUp waits until the servers have executed all that was sent through some links. It returns the first of their errors; whole
+// says that all have answered. It does not wait for servers that are down, and only for silenceLong for those that hang while another
+// one answers.
+func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
+	down := func(e *ear) bool {
+		return e.link.state == broken || e.link.state != ready && e.link.peer.away.reply != nil
+	}
+	someWork := slices.ContainsFunc(ears, func(e *ear) bool { return !down(e) && !e.silentFor(silenceLong) })
+	open, answered := 0, 0
+	for _, e := range ears {
+		if down(e) || someWork && e.silentFor(silenceLong) {
+			continue
+		}
+		open++
+		e.ping(func(problem []byte, heard bool) {
+			if complaint == nil {
+				complaint = problem
+			}
+			if heard {
+				answered++
+			}
+			open--
+			j.Wake()
+		})
+	}
+	begun := j.loop.now()
+	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
+	j.await(begun+int64(j.branch.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
+	return complaint, answered == len(ears)
 }

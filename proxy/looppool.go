@@ -1,12 +1,14 @@
 package proxy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"kvorum/base/hist"
 	"kvorum/proxy/stats"
 	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
 )
 
 // branch is what one event loop has of a pool.
@@ -180,11 +182,6 @@ func (b *branch) use(l *layout) {
 	}
 }
 
-const (
-	sweepEvery = 10 * time.Second
-	unusedMax  = time.Minute // a link that nobody has used for so long is closed
-)
-
 // closeUnused closes the links that nobody needs, and forgets servers that the pool does not have any more. Each server of the
 // layout keeps its link for ordinary requests.
 func (b *branch) closeUnused() {
@@ -213,4 +210,33 @@ func (b *branch) closeUnused() {
 			delete(b.bells, db)
 		}
 	}
+}
+
+// whyNobody returns the error reply for keys without a master.
+func (b *branch) whyNobody() []byte {
+	if b.loop.proxy.node != nil {
+		return wire.Error("-CLUSTERDOWN Hash slot not served")
+	}
+	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
+		return wire.Error(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
+	}
+	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
+		return wire.Error(wire.ServerEjected + titles)
+	}
+	f := b.pool.follower.Load()
+	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
+		return wire.Error(wire.AllEjected)
+	}
+	if problem := f.Problem(); problem != "" {
+		return wire.Error(wire.NoMaster + problem)
+	}
+	return wire.Error(wire.NoMaster + "no server has said that it serves these keys")
+}
+
+// deposed reports whether the layout has no server with the address of this one.
+func (p *peer) deposed() bool {
+	if p.inLayout || p.server == nil {
+		return false
+	}
+	return !slices.ContainsFunc(p.branch.masters, func(m *peer) bool { return m.address() == p.address() })
 }

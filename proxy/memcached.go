@@ -161,12 +161,3 @@ func (p *parts) divideLine(l *layout, r *memcache.Request) {
 		p.of = append(p.of, n-1)
 	}
 }
-
-// unobserved is the order.Observer of connections that speak a dialect.Protocol.
-type unobserved struct{}
-
-// Refuses implements order.Observer.
-func (unobserved) Refuses([]byte) bool { return false }
-
-// Answered implements order.Observer.
-func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}

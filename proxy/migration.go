@@ -192,12 +192,6 @@ func (pool *Pool) moveReport() move.Report {
 	return r
 }
 
-// whoRuns is the request whose reply has the run_id of a server.
-var whoRuns = []string{"INFO", "server"}
-
-// runIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
-func runIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }
-
 // waker is a function as the Asker of a question.
 type waker func()
 

@@ -48,12 +48,6 @@ const (
 	ReadReplica                    // as Refuse, but a replica of the server answers reads
 )
 
-// Access is what a connection to a server or a Sentinel needs.
-type Access struct {
-	User, Password string      // "" for none
-	TLS            *tls.Config // nil: connections are not encrypted
-}
-
 // PoolOptions describe one address for clients and the servers behind it.
 type PoolOptions struct {
 	Name   string

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -115,27 +114,6 @@ func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
 	return k, nil
 }
 
-// whyNobody returns the error reply for keys without a master.
-func (b *branch) whyNobody() []byte {
-	if b.loop.proxy.node != nil {
-		return wire.Error("-CLUSTERDOWN Hash slot not served")
-	}
-	if w := b.pool.watcher.Load(); w != nil && b.layout.held {
-		return wire.Error(cmp.Or(w.Problem(), "the migration to the cluster is not decided yet"))
-	}
-	if titles := b.layout.ejectedTitles(); titles != "" && b.layout.options.EjectPolicy != Rehash {
-		return wire.Error(wire.ServerEjected + titles)
-	}
-	f := b.pool.follower.Load()
-	if !b.layout.options.follows() || f == nil || slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.ejected }) {
-		return wire.Error(wire.AllEjected)
-	}
-	if problem := f.Problem(); problem != "" {
-		return wire.Error(wire.NoMaster + problem)
-	}
-	return wire.Error(wire.NoMaster + "no server has said that it serves these keys")
-}
-
 // spareMax is how many private links of a server are kept while no client needs them.
 const spareMax = 64
 
@@ -213,14 +191,6 @@ func (p *peer) givenUp() bool {
 // deposedGrace is how long a former master has for its last replies.
 const deposedGrace = 250 * time.Millisecond
 
-// deposed reports whether the layout has no server with the address of this one.
-func (p *peer) deposed() bool {
-	if p.inLayout || p.server == nil {
-		return false
-	}
-	return !slices.ContainsFunc(p.branch.masters, func(m *peer) bool { return m.address() == p.address() })
-}
-
 // depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
 // get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
 // hears of its successor, which the proxy may hear of first.
@@ -240,3 +210,57 @@ func (p *peer) depose() {
 		}
 	}}, deposedGrace)
 }
+
+// time counts requests of a command that have taken some nanoseconds.
+func (p *peer) time(command uint16, count int, took int64) {
+	if missing := int(command) + 1 - len(p.latency); missing > 0 {
+		p.latency = append(p.latency, make([]*hist.Histogram, missing)...)
+	}
+	if p.latency[command] == nil {
+		p.latency[command] = hist.New()
+		p.branch.noteServed(command) // once for each command is enough, and costs later requests nothing
+	}
+	p.latency[command].Add(took/int64(time.Microsecond), uint64(count))
+}
+
+// reserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
+func (p *peer) reserveFiles() {
+	missing := 0
+	if p.inLayout && p.server != nil && !p.branch.ended {
+		missing = max(linksPerServer-len(p.links), 0)
+	}
+	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
+	p.filesReserved = missing
+}
+
+// addCounts adds what the event loop has counted of a server, and returns the number of its connections to the server.
+func (p *peer) addCounts(to *stats.Server) (connections int64) {
+	from := &p.counts
+	to.EOFs += from.EOFs
+	to.Errors += from.Errors
+	to.Timeouts += from.Timeouts
+	to.Requests += from.Requests
+	to.RequestBytes += from.RequestBytes
+	to.Responses += from.Responses
+	to.ResponseBytes += from.ResponseBytes
+	for k := range p.open {
+		requests, bytes := k.Unanswered()
+		if k.state != ready {
+			to.InQueue += requests
+			to.InQueueBytes += bytes
+		} else {
+			to.OutQueue += requests
+			to.OutQueueBytes += bytes
+		}
+		if k.state != connecting {
+			to.Connections += int64(k.connections())
+			connections += int64(k.connections())
+		}
+	}
+	return connections
+}
+
+const (
+	sweepEvery = 10 * time.Second
+	unusedMax  = time.Minute // a link that nobody has used for so long is closed
+)

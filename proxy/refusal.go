@@ -116,14 +116,3 @@ func redirection(reply []byte, from string) string {
 	}
 	return client.Address(host, port)
 }
-
-// errMoving takes the place of a redirection that the proxy could not follow.
-const errMoving = "-TRYAGAIN the keys are moving to another server, and the command was not executed\r\n"
-
-// forClient returns a refusal as the client gets it. Clients of the proxy know no redirections.
-func forClient(reply []byte, o *PoolOptions) []byte {
-	if why := refusalOf(reply, o); why == moved || why == asked {
-		return []byte(errMoving)
-	}
-	return reply
-}

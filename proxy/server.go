@@ -2,58 +2,15 @@ package proxy
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/client"
-	"kvorum/proxy/place"
 )
-
-// serverKey tells the servers of a pool apart.
-type serverKey struct {
-	name    string // the server's name in the file; "" in a cluster
-	address string // HOST:PORT, or the path of a Unix socket
-}
-
-// server is a server of a pool. All event loops share it.
-type server struct {
-	serverKey
-	pool   *Pool
-	title  string // for messages: the name and the address, or only the address if that is the name
-	access Access
-	db     int // PoolOptions.DB
-
-	inCluster bool // the server is a node of a cluster
-
-	failing atomic.Bool // failures is not 0
-	// Pool.mu guards the fields below.
-	failures int       // failures in a row
-	failedAt int64     // netloop.Server.Mono at the newest failure
-	ejected  bool      // the server gets no requests until it answers again
-	reported bool      // the server gets no requests, because another proxy has ejected it
-	ejectAt  time.Time // when the server was ejected last
-}
-
-func newServer(pool *Pool, o *PoolOptions, key serverKey) *server {
-	s := &server{serverKey: key, pool: pool, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster}
-	if key.name != "" && key.name != key.address {
-		s.title = key.name + " (" + key.address + ")"
-	}
-	return s
-}
-
-// addressOf returns the address of a server of the file.
-func addressOf(s place.Server) string {
-	if isSocket(s.Host) {
-		return s.Host
-	}
-	return client.Address(s.Host, s.Port)
-}
 
 // isSocket reports whether an address is the path of a Unix socket.
 func isSocket(address string) bool { return strings.HasPrefix(address, "/") }
@@ -112,4 +69,10 @@ func reasonOf(err error) string {
 		return "Connection timed out"
 	}
 	return logx.Reason(err)
+}
+
+// Access is what a connection to a server or a Sentinel needs.
+type Access struct {
+	User, Password string      // "" for none
+	TLS            *tls.Config // nil: connections are not encrypted
 }

@@ -78,30 +78,3 @@ func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64)
 	}
 	return connections
 }
-
-// addCounts adds what the event loop has counted of a server, and returns the number of its connections to the server.
-func (p *peer) addCounts(to *stats.Server) (connections int64) {
-	from := &p.counts
-	to.EOFs += from.EOFs
-	to.Errors += from.Errors
-	to.Timeouts += from.Timeouts
-	to.Requests += from.Requests
-	to.RequestBytes += from.RequestBytes
-	to.Responses += from.Responses
-	to.ResponseBytes += from.ResponseBytes
-	for k := range p.open {
-		requests, bytes := k.Unanswered()
-		if k.state != ready {
-			to.InQueue += requests
-			to.InQueueBytes += bytes
-		} else {
-			to.OutQueue += requests
-			to.OutQueueBytes += bytes
-		}
-		if k.state != connecting {
-			to.Connections += int64(k.connections())
-			connections += int64(k.connections())
-		}
-	}
-	return connections
-}

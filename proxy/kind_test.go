@@ -1,0 +1,22 @@
+package proxy
+
+import (
+	"reflect"
+	"testing"
+	"unique"
+)
+
+// Links of different kinds must never be taken for each other: a client would get another user's rights or database.
+func TestKindsOfLinksDifferByEachField(t *testing.T) {
+	kinds := []linkKind{{}, {login: &login{}}, {name: unique.Make("a")}, {db: 1}, {proto: 3}, {use: heavy}, {noTouch: true}, {replica: true}}
+	if fields := reflect.TypeFor[linkKind]().NumField(); len(kinds) != 1+fields {
+		t.Fatalf("linkKind has %d fields: add the new one to equals and to this test", fields)
+	}
+	for i := range kinds {
+		for j := range kinds {
+			if kinds[i].equals(&kinds[j]) != (i == j) {
+				t.Errorf("equals is wrong for %+v and %+v", kinds[i], kinds[j])
+			}
+		}
+	}
+}
