@@ -24,15 +24,15 @@ import (
 // rejectionsEvery is the shortest time between two log lines of an event loop about rejected credentials.
 const rejectionsEvery = 10 * time.Second
 
-// disconnectRejected disconnects the clients that wait for a link whose server has rejected their credentials.
-func (k *link) disconnectRejected() {
-	b, rejected := k.peer.branch, k.kind.login
+// Rejected implements backend.Owner: it disconnects the clients that wait for a link whose server has rejected their credentials.
+func (b *branch) Rejected(k *link) {
+	rejected := k.kind.login
 	if b.logins[rejected.credentials] == rejected {
 		rejected.checked = -int64(checkedFor) // the next AUTH asks a server
 	}
 	closed := k.CloseClients()
-	for _, j := range k.jobs {
-		if j.kind.login == rejected { // otherwise the job only tries the credentials
+	for _, w := range k.allWaiters() {
+		if j := w.(*job); j.kind.login == rejected { // otherwise the job only tries the credentials
 			j.conn.Close()
 			closed = true
 		}
@@ -95,21 +95,21 @@ func (b *branch) recheckPermissions() {
 	})
 
 	// The server that has allowed the subscriptions is asked, unless it still owes answers: it may hang.
-	masters := append([]*peer{b.masterOf(b.anyKey())}, b.all...)
-	at := slices.IndexFunc(masters, func(p *peer) bool { return p.rechecks == 0 })
+	masters := append([]*peer{b.masterOf(b.anyKey())}, b.group.masters...)
+	at := slices.IndexFunc(masters, func(p *peer) bool { return b.rechecks[p] == 0 })
 	if at < 0 {
 		return
 	}
 	for user, all := range subscriptions {
-		masters[at].recheckUser(user, all)
+		b.recheckUser(masters[at], user, all)
 	}
 }
 
 // recheckUser asks the server whether a user still exists, and may have some subscriptions.
-func (p *peer) recheckUser(user string, subscriptions map[topic]struct{}) {
-	p.dryRun(user, []string{"PING"}, func(reply []byte) {
+func (b *branch) recheckUser(p *peer, user string, subscriptions map[topic]struct{}) {
+	b.dryRun(p, user, []string{"PING"}, func(reply []byte) {
 		if bytes.HasPrefix(reply, []byte("-ERR User '")) && bytes.HasSuffix(reply, []byte("' not found\r\n")) {
-			p.branch.disconnectUser(user, func(*session) bool { return true })
+			b.disconnectUser(user, func(*session) bool { return true })
 		}
 	})
 	var names [topicKinds][]string
@@ -118,16 +118,16 @@ func (p *peer) recheckUser(user string, subscriptions map[topic]struct{}) {
 	}
 	for kind := range topicKinds {
 		for batch := range slices.Chunk(names[kind], recheckBatch) {
-			p.recheckTopics(user, kind, batch)
+			b.recheckTopics(p, user, kind, batch)
 		}
 	}
 }
 
 // recheckTopics asks the server whether a user may subscribe to some channels or patterns. If not, it asks for each of them, and then
 // disconnects the user's subscribers of those that are denied.
-func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
+func (b *branch) recheckTopics(p *peer, user string, kind topicKind, names []string) {
 	command := kind.prefix() + "subscribe"
-	p.dryRun(user, append([]string{command}, names...), func(reply []byte) {
+	b.dryRun(p, user, append([]string{command}, names...), func(reply []byte) {
 		if !deniesChannel(reply) {
 			return
 		}
@@ -136,11 +136,11 @@ func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
 			return s.topics != nil && slices.ContainsFunc(slices.Collect(maps.Keys(s.topics.all)), func(t topic) bool { return denied[t] })
 		}
 		for _, name := range names {
-			p.dryRun(user, []string{command, name}, func(reply []byte) {
+			b.dryRun(p, user, []string{command, name}, func(reply []byte) {
 				denied[topic{kind, name}] = deniesChannel(reply)
 				open--
 				if open == 0 {
-					p.branch.disconnectUser(user, hasDenied)
+					b.disconnectUser(user, hasDenied)
 				}
 			})
 		}
@@ -152,11 +152,14 @@ func (p *peer) recheckTopics(user string, kind topicKind, names []string) {
 func deniesChannel(reply []byte) bool { return bytes.HasSuffix(reply, []byte("' channel\r\n")) }
 
 // dryRun asks the server by ACL DRYRUN whether a user may send a request. done gets the reply, or a nil one if the server has not answered.
-func (p *peer) dryRun(user string, request []string, done func(reply []byte)) {
-	p.rechecks++
+func (b *branch) dryRun(p *peer, user string, request []string, done func(reply []byte)) {
+	b.rechecks[p]++
 	question := resp.AppendCommandStrings(nil, append([]string{"ACL", "DRYRUN", user}, request...)...)
 	p.query(linkKind{proto: 2}, question, 1, func(reply []byte) {
-		p.rechecks--
+		b.rechecks[p]--
+		if b.rechecks[p] == 0 {
+			delete(b.rechecks, p)
+		}
 		done(reply)
 	})
 }

@@ -35,9 +35,9 @@ func largestKeys(all []bigKey, count int) (largest []bigKey) {
 	return largest
 }
 
-// largeReply is order.Link.Large: it notes the key of a command that names only one.
-func (k *link) largeReply(command uint16, request []byte, size int) {
-	b, rules := k.peer.branch, k.peer.branch.loop.proxy.rules
+// LargeReply implements backend.Owner: it notes the key of a command that names only one.
+func (b *branch) LargeReply(command uint16, request []byte, size int) {
+	rules := b.loop.proxy.rules
 	if int(command) >= len(rules) || !rules[command].keyed || !rules[command].oneKey {
 		return
 	}

@@ -237,8 +237,8 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 
 // hasLost reports whether a reload or an ejection has given a key of a server to another one, while both stay in the pool. The nodes of a
 // cluster tell waiting clients of a move by themselves.
-func (p *peer) hasLost(key []byte) bool {
-	o, master := p.branch.layout.options, p.branch.masterOf(key)
+func (b *branch) hasLost(p *peer, key []byte) bool {
+	o, master := b.layout.options, b.masterOf(key)
 	return p.inLayout && o.Kind != Cluster && o.Place.Distribution != "random" && master.server != nil && master != p
 }
 
@@ -263,7 +263,7 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	}
 	j.branch.paused[j] = struct{}{}
 	ends := j.await(late, func() bool {
-		w.moved = key != nil && !q.Done && k.peer.hasLost(key)
+		w.moved = key != nil && !q.Done && j.branch.hasLost(k.peer, key)
 		return q.Done || w.unblocked || w.moved
 	})
 	if delete(j.branch.paused, j); ends {

@@ -48,7 +48,7 @@ func (j *job) runIfAvailable(e *errand, t *timeout) []byte {
 	if why == notRefused {
 		return reply
 	}
-	if !j.branch.masterOf(e.key).away.rejects {
+	if !j.branch.masterOf(e.key).rejects() {
 		return nil
 	}
 	e.impatient = false // a wrong password does not pass with time, and the client has to learn of it
@@ -76,7 +76,7 @@ func (j *job) awaitServer(key []byte, w *waiter, t *timeout) bool {
 		w.pauses++
 		j.pause(w.pauses, never, b.layout) // also lets the event loop notice a client that has hung up
 		p := b.masterOf(key)
-		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(p) {
+		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(j.branch.layout.options, p) {
 			return false
 		}
 		if j.responsive(p, j.kind, silenceShort) && !w.unblocked {
@@ -86,8 +86,7 @@ func (j *job) awaitServer(key []byte, w *waiter, t *timeout) bool {
 }
 
 // waitLimit returns until when a blocking command waits for a server that is unavailable.
-func (t *timeout) waitLimit(p *peer) int64 {
-	o := p.branch.layout.options
+func (t *timeout) waitLimit(o *PoolOptions, p *peer) int64 {
 	if t.until == never || !o.follows() {
 		return t.until
 	}
@@ -154,8 +153,8 @@ func (j *job) acceptsConnection(p *peer) bool {
 	}
 	defer k.close()
 	k.jobs = append(k.jobs, j)
-	j.await(j.branch.patientUntil(j.loop.now()), func() bool { return k.state >= ready })
-	return k.state == ready
+	j.await(j.branch.group.patientUntil(j.loop.now()), func() bool { return k.settled() })
+	return k.isReady()
 }
 
 // disconnect ends the client's connection instead of a reply.

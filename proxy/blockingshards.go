@@ -74,7 +74,7 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 	}
 	limit := func() int64 {
 		if unavailable != nil {
-			return t.waitLimit(unavailable)
+			return t.waitLimit(j.branch.layout.options, unavailable)
 		}
 		return t.until
 	}
@@ -225,7 +225,7 @@ type bell struct {
 func (b *branch) bellOf(db int32) *bell {
 	if b.bells[db] == nil {
 		bl := &bell{waiting: map[string][]*job{}}
-		bl.ears.init(b, linkKind{proto: 3, db: db}, bl)
+		bl.ears.init(&b.group, linkKind{proto: 3, db: db}, bl)
 		b.bells[db] = bl
 	}
 	return b.bells[db]
@@ -267,7 +267,7 @@ func (bl *bell) arm(j *job, sources []source) bool {
 	var asked []*ear
 	sure := true
 	for _, s := range sources {
-		e := bl.all[bl.branch.masterOf(s.key)]
+		e := bl.all[j.branch.masterOf(s.key)]
 		if e == nil || e.deaf {
 			sure = false
 			continue

@@ -17,9 +17,9 @@ import (
 // awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
 func (j *job) awaitMasters() {
 	b := j.branch
-	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.all, b.nobody)) && !j.gone; try++ {
-		b.nobody.fails(j.loop.now())
-		until := b.nobody.patientUntil(j.since)
+	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.masters, b.group.nobody)) && !j.gone; try++ {
+		b.group.nobody.fails(j.loop.now())
+		until := b.group.nobody.patientUntil(j.since)
 		if j.loop.now() >= until {
 			return
 		}
@@ -39,7 +39,7 @@ func (j *job) askMasters(e *errand) (replies [][]byte, why []refusal) {
 	for {
 		j.awaitMasters()
 		tried := j.branch.layout
-		if replies, why = j.askEach(j.branch.all, e); !slices.Contains(why, unable) || !j.overtaken(tried) {
+		if replies, why = j.askEach(j.branch.group.masters, e); !slices.Contains(why, unable) || !j.overtaken(tried) {
 			return replies, why
 		}
 	}
@@ -77,7 +77,7 @@ func (j *job) askAllFor(e *errand) [][]byte {
 	answers := map[*peer][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
-		tried, masters := b.layout, b.all
+		tried, masters := b.layout, b.group.masters
 		open := slices.DeleteFunc(slices.Clone(masters), func(p *peer) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)
 		var failure []byte

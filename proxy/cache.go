@@ -107,7 +107,7 @@ func (c *replyCache) use(b *branch) {
 			}
 		})
 	}
-	if c.options = o; o != nil && !b.ended {
+	if c.options = o; o != nil && !b.group.ended {
 		c.bytesMax = o.Bytes / int64(len(b.loop.proxy.loops))
 		c.listen()
 	}
@@ -127,7 +127,8 @@ func (c *replyCache) init(b *branch) {
 	for _, name := range strings.Fields(cachedCommands) {
 		c.cacheable[p.commands.Lookup([]byte(name)).ID] = true
 	}
-	c.ears.init(b, linkKind{proto: 3}, c)
+	c.branch = b
+	c.ears.init(&b.group, linkKind{proto: 3}, c)
 	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
 }
 
@@ -286,7 +287,7 @@ func (e *cachedReply) Copied() {
 	ms, isNumber := num.ParseInt64(bytes.TrimSpace(bytes.TrimPrefix(e.keyTTL.Reply, []byte(":"))))
 	const noKey = -2
 	switch {
-	case k.state == broken:
+	case k.isBroken():
 		if e.Reply = nil; !o.follows() {
 			e.failure = k.ending
 		}

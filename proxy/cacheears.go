@@ -14,6 +14,7 @@ import (
 // cacheEars are the links on which the cache of replies hears of changes.
 type cacheEars struct {
 	ears
+	branch   *branch
 	leases   map[string]*lease // by the address of the master, one for each link
 	shortest lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
 	pulse    timer.Timer
@@ -53,7 +54,7 @@ func (c *replyCache) leaseOf(p *peer) *lease {
 // findShortest sets shortest after a lease or the masters have changed.
 func (c *replyCache) findShortest() {
 	c.shortest.until = never
-	for _, p := range c.branch.all {
+	for _, p := range c.branch.group.masters {
 		if l := c.leases[p.address()]; l != nil {
 			c.shortest.until = min(c.shortest.until, l.until)
 		} else {
@@ -65,7 +66,7 @@ func (c *replyCache) findShortest() {
 // unheard returns the number of masters without a lease.
 func (c *replyCache) unheard() (count int64) {
 	now := c.branch.loop.now()
-	for _, p := range c.branch.all {
+	for _, p := range c.branch.group.masters {
 		if l := c.leases[p.address()]; l == nil || now >= l.until {
 			count++
 		}
@@ -83,7 +84,7 @@ func (c *replyCache) beat() {
 	for _, e := range c.list() {
 		switch waited := time.Duration(now - c.leases[e.link.peer.address()].askedAt); {
 		case len(e.pings) > 0:
-			if e.link.state == ready && waited > silenceMax {
+			if e.link.isReady() && waited > silenceMax {
 				e.link.fail("it does not answer PING")
 			}
 		case !e.deaf:

@@ -54,7 +54,7 @@ func (j *job) codisInfo(r *rule, args [][]byte) []byte {
 	case len(args) == 1:
 		return errCodisArity("SLOTSINFO")
 	}
-	for s, p := range j.branch.peers {
+	for s, p := range j.branch.group.backends {
 		if p.inLayout && s.address == string(args[1]) {
 			reply, _ := j.attempt(newErrand(nil, true, slices.Delete(slices.Clone(args), 1, 2)...), p)
 			return reply
@@ -205,8 +205,8 @@ func (b *branch) addUsage(u *Usage) {
 	u.Clients += b.counts.ClientConnections
 	u.ClientsEver += b.counts.ClientConnections + b.counts.ClientEOFs
 	u.Failures += b.counts.ForwardErrors + b.retiredFaults
-	u.ErrorReplies += b.errorReplies
-	for _, p := range b.peers {
+	u.ErrorReplies += b.group.errorReplies
+	for _, p := range b.group.backends {
 		u.Failures += p.counts.Errors + p.counts.Timeouts
 	}
 	b.eachLatency(func(command string, h *hist.Histogram) {

@@ -119,13 +119,13 @@ func (j *job) attemptInSlot(e *errand) (p *peer, reply []byte, why refusal) {
 	b, s := j.branch, e.slot
 	switch {
 	case j.gone:
-		return b.nobody, errGone, notRefused
+		return b.group.nobody, errGone, notRefused
 	case s.Locked:
 		j.pause(pauseLongest, never, b.layout)
 		j.since = j.loop.now()
-		return b.nobody, nil, outdated
+		return b.group.nobody, nil, outdated
 	case s.Master == "":
-		return b.nobody, wire.Line("-ERR handle request, slot is not ready, may be offline"), notRefused
+		return b.group.nobody, wire.Line("-ERR handle request, slot is not ready, may be offline"), notRefused
 	}
 	if s.From != "" && len(e.key) > 0 && e.own == nil {
 		ask := j.askFormerMaster
@@ -180,7 +180,7 @@ func (j *job) askFormerMaster(e *errand, from *peer) (reply []byte, why refusal)
 				return errGone, notRefused
 			}
 		default: // the reply to the request, or why it cannot be executed
-			return pair[1], refusalOf(pair[1], j.branch.layout.options)
+			return pair[1], refusalOf(pair[1], j.branch.layout.settings)
 		}
 	}
 }

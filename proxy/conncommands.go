@@ -204,12 +204,12 @@ func clientReply(s *session, args [][]byte) []byte {
 
 // anyKey returns a key of a master that works, for a question that every server can answer.
 func (b *branch) anyKey() []byte {
-	if p := b.masterOf(placeholder); p.server != nil && p.away.reply == nil {
+	if p := b.masterOf(placeholder); p.server != nil && !p.down() {
 		return placeholder
 	}
-	for i := range 4 * len(b.all) {
+	for i := range 4 * len(b.group.masters) {
 		key := []byte(strconv.Itoa(i))
-		if p := b.masterOf(key); p.server != nil && p.away.reply == nil {
+		if p := b.masterOf(key); p.server != nil && !p.down() {
 			return key
 		}
 	}

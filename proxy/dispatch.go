@@ -181,7 +181,7 @@ const bundleWait = 4 * time.Millisecond
 // bundles reports whether the requests of a pipeline form a bundle. The replies of a single server come together anyway, and the slow log
 // sees only the first request of a server's share.
 func (s *session) bundles(again order.Again) bool {
-	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.isSlow(int64(bundleWait))
+	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.group.settings.isSlow(int64(bundleWait))
 }
 
 // linkFor returns the link that carries a request to a place, or an error reply, and says when the request is sent again.
@@ -230,7 +230,7 @@ func (s *session) replicaLink(place int) *link {
 	kind := s.kind
 	kind.replica = true
 	p := readers[s.id%uint64(len(readers))] // a client stays with one replica, so that it never reads older data than before
-	if k, _ := p.link(kind); k != nil && (k.state == ready || p.away.reply == nil) {
+	if k, _ := p.link(kind); k != nil && (k.isReady() || !p.down()) {
 		return k
 	}
 	return nil

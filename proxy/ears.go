@@ -13,7 +13,7 @@ import (
 // ears are links of one event loop, one to each master, on which servers send messages. While they are wanted, a link that ends is
 // made anew, and a new master gets one.
 type ears struct {
-	branch *branch
+	group  *group
 	kind   linkKind
 	hearer hearer
 	all    map[*peer]*ear
@@ -39,24 +39,27 @@ type ear struct {
 	wokeAt    int64                                // when the server has last ended a silence of silenceShort; 0 if never
 	works     bool                                 // the server has answered a PING
 	deaf      bool                                 // the server has refused to send messages
-	has       map[topic]bool                       // the subscriptions of the link
-	copies    copyLog
+	data      any                                  // for the Listener
 }
+
+// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
+const silenceShort = 250 * time.Millisecond
 
 const (
 	earPauseMin = 10 * time.Millisecond
 	earPauseMax = time.Second
 )
 
-func (es *ears) init(b *branch, kind linkKind, h hearer) {
+// init prepares a set without connections. Its connections have a kind, apart from its Use.
+func (es *ears) init(g *group, kind linkKind, h hearer) {
 	kind.use = listening
-	*es = ears{branch: b, kind: kind, hearer: h, all: map[*peer]*ear{}, pause: earPauseMin}
+	*es = ears{group: g, kind: kind, hearer: h, all: map[*peer]*ear{}, pause: earPauseMin}
 	es.retry.Fn = es.tend
 }
 
 // want says whether the links are needed.
 func (es *ears) want(wanted bool) {
-	if wanted != es.wanted || len(es.all) < len(es.branch.all) {
+	if wanted != es.wanted || len(es.all) < len(es.group.masters) {
 		es.wanted = wanted
 		es.tend()
 	}
@@ -64,7 +67,7 @@ func (es *ears) want(wanted bool) {
 
 // tend closes the links that are not needed, and makes those that are missing.
 func (es *ears) tend() {
-	masters := es.branch.all
+	masters := es.group.masters
 	for p, e := range es.all {
 		if !es.wanted || !slices.Contains(masters, p) {
 			e.link.close()
@@ -88,7 +91,7 @@ func (es *ears) tend() {
 // tendLater calls tend after a pause, which grows while links keep failing.
 func (es *ears) tendLater() {
 	if es.wanted && !es.retry.IsSet() {
-		es.branch.loop.timers.Soon(&es.retry, es.pause)
+		es.group.loop.timers.Soon(&es.retry, es.pause)
 		es.pause = min(2*es.pause, earPauseMax)
 	}
 }
@@ -108,7 +111,7 @@ func (e *ear) send(args ...[]byte) { e.link.send(resp.AppendCommand(nil, args...
 // has sent since the PING before.
 func (e *ear) ping(done func(complaint []byte, heard bool)) {
 	if len(e.pings) == 0 {
-		e.awaitedAt = e.ears.branch.loop.now()
+		e.awaitedAt = e.ears.group.loop.now()
 	}
 	e.send([]byte("PING"))
 	e.pings = append(e.pings, done)
@@ -116,17 +119,17 @@ func (e *ear) ping(done func(complaint []byte, heard bool)) {
 
 // silentFor reports whether the server owes the answer to a PING, and has sent nothing at all for some time.
 func (e *ear) silentFor(limit time.Duration) bool {
-	return len(e.pings) > 0 && e.ears.branch.loop.now()-e.awaitedAt >= int64(limit)
+	return len(e.pings) > 0 && e.ears.group.loop.now()-e.awaitedAt >= int64(limit)
 }
 
 // awakeFor reports whether the server's last silence has ended at least some time ago.
 func (e *ear) awakeFor(least time.Duration) bool {
-	return e.wokeAt == 0 || e.ears.branch.loop.net.Now-e.wokeAt >= int64(least)
+	return e.wokeAt == 0 || e.ears.group.loop.net.Now-e.wokeAt >= int64(least)
 }
 
 // serve reads what the server has sent.
 func (e *ear) serve(in []byte) (consumed, need int) {
-	lp := e.ears.branch.loop
+	lp := e.ears.group.loop
 	parser := lp.replies
 	if e.silentFor(silenceShort) {
 		e.wokeAt = lp.net.Now

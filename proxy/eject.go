@@ -9,10 +9,9 @@ import (
 	"kvorum/proxy/dialect"
 )
 
-// failed counts a failure of the server: a connection that was refused or has ended, or a reply that says that the
-// server cannot work. since is when the connection or the request began. One crash breaks the connections of all
-// event loops, and is one failure: what began before the newest failure is not counted.
-func (s *server) failed(since int64) {
+// Failed implements backend.Health. One crash breaks the connections of all event loops, and is one failure: what
+// began before the newest failure is not counted.
+func (s *server) Failed(since int64) {
 	pool := s.pool
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
@@ -64,11 +63,8 @@ func (l *layout) ejectedTitles() string {
 	return strings.Join(titles, ", ")
 }
 
-// works notes that the server has answered a request.
-func (s *server) works() {
-	if !s.failing.Load() {
-		return
-	}
+// Recovered implements backend.Health.
+func (s *server) Recovered() {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.failures = 0

@@ -24,7 +24,7 @@ func (k *link) gather(b []byte) {
 		k.send(b)
 		return
 	}
-	lp := k.peer.branch.loop
+	lp := k.peer.group.loop
 	g := &lp.gathering
 	if g.fresh = true; len(k.gathered) == 0 {
 		if len(g.links) == 0 {
@@ -43,8 +43,10 @@ func (k *link) sendGathered() {
 	}
 }
 
-// goesOn is called at the end of each round. It sends what the links have gathered, or reports that the loop is to look for more requests first.
-func (g *gathering) goesOn(now int64) bool {
+// keepsCoalescing is called at the end of each round. It sends what the links have gathered, or reports that the loop is to look for
+// more requests first.
+func (lp *backendLoop) keepsCoalescing(now int64) bool {
+	g := &lp.gathering
 	if g.fresh && now-g.since < int64(gatherFor) {
 		g.fresh = false
 		return true

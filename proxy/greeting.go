@@ -9,7 +9,6 @@ import (
 	"kvorum/acl"
 	"kvorum/client"
 	"kvorum/netloop"
-	"kvorum/proxy/move"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -37,8 +36,8 @@ func (k *link) credentials() credentials {
 
 // greeting returns what a server has to answer before a link is ready.
 func (k *link) greeting() (steps []step) {
-	s, o := k.peer.server, k.peer.branch.layout.options
-	if o.Dialect.Protocol != nil {
+	s, o := k.peer.server, k.peer.group.settings
+	if o.dialect.Protocol != nil {
 		return nil
 	}
 	switch who := k.credentials(); {
@@ -61,13 +60,13 @@ func (k *link) greeting() (steps []step) {
 	if k.kind.noTouch {
 		steps = append(steps, step{words: []string{"CLIENT", "NO-TOUCH", "ON"}})
 	}
-	if k.kind.replica && o.Kind == Cluster {
+	if k.kind.replica && o.cluster {
 		steps = append(steps, step{words: []string{"READONLY"}})
 	}
-	if o.Move != nil && s.inCluster { // a move back ends the connections that have this name
-		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", move.LinkName(o.Name)}})
+	if o.migration != "" && s.inCluster { // a move back ends the connections that have this name
+		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", o.migration}})
 	}
-	if o.Move != nil && !s.inCluster { // checkSide needs the run_id
+	if o.migration != "" && !s.inCluster { // Owner.Admits needs the run_id
 		steps = append(steps, step{whoRuns, anyError})
 	}
 	if k.needsMaster() {
@@ -76,7 +75,7 @@ func (k *link) greeting() (steps []step) {
 	switch {
 	case k.kind.use == private:
 		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
-	case len(steps) == 0 && (o.follows() || k.kind.replica):
+	case len(steps) == 0 && (o.follows || k.kind.replica):
 		// The system accepts connections for a server that hangs. What was not sent to it can go to its successor.
 		steps = append(steps, step{[]string{"PING"}, anyError})
 	}
@@ -95,7 +94,7 @@ func (k *link) opened(c *netloop.Conn) bool {
 
 // beginGreeting is called when the connection is made, and returns the requests of the greeting.
 func (k *link) beginGreeting() (requests []byte) {
-	k.peer.branch.loop.connections += int64(k.connections())
+	k.peer.group.loop.connections += int64(k.connections())
 	k.state, k.greets = greeting, k.greeting()
 	for _, s := range k.greets {
 		requests = resp.AppendCommandStrings(requests, s.words...)
@@ -113,7 +112,7 @@ func (k *link) greeted() {
 		return
 	}
 	a := &k.peer.away
-	k.state, k.readyAt = ready, k.peer.branch.loop.now()
+	k.state, k.readyAt = ready, k.peer.group.loop.now()
 	a.reply, a.slow, a.rejects = nil, false, false
 	k.send(k.waiting)
 	k.waiting = nil
@@ -122,7 +121,7 @@ func (k *link) greeted() {
 
 // acceptGreeting reads the replies to the greeting and returns how many bytes it has consumed.
 func (k *link) acceptGreeting(in []byte) (consumed int) {
-	if len(k.greets) == 0 { // the link waits for checkSide
+	if len(k.greets) == 0 { // the link waits for its Owner
 		k.fail("it sent an unsolicited reply")
 		return 0
 	}
@@ -153,13 +152,9 @@ func (k *link) acceptGreeting(in []byte) (consumed int) {
 		}
 		consumed += n
 	}
-	if pool := k.peer.branch.pool; pool.checksLinks.Load() {
-		if w := pool.watcher.Load(); w != nil {
-			k.checkSide(w)
-			return consumed
-		}
+	if k.peer.group.owner.Admits(k) {
+		k.greeted()
 	}
-	k.greeted()
 	return consumed
 }
 

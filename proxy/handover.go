@@ -138,7 +138,7 @@ type arrival struct {
 // opened makes the session of a carried client, and returns false if the pool does not take the client.
 func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	b := a.pool.branches[l.ID]
-	if o := b.layout.options; b.ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
+	if o := b.layout.options; b.group.ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
 		return false
 	}
 	s := newSession(b, c)
@@ -202,7 +202,7 @@ func (s *session) restoreWrites(addresses []string) (complete bool) {
 	b := s.branch
 	s.wrote, complete = nil, true
 	for _, address := range addresses {
-		k := &link{peer: b.nobody, lost: true} // stands for a link of the other process
+		k := &link{peer: b.group.nobody, lost: true} // stands for a link of the other process
 		if at := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.address() == address }); at >= 0 {
 			k.peer, k.lost = b.masters[at], false
 		} else if address != "" && b.layout.options.follows() {

@@ -190,7 +190,7 @@ func (b *branch) addTo(c *census) {
 	})
 	c.caching += len(b.caches.clients)
 	b.replyCache.addTo(&c.cache)
-	for s, p := range b.peers {
+	for s, p := range b.group.backends {
 		if c.servers[s.address] == nil {
 			c.servers[s.address] = &serverCensus{}
 		}
@@ -198,7 +198,7 @@ func (b *branch) addTo(c *census) {
 		for k := range p.open {
 			to.links += k.connections()
 		}
-		to.requests, to.away = to.requests+p.counts.Requests, to.away || p.away.reply != nil
+		to.requests, to.away = to.requests+p.counts.Requests, to.away || p.down()
 		to.faults += p.counts.Errors + p.counts.Timeouts + p.counts.EOFs
 		for _, h := range p.latency {
 			if h != nil {
@@ -219,7 +219,7 @@ func (j *job) ownSections() []*section {
 	uptime := time.Since(p.started)
 	server := newSection("Server", "redis_mode", "standalone", "process_id", number(os.Getpid()), "tcp_port", port,
 		"uptime_in_seconds", number(int(uptime.Seconds())), "uptime_in_days", number(int(uptime.Hours()/24)))
-	if !slices.ContainsFunc(j.branch.all, func(p *peer) bool { return p.server != nil && p.away.reply == nil }) {
+	if !slices.ContainsFunc(j.branch.group.masters, func(p *peer) bool { return p.server != nil && !p.down() }) {
 		server.set("redis_version", command.RedisVersion)
 	}
 	return []*section{

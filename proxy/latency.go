@@ -16,14 +16,14 @@ func (j *job) record(r *rule, args [][]byte, since int64) {
 	took := j.loop.now() - since
 	if j.waiter != nil {
 		if j.served != nil {
-			j.branch.noteServed(r.id)
+			j.branch.FirstReply(r.id)
 		}
 		return
 	}
 	if j.served != nil {
 		j.served.peer.time(r.id, 1, took)
 	}
-	if j.branch.isSlow(took) && !secret(r) {
+	if j.branch.group.settings.isSlow(took) && !secret(r) {
 		j.logSlow(shownArgs(args, len(args)), j.served, took, j.delayed)
 	}
 }
@@ -36,7 +36,7 @@ type latencyKey struct{ server, command string }
 func (j *job) latencies(byServer bool) (keys []latencyKey, all map[latencyKey]*hist.Histogram) {
 	merged := map[latencyKey]*hist.Histogram{}
 	if !j.onAllLoops(func(b *branch) {
-		for s, p := range b.peers {
+		for s, p := range b.group.backends {
 			for id, h := range p.latency {
 				key := latencyKey{command: b.loop.names[id]}
 				if h == nil {

@@ -3,7 +3,6 @@ package proxy
 import (
 	"hash/crc32"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"kvorum/base/slot"
@@ -195,15 +194,8 @@ type serverKey struct {
 
 // server is a server of a pool. All event loops share it.
 type server struct {
-	serverKey
-	pool   *Pool
-	title  string // for messages: the name and the address, or only the address if that is the name
-	access Access
-	db     int // PoolOptions.DB
-
-	inCluster bool // the server is a node of a cluster
-
-	failing atomic.Bool // failures is not 0
+	endpoint // Failing says that failures is not 0
+	pool     *Pool
 	// Pool.mu guards the fields below.
 	failures int       // failures in a row
 	failedAt int64     // netloop.Server.Mono at the newest failure
@@ -213,7 +205,8 @@ type server struct {
 }
 
 func newServer(pool *Pool, o *PoolOptions, key serverKey) *server {
-	s := &server{serverKey: key, pool: pool, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster}
+	s := &server{pool: pool}
+	s.endpoint = endpoint{name: key.name, address: key.address, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster, health: s}
 	if key.name != "" && key.name != key.address {
 		s.title = key.name + " (" + key.address + ")"
 	}

@@ -11,8 +11,6 @@ import (
 const (
 	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private links.
 	filesSpare = 16
-	// linksPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
-	linksPerServer = 2
 
 	refusalLogNs = 60e9 // shortest time between two warnings about refused clients
 )

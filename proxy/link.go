@@ -44,6 +44,9 @@ type linkKind struct {
 	replica bool // the server is asked as a replica
 }
 
+// carriesRequests reports whether connections of the kind carry the ordinary requests of all clients.
+func (a *linkKind) carriesRequests() bool { return a.use <= heavy }
+
 // equals does what == does, without the call that the compiler makes of it.
 func (a *linkKind) equals(b *linkKind) bool {
 	return a.use == b.use && a.login == b.login && a.name == b.name && a.db == b.db && a.proto == b.proto && a.noTouch == b.noTouch && a.replica == b.replica
@@ -56,20 +59,20 @@ type link struct {
 	peer     *peer
 	conn     *netloop.Conn // nil while connecting, and with shared
 	shared   *membership   // not nil if the link shares its connection with others
-	sharing  int           // what branch.sharing said when the link was made
+	sharing  int           // what Group.sharing said when the link was made
 	kind     linkKind
 	state    linkState
-	refused  bool   // a reply of the current input has said that the server cannot serve
-	doomed   bool   // the server has withheld a reply, so it closes the connection and executes no further request
-	demoted  bool   // the server has said in the greeting that it is a replica, and the link is for a master
-	lost     bool   // the link has ended by a fault
-	greets   []step // steps of the greeting whose replies are still to come
-	id       []byte // number of a private link among the clients of the server; nil if the server does not tell it
-	runID    string // run_id of an old server of a pool that moves; "" if the server does not tell it
-	waiting  []byte // requests that are sent when the link is ready
-	gathered []byte // requests that wait for those of the next rounds
-	jobs     []*job // jobs that wait until the link is ready or broken
-	ear      *ear   // not nil for a listening link
+	refused  bool           // a reply of the current input has said that the server cannot serve
+	doomed   bool           // the server has withheld a reply, so it closes the connection and executes no further request
+	demoted  bool           // the server has said in the greeting that it is a replica, and the link is for a master
+	lost     bool           // the link has ended by a fault
+	greets   []step         // steps of the greeting whose replies are still to come
+	id       []byte         // number of a private link among the clients of the server; nil if the server does not tell it
+	runID    string         // run_id of an old server of a pool that moves; "" if the server does not tell it
+	waiting  []byte         // requests that are sent when the link is ready
+	gathered []byte         // requests that wait for those of the next rounds
+	jobs     []waiterOfConn // wait until the link is ready or broken
+	ear      *ear           // not nil for a listening link
 
 	cutter order.Cutter // nil for RESP
 
@@ -84,27 +87,28 @@ type link struct {
 
 // newLink begins a connection. It becomes ready, or fails, later.
 func newLink(p *peer, kind linkKind) *link {
-	lp, s := p.branch.loop, p.server
-	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now(), sharing: p.branch.sharing(kind)}
-	if protocol := p.branch.layout.options.Dialect.Protocol; protocol != nil {
+	lp, s := p.group.loop, p.server
+	k := &link{peer: p, kind: kind, begun: lp.now(), usedAt: lp.now(), sharing: p.group.sharing(kind)}
+	if protocol := p.group.settings.dialect.Protocol; protocol != nil {
 		k.cutter = protocol.NewCutter()
-		k.Init(&lp.calls, unobserved{})
+		k.Init(lp.calls, unobserved{})
 	} else {
-		k.Init(&lp.calls, k)
-		k.Large = k.largeReply
+		k.Init(lp.calls, k)
+		k.Large = p.group.owner.LargeReply
 	}
 	if kind.use != private {
 		lp.timed = append(lp.timed, k)
 	}
-	limit := time.Now().Add(p.branch.layout.options.patience())
+	limit := time.Now().Add(p.group.settings.patience)
 	if k.sharing > 0 {
 		k.share(limit)
 		return k
 	}
+	source := p.group.owner.SourceFor(s.address)
 	go func() {
-		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
+		ctx, cancel := context.WithDeadline(lp.context, limit)
 		defer cancel()
-		conn, err := dial(ctx, lp.proxy.sourceFor(s.address), s.address)
+		conn, err := dial(ctx, source, s.address)
 		switch {
 		case err != nil:
 		case s.access.TLS == nil || isSocket(s.address):
@@ -121,39 +125,54 @@ func newLink(p *peer, kind linkKind) *link {
 	return k
 }
 
+// handshaking reports whether the connection is made, and is not ready yet.
+func (k *link) handshaking() bool { return k.state == greeting }
+
+// isReady reports whether requests are sent at once. Before that they wait in the Conn.
+func (k *link) isReady() bool { return k.state == ready }
+
+// isBroken reports whether the connection has ended, and all its requests have been answered or set aside.
+func (k *link) isBroken() bool { return k.state == broken }
+
+// settled reports whether the connection is ready or broken.
+func (k *link) settled() bool { return k.state >= ready }
+
+// socketClosing reports whether the socket of a private connection that is ready is about to be closed.
+func (k *link) socketClosing() bool { return k.conn.Closing() }
+
 // unreachable ends a link that has not become ready.
 func (k *link) unreachable(why string) {
 	if k.state == broken {
 		return
 	}
 	p := k.peer
-	b, a, reply := p.branch, &p.away, p.branch.layout.options.Dialect.ServerError(wire.NoConnection+p.server.title+": "+why)
-	if text := b.layout.options.Dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.refusal) {
+	g, a, reply := p.group, &p.away, p.group.settings.dialect.ServerError(wire.NoConnection+p.server.title+": "+why)
+	if text := g.settings.dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.refusal) {
 		reply = []byte(text)
 	}
 	if k.refusal == nil || k.kind.login == nil && k.kind.db == 0 { // a server may refuse one user or database, and work for others
 		if a.reply == nil {
-			b.loop.proxy.log.Warningf("Pool %s: no connection to server %s: %s", b.pool.name, p.server.title, why)
+			g.loop.log.Warningf("Pool %s: no connection to server %s: %s", g.settings.pool, p.server.title, why)
 		}
-		now := b.loop.now()
+		now := g.loop.now()
 		p.counts.Errors++
 		a.reply, a.until, a.slow = reply, now+int64(awayFor), k.state == connecting && now-k.begun > int64(attemptSlow)
 		a.rejects = k.refusal != nil
 		p.fails(k.begun)
 		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
-			p.server.failed(k.begun)
+			p.server.health.Failed(k.begun)
 		}
 	}
 	if k.kind.login != nil && rejectsCredentials(k.refusal) {
-		k.disconnectRejected()
+		g.owner.Rejected(k)
 	}
 	k.end(reply)
 }
 
 // end sets all requests of the link aside or answers them with an error, and gives up the link's place.
 func (k *link) end(reply []byte) {
-	lp, unsent := k.peer.branch.loop, k.state != ready
-	if protocol := k.peer.branch.layout.options.Dialect.Protocol; protocol != nil {
+	lp, unsent := k.peer.group.loop, k.state != ready
+	if protocol := k.peer.group.settings.dialect.Protocol; protocol != nil {
 		reply = protocol.Error(reply)
 	}
 	k.state, k.waiting, k.ending = broken, nil, reply
@@ -161,13 +180,25 @@ func (k *link) end(reply []byte) {
 	if k.kind.use != private {
 		lp.timed = without(lp.timed, k)
 	}
-	k.CloseOnLoss = k.peer.branch.layout.options.CloseOnLoss
+	k.CloseOnLoss = k.peer.group.settings.closeOnLoss
 	k.Fail(reply, unsent)
 	k.wakeJobs()
 	if k.ear != nil {
 		k.ear.ended()
 	}
 }
+
+// waiterOfConn waits until a connection is ready or broken.
+type waiterOfConn interface{ Wake() }
+
+// addWaiter has w woken once, when the connection is ready or broken.
+func (k *link) addWaiter(w waiterOfConn) { k.jobs = append(k.jobs, w) }
+
+// removeWaiter undoes AddWaiter.
+func (k *link) removeWaiter(w waiterOfConn) { k.jobs = without(k.jobs, w) }
+
+// allWaiters returns those that AddWaiter has added. Nobody may change the result.
+func (k *link) allWaiters() []waiterOfConn { return k.jobs }
 
 func (k *link) wakeJobs() {
 	for _, j := range k.jobs {
@@ -251,8 +282,8 @@ func (k *link) timeOut(since int64) {
 	if k.problem == "" {
 		p.counts.Timeouts++
 	}
-	why := "no reply within " + time.Duration(p.branch.layout.options.replyTimeout()).String() + " (Connection timed out)" // programs look for twemproxy's words
-	if p.fails(since); p.branch.layout.options.follows() && k.state == ready {
+	why := "no reply within " + time.Duration(p.group.settings.replyTimeout).String() + " (Connection timed out)" // programs look for twemproxy's words
+	if p.fails(since); p.group.settings.follows && k.state == ready {
 		p.away.reply = wire.Error(wire.NoConnection + p.server.title + ": " + why)
 	}
 	k.fail(why)
@@ -272,14 +303,14 @@ func (k *link) closed() {
 		k.unreachable(k.problem)
 		return
 	}
-	if b := p.branch; !k.Idle() && k.kind.use != private && b.loop.proxy.context.Err() == nil {
-		b.loop.proxy.log.Warningf("Pool %s: connection to server %s lost: %s", b.pool.name, p.server.title, k.problem)
+	if g := p.group; !k.Idle() && k.kind.use != private && g.loop.context.Err() == nil {
+		g.loop.log.Warningf("Pool %s: connection to server %s lost: %s", g.settings.pool, p.server.title, k.problem)
 	}
-	p.branch.pool.hurry()
-	if k.kind.use <= heavy {
-		p.server.failed(k.begun)
+	p.group.owner.Refresh()
+	if k.kind.carriesRequests() {
+		p.server.health.Failed(k.begun)
 	}
-	k.end(p.branch.layout.options.Dialect.ServerError("server " + p.server.title + wire.NotAnswered + k.problem))
+	k.end(p.group.settings.dialect.ServerError("server " + p.server.title + wire.NotAnswered + k.problem))
 }
 
 // serve passes replies on.
@@ -303,7 +334,7 @@ func (k *link) serve(in []byte) (consumed, need int) {
 	}
 	p.counts.Responses += k.Replies - before
 	p.counts.ResponseBytes += int64(n)
-	k.usedAt, k.repliedAt = p.branch.loop.net.Now, p.branch.loop.net.Now
+	k.usedAt, k.repliedAt = p.group.loop.net.Now, p.group.loop.net.Now
 	if err != nil {
 		p.counts.Errors++
 		k.fail(err.Error())
@@ -322,20 +353,20 @@ func (k *link) serve(in []byte) (consumed, need int) {
 // Refuses implements order.Observer.
 func (k *link) Refuses(reply []byte) bool {
 	p := k.peer
-	o, now := p.branch.layout.options, p.branch.loop.net.Now
+	o, now := p.group.settings, p.group.loop.net.Now
 	why := refusalOf(reply, o)
-	p.branch.errorReplies++
+	p.group.errorReplies++
 	if why == unable {
 		k.refused = true
 		p.fails(now)
 		p.away.servesReads = refusesOnlyWrites(reply)
 	}
-	if o.follows() && isWithheld(reply) {
+	if o.follows && isWithheld(reply) {
 		k.doomed = true
 	}
-	if o.Eject && cannotWork(reply) {
+	if o.eject && cannotWork(reply) {
 		k.refused = true
-		p.server.failed(now)
+		p.server.health.Failed(now)
 	}
 	return why != notRefused
 }
@@ -364,6 +395,16 @@ func (k *link) send(b []byte) {
 	k.write(b)
 }
 
+// give does what Coalesce does for large requests whose memory belongs to the connection from now on. It avoids the copy if it can.
+func (k *link) give(b []byte) {
+	if k.state != ready || k.conn == nil {
+		k.gather(b)
+		return
+	}
+	k.sendGathered()
+	k.conn.Give(b)
+}
+
 // write gives requests to the connection, or keeps them until the link is ready.
 func (k *link) write(b []byte) {
 	switch {
@@ -380,11 +421,11 @@ func (k *link) write(b []byte) {
 
 // Answered implements order.Observer: it counts how long the requests have taken.
 func (k *link) Answered(cl *order.Client, command uint16, count int, since int64, request []byte) {
-	b := k.peer.branch
-	took := max(b.loop.net.Now-since, 0)
+	g := k.peer.group
+	took := max(g.loop.net.Now-since, 0)
 	k.peer.time(command, count, took)
-	if b.isSlow(took) {
-		cl.Owner.(*session).logSlow(shownRequest(request), k, took, max(k.readyAt-since, 0))
+	if g.settings.isSlow(took) {
+		g.owner.Slow(cl, request, k, took, max(k.readyAt-since, 0))
 	}
 }
 
@@ -399,7 +440,7 @@ func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}
 
 // silentFor reports whether the server of a link owes a reply, and has sent none for some time.
 func (k *link) silentFor(limit time.Duration) bool {
-	return !k.Idle() && k.peer.branch.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
+	return !k.Idle() && k.peer.group.loop.net.Now-max(k.Since(), k.repliedAt) >= int64(limit)
 }
 
 // linkName is the name that a link has at its server. The zero value means none.

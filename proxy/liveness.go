@@ -17,9 +17,7 @@ const (
 	// freshFor is how long a reply vouches for its server. An idle link costs one PING, a busy one none.
 	freshFor = 5 * time.Millisecond
 
-	// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
-	silenceShort = 250 * time.Millisecond
-	// After silenceLong it goes on without the server, where a false alarm can change what a client sees.
+	// After silenceLong the proxy goes on without the server, where a false alarm can change what a client sees.
 	silenceLong = 2 * time.Second
 )
 
@@ -29,35 +27,34 @@ var (
 )
 
 // isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
-func (p *peer) isOwnNode() bool {
-	node := p.branch.loop.proxy.node
+func (b *branch) isOwnNode(p *peer) bool {
+	node := b.loop.proxy.node
 	if node == nil {
 		return false
 	}
-	self := node.selfLink(p.branch)
+	self := node.selfLink(b)
 	return self != nil && self.peer == p
 }
 
 // fresh reports whether the server of a link is known to be responsive without a PING.
-func (k *link) fresh() bool {
-	lp := k.peer.branch.loop
-	return k.repliedAt != 0 && lp.net.Now-k.repliedAt < int64(freshFor) || k.peer.isOwnNode()
+func (b *branch) fresh(k *link) bool {
+	return k.repliedAt != 0 && b.loop.net.Now-k.repliedAt < int64(freshFor) || b.isOwnNode(k.peer)
 }
 
 // responsive reports whether a server answers on the shared link of a kind. It waits until the server has been silent for limit, and
 // not at all for one that is known to be down. A server that rejects the link counts as responsive: the request is to get that error.
 func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 	k, _ := p.link(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
-	if k == nil || k.state != ready && p.away.reply != nil {
-		return p.away.rejects
+	if k == nil || !k.isReady() && p.down() {
+		return p.rejects()
 	}
-	if k.fresh() {
+	if j.branch.fresh(k) {
 		return true
 	}
 
 	now := j.loop.now()
 	silentSince := now
-	if k.state != ready {
+	if !k.isReady() {
 		silentSince = k.begun
 	} else if !k.Idle() {
 		silentSince = max(k.Since(), k.repliedAt)
@@ -87,7 +84,7 @@ func (j *job) probe(k *link) *order.Question {
 
 // hasChoice reports whether a request that any master can serve has several to choose from.
 func (b *branch) hasChoice() bool {
-	return len(b.all) > 1 && !b.layout.held && b.layout.options.Kind != Codis
+	return len(b.group.masters) > 1 && !b.layout.held && b.layout.options.Kind != Codis
 }
 
 // liveKey returns a key whose master is responsive, for a request that any master can serve on a link of a kind. The result is preferred
@@ -101,7 +98,7 @@ func (j *job) liveKey(kind linkKind, preferred []byte) []byte {
 	if key := b.ownKey(); key != nil {
 		return key
 	}
-	masters := b.all
+	masters := b.group.masters
 	for i := range masters {
 		p := masters[(j.id+uint64(i))%uint64(len(masters))] // the clients spread over the masters that are left
 		if key := b.keyAt(p); key != nil && p != first && j.responsive(p, kind, silenceShort) {
@@ -152,7 +149,7 @@ func (b *branch) keyAt(p *peer) []byte {
 // one answers.
 func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
 	down := func(e *ear) bool {
-		return e.link.state == broken || e.link.state != ready && e.link.peer.away.reply != nil
+		return e.link.isBroken() || !e.link.isReady() && e.link.peer.down()
 	}
 	someWork := slices.ContainsFunc(ears, func(e *ear) bool { return !down(e) && !e.silentFor(silenceLong) })
 	open, answered := 0, 0

@@ -12,11 +12,11 @@ import (
 
 // loop is what an event loop needs to serve clients.
 type loop struct {
-	proxy *Proxy
-	net   *netloop.Loop
-	calls order.Calls
-	timed []*link  // links that are closed when a reply is late
-	names []string // names of the commands by rule.id
+	proxy    *Proxy
+	net      *netloop.Loop
+	calls    order.Calls
+	backends backendLoop
+	names    []string // names of the commands by rule.id
 
 	ownRules map[string]*rule // rules of the commands that only proxies have, by their names
 
@@ -27,19 +27,16 @@ type loop struct {
 	limits    resp.Limits // limits of requests
 	strangers resp.Limits // limits of requests from clients that have not given the password
 	run       run
-	gathering gathering
 	refs      []command.KeyRef // memory for the keys of a request
 	keys      [][]byte         // memory for the result of keysOf
 	parts     parts
 	rights    command.Rights
-	replies   *resp.ReplyParser
 
 	runnable []*job // jobs that go on at the end of the round
 	timers   timer.Queue
 	parting  Parting // set when the proxy is about to end
 
-	connections int64 // made since the start, of clients and to servers
-	lateAt      int64 // when the links are looked at for late replies
+	connections int64 // of clients since the start
 	spoolAt     int64 // no file for replies is made before this time
 	waitingSum  int64 // bytes of replies that wait for clients, as far as Pending has told; see pending
 }
@@ -47,7 +44,11 @@ type loop struct {
 func newLoop(p *Proxy, l *netloop.Loop) *loop {
 	lp := &loop{
 		proxy: p, net: l, timers: timer.NewQueue(l), calls: order.Calls{HeldMax: int(p.outputMax)},
-		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(), replies: resp.NewReplyParser(inputMax),
+		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(),
+	}
+	lp.backends = backendLoop{
+		net: l, calls: &lp.calls, timers: &lp.timers, log: p.log, context: p.context, filesReserved: &p.files.links,
+		replies: resp.NewReplyParser(inputMax),
 	}
 	lp.strangers.Unauth = true
 	for _, s := range p.commands.Specs() {
@@ -67,7 +68,7 @@ type handler struct{ proxy *Proxy }
 func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	switch d := c.Data.(type) {
 	case *Pool:
-		if d.branches[l.ID].ended {
+		if d.branches[l.ID].group.ended {
 			return false
 		}
 		s := newSession(d.branches[l.ID], c)
@@ -119,11 +120,11 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	lp := h.proxy.loops[l.ID]
 	lp.timers.Fire(now)
 	lp.runJobs()
-	if lp.gathering.goesOn(now) {
+	if lp.backends.keepsCoalescing(now) {
 		return 0
 	}
 	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0 && lp.calls.Awaited <= lingerAwaitedMax
-	next := lp.closeLate(now)
+	next := lp.backends.closeLate(now)
 	if at, ok := lp.timers.Next(); ok && (next < 0 || at < next) {
 		next = at
 	}

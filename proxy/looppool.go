@@ -3,7 +3,6 @@ package proxy
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"kvorum/base/hist"
 	"kvorum/proxy/stats"
@@ -17,18 +16,15 @@ type branch struct {
 	pool   *Pool
 	layout *layout
 
-	peers   map[*server]*peer
+	group   group     // the backend connections
 	masters []*peer   // by shard; nobody for a shard without a master
 	readers [][]*peer // by shard
-	all     []*peer   // the masters that have keys, each once; it has nobody if a part of the keys has no master
-	nobody  *peer     // stands for masters that are not known
 
 	paused    map[*job]struct{} // jobs that wait for another layout
-	heldUntil int64             // when the newest hold of a move has ended, or is to end; the time limits of requests count from here
-	sweep     timer.Timer
-	idleSweep timer.Timer // disconnects the idle clients of a proxy for Codis
-	recheck   timer.Timer // calls recheckPermissions
-	databases int         // every database below this number is known to exist
+	idleSweep timer.Timer       // disconnects the idle clients of a proxy for Codis
+	recheck   timer.Timer       // calls recheckPermissions
+	rechecks  map[*peer]int     // questions of recheckPermissions that each server has not answered yet
+	databases int               // every database below this number is known to exist
 
 	channels channels
 	caches   caches
@@ -44,18 +40,16 @@ type branch struct {
 	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
 	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
 	counts        stats.Pool
-	errorReplies  int64 // errors that servers have replied
 	rejectedAt    int64 // when the log was last told that a server rejects the credentials of clients; 0: never
-	ended         bool  // the file does not have the pool any more
 }
 
 func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b := &branch{
 		loop: lp, pool: pool, layout: l, databases: 1,
-		peers: map[*server]*peer{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
+		rechecks: map[*peer]int{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
 		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{}, retired: map[string]*hist.Histogram{},
 	}
-	b.nobody, b.sweep.Fn = &peer{branch: b}, b.closeUnused
+	b.group.init(&lp.backends, l.settings, &pool.multiplexer, b)
 	b.channels.init(b)
 	b.caches.init(b)
 	b.idleSweep.Fn = b.closeIdle
@@ -70,14 +64,9 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 // peerOf returns the loop's state of a server.
 func (b *branch) peerOf(s *server) *peer {
 	if s == nil {
-		return b.nobody
+		return b.group.nobody
 	}
-	p := b.peers[s]
-	if p == nil {
-		p = &peer{branch: b, server: s}
-		b.peers[s] = p
-	}
-	return p
+	return b.group.of(&s.endpoint)
 }
 
 // peerAt returns the loop's state of the server that has an address. The layout need not know the server.
@@ -85,7 +74,7 @@ func (b *branch) peerAt(address string) *peer {
 	if i := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.server.address == address }); i >= 0 {
 		return b.masters[i]
 	}
-	for s, p := range b.peers {
+	for s, p := range b.group.backends {
 		if s.address == address && s.access == b.layout.options.Access {
 			return p
 		}
@@ -98,21 +87,16 @@ func (b *branch) masterAt(place int) *peer {
 	if shard := b.layout.shardOf(place); shard >= 0 {
 		return b.masters[shard]
 	}
-	return b.nobody
+	return b.group.nobody
 }
 
 // masterOf returns the master that has a key.
 func (b *branch) masterOf(key []byte) *peer { return b.masterAt(b.layout.placeOf(key)) }
 
-// patientUntil returns until when a request that came at a time waits for a master.
-func (b *branch) patientUntil(since int64) int64 {
-	return max(since, b.heldUntil) + int64(b.layout.options.patience())
-}
-
 // findPeers sets masters, readers and all by the layout.
 func (b *branch) findPeers() {
-	b.masters, b.readers, b.all = nil, nil, nil
-	for _, p := range b.peers {
+	b.masters, b.readers, b.group.masters = nil, nil, nil
+	for _, p := range b.group.backends {
 		p.inLayout = false
 	}
 	addresses := map[string]bool{}
@@ -125,25 +109,25 @@ func (b *branch) findPeers() {
 			b.peerOf(s).inLayout = true
 		}
 		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
-			b.masters[len(b.masters)-1] = b.nobody
+			b.masters[len(b.masters)-1] = b.group.nobody
 		}
 		if sh.ejected && b.layout.options.EjectPolicy != Rehash { // the shard keeps its keys, and has no master
-			master, sh.ejected = b.nobody, false
+			master, sh.ejected = b.group.nobody, false
 			b.masters[len(b.masters)-1] = master
 		}
 		if !sh.ejected && !addresses[master.address()] {
 			addresses[master.address()] = true
-			b.all = append(b.all, master)
+			b.group.masters = append(b.group.masters, master)
 		}
 	}
-	for _, p := range b.peers {
+	for _, p := range b.group.backends {
 		p.reserveFiles()
 	}
-	if len(b.all) == 0 {
-		b.all = append(b.all, b.nobody)
+	if len(b.group.masters) == 0 {
+		b.group.masters = append(b.group.masters, b.group.nobody)
 	}
 	if b.layout.options.Place.Distribution == "random" {
-		b.all = b.all[:1] // every server has all keys
+		b.group.masters = b.group.masters[:1] // every server has all keys
 	}
 }
 
@@ -152,15 +136,15 @@ func (b *branch) use(l *layout) {
 	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
 	switch {
 	case l.held && !b.layout.held:
-		b.heldUntil = b.loop.now() + int64(l.hold)
+		b.group.heldUntil = b.loop.now() + int64(l.hold)
 	case b.layout.held && !l.held:
-		before, b.heldUntil = b.all, b.loop.now()
+		before, b.group.heldUntil = b.group.masters, b.loop.now()
 	}
-	b.layout = l
+	b.layout, b.group.settings = l, l.settings
 	b.findPeers()
 	for _, p := range before {
-		if p.deposed() {
-			p.depose()
+		if b.deposed(p) {
+			p.depose(func() bool { return b.deposed(p) })
 		}
 	}
 	b.replyCache.use(b)
@@ -182,29 +166,13 @@ func (b *branch) use(l *layout) {
 	}
 }
 
-// closeUnused closes the links that nobody needs, and forgets servers that the pool does not have any more. Each server of the
-// layout keeps its link for ordinary requests.
-func (b *branch) closeUnused() {
+// Sweep implements backend.Owner. It also closes the subscriber connections that no blocked client has needed for long.
+func (b *branch) Sweep() {
 	now := b.loop.now()
-	for s, p := range b.peers {
-		for _, k := range slices.Concat(p.links, p.spare) {
-			outdated := k.sharing != b.sharing(k.kind)
-			if p.inLayout && k.kind == (linkKind{proto: 2}) && !outdated || !k.Idle() {
-				continue
-			}
-			if unused := time.Duration(now - k.usedAt); unused > unusedMax || !p.inLayout && unused > sweepEvery || outdated && k.state == ready {
-				k.close()
-			}
-		}
-		if !p.inLayout && len(p.open) == 0 {
-			p.eachLatency(func(command string, h *hist.Histogram) { merge(b.retired, command, h) })
-			b.retiredFaults += p.counts.Errors + p.counts.Timeouts
-			delete(b.peers, s)
-		}
-		if len(p.open) > 0 {
-			b.loop.timers.Soon(&b.sweep, sweepEvery)
-		}
-	}
+	b.group.closeUnused(func(p *peer) {
+		b.eachLatencyOf(p, func(command string, h *hist.Histogram) { merge(b.retired, command, h) })
+		b.retiredFaults += p.counts.Errors + p.counts.Timeouts
+	})
 	for db, bell := range b.bells {
 		if bell.closeIfUnused(now) {
 			delete(b.bells, db)
@@ -212,8 +180,11 @@ func (b *branch) closeUnused() {
 	}
 }
 
-// whyNobody returns the error reply for keys without a master.
-func (b *branch) whyNobody() []byte {
+// Refresh implements backend.Owner.
+func (b *branch) Refresh() { b.pool.hurry() }
+
+// NoMaster implements backend.Owner.
+func (b *branch) NoMaster() []byte {
 	if b.loop.proxy.node != nil {
 		return wire.Error("-CLUSTERDOWN Hash slot not served")
 	}
@@ -233,10 +204,10 @@ func (b *branch) whyNobody() []byte {
 	return wire.Error(wire.NoMaster + "no server has said that it serves these keys")
 }
 
-// deposed reports whether the layout has no server with the address of this one.
-func (p *peer) deposed() bool {
+// deposed reports whether the layout has no server with the address of a backend.
+func (b *branch) deposed(p *peer) bool {
 	if p.inLayout || p.server == nil {
 		return false
 	}
-	return !slices.ContainsFunc(p.branch.masters, func(m *peer) bool { return m.address() == p.address() })
+	return !slices.ContainsFunc(b.masters, func(m *peer) bool { return m.address() == p.address() })
 }

@@ -84,10 +84,10 @@ func (b *branch) addFigures(f *PoolFigures) {
 	f.ClosedClients += b.counts.ClientEOFs
 	f.ForwardErrors += b.counts.ForwardErrors
 	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })
-	for s, p := range b.peers {
+	for s, p := range b.group.backends {
 		at, ok := slices.BinarySearchFunc(f.Servers, s.address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
 		if ok {
-			f.Servers[at].Up = f.Servers[at].Up && p.away.reply == nil
+			f.Servers[at].Up = f.Servers[at].Up && !p.down()
 			p.addCounts(&f.Servers[at].Server)
 		}
 	}
@@ -98,16 +98,16 @@ func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
 	for command, h := range b.retired {
 		f(command, h)
 	}
-	for _, p := range b.peers {
-		p.eachLatency(f)
+	for _, p := range b.group.backends {
+		b.eachLatencyOf(p, f)
 	}
 }
 
-// eachLatency calls f with the histogram of each command that a server has executed.
-func (p *peer) eachLatency(f func(command string, h *hist.Histogram)) {
+// eachLatencyOf calls f with the histogram of each command that a server has executed.
+func (b *branch) eachLatencyOf(p *peer, f func(command string, h *hist.Histogram)) {
 	for id, h := range p.latency {
 		if h != nil {
-			f(p.branch.loop.names[id], h)
+			f(b.loop.names[id], h)
 		}
 	}
 }

@@ -27,7 +27,7 @@ import (
 func (s *setup) clusterSetup() *setup {
 	o := *s.options
 	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
-	return &setup{options: &o, users: s.users}
+	return &setup{options: &o, settings: o.backendSettings(), users: s.users}
 }
 
 // currentSetup returns the setup for the side that has the keys. pool.mu is held.
@@ -150,7 +150,7 @@ func (pool *Pool) masterCalled(name string) string {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	for _, sh := range pool.layout.shards {
-		if sh.master != nil && sh.master.reportName() == name && !sh.master.inCluster {
+		if sh.master != nil && reportName(&sh.master.endpoint) == name && !sh.master.inCluster {
 			return sh.master.address
 		}
 	}
@@ -172,8 +172,9 @@ func (pool *Pool) identity() move.Identity {
 	return id
 }
 
-// noteServed records that a server has answered a command, if the command shows that clients use its keys. A health check does not.
-func (b *branch) noteServed(command uint16) {
+// FirstReply implements backend.Owner. It records that a server has answered a command, if the command shows that clients use its keys.
+// A health check does not.
+func (b *branch) FirstReply(command uint16) {
 	rules := b.loop.proxy.rules
 	if int(command) >= len(rules) || rules[command].keyed || b.loop.names[command] == "exec" { // commands of modules have no fixed rule
 		b.pool.servedKeys.Store(true)
@@ -198,25 +199,37 @@ type waker func()
 // Wake calls the function.
 func (f waker) Wake() { f() }
 
+// Admits implements backend.Owner. During a migration a new connection has to wait for checkSide.
+func (b *branch) Admits(k *link) bool {
+	if !b.pool.checksLinks.Load() {
+		return true
+	}
+	w := b.pool.watcher.Load()
+	if w == nil {
+		return true
+	}
+	b.checkSide(k, w)
+	return false
+}
+
 // checkSide lets a link that has been greeted become ready if its server cannot have forgotten a refusal. An old server has not if an older
 // link to the same process still works: a restart and a move back both end all connections. So such a link needs no answer of the cluster.
-func (k *link) checkSide(w *move.Watcher) {
-	b := k.peer.branch
+func (b *branch) checkSide(k *link, w *move.Watcher) {
 	at := slices.IndexFunc(k.peer.links, func(older *link) bool {
-		return older.state == ready && older.kind.use <= heavy && !older.closing()
+		return older.isReady() && older.kind.carriesRequests() && !older.closing()
 	})
 	if at < 0 || k.runID == "" {
-		k.checkEntry(w)
+		b.checkEntry(k, w)
 		return
 	}
 	q := &order.Question{}
 	judge := func() {
 		switch {
-		case k.state != greeting:
+		case !k.handshaking():
 		case q.Lost || runIDIn(q.Reply) != k.runID:
-			k.checkEntry(w)
+			b.checkEntry(k, w)
 		case b.layout.held: // the import may have been told that no request is under way
-			b.loop.timers.Soon(&timer.Timer{Fn: func() { k.checkSide(w) }}, pauseMax/5)
+			b.loop.timers.Soon(&timer.Timer{Fn: func() { b.checkSide(k, w) }}, pauseMax/5)
 		default:
 			k.greeted()
 		}
@@ -230,18 +243,17 @@ func (k *link) checkSide(w *move.Watcher) {
 }
 
 // checkEntry lets a link that has been greeted become ready if its server is on the side that has the keys now.
-func (k *link) checkEntry(w *move.Watcher) {
-	b := k.peer.branch
+func (b *branch) checkEntry(k *link, w *move.Watcher) {
 	inCluster, patience := k.peer.server.inCluster, b.layout.options.patience()
 	go func() {
 		e, err := w.Decided(patience)
 		b.loop.net.Post(func() {
 			switch {
-			case k.state != greeting:
+			case !k.handshaking():
 			case err != nil:
 				k.fail(err.Error())
 			case b.layout.held: // the import may have been told that no request is under way
-				k.checkEntry(w)
+				b.checkEntry(k, w)
 			case e.InCluster != inCluster:
 				k.close()
 			default:

@@ -123,9 +123,8 @@ func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byt
 	case k != nil:
 		k.ExpectPart(whole, &part)
 		k.count(1, len(request))
-		if len(request) > partKept && k.state == ready && k.conn != nil {
-			k.sendGathered()
-			k.conn.Give(request)
+		if len(request) > partKept {
+			k.give(request)
 		} else {
 			k.gather(request)
 		}

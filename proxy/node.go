@@ -64,10 +64,11 @@ func NewNode(o NodeOptions) *Node {
 }
 
 func nodeSetup(set *NodeSettings) *setup {
-	return &setup{options: &PoolOptions{
+	o := &PoolOptions{
 		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseApart: true, CloseOnLoss: true, Clients: ClientOptions{ServerUsers: true},
 		Timeout: set.Timeout, SlowerThan: set.SlowerThan, SlowlogMax: set.SlowlogMax,
-	}}
+	}
+	return &setup{options: o, settings: o.backendSettings()}
 }
 
 // Configure takes settings into use. Any goroutine.
@@ -94,9 +95,9 @@ func (n *Node) Configure(set NodeSettings) {
 // Show tells the Node who the masters are. Any goroutine.
 func (n *Node) Show(v *topology.View) { n.pool.show(v) }
 
-// sourceFor returns the local address of a connection to a server; "" for any.
-func (p *Proxy) sourceFor(address string) string {
-	if set := p.nodeSettings.Load(); set != nil && address != set.Address {
+// SourceFor implements backend.Owner.
+func (b *branch) SourceFor(address string) string {
+	if set := b.loop.proxy.nodeSettings.Load(); set != nil && address != set.Address {
 		return set.Source
 	}
 	return ""

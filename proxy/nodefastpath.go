@@ -260,7 +260,7 @@ func (g *Guest) Take(replies []byte) {
 
 // Refuses implements order.Observer.
 func (g *Guest) Refuses(reply []byte) bool {
-	return refusalOf(reply, g.session.branch.layout.options) != notRefused
+	return refusalOf(reply, g.session.branch.layout.settings) != notRefused
 }
 
 // Answered implements order.Observer.

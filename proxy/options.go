@@ -7,6 +7,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/netloop"
 	"kvorum/proxy/dialect"
+	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 )
 
@@ -180,4 +181,20 @@ func (o *PoolOptions) patience() time.Duration {
 		return o.Timeout
 	}
 	return max(o.Timeout, timeoutDefault)
+}
+
+// backendSettings returns what the backend connections need of the options.
+func (o *PoolOptions) backendSettings() *settings {
+	s := &settings{
+		pool: o.Name, dialect: o.Dialect, patience: o.patience(), replyTimeout: o.replyTimeout(), slowerThan: int64(o.SlowerThan),
+		follows: o.follows(), readReplicas: o.ReadReplicas, cluster: o.Kind == Cluster, checkRole: o.Kind == Sentinels, eject: o.Eject,
+		closeOnLoss: o.CloseOnLoss, multiplexed: o.SharedConnections,
+	}
+	if o.SlowlogMax <= 0 {
+		s.slowerThan = -1
+	}
+	if o.Move != nil {
+		s.migration = move.LinkName(o.Name)
+	}
+	return s
 }

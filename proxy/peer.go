@@ -13,21 +13,20 @@ import (
 
 // peer is what one event loop has of a server: its connections and its counters.
 type peer struct {
-	branch    *branch
-	server    *server // nil for branch.nobody
-	inLayout  bool
-	sampleKey []byte // what branch.keyAt has found last
+	group     *group
+	server    *endpoint // nil for Group.Nobody
+	inLayout  bool      // the Owner has the server as a master or a replica now
+	sampleKey []byte    // for the Owner: a key that the server had lately
 
 	links []*link            // links that clients share, one of each kind
 	spare []*link            // private links that no client has at the moment
 	open  map[*link]struct{} // all links that are not broken
 	away  away
 
-	filesReserved int // the server's part of fileReserve.links
-	rechecks      int // questions of recheckPermissions that the server has not answered yet
+	filesReserved int // the server's part of Loop.FilesReserved
 
 	counts  stats.Server
-	latency []*hist.Histogram // microseconds until the reply, by rule.id; nil for commands without a request so far
+	latency []*hist.Histogram // microseconds until the reply, by order.Request.Command; nil for commands without a request so far
 }
 
 // away remembers that a server cannot be reached or cannot serve.
@@ -49,12 +48,26 @@ const (
 	attemptSlow = 50 * time.Millisecond // an attempt that fails later than this is slow
 )
 
-// address returns the address of the server; "" for branch.nobody.
+// address returns the address of the server; "" for Group.Nobody.
 func (p *peer) address() string {
 	if p.server == nil {
 		return ""
 	}
 	return p.server.address
+}
+
+// down reports whether the newest attempt to connect has failed.
+func (p *peer) down() bool { return p.away.reply != nil }
+
+// rejects reports whether the server is up, and has answered the handshake of the newest attempt with an error.
+func (p *peer) rejects() bool { return p.away.rejects }
+
+// failing reports whether the server has failed to serve a request, and has served none since.
+func (p *peer) failing() bool { return p.away.since != 0 }
+
+// failedLately reports whether the server is failing, and its newest failure is at most Settings.Patience ago.
+func (p *peer) failedLately() bool {
+	return p.failing() && p.group.loop.now()-p.away.last <= int64(p.group.settings.patience)
 }
 
 // link returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
@@ -77,7 +90,7 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 		k = p.links[at]
 	}
 	if k != nil && k.closing() {
-		if p.branch.layout.options.follows() { // the requests of the old link are to be sent again before new ones
+		if p.group.settings.follows { // the requests of the old link are to be sent again before new ones
 			return nil, wire.Error(wire.NoConnection + p.server.title + ": it has ended")
 		}
 		p.links, k = slices.Delete(p.links, at, at+1), nil
@@ -97,9 +110,9 @@ func (p *peer) unreadyLink(kind linkKind) (k *link, problem []byte) {
 
 // connect begins a connection, which becomes ready or fails later. It returns an error reply if the server is away.
 func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
-	lp := p.branch.loop
-	if p.server == nil || p.branch.ended {
-		return nil, p.branch.whyNobody()
+	lp := p.group.loop
+	if p.server == nil || p.group.ended {
+		return nil, p.group.owner.NoMaster()
 	}
 	if p.away.reply != nil && lp.now() < p.away.until {
 		return nil, p.away.reply
@@ -109,8 +122,8 @@ func (p *peer) connect(kind linkKind) (k *link, problem []byte) {
 		p.open = map[*link]struct{}{}
 	}
 	p.open[k] = struct{}{}
-	p.branch.peers[p.server] = p // a job may have kept a server that the branch has forgotten
-	lp.timers.Soon(&p.branch.sweep, sweepEvery)
+	p.group.backends[p.server] = p // a job may have kept a server that the Group has forgotten
+	lp.timers.Soon(&p.group.sweep, sweepEvery)
 	return k, nil
 }
 
@@ -132,7 +145,7 @@ func (p *peer) borrow(kind linkKind) (k *link, problem []byte) {
 // giveBack keeps a private link for the next client if the link is as it was after its greeting, and closes it otherwise.
 func (k *link) giveBack() {
 	if p := k.peer; k.state == ready && k.Idle() && len(p.spare) < spareMax {
-		k.usedAt = p.branch.loop.now()
+		k.usedAt = p.group.loop.now()
 		p.spare = append(p.spare, k)
 		return
 	}
@@ -156,12 +169,12 @@ func without[T comparable](list []T, element T) []T {
 
 // fails notes that the server has not served a request that came at a time.
 func (p *peer) fails(since int64) {
-	a, now := &p.away, p.branch.loop.now()
-	if a.since == 0 || since-a.last > int64(p.branch.layout.options.patience()) {
+	a, now := &p.away, p.group.loop.now()
+	if a.since == 0 || since-a.last > int64(p.group.settings.patience) {
 		a.since, a.servesReads = since, false
 	}
 	a.last = now
-	p.branch.pool.hurry()
+	p.group.owner.Refresh()
 }
 
 // works notes that the server has sent replies without a refusal among them.
@@ -169,23 +182,25 @@ func (p *peer) works() {
 	if !p.away.servesReads {
 		p.away.since = 0
 	}
-	p.server.works()
+	if s := p.server; s.failing.Load() {
+		s.health.Recovered()
+	}
 }
 
 // patientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that
 // stays away do not wait at all.
 func (p *peer) patientUntil(since int64) int64 {
-	patience := int64(p.branch.layout.options.patience())
+	patience := int64(p.group.settings.patience)
 	if a := &p.away; a.since != 0 && since-a.last <= patience {
 		since = min(since, a.since)
 	}
-	return p.branch.patientUntil(since)
+	return p.group.patientUntil(since)
 }
 
 // givenUp reports whether the server has been away for so long that requests get their error at once.
 func (p *peer) givenUp() bool {
-	now := p.branch.loop.now()
-	return p.branch.layout.options.follows() && p.patientUntil(now) <= now
+	now := p.group.loop.now()
+	return p.group.settings.follows && p.patientUntil(now) <= now
 }
 
 // deposedGrace is how long a former master has for its last replies.
@@ -193,9 +208,9 @@ const deposedGrace = 250 * time.Millisecond
 
 // depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
 // get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
-// hears of its successor, which the proxy may hear of first.
-func (p *peer) depose() {
-	lp := p.branch.loop
+// hears of its successor, which the proxy may hear of first. stillDeposed is asked when that time is over.
+func (p *peer) depose(stillDeposed func() bool) {
+	lp := p.group.loop
 	end := func(isLate func(k *link) bool) {
 		for _, k := range slices.Collect(maps.Keys(p.open)) {
 			if k.state != ready && (!k.Idle() || len(k.jobs) > 0) || !k.Idle() && isLate(k) {
@@ -205,7 +220,7 @@ func (p *peer) depose() {
 	}
 	end(func(*link) bool { return false })
 	lp.timers.Soon(&timer.Timer{Fn: func() {
-		if p.deposed() {
+		if stillDeposed() {
 			end(func(k *link) bool { return lp.now()-k.Since() >= int64(deposedGrace) })
 		}
 	}}, deposedGrace)
@@ -218,18 +233,21 @@ func (p *peer) time(command uint16, count int, took int64) {
 	}
 	if p.latency[command] == nil {
 		p.latency[command] = hist.New()
-		p.branch.noteServed(command) // once for each command is enough, and costs later requests nothing
+		p.group.owner.FirstReply(command) // once for each command is enough, and costs later requests nothing
 	}
 	p.latency[command].Add(took/int64(time.Microsecond), uint64(count))
 }
 
+// linksPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
+const linksPerServer = 2
+
 // reserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
 func (p *peer) reserveFiles() {
 	missing := 0
-	if p.inLayout && p.server != nil && !p.branch.ended {
+	if p.inLayout && p.server != nil && !p.group.ended {
 		missing = max(linksPerServer-len(p.links), 0)
 	}
-	p.branch.loop.proxy.files.links.Add(int64(missing - p.filesReserved))
+	p.group.loop.filesReserved.Add(int64(missing - p.filesReserved))
 	p.filesReserved = missing
 }
 

@@ -16,7 +16,6 @@ import (
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
-	"kvorum/proxy/trunk"
 )
 
 // Pool is one address for clients and the servers behind it. All event loops share it.
@@ -37,11 +36,11 @@ type Pool struct {
 	servedKeys  atomic.Bool                  // see move.Identity.Served
 	refused     refusedCommands
 
-	scripts  scriptTexts
-	audience audience
-	slowlog  slowlog
-	quotas   quotas
-	trunks   trunk.Set[trunkKey]
+	scripts     scriptTexts
+	audience    audience
+	slowlog     slowlog
+	quotas      quotas
+	multiplexer multiplexer
 
 	versions     *keyVersions // see keyVersions
 	versionsOnce sync.Once
@@ -72,10 +71,11 @@ type Pool struct {
 
 // setup is the options of a pool, checked, and what follows from them. It never changes.
 type setup struct {
-	options *PoolOptions
-	places  *place.Map // with all servers; nil for a cluster and for Codis
-	users   *acl.Users // nil without an ACL file
-	policy  *policy    // nil if the pool allows all commands at any rate
+	options  *PoolOptions
+	settings *settings  // what the backend connections need of options
+	places   *place.Map // with all servers; nil for a cluster and for Codis
+	users    *acl.Users // nil without an ACL file
+	policy   *policy    // nil if the pool allows all commands at any rate
 }
 
 // prepare checks the options of a pool.
@@ -101,6 +101,7 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 	if err != nil {
 		return nil, fmt.Errorf("pool %s: %w", o.Name, err)
 	}
+	s.settings = o.backendSettings()
 	return s, nil
 }
 

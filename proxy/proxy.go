@@ -176,6 +176,6 @@ func (p *Proxy) endJobs() {
 		lp.runJobs() // jobs end when they find their clients gone
 	}
 	for _, pool := range p.allPools() {
-		pool.trunks.Close()
+		pool.multiplexer.Close()
 	}
 }

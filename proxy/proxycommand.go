@@ -50,7 +50,7 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 			break
 		}
 		if j.awaitMasters(); j.branch.masterOf(args[2]).server == nil {
-			return j.branch.whyNobody()
+			return j.branch.NoMaster()
 		}
 		w.BulkString(j.branch.masterOf(args[2]).address())
 	case name == "latency" && len(args) == 2:

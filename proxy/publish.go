@@ -29,12 +29,12 @@ type publisher struct {
 	behindOthers bool   // other requests than messages may be in flight
 
 	// detour has taken a message for a failed master, at detourAt. The channel's next message must not overtake that one.
-	detour   *server
+	detour   *endpoint
 	detourAt int64
 }
 
 // mayOvertake reports whether a message that goes to a server might reach subscribers before one that has taken a detour.
-func (p *publisher) mayOvertake(to *server, now int64) bool {
+func (p *publisher) mayOvertake(to *endpoint, now int64) bool {
 	return p.detour != nil && p.detour != to && now-p.detourAt < int64(silenceShort)
 }
 
@@ -50,7 +50,7 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 	to, own := b.masterOf(key).server, b.masterOf(channel).server
 	if p.mayOvertake(to, j.loop.now()) {
 		if b.layout.options.Kind == Cluster {
-			j.awaitBus(b.peers[p.detour])
+			j.awaitBus(b.group.backends[p.detour])
 		} else {
 			j.awaitDelivery(p.detour)
 		}
@@ -69,14 +69,14 @@ func (j *job) hasFailed(master *peer) bool {
 	limit := time.Duration(o.replyTimeout())
 	if limit == 0 {
 		limit = never / 2 // can be added to a time
-	} else if a := &master.away; a.since != 0 && j.loop.now()-a.last <= int64(o.patience()) {
+	} else if master.failedLately() {
 		return true // the timeout was over a moment ago
 	}
 	if j.responsive(master, j.kind, limit) {
 		return false
 	}
 	k, _ := master.link(j.kind)
-	return k == nil || !k.fresh() // a server that has answered LOADING is up, and takes messages
+	return k == nil || !j.branch.fresh(k) // a server that has answered LOADING is up, and takes messages
 }
 
 // publish sends loop.request, which is PUBLISH or SPUBLISH and lies in in[from:to], on its way. It returns false if the request has to
@@ -84,7 +84,7 @@ func (j *job) hasFailed(master *peer) bool {
 func (s *session) publish(r *rule, in []byte, from, to int) bool {
 	b, p, args, now := s.branch, &s.publisher, s.loop.request.Args, s.loop.net.Now
 	place := s.layout.placeOf(args[1])
-	if len(b.all) > 1 && !s.layout.pins(r) {
+	if len(b.group.masters) > 1 && !s.layout.pins(r) {
 		if now-p.sentAt >= int64(freshFor) {
 			p.burstAt, p.stops = now, 0
 		}
@@ -125,11 +125,11 @@ func (s *session) needsProbe(r *rule, master *peer) bool {
 	switch {
 	case k == nil:
 		return true
-	case k.fresh():
+	case s.branch.fresh(k):
 		return false
-	case master.away.since != 0:
+	case master.failing():
 		return true
-	case k.state != ready:
+	case !k.isReady():
 		return !s.publisher.behindOthers
 	case s.branch.layout.options.replyTimeout() == 0: // silence is no failure
 		return false
@@ -143,17 +143,17 @@ func (s *session) needsProbe(r *rule, master *peer) bool {
 func (j *job) awaitBus(from *peer) {
 	j.pingAll([]*peer{from})
 	j.await(j.loop.now()+int64(busTime), func() bool { return false })
-	j.pingAll(j.branch.all)
+	j.pingAll(j.branch.group.masters)
 }
 
 // pingAll waits for a round trip to those of some servers that are not known to be down or silent.
 func (j *job) pingAll(servers []*peer) {
 	var asked []*order.Question
 	for _, p := range servers {
-		if p == nil || p.away.since != 0 {
+		if p == nil || p.failing() {
 			continue
 		}
-		if k, _ := p.link(j.kind); k != nil && k.state == ready && !k.silentFor(silenceShort) {
+		if k, _ := p.link(j.kind); k != nil && k.isReady() && !k.silentFor(silenceShort) {
 			asked = append(asked, j.probe(k))
 		}
 	}
@@ -164,7 +164,7 @@ func (j *job) pingAll(servers []*peer) {
 
 // awaitDelivery waits until all event loops have read the messages that a server has published so far: the answer to a PING on a
 // subscriber connection comes after them. It gives up on a server that hangs.
-func (j *job) awaitDelivery(from *server) {
+func (j *job) awaitDelivery(from *endpoint) {
 	branches := j.branch.pool.branches
 	open := len(branches)
 	done := func([]byte, bool) {
@@ -175,8 +175,8 @@ func (j *job) awaitDelivery(from *server) {
 	}
 	for _, b := range branches {
 		b.loop.net.Post(func() {
-			e := b.channels.all[b.peers[from]]
-			if e == nil || len(e.has) == 0 || e.link.state != ready || e.silentFor(silenceShort) {
+			e := b.channels.all[b.group.backends[from]]
+			if e == nil || len(stateOf(e).has) == 0 || !e.link.isReady() || e.silentFor(silenceShort) {
 				done(nil, false)
 				return
 			}
@@ -202,9 +202,9 @@ func (j *job) publishInSteps(r *rule, args [][]byte) []byte {
 
 // probeIdleMasters probes all masters at once and waits for none, so that a burst over many channels need not stop for each of them.
 func (j *job) probeIdleMasters() {
-	for _, p := range j.branch.all {
+	for _, p := range j.branch.group.masters {
 		for _, k := range p.links {
-			if k.kind == j.kind && k.state == ready && !k.closing() && k.Idle() && !k.fresh() {
+			if k.kind == j.kind && k.isReady() && !k.closing() && k.Idle() && !j.branch.fresh(k) {
 				j.probe(k)
 			}
 		}

@@ -5,14 +5,14 @@ import "kvorum/proxy/order"
 // query is requests that the proxy sends on its own behalf: no client waits for their replies.
 type query struct {
 	order.Question
-	loop *loop
+	loop *backendLoop
 	done func(reply []byte)
 }
 
 // query sends count requests on a shared link of the server. done, unless it is nil, is called later on the event loop with all
 // replies, or with nil if the server has not answered. Nothing is sent again.
 func (p *peer) query(kind linkKind, requests []byte, count int, done func(reply []byte)) {
-	q := &query{loop: p.branch.loop, done: done}
+	q := &query{loop: p.group.loop, done: done}
 	q.Asker = q
 	k, _ := p.link(kind)
 	if k == nil {

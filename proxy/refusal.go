@@ -67,22 +67,22 @@ func refusesOnlyWrites(reply []byte) bool {
 }
 
 // refusalOf returns what a reply means in a pool.
-func refusalOf(reply []byte, o *PoolOptions) refusal {
+func refusalOf(reply []byte, o *settings) refusal {
 	if len(reply) == 0 || reply[0] != '-' {
 		return notRefused
 	}
 	if bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script")) {
 		return noScript
 	}
-	if !o.follows() && !o.ReadReplicas {
+	if !o.follows && !o.readReplicas {
 		return notRefused
 	}
 	text := wire.ErrorText(reply)
-	if o.Move != nil && refusesForMove(text) {
+	if o.migration != "" && refusesForMove(text) {
 		return unable
 	}
 	for _, r := range refusals {
-		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Kind == Cluster || o.Move != nil) {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.cluster || o.migration != "") {
 			return r.why
 		}
 	}

@@ -171,7 +171,7 @@ func (b *branch) drain() {
 
 // end closes all connections of the branch.
 func (b *branch) end() {
-	b.ended = true
+	b.group.ended = true
 	b.eachClient(func(s *session) { s.conn.Close() })
 	b.channels.want(false)
 	b.caches.want(false)
@@ -179,7 +179,7 @@ func (b *branch) end() {
 	for _, bell := range b.bells {
 		bell.want(false)
 	}
-	for _, p := range b.peers {
+	for _, p := range b.group.backends {
 		for k := range p.open {
 			k.close()
 		}
@@ -196,7 +196,7 @@ func (b *branch) reloaded(before *PoolOptions) {
 		b.caches.allChanged()
 	}
 	if o.SharedConnections != before.SharedConnections {
-		b.closeUnused()
+		b.Sweep()
 	}
 	b.eachClient(func(s *session) {
 		switch {

@@ -40,7 +40,7 @@ func (j *job) sendAgain() {
 	j.since = 0
 	for _, a := range j.planAgain() {
 		j.since = max(j.since, a.Since())
-		reply, since := forClient(bytes.Clone(a.Reply()), j.branch.layout.options), a.Since()
+		reply, since := forClient(bytes.Clone(a.Reply()), j.branch.layout.settings), a.Since()
 		if !a.giveUp {
 			j.served, j.delayed = nil, j.loop.now()-since
 			reply = j.execute(a.rule, a.args, bytes.Clone(a.Reply()))
@@ -110,16 +110,16 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	}
 	e := newErrand(key, r.reads, args...)
 	e.script, e.message = scriptName(r, args), r.way == published
-	why := refusalOf(refused, b.layout.options)
+	why := refusalOf(refused, b.layout.settings)
 	switch {
 	case len(refused) == 0:
 	case e.message && isWithheld(refused):
 		return refused
 	case why == moved || why == asked || why == noScript:
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {
-			return forClient(refused, b.layout.options)
+			return forClient(refused, b.layout.settings)
 		}
-	case j.loop.now() >= b.patientUntil(j.since):
+	case j.loop.now() >= b.group.patientUntil(j.since):
 		return refused
 	}
 	if r.merge == nil || len(args) <= 1+r.step || (len(args)-1)%r.step != 0 {

@@ -15,7 +15,7 @@ func (k *link) needsMaster() bool {
 	if k.kind.replica || k.kind.use == passwords || k.kind.use == kills || k.kind.use == loads {
 		return false
 	}
-	return k.peer.branch.layout.options.Kind == Sentinels && !k.peer.server.inCluster
+	return k.peer.group.settings.checkRole && !k.peer.server.inCluster
 }
 
 // roleSteps returns the steps of a greeting whose replies tell the role. ROLE is in the category @dangerous, which a user may lack, while

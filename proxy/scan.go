@@ -35,7 +35,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 	}
 	var keys [][]byte
 	for try, wanted := 0, scanCount(args); ; {
-		l, masters := b.layout, b.all
+		l, masters := b.layout, b.group.masters
 		stamp := cursor & (1<<stampBits - 1)
 		if stamp != scanStamp(l.sharedStamp) && stamp != scanStamp(l.stamp) {
 			cursor, stamp = 0, scanStamp(l.sharedStamp)

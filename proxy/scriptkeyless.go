@@ -27,7 +27,9 @@ func isKeyless(r *rule, args [][]byte) bool {
 }
 
 // readsScripts reports whether the source of a script without keys matters: the pool has several masters, or is going to.
-func (b *branch) readsScripts() bool { return len(b.all) > 1 || b.layout.options.awaitsMove() }
+func (b *branch) readsScripts() bool {
+	return len(b.group.masters) > 1 || b.layout.options.awaitsMove()
+}
 
 // awaitsMove reports whether the keys are going to move to a cluster, and have not moved yet.
 func (o *PoolOptions) awaitsMove() bool { return o.Move != nil && o.Kind != Cluster }
@@ -37,7 +39,7 @@ func (s *session) serveKeyless(r *rule, in []byte, from, to int) bool {
 	b, args := s.branch, s.loop.request.Args
 	var calls *reach
 	switch {
-	case b.layout.options.follows() && b.all[0] == b.nobody: // the masters are not known yet
+	case b.layout.options.follows() && b.group.masters[0] == b.group.nobody: // the masters are not known yet
 	case !b.readsScripts():
 		calls = &reach{}
 	case !isFunctionCall(r):
@@ -81,7 +83,7 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 
 // checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
 func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
-	if j.branch.all[0] == j.branch.nobody { // a failover of another master must not delay the call
+	if j.branch.group.masters[0] == j.branch.group.nobody { // a failover of another master must not delay the call
 		j.awaitMasters()
 	}
 	switch {
@@ -126,7 +128,7 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 		b.pool.refused.count(nameOf(r.spec) + " without keys, whose " + what + " uses " + nameOf(used))
 	}
 	switch {
-	case len(b.all) == 1:
+	case len(b.group.masters) == 1:
 	case calls.keyspace != nil:
 		name := nameOf(calls.keyspace)
 		return wire.Line("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +

@@ -6,11 +6,34 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"kvorum/base/logx"
 	"kvorum/client"
 )
+
+// endpoint is a server of a pool. All event loops share it, and only Failing changes.
+type endpoint struct {
+	name      string // the server's name in the file; "" in a cluster
+	address   string // HOST:PORT, or the path of a Unix socket
+	title     string // for messages: the name and the address, or only the address if that is the name
+	access    Access
+	db        int  // database that the clients see as 0
+	inCluster bool // the server is a node of a cluster
+
+	health  health
+	failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
+}
+
+// health counts the failures of a server on all event loops, in order to eject it.
+type health interface {
+	// Failed is told of a connection that was refused or has ended, and of a reply that says that the server cannot work. since is when
+	// the connection or the request began.
+	Failed(since int64)
+	// Recovered is told that the server has answered a request while Server.Failing was set.
+	Recovered()
+}
 
 // isSocket reports whether an address is the path of a Unix socket.
 func isSocket(address string) bool { return strings.HasPrefix(address, "/") }

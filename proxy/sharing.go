@@ -10,15 +10,21 @@ import (
 	"kvorum/proxy/trunk"
 )
 
-// With PoolOptions.SharedConnections the links for ordinary requests have no connection of their own: the links of all event loops and
+// With Settings.Multiplexed the links for ordinary requests have no connection of their own: the links of all event loops and
 // databases are members of a few connections (package trunk).
+
+// multiplexer has the sockets that the event loops of a pool share. The zero value has none. Any goroutine may use it.
+type multiplexer struct{ set trunk.Set[trunkKey] }
+
+// Close closes all sockets.
+func (m *multiplexer) Close() { m.set.Close() }
 
 // trunkKey says which links can share a connection.
 type trunkKey struct {
-	server *server
+	server *endpoint
 	who    credentials
 	kind   linkKind // without the login and the database
-	number int      // which of the SharedConnections
+	number int      // which of the Settings.Multiplexed sockets
 }
 
 // membership stands for the connection of a link that shares one. Only the link's event loop uses its fields.
@@ -31,29 +37,29 @@ type membership struct {
 }
 
 // sharing returns how many connections the links of a kind share; 0 if each has its own.
-func (b *branch) sharing(kind linkKind) int {
-	if kind.use > heavy {
+func (g *group) sharing(kind linkKind) int {
+	if !kind.carriesRequests() {
 		return 0
 	}
-	return b.layout.options.SharedConnections
+	return g.settings.multiplexed
 }
 
 // share makes a new link a member of a connection, which has to be made before a time.
 func (k *link) share(limit time.Time) {
-	lp, s := k.peer.branch.loop, k.peer.server
+	lp, s := k.peer.group.loop, k.peer.server
 	key := trunkKey{server: s, who: k.credentials(), kind: k.kind, number: lp.net.ID % k.sharing}
 	key.kind.login, key.kind.db = nil, 0
 	m := &membership{link: k}
 	k.shared = m
-	m.member = k.peer.branch.pool.trunks.Join(key, s.db+int(k.kind.db), m, func() (net.Conn, error) {
-		ctx, cancel := context.WithDeadline(lp.proxy.context, limit)
+	m.member = k.peer.group.multiplexer.set.Join(key, s.db+int(k.kind.db), m, func() (net.Conn, error) {
+		ctx, cancel := context.WithDeadline(lp.context, limit)
 		defer cancel()
 		return s.access.dial(ctx, s.address)
 	})
 }
 
 // post runs a function on the link's event loop.
-func (m *membership) post(fn func()) { m.link.peer.branch.loop.net.Post(fn) }
+func (m *membership) post(fn func()) { m.link.peer.group.loop.net.Post(fn) }
 
 // Opened implements trunk.Receiver.
 func (m *membership) Opened() {

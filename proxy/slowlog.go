@@ -12,6 +12,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/command"
+	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -42,10 +43,9 @@ const (
 	shownBytesMax = 128
 )
 
-// isSlow reports whether a request that has taken some nanoseconds enters the slow log.
-func (b *branch) isSlow(took int64) bool {
-	limit := int64(b.layout.options.SlowerThan)
-	return limit >= 0 && took >= limit && b.layout.options.SlowlogMax > 0
+// Slow implements backend.Owner.
+func (b *branch) Slow(cl *order.Client, request []byte, k *link, took, queued int64) {
+	cl.Owner.(*session).logSlow(shownRequest(request), k, took, queued)
 }
 
 // secret reports whether the arguments of a command may have a password.
@@ -58,7 +58,7 @@ func (s *session) logSlow(args []string, k *link, took, queue int64) {
 	}
 	e := slowEntry{unixSeconds: time.Now().Unix(), args: args, client: s.remote(), name: s.name, took: time.Duration(took), queue: time.Duration(min(queue, took))}
 	if k != nil {
-		if e.server = k.peer.address(); k.state == ready {
+		if e.server = k.peer.address(); k.isReady() {
 			e.network = min(k.roundTrip(), e.took-e.queue)
 		}
 	}

@@ -74,7 +74,7 @@ func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
 			return reply, notRefused
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
-			return forClient(reply, tried.options), why
+			return forClient(reply, tried.settings), why
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 		return false
 	}
 	e.to, e.asking = nil, false
-	until := b.patientUntil(j.since)
+	until := b.group.patientUntil(j.since)
 	if why == unable {
 		p.fails(j.loop.now())
 		until = p.patientUntil(j.since)
@@ -147,32 +147,33 @@ func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []by
 	if k == nil {
 		return nil, problem, unable
 	}
-	if k.state == ready {
+	if k.isReady() {
 		return k, nil, notRefused
 	}
 	begun := j.loop.now()
-	k.jobs = append(k.jobs, j)
+	k.addWaiter(j)
 	until := p.patientUntil(begun)
 	if !j.branch.layout.options.follows() {
 		until = j.replyLimit()
 	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
-		until = j.branch.patientUntil(begun)
+		until = j.branch.group.patientUntil(begun)
 	}
-	j.await(until, func() bool { return k.state >= ready })
+	j.await(until, func() bool { return k.settled() })
 	j.delayed += j.loop.now() - begun
 	switch {
 	case j.gone:
 		problem, why = errGone, notRefused
-	case k.state == ready:
+	case k.isReady():
 		return k, nil, notRefused
 	case k.refusal != nil && (k.kind.login != nil || k.kind.db != 0):
 		problem, why = k.refusal, notRefused
-	case k.state == broken:
+	case k.isBroken():
 		problem, why = k.ending, unable
 	default:
 		problem, why = wire.Error(wire.NoConnection+p.server.title+": it does not answer"), unable
 	}
-	if k.jobs = without(k.jobs, j); own {
+	k.removeWaiter(j)
+	if own {
 		k.close()
 	}
 	return nil, problem, why
@@ -227,7 +228,7 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 		return q.Reply, notRefused
 	}
 	j.served = k
-	o := j.branch.layout.options
+	o := j.branch.layout.settings
 	if e.count == 1 && e.extra == 0 && !e.asking {
 		return q.Reply, e.refusalOf(q.Reply, o)
 	}
@@ -257,7 +258,7 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 }
 
 // refusalOf returns what the reply to an errand's last request means.
-func (e *errand) refusalOf(reply []byte, o *PoolOptions) refusal {
+func (e *errand) refusalOf(reply []byte, o *settings) refusal {
 	if e.message && isWithheld(reply) {
 		return notRefused
 	}
@@ -268,7 +269,7 @@ func (e *errand) refusalOf(reply []byte, o *PoolOptions) refusal {
 const errMoving = "-TRYAGAIN the keys are moving to another server, and the command was not executed\r\n"
 
 // forClient returns a refusal as the client gets it. Clients of the proxy know no redirections.
-func forClient(reply []byte, o *PoolOptions) []byte {
+func forClient(reply []byte, o *settings) []byte {
 	if why := refusalOf(reply, o); why == moved || why == asked {
 		return []byte(errMoving)
 	}

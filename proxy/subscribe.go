@@ -59,14 +59,24 @@ type topics struct {
 // channels are the subscriptions of an event loop's clients.
 type channels struct {
 	ears
+	branch    *branch
 	listeners map[topic]map[*session]struct{}
 	copies    dedup
 	limit     subscriberLimit
 	resync    timer.Timer
 }
 
+// subscriberState is what channels knows of one subscriber connection.
+type subscriberState struct {
+	has    map[topic]bool // the subscriptions of the connection
+	copies copyLog
+}
+
+func stateOf(e *ear) *subscriberState { return e.data.(*subscriberState) }
+
 func (c *channels) init(b *branch) {
-	c.ears.init(b, linkKind{proto: 2}, c)
+	c.branch = b
+	c.ears.init(&b.group, linkKind{proto: 2}, c)
 	c.listeners, c.resync.Fn = map[topic]map[*session]struct{}{}, c.tend
 	c.copies.init(c)
 	c.limit.init(b)
@@ -81,11 +91,11 @@ func (c *channels) belongs(t topic, e *ear) bool {
 // sync subscribes a link to a topic, or unsubscribes it, as it belongs.
 func (c *channels) sync(t topic, e *ear) {
 	switch belongs := c.belongs(t, e); {
-	case belongs && !e.has[t]:
-		e.has[t] = true
+	case belongs && !stateOf(e).has[t]:
+		stateOf(e).has[t] = true
 		e.send(wire.Words(t.kind.prefix()+"subscribe", t.name)...)
-	case !belongs && e.has[t]:
-		delete(e.has, t)
+	case !belongs && stateOf(e).has[t]:
+		delete(stateOf(e).has, t)
 		e.send(wire.Words(t.kind.prefix()+"unsubscribe", t.name)...)
 	}
 }
@@ -202,7 +212,7 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
 	complaint, _ := j.catchUp(c.earsFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
-	if complaint == nil || refusalOf(complaint, j.branch.layout.options) != notRefused {
+	if complaint == nil || refusalOf(complaint, j.branch.layout.settings) != notRefused {
 		return w.B
 	}
 	for _, t := range added {
@@ -237,7 +247,7 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 
 // begun implements hearer.
 func (c *channels) begun(e *ear) {
-	e.has = map[topic]bool{}
+	e.data = &subscriberState{has: map[topic]bool{}}
 	for t := range c.listeners {
 		c.sync(t, e)
 	}
@@ -250,7 +260,7 @@ func (c *channels) ended(e *ear) { c.copies.ended(e) }
 // heard implements hearer.
 func (c *channels) heard(e *ear, v *resp.Value) {
 	if v.IsError() {
-		if refusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.options) != notRefused {
+		if refusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.settings) != notRefused {
 			c.shardChannelsMoved(e)
 		}
 		return
@@ -262,7 +272,7 @@ func (c *channels) heard(e *ear, v *resp.Value) {
 	kind, isMessage := kindOf(word, "message")
 	event := bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@"))
 	switch {
-	case word == "sunsubscribe" && e.has[topic{shardTopic, string(channel)}]:
+	case word == "sunsubscribe" && stateOf(e).has[topic{shardTopic, string(channel)}]:
 		c.shardChannelsMoved(e)
 	case !isMessage, event && (isMark(channel) || isMark(text)):
 	case c.branch.layout.options.Kind != Cluster || event || kind == shardTopic:
@@ -274,7 +284,7 @@ func (c *channels) heard(e *ear, v *resp.Value) {
 
 // shardChannelsMoved subscribes to the shard channels of a link anew, a moment later: its node has refused one, or given one away.
 func (c *channels) shardChannelsMoved(e *ear) {
-	maps.DeleteFunc(e.has, func(t topic, _ bool) bool { return t.kind == shardTopic })
+	maps.DeleteFunc(stateOf(e).has, func(t topic, _ bool) bool { return t.kind == shardTopic })
 	c.branch.pool.hurry()
 	c.branch.loop.timers.Soon(&c.resync, pauseMax)
 }
@@ -360,7 +370,7 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 func (j *job) listSubscriptions(r *rule, args [][]byte) []byte {
 	b := j.branch
 	if b.hasChoice() {
-		live := slices.DeleteFunc(slices.Clone(b.all), func(p *peer) bool { return !j.responsive(p, j.kind, silenceLong) })
+		live := slices.DeleteFunc(slices.Clone(b.group.masters), func(p *peer) bool { return !j.responsive(p, j.kind, silenceLong) })
 		replies, why := j.askEach(live, newErrand(nil, true, args...))
 		if len(live) > 0 && !slices.Contains(why, unable) {
 			return r.merge(nil, replies, nil)

@@ -56,7 +56,7 @@ func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
 	if d.primary == nil {
 		d.primary = d.firstPrimary(e)
 	}
-	log := &e.copies
+	log := &stateOf(e).copies
 	if log.untracked && e != d.primary && !e.awakeFor(silenceShort) {
 		return
 	}
@@ -83,9 +83,9 @@ func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
 func (d *dedup) deliver(m loggedMessage) {
 	now := d.channels.branch.loop.net.Now
 	for _, e := range d.channels.all {
-		switch log := &e.copies; {
+		switch log := &stateOf(e).copies; {
 		case e == d.primary || log.untracked:
-		case e.link.state != ready:
+		case !e.link.isReady():
 			log.untracked = true
 		case !log.ahead.match(m.hash):
 			log.behind.add(loggedMessage{at: now, hash: m.hash})
@@ -97,7 +97,7 @@ func (d *dedup) deliver(m loggedMessage) {
 // firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
 func (d *dedup) firstPrimary(sender *ear) *ear {
 	for p, e := range d.channels.all {
-		if p.isOwnNode() && e.link.state == ready {
+		if d.channels.branch.isOwnNode(p) && e.link.isReady() {
 			return e
 		}
 	}
@@ -115,7 +115,7 @@ func (d *dedup) ended(e *ear) {
 func (d *dedup) furthestAhead() (best *ear) {
 	most := 0
 	for _, e := range d.channels.all {
-		if n := len(e.copies.ahead.entries); n > most {
+		if n := len(stateOf(e).copies.ahead.entries); n > most {
 			best, most = e, n
 		}
 	}
@@ -125,8 +125,8 @@ func (d *dedup) furthestAhead() (best *ear) {
 // promote makes a connection the primary. With nil, the sender of the next message is.
 func (d *dedup) promote(e *ear) {
 	d.primary = e
-	for e != nil && !e.copies.ahead.empty() {
-		d.deliver(e.copies.ahead.pop())
+	for e != nil && !stateOf(e).copies.ahead.empty() {
+		d.deliver(stateOf(e).copies.ahead.pop())
 	}
 }
 
@@ -141,7 +141,7 @@ func (d *dedup) compare() {
 	now := lp.now()
 	someAhead, someBehind := d.furthestAhead() != nil, false
 	for _, e := range d.channels.all {
-		log := &e.copies
+		log := &stateOf(e).copies
 		if e != d.primary && len(log.behind.entries) > behindMax && e.silentFor(silenceShort) {
 			*log = copyLog{untracked: true}
 		}
@@ -164,13 +164,13 @@ func (d *dedup) compare() {
 // caughtUp is called when a server has answered a PING that was sent at a time.
 func (d *dedup) caughtUp(e *ear, askedAt int64) {
 	if e.awakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
-		e.copies.behind.forgetBefore(askedAt - int64(silenceLong))
+		stateOf(e).copies.behind.forgetBefore(askedAt - int64(silenceLong))
 	}
 	if e != d.primary {
 		return
 	}
 	for _, other := range d.channels.all {
-		other.copies.ahead.forgetBefore(askedAt - int64(silenceShort))
+		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(silenceShort))
 	}
 }
 

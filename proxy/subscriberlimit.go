@@ -99,7 +99,7 @@ var limitRequest = resp.AppendCommandStrings(nil, "CONFIG", "GET", "client-outpu
 // ask asks all masters for the limit, since any of them may hang. The first answer counts.
 func (sl *subscriberLimit) ask() {
 	answered := false
-	for _, p := range sl.branch.all {
+	for _, p := range sl.branch.group.masters {
 		if sl.asking[p] {
 			continue
 		}

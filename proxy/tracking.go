@@ -39,7 +39,7 @@ type caches struct {
 const trackedMax = 1_000_000
 
 func (c *caches) init(b *branch) {
-	c.ears.init(b, linkKind{proto: 3}, c)
+	c.ears.init(&b.group, linkKind{proto: 3}, c)
 	c.clients, c.broadcast, c.readers = map[uint64]*session{}, map[*session]struct{}{}, map[string][]uint64{}
 }
 

@@ -102,7 +102,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return r.why
 	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
-	case r.txn == oneServer && len(s.branch.all) > 1:
+	case r.txn == oneServer && len(s.branch.group.masters) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
 	case !l.pins(r):
 		return ""
@@ -250,13 +250,13 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 // the link can be used. A link cannot be used if the client has become another user since WATCH.
 func (j *job) updateWatchLink() bool {
 	k, kind := j.watch.link, j.kind
-	if k == nil || k.state != ready || k.conn.Closing() {
+	if k == nil || !k.isReady() || k.socketClosing() {
 		return false
 	}
 	accepts := func(request ...string) bool {
 		q := j.send(k, newErrand(nil, true, wire.Words(request...)...))
 		j.awaitReply(k, q)
-		return !j.gone && !wire.IsError(q.Reply) && k.state == ready
+		return !j.gone && !wire.IsError(q.Reply) && k.isReady()
 	}
 	if kind.db != k.kind.db && accepts("SELECT", strconv.Itoa(int(kind.db))) {
 		k.kind.db = kind.db
@@ -267,7 +267,7 @@ func (j *job) updateWatchLink() bool {
 	if kind.use = private; kind != k.kind {
 		k.close()
 	}
-	return k.state == ready
+	return k.isReady()
 }
 
 // watchesElsewhere reports whether a key is on another server than the keys that the client watches.
@@ -343,7 +343,7 @@ func (s *session) unwatch() {
 	if s.watch = nil; w == nil || w.link == nil {
 		return
 	}
-	if k := w.link; k.state == ready && k.Idle() {
+	if k := w.link; k.isReady() && k.Idle() {
 		c := &cleanup{link: k}
 		c.Asker = c
 		k.send(unwatchRequest)
@@ -362,7 +362,7 @@ type cleanup struct {
 // Wake is called when the reply has come.
 func (c *cleanup) Wake() {
 	k := c.link
-	k.peer.branch.loop.net.Post(func() {
+	k.peer.group.loop.net.Post(func() {
 		if wire.IsError(c.Reply) {
 			k.close()
 		} else {

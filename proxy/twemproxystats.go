@@ -27,7 +27,7 @@ func (p *Proxy) Report() *stats.Report {
 	done := make(chan struct{})
 	for _, lp := range p.loops {
 		add := func() {
-			r.TotalConnections += lp.connections
+			r.TotalConnections += lp.connections + lp.backends.connectionsMade()
 			for i, pool := range pools {
 				r.Connections += pool.branches[lp.net.ID].report(&r.Pools[i], indexes[i])
 			}
@@ -41,7 +41,7 @@ func (p *Proxy) Report() *stats.Report {
 }
 
 // reportName returns the name of a server in a report. The replicas and successors of a master count with it.
-func (s *server) reportName() string { return cmp.Or(s.name, s.address) }
+func reportName(s *endpoint) string { return cmp.Or(s.name, s.address) }
 
 // report returns what all event loops share, and the index of each server in it by its name.
 func (pool *Pool) report() (r stats.Pool, index map[string]int) {
@@ -52,7 +52,7 @@ func (pool *Pool) report() (r stats.Pool, index map[string]int) {
 		if sh.master == nil {
 			continue
 		}
-		server := stats.Server{Name: sh.master.reportName()}
+		server := stats.Server{Name: reportName(&sh.master.endpoint)}
 		if !sh.master.ejectAt.IsZero() {
 			server.EjectedAtMicros = sh.master.ejectAt.UnixMicro()
 		}
@@ -69,9 +69,9 @@ func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64)
 	r.ClientConnections += b.counts.ClientConnections
 	r.ForwardErrors += b.counts.ForwardErrors
 	connections = b.counts.ClientConnections
-	for s, p := range b.peers {
+	for s, p := range b.group.backends {
 		to := &stats.Server{}
-		if i, ok := index[s.reportName()]; ok {
+		if i, ok := index[reportName(s)]; ok {
 			to = &r.Servers[i]
 		}
 		connections += p.addCounts(to)

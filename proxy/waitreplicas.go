@@ -56,7 +56,7 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	}
 	if peers == nil {
 		j.awaitMasters()
-		peers = b.all
+		peers = b.group.masters
 	}
 	var least []int64
 	for _, p := range peers {
@@ -106,7 +106,7 @@ func noAcknowledgements(r *rule) []byte {
 func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
 	k, problem, why := j.readyLink(p, j.kind, true)
 	if k == nil {
-		return nil, problem, why == unable && !p.away.rejects
+		return nil, problem, why == unable && !p.rejects()
 	}
 	defer k.giveBack()
 	if problem, failed := j.mark(k); problem != nil {
