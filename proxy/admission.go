@@ -7,6 +7,7 @@ import (
 	"kvorum/acl"
 	"kvorum/base/ascii"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
@@ -30,7 +31,7 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	if s.cache != nil {
 		s.cache.next(s, r)
 	}
-	if s.name != "" || s.kind.name != (linkName{}) {
+	if s.name != "" || s.kind.Name != (backend.ConnName{}) {
 		s.forwardName()
 	}
 	closes := s.layout.options.Clients.CloseOnBad
@@ -52,7 +53,7 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 		}
 	}
 	switch {
-	case s.topics != nil && s.kind.proto == 2 && !r.spec.WhileSubscribed:
+	case s.topics != nil && s.kind.Proto == 2 && !r.spec.WhileSubscribed:
 		s.refuse(r, "-ERR Can't execute '"+r.spec.FullName()+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	case s.txn != nil && !r.spec.AtOnce:
 		s.enqueue(r, args)

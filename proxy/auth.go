@@ -6,6 +6,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/client"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -54,10 +55,10 @@ func (s *session) become(name string) {
 
 // tryAnonymous lets a client in that has not logged in, if the servers let such a client in.
 func (j *job) tryAnonymous() {
-	l, problem := j.checkAtServer(credentials{})
+	l, problem := j.checkAtServer(backend.Credentials{})
 	switch {
 	case l != nil:
-		j.known, j.kind.login = true, l
+		j.known, j.kind.Login = true, l
 	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.gone: // no server has answered: the client may try again
 		j.Answer(problem)
 		j.End()
@@ -70,9 +71,9 @@ func (j *job) auth(_ *rule, args [][]byte) []byte {
 	if len(args) > 3 {
 		return wire.Line("-ERR syntax error")
 	}
-	who := credentials{password: string(args[len(args)-1])}
+	who := backend.Credentials{Password: string(args[len(args)-1])}
 	if len(args) == 3 {
-		who.user = string(args[1])
+		who.User = string(args[1])
 	}
 	if refusal := j.logIn(who); refusal != nil {
 		return refusal
@@ -81,18 +82,18 @@ func (j *job) auth(_ *rule, args [][]byte) []byte {
 }
 
 // logIn makes the client a user, or returns the error reply.
-func (j *job) logIn(who credentials) (refusal []byte) {
-	l, name := j.branch.layout, who.name()
+func (j *job) logIn(who backend.Credentials) (refusal []byte) {
+	l, name := j.branch.layout, who.Name()
 	o := &l.options.Clients
 	switch {
-	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.password)) == nil:
+	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.Password)) == nil:
 		return wire.Line("-WRONGPASS invalid username-password pair or user is disabled.")
 	case l.users != nil, o.ServerUsers:
 	case o.Password == "":
-		if who.user != acl.DefaultName { // some client libraries always log in as default, and a server without a password lets them
+		if who.User != acl.DefaultName { // some client libraries always log in as default, and a server without a password lets them
 			return wire.Line("-ERR Client sent AUTH, but no password is set")
 		}
-	case subtle.ConstantTimeCompare([]byte(who.password), []byte(o.Password)) != 1:
+	case subtle.ConstantTimeCompare([]byte(who.Password), []byte(o.Password)) != 1:
 		j.known = false
 		j.review()
 		return wire.Line("-ERR invalid password")
@@ -105,7 +106,7 @@ func (j *job) logIn(who credentials) (refusal []byte) {
 		if j.branch.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
 			return j.logIn(who)
 		}
-		j.kind.login = accepted
+		j.kind.Login = accepted
 	}
 	j.known, j.anonymous = true, false
 	j.become(name)
@@ -116,21 +117,21 @@ func (j *job) logIn(who credentials) (refusal []byte) {
 const loginsMax = 4096
 
 // checkAtServer asks a server whether it accepts credentials, and returns its error if it does not.
-func (j *job) checkAtServer(who credentials) (*login, []byte) {
+func (j *job) checkAtServer(who backend.Credentials) (*backend.Login, []byte) {
 	if host, atNode := j.conn.Data.(Host); atNode {
 		return j.checkAtNode(host, who)
 	}
 	b := j.branch
-	if l := b.logins[who]; l != nil && !b.layout.options.Clients.CheckEachLogin && j.loop.now()-l.checked < int64(checkedFor) {
+	if l := b.logins[who]; l != nil && !b.layout.options.Clients.CheckEachLogin && j.loop.now()-l.Checked < int64(checkedFor) {
 		return l, nil
 	}
 	var reply []byte
-	if who == (credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
+	if who == (backend.Credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
 		e := newErrand(j.anyLiveKey(), true, wire.Words("PING")...)
-		e.kind = &linkKind{login: nobodyLoggedIn, proto: 2}
+		e.kind = &backend.Kind{Login: nobodyLoggedIn, Proto: 2}
 		reply = j.runAlone(e)
 	} else {
-		reply = j.runAs(linkKind{proto: 2, use: passwords}, newErrand(j.anyLiveKey(), true, wire.Words(client.Login(who.user, who.password)...)...))
+		reply = j.runAs(backend.Kind{Proto: 2, Use: backend.PasswordChecks}, newErrand(j.anyLiveKey(), true, wire.Words(client.Login(who.User, who.Password)...)...))
 	}
 	if wire.IsError(reply) {
 		return nil, reply
@@ -139,36 +140,36 @@ func (j *job) checkAtServer(who credentials) (*login, []byte) {
 }
 
 // remember returns the login for credentials that a server has just accepted.
-func (b *branch) remember(who credentials) *login {
+func (b *branch) remember(who backend.Credentials) *backend.Login {
 	if b.logins[who] == nil {
 		if len(b.logins) == loginsMax {
 			clear(b.logins)
 		}
-		b.logins[who] = &login{credentials: who}
+		b.logins[who] = &backend.Login{Credentials: who}
 	}
-	b.logins[who].checked = b.loop.now()
+	b.logins[who].Checked = b.loop.now()
 	return b.logins[who]
 }
 
 // nobodyLoggedIn is the login of links that send no password.
-var nobodyLoggedIn = &login{}
+var nobodyLoggedIn = &backend.Login{}
 
 // runAs does what run does, on links of another kind than the client's.
-func (j *job) runAs(kind linkKind, e *errand) []byte {
+func (j *job) runAs(kind backend.Kind, e *errand) []byte {
 	e.kind = &kind
 	return j.run(e)
 }
 
 // askForRight returns an error reply if the servers would not let the client's user send a request, else nil.
 func (j *job) askForRight(r *rule, args [][]byte) []byte {
-	if j.kind.login == nil {
+	if j.kind.Login == nil {
 		return nil
 	}
 	if int(r.id) >= len(j.loop.proxy.rules) { // servers do not know PROXY, which tells as much as the slow log
 		args = wire.Words("SLOWLOG", "GET")
 	}
 	question := append(wire.Words("ACL", "DRYRUN", j.userName), args...)
-	switch reply := j.runAs(linkKind{proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
+	switch reply := j.runAs(backend.Kind{Proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
 	case reply[0] == '+':
 		return nil
 	case wire.IsError(reply):

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -25,14 +26,14 @@ import (
 const rejectionsEvery = 10 * time.Second
 
 // Rejected implements backend.Owner: it disconnects the clients that wait for a link whose server has rejected their credentials.
-func (b *branch) Rejected(k *link) {
-	rejected := k.kind.login
-	if b.logins[rejected.credentials] == rejected {
-		rejected.checked = -int64(checkedFor) // the next AUTH asks a server
+func (b *branch) Rejected(k *backend.Conn) {
+	rejected := k.Kind.Login
+	if b.logins[rejected.Credentials] == rejected {
+		rejected.Checked = -int64(checkedFor) // the next AUTH asks a server
 	}
 	closed := k.CloseClients()
-	for _, w := range k.allWaiters() {
-		if j := w.(*job); j.kind.login == rejected { // otherwise the job only tries the credentials
+	for _, w := range k.Waiters() {
+		if j := w.(*job); j.kind.Login == rejected { // otherwise the job only tries the credentials
 			j.conn.Close()
 			closed = true
 		}
@@ -40,7 +41,7 @@ func (b *branch) Rejected(k *link) {
 	if now := b.loop.now(); closed && (b.rejectedAt == 0 || now-b.rejectedAt >= int64(rejectionsEvery)) {
 		b.rejectedAt = now
 		b.loop.proxy.log.Warningf("Pool %s: disconnecting clients of user %q: server %s rejects their credentials (%s). Either the user or its "+
-			"password has changed, or the servers do not have the same users", b.pool.name, rejected.name(), k.peer.server.title, wire.ErrorText(k.refusal))
+			"password has changed, or the servers do not have the same users", b.pool.name, rejected.Name(), k.Backend.Server.Title, wire.ErrorText(k.Refusal))
 	}
 }
 
@@ -51,7 +52,7 @@ const (
 
 // needsRecheck reports whether the client gets messages for which no server checks its permissions.
 func (s *session) needsRecheck() bool {
-	return s.kind.login != nil && (s.topics != nil || s.cache != nil)
+	return s.kind.Login != nil && (s.topics != nil || s.cache != nil)
 }
 
 // revokedAtNode disconnects a subscriber of a node's proxy port whose user has lost one of its channels, and reports whether it did.
@@ -95,8 +96,8 @@ func (b *branch) recheckPermissions() {
 	})
 
 	// The server that has allowed the subscriptions is asked, unless it still owes answers: it may hang.
-	masters := append([]*peer{b.masterOf(b.anyKey())}, b.group.masters...)
-	at := slices.IndexFunc(masters, func(p *peer) bool { return b.rechecks[p] == 0 })
+	masters := append([]*backend.Backend{b.masterOf(b.anyKey())}, b.group.Masters...)
+	at := slices.IndexFunc(masters, func(p *backend.Backend) bool { return b.rechecks[p] == 0 })
 	if at < 0 {
 		return
 	}
@@ -106,7 +107,7 @@ func (b *branch) recheckPermissions() {
 }
 
 // recheckUser asks the server whether a user still exists, and may have some subscriptions.
-func (b *branch) recheckUser(p *peer, user string, subscriptions map[topic]struct{}) {
+func (b *branch) recheckUser(p *backend.Backend, user string, subscriptions map[topic]struct{}) {
 	b.dryRun(p, user, []string{"PING"}, func(reply []byte) {
 		if bytes.HasPrefix(reply, []byte("-ERR User '")) && bytes.HasSuffix(reply, []byte("' not found\r\n")) {
 			b.disconnectUser(user, func(*session) bool { return true })
@@ -125,7 +126,7 @@ func (b *branch) recheckUser(p *peer, user string, subscriptions map[topic]struc
 
 // recheckTopics asks the server whether a user may subscribe to some channels or patterns. If not, it asks for each of them, and then
 // disconnects the user's subscribers of those that are denied.
-func (b *branch) recheckTopics(p *peer, user string, kind topicKind, names []string) {
+func (b *branch) recheckTopics(p *backend.Backend, user string, kind topicKind, names []string) {
 	command := kind.prefix() + "subscribe"
 	b.dryRun(p, user, append([]string{command}, names...), func(reply []byte) {
 		if !deniesChannel(reply) {
@@ -152,10 +153,10 @@ func (b *branch) recheckTopics(p *peer, user string, kind topicKind, names []str
 func deniesChannel(reply []byte) bool { return bytes.HasSuffix(reply, []byte("' channel\r\n")) }
 
 // dryRun asks the server by ACL DRYRUN whether a user may send a request. done gets the reply, or a nil one if the server has not answered.
-func (b *branch) dryRun(p *peer, user string, request []string, done func(reply []byte)) {
+func (b *branch) dryRun(p *backend.Backend, user string, request []string, done func(reply []byte)) {
 	b.rechecks[p]++
 	question := resp.AppendCommandStrings(nil, append([]string{"ACL", "DRYRUN", user}, request...)...)
-	p.query(linkKind{proto: 2}, question, 1, func(reply []byte) {
+	p.Query(backend.Kind{Proto: 2}, question, 1, func(reply []byte) {
 		b.rechecks[p]--
 		if b.rechecks[p] == 0 {
 			delete(b.rechecks, p)
@@ -167,7 +168,7 @@ func (b *branch) dryRun(p *peer, user string, request []string, done func(reply 
 // disconnectUser disconnects those clients of a user of the servers for which a condition holds.
 func (b *branch) disconnectUser(user string, affected func(s *session) bool) {
 	b.eachClient(func(s *session) {
-		if s.kind.login != nil && s.userName == user && affected(s) {
+		if s.kind.Login != nil && s.userName == user && affected(s) {
 			s.conn.Close()
 		}
 	})

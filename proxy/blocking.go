@@ -9,6 +9,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -25,8 +26,8 @@ type waiter struct {
 	dismissed bool // with asError: the proxy or the pool is about to end, and the client does not get the error
 	moved     bool // another server has got the key, so the wait was ended at the former one
 
-	lostAt *peer // the server at which the request has last lost a reply while this server was the master
-	pauses int   // how often the client has paused because a server was unavailable
+	lostAt *backend.Backend // the server at which the request has last lost a reply while this server was the master
+	pauses int              // how often the client has paused because a server was unavailable
 
 	rung  bool   // one of the keys may have changed
 	group string // group of the command: only clients of one group can take each other's elements
@@ -197,14 +198,14 @@ func (j *job) beginWait(w *waiter) {
 // waitAtServer serves a request that may wait at the server of a key. It returns nil if the client is disconnected instead.
 func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *timeout) []byte {
 	e, shortened := newErrand(key, r.reads, args...), false
-	e.own = func(k *link) *order.Question {
+	e.own = func(k *backend.Conn) *order.Question {
 		if j.waiter != nil && t.until != never { // the client has waited already
 			args[t.at], shortened = t.rest(j.loop.now()), true
 			e.request = resp.AppendCommand(nil, args...)
 		}
 		q := j.send(k, e)
 		j.awaitWaiting(k, q, w, t, e.key)
-		if k.giveBack(); j.waiter != nil {
+		if k.Release(); j.waiter != nil {
 			j.since = j.loop.now() // the time for a failover begins when the wait has ended
 		}
 		return q
@@ -237,13 +238,13 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 
 // hasLost reports whether a reload or an ejection has given a key of a server to another one, while both stay in the pool. The nodes of a
 // cluster tell waiting clients of a move by themselves.
-func (b *branch) hasLost(p *peer, key []byte) bool {
+func (b *branch) hasLost(p *backend.Backend, key []byte) bool {
 	o, master := b.layout.options, b.masterOf(key)
-	return p.inLayout && o.Kind != Cluster && o.Place.Distribution != "random" && master.server != nil && master != p
+	return p.InLayout && o.Kind != Cluster && o.Place.Distribution != "random" && master.Server != nil && master != p
 }
 
 // awaitWaiting waits for the reply to a request that may wait at its server. key is the key that it waits for, or nil.
-func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, key []byte) {
+func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *timeout, key []byte) {
 	done := func() bool { return q.Done }
 	if j.await(j.loop.now()+int64(hangUpAfter), done) || j.gone {
 		return
@@ -263,29 +264,29 @@ func (j *job) awaitWaiting(k *link, q *order.Question, w *waiter, t *timeout, ke
 	}
 	j.branch.paused[j] = struct{}{}
 	ends := j.await(late, func() bool {
-		w.moved = key != nil && !q.Done && j.branch.hasLost(k.peer, key)
+		w.moved = key != nil && !q.Done && j.branch.hasLost(k.Backend, key)
 		return q.Done || w.unblocked || w.moved
 	})
 	if delete(j.branch.paused, j); ends {
 		j.unblockAtServer(k, q, w.asError)
 	}
 	if !q.Done && !j.gone {
-		k.fail("no reply after the timeout of the command")
+		k.Abort("no reply after the timeout of the command")
 		j.await(never, done)
 	}
 }
 
 // unblockAtServer ends the wait of a request, and waits for its reply. Only the server knows whether it has just given the client an element.
-func (j *job) unblockAtServer(k *link, q *order.Question, asError bool) {
+func (j *job) unblockAtServer(k *backend.Conn, q *order.Question, asError bool) {
 	how := "TIMEOUT"
 	if asError {
 		how = "ERROR"
 	}
-	e := newErrand(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.id), how)...)
-	e.kind = &linkKind{proto: 2}
+	e := newErrand(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.ClientID), how)...)
+	e.kind = &backend.Kind{Proto: 2}
 	for limit := j.replyLimit(); !q.Done && !j.gone && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
-		if reply, _ := j.attempt(e, k.peer); wire.IsError(reply) {
-			k.fail("CLIENT UNBLOCK has failed: " + string(wire.ErrorText(reply)))
+		if reply, _ := j.attempt(e, k.Backend); wire.IsError(reply) {
+			k.Abort("CLIENT UNBLOCK has failed: " + string(wire.ErrorText(reply)))
 		}
 		j.await(j.loop.now()+int64(pauseMax), func() bool { return q.Done })
 	}

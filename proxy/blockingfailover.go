@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/backend"
 )
 
 // One server ends a blocking command with an element, with null, or by closing the connection. Workers cope with these three, and many
@@ -45,10 +46,10 @@ func (j *job) runIfAvailable(e *errand, t *timeout) []byte {
 	}
 	e.impatient = true
 	reply, why := j.runOrGiveUp(e)
-	if why == notRefused {
+	if why == backend.NotRefused {
 		return reply
 	}
-	if !j.branch.masterOf(e.key).rejects() {
+	if !j.branch.masterOf(e.key).Rejects() {
 		return nil
 	}
 	e.impatient = false // a wrong password does not pass with time, and the client has to learn of it
@@ -79,18 +80,18 @@ func (j *job) awaitServer(key []byte, w *waiter, t *timeout) bool {
 		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(j.branch.layout.options, p) {
 			return false
 		}
-		if j.responsive(p, j.kind, silenceShort) && !w.unblocked {
+		if j.responsive(p, j.kind, backend.SilenceShort) && !w.unblocked {
 			return true
 		}
 	}
 }
 
 // waitLimit returns until when a blocking command waits for a server that is unavailable.
-func (t *timeout) waitLimit(o *PoolOptions, p *peer) int64 {
+func (t *timeout) waitLimit(o *PoolOptions, p *backend.Backend) int64 {
 	if t.until == never || !o.follows() {
 		return t.until
 	}
-	return max(t.until, p.patientUntil(t.until)+o.failoverWait())
+	return max(t.until, p.PatientUntil(t.until)+o.failoverWait())
 }
 
 // abandonWait ends a blocking command that no server has answered. It returns nil if the client is disconnected.
@@ -146,15 +147,15 @@ func (j *job) mayResume(r *rule, args [][]byte, lost *errand, w *waiter, t *time
 }
 
 // acceptsConnection reports whether a server completes the greeting of a new link. The links that exist may have ended unnoticed.
-func (j *job) acceptsConnection(p *peer) bool {
-	k, _ := p.connect(linkKind{proto: 2, use: private})
+func (j *job) acceptsConnection(p *backend.Backend) bool {
+	k, _ := p.Connect(backend.Kind{Proto: 2, Use: backend.Private})
 	if k == nil {
 		return false
 	}
-	defer k.close()
-	k.jobs = append(k.jobs, j)
-	j.await(j.branch.group.patientUntil(j.loop.now()), func() bool { return k.settled() })
-	return k.isReady()
+	defer k.Close()
+	k.AddWaiter(j)
+	j.await(j.branch.group.PatientUntil(j.loop.now()), func() bool { return k.Settled() })
+	return k.Ready()
 }
 
 // disconnect ends the client's connection instead of a reply.

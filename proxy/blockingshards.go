@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -67,7 +68,7 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		}
 	}
 	var reply []byte
-	var unavailable *peer
+	var unavailable *backend.Backend
 	takes := func(first bool) bool {
 		reply, unavailable = j.take(r, sources, t, first)
 		return reply != nil || j.final && t.blocks()
@@ -85,7 +86,7 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		return j.emptyReply(w)
 	}
 
-	bell := j.branch.bellOf(j.kind.db)
+	bell := j.branch.bellOf(j.kind.DB)
 	j.beginWait(w)
 	bell.join(j, sources)
 	defer bell.leave(j, sources)
@@ -151,7 +152,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 
 // take looks at each source once, and returns the reply for the client; nil if no source has anything. unavailable is a master whose
 // source it had to leave out. first says that the client has not waited yet: later a key of another type is no error.
-func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []byte, unavailable *peer) {
+func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []byte, unavailable *backend.Backend) {
 	var streams [][]byte
 	j.since = j.loop.now()
 	for _, s := range sources {
@@ -186,7 +187,7 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 		return nil, unavailable
 	}
 	w := j.writer()
-	if j.kind.proto == 3 {
+	if j.kind.Proto == 3 {
 		w.Map(len(streams))
 	} else {
 		w.Array(len(streams))
@@ -216,7 +217,7 @@ func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 
 // bell wakes the clients of one database that wait for keys of several places.
 type bell struct {
-	ears
+	backend.Subscribers
 	waiting map[string][]*job // by key, the oldest first
 	usedAt  int64
 }
@@ -225,7 +226,7 @@ type bell struct {
 func (b *branch) bellOf(db int32) *bell {
 	if b.bells[db] == nil {
 		bl := &bell{waiting: map[string][]*job{}}
-		bl.ears.init(&b.group, linkKind{proto: 3, db: db}, bl)
+		bl.Subscribers.Init(&b.group, backend.Kind{Proto: 3, DB: db}, bl)
 		b.bells[db] = bl
 	}
 	return b.bells[db]
@@ -233,7 +234,7 @@ func (b *branch) bellOf(db int32) *bell {
 
 // join adds a client to those that wait for some keys.
 func (bl *bell) join(j *job, sources []source) {
-	bl.want(true)
+	bl.Want(true)
 	for _, s := range sources {
 		bl.waiting[string(s.key)] = append(bl.waiting[string(s.key)], j)
 	}
@@ -244,7 +245,8 @@ func (bl *bell) leave(j *job, sources []source) {
 	bl.usedAt = j.loop.now()
 	for _, s := range sources {
 		key := string(s.key)
-		if bl.waiting[key] = without(bl.waiting[key], j); len(bl.waiting[key]) == 0 {
+		bl.waiting[key] = slices.DeleteFunc(bl.waiting[key], func(other *job) bool { return other == j })
+		if len(bl.waiting[key]) == 0 {
 			delete(bl.waiting, key)
 		}
 	}
@@ -255,24 +257,24 @@ func (bl *bell) leave(j *job, sources []source) {
 
 // closeIfUnused closes the links of a bell that nobody has used for long, and reports whether it did.
 func (bl *bell) closeIfUnused(now int64) bool {
-	unused := len(bl.waiting) == 0 && now-bl.usedAt > int64(unusedMax)
+	unused := len(bl.waiting) == 0 && now-bl.usedAt > int64(backend.UnusedMax)
 	if unused {
-		bl.want(false)
+		bl.Want(false)
 	}
 	return unused
 }
 
 // arm asks the servers to tell of the next change of each key, and reports whether all of them will.
 func (bl *bell) arm(j *job, sources []source) bool {
-	var asked []*ear
+	var asked []*backend.Subscriber
 	sure := true
 	for _, s := range sources {
-		e := bl.all[j.branch.masterOf(s.key)]
-		if e == nil || e.deaf {
+		e := bl.ByBackend[j.branch.masterOf(s.key)]
+		if e == nil || e.Refused {
 			sure = false
 			continue
 		}
-		if e.send([]byte("TYPE"), s.key); !slices.Contains(asked, e) {
+		if e.Send([]byte("TYPE"), s.key); !slices.Contains(asked, e) {
 			asked = append(asked, e)
 		}
 	}
@@ -302,18 +304,18 @@ func (bl *bell) ringAll() {
 	}
 }
 
-// begun implements hearer.
-func (bl *bell) begun(e *ear) {
-	e.send(wire.Words("CLIENT", "TRACKING", "ON")...)
-	e.ping(func(complaint []byte, heard bool) {
-		if e.deaf = complaint != nil; heard {
+// Opened implements backend.Listener.
+func (bl *bell) Opened(e *backend.Subscriber) {
+	e.Send(wire.Words("CLIENT", "TRACKING", "ON")...)
+	e.Ping(func(complaint []byte, heard bool) {
+		if e.Refused = complaint != nil; heard {
 			bl.ringAll()
 		}
 	})
 }
 
-// heard implements hearer.
-func (bl *bell) heard(_ *ear, v *resp.Value) {
+// Received implements backend.Listener.
+func (bl *bell) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		bl.ringAll()
@@ -323,5 +325,5 @@ func (bl *bell) heard(_ *ear, v *resp.Value) {
 	}
 }
 
-// ended implements hearer.
-func (bl *bell) ended(*ear) {}
+// Closed implements backend.Listener.
+func (bl *bell) Closed(*backend.Subscriber) {}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -17,9 +18,9 @@ import (
 // awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
 func (j *job) awaitMasters() {
 	b := j.branch
-	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.masters, b.group.nobody)) && !j.gone; try++ {
-		b.group.nobody.fails(j.loop.now())
-		until := b.group.nobody.patientUntil(j.since)
+	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.Masters, b.group.Nobody)) && !j.gone; try++ {
+		b.group.Nobody.NoteFailure(j.loop.now())
+		until := b.group.Nobody.PatientUntil(j.since)
 		if j.loop.now() >= until {
 			return
 		}
@@ -35,22 +36,22 @@ func (j *job) awaitRelease() {
 }
 
 // askMasters does what askEach does for all masters. They are asked once more if one has not answered because the keys have moved meanwhile.
-func (j *job) askMasters(e *errand) (replies [][]byte, why []refusal) {
+func (j *job) askMasters(e *errand) (replies [][]byte, why []backend.Refusal) {
 	for {
 		j.awaitMasters()
 		tried := j.branch.layout
-		if replies, why = j.askEach(j.branch.group.masters, e); !slices.Contains(why, unable) || !j.overtaken(tried) {
+		if replies, why = j.askEach(j.branch.group.Masters, e); !slices.Contains(why, backend.Unable) || !j.overtaken(tried) {
 			return replies, why
 		}
 	}
 }
 
 // askEach sends a request to some servers at the same time, and returns for each the reply, and why it has not executed the request.
-func (j *job) askEach(peers []*peer, e *errand) (replies [][]byte, why []refusal) {
-	replies, why = make([][]byte, len(peers)), make([]refusal, len(peers))
-	links, questions := make([]*link, len(peers)), make([]*order.Question, len(peers))
+func (j *job) askEach(peers []*backend.Backend, e *errand) (replies [][]byte, why []backend.Refusal) {
+	replies, why = make([][]byte, len(peers)), make([]backend.Refusal, len(peers))
+	links, questions := make([]*backend.Conn, len(peers)), make([]*order.Question, len(peers))
 	for _, p := range peers {
-		p.link(j.kind) // missing links are made side by side
+		p.Conn(j.kind) // missing links are made side by side
 	}
 	for i, p := range peers {
 		if links[i], replies[i], why[i] = j.readyLink(p, j.kind, false); links[i] != nil {
@@ -74,21 +75,21 @@ func (j *job) askAll(reads bool, args [][]byte) [][]byte {
 // askAllFor does what askAll does for an errand.
 func (j *job) askAllFor(e *errand) [][]byte {
 	b := j.branch
-	answers := map[*peer][]byte{}
+	answers := map[*backend.Backend][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
-		tried, masters := b.layout, b.group.masters
-		open := slices.DeleteFunc(slices.Clone(masters), func(p *peer) bool { return answers[p] != nil })
+		tried, masters := b.layout, b.group.Masters
+		open := slices.DeleteFunc(slices.Clone(masters), func(p *backend.Backend) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)
 		var failure []byte
 		until := int64(never)
 		for i, p := range open {
-			if why[i] != unable {
+			if why[i] != backend.Unable {
 				answers[p] = replies[i]
 				continue
 			}
-			p.fails(j.loop.now())
-			failure, until = replies[i], min(until, p.patientUntil(j.since))
+			p.NoteFailure(j.loop.now())
+			failure, until = replies[i], min(until, p.PatientUntil(j.since))
 		}
 		if failure == nil {
 			var all [][]byte

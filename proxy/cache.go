@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -77,7 +78,7 @@ type cachedReply struct {
 	askedAt int64
 	until   int64 // the reply is void from this time on
 
-	link    *link          // not nil while the server owes the reply
+	link    *backend.Conn  // not nil while the server owes the reply
 	keyTTL  order.Question // PTTL
 	waiters []*session
 	failure []byte // error for the waiters if the link has ended and the pool does not send requests again
@@ -100,14 +101,14 @@ func (c *replyCache) use(b *branch) {
 		return
 	}
 	if o != c.options { // the prefixes may be others, and writes that are under way may not have been noted
-		c.want(false)
+		c.Want(false)
 		b.eachClient(func(s *session) {
 			if !s.Idle() || s.job != nil {
 				s.distrustCache()
 			}
 		})
 	}
-	if c.options = o; o != nil && !b.group.ended {
+	if c.options = o; o != nil && !b.group.Ended {
 		c.bytesMax = o.Bytes / int64(len(b.loop.proxy.loops))
 		c.listen()
 	}
@@ -116,7 +117,7 @@ func (c *replyCache) use(b *branch) {
 // end closes the links of the cache and frees its memory.
 func (c *replyCache) end() {
 	if c.versions != nil {
-		c.want(false)
+		c.Want(false)
 		c.dropAll()
 	}
 }
@@ -128,7 +129,7 @@ func (c *replyCache) init(b *branch) {
 		c.cacheable[p.commands.Lookup([]byte(name)).ID] = true
 	}
 	c.branch = b
-	c.ears.init(&b.group, linkKind{proto: 3}, c)
+	c.Subscribers.Init(&b.group, backend.Kind{Proto: 3}, c)
 	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
 }
 
@@ -210,9 +211,9 @@ func (s *session) takeAwaited(now int64) verdict {
 
 // idOf returns all that the reply to a request depends on beside the data. The result is valid until the next call.
 func (c *replyCache) idOf(s *session, r *rule, args [][]byte) []byte {
-	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(s.kind.db)<<32|uint64(r.id)<<8|uint64(s.kind.proto))
+	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(s.kind.DB)<<32|uint64(r.id)<<8|uint64(s.kind.Proto))
 	user := ""
-	if s.kind.login != nil {
+	if s.kind.Login != nil {
 		user = s.userName
 	}
 	id = append(binary.AppendUvarint(id, uint64(len(user))), user...)
@@ -253,7 +254,7 @@ func (s *session) fetch(e *cachedReply, r *rule, word int32, in []byte, from, to
 		return admitted
 	}
 	life := c.options.TTL
-	if s.kind.login != nil { // servers do not tell when a user loses a right
+	if s.kind.Login != nil { // servers do not tell when a user loses a right
 		life = min(life, checkedFor)
 	}
 	e.link, e.until, e.serial, e.Receiver, e.keyTTL.Asker = k, e.askedAt+int64(life), c.serial, e, e
@@ -270,10 +271,10 @@ func (s *session) fetch(e *cachedReply, r *rule, word int32, in []byte, from, to
 	askTTL := resp.AppendCommand(nil, []byte("PTTL"), args[1]) // goes first: behind the read it could find the key gone
 	lp.flush(in)
 	k.Ask(&e.keyTTL, 1, len(askTTL), lp.net.Now)
-	k.send(askTTL)
+	k.Send(askTTL)
 	k.ExpectCopied(&s.Client, &request, &e.Copy)
-	k.send(request.Bytes)
-	k.count(2, len(askTTL)+len(request.Bytes))
+	k.Send(request.Bytes)
+	k.Count(2, len(askTTL)+len(request.Bytes))
 	return dealtWith
 }
 
@@ -287,9 +288,9 @@ func (e *cachedReply) Copied() {
 	ms, isNumber := num.ParseInt64(bytes.TrimSpace(bytes.TrimPrefix(e.keyTTL.Reply, []byte(":"))))
 	const noKey = -2
 	switch {
-	case k.isBroken():
+	case k.Broken():
 		if e.Reply = nil; !o.follows() {
-			e.failure = k.ending
+			e.failure = k.Ending
 		}
 		c.drop(e)
 	case e.Reply == nil || wire.IsError(e.Reply) || !isNumber:

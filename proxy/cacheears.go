@@ -3,6 +3,7 @@ package proxy
 import (
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -13,7 +14,7 @@ import (
 
 // cacheEars are the links on which the cache of replies hears of changes.
 type cacheEars struct {
-	ears
+	backend.Subscribers
 	branch   *branch
 	leases   map[string]*lease // by the address of the master, one for each link
 	shortest lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
@@ -37,25 +38,25 @@ const (
 
 // listen makes the links that are missing, and closes those of former masters.
 func (c *replyCache) listen() {
-	c.wanted = true
-	c.tend()
+	c.Wanted = true
+	c.Maintain()
 	c.findShortest()
 	c.branch.loop.timers.Soon(&c.pulse, pulseEvery)
 }
 
 // leaseOf returns the lease for the replies of a master; nil if there is no link to the master.
-func (c *replyCache) leaseOf(p *peer) *lease {
+func (c *replyCache) leaseOf(p *backend.Backend) *lease {
 	if c.branch.layout.options.Kind == Cluster {
 		return &c.shortest
 	}
-	return c.leases[p.address()]
+	return c.leases[p.Address()]
 }
 
 // findShortest sets shortest after a lease or the masters have changed.
 func (c *replyCache) findShortest() {
 	c.shortest.until = never
-	for _, p := range c.branch.group.masters {
-		if l := c.leases[p.address()]; l != nil {
+	for _, p := range c.branch.group.Masters {
+		if l := c.leases[p.Address()]; l != nil {
 			c.shortest.until = min(c.shortest.until, l.until)
 		} else {
 			c.shortest.until = 0
@@ -66,8 +67,8 @@ func (c *replyCache) findShortest() {
 // unheard returns the number of masters without a lease.
 func (c *replyCache) unheard() (count int64) {
 	now := c.branch.loop.now()
-	for _, p := range c.branch.group.masters {
-		if l := c.leases[p.address()]; l == nil || now >= l.until {
+	for _, p := range c.branch.group.Masters {
+		if l := c.leases[p.Address()]; l == nil || now >= l.until {
 			count++
 		}
 	}
@@ -76,21 +77,21 @@ func (c *replyCache) unheard() (count int64) {
 
 // beat renews the leases, and frees the memory of old replies.
 func (c *replyCache) beat() {
-	if !c.wanted {
+	if !c.Wanted {
 		return
 	}
 	lp := c.branch.loop
 	now := lp.now()
-	for _, e := range c.list() {
-		switch waited := time.Duration(now - c.leases[e.link.peer.address()].askedAt); {
-		case len(e.pings) > 0:
-			if e.link.isReady() && waited > silenceMax {
-				e.link.fail("it does not answer PING")
+	for _, e := range c.List() {
+		switch waited := time.Duration(now - c.leases[e.Conn.Backend.Address()].askedAt); {
+		case e.Pinging():
+			if e.Conn.Ready() && waited > silenceMax {
+				e.Conn.Abort("it does not answer PING")
 			}
-		case !e.deaf:
+		case !e.Refused:
 			c.renew(e)
 		case waited > deafRetry:
-			e.link.close()
+			e.Conn.Close()
 		}
 	}
 	c.dropExpired(now)
@@ -98,12 +99,12 @@ func (c *replyCache) beat() {
 }
 
 // renew sends PING. A server sends its answer behind the invalidations for all changes before.
-func (c *replyCache) renew(e *ear) {
-	l := c.leases[e.link.peer.address()]
+func (c *replyCache) renew(e *backend.Subscriber) {
+	l := c.leases[e.Conn.Backend.Address()]
 	l.askedAt = c.branch.loop.now()
-	e.ping(func(complaint []byte, heard bool) {
-		if e.deaf = complaint != nil; e.deaf {
-			c.warn(e.link.peer, complaint)
+	e.Ping(func(complaint []byte, heard bool) {
+		if e.Refused = complaint != nil; e.Refused {
+			c.warn(e.Conn.Backend, complaint)
 		} else if heard {
 			l.until = l.askedAt + int64(leaseTime)
 			c.findShortest()
@@ -112,29 +113,29 @@ func (c *replyCache) renew(e *ear) {
 }
 
 // warn writes to the log now and then that a server does not tell of changes. The first event loop speaks for all.
-func (c *replyCache) warn(p *peer, complaint []byte) {
+func (c *replyCache) warn(p *backend.Backend, complaint []byte) {
 	lp := c.branch.loop
 	if now := lp.now(); lp.net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
 		c.warnedAt = now
 		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
-			c.branch.pool.name, p.server.title, wire.ErrorText(complaint))
+			c.branch.pool.name, p.Server.Title, wire.ErrorText(complaint))
 	}
 }
 
-// begun implements hearer.
-func (c *replyCache) begun(e *ear) {
+// Opened implements backend.Listener.
+func (c *replyCache) Opened(e *backend.Subscriber) {
 	track := wire.Words("CLIENT", "TRACKING", "ON", "BCAST")
 	for _, prefix := range c.options.shortestPrefixes() {
 		track = append(track, wire.Words("PREFIX", prefix)...)
 	}
-	e.send(wire.Words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
-	e.send(track...)
-	c.leases[e.link.peer.address()] = &lease{}
+	e.Send(wire.Words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
+	e.Send(track...)
+	c.leases[e.Conn.Backend.Address()] = &lease{}
 	c.renew(e)
 }
 
-// heard implements hearer.
-func (c *replyCache) heard(_ *ear, v *resp.Value) {
+// Received implements backend.Listener.
+func (c *replyCache) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.dropAll()
@@ -144,9 +145,9 @@ func (c *replyCache) heard(_ *ear, v *resp.Value) {
 	}
 }
 
-// ended implements hearer.
-func (c *replyCache) ended(e *ear) {
-	address := e.link.peer.address()
+// Closed implements backend.Listener.
+func (c *replyCache) Closed(e *backend.Subscriber) {
+	address := e.Conn.Backend.Address()
 	if c.leases[address].until != 0 {
 		c.dropAll()
 	}

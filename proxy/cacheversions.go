@@ -187,5 +187,5 @@ func (s *session) isBlind() bool {
 // masters tell of changes.
 func (s *session) readsFromMaster(place int) bool {
 	b := s.branch
-	return s.cacheClient != nil && s.cacheClient.fromMaster && b.replyCache.options != nil && b.masterAt(place) != b.group.nobody
+	return s.cacheClient != nil && s.cacheClient.fromMaster && b.replyCache.options != nil && b.masterAt(place) != b.group.Nobody
 }

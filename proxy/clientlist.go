@@ -39,7 +39,7 @@ func (s *session) flags() string {
 		letter byte
 	}{
 		{s.topics != nil, 'P'}, {s.txn != nil, 'x'}, {s.waits(), 'b'}, {s.cache != nil, 't'}, {s.cache != nil && s.cache.mode.Bcast, 'B'},
-		{s.conn.Unix(), 'U'}, {s.noEvict, 'e'}, {s.kind.noTouch, 'T'},
+		{s.conn.Unix(), 'U'}, {s.noEvict, 'e'}, {s.kind.NoTouch, 'T'},
 	} {
 		if f.on {
 			letters = append(letters, f.letter)
@@ -71,8 +71,8 @@ func (s *session) line() string {
 		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s "+
 		"tot-net-in=%d tot-net-out=%d tot-cmds=%d\n",
 		s.id, s.remote(), s.conn.LocalAddr(), s.conn.FD(), s.name, (now-s.created)/int64(time.Second), (now-s.seen)/int64(time.Second),
-		s.flags(), s.kind.db, subscribed[channelTopic], subscribed[patternTopic], subscribed[shardTopic], queued,
-		in, out, in+out, last, s.userName, s.redirect(), s.kind.proto, s.lib, s.version, received, sent, s.requests)
+		s.flags(), s.kind.DB, subscribed[channelTopic], subscribed[patternTopic], subscribed[shardTopic], queued,
+		in, out, in+out, last, s.userName, s.redirect(), s.kind.Proto, s.lib, s.version, received, sent, s.requests)
 }
 
 func clientInfo(s *session, _ [][]byte) []byte {

@@ -1,16 +1,20 @@
 package proxy
 
-import "unique"
+import (
+	"unique"
 
-// With ClientOptions.ForwardNames, servers see the names of clients in their slow log and in CLIENT LIST: the name is a part of linkKind,
+	"kvorum/proxy/backend"
+)
+
+// With ClientOptions.ForwardNames, servers see the names of clients in their slow log and in CLIENT LIST: the name is a part of backend.Kind,
 // so only clients with the same name share a link.
 
 // forwardName lets the client's next request take a link with the client's name. The name changes only while no request of the client is
 // on a link, because requests keep their order on one link only, and not between WATCH and EXEC.
 func (s *session) forwardName() {
 	have, want := "", ""
-	if s.kind.name != (linkName{}) {
-		have = s.kind.name.Value()
+	if s.kind.Name != (backend.ConnName{}) {
+		have = s.kind.Name.Value()
 	}
 	if s.layout.options.Clients.ForwardNames {
 		want = s.name
@@ -18,8 +22,8 @@ func (s *session) forwardName() {
 	if have == want || s.Owed() || s.watch != nil {
 		return
 	}
-	if s.kind.name = (linkName{}); want != "" {
-		s.kind.name = unique.Make(want)
+	if s.kind.Name = (backend.ConnName{}); want != "" {
+		s.kind.Name = unique.Make(want)
 	}
 	s.review()
 }

@@ -11,6 +11,7 @@ import (
 	"kvorum/base/hist"
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -40,7 +41,7 @@ func codisSelect(s *session, args [][]byte) []byte {
 	case n < 0 || n >= count:
 		return wire.Line(fmt.Sprintf("-ERR invalid DB index, only accept DB [0,%d)", count))
 	}
-	s.kind.db = int32(n)
+	s.kind.DB = int32(n)
 	return okReply
 }
 
@@ -54,8 +55,8 @@ func (j *job) codisInfo(r *rule, args [][]byte) []byte {
 	case len(args) == 1:
 		return errCodisArity("SLOTSINFO")
 	}
-	for s, p := range j.branch.group.backends {
-		if p.inLayout && s.address == string(args[1]) {
+	for s, p := range j.branch.group.Backends {
+		if p.InLayout && s.Address == string(args[1]) {
 			reply, _ := j.attempt(newErrand(nil, true, slices.Delete(slices.Clone(args), 1, 2)...), p)
 			return reply
 		}
@@ -139,7 +140,7 @@ func (s *session) admitToCodis(o *CodisOptions) {
 		s.say("-ERR router is not online")
 		s.End()
 	case o.IdleMax > 0:
-		b.loop.timers.Soon(&b.idleSweep, min(o.IdleMax/4, sweepEvery))
+		b.loop.timers.Soon(&b.idleSweep, min(o.IdleMax/4, backend.SweepEvery))
 	}
 }
 
@@ -155,7 +156,7 @@ func (b *branch) closeIdle() {
 		}
 	})
 	if b.counts.ClientConnections > 0 {
-		b.loop.timers.Soon(&b.idleSweep, min(most/4, sweepEvery))
+		b.loop.timers.Soon(&b.idleSweep, min(most/4, backend.SweepEvery))
 	}
 }
 
@@ -205,9 +206,9 @@ func (b *branch) addUsage(u *Usage) {
 	u.Clients += b.counts.ClientConnections
 	u.ClientsEver += b.counts.ClientConnections + b.counts.ClientEOFs
 	u.Failures += b.counts.ForwardErrors + b.retiredFaults
-	u.ErrorReplies += b.group.errorReplies
-	for _, p := range b.group.backends {
-		u.Failures += p.counts.Errors + p.counts.Timeouts
+	u.ErrorReplies += b.group.ErrorReplies
+	for _, p := range b.group.Backends {
+		u.Failures += p.Counts.Errors + p.Counts.Timeouts
 	}
 	b.eachLatency(func(command string, h *hist.Histogram) {
 		name := strings.ToUpper(command)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -115,24 +116,24 @@ func (p *Proxy) FillSlots(ctx context.Context, list []*codis.Slot) error {
 }
 
 // attemptInSlot does what attempt does for the key of a slot of Codis, and also returns the server that has answered.
-func (j *job) attemptInSlot(e *errand) (p *peer, reply []byte, why refusal) {
+func (j *job) attemptInSlot(e *errand) (p *backend.Backend, reply []byte, why backend.Refusal) {
 	b, s := j.branch, e.slot
 	switch {
 	case j.gone:
-		return b.group.nobody, errGone, notRefused
+		return b.group.Nobody, errGone, backend.NotRefused
 	case s.Locked:
 		j.pause(pauseLongest, never, b.layout)
 		j.since = j.loop.now()
-		return b.group.nobody, nil, outdated
+		return b.group.Nobody, nil, backend.Outdated
 	case s.Master == "":
-		return b.group.nobody, wire.Line("-ERR handle request, slot is not ready, may be offline"), notRefused
+		return b.group.Nobody, wire.Line("-ERR handle request, slot is not ready, may be offline"), backend.NotRefused
 	}
 	if s.From != "" && len(e.key) > 0 && e.own == nil {
 		ask := j.askFormerMaster
 		if p = b.peerAt(s.From); s.Method == codis.Sync {
 			ask = j.fetchKey
 		}
-		if reply, why = ask(e, p); reply != nil || why != notRefused {
+		if reply, why = ask(e, p); reply != nil || why != backend.NotRefused {
 			return p, reply, why
 		}
 	}
@@ -145,42 +146,42 @@ func (j *job) attemptInSlot(e *errand) (p *peer, reply []byte, why refusal) {
 const pauseLongest = 10
 
 // fetchKey has the former master of a slot hand the key of an errand over. It returns no reply if the new master has the key now.
-func (j *job) fetchKey(e *errand, from *peer) (reply []byte, why refusal) {
+func (j *job) fetchKey(e *errand, from *backend.Backend) (reply []byte, why backend.Refusal) {
 	host, port, _ := net.SplitHostPort(e.slot.Master) // Slot.Check has read the address
 	fetch := newErrand(e.key, true, append(wire.Words("SLOTSMGRTTAGONE", host, port, "3000"), e.key)...)
 	fetch.slot, fetch.kind = e.slot, e.kind
 	switch reply, why = j.attempt(fetch, from); {
-	case why != notRefused:
+	case why != backend.NotRefused:
 		return reply, why
 	case reply[0] == ':':
-		return nil, notRefused
+		return nil, backend.NotRefused
 	}
-	return wire.Error("handle request, bad slotsmgrt resp: " + string(wire.Text(reply))), notRefused
+	return wire.Error("handle request, bad slotsmgrt resp: " + string(wire.Text(reply))), backend.NotRefused
 }
 
 // askFormerMaster has the former master of a slot execute an errand of one request. It returns no reply if the key is not there.
-func (j *job) askFormerMaster(e *errand, from *peer) (reply []byte, why refusal) {
+func (j *job) askFormerMaster(e *errand, from *backend.Backend) (reply []byte, why backend.Refusal) {
 	count, _ := num.ParseInt64(wire.Text(e.request[:bytes.IndexByte(e.request, '\n')+1])) // the proxy has written the request
 	wrapped := *e
 	wrapped.request = resp.AppendBulk(resp.AppendBulk(resp.AppendArrayHead(nil, int(count)+2), []byte("SLOTSMGRT-EXEC-WRAPPER")), e.key)
 	wrapped.request = append(wrapped.request, e.request[bytes.IndexByte(e.request, '\n')+1:]...)
 	for try := 0; ; try++ {
-		if reply, why = j.attempt(&wrapped, from); why != notRefused || wire.IsError(reply) {
+		if reply, why = j.attempt(&wrapped, from); why != backend.NotRefused || wire.IsError(reply) {
 			return reply, why
 		}
 		pair := wire.Elements(reply)
 		if len(pair) != 2 {
-			return wire.Error("handle request, bad slotsmgrt-exec-wrapper resp: it is no pair"), notRefused
+			return wire.Error("handle request, bad slotsmgrt-exec-wrapper resp: it is no pair"), backend.NotRefused
 		}
 		switch string(wire.Text(pair[0])) {
 		case "0":
-			return nil, notRefused
+			return nil, backend.NotRefused
 		case "1": // the key is on its way, and the request would change it
 			if j.pause(min(try, 3), never, j.branch.layout); j.gone {
-				return errGone, notRefused
+				return errGone, backend.NotRefused
 			}
 		default: // the reply to the request, or why it cannot be executed
-			return pair[1], refusalOf(pair[1], j.branch.layout.settings)
+			return pair[1], backend.RefusalOf(pair[1], j.branch.layout.settings)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 )
 
@@ -34,7 +35,7 @@ type rule struct {
 	spec *command.Spec
 	id   uint16 // index in loop.names
 	way  way
-	use  use
+	use  backend.Use
 	txn  inTxn
 
 	reads    bool // the command changes nothing, so that it can be sent twice
@@ -172,7 +173,7 @@ func (r *rule) describe(s *command.Spec, id int) {
 		r.first, r.oneKey = first, first == last
 	}
 	if s.Flags&command.Fast == 0 && s.Categories&heavyCategories != 0 || s.Name == "keys" || s.Name == "scan" {
-		r.use = heavy
+		r.use = backend.Heavy
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/command/conncmd"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -26,7 +27,7 @@ func ping(s *session, args [][]byte) []byte {
 	switch {
 	case len(args) > 2:
 		return wire.Line("-ERR wrong number of arguments for 'ping' command")
-	case s.topics != nil && s.kind.proto == 2:
+	case s.topics != nil && s.kind.Proto == 2:
 		return resp.AppendCommand(nil, []byte("pong"), append(args[1:], nil)[0])
 	case len(args) == 2:
 		return resp.AppendBulk(nil, args[1])
@@ -53,7 +54,7 @@ func noCluster(*session, [][]byte) []byte {
 
 func reset(s *session, _ [][]byte) []byte {
 	s.forget()
-	s.kind, s.name, s.noEvict = linkKind{proto: 2}, "", false
+	s.kind, s.name, s.noEvict = backend.Kind{Proto: 2}, "", false
 	s.setReplies(repliesOn)
 	s.welcome()
 	return []byte("+RESET\r\n")
@@ -74,7 +75,7 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 		}
 		b.databases = max(b.databases, int(n)+1)
 	}
-	j.kind.db = int32(n)
+	j.kind.DB = int32(n)
 	return okReply
 }
 
@@ -89,7 +90,7 @@ func inPlainWords(reply []byte) []byte {
 func (j *job) noTouch(_ *rule, args [][]byte) []byte {
 	reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...))
 	if !wire.IsError(reply) {
-		j.kind.noTouch = ascii.EqualFold(args[2], "on")
+		j.kind.NoTouch = ascii.EqualFold(args[2], "on")
 	}
 	return reply
 }
@@ -108,7 +109,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 		return wire.Line(problem)
 	}
 	if o.Login {
-		if refusal := j.logIn(credentials{string(o.User), string(o.Password)}); refusal != nil {
+		if refusal := j.logIn(backend.Credentials{User: string(o.User), Password: string(o.Password)}); refusal != nil {
 			return refusal
 		}
 	} else if !j.known && j.anonymous {
@@ -121,7 +122,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 		j.name = string(o.Name)
 	}
 	if o.Proto != 0 {
-		j.kind.proto = o.Proto
+		j.kind.Proto = o.Proto
 	}
 	w := j.writer()
 	w.Map(7)
@@ -130,7 +131,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 	w.BulkString("version")
 	w.BulkString(command.RedisVersion)
 	w.BulkString("proto")
-	w.Int(int64(j.kind.proto))
+	w.Int(int64(j.kind.Proto))
 	w.BulkString("id")
 	w.Int(int64(j.id))
 	w.BulkString("mode")
@@ -204,12 +205,12 @@ func clientReply(s *session, args [][]byte) []byte {
 
 // anyKey returns a key of a master that works, for a question that every server can answer.
 func (b *branch) anyKey() []byte {
-	if p := b.masterOf(placeholder); p.server != nil && !p.down() {
+	if p := b.masterOf(placeholder); p.Server != nil && !p.Down() {
 		return placeholder
 	}
-	for i := range 4 * len(b.group.masters) {
+	for i := range 4 * len(b.group.Masters) {
 		key := []byte(strconv.Itoa(i))
-		if p := b.masterOf(key); p.server != nil && !p.down() {
+		if p := b.masterOf(key); p.Server != nil && !p.Down() {
 			return key
 		}
 	}

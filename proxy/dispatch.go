@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/resp"
 )
@@ -68,7 +69,7 @@ func (s *session) serveOther(r *rule, in []byte, from, to int) bool {
 		s.say(r.why)
 	case r.way == published:
 		return s.publish(r, in, from, to)
-	case r.way == here && (!r.guarded || s.kind.login == nil):
+	case r.way == here && (!r.guarded || s.kind.Login == nil):
 		if r.alone && !s.alone() {
 			return false
 		}
@@ -125,7 +126,7 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 
 // run is a series of requests of one client to one server, which lie one behind the other in the input.
 type run struct {
-	link     *link // nil if there is no run
+	link     *backend.Conn // nil if there is no run
 	from, to int
 	bundled  bool // the requests are part of a pipeline over several servers
 }
@@ -135,9 +136,9 @@ func (lp *loop) flush(in []byte) {
 	switch r := &lp.run; {
 	case r.link == nil:
 	case r.bundled:
-		r.link.gather(in[r.from:r.to])
+		r.link.Coalesce(in[r.from:r.to])
 	default:
-		r.link.send(in[r.from:r.to])
+		r.link.Send(in[r.from:r.to])
 	}
 	lp.run.link = nil
 }
@@ -162,11 +163,11 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		return
 	}
 	k.Expect(&s.Client, &request)
-	k.count(1, len(request.Bytes))
+	k.Count(1, len(request.Bytes))
 	switch run := &lp.run; {
 	case lp.request.Inline:
 		lp.flush(in)
-		k.send(request.Bytes)
+		k.Send(request.Bytes)
 	case run.link == k && run.to == from:
 		run.to = to
 	default:
@@ -181,14 +182,14 @@ const bundleWait = 4 * time.Millisecond
 // bundles reports whether the requests of a pipeline form a bundle. The replies of a single server come together anyway, and the slow log
 // sees only the first request of a server's share.
 func (s *session) bundles(again order.Again) bool {
-	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.group.settings.isSlow(int64(bundleWait))
+	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.group.Settings.IsSlow(int64(bundleWait))
 }
 
 // linkFor returns the link that carries a request to a place, or an error reply, and says when the request is sent again.
-func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, problem []byte) {
+func (s *session) linkFor(r *rule, place int) (k *backend.Conn, again order.Again, problem []byte) {
 	b, o := s.branch, s.layout.options
 	if !s.Owed() { // requests keep their order only on one link
-		s.kind.use, s.writes, s.resends, s.atReplica = r.use, false, false, false
+		s.kind.Use, s.writes, s.resends, s.atReplica = r.use, false, false, false
 	}
 	switch {
 	case !o.follows():
@@ -206,7 +207,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 			return k, order.IfNoAnswer, nil
 		}
 	}
-	if k, problem = b.masterAt(place).linkOf(&s.kind); k != nil && !r.reads {
+	if k, problem = b.masterAt(place).ConnOf(&s.kind); k != nil && !r.reads {
 		s.writes = true
 		if n := len(s.wrote); n == 0 || s.wrote[n-1] != k {
 			s.noteWrite(k)
@@ -218,7 +219,7 @@ func (s *session) linkFor(r *rule, place int) (k *link, again order.Again, probl
 }
 
 // replicaLink returns a link to the replica that answers the client's reads of a place; nil if the master has to answer.
-func (s *session) replicaLink(place int) *link {
+func (s *session) replicaLink(place int) *backend.Conn {
 	shard := s.layout.shardOf(place)
 	if shard < 0 || s.writes || s.watch != nil || s.cache != nil || s.readsFromMaster(place) {
 		return nil
@@ -228,9 +229,9 @@ func (s *session) replicaLink(place int) *link {
 		return nil
 	}
 	kind := s.kind
-	kind.replica = true
+	kind.Replica = true
 	p := readers[s.id%uint64(len(readers))] // a client stays with one replica, so that it never reads older data than before
-	if k, _ := p.link(kind); k != nil && (k.isReady() || !p.down()) {
+	if k, _ := p.Conn(kind); k != nil && (k.Ready() || !p.Down()) {
 		return k
 	}
 	return nil

@@ -68,8 +68,8 @@ func (lp *loop) dismiss(how Parting) (carried []*Carried, remaining int) {
 // requests were executed.
 func (lp *loop) busyLinks() (n int) {
 	for _, pool := range lp.proxy.allPools() {
-		for _, p := range pool.branches[lp.net.ID].group.backends {
-			for k := range p.open {
+		for _, p := range pool.branches[lp.net.ID].group.Backends {
+			for k := range p.Open {
 				if !k.Idle() {
 					n++
 				}

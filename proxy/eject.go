@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/dialect"
 )
 
@@ -21,7 +22,7 @@ func (s *server) Failed(since int64) {
 	}
 	s.failedAt = pool.proxy.net.Mono()
 	s.failures++
-	s.failing.Store(true)
+	s.Failing.Store(true)
 	if s.failures < o.FailureLimit {
 		return
 	}
@@ -38,7 +39,7 @@ func (s *server) Failed(since int64) {
 		ReadReplica: "reads of its keys go to its replicas, if it has any, and other requests get an error",
 	}
 	pool.proxy.log.Warningf("Pool %s: server %s has failed %d times in a row: %s until it answers %s",
-		pool.name, s.title, s.failures, meanwhile[o.EjectPolicy], probe)
+		pool.name, s.Title, s.failures, meanwhile[o.EjectPolicy], probe)
 	go s.awaitReturn(pool.background, o)
 }
 
@@ -57,7 +58,7 @@ func (l *layout) ejectedTitles() string {
 	var titles []string
 	for _, sh := range l.shards {
 		if sh.ejected {
-			titles = append(titles, sh.master.title)
+			titles = append(titles, sh.master.Title)
 		}
 	}
 	return strings.Join(titles, ", ")
@@ -68,7 +69,7 @@ func (s *server) Recovered() {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.failures = 0
-	s.failing.Store(false)
+	s.Failing.Store(false)
 }
 
 // awaitReturn asks an ejected server again and again whether it answers, and gives it its keys back when it does.
@@ -77,18 +78,18 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(o.RetryAfter, awayFor)):
+		case <-time.After(max(o.RetryAfter, backend.ReconnectPause)):
 		}
 		back = s.answers(ctx, o)
 		s.pool.mu.Lock()
 		if back { // otherwise ejected stays as it is: a reload may have ended the ejection meanwhile
 			s.ejected, s.failures = false, 0
-			s.failing.Store(false)
+			s.Failing.Store(false)
 			s.pool.change()
 			if s.reported {
-				s.pool.proxy.log.Noticef("Pool %s: server %s answers again, and stays ejected until all proxies can use it", s.pool.name, s.title)
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again, and stays ejected until all proxies can use it", s.pool.name, s.Title)
 			} else {
-				s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.title)
+				s.pool.proxy.log.Noticef("Pool %s: server %s answers again and has its keys back", s.pool.name, s.Title)
 			}
 		}
 		back = back || !s.pool.layout.hasMaster(s) // a master that Sentinels have replaced is not asked any more
@@ -101,7 +102,7 @@ func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 	if protocol := o.Dialect.Protocol; protocol != nil {
 		return s.answersProbe(ctx, protocol, o.patience())
 	}
-	conn, err := s.access.Connect(ctx, s.address, o.patience())
+	conn, err := s.Access.Connect(ctx, s.Address, o.patience())
 	if err != nil {
 		return false
 	}
@@ -114,7 +115,7 @@ func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 func (s *server) answersProbe(ctx context.Context, protocol *dialect.Protocol, patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	conn, err := s.access.dial(ctx, s.address)
+	conn, err := s.Access.Dial(ctx, s.Address)
 	if err != nil {
 		return false
 	}

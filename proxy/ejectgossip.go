@@ -76,11 +76,11 @@ func (pool *Pool) shareEjections(l *layout) (changed bool) {
 	sources := map[string]string{} // for the name of each server that another proxy has ejected, such a proxy
 	for _, sh := range l.shards {
 		if s := sh.master; s != nil && l.options.ShareEjections {
-			if source := g.sourceOf(s.name); source != "" {
-				sources[s.name] = source
+			if source := g.sourceOf(s.Name); source != "" {
+				sources[s.Name] = source
 			}
 			if s.ejected {
-				own = append(own, s.name)
+				own = append(own, s.Name)
 			}
 		}
 	}
@@ -93,8 +93,8 @@ func (pool *Pool) shareEjections(l *layout) (changed bool) {
 		clear(sources)
 	}
 	for _, sh := range l.shards {
-		if s := sh.master; s != nil && s.reported != (sources[s.name] != "") {
-			s.setReported(sources[s.name])
+		if s := sh.master; s != nil && s.reported != (sources[s.Name] != "") {
+			s.setReported(sources[s.Name])
 			changed = true
 		}
 	}
@@ -128,9 +128,9 @@ func (s *server) setReported(source string) {
 	case s.reported:
 		s.ejectAt = time.Now()
 		pool.ejects++
-		pool.proxy.log.Warningf("Pool %s: server %s is ejected, because proxy %q cannot use it", pool.name, s.title, source)
+		pool.proxy.log.Warningf("Pool %s: server %s is ejected, because proxy %q cannot use it", pool.name, s.Title, source)
 	default:
-		pool.proxy.log.Noticef("Pool %s: server %s is no longer ejected for the sake of another proxy, and has its keys back", pool.name, s.title)
+		pool.proxy.log.Noticef("Pool %s: server %s is no longer ejected for the sake of another proxy, and has its keys back", pool.name, s.Title)
 	}
 }
 
@@ -169,7 +169,7 @@ func (pool *Pool) gossipAt(ctx context.Context, name string) {
 			// The failures of requests tell the log of a server that cannot be reached.
 			if err := pool.converse(ctx, s); errors.Is(err, errRefusesGossip) && !warned {
 				warned = true
-				pool.proxy.log.Warningf("Pool %s: server %s carries no messages for share_ejections: %v", pool.name, s.title, err)
+				pool.proxy.log.Warningf("Pool %s: server %s carries no messages for share_ejections: %v", pool.name, s.Title, err)
 			}
 		}
 		select {
@@ -186,7 +186,7 @@ func (pool *Pool) gossipFor(name string) (s *server, request []string, changed <
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	for _, sh := range pool.layout.shards {
-		if sh.master != nil && sh.master.name == name {
+		if sh.master != nil && sh.master.Name == name {
 			s = sh.master
 		}
 	}
@@ -206,7 +206,7 @@ func (pool *Pool) converse(ctx context.Context, s *server) error {
 	defer cancel(nil)
 	var conns [2]*client.Conn
 	for i := range conns {
-		c, err := s.access.Connect(ctx, s.address, gossipLasts)
+		c, err := s.Access.Connect(ctx, s.Address, gossipLasts)
 		if err != nil {
 			return err
 		}
@@ -219,7 +219,7 @@ func (pool *Pool) converse(ctx context.Context, s *server) error {
 	}
 	go func() { cancel(pool.listenToGossip(listener)) }()
 	for {
-		master, request, changed := pool.gossipFor(s.name)
+		master, request, changed := pool.gossipFor(s.Name)
 		if master != s {
 			return nil
 		}

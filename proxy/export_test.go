@@ -1,7 +1,9 @@
 package proxy
 
+import "kvorum/proxy/backend"
+
 // What the tests in package proxy_test use. They start servers, and package server imports this package.
-const Patience, DeposedGrace = patience, deposedGrace
+const Patience, DeposedGrace = patience, backend.DeposedGrace
 
 var StartProxy, DialProxy = startProxy, dialProxy
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
@@ -60,15 +61,15 @@ func (j *job) functions() *functionTable {
 
 // fetchFunctions asks a server for the source of its libraries. It does not wait for a failover.
 func (j *job) fetchFunctions() *functionTable {
-	key := j.liveKey(linkKind{proto: 2}, j.branch.anyKey())
-	list := func(who *login) []byte {
+	key := j.liveKey(backend.Kind{Proto: 2}, j.branch.anyKey())
+	list := func(who *backend.Login) []byte {
 		e := newErrand(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
 		e.impatient = true
-		return j.runAs(linkKind{login: who, proto: 2, use: heavy}, e)
+		return j.runAs(backend.Kind{Login: who, Proto: 2, Use: backend.Heavy}, e)
 	}
 	libraries := list(nil)
-	if wire.IsError(libraries) && !wire.LacksAnswer(libraries) && j.kind.login != nil { // the client's user may have a permission that the pool's user lacks
-		libraries = list(j.kind.login)
+	if wire.IsError(libraries) && !wire.LacksAnswer(libraries) && j.kind.Login != nil { // the client's user may have a permission that the pool's user lacks
+		libraries = list(j.kind.Login)
 	}
 
 	proxy, table := j.loop.proxy, &functionTable{reaches: map[string]func() *reach{}, unknown: wire.IsError(libraries)}

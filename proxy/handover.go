@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/tracking"
 )
 
@@ -78,17 +79,17 @@ func (s *session) pack(socket int, input []byte) *Carried {
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
 		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,
-		DB: s.kind.db, Proto: s.kind.proto, NoTouch: s.kind.noTouch, NoEvict: s.noEvict,
+		DB: s.kind.DB, Proto: s.kind.Proto, NoTouch: s.kind.NoTouch, NoEvict: s.noEvict,
 		RepliesOff: s.replies == repliesOff, SkipsReply: s.replies == replySkipped && s.requests <= s.skipped,
 	}
-	if l := s.kind.login; l != nil {
-		c.Login = &carriedLogin{[]byte(l.user), []byte(l.password)}
+	if l := s.kind.Login; l != nil {
+		c.Login = &carriedLogin{[]byte(l.User), []byte(l.Password)}
 	}
 	for _, k := range s.wrote {
-		if k.lost || !slices.Contains(s.branch.masters, k.peer) {
+		if k.Lost || !slices.Contains(s.branch.masters, k.Backend) {
 			c.Wrote = append(c.Wrote, "")
 		} else {
-			c.Wrote = append(c.Wrote, k.peer.address())
+			c.Wrote = append(c.Wrote, k.Backend.Address())
 		}
 	}
 	if s.cache != nil {
@@ -138,7 +139,7 @@ type arrival struct {
 // opened makes the session of a carried client, and returns false if the pool does not take the client.
 func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	b := a.pool.branches[l.ID]
-	if o := b.layout.options; b.group.ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
+	if o := b.layout.options; b.group.Ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
 		return false
 	}
 	s := newSession(b, c)
@@ -148,7 +149,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	s.name, s.lib, s.version = string(a.Name), string(a.Lib), string(a.LibVersion)
 	b.loop.proxy.clients.Store(s.id, s)
 	s.header, s.noEvict = a.HeaderDue, a.NoEvict
-	s.kind.db, s.kind.proto, s.kind.noTouch = a.DB, max(a.Proto, 2), a.NoTouch
+	s.kind.DB, s.kind.Proto, s.kind.NoTouch = a.DB, max(a.Proto, 2), a.NoTouch
 	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
 		s.distrustCache()
 	}
@@ -179,11 +180,11 @@ func (s *session) restoreLogin(c *Carried) {
 		return
 	}
 	if serverUsers {
-		who := credentials{string(c.Login.User), string(c.Login.Password)}
-		if s.kind.login = b.logins[who]; s.kind.login == nil {
-			s.kind.login = &login{credentials: who, checked: -int64(checkedFor)} // no server has accepted them from this process
+		who := backend.Credentials{User: string(c.Login.User), Password: string(c.Login.Password)}
+		if s.kind.Login = b.logins[who]; s.kind.Login == nil {
+			s.kind.Login = &backend.Login{Credentials: who, Checked: -int64(checkedFor)} // no server has accepted them from this process
 			if len(b.logins) < loginsMax {
-				b.logins[who] = s.kind.login
+				b.logins[who] = s.kind.Login
 			}
 		}
 	}
@@ -202,9 +203,9 @@ func (s *session) restoreWrites(addresses []string) (complete bool) {
 	b := s.branch
 	s.wrote, complete = nil, true
 	for _, address := range addresses {
-		k := &link{peer: b.group.nobody, lost: true} // stands for a link of the other process
-		if at := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.address() == address }); at >= 0 {
-			k.peer, k.lost = b.masters[at], false
+		k := &backend.Conn{Backend: b.group.Nobody, Lost: true} // stands for a link of the other process
+		if at := slices.IndexFunc(b.masters, func(p *backend.Backend) bool { return p.Server != nil && p.Address() == address }); at >= 0 {
+			k.Backend, k.Lost = b.masters[at], false
 		} else if address != "" && b.layout.options.follows() {
 			complete = false
 		}
@@ -224,8 +225,8 @@ func (j *job) restoreTracking(t *carriedTracking) {
 	if c.turnOn(j.session, mode); t.Caching {
 		j.cache.caching, j.cache.cachingFor = true, j.requests
 	}
-	j.catchUp(c.list())
-	if c.settled = c.wanted; slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
+	j.catchUp(c.List())
+	if c.settled = c.Wanted; slices.ContainsFunc(c.List(), func(e *backend.Subscriber) bool { return e.Refused }) {
 		j.conn.Close()
 	}
 	j.sendInvalidation(nil, false)

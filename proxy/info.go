@@ -13,6 +13,7 @@ import (
 	"kvorum/base/ascii"
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
@@ -116,7 +117,7 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 		for i, reply := range replies {
 			if !wire.IsError(reply) {
 				all = addInfo(all, string(wire.Text(reply)))
-			} else if why[i] == notRefused {
+			} else if why[i] == backend.NotRefused {
 				return reply
 			}
 		}
@@ -190,17 +191,17 @@ func (b *branch) addTo(c *census) {
 	})
 	c.caching += len(b.caches.clients)
 	b.replyCache.addTo(&c.cache)
-	for s, p := range b.group.backends {
-		if c.servers[s.address] == nil {
-			c.servers[s.address] = &serverCensus{}
+	for s, p := range b.group.Backends {
+		if c.servers[s.Address] == nil {
+			c.servers[s.Address] = &serverCensus{}
 		}
-		to := c.servers[s.address]
-		for k := range p.open {
-			to.links += k.connections()
+		to := c.servers[s.Address]
+		for k := range p.Open {
+			to.links += k.Sockets()
 		}
-		to.requests, to.away = to.requests+p.counts.Requests, to.away || p.down()
-		to.faults += p.counts.Errors + p.counts.Timeouts + p.counts.EOFs
-		for _, h := range p.latency {
+		to.requests, to.away = to.requests+p.Counts.Requests, to.away || p.Down()
+		to.faults += p.Counts.Errors + p.Counts.Timeouts + p.Counts.EOFs
+		for _, h := range p.Latency {
 			if h != nil {
 				to.replies, to.usec = to.replies+h.Count(), to.usec+h.Sum()
 			}
@@ -219,7 +220,7 @@ func (j *job) ownSections() []*section {
 	uptime := time.Since(p.started)
 	server := newSection("Server", "redis_mode", "standalone", "process_id", number(os.Getpid()), "tcp_port", port,
 		"uptime_in_seconds", number(int(uptime.Seconds())), "uptime_in_days", number(int(uptime.Hours()/24)))
-	if !slices.ContainsFunc(j.branch.group.masters, func(p *peer) bool { return p.server != nil && !p.down() }) {
+	if !slices.ContainsFunc(j.branch.group.Masters, func(p *backend.Backend) bool { return p.Server != nil && !p.Down() }) {
 		server.set("redis_version", command.RedisVersion)
 	}
 	return []*section{
@@ -262,10 +263,10 @@ func (b *branch) proxySection(c *census) *section {
 	roles := map[string]string{}
 	for i, sh := range l.shards {
 		for _, r := range sh.readers {
-			roles[r.address] = fmt.Sprintf("shard=%d,role=replica", i)
+			roles[r.Address] = fmt.Sprintf("shard=%d,role=replica", i)
 		}
 		if sh.master != nil {
-			roles[sh.master.address] = fmt.Sprintf("shard=%d,role=master", i)
+			roles[sh.master.Address] = fmt.Sprintf("shard=%d,role=master", i)
 		}
 	}
 	for i, address := range slices.Sorted(maps.Keys(roles)) {
@@ -273,7 +274,7 @@ func (b *branch) proxySection(c *census) *section {
 		if counts == nil {
 			counts = &serverCensus{}
 		}
-		if slices.ContainsFunc(l.shards, func(sh shard) bool { return sh.ejected && sh.master.address == address }) {
+		if slices.ContainsFunc(l.shards, func(sh shard) bool { return sh.ejected && sh.master.Address == address }) {
 			state = "ejected"
 		} else if counts.away {
 			state = "away"

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
 )
@@ -24,14 +25,14 @@ type job struct {
 	resume  func() (struct{}, bool)
 	yield   func(struct{}) bool
 	alarm   timer.Timer
-	queued  bool    // the job is in loop.runnable
-	since   int64   // when the request came, or the server answered last: the time for waiting counts from here
-	delayed int64   // nanoseconds for which the job has waited for connections and masters
-	served  *link   // link of the newest reply
-	waiter  *waiter // not nil while the client waits for keys or replicas
-	final   bool    // the connection ends after the reply
-	loss    []byte  // the newest error that stands for a lost reply to a write
-	pushes  []byte  // messages that the client gets behind the reply
+	queued  bool          // the job is in loop.runnable
+	since   int64         // when the request came, or the server answered last: the time for waiting counts from here
+	delayed int64         // nanoseconds for which the job has waited for connections and masters
+	served  *backend.Conn // link of the newest reply
+	waiter  *waiter       // not nil while the client waits for keys or replicas
+	final   bool          // the connection ends after the reply
+	loss    []byte        // the newest error that stands for a lost reply to a write
+	pushes  []byte        // messages that the client gets behind the reply
 }
 
 // never is a time that does not come.
@@ -53,7 +54,7 @@ func (s *session) begin(steps func(j *job)) {
 // beginRequest starts a job for a request. steps returns the reply; nil if it has sent the reply by itself.
 func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rule, args [][]byte) []byte) {
 	args, since := cloneArgs(args), s.loop.net.Now
-	s.kind.use = r.use // no earlier request is on a link
+	s.kind.Use = r.use // no earlier request is on a link
 	s.begin(func(j *job) {
 		reply := steps(j, r, args)
 		if s.gone {

@@ -21,9 +21,9 @@ func (j *job) record(r *rule, args [][]byte, since int64) {
 		return
 	}
 	if j.served != nil {
-		j.served.peer.time(r.id, 1, took)
+		j.served.Backend.RecordLatency(r.id, 1, took)
 	}
-	if j.branch.group.settings.isSlow(took) && !secret(r) {
+	if j.branch.group.Settings.IsSlow(took) && !secret(r) {
 		j.logSlow(shownArgs(args, len(args)), j.served, took, j.delayed)
 	}
 }
@@ -36,14 +36,14 @@ type latencyKey struct{ server, command string }
 func (j *job) latencies(byServer bool) (keys []latencyKey, all map[latencyKey]*hist.Histogram) {
 	merged := map[latencyKey]*hist.Histogram{}
 	if !j.onAllLoops(func(b *branch) {
-		for s, p := range b.group.backends {
-			for id, h := range p.latency {
+		for s, p := range b.group.Backends {
+			for id, h := range p.Latency {
 				key := latencyKey{command: b.loop.names[id]}
 				if h == nil {
 					continue
 				}
 				if byServer {
-					key.server = s.address
+					key.server = s.Address
 				}
 				if merged[key] == nil {
 					merged[key] = hist.New()

@@ -8,6 +8,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/place"
 )
@@ -194,8 +195,8 @@ type serverKey struct {
 
 // server is a server of a pool. All event loops share it.
 type server struct {
-	endpoint // Failing says that failures is not 0
-	pool     *Pool
+	backend.Server // Failing says that failures is not 0
+	pool           *Pool
 	// Pool.mu guards the fields below.
 	failures int       // failures in a row
 	failedAt int64     // netloop.Server.Mono at the newest failure
@@ -206,16 +207,16 @@ type server struct {
 
 func newServer(pool *Pool, o *PoolOptions, key serverKey) *server {
 	s := &server{pool: pool}
-	s.endpoint = endpoint{name: key.name, address: key.address, title: key.address, access: o.Access, db: o.DB, inCluster: o.Kind == Cluster, health: s}
+	s.Server = backend.Server{Name: key.name, Address: key.address, Title: key.address, Access: o.Access, DB: o.DB, InCluster: o.Kind == Cluster, Health: s}
 	if key.name != "" && key.name != key.address {
-		s.title = key.name + " (" + key.address + ")"
+		s.Title = key.name + " (" + key.address + ")"
 	}
 	return s
 }
 
 // addressOf returns the address of a server of the file.
 func addressOf(s place.Server) string {
-	if isSocket(s.Host) {
+	if backend.IsSocket(s.Host) {
 		return s.Host
 	}
 	return client.Address(s.Host, s.Port)

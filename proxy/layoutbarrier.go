@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 )
 
@@ -32,20 +33,20 @@ func (pool *Pool) awaitReplies(ctx context.Context, concerns func(address string
 
 // afterReplies does the part of awaitReplies that belongs to one event loop, and then sends to done.
 func (b *branch) afterReplies(ctx context.Context, concerns func(address string) bool, done chan<- struct{}) {
-	due := map[*link]int64{} // value of Replies at which a link has answered everything
-	for s, p := range b.group.backends {
-		for k := range p.open {
-			if b.layout.held && !k.isReady() { // the link sends nothing before the move is decided
+	due := map[*backend.Conn]int64{} // value of Replies at which a link has answered everything
+	for s, p := range b.group.Backends {
+		for k := range p.Open {
+			if b.layout.held && !k.Ready() { // the link sends nothing before the move is decided
 				continue
 			}
-			if open, _ := k.Unanswered(); open > 0 && k.kind.use != private && concerns(s.address) {
+			if open, _ := k.Unanswered(); open > 0 && k.Kind.Use != backend.Private && concerns(s.Address) {
 				due[k] = k.Replies + open
 			}
 		}
 	}
 	t := &timer.Timer{}
 	t.Fn = func() {
-		maps.DeleteFunc(due, func(k *link, replies int64) bool { return k.isBroken() || k.Replies >= replies })
+		maps.DeleteFunc(due, func(k *backend.Conn, replies int64) bool { return k.Broken() || k.Replies >= replies })
 		if len(due) == 0 {
 			done <- struct{}{}
 		} else if ctx.Err() == nil {

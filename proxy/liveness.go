@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/resp"
 )
@@ -27,26 +28,26 @@ var (
 )
 
 // isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
-func (b *branch) isOwnNode(p *peer) bool {
+func (b *branch) isOwnNode(p *backend.Backend) bool {
 	node := b.loop.proxy.node
 	if node == nil {
 		return false
 	}
 	self := node.selfLink(b)
-	return self != nil && self.peer == p
+	return self != nil && self.Backend == p
 }
 
 // fresh reports whether the server of a link is known to be responsive without a PING.
-func (b *branch) fresh(k *link) bool {
-	return k.repliedAt != 0 && b.loop.net.Now-k.repliedAt < int64(freshFor) || b.isOwnNode(k.peer)
+func (b *branch) fresh(k *backend.Conn) bool {
+	return k.RepliedAt != 0 && b.loop.net.Now-k.RepliedAt < int64(freshFor) || b.isOwnNode(k.Backend)
 }
 
 // responsive reports whether a server answers on the shared link of a kind. It waits until the server has been silent for limit, and
 // not at all for one that is known to be down. A server that rejects the link counts as responsive: the request is to get that error.
-func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
-	k, _ := p.link(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
-	if k == nil || !k.isReady() && p.down() {
-		return p.rejects()
+func (j *job) responsive(p *backend.Backend, kind backend.Kind, limit time.Duration) bool {
+	k, _ := p.Conn(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
+	if k == nil || !k.Ready() && p.Down() {
+		return p.Rejects()
 	}
 	if j.branch.fresh(k) {
 		return true
@@ -54,10 +55,10 @@ func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 
 	now := j.loop.now()
 	silentSince := now
-	if !k.isReady() {
-		silentSince = k.begun
+	if !k.Ready() {
+		silentSince = k.CreatedAt
 	} else if !k.Idle() {
-		silentSince = max(k.Since(), k.repliedAt)
+		silentSince = max(k.Since(), k.RepliedAt)
 	}
 	if now-silentSince >= int64(limit) {
 		return false
@@ -68,15 +69,15 @@ func (j *job) responsive(p *peer, kind linkKind, limit time.Duration) bool {
 		return false
 	}
 	if q.Lost {
-		return k.refusal != nil
+		return k.Refusal != nil
 	}
-	return !cannotWork(q.Reply)
+	return !backend.CannotWork(q.Reply)
 }
 
 // probe sends a request that only shows whether the server of a link answers.
-func (j *job) probe(k *link) *order.Question {
+func (j *job) probe(k *backend.Conn) *order.Question {
 	e := &errand{request: pingRequest, count: 1}
-	if k.credentials().user != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
+	if k.Credentials().User != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
 		e.request = helloRequest
 	}
 	return j.send(k, e)
@@ -84,24 +85,24 @@ func (j *job) probe(k *link) *order.Question {
 
 // hasChoice reports whether a request that any master can serve has several to choose from.
 func (b *branch) hasChoice() bool {
-	return len(b.group.masters) > 1 && !b.layout.held && b.layout.options.Kind != Codis
+	return len(b.group.Masters) > 1 && !b.layout.held && b.layout.options.Kind != Codis
 }
 
 // liveKey returns a key whose master is responsive, for a request that any master can serve on a link of a kind. The result is preferred
 // if its master is, and also if no master is.
-func (j *job) liveKey(kind linkKind, preferred []byte) []byte {
+func (j *job) liveKey(kind backend.Kind, preferred []byte) []byte {
 	b := j.branch
 	first := b.masterOf(preferred)
-	if !b.hasChoice() || j.responsive(first, kind, silenceShort) {
+	if !b.hasChoice() || j.responsive(first, kind, backend.SilenceShort) {
 		return preferred
 	}
 	if key := b.ownKey(); key != nil {
 		return key
 	}
-	masters := b.group.masters
+	masters := b.group.Masters
 	for i := range masters {
 		p := masters[(j.id+uint64(i))%uint64(len(masters))] // the clients spread over the masters that are left
-		if key := b.keyAt(p); key != nil && p != first && j.responsive(p, kind, silenceShort) {
+		if key := b.keyAt(p); key != nil && p != first && j.responsive(p, kind, backend.SilenceShort) {
 			return key
 		}
 	}
@@ -113,31 +114,31 @@ func (j *job) anyLiveKey() []byte {
 	if key := j.branch.ownKey(); key != nil {
 		return key
 	}
-	return j.liveKey(linkKind{proto: 2}, j.branch.anyKey())
+	return j.liveKey(backend.Kind{Proto: 2}, j.branch.anyKey())
 }
 
 // ownKey returns a key of the proxy's own node; nil if the proxy is not part of a master.
 func (b *branch) ownKey() []byte {
 	if node := b.loop.proxy.node; node != nil && node.selfLink(b) != nil {
-		return b.keyAt(node.selfLink(b).peer)
+		return b.keyAt(node.selfLink(b).Backend)
 	}
 	return nil
 }
 
 // keyAt returns a key of a master, or nil. Nobody may change the key.
-func (b *branch) keyAt(p *peer) []byte {
+func (b *branch) keyAt(p *backend.Backend) []byte {
 	const triesMax = 1 << 17 // enough for a node with a single slot
-	if key := p.sampleKey; key != nil && b.masterOf(key) == p {
+	if key := p.SampleKey; key != nil && b.masterOf(key) == p {
 		return key
 	}
-	if p.server == nil || !slices.Contains(b.masters, p) {
+	if p.Server == nil || !slices.Contains(b.masters, p) {
 		return nil
 	}
 	var key []byte
 	for i := range uint64(triesMax) {
 		key = strconv.AppendUint(key[:0], i*0x9e3779b97f4a7c15, 36) // some hash functions put similar keys on the same server
 		if b.masterOf(key) == p {
-			p.sampleKey = key
+			p.SampleKey = key
 			return key
 		}
 	}
@@ -147,18 +148,18 @@ func (b *branch) keyAt(p *peer) []byte {
 // catchUp waits until the servers have executed all that was sent through some links. It returns the first of their errors; whole
 // says that all have answered. It does not wait for servers that are down, and only for silenceLong for those that hang while another
 // one answers.
-func (j *job) catchUp(ears []*ear) (complaint []byte, whole bool) {
-	down := func(e *ear) bool {
-		return e.link.isBroken() || !e.link.isReady() && e.link.peer.down()
+func (j *job) catchUp(ears []*backend.Subscriber) (complaint []byte, whole bool) {
+	down := func(e *backend.Subscriber) bool {
+		return e.Conn.Broken() || !e.Conn.Ready() && e.Conn.Backend.Down()
 	}
-	someWork := slices.ContainsFunc(ears, func(e *ear) bool { return !down(e) && !e.silentFor(silenceLong) })
+	someWork := slices.ContainsFunc(ears, func(e *backend.Subscriber) bool { return !down(e) && !e.SilentFor(silenceLong) })
 	open, answered := 0, 0
 	for _, e := range ears {
-		if down(e) || someWork && e.silentFor(silenceLong) {
+		if down(e) || someWork && e.SilentFor(silenceLong) {
 			continue
 		}
 		open++
-		e.ping(func(problem []byte, heard bool) {
+		e.Ping(func(problem []byte, heard bool) {
 			if complaint == nil {
 				complaint = problem
 			}

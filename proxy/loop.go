@@ -5,6 +5,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/timer"
 	"kvorum/resp"
@@ -15,7 +16,7 @@ type loop struct {
 	proxy    *Proxy
 	net      *netloop.Loop
 	calls    order.Calls
-	backends backendLoop
+	backends backend.Loop
 	names    []string // names of the commands by rule.id
 
 	ownRules map[string]*rule // rules of the commands that only proxies have, by their names
@@ -46,9 +47,9 @@ func newLoop(p *Proxy, l *netloop.Loop) *loop {
 		proxy: p, net: l, timers: timer.NewQueue(l), calls: order.Calls{HeldMax: int(p.outputMax)},
 		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(),
 	}
-	lp.backends = backendLoop{
-		net: l, calls: &lp.calls, timers: &lp.timers, log: p.log, context: p.context, filesReserved: &p.files.links,
-		replies: resp.NewReplyParser(inputMax),
+	lp.backends = backend.Loop{
+		Net: l, Calls: &lp.calls, Timers: &lp.timers, Log: p.log, Context: p.context, FilesReserved: &p.files.links,
+		Parser: resp.NewReplyParser(inputMax),
 	}
 	lp.strangers.Unauth = true
 	for _, s := range p.commands.Specs() {
@@ -68,7 +69,7 @@ type handler struct{ proxy *Proxy }
 func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	switch d := c.Data.(type) {
 	case *Pool:
-		if d.branches[l.ID].group.ended {
+		if d.branches[l.ID].group.Ended {
 			return false
 		}
 		s := newSession(d.branches[l.ID], c)
@@ -76,8 +77,8 @@ func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		if s.welcome(); s.layout.options.Codis != nil {
 			s.admitToCodis(s.layout.options.Codis)
 		}
-	case *link:
-		return d.opened(c)
+	case *backend.Conn:
+		return d.Opened(c)
 	case *introduced:
 		return d.opened(l, c)
 	case *arrival:
@@ -91,7 +92,7 @@ func (handler) Serve(_ *netloop.Loop, c *netloop.Conn, in []byte) (consumed, nee
 	if s, ok := c.Data.(*session); ok {
 		return s.serve(in)
 	}
-	return c.Data.(*link).serve(in)
+	return c.Data.(*backend.Conn).Serve(in)
 }
 
 // Closed implements netloop.Handler.
@@ -99,8 +100,8 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	switch d := c.Data.(type) {
 	case *session:
 		d.closed()
-	case *link:
-		d.closed()
+	case *backend.Conn:
+		d.Closed()
 	}
 	h.proxy.loops[l.ID].runJobsSoon()
 }
@@ -120,11 +121,11 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	lp := h.proxy.loops[l.ID]
 	lp.timers.Fire(now)
 	lp.runJobs()
-	if lp.backends.keepsCoalescing(now) {
+	if lp.backends.KeepsCoalescing(now) {
 		return 0
 	}
 	l.AwaitsAnswer = lp.proxy.node == nil && lp.calls.Awaited > 0 && lp.calls.Awaited <= lingerAwaitedMax
-	next := lp.backends.closeLate(now)
+	next := lp.backends.CloseLate(now)
 	if at, ok := lp.timers.Next(); ok && (next < 0 || at < next) {
 		next = at
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kvorum/base/hist"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/stats"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
@@ -16,22 +17,22 @@ type branch struct {
 	pool   *Pool
 	layout *layout
 
-	group   group     // the backend connections
-	masters []*peer   // by shard; nobody for a shard without a master
-	readers [][]*peer // by shard
+	group   backend.Group        // the backend connections
+	masters []*backend.Backend   // by shard; nobody for a shard without a master
+	readers [][]*backend.Backend // by shard
 
-	paused    map[*job]struct{} // jobs that wait for another layout
-	idleSweep timer.Timer       // disconnects the idle clients of a proxy for Codis
-	recheck   timer.Timer       // calls recheckPermissions
-	rechecks  map[*peer]int     // questions of recheckPermissions that each server has not answered yet
-	databases int               // every database below this number is known to exist
+	paused    map[*job]struct{}        // jobs that wait for another layout
+	idleSweep timer.Timer              // disconnects the idle clients of a proxy for Codis
+	recheck   timer.Timer              // calls recheckPermissions
+	rechecks  map[*backend.Backend]int // questions of recheckPermissions that each server has not answered yet
+	databases int                      // every database below this number is known to exist
 
 	channels channels
 	caches   caches
 	bells    map[int32]*bell // by database
 	scripts  scriptsSeen
 	foreign  map[string]*foreignCommand
-	logins   map[credentials]*login
+	logins   map[backend.Credentials]*backend.Login
 	hot      hotKeys
 	big      []bigKey
 
@@ -46,10 +47,10 @@ type branch struct {
 func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	b := &branch{
 		loop: lp, pool: pool, layout: l, databases: 1,
-		rechecks: map[*peer]int{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
-		foreign: map[string]*foreignCommand{}, logins: map[credentials]*login{}, retired: map[string]*hist.Histogram{},
+		rechecks: map[*backend.Backend]int{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
+		foreign: map[string]*foreignCommand{}, logins: map[backend.Credentials]*backend.Login{}, retired: map[string]*hist.Histogram{},
 	}
-	b.group.init(&lp.backends, l.settings, &pool.multiplexer, b)
+	b.group.Init(&lp.backends, l.settings, &pool.multiplexer, b)
 	b.channels.init(b)
 	b.caches.init(b)
 	b.idleSweep.Fn = b.closeIdle
@@ -62,20 +63,20 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 }
 
 // peerOf returns the loop's state of a server.
-func (b *branch) peerOf(s *server) *peer {
+func (b *branch) peerOf(s *server) *backend.Backend {
 	if s == nil {
-		return b.group.nobody
+		return b.group.Nobody
 	}
-	return b.group.of(&s.endpoint)
+	return b.group.Of(&s.Server)
 }
 
 // peerAt returns the loop's state of the server that has an address. The layout need not know the server.
-func (b *branch) peerAt(address string) *peer {
-	if i := slices.IndexFunc(b.masters, func(p *peer) bool { return p.server != nil && p.server.address == address }); i >= 0 {
+func (b *branch) peerAt(address string) *backend.Backend {
+	if i := slices.IndexFunc(b.masters, func(p *backend.Backend) bool { return p.Server != nil && p.Server.Address == address }); i >= 0 {
 		return b.masters[i]
 	}
-	for s, p := range b.group.backends {
-		if s.address == address && s.access == b.layout.options.Access {
+	for s, p := range b.group.Backends {
+		if s.Address == address && s.Access == b.layout.options.Access {
 			return p
 		}
 	}
@@ -83,51 +84,51 @@ func (b *branch) peerAt(address string) *peer {
 }
 
 // masterAt returns the master of a place.
-func (b *branch) masterAt(place int) *peer {
+func (b *branch) masterAt(place int) *backend.Backend {
 	if shard := b.layout.shardOf(place); shard >= 0 {
 		return b.masters[shard]
 	}
-	return b.group.nobody
+	return b.group.Nobody
 }
 
 // masterOf returns the master that has a key.
-func (b *branch) masterOf(key []byte) *peer { return b.masterAt(b.layout.placeOf(key)) }
+func (b *branch) masterOf(key []byte) *backend.Backend { return b.masterAt(b.layout.placeOf(key)) }
 
 // findPeers sets masters, readers and all by the layout.
 func (b *branch) findPeers() {
-	b.masters, b.readers, b.group.masters = nil, nil, nil
-	for _, p := range b.group.backends {
-		p.inLayout = false
+	b.masters, b.readers, b.group.Masters = nil, nil, nil
+	for _, p := range b.group.Backends {
+		p.InLayout = false
 	}
 	addresses := map[string]bool{}
 	for _, sh := range b.layout.shards {
 		master := b.peerOf(sh.master)
-		master.inLayout = true
-		var readers []*peer
+		master.InLayout = true
+		var readers []*backend.Backend
 		for _, s := range sh.readers {
 			readers = append(readers, b.peerOf(s))
-			b.peerOf(s).inLayout = true
+			b.peerOf(s).InLayout = true
 		}
 		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
-			b.masters[len(b.masters)-1] = b.group.nobody
+			b.masters[len(b.masters)-1] = b.group.Nobody
 		}
 		if sh.ejected && b.layout.options.EjectPolicy != Rehash { // the shard keeps its keys, and has no master
-			master, sh.ejected = b.group.nobody, false
+			master, sh.ejected = b.group.Nobody, false
 			b.masters[len(b.masters)-1] = master
 		}
-		if !sh.ejected && !addresses[master.address()] {
-			addresses[master.address()] = true
-			b.group.masters = append(b.group.masters, master)
+		if !sh.ejected && !addresses[master.Address()] {
+			addresses[master.Address()] = true
+			b.group.Masters = append(b.group.Masters, master)
 		}
 	}
-	for _, p := range b.group.backends {
-		p.reserveFiles()
+	for _, p := range b.group.Backends {
+		p.ReserveFiles()
 	}
-	if len(b.group.masters) == 0 {
-		b.group.masters = append(b.group.masters, b.group.nobody)
+	if len(b.group.Masters) == 0 {
+		b.group.Masters = append(b.group.Masters, b.group.Nobody)
 	}
 	if b.layout.options.Place.Distribution == "random" {
-		b.group.masters = b.group.masters[:1] // every server has all keys
+		b.group.Masters = b.group.Masters[:1] // every server has all keys
 	}
 }
 
@@ -136,15 +137,15 @@ func (b *branch) use(l *layout) {
 	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
 	switch {
 	case l.held && !b.layout.held:
-		b.group.heldUntil = b.loop.now() + int64(l.hold)
+		b.group.HeldUntil = b.loop.now() + int64(l.hold)
 	case b.layout.held && !l.held:
-		before, b.group.heldUntil = b.group.masters, b.loop.now()
+		before, b.group.HeldUntil = b.group.Masters, b.loop.now()
 	}
-	b.layout, b.group.settings = l, l.settings
+	b.layout, b.group.Settings = l, l.settings
 	b.findPeers()
 	for _, p := range before {
 		if b.deposed(p) {
-			p.depose(func() bool { return b.deposed(p) })
+			p.Depose(func() bool { return b.deposed(p) })
 		}
 	}
 	b.replyCache.use(b)
@@ -153,25 +154,25 @@ func (b *branch) use(l *layout) {
 	}
 	if l.options.Preconnect {
 		for _, p := range b.masters {
-			p.link(linkKind{proto: 2})
+			p.Conn(backend.Kind{Proto: 2})
 		}
 	}
 	for j := range b.paused {
 		j.Wake()
 	}
 	b.channels.tend()
-	b.caches.tend()
+	b.caches.Maintain()
 	for _, bell := range b.bells {
-		bell.tend()
+		bell.Maintain()
 	}
 }
 
 // Sweep implements backend.Owner. It also closes the subscriber connections that no blocked client has needed for long.
 func (b *branch) Sweep() {
 	now := b.loop.now()
-	b.group.closeUnused(func(p *peer) {
+	b.group.CloseUnused(func(p *backend.Backend) {
 		b.eachLatencyOf(p, func(command string, h *hist.Histogram) { merge(b.retired, command, h) })
-		b.retiredFaults += p.counts.Errors + p.counts.Timeouts
+		b.retiredFaults += p.Counts.Errors + p.Counts.Timeouts
 	})
 	for db, bell := range b.bells {
 		if bell.closeIfUnused(now) {
@@ -205,9 +206,9 @@ func (b *branch) NoMaster() []byte {
 }
 
 // deposed reports whether the layout has no server with the address of a backend.
-func (b *branch) deposed(p *peer) bool {
-	if p.inLayout || p.server == nil {
+func (b *branch) deposed(p *backend.Backend) bool {
+	if p.InLayout || p.Server == nil {
 		return false
 	}
-	return !slices.ContainsFunc(b.masters, func(m *peer) bool { return m.address() == p.address() })
+	return !slices.ContainsFunc(b.masters, func(m *backend.Backend) bool { return m.Address() == p.Address() })
 }

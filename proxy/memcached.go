@@ -109,16 +109,16 @@ func (s *session) forwardMemcached(r *memcache.Request, key, whole []byte) {
 	if r.NoReply {
 		queue = &s.memcached.silent
 	}
-	k, problem := s.branch.masterOf(key).link(s.kind)
+	k, problem := s.branch.masterOf(key).Conn(s.kind)
 	if k == nil {
 		s.branch.counts.ForwardErrors++
 		queue.Answer(s.layout.options.Dialect.Protocol.Error(problem))
 		return
 	}
 	k.Expect(queue, &order.Request{Bytes: whole, Now: s.loop.net.Now, Command: uint16(r.Kind)})
-	k.count(1, len(whole))
-	if k.send(r.Bytes); r.NoReply {
-		k.send(r.Rest)
+	k.Count(1, len(whole))
+	if k.Send(r.Bytes); r.NoReply {
+		k.Send(r.Rest)
 	}
 }
 
@@ -131,10 +131,10 @@ func (s *session) splitMemcached(r *memcache.Request) {
 	for i := range p.list {
 		t := &p.list[i]
 		t.request = append(t.request, "\r\n"...)
-		if k, problem := s.branch.masterAt(t.place).link(s.kind); k != nil {
+		if k, problem := s.branch.masterAt(t.place).Conn(s.kind); k != nil {
 			k.ExpectPart(whole, &order.Request{Bytes: t.request, Now: s.loop.net.Now, Command: uint16(r.Kind)})
-			k.count(1, len(t.request))
-			k.send(t.request)
+			k.Count(1, len(t.request))
+			k.Send(t.request)
 		} else {
 			s.branch.counts.ForwardErrors++
 			whole.AnswerPart(s.layout.options.Dialect.Protocol.Error(problem))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kvorum/base/hist"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/stats"
 )
 
@@ -56,12 +57,12 @@ func (pool *Pool) figures() *PoolFigures {
 	servers := map[string]*ServerFigures{}
 	for _, sh := range pool.layout.shards {
 		for _, r := range sh.readers {
-			servers[r.address] = &ServerFigures{Address: r.address, Replica: true, Up: true}
+			servers[r.Address] = &ServerFigures{Address: r.Address, Replica: true, Up: true}
 		}
 		if sh.master == nil {
 			f.ShardsWithoutMaster++
 		} else {
-			servers[sh.master.address] = &ServerFigures{Address: sh.master.address, Up: !sh.ejected}
+			servers[sh.master.Address] = &ServerFigures{Address: sh.master.Address, Up: !sh.ejected}
 		}
 	}
 	f.Servers = slices.SortedFunc(maps.Values(servers), func(a, b *ServerFigures) int { return cmp.Compare(a.Address, b.Address) })
@@ -84,11 +85,11 @@ func (b *branch) addFigures(f *PoolFigures) {
 	f.ClosedClients += b.counts.ClientEOFs
 	f.ForwardErrors += b.counts.ForwardErrors
 	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })
-	for s, p := range b.group.backends {
-		at, ok := slices.BinarySearchFunc(f.Servers, s.address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
+	for s, p := range b.group.Backends {
+		at, ok := slices.BinarySearchFunc(f.Servers, s.Address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
 		if ok {
-			f.Servers[at].Up = f.Servers[at].Up && !p.down()
-			p.addCounts(&f.Servers[at].Server)
+			f.Servers[at].Up = f.Servers[at].Up && !p.Down()
+			p.AddCounts(&f.Servers[at].Server)
 		}
 	}
 }
@@ -98,14 +99,14 @@ func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
 	for command, h := range b.retired {
 		f(command, h)
 	}
-	for _, p := range b.group.backends {
+	for _, p := range b.group.Backends {
 		b.eachLatencyOf(p, f)
 	}
 }
 
 // eachLatencyOf calls f with the histogram of each command that a server has executed.
-func (b *branch) eachLatencyOf(p *peer, f func(command string, h *hist.Histogram)) {
-	for id, h := range p.latency {
+func (b *branch) eachLatencyOf(p *backend.Backend, f func(command string, h *hist.Histogram)) {
+	for id, h := range p.Latency {
 		if h != nil {
 			f(b.loop.names[id], h)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 	"kvorum/proxy/order"
@@ -150,8 +151,8 @@ func (pool *Pool) masterCalled(name string) string {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	for _, sh := range pool.layout.shards {
-		if sh.master != nil && reportName(&sh.master.endpoint) == name && !sh.master.inCluster {
-			return sh.master.address
+		if sh.master != nil && reportName(&sh.master.Server) == name && !sh.master.InCluster {
+			return sh.master.Address
 		}
 	}
 	return ""
@@ -200,7 +201,7 @@ type waker func()
 func (f waker) Wake() { f() }
 
 // Admits implements backend.Owner. During a migration a new connection has to wait for checkSide.
-func (b *branch) Admits(k *link) bool {
+func (b *branch) Admits(k *backend.Conn) bool {
 	if !b.pool.checksLinks.Load() {
 		return true
 	}
@@ -214,50 +215,50 @@ func (b *branch) Admits(k *link) bool {
 
 // checkSide lets a link that has been greeted become ready if its server cannot have forgotten a refusal. An old server has not if an older
 // link to the same process still works: a restart and a move back both end all connections. So such a link needs no answer of the cluster.
-func (b *branch) checkSide(k *link, w *move.Watcher) {
-	at := slices.IndexFunc(k.peer.links, func(older *link) bool {
-		return older.isReady() && older.kind.carriesRequests() && !older.closing()
+func (b *branch) checkSide(k *backend.Conn, w *move.Watcher) {
+	at := slices.IndexFunc(k.Backend.Shared, func(older *backend.Conn) bool {
+		return older.Ready() && older.Kind.CarriesRequests() && !older.Closing()
 	})
-	if at < 0 || k.runID == "" {
+	if at < 0 || k.RunID == "" {
 		b.checkEntry(k, w)
 		return
 	}
 	q := &order.Question{}
 	judge := func() {
 		switch {
-		case !k.handshaking():
-		case q.Lost || runIDIn(q.Reply) != k.runID:
+		case !k.Handshaking():
+		case q.Lost || backend.RunIDIn(q.Reply) != k.RunID:
 			b.checkEntry(k, w)
 		case b.layout.held: // the import may have been told that no request is under way
 			b.loop.timers.Soon(&timer.Timer{Fn: func() { b.checkSide(k, w) }}, pauseMax/5)
 		default:
-			k.greeted()
+			k.Admit()
 		}
 		b.loop.runJobsSoon()
 	}
 	q.Asker = waker(func() { b.loop.net.Post(judge) })
-	older, request := k.peer.links[at], resp.AppendCommandStrings(nil, whoRuns...)
-	older.send(request)
+	older, request := k.Backend.Shared[at], resp.AppendCommandStrings(nil, backend.RunIDRequest...)
+	older.Send(request)
 	older.Ask(q, 1, len(request), b.loop.now())
-	older.count(1, len(request))
+	older.Count(1, len(request))
 }
 
 // checkEntry lets a link that has been greeted become ready if its server is on the side that has the keys now.
-func (b *branch) checkEntry(k *link, w *move.Watcher) {
-	inCluster, patience := k.peer.server.inCluster, b.layout.options.patience()
+func (b *branch) checkEntry(k *backend.Conn, w *move.Watcher) {
+	inCluster, patience := k.Backend.Server.InCluster, b.layout.options.patience()
 	go func() {
 		e, err := w.Decided(patience)
 		b.loop.net.Post(func() {
 			switch {
-			case !k.handshaking():
+			case !k.Handshaking():
 			case err != nil:
-				k.fail(err.Error())
+				k.Abort(err.Error())
 			case b.layout.held: // the import may have been told that no request is under way
 				b.checkEntry(k, w)
 			case e.InCluster != inCluster:
-				k.close()
+				k.Close()
 			default:
-				k.greeted()
+				k.Admit()
 			}
 			b.loop.runJobsSoon()
 		})

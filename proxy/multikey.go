@@ -122,11 +122,11 @@ func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byt
 	switch {
 	case k != nil:
 		k.ExpectPart(whole, &part)
-		k.count(1, len(request))
+		k.Count(1, len(request))
 		if len(request) > partKept {
-			k.give(request)
+			k.Give(request)
 		} else {
-			k.gather(request)
+			k.Coalesce(request)
 		}
 	case again >= order.IfNotDone:
 		whole.SetPartAside(&part, problem)

@@ -7,6 +7,7 @@ import (
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 )
 
 // Node is the proxy inside of a node of a cluster, behind the node's plain port. It has one pool, the node's cluster, and runs on the
@@ -27,7 +28,7 @@ type nodeLoop struct {
 	address string  // NodeSettings.Address
 	layout  *layout // for which self was found
 	// self stands for direct writes among the links that WAIT looks at; it has no connection. nil if the node is not a master in layout.
-	self *link
+	self *backend.Conn
 }
 
 // NodeOptions are what NewNode needs.
@@ -104,13 +105,13 @@ func (b *branch) SourceFor(address string) string {
 }
 
 // selfLink returns nodeLoop.self for the present layout of a branch.
-func (n *Node) selfLink(b *branch) *link {
+func (n *Node) selfLink(b *branch) *backend.Conn {
 	nl := &n.loops[b.loop.net.ID]
 	if nl.layout != b.layout {
 		nl.layout, nl.self = b.layout, nil
 		for _, p := range b.masters {
-			if p.address() == nl.address {
-				nl.self = &link{peer: p}
+			if p.Address() == nl.address {
+				nl.self = &backend.Conn{Backend: p}
 			}
 		}
 	}
@@ -119,7 +120,7 @@ func (n *Node) selfLink(b *branch) *link {
 
 // Owns reports whether a connection of the event loops is one that the Node has made to a node.
 func (*Node) Owns(c *netloop.Conn) bool {
-	_, is := c.Data.(*link)
+	_, is := c.Data.(*backend.Conn)
 	return is
 }
 

@@ -4,6 +4,7 @@ import (
 	"kvorum/acl"
 	"kvorum/base/slot"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -64,13 +65,13 @@ func sessionOf(c *netloop.Conn) *session {
 // welcomeAtNode does what welcome does, for a client of the plain port.
 func (s *session) welcomeAtNode(host Host) {
 	if s.known, s.anonymous = host.LogOut(), false; s.known {
-		s.kind.login = nobodyLoggedIn
+		s.kind.Login = nobodyLoggedIn
 	}
 }
 
 // checkAtNode does what checkAtServer does, for a client of the plain port: the node itself decides who may use its port.
-func (s *session) checkAtNode(host Host, who credentials) (*login, []byte) {
-	if refusal := host.LogIn(who.user, who.password); refusal != "" {
+func (s *session) checkAtNode(host Host, who backend.Credentials) (*backend.Login, []byte) {
+	if refusal := host.LogIn(who.User, who.Password); refusal != "" {
 		return nil, wire.Line(refusal)
 	}
 	return s.branch.remember(who), nil
@@ -97,7 +98,7 @@ func (g *Guest) Alone() bool { return g.session.alone() }
 // Choices returns what the client has chosen by SELECT, HELLO and CLIENT NO-TOUCH.
 func (g *Guest) Choices() (db int, proto uint8, noTouch bool) {
 	kind := &g.session.kind
-	return int(kind.db), kind.proto, kind.noTouch
+	return int(kind.DB), kind.Proto, kind.NoTouch
 }
 
 // A run is the requests at the front of a client's input that the server executes directly.
@@ -260,7 +261,7 @@ func (g *Guest) Take(replies []byte) {
 
 // Refuses implements order.Observer.
 func (g *Guest) Refuses(reply []byte) bool {
-	return refusalOf(reply, g.session.branch.layout.settings) != notRefused
+	return backend.RefusalOf(reply, g.session.branch.layout.settings) != backend.NotRefused
 }
 
 // Answered implements order.Observer.

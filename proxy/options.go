@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/dialect"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
@@ -48,6 +49,9 @@ const (
 	Refuse                         // the requests get an error, and every key keeps its place
 	ReadReplica                    // as Refuse, but a replica of the server answers reads
 )
+
+// Access is what a connection to a server or a Sentinel needs.
+type Access = backend.Access
 
 // PoolOptions describe one address for clients and the servers behind it.
 type PoolOptions struct {
@@ -184,17 +188,17 @@ func (o *PoolOptions) patience() time.Duration {
 }
 
 // backendSettings returns what the backend connections need of the options.
-func (o *PoolOptions) backendSettings() *settings {
-	s := &settings{
-		pool: o.Name, dialect: o.Dialect, patience: o.patience(), replyTimeout: o.replyTimeout(), slowerThan: int64(o.SlowerThan),
-		follows: o.follows(), readReplicas: o.ReadReplicas, cluster: o.Kind == Cluster, checkRole: o.Kind == Sentinels, eject: o.Eject,
-		closeOnLoss: o.CloseOnLoss, multiplexed: o.SharedConnections,
+func (o *PoolOptions) backendSettings() *backend.Settings {
+	s := &backend.Settings{
+		Pool: o.Name, Dialect: o.Dialect, Patience: o.patience(), ReplyTimeout: o.replyTimeout(), SlowerThan: int64(o.SlowerThan),
+		Follows: o.follows(), ReadReplicas: o.ReadReplicas, Cluster: o.Kind == Cluster, CheckRole: o.Kind == Sentinels, Eject: o.Eject,
+		CloseOnLoss: o.CloseOnLoss, Multiplexed: o.SharedConnections,
 	}
 	if o.SlowlogMax <= 0 {
-		s.slowerThan = -1
+		s.SlowerThan = -1
 	}
 	if o.Move != nil {
-		s.migration = move.LinkName(o.Name)
+		s.Migration = move.LinkName(o.Name)
 	}
 	return s
 }

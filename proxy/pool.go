@@ -13,6 +13,7 @@ import (
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
@@ -40,7 +41,7 @@ type Pool struct {
 	audience    audience
 	slowlog     slowlog
 	quotas      quotas
-	multiplexer multiplexer
+	multiplexer backend.Multiplexer
 
 	versions     *keyVersions // see keyVersions
 	versionsOnce sync.Once
@@ -72,10 +73,10 @@ type Pool struct {
 // setup is the options of a pool, checked, and what follows from them. It never changes.
 type setup struct {
 	options  *PoolOptions
-	settings *settings  // what the backend connections need of options
-	places   *place.Map // with all servers; nil for a cluster and for Codis
-	users    *acl.Users // nil without an ACL file
-	policy   *policy    // nil if the pool allows all commands at any rate
+	settings *backend.Settings // what the backend connections need of options
+	places   *place.Map        // with all servers; nil for a cluster and for Codis
+	users    *acl.Users        // nil without an ACL file
+	policy   *policy           // nil if the pool allows all commands at any rate
 }
 
 // prepare checks the options of a pool.

@@ -49,10 +49,10 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 			w.BulkString(s.Master)
 			break
 		}
-		if j.awaitMasters(); j.branch.masterOf(args[2]).server == nil {
+		if j.awaitMasters(); j.branch.masterOf(args[2]).Server == nil {
 			return j.branch.NoMaster()
 		}
-		w.BulkString(j.branch.masterOf(args[2]).address())
+		w.BulkString(j.branch.masterOf(args[2]).Address())
 	case name == "latency" && len(args) == 2:
 		j.writeLatencies(w)
 	case (name == "hotkeys" || name == "bigkeys" || name == "slowlog") && !isCount:
@@ -107,7 +107,7 @@ func (j *job) writeHotKeys(w *resp.Writer, count int) {
 		w.Map(3)
 		textField(w, "key", key)
 		numberField(w, "requests", all[key])
-		textField(w, "server", j.branch.masterOf([]byte(key)).address())
+		textField(w, "server", j.branch.masterOf([]byte(key)).Address())
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/resp"
 )
@@ -29,13 +30,13 @@ type publisher struct {
 	behindOthers bool   // other requests than messages may be in flight
 
 	// detour has taken a message for a failed master, at detourAt. The channel's next message must not overtake that one.
-	detour   *endpoint
+	detour   *backend.Server
 	detourAt int64
 }
 
 // mayOvertake reports whether a message that goes to a server might reach subscribers before one that has taken a detour.
-func (p *publisher) mayOvertake(to *endpoint, now int64) bool {
-	return p.detour != nil && p.detour != to && now-p.detourAt < int64(silenceShort)
+func (p *publisher) mayOvertake(to *backend.Server, now int64) bool {
+	return p.detour != nil && p.detour != to && now-p.detourAt < int64(backend.SilenceShort)
 }
 
 // liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake a diverted one.
@@ -47,10 +48,10 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 	if b.layout.options.Kind == Cluster || b.hasChoice() && j.hasFailed(b.masterOf(channel)) {
 		key = j.liveKey(j.kind, channel)
 	}
-	to, own := b.masterOf(key).server, b.masterOf(channel).server
+	to, own := b.masterOf(key).Server, b.masterOf(channel).Server
 	if p.mayOvertake(to, j.loop.now()) {
 		if b.layout.options.Kind == Cluster {
-			j.awaitBus(b.group.backends[p.detour])
+			j.awaitBus(b.group.Backends[p.detour])
 		} else {
 			j.awaitDelivery(p.detour)
 		}
@@ -64,18 +65,18 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 
 // hasFailed reports whether a server outside of a cluster is down, or silent for the pool's timeout. Its direct subscribers miss a message
 // that goes elsewhere, so the message waits for it as long as any request would.
-func (j *job) hasFailed(master *peer) bool {
+func (j *job) hasFailed(master *backend.Backend) bool {
 	o := j.branch.layout.options
 	limit := time.Duration(o.replyTimeout())
 	if limit == 0 {
 		limit = never / 2 // can be added to a time
-	} else if master.failedLately() {
+	} else if master.FailedLately() {
 		return true // the timeout was over a moment ago
 	}
 	if j.responsive(master, j.kind, limit) {
 		return false
 	}
-	k, _ := master.link(j.kind)
+	k, _ := master.Conn(j.kind)
 	return k == nil || !j.branch.fresh(k) // a server that has answered LOADING is up, and takes messages
 }
 
@@ -84,13 +85,13 @@ func (j *job) hasFailed(master *peer) bool {
 func (s *session) publish(r *rule, in []byte, from, to int) bool {
 	b, p, args, now := s.branch, &s.publisher, s.loop.request.Args, s.loop.net.Now
 	place := s.layout.placeOf(args[1])
-	if len(b.group.masters) > 1 && !s.layout.pins(r) {
+	if len(b.group.Masters) > 1 && !s.layout.pins(r) {
 		if now-p.sentAt >= int64(freshFor) {
 			p.burstAt, p.stops = now, 0
 		}
 		p.behindOthers = !s.Idle() && (p.behindOthers || p.next != s.requests)
 		master := b.masterAt(place)
-		if p.mayOvertake(master.server, now) || s.needsProbe(r, master) {
+		if p.mayOvertake(master.Server, now) || s.needsProbe(r, master) {
 			if !s.alone() {
 				return false
 			}
@@ -114,57 +115,57 @@ func (s *session) publish(r *rule, in []byte, from, to int) bool {
 
 // needsProbe reports whether a master may have failed, and another one could take the client's message. It is enough that the master has
 // not been heard from in this burst, unless the probe would have to wait for other requests of the client, which can take long.
-func (s *session) needsProbe(r *rule, master *peer) bool {
+func (s *session) needsProbe(r *rule, master *backend.Backend) bool {
 	if !s.branch.hasChoice() {
 		return false
 	}
 	if !s.Owed() {
-		s.kind.use = r.use // as linkFor does
+		s.kind.Use = r.use // as linkFor does
 	}
-	k, _ := master.linkOf(&s.kind)
+	k, _ := master.ConnOf(&s.kind)
 	switch {
 	case k == nil:
 		return true
 	case s.branch.fresh(k):
 		return false
-	case master.failing():
+	case master.Failing():
 		return true
-	case !k.isReady():
+	case !k.Ready():
 		return !s.publisher.behindOthers
 	case s.branch.layout.options.replyTimeout() == 0: // silence is no failure
 		return false
 	}
-	unheard := k.repliedAt == 0 || k.repliedAt < s.publisher.burstAt-int64(freshFor)
-	return unheard && !s.publisher.behindOthers || k.silentFor(silenceShort)
+	unheard := k.RepliedAt == 0 || k.RepliedAt < s.publisher.burstAt-int64(freshFor)
+	return unheard && !s.publisher.behindOthers || k.SilentFor(backend.SilenceShort)
 }
 
 // awaitBus gives the messages that a node has published the time to reach the other nodes. The cluster bus acknowledges nothing, so this
 // is no proof: the sender, and then each master, gets a PING, which takes longer when they are busy. It gives up on a node that hangs.
-func (j *job) awaitBus(from *peer) {
-	j.pingAll([]*peer{from})
+func (j *job) awaitBus(from *backend.Backend) {
+	j.pingAll([]*backend.Backend{from})
 	j.await(j.loop.now()+int64(busTime), func() bool { return false })
-	j.pingAll(j.branch.group.masters)
+	j.pingAll(j.branch.group.Masters)
 }
 
 // pingAll waits for a round trip to those of some servers that are not known to be down or silent.
-func (j *job) pingAll(servers []*peer) {
+func (j *job) pingAll(servers []*backend.Backend) {
 	var asked []*order.Question
 	for _, p := range servers {
-		if p == nil || p.failing() {
+		if p == nil || p.Failing() {
 			continue
 		}
-		if k, _ := p.link(j.kind); k != nil && k.isReady() && !k.silentFor(silenceShort) {
+		if k, _ := p.Conn(j.kind); k != nil && k.Ready() && !k.SilentFor(backend.SilenceShort) {
 			asked = append(asked, j.probe(k))
 		}
 	}
-	j.await(j.loop.now()+int64(silenceShort), func() bool {
+	j.await(j.loop.now()+int64(backend.SilenceShort), func() bool {
 		return !slices.ContainsFunc(asked, func(q *order.Question) bool { return !q.Done })
 	})
 }
 
 // awaitDelivery waits until all event loops have read the messages that a server has published so far: the answer to a PING on a
 // subscriber connection comes after them. It gives up on a server that hangs.
-func (j *job) awaitDelivery(from *endpoint) {
+func (j *job) awaitDelivery(from *backend.Server) {
 	branches := j.branch.pool.branches
 	open := len(branches)
 	done := func([]byte, bool) {
@@ -175,12 +176,12 @@ func (j *job) awaitDelivery(from *endpoint) {
 	}
 	for _, b := range branches {
 		b.loop.net.Post(func() {
-			e := b.channels.all[b.group.backends[from]]
-			if e == nil || len(stateOf(e).has) == 0 || !e.link.isReady() || e.silentFor(silenceShort) {
+			e := b.channels.ByBackend[b.group.Backends[from]]
+			if e == nil || len(stateOf(e).has) == 0 || !e.Conn.Ready() || e.SilentFor(backend.SilenceShort) {
 				done(nil, false)
 				return
 			}
-			e.ping(done)
+			e.Ping(done)
 		})
 	}
 	j.await(j.loop.now()+int64(silenceLong), func() bool { return open == 0 })
@@ -202,9 +203,9 @@ func (j *job) publishInSteps(r *rule, args [][]byte) []byte {
 
 // probeIdleMasters probes all masters at once and waits for none, so that a burst over many channels need not stop for each of them.
 func (j *job) probeIdleMasters() {
-	for _, p := range j.branch.group.masters {
-		for _, k := range p.links {
-			if k.kind == j.kind && k.isReady() && !k.closing() && k.Idle() && !j.branch.fresh(k) {
+	for _, p := range j.branch.group.Masters {
+		for _, k := range p.Shared {
+			if k.Kind == j.kind && k.Ready() && !k.Closing() && k.Idle() && !j.branch.fresh(k) {
 				j.probe(k)
 			}
 		}

@@ -171,19 +171,19 @@ func (b *branch) drain() {
 
 // end closes all connections of the branch.
 func (b *branch) end() {
-	b.group.ended = true
+	b.group.Ended = true
 	b.eachClient(func(s *session) { s.conn.Close() })
-	b.channels.want(false)
-	b.caches.want(false)
+	b.channels.Want(false)
+	b.caches.Want(false)
 	b.replyCache.end()
 	for _, bell := range b.bells {
-		bell.want(false)
+		bell.Want(false)
 	}
-	for _, p := range b.group.backends {
-		for k := range p.open {
-			k.close()
+	for _, p := range b.group.Backends {
+		for k := range p.Open {
+			k.Close()
 		}
-		p.reserveFiles()
+		p.ReserveFiles()
 	}
 }
 
@@ -200,7 +200,7 @@ func (b *branch) reloaded(before *PoolOptions) {
 	}
 	b.eachClient(func(s *session) {
 		switch {
-		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.db != 0, !b.layout.mayHaveUser(s.userName):
+		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.DB != 0, !b.layout.mayHaveUser(s.userName):
 			s.conn.Close()
 		case !s.known:
 			s.welcome()

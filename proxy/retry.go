@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/resp"
 )
@@ -110,16 +111,16 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	}
 	e := newErrand(key, r.reads, args...)
 	e.script, e.message = scriptName(r, args), r.way == published
-	why := refusalOf(refused, b.layout.settings)
+	why := backend.RefusalOf(refused, b.layout.settings)
 	switch {
 	case len(refused) == 0:
-	case e.message && isWithheld(refused):
+	case e.message && backend.IsWithheld(refused):
 		return refused
-	case why == moved || why == asked || why == noScript:
+	case why == backend.Moved || why == backend.Asked || why == backend.NoScript:
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {
 			return forClient(refused, b.layout.settings)
 		}
-	case j.loop.now() >= b.group.patientUntil(j.since):
+	case j.loop.now() >= b.group.PatientUntil(j.since):
 		return refused
 	}
 	if r.merge == nil || len(args) <= 1+r.step || (len(args)-1)%r.step != 0 {

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -35,7 +36,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 	}
 	var keys [][]byte
 	for try, wanted := 0, scanCount(args); ; {
-		l, masters := b.layout, b.group.masters
+		l, masters := b.layout, b.group.Masters
 		stamp := cursor & (1<<stampBits - 1)
 		if stamp != scanStamp(l.sharedStamp) && stamp != scanStamp(l.stamp) {
 			cursor, stamp = 0, scanStamp(l.sharedStamp)
@@ -45,7 +46,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		args[1] = strconv.AppendUint(nil, inner, 10)
 		e := newErrand(nil, true, args...)
 		reply, why := j.attempt(e, masters[at])
-		if why != notRefused && j.prepareAgain(e, masters[at], reply, why, try, l) {
+		if why != backend.NotRefused && j.prepareAgain(e, masters[at], reply, why, try, l) {
 			try++
 			continue
 		}
@@ -58,7 +59,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 			at++
 		}
 		if bits.Len64(inner)+bits.Len64(count)+stampBits > 64 {
-			return wire.Error("the cursor of server " + masters[at].server.title + " is too large for the proxy")
+			return wire.Error("the cursor of server " + masters[at].Server.Title + " is too large for the proxy")
 		}
 		cursor = (inner*count+at)<<stampBits | stamp
 		if at == count && b.layout.sharedStamp == l.sharedStamp {

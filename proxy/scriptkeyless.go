@@ -28,7 +28,7 @@ func isKeyless(r *rule, args [][]byte) bool {
 
 // readsScripts reports whether the source of a script without keys matters: the pool has several masters, or is going to.
 func (b *branch) readsScripts() bool {
-	return len(b.group.masters) > 1 || b.layout.options.awaitsMove()
+	return len(b.group.Masters) > 1 || b.layout.options.awaitsMove()
 }
 
 // awaitsMove reports whether the keys are going to move to a cluster, and have not moved yet.
@@ -39,7 +39,7 @@ func (s *session) serveKeyless(r *rule, in []byte, from, to int) bool {
 	b, args := s.branch, s.loop.request.Args
 	var calls *reach
 	switch {
-	case b.layout.options.follows() && b.group.masters[0] == b.group.nobody: // the masters are not known yet
+	case b.layout.options.follows() && b.group.Masters[0] == b.group.Nobody: // the masters are not known yet
 	case !b.readsScripts():
 		calls = &reach{}
 	case !isFunctionCall(r):
@@ -83,7 +83,7 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 
 // checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
 func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
-	if j.branch.group.masters[0] == j.branch.group.nobody { // a failover of another master must not delay the call
+	if j.branch.group.Masters[0] == j.branch.group.Nobody { // a failover of another master must not delay the call
 		j.awaitMasters()
 	}
 	switch {
@@ -128,7 +128,7 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 		b.pool.refused.count(nameOf(r.spec) + " without keys, whose " + what + " uses " + nameOf(used))
 	}
 	switch {
-	case len(b.group.masters) == 1:
+	case len(b.group.Masters) == 1:
 	case calls.keyspace != nil:
 		name := nameOf(calls.keyspace)
 		return wire.Line("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -130,7 +131,7 @@ func scriptName(r *rule, args [][]byte) []byte {
 func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	// A master that is away gets the script when it is asked to run it.
 	replies, why := j.askMasters(newErrand(nil, true, args...))
-	reply := replies[max(slices.Index(why, notRefused), 0)]
+	reply := replies[max(slices.Index(why, backend.NotRefused), 0)]
 	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
 		j.branch.pool.scripts.add(args[2], true)
 		j.tellReplicas(args)
@@ -150,7 +151,7 @@ func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 // killScript serves SCRIPT KILL and FUNCTION KILL.
 func (j *job) killScript(_ *rule, args [][]byte) []byte {
 	usual := j.kind
-	j.kind = linkKind{login: usual.login, proto: usual.proto, use: kills} // messages that come meanwhile need the client's protocol
+	j.kind = backend.Kind{Login: usual.Login, Proto: usual.Proto, Use: backend.ScriptKills} // messages that come meanwhile need the client's protocol
 	defer func() { j.kind = usual }()
 	return anySuccess(j.askAll(true, args))
 }

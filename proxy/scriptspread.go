@@ -1,6 +1,9 @@
 package proxy
 
-import "kvorum/resp"
+import (
+	"kvorum/proxy/backend"
+	"kvorum/resp"
+)
 
 // Servers do not replicate their script caches, and a script that a client has loaded through one proxy may be run through another one,
 // which does not have its source, at any master, also after a failover. So SCRIPT LOAD and SCRIPT FLUSH go to the replicas, too, and a
@@ -52,7 +55,7 @@ func (pool *Pool) spreadScripts() {
 			requests = resp.AppendCommand(requests, []byte("SCRIPT"), []byte("LOAD"), text)
 		}
 		for _, h := range added {
-			b.peerAt(h.address).query(linkKind{proto: 2, use: loads}, requests, len(texts), nil)
+			b.peerAt(h.address).Query(backend.Kind{Proto: 2, Use: backend.ScriptLoads}, requests, len(texts), nil)
 		}
 	})
 }
@@ -71,6 +74,6 @@ func (j *job) tellReplicas(args [][]byte) {
 
 	request := resp.AppendCommand(nil, args...)
 	for _, address := range addresses {
-		j.branch.peerAt(address).query(linkKind{login: j.kind.login, proto: 2, use: loads}, request, 1, nil)
+		j.branch.peerAt(address).Query(backend.Kind{Login: j.kind.Login, Proto: 2, Use: backend.ScriptLoads}, request, 1, nil)
 	}
 }

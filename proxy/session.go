@@ -3,6 +3,7 @@ package proxy
 import (
 	"kvorum/acl"
 	"kvorum/netloop"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -21,8 +22,8 @@ type session struct {
 	layout *layout // by which the requests were sent that have no reply yet
 	conn   *netloop.Conn
 	parser resp.Parser
-	kind   linkKind // kind of the links that the client's requests take
-	job    *job     // not nil while a job serves the client
+	kind   backend.Kind // kind of the links that the client's requests take
+	job    *job         // not nil while a job serves the client
 
 	special   bool // requests have to pass admit
 	known     bool // the client has logged in, or need not
@@ -36,12 +37,12 @@ type session struct {
 	last      uint16 // rule.id of the newest command
 	replies   replyMode
 
-	requests uint64  // how many requests the client has sent, which is the number of the one that is being served
-	received uint64  // bytes of the requests that were served
-	skipped  uint64  // number of the request whose reply CLIENT REPLY SKIP drops
-	learned  uint64  // 1 + number of the newest request about whose command a server was asked
-	wrote    []*link // links that have carried writes since the last WAIT that succeeded
-	unserved []byte  // blocking request that the next process has to serve before the client's input; see job.endWait
+	requests uint64          // how many requests the client has sent, which is the number of the one that is being served
+	received uint64          // bytes of the requests that were served
+	skipped  uint64          // number of the request whose reply CLIENT REPLY SKIP drops
+	learned  uint64          // 1 + number of the newest request about whose command a server was asked
+	wrote    []*backend.Conn // links that have carried writes since the last WAIT that succeeded
+	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn      *transaction // not nil between MULTI and EXEC
 	watch    *watch       // not nil while the client watches keys
@@ -76,7 +77,7 @@ type identity struct {
 
 func newSession(b *branch, c *netloop.Conn) *session {
 	lp := b.loop
-	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: linkKind{proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
+	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: backend.Kind{Proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
 	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
 	s.Init(&lp.calls, c, s)
 	c.ServeAll() // a server executes what a client has sent, also if the client closes without reading
@@ -90,7 +91,7 @@ func newSession(b *branch, c *netloop.Conn) *session {
 // review sets special after the state of the client has changed.
 func (s *session) review() {
 	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
-		s.branch.layout.options.checksRequests() || s.kind.name != linkName{}
+		s.branch.layout.options.checksRequests() || s.kind.Name != backend.ConnName{}
 	if s.needsRecheck() {
 		s.loop.timers.Soon(&s.branch.recheck, recheckEvery)
 	}
@@ -219,7 +220,7 @@ func (s *session) alone() bool {
 func (s *session) say(line string) { s.Answer(wire.Line(line)) }
 
 // writer returns a writer of replies in the client's protocol.
-func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.proto} }
+func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.Proto} }
 
 // push sends a message. It does not overtake the reply to a request that came before it: the message may say that this reply is
 // out of date.

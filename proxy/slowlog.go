@@ -12,6 +12,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -44,7 +45,7 @@ const (
 )
 
 // Slow implements backend.Owner.
-func (b *branch) Slow(cl *order.Client, request []byte, k *link, took, queued int64) {
+func (b *branch) Slow(cl *order.Client, request []byte, k *backend.Conn, took, queued int64) {
 	cl.Owner.(*session).logSlow(shownRequest(request), k, took, queued)
 }
 
@@ -52,14 +53,14 @@ func (b *branch) Slow(cl *order.Client, request []byte, k *link, took, queued in
 func secret(r *rule) bool { return r.spec.Flags&command.NoAuth != 0 || r.spec.Name == "migrate" }
 
 // logSlow adds a request of the client to the slow log. k is the link that has brought the reply, or nil.
-func (s *session) logSlow(args []string, k *link, took, queue int64) {
+func (s *session) logSlow(args []string, k *backend.Conn, took, queue int64) {
 	if len(args) > 0 && client.IsPoll(s.name, strings.ToLower(args[0])) {
 		return
 	}
 	e := slowEntry{unixSeconds: time.Now().Unix(), args: args, client: s.remote(), name: s.name, took: time.Duration(took), queue: time.Duration(min(queue, took))}
 	if k != nil {
-		if e.server = k.peer.address(); k.isReady() {
-			e.network = min(k.roundTrip(), e.took-e.queue)
+		if e.server = k.Backend.Address(); k.Ready() {
+			e.network = min(k.RoundTrip(), e.took-e.queue)
 		}
 	}
 	log := &s.branch.pool.slowlog

@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
@@ -21,18 +22,18 @@ type errand struct {
 	extra   int    // requests in before
 
 	// own is set for requests that need a link for themselves. It gets the link, and returns the question that it has asked.
-	own func(k *link) *order.Question
+	own func(k *backend.Conn) *order.Question
 
 	grown func(q *order.Question) // order.Question.Grown of each attempt
 
-	impatient bool            // run follows redirections, but does not wait for a master
-	asked     *order.Question // that of the newest attempt; nil if it has not been sent
-	sentTo    *peer           // the server of the newest attempt
+	impatient bool             // run follows redirections, but does not wait for a master
+	asked     *order.Question  // that of the newest attempt; nil if it has not been sent
+	sentTo    *backend.Backend // the server of the newest attempt
 
-	kind *linkKind // not nil: the kind of link, instead of the client's
+	kind *backend.Kind // not nil: the kind of link, instead of the client's
 
-	to     *peer // not nil: the node that a redirection has named
-	asking bool  // ASKING goes first
+	to     *backend.Backend // not nil: the node that a redirection has named
+	asking bool             // ASKING goes first
 
 	slot *codis.Slot // not nil: the errand is sent only while this is the state of its key's slot
 }
@@ -55,23 +56,23 @@ func (j *job) run(e *errand) []byte {
 }
 
 // runOrGiveUp does what run does. If it gives up on an errand that has not been executed, it also returns the last refusal.
-func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
+func (j *job) runOrGiveUp(e *errand) ([]byte, backend.Refusal) {
 	for try := 0; ; try++ {
 		tried, p := j.branch.layout, e.to
 		var reply []byte
-		var why refusal
+		var why backend.Refusal
 		if e.slot = tried.slotOf(e.key); e.slot != nil {
 			p, reply, why = j.attemptInSlot(e)
 		} else {
 			p = cmp.Or(p, j.branch.masterOf(e.key))
 			reply, why = j.attempt(e, p)
 		}
-		if why == outdated {
+		if why == backend.Outdated {
 			continue
 		}
-		if why == notRefused {
+		if why == backend.NotRefused {
 			j.since = j.loop.now()
-			return reply, notRefused
+			return reply, backend.NotRefused
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
 			return forClient(reply, tried.settings), why
@@ -81,9 +82,9 @@ func (j *job) runOrGiveUp(e *errand) ([]byte, refusal) {
 
 // prepareAgain prepares the next attempt after a server has refused an errand, and returns false if there is to be none. try counts
 // the attempts before the refused one; tried is the layout that it was made with.
-func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try int, tried *layout) bool {
+func (j *job) prepareAgain(e *errand, p *backend.Backend, reply []byte, why backend.Refusal, try int, tried *layout) bool {
 	b := j.branch
-	if why == noScript {
+	if why == backend.NoScript {
 		text := b.findScript(e.script)
 		if text == nil || e.extra > 0 {
 			return false
@@ -95,16 +96,16 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 		return false
 	}
 	e.to, e.asking = nil, false
-	until := b.group.patientUntil(j.since)
-	if why == unable {
-		p.fails(j.loop.now())
-		until = p.patientUntil(j.since)
+	until := b.group.PatientUntil(j.since)
+	if why == backend.Unable {
+		p.NoteFailure(j.loop.now())
+		until = p.PatientUntil(j.since)
 	}
-	if why == moved {
+	if why == backend.Moved {
 		b.pool.hurry()
 	}
-	if address := redirection(reply, p.address()); (why == moved || why == asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
-		e.to, e.asking = b.peerAt(address), why == asked
+	if address := backend.Redirection(reply, p.Address()); (why == backend.Moved || why == backend.Asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
+		e.to, e.asking = b.peerAt(address), why == backend.Asked
 		return true
 	}
 	if j.gone || e.impatient || j.loop.now() >= until {
@@ -115,14 +116,14 @@ func (j *job) prepareAgain(e *errand, p *peer, reply []byte, why refusal, try in
 }
 
 // attempt sends an errand to a server once.
-func (j *job) attempt(e *errand, p *peer) (reply []byte, why refusal) {
+func (j *job) attempt(e *errand, p *backend.Backend) (reply []byte, why backend.Refusal) {
 	e.asked, e.sentTo = nil, p
 	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why
 	}
 	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
-		return nil, outdated
+		return nil, backend.Outdated
 	}
 	if e.own != nil {
 		e.asked = e.own(k)
@@ -138,43 +139,43 @@ var errGone = []byte("-ERR the client is gone\r\n")
 
 // readyLink returns a link to a server that is ready: a private one, or the one that clients share. Otherwise
 // it returns an error reply, and whether another attempt may succeed.
-func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []byte, why refusal) {
+func (j *job) readyLink(p *backend.Backend, kind backend.Kind, own bool) (k *backend.Conn, problem []byte, why backend.Refusal) {
 	if own {
-		k, problem = p.borrow(kind)
+		k, problem = p.Borrow(kind)
 	} else {
-		k, problem = p.link(kind)
+		k, problem = p.Conn(kind)
 	}
 	if k == nil {
-		return nil, problem, unable
+		return nil, problem, backend.Unable
 	}
-	if k.isReady() {
-		return k, nil, notRefused
+	if k.Ready() {
+		return k, nil, backend.NotRefused
 	}
 	begun := j.loop.now()
-	k.addWaiter(j)
-	until := p.patientUntil(begun)
+	k.AddWaiter(j)
+	until := p.PatientUntil(begun)
 	if !j.branch.layout.options.follows() {
 		until = j.replyLimit()
 	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
-		until = j.branch.group.patientUntil(begun)
+		until = j.branch.group.PatientUntil(begun)
 	}
-	j.await(until, func() bool { return k.settled() })
+	j.await(until, func() bool { return k.Settled() })
 	j.delayed += j.loop.now() - begun
 	switch {
 	case j.gone:
-		problem, why = errGone, notRefused
-	case k.isReady():
-		return k, nil, notRefused
-	case k.refusal != nil && (k.kind.login != nil || k.kind.db != 0):
-		problem, why = k.refusal, notRefused
-	case k.isBroken():
-		problem, why = k.ending, unable
+		problem, why = errGone, backend.NotRefused
+	case k.Ready():
+		return k, nil, backend.NotRefused
+	case k.Refusal != nil && (k.Kind.Login != nil || k.Kind.DB != 0):
+		problem, why = k.Refusal, backend.NotRefused
+	case k.Broken():
+		problem, why = k.Ending, backend.Unable
 	default:
-		problem, why = wire.Error(wire.NoConnection+p.server.title+": it does not answer"), unable
+		problem, why = wire.Error(wire.NoConnection+p.Server.Title+": it does not answer"), backend.Unable
 	}
-	k.removeWaiter(j)
+	k.RemoveWaiter(j)
 	if own {
-		k.close()
+		k.Close()
 	}
 	return nil, problem, why
 }
@@ -183,16 +184,16 @@ func (j *job) readyLink(p *peer, kind linkKind, own bool) (k *link, problem []by
 var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 
 // send sends the requests of an errand through a link.
-func (j *job) send(k *link, e *errand) *order.Question {
+func (j *job) send(k *backend.Conn, e *errand) *order.Question {
 	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
-	k.send(e.before)
+	k.Send(e.before)
 	if e.asking {
-		k.send(askingRequest)
+		k.Send(askingRequest)
 		count++
 	}
-	k.send(e.request)
+	k.Send(e.request)
 	k.Ask(q, count, len(e.request), j.loop.now())
-	k.count(count, len(e.before)+len(e.request))
+	k.Count(count, len(e.before)+len(e.request))
 	return q
 }
 
@@ -205,27 +206,27 @@ func (j *job) replyLimit() int64 {
 }
 
 // awaitReply waits until a question has its reply, or has failed because the reply is late, or until the client is gone.
-func (j *job) awaitReply(k *link, q *order.Question) {
+func (j *job) awaitReply(k *backend.Conn, q *order.Question) {
 	done, since := func() bool { return q.Done }, j.loop.now()
-	if k.kind.use == private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other links
-		k.timeOut(since)
+	if k.Kind.Use == backend.Private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other links
+		k.TimeOut(since)
 	}
 	j.await(never, done)
 }
 
 // result returns the result of an errand, and why it was not executed. It notes a write for WAIT.
-func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why refusal) {
+func (j *job) result(e *errand, k *backend.Conn, q *order.Question) (reply []byte, why backend.Refusal) {
 	if !e.reads && !q.Unsent {
 		j.noteWrite(k)
 	}
 	switch {
 	case !q.Done:
-		return errGone, notRefused
+		return errGone, backend.NotRefused
 	case q.Lost && (q.Unsent || e.reads):
-		return q.Reply, unable
+		return q.Reply, backend.Unable
 	case q.Lost:
 		j.loss = q.Reply
-		return q.Reply, notRefused
+		return q.Reply, backend.NotRefused
 	}
 	j.served = k
 	o := j.branch.layout.settings
@@ -238,39 +239,39 @@ func (j *job) result(e *errand, k *link, q *order.Question) (reply []byte, why r
 	if e.count == 1 || last[0] != '-' {
 		return last, e.refusalOf(last, o)
 	}
-	if isWithheld(last) && (all[0][0] != '-' || isWithheld(all[0])) { // the error stands for the whole transaction
+	if backend.IsWithheld(last) && (all[0][0] != '-' || backend.IsWithheld(all[0])) { // the error stands for the whole transaction
 		return last, e.refusalOf(last, o)
 	}
 	if all[0][0] == '-' { // MULTI was refused, so the server may have executed the commands one by one
-		return all[0], notRefused
+		return all[0], backend.NotRefused
 	}
 	for _, r := range all {
-		if why := refusalOf(r, o); why != notRefused {
+		if why := backend.RefusalOf(r, o); why != backend.NotRefused {
 			return r, why
 		}
 	}
 	for _, r := range all[:len(all)-1] {
 		if r[0] == '-' { // the proxy has said QUEUED to this command, so only the reply to EXEC can tell the reason
-			return append([]byte(wire.ExecRefused), r[1:]...), notRefused
+			return append([]byte(wire.ExecRefused), r[1:]...), backend.NotRefused
 		}
 	}
-	return last, notRefused
+	return last, backend.NotRefused
 }
 
 // refusalOf returns what the reply to an errand's last request means.
-func (e *errand) refusalOf(reply []byte, o *settings) refusal {
-	if e.message && isWithheld(reply) {
-		return notRefused
+func (e *errand) refusalOf(reply []byte, o *backend.Settings) backend.Refusal {
+	if e.message && backend.IsWithheld(reply) {
+		return backend.NotRefused
 	}
-	return refusalOf(reply, o)
+	return backend.RefusalOf(reply, o)
 }
 
 // errMoving takes the place of a redirection that the proxy could not follow.
 const errMoving = "-TRYAGAIN the keys are moving to another server, and the command was not executed\r\n"
 
 // forClient returns a refusal as the client gets it. Clients of the proxy know no redirections.
-func forClient(reply []byte, o *settings) []byte {
-	if why := refusalOf(reply, o); why == moved || why == asked {
+func forClient(reply []byte, o *backend.Settings) []byte {
+	if why := backend.RefusalOf(reply, o); why == backend.Moved || why == backend.Asked {
 		return []byte(errMoving)
 	}
 	return reply

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/glob"
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -58,7 +59,7 @@ type topics struct {
 
 // channels are the subscriptions of an event loop's clients.
 type channels struct {
-	ears
+	backend.Subscribers
 	branch    *branch
 	listeners map[topic]map[*session]struct{}
 	copies    dedup
@@ -72,48 +73,48 @@ type subscriberState struct {
 	copies copyLog
 }
 
-func stateOf(e *ear) *subscriberState { return e.data.(*subscriberState) }
+func stateOf(e *backend.Subscriber) *subscriberState { return e.Data.(*subscriberState) }
 
 func (c *channels) init(b *branch) {
 	c.branch = b
-	c.ears.init(&b.group, linkKind{proto: 2}, c)
+	c.Subscribers.Init(&b.group, backend.Kind{Proto: 2}, c)
 	c.listeners, c.resync.Fn = map[topic]map[*session]struct{}{}, c.tend
 	c.copies.init(c)
 	c.limit.init(b)
 }
 
 // belongs reports whether a link has to subscribe to a topic. In a cluster only one node has a shard channel.
-func (c *channels) belongs(t topic, e *ear) bool {
+func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 	b := c.branch
-	return c.listeners[t] != nil && (t.kind != shardTopic || b.layout.options.Kind != Cluster || b.masterOf([]byte(t.name)) == e.link.peer)
+	return c.listeners[t] != nil && (t.kind != shardTopic || b.layout.options.Kind != Cluster || b.masterOf([]byte(t.name)) == e.Conn.Backend)
 }
 
 // sync subscribes a link to a topic, or unsubscribes it, as it belongs.
-func (c *channels) sync(t topic, e *ear) {
+func (c *channels) sync(t topic, e *backend.Subscriber) {
 	switch belongs := c.belongs(t, e); {
 	case belongs && !stateOf(e).has[t]:
 		stateOf(e).has[t] = true
-		e.send(wire.Words(t.kind.prefix()+"subscribe", t.name)...)
+		e.Send(wire.Words(t.kind.prefix()+"subscribe", t.name)...)
 	case !belongs && stateOf(e).has[t]:
 		delete(stateOf(e).has, t)
-		e.send(wire.Words(t.kind.prefix()+"unsubscribe", t.name)...)
+		e.Send(wire.Words(t.kind.prefix()+"unsubscribe", t.name)...)
 	}
 }
 
 // earsFor returns the links that subscribe to some channels or patterns.
-func (c *channels) earsFor(kind topicKind, names [][]byte) []*ear {
-	b, all := c.branch, c.list()
+func (c *channels) earsFor(kind topicKind, names [][]byte) []*backend.Subscriber {
+	b, all := c.branch, c.List()
 	if kind != shardTopic || b.layout.options.Kind != Cluster {
 		return all
 	}
-	return slices.DeleteFunc(all, func(e *ear) bool {
-		return !slices.ContainsFunc(names, func(name []byte) bool { return b.masterOf(name) == e.link.peer })
+	return slices.DeleteFunc(all, func(e *backend.Subscriber) bool {
+		return !slices.ContainsFunc(names, func(name []byte) bool { return b.masterOf(name) == e.Conn.Backend })
 	})
 }
 
 // tend brings links and subscriptions in line with the layout.
 func (c *channels) tend() {
-	c.ears.tend()
+	c.Subscribers.Maintain()
 	for t := range c.listeners {
 		if t.kind == shardTopic {
 			c.syncAll(t)
@@ -122,7 +123,7 @@ func (c *channels) tend() {
 }
 
 func (c *channels) syncAll(t topic) {
-	for _, e := range c.all {
+	for _, e := range c.ByBackend {
 		c.sync(t, e)
 	}
 }
@@ -203,7 +204,7 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 	if j.awaitMasters(); j.gone {
 		return errGone
 	}
-	c.want(true)
+	c.Want(true)
 	var added []topic
 	for _, name := range args[1:] {
 		if t := (topic{kind, string(name)}); c.join(j.session, t) {
@@ -212,7 +213,7 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
 	complaint, _ := j.catchUp(c.earsFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
-	if complaint == nil || refusalOf(complaint, j.branch.layout.settings) != notRefused {
+	if complaint == nil || backend.RefusalOf(complaint, j.branch.layout.settings) != backend.NotRefused {
 		return w.B
 	}
 	for _, t := range added {
@@ -245,22 +246,22 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 	return w.B
 }
 
-// begun implements hearer.
-func (c *channels) begun(e *ear) {
-	e.data = &subscriberState{has: map[topic]bool{}}
+// Opened implements backend.Listener.
+func (c *channels) Opened(e *backend.Subscriber) {
+	e.Data = &subscriberState{has: map[topic]bool{}}
 	for t := range c.listeners {
 		c.sync(t, e)
 	}
-	e.ping(func([]byte, bool) {})
+	e.Ping(func([]byte, bool) {})
 }
 
-// ended implements hearer.
-func (c *channels) ended(e *ear) { c.copies.ended(e) }
+// Closed implements backend.Listener.
+func (c *channels) Closed(e *backend.Subscriber) { c.copies.ended(e) }
 
-// heard implements hearer.
-func (c *channels) heard(e *ear, v *resp.Value) {
+// Received implements backend.Listener.
+func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 	if v.IsError() {
-		if refusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.settings) != notRefused {
+		if backend.RefusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.settings) != backend.NotRefused {
 			c.shardChannelsMoved(e)
 		}
 		return
@@ -283,7 +284,7 @@ func (c *channels) heard(e *ear, v *resp.Value) {
 }
 
 // shardChannelsMoved subscribes to the shard channels of a link anew, a moment later: its node has refused one, or given one away.
-func (c *channels) shardChannelsMoved(e *ear) {
+func (c *channels) shardChannelsMoved(e *backend.Subscriber) {
 	maps.DeleteFunc(stateOf(e).has, func(t topic, _ bool) bool { return t.kind == shardTopic })
 	c.branch.pool.hurry()
 	c.branch.loop.timers.Soon(&c.resync, pauseMax)
@@ -295,7 +296,7 @@ func (c *channels) deliver(t topic, message []byte) {
 		if s.revokedAtNode() {
 			continue
 		}
-		if message[0] = '*'; s.kind.proto == 3 {
+		if message[0] = '*'; s.kind.Proto == 3 {
 			message[0] = '>'
 		}
 		s.push(message)
@@ -370,9 +371,9 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 func (j *job) listSubscriptions(r *rule, args [][]byte) []byte {
 	b := j.branch
 	if b.hasChoice() {
-		live := slices.DeleteFunc(slices.Clone(b.group.masters), func(p *peer) bool { return !j.responsive(p, j.kind, silenceLong) })
+		live := slices.DeleteFunc(slices.Clone(b.group.Masters), func(p *backend.Backend) bool { return !j.responsive(p, j.kind, silenceLong) })
 		replies, why := j.askEach(live, newErrand(nil, true, args...))
-		if len(live) > 0 && !slices.Contains(why, unable) {
+		if len(live) > 0 && !slices.Contains(why, backend.Unable) {
 			return r.merge(nil, replies, nil)
 		}
 	}

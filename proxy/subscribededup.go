@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/resp"
 )
@@ -27,7 +28,7 @@ import (
 // dedup chooses the copy of each message of a cluster that the clients of an event loop get.
 type dedup struct {
 	channels *channels
-	primary  *ear // may be nil
+	primary  *backend.Subscriber // may be nil
 	seed     maphash.Seed
 	timer    timer.Timer
 }
@@ -52,12 +53,12 @@ func (d *dedup) init(c *channels) {
 }
 
 // heard is told of each copy of a message. v is borrowed.
-func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
+func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 	if d.primary == nil {
 		d.primary = d.firstPrimary(e)
 	}
 	log := &stateOf(e).copies
-	if log.untracked && e != d.primary && !e.awakeFor(silenceShort) {
+	if log.untracked && e != d.primary && !e.AwakeFor(backend.SilenceShort) {
 		return
 	}
 	log.untracked = false
@@ -82,10 +83,10 @@ func (d *dedup) heard(e *ear, t topic, v *resp.Value) {
 // deliver gives a message of the primary to the clients, and notes this for the other connections.
 func (d *dedup) deliver(m loggedMessage) {
 	now := d.channels.branch.loop.net.Now
-	for _, e := range d.channels.all {
+	for _, e := range d.channels.ByBackend {
 		switch log := &stateOf(e).copies; {
 		case e == d.primary || log.untracked:
-		case !e.link.isReady():
+		case !e.Conn.Ready():
 			log.untracked = true
 		case !log.ahead.match(m.hash):
 			log.behind.add(loggedMessage{at: now, hash: m.hash})
@@ -95,9 +96,9 @@ func (d *dedup) deliver(m loggedMessage) {
 }
 
 // firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
-func (d *dedup) firstPrimary(sender *ear) *ear {
-	for p, e := range d.channels.all {
-		if d.channels.branch.isOwnNode(p) && e.link.isReady() {
+func (d *dedup) firstPrimary(sender *backend.Subscriber) *backend.Subscriber {
+	for p, e := range d.channels.ByBackend {
+		if d.channels.branch.isOwnNode(p) && e.Conn.Ready() {
 			return e
 		}
 	}
@@ -105,16 +106,16 @@ func (d *dedup) firstPrimary(sender *ear) *ear {
 }
 
 // ended is told of each subscriber connection that has ended.
-func (d *dedup) ended(e *ear) {
+func (d *dedup) ended(e *backend.Subscriber) {
 	if e == d.primary {
 		d.promote(d.furthestAhead())
 	}
 }
 
 // furthestAhead returns the connection that has the most messages that were not delivered; nil if none has any.
-func (d *dedup) furthestAhead() (best *ear) {
+func (d *dedup) furthestAhead() (best *backend.Subscriber) {
 	most := 0
-	for _, e := range d.channels.all {
+	for _, e := range d.channels.ByBackend {
 		if n := len(stateOf(e).copies.ahead.entries); n > most {
 			best, most = e, n
 		}
@@ -123,7 +124,7 @@ func (d *dedup) furthestAhead() (best *ear) {
 }
 
 // promote makes a connection the primary. With nil, the sender of the next message is.
-func (d *dedup) promote(e *ear) {
+func (d *dedup) promote(e *backend.Subscriber) {
 	d.primary = e
 	for e != nil && !stateOf(e).copies.ahead.empty() {
 		d.deliver(stateOf(e).copies.ahead.pop())
@@ -132,7 +133,7 @@ func (d *dedup) promote(e *ear) {
 
 // compare replaces a primary that hangs, and forgets the messages that a working connection is not going to send.
 func (d *dedup) compare() {
-	if next := d.furthestAhead(); next != nil && d.primary.silentFor(silenceShort) {
+	if next := d.furthestAhead(); next != nil && d.primary.SilentFor(backend.SilenceShort) {
 		d.promote(next)
 	}
 
@@ -140,17 +141,17 @@ func (d *dedup) compare() {
 	lp := d.channels.branch.loop
 	now := lp.now()
 	someAhead, someBehind := d.furthestAhead() != nil, false
-	for _, e := range d.channels.all {
+	for _, e := range d.channels.ByBackend {
 		log := &stateOf(e).copies
-		if e != d.primary && len(log.behind.entries) > behindMax && e.silentFor(silenceShort) {
+		if e != d.primary && len(log.behind.entries) > behindMax && e.SilentFor(backend.SilenceShort) {
 			*log = copyLog{untracked: true}
 		}
 		someBehind = someBehind || !log.behind.empty()
 		holdsUp := someAhead && e == d.primary
-		if len(e.pings) > 0 || log.behind.empty() && !holdsUp {
+		if e.Pinging() || log.behind.empty() && !holdsUp {
 			continue
 		}
-		e.ping(func(_ []byte, heard bool) {
+		e.Ping(func(_ []byte, heard bool) {
 			if heard {
 				d.caughtUp(e, now)
 			}
@@ -162,15 +163,15 @@ func (d *dedup) compare() {
 }
 
 // caughtUp is called when a server has answered a PING that was sent at a time.
-func (d *dedup) caughtUp(e *ear, askedAt int64) {
-	if e.awakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
+func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
+	if e.AwakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
 		stateOf(e).copies.behind.forgetBefore(askedAt - int64(silenceLong))
 	}
 	if e != d.primary {
 		return
 	}
-	for _, other := range d.channels.all {
-		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(silenceShort))
+	for _, other := range d.channels.ByBackend {
+		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(backend.SilenceShort))
 	}
 }
 

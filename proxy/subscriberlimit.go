@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -35,14 +36,14 @@ type subscriberLimit struct {
 	branch     *branch
 	limit      outputLimit
 	validUntil int64 // nobody is disconnected by an older limit: it may have been raised
-	asking     map[*peer]bool
+	asking     map[*backend.Backend]bool
 
 	lagging map[*session]int64 // since when each has been over the soft limit; 0 if it is not
 	timer   timer.Timer
 }
 
 func (sl *subscriberLimit) init(b *branch) {
-	*sl = subscriberLimit{branch: b, asking: map[*peer]bool{}, lagging: map[*session]int64{}}
+	*sl = subscriberLimit{branch: b, asking: map[*backend.Backend]bool{}, lagging: map[*session]int64{}}
 	sl.timer.Fn = sl.look
 }
 
@@ -99,14 +100,14 @@ var limitRequest = resp.AppendCommandStrings(nil, "CONFIG", "GET", "client-outpu
 // ask asks all masters for the limit, since any of them may hang. The first answer counts.
 func (sl *subscriberLimit) ask() {
 	answered := false
-	for _, p := range sl.branch.group.masters {
+	for _, p := range sl.branch.group.Masters {
 		if sl.asking[p] {
 			continue
 		}
 		sl.asking[p] = true
-		p.query(linkKind{proto: 2}, limitRequest, 1, func(reply []byte) {
+		p.Query(backend.Kind{Proto: 2}, limitRequest, 1, func(reply []byte) {
 			delete(sl.asking, p)
-			if reply == nil || cannotWork(reply) || answered {
+			if reply == nil || backend.CannotWork(reply) || answered {
 				return
 			}
 			answered = true

@@ -7,6 +7,7 @@ import (
 	"kvorum/base/ascii"
 	"kvorum/command"
 	"kvorum/command/conncmd"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 	"kvorum/tracking"
@@ -28,7 +29,7 @@ type cache struct {
 
 // caches are the clients of an event loop that cache keys.
 type caches struct {
-	ears
+	backend.Subscribers
 	clients   map[uint64]*session // by their numbers
 	broadcast map[*session]struct{}
 	readers   map[string][]uint64 // by key, the numbers of the clients that have read it
@@ -39,7 +40,7 @@ type caches struct {
 const trackedMax = 1_000_000
 
 func (c *caches) init(b *branch) {
-	c.ears.init(&b.group, linkKind{proto: 3}, c)
+	c.Subscribers.Init(&b.group, backend.Kind{Proto: 3}, c)
 	c.clients, c.broadcast, c.readers = map[uint64]*session{}, map[*session]struct{}{}, map[string][]uint64{}
 }
 
@@ -80,9 +81,9 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 		return errGone
 	}
 	c.turnOn(j.session, mode)
-	j.catchUp(c.list())
-	c.settled = c.wanted
-	if slices.ContainsFunc(c.list(), func(e *ear) bool { return e.deaf }) {
+	j.catchUp(c.List())
+	c.settled = c.Wanted
+	if slices.ContainsFunc(c.List(), func(e *backend.Subscriber) bool { return e.Refused }) {
 		c.turnOff(j.session)
 		return wire.Line("-ERR a server of the pool does not send invalidations to the proxy: CLIENT TRACKING needs Redis 6 or later, and permission to use it")
 	}
@@ -107,7 +108,7 @@ func (c *caches) turnOn(s *session, mode tracking.Mode) {
 	}
 	s.cache.mode, s.cache.broken = mode, false
 	s.review()
-	c.want(true)
+	c.Want(true)
 }
 
 // turnOff ends the tracking of a client.
@@ -120,7 +121,7 @@ func (c *caches) turnOff(s *session) {
 	delete(c.broadcast, s)
 	if delete(c.clients, s.id); len(c.clients) == 0 {
 		c.readers, c.settled = map[string][]uint64{}, false
-		c.want(false)
+		c.Want(false)
 	}
 }
 
@@ -181,7 +182,7 @@ func overwrites(r *rule, args [][]byte) bool {
 // forgetReader forgets that a client has read some keys.
 func (c *caches) forgetReader(s *session, keys [][]byte) {
 	for _, key := range keys {
-		if ids := without(c.readers[string(key)], s.id); len(ids) > 0 {
+		if ids := slices.DeleteFunc(c.readers[string(key)], func(id uint64) bool { return id == s.id }); len(ids) > 0 {
 			c.readers[string(key)] = ids
 		} else {
 			delete(c.readers, string(key))
@@ -229,7 +230,7 @@ func (s *session) invalidate(keys []byte) {
 		target.loop.net.Post(func() { target.sendInvalidation(keys, true) })
 		return
 	}
-	if s.cache.broken = true; s.kind.proto == 3 {
+	if s.cache.broken = true; s.kind.Proto == 3 {
 		w := s.writer()
 		w.Push(2)
 		w.BulkString("tracking-redir-broken")
@@ -244,7 +245,7 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 	switch {
 	case s.gone:
 		return
-	case s.kind.proto == 3:
+	case s.kind.Proto == 3:
 		w.Push(2)
 		w.BulkString("invalidate")
 	case redirected && s.topics != nil:
@@ -260,18 +261,18 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 	s.push(w.B)
 }
 
-// begun implements hearer.
-func (c *caches) begun(e *ear) {
-	e.send(wire.Words("CLIENT", "TRACKING", "ON", "BCAST")...)
-	e.ping(func(complaint []byte, heard bool) {
-		if e.deaf = complaint != nil; heard && c.settled {
+// Opened implements backend.Listener.
+func (c *caches) Opened(e *backend.Subscriber) {
+	e.Send(wire.Words("CLIENT", "TRACKING", "ON", "BCAST")...)
+	e.Ping(func(complaint []byte, heard bool) {
+		if e.Refused = complaint != nil; heard && c.settled {
 			c.allChanged()
 		}
 	})
 }
 
-// heard implements hearer.
-func (c *caches) heard(_ *ear, v *resp.Value) {
+// Received implements backend.Listener.
+func (c *caches) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.allChanged()
@@ -283,9 +284,9 @@ func (c *caches) heard(_ *ear, v *resp.Value) {
 	}
 }
 
-// ended implements hearer.
-func (c *caches) ended(e *ear) {
-	if e.works {
+// Closed implements backend.Listener.
+func (c *caches) Closed(e *backend.Subscriber) {
+	if e.Works {
 		c.allChanged()
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -34,7 +35,7 @@ type queued struct {
 
 // watch is the keys that a client watches.
 type watch struct {
-	link   *link // nil if EXEC has to fail
+	link   *backend.Conn // nil if EXEC has to fail
 	key    []byte
 	asking bool // the keys are at the node that their slot is moving to
 }
@@ -102,7 +103,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return r.why
 	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
-	case r.txn == oneServer && len(s.branch.group.masters) > 1:
+	case r.txn == oneServer && len(s.branch.group.Masters) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
 	case !l.pins(r):
 		return ""
@@ -165,7 +166,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 			return wire.Line("-ERR the server has sent too few replies to the transaction")
 		default:
 			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !wire.IsError(results[0]) {
-				j.kind.db = int32(db)
+				j.kind.DB = int32(db)
 			}
 			all, results = append(all, inPlainWords(results[0])...), results[1:]
 		}
@@ -207,10 +208,10 @@ func (j *job) execAtServer(t *transaction) []byte {
 
 // runAlone does what run does on a private link, which is closed afterwards: the requests may have changed it.
 func (j *job) runAlone(e *errand) []byte {
-	e.own = func(k *link) *order.Question {
+	e.own = func(k *backend.Conn) *order.Question {
 		q := j.send(k, e)
 		j.awaitReply(k, q)
-		k.close()
+		k.Close()
 		return q
 	}
 	return j.run(e)
@@ -226,7 +227,7 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 		return append([]byte(wire.ExecRefused), errApart(l)[1:]...)
 	case !j.updateWatchLink():
 		return aborted.B
-	case (l.options.Kind != Cluster || !w.link.peer.server.inCluster) && j.branch.masterOf(w.key) != w.link.peer && l.options.Place.Distribution != "random":
+	case (l.options.Kind != Cluster || !w.link.Backend.Server.InCluster) && j.branch.masterOf(w.key) != w.link.Backend && l.options.Place.Distribution != "random":
 		return aborted.B // another master has the keys now, and nobody has watched them there
 	}
 	k := w.link
@@ -234,12 +235,12 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 	q := j.send(k, e)
 	j.awaitReply(k, q)
 	if slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.spec.Name == "select" }) {
-		k.close()
+		k.Close()
 	} else {
-		k.giveBack()
+		k.Release()
 	}
 	reply, why := j.result(e, k, q)
-	if why == notRefused {
+	if why == backend.NotRefused {
 		return reply
 	}
 	j.branch.pool.hurry()
@@ -250,24 +251,24 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 // the link can be used. A link cannot be used if the client has become another user since WATCH.
 func (j *job) updateWatchLink() bool {
 	k, kind := j.watch.link, j.kind
-	if k == nil || !k.isReady() || k.socketClosing() {
+	if k == nil || !k.Ready() || k.SocketClosing() {
 		return false
 	}
 	accepts := func(request ...string) bool {
 		q := j.send(k, newErrand(nil, true, wire.Words(request...)...))
 		j.awaitReply(k, q)
-		return !j.gone && !wire.IsError(q.Reply) && k.isReady()
+		return !j.gone && !wire.IsError(q.Reply) && k.Ready()
 	}
-	if kind.db != k.kind.db && accepts("SELECT", strconv.Itoa(int(kind.db))) {
-		k.kind.db = kind.db
+	if kind.DB != k.Kind.DB && accepts("SELECT", strconv.Itoa(int(kind.DB))) {
+		k.Kind.DB = kind.DB
 	}
-	if kind.proto != k.kind.proto && !j.gone && accepts("HELLO", strconv.Itoa(int(kind.proto))) {
-		k.kind.proto = kind.proto
+	if kind.Proto != k.Kind.Proto && !j.gone && accepts("HELLO", strconv.Itoa(int(kind.Proto))) {
+		k.Kind.Proto = kind.Proto
 	}
-	if kind.use = private; kind != k.kind {
-		k.close()
+	if kind.Use = backend.Private; kind != k.Kind {
+		k.Close()
 	}
-	return k.isReady()
+	return k.Ready()
 }
 
 // watchesElsewhere reports whether a key is on another server than the keys that the client watches.
@@ -291,10 +292,10 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if j.watch != nil {
 		return j.watchMore(e)
 	}
-	var newest *link
-	e.own = func(k *link) *order.Question {
+	var newest *backend.Conn
+	e.own = func(k *backend.Conn) *order.Question {
 		if newest != nil {
-			newest.giveBack()
+			newest.Release()
 		}
 		newest = k
 		q := j.send(k, e)
@@ -305,7 +306,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	switch {
 	case newest == nil:
 	case wire.IsError(reply):
-		newest.close()
+		newest.Close()
 	default:
 		j.watch = &watch{link: newest, key: args[1], asking: e.asking}
 	}
@@ -323,10 +324,10 @@ func (j *job) watchMore(e *errand) []byte {
 	q := j.send(k, e)
 	j.awaitReply(k, q)
 	reply, why := j.result(e, k, q)
-	if why == notRefused {
+	if why == backend.NotRefused {
 		return reply
 	}
-	k.close()
+	k.Close()
 	return okReply
 }
 
@@ -343,30 +344,30 @@ func (s *session) unwatch() {
 	if s.watch = nil; w == nil || w.link == nil {
 		return
 	}
-	if k := w.link; k.isReady() && k.Idle() {
+	if k := w.link; k.Ready() && k.Idle() {
 		c := &cleanup{link: k}
 		c.Asker = c
-		k.send(unwatchRequest)
+		k.Send(unwatchRequest)
 		k.Ask(&c.Question, 1, len(unwatchRequest), s.loop.now())
 	} else {
-		k.close()
+		k.Close()
 	}
 }
 
 // cleanup gives a private link back when its server has answered UNWATCH.
 type cleanup struct {
 	order.Question
-	link *link
+	link *backend.Conn
 }
 
 // Wake is called when the reply has come.
 func (c *cleanup) Wake() {
 	k := c.link
-	k.peer.group.loop.net.Post(func() {
+	k.Backend.Group.Loop.Net.Post(func() {
 		if wire.IsError(c.Reply) {
-			k.close()
+			k.Close()
 		} else {
-			k.giveBack()
+			k.Release()
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"kvorum/proxy/backend"
 	"kvorum/proxy/stats"
 )
 
@@ -27,7 +28,7 @@ func (p *Proxy) Report() *stats.Report {
 	done := make(chan struct{})
 	for _, lp := range p.loops {
 		add := func() {
-			r.TotalConnections += lp.connections + lp.backends.connectionsMade()
+			r.TotalConnections += lp.connections + lp.backends.ConnectionsMade()
 			for i, pool := range pools {
 				r.Connections += pool.branches[lp.net.ID].report(&r.Pools[i], indexes[i])
 			}
@@ -41,7 +42,7 @@ func (p *Proxy) Report() *stats.Report {
 }
 
 // reportName returns the name of a server in a report. The replicas and successors of a master count with it.
-func reportName(s *endpoint) string { return cmp.Or(s.name, s.address) }
+func reportName(s *backend.Server) string { return cmp.Or(s.Name, s.Address) }
 
 // report returns what all event loops share, and the index of each server in it by its name.
 func (pool *Pool) report() (r stats.Pool, index map[string]int) {
@@ -52,7 +53,7 @@ func (pool *Pool) report() (r stats.Pool, index map[string]int) {
 		if sh.master == nil {
 			continue
 		}
-		server := stats.Server{Name: reportName(&sh.master.endpoint)}
+		server := stats.Server{Name: reportName(&sh.master.Server)}
 		if !sh.master.ejectAt.IsZero() {
 			server.EjectedAtMicros = sh.master.ejectAt.UnixMicro()
 		}
@@ -69,12 +70,12 @@ func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64)
 	r.ClientConnections += b.counts.ClientConnections
 	r.ForwardErrors += b.counts.ForwardErrors
 	connections = b.counts.ClientConnections
-	for s, p := range b.group.backends {
+	for s, p := range b.group.Backends {
 		to := &stats.Server{}
 		if i, ok := index[reportName(s)]; ok {
 			to = &r.Servers[i]
 		}
-		connections += p.addCounts(to)
+		connections += p.AddCounts(to)
 	}
 	return connections
 }

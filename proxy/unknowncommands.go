@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/ascii"
 	"kvorum/command"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -75,7 +76,7 @@ func (s *session) serveUnknown(args [][]byte) bool {
 // learn asks a server about a command.
 func (j *job) learn(name string) {
 	b := j.branch
-	reply := j.runAs(linkKind{proto: 2}, newErrand(b.anyKey(), true, wire.Words("COMMAND", "INFO", name)...))
+	reply := j.runAs(backend.Kind{Proto: 2}, newErrand(b.anyKey(), true, wire.Words("COMMAND", "INFO", name)...))
 	v, _, _, _ := resp.NewReplyParser(inputMax).Next(reply) // the link has checked the reply
 	if known := b.foreign[name]; len(v.Elems) != 1 || known != nil && known.rule != nil {
 		return
@@ -140,7 +141,7 @@ func (lp *loop) foreignRuleOf(name string, row []resp.Value) *rule {
 // serveForeign serves a command whose keys only a server can find, or that may wait.
 func (j *job) serveForeign(r *rule, args [][]byte) []byte {
 	l, key := j.branch.layout, j.branch.anyKey()
-	keys := wire.Elements(j.runAs(linkKind{proto: 2}, newErrand(key, true, append(wire.Words("COMMAND", "GETKEYS"), args...)...)))
+	keys := wire.Elements(j.runAs(backend.Kind{Proto: 2}, newErrand(key, true, append(wire.Words("COMMAND", "GETKEYS"), args...)...)))
 	if len(keys) > 0 { // otherwise any server executes the request, or says what is wrong with it
 		key = wire.Text(keys[0])
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -20,20 +21,20 @@ import (
 const markPrefix = "__kvorum_wait__:"
 
 // noteWrite remembers that a link has carried a write of the client.
-func (s *session) noteWrite(k *link) {
+func (s *session) noteWrite(k *backend.Conn) {
 	const linksMax = 64 // beyond it, links that have ended in order make room
 	if slices.Contains(s.wrote, k) {
 		return
 	}
-	if i := slices.IndexFunc(s.wrote, func(old *link) bool { return old.peer == k.peer && !old.lost }); i >= 0 {
+	if i := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend && !old.Lost }); i >= 0 {
 		last := len(s.wrote) - 1
 		s.wrote[i], s.wrote[last] = s.wrote[last], k
 		return
 	}
 	if len(s.wrote) >= linksMax { // one lost link says all that WAIT has to know
-		first := slices.IndexFunc(s.wrote, func(old *link) bool { return old.lost })
+		first := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Lost })
 		if first >= 0 {
-			s.wrote = append(s.wrote[:first+1], slices.DeleteFunc(s.wrote[first+1:], func(old *link) bool { return old.lost })...)
+			s.wrote = append(s.wrote[:first+1], slices.DeleteFunc(s.wrote[first+1:], func(old *backend.Conn) bool { return old.Lost })...)
 		}
 	}
 	s.wrote = append(s.wrote, k)
@@ -45,18 +46,18 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	j.awaitRelease()
 	wrote, tried := j.wrote, b.layout
 	j.wrote = nil
-	var peers []*peer
+	var peers []*backend.Backend
 	unsure := false // a master has failed since a write: its successor may not have the write
 	for _, k := range wrote {
-		if k.lost || !slices.Contains(b.masters, k.peer) {
+		if k.Lost || !slices.Contains(b.masters, k.Backend) {
 			unsure = true
-		} else if !slices.Contains(peers, k.peer) {
-			peers = append(peers, k.peer)
+		} else if !slices.Contains(peers, k.Backend) {
+			peers = append(peers, k.Backend)
 		}
 	}
 	if peers == nil {
 		j.awaitMasters()
-		peers = b.group.masters
+		peers = b.group.Masters
 	}
 	var least []int64
 	for _, p := range peers {
@@ -103,12 +104,12 @@ func noAcknowledgements(r *rule) []byte {
 
 // waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply. failed says that the reason for
 // the error is a master that is down or has been demoted.
-func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
+func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
 	k, problem, why := j.readyLink(p, j.kind, true)
 	if k == nil {
-		return nil, problem, why == unable && !p.rejects()
+		return nil, problem, why == backend.Unable && !p.Rejects()
 	}
-	defer k.giveBack()
+	defer k.Release()
 	if problem, failed := j.mark(k); problem != nil {
 		return nil, problem, failed
 	}
@@ -127,7 +128,7 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 	j.awaitWaiting(k, q, w, t, nil)
 	reply, why := j.result(e, k, q)
 	if wire.IsError(reply) {
-		return nil, reply, q.Lost || why == unable
+		return nil, reply, q.Lost || why == backend.Unable
 	}
 	numbers := wire.Elements(reply)
 	if numbers == nil {
@@ -141,12 +142,12 @@ func (j *job) waitAt(p *peer, args [][]byte, t *timeout) (counts []int64, proble
 }
 
 // mark makes a change through a private link, or returns an error reply. failed is as for waitAt.
-func (j *job) mark(k *link) (problem []byte, failed bool) {
+func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
-	problem = wire.Error("server " + k.peer.server.title + " is not the master any more")
+	problem = wire.Error("server " + k.Backend.Server.Title + " is not the master any more")
 	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
 		key := []byte(markPrefix + strconv.Itoa(n))
-		if j.branch.layout.options.Kind == Cluster && j.branch.masterOf(key) != k.peer {
+		if j.branch.layout.options.Kind == Cluster && j.branch.masterOf(key) != k.Backend {
 			continue
 		}
 		slots++
@@ -160,8 +161,8 @@ func (j *job) mark(k *link) (problem []byte, failed bool) {
 			return nil, false
 		}
 		problem = wire.Error("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(wire.ErrorText(reply)))
-		if why != moved && why != asked {
-			return problem, q.Lost || why == unable
+		if why != backend.Moved && why != backend.Asked {
+			return problem, q.Lost || why == backend.Unable
 		}
 	}
 	return problem, true

@@ -67,10 +67,13 @@ var layout = []room{
 	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
 	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},
+	// Backend connections and the cache know no sessions.
+	{folder: "proxy/backend", zone: shell, sees: []string{
+		"base", "resp", "proxy/stats", "proxy/wire", "proxy/order", "proxy/dialect", "acl", "client", "netloop", "proxy/trunk", "proxy/timer"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{
-		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis", "proxy/trunk",
-		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "acl", "tracking", "command", "client", "netloop"}},
+		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis",
+		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
 	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},

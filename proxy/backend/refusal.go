@@ -1,4 +1,4 @@
-package proxy
+package backend
 
 import (
 	"bytes"
@@ -10,40 +10,40 @@ import (
 	"kvorum/proxy/wire"
 )
 
-// refusal says why a server has not executed a request that may succeed later or elsewhere.
-type refusal uint8
+// Refusal says why a server has not executed a request that may succeed later or elsewhere.
+type Refusal uint8
 
 const (
-	notRefused refusal = iota
-	moved              // another node serves the slot
-	asked              // the slot moves, and another node has the key
-	unsettled          // the slot moves, and both nodes have some of the keys
-	unable             // the server is away, is no master, has too few replicas, loads its data, or finds its cluster down
-	noScript           // the server does not have the script
-	outdated           // the request was not sent: its slot of Codis has changed, or is locked
+	NotRefused Refusal = iota
+	Moved              // another node serves the slot
+	Asked              // the slot moves, and another node has the key
+	Unsettled          // the slot moves, and both nodes have some of the keys
+	Unable             // the server is away, is no master, has too few replicas, loads its data, or finds its cluster down
+	NoScript           // the server does not have the script
+	Outdated           // the request was not sent: its slot of Codis has changed, or is locked
 )
 
 // refusals are the beginnings of such errors. They are longer than the codes, because a script can return errors of its own after
 // it has changed data.
 var refusals = []struct {
 	begins  string
-	why     refusal
+	why     Refusal
 	cluster bool // only nodes of a cluster send it
 }{
-	{"MOVED ", moved, true},
-	{"ASK ", asked, true},
-	{"TRYAGAIN Multiple keys request during rehashing", unsettled, true},
-	{"CLUSTERDOWN The cluster is down", unable, true},
-	{"CLUSTERDOWN Hash slot not served", unable, true},
-	{"READONLY You can't write against a read only", unable, false},
-	{"READONLY Can not run script with write flag on readonly", unable, false},
-	{demotedSince, unable, false},
-	{uncommittedRead, unable, false},
-	{"NOREPLICAS Not enough good replicas", unable, false},
-	{"LOADING Redis is loading", unable, false},
-	{"LOADING Valkey is loading", unable, false},
-	{"MASTERDOWN Link with MASTER is down", unable, false},
-	{"UNBLOCKED force unblock from blocking operation, instance state changed", unable, false},
+	{"MOVED ", Moved, true},
+	{"ASK ", Asked, true},
+	{"TRYAGAIN Multiple keys request during rehashing", Unsettled, true},
+	{"CLUSTERDOWN The cluster is down", Unable, true},
+	{"CLUSTERDOWN Hash slot not served", Unable, true},
+	{"READONLY You can't write against a read only", Unable, false},
+	{"READONLY Can not run script with write flag on readonly", Unable, false},
+	{demotedSince, Unable, false},
+	{uncommittedRead, Unable, false},
+	{"NOREPLICAS Not enough good replicas", Unable, false},
+	{"LOADING Redis is loading", Unable, false},
+	{"LOADING Valkey is loading", Unable, false},
+	{"MASTERDOWN Link with MASTER is down", Unable, false},
+	{"UNBLOCKED force unblock from blocking operation, instance state changed", Unable, false},
 }
 
 // With min-sync-replicas a server withholds the replies that it cannot commit. It sends one of these errors in place of each, whatever
@@ -54,8 +54,8 @@ const (
 	unconfirmed     = "UNCONFIRMED The request was executed" // is no refusal: the request is never sent again
 )
 
-// isWithheld reports whether a reply is one of these three errors.
-func isWithheld(reply []byte) bool {
+// IsWithheld reports whether a reply is one of these three errors.
+func IsWithheld(reply []byte) bool {
 	text, isError := bytes.CutPrefix(reply, []byte("-"))
 	return isError && (bytes.HasPrefix(text, []byte(demotedSince)) || bytes.HasPrefix(text, []byte(uncommittedRead)) ||
 		bytes.HasPrefix(text, []byte(unconfirmed)))
@@ -66,27 +66,27 @@ func refusesOnlyWrites(reply []byte) bool {
 	return bytes.HasPrefix(wire.ErrorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))
 }
 
-// refusalOf returns what a reply means in a pool.
-func refusalOf(reply []byte, o *settings) refusal {
+// RefusalOf returns what a reply means in a pool.
+func RefusalOf(reply []byte, o *Settings) Refusal {
 	if len(reply) == 0 || reply[0] != '-' {
-		return notRefused
+		return NotRefused
 	}
 	if bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script")) {
-		return noScript
+		return NoScript
 	}
-	if !o.follows && !o.readReplicas {
-		return notRefused
+	if !o.Follows && !o.ReadReplicas {
+		return NotRefused
 	}
 	text := wire.ErrorText(reply)
-	if o.migration != "" && refusesForMove(text) {
-		return unable
+	if o.Migration != "" && refusesForMove(text) {
+		return Unable
 	}
 	for _, r := range refusals {
-		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.cluster || o.migration != "") {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Cluster || o.Migration != "") {
 			return r.why
 		}
 	}
-	return notRefused
+	return NotRefused
 }
 
 // refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 5.0
@@ -96,9 +96,9 @@ func refusesForMove(text []byte) bool {
 		bytes.HasPrefix(text, []byte("ERR Error running script")) && bytes.Contains(text, []byte("-READONLY You can't write against a read only"))
 }
 
-// redirection returns the address in MOVED or ASK, "" if it has none. from is the address of the node that has sent the reply: a node
+// Redirection returns the address in MOVED or ASK, "" if it has none. from is the address of the node that has sent the reply: a node
 // may leave out a host that is its own.
-func redirection(reply []byte, from string) string {
+func Redirection(reply []byte, from string) string {
 	words := strings.Fields(string(wire.ErrorText(reply)))
 	if len(words) < 3 {
 		return ""

@@ -1,4 +1,4 @@
-package proxy
+package backend
 
 import (
 	"kvorum/acl"
@@ -11,20 +11,20 @@ import (
 // answers no read on the connections that it had as the master. A node of a cluster needs no question: it redirects.
 
 // needsMaster reports whether the greeting has to check the role of the server.
-func (k *link) needsMaster() bool {
-	if k.kind.replica || k.kind.use == passwords || k.kind.use == kills || k.kind.use == loads {
+func (k *Conn) needsMaster() bool {
+	if k.Kind.Replica || k.Kind.Use == PasswordChecks || k.Kind.Use == ScriptKills || k.Kind.Use == ScriptLoads {
 		return false
 	}
-	return k.peer.group.settings.checkRole && !k.peer.server.inCluster
+	return k.Backend.Group.Settings.CheckRole && !k.Backend.Server.InCluster
 }
 
 // roleSteps returns the steps of a greeting whose replies tell the role. ROLE is in the category @dangerous, which a user may lack, while
 // everybody may send HELLO, which Redis has since 6.0. A user with a name proves such a version, and is spared the entry in the ACL LOG.
-func (k *link) roleSteps() (steps []step) {
-	if user := k.credentials().user; user == "" || user == acl.DefaultName {
+func (k *Conn) roleSteps() (steps []step) {
+	if user := k.Credentials().User; user == "" || user == acl.DefaultName {
 		steps = append(steps, step{[]string{"ROLE"}, anyError})
 	}
-	if k.kind.proto != 3 { // else the greeting has HELLO already
+	if k.Kind.Proto != 3 { // else the greeting has HELLO already
 		steps = append(steps, step{[]string{"HELLO", "2"}, anyError})
 	}
 	return steps

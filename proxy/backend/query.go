@@ -1,28 +1,28 @@
-package proxy
+package backend
 
 import "kvorum/proxy/order"
 
 // query is requests that the proxy sends on its own behalf: no client waits for their replies.
 type query struct {
 	order.Question
-	loop *backendLoop
+	loop *Loop
 	done func(reply []byte)
 }
 
-// query sends count requests on a shared link of the server. done, unless it is nil, is called later on the event loop with all
+// Query sends count requests on a shared link of the server. done, unless it is nil, is called later on the event loop with all
 // replies, or with nil if the server has not answered. Nothing is sent again.
-func (p *peer) query(kind linkKind, requests []byte, count int, done func(reply []byte)) {
-	q := &query{loop: p.group.loop, done: done}
+func (p *Backend) Query(kind Kind, requests []byte, count int, done func(reply []byte)) {
+	q := &query{loop: p.Group.Loop, done: done}
 	q.Asker = q
-	k, _ := p.link(kind)
+	k, _ := p.Conn(kind)
 	if k == nil {
 		q.Lost = true
 		q.Wake()
 		return
 	}
-	k.send(requests)
-	k.Ask(&q.Question, count, len(requests), q.loop.now())
-	k.count(count, len(requests))
+	k.Send(requests)
+	k.Ask(&q.Question, count, len(requests), q.loop.Now())
+	k.Count(count, len(requests))
 }
 
 // Wake is called when the replies have come, or the link has ended.
@@ -34,5 +34,5 @@ func (q *query) Wake() {
 	if q.Lost {
 		reply = nil
 	}
-	q.loop.net.Post(func() { q.done(reply) })
+	q.loop.Net.Post(func() { q.done(reply) })
 }

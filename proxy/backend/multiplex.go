@@ -1,4 +1,4 @@
-package proxy
+package backend
 
 import (
 	"context"
@@ -13,59 +13,59 @@ import (
 // With Settings.Multiplexed the links for ordinary requests have no connection of their own: the links of all event loops and
 // databases are members of a few connections (package trunk).
 
-// multiplexer has the sockets that the event loops of a pool share. The zero value has none. Any goroutine may use it.
-type multiplexer struct{ set trunk.Set[trunkKey] }
+// Multiplexer has the sockets that the event loops of a pool share. The zero value has none. Any goroutine may use it.
+type Multiplexer struct{ set trunk.Set[trunkKey] }
 
 // Close closes all sockets.
-func (m *multiplexer) Close() { m.set.Close() }
+func (m *Multiplexer) Close() { m.set.Close() }
 
 // trunkKey says which links can share a connection.
 type trunkKey struct {
-	server *endpoint
-	who    credentials
-	kind   linkKind // without the login and the database
-	number int      // which of the Settings.Multiplexed sockets
+	server *Server
+	who    Credentials
+	kind   Kind // without the login and the database
+	number int  // which of the Settings.Multiplexed sockets
 }
 
 // membership stands for the connection of a link that shares one. Only the link's event loop uses its fields.
 type membership struct {
-	link    *link
+	conn    *Conn
 	member  *trunk.Member
 	output  []byte // requests of this round
 	input   []byte // the beginning of a reply that the link has not consumed
 	closing bool
 }
 
-// sharing returns how many connections the links of a kind share; 0 if each has its own.
-func (g *group) sharing(kind linkKind) int {
-	if !kind.carriesRequests() {
+// multiplexed returns how many connections the links of a kind share; 0 if each has its own.
+func (g *Group) multiplexed(kind Kind) int {
+	if !kind.CarriesRequests() {
 		return 0
 	}
-	return g.settings.multiplexed
+	return g.Settings.Multiplexed
 }
 
 // share makes a new link a member of a connection, which has to be made before a time.
-func (k *link) share(limit time.Time) {
-	lp, s := k.peer.group.loop, k.peer.server
-	key := trunkKey{server: s, who: k.credentials(), kind: k.kind, number: lp.net.ID % k.sharing}
-	key.kind.login, key.kind.db = nil, 0
-	m := &membership{link: k}
+func (k *Conn) share(limit time.Time) {
+	lp, s := k.Backend.Group.Loop, k.Backend.Server
+	key := trunkKey{server: s, who: k.Credentials(), kind: k.Kind, number: lp.Net.ID % k.multiplexed}
+	key.kind.Login, key.kind.DB = nil, 0
+	m := &membership{conn: k}
 	k.shared = m
-	m.member = k.peer.group.multiplexer.set.Join(key, s.db+int(k.kind.db), m, func() (net.Conn, error) {
-		ctx, cancel := context.WithDeadline(lp.context, limit)
+	m.member = k.Backend.Group.multiplexer.set.Join(key, s.DB+int(k.Kind.DB), m, func() (net.Conn, error) {
+		ctx, cancel := context.WithDeadline(lp.Context, limit)
 		defer cancel()
-		return s.access.dial(ctx, s.address)
+		return s.Access.Dial(ctx, s.Address)
 	})
 }
 
 // post runs a function on the link's event loop.
-func (m *membership) post(fn func()) { m.link.peer.group.loop.net.Post(fn) }
+func (m *membership) post(fn func()) { m.conn.Backend.Group.Loop.Net.Post(fn) }
 
 // Opened implements trunk.Receiver.
 func (m *membership) Opened() {
 	m.post(func() {
-		if k := m.link; k.state == connecting {
-			if requests := k.beginGreeting(); requests != nil {
+		if k := m.conn; k.state == connecting {
+			if requests := k.beginHandshake(); requests != nil {
 				m.member.Greet(requests)
 			}
 		}
@@ -82,7 +82,7 @@ func (m *membership) Replies(b []byte, done func()) {
 		if len(m.input) > 0 {
 			b = append(m.input, b...)
 		}
-		consumed, _ := m.link.serve(b)
+		consumed, _ := m.conn.Serve(b)
 		m.input = append([]byte(nil), b[consumed:]...)
 	})
 }
@@ -90,14 +90,14 @@ func (m *membership) Replies(b []byte, done func()) {
 // Ended implements trunk.Receiver.
 func (m *membership) Ended(err error) {
 	m.post(func() {
-		k := m.link
+		k := m.conn
 		if m.closing = true; err != nil && k.problem == "" {
 			k.problem = reasonOf(err)
 		}
 		if k.state == connecting {
 			k.unreachable(k.problem)
 		} else {
-			k.closed()
+			k.Closed()
 		}
 	})
 }
@@ -121,13 +121,13 @@ func (m *membership) close() {
 	if m.closing {
 		return
 	}
-	k := m.link
+	k := m.conn
 	m.closing = true
-	if k.problem != "" && k.refusal == nil && !k.demoted {
+	if k.problem != "" && k.Refusal == nil && !k.demoted {
 		m.member.Break(errors.New(k.problem))
 	}
 	m.member.Leave()
-	m.post(k.closed)
+	m.post(k.Closed)
 }
 
 // roundTrip returns what the function roundTrip says of the connection.

@@ -1,4 +1,4 @@
-package proxy
+package backend
 
 import (
 	"reflect"
@@ -8,8 +8,8 @@ import (
 
 // Links of different kinds must never be taken for each other: a client would get another user's rights or database.
 func TestKindsOfLinksDifferByEachField(t *testing.T) {
-	kinds := []linkKind{{}, {login: &login{}}, {name: unique.Make("a")}, {db: 1}, {proto: 3}, {use: heavy}, {noTouch: true}, {replica: true}}
-	if fields := reflect.TypeFor[linkKind]().NumField(); len(kinds) != 1+fields {
+	kinds := []Kind{{}, {Login: &Login{}}, {Name: unique.Make("a")}, {DB: 1}, {Proto: 3}, {Use: Heavy}, {NoTouch: true}, {Replica: true}}
+	if fields := reflect.TypeFor[Kind]().NumField(); len(kinds) != 1+fields {
 		t.Fatalf("linkKind has %d fields: add the new one to equals and to this test", fields)
 	}
 	for i := range kinds {

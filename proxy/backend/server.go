@@ -1,4 +1,4 @@
-package proxy
+package backend
 
 import (
 	"context"
@@ -13,21 +13,21 @@ import (
 	"kvorum/client"
 )
 
-// endpoint is a server of a pool. All event loops share it, and only Failing changes.
-type endpoint struct {
-	name      string // the server's name in the file; "" in a cluster
-	address   string // HOST:PORT, or the path of a Unix socket
-	title     string // for messages: the name and the address, or only the address if that is the name
-	access    Access
-	db        int  // database that the clients see as 0
-	inCluster bool // the server is a node of a cluster
+// Server is a server of a pool. All event loops share it, and only Failing changes.
+type Server struct {
+	Name      string // the server's name in the file; "" in a cluster
+	Address   string // HOST:PORT, or the path of a Unix socket
+	Title     string // for messages: the name and the address, or only the address if that is the name
+	Access    Access
+	DB        int  // database that the clients see as 0
+	InCluster bool // the server is a node of a cluster
 
-	health  health
-	failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
+	Health  Health
+	Failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
 }
 
-// health counts the failures of a server on all event loops, in order to eject it.
-type health interface {
+// Health counts the failures of a server on all event loops, in order to eject it.
+type Health interface {
 	// Failed is told of a connection that was refused or has ended, and of a reply that says that the server cannot work. since is when
 	// the connection or the request began.
 	Failed(since int64)
@@ -35,12 +35,12 @@ type health interface {
 	Recovered()
 }
 
-// isSocket reports whether an address is the path of a Unix socket.
-func isSocket(address string) bool { return strings.HasPrefix(address, "/") }
+// IsSocket reports whether an address is the path of a Unix socket.
+func IsSocket(address string) bool { return strings.HasPrefix(address, "/") }
 
 // dial makes a connection that is not encrypted. source is its local address, if that can be used; "" for any.
 func dial(ctx context.Context, source, address string) (net.Conn, error) {
-	if isSocket(address) {
+	if IsSocket(address) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", address)
 	}
@@ -53,10 +53,10 @@ func hostOf(address string) string {
 	return host
 }
 
-// dial makes a connection for a goroutine, and encrypts it if the server wants that.
-func (a *Access) dial(ctx context.Context, address string) (net.Conn, error) {
+// Dial makes a connection for a goroutine, and encrypts it if the server wants that.
+func (a *Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	raw, err := dial(ctx, "", address)
-	if err == nil && a.TLS != nil && !isSocket(address) {
+	if err == nil && a.TLS != nil && !IsSocket(address) {
 		return client.Encrypt(ctx, raw, a.TLS, hostOf(address))
 	}
 	return raw, err
@@ -66,7 +66,7 @@ func (a *Access) dial(ctx context.Context, address string) (net.Conn, error) {
 func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	raw, err := a.dial(ctx, address)
+	raw, err := a.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,284 @@
+package backend
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"kvorum/base/hist"
+	"kvorum/proxy/stats"
+	"kvorum/proxy/timer"
+	"kvorum/proxy/wire"
+)
+
+// Backend is what one event loop has of a server: its connections and its counters.
+type Backend struct {
+	Group     *Group
+	Server    *Server // nil for Group.Nobody
+	InLayout  bool    // the Owner has the server as a master or a replica now
+	SampleKey []byte  // for the Owner: a key that the server had lately
+
+	Shared []*Conn            // links that clients share, one of each kind
+	spare  []*Conn            // private links that no client has at the moment
+	Open   map[*Conn]struct{} // all links that are not broken
+	away   away
+
+	filesReserved int // the server's part of Loop.FilesReserved
+
+	Counts  stats.Server
+	Latency []*hist.Histogram // microseconds until the reply, by order.Request.Command; nil for commands without a request so far
+}
+
+// away remembers that a server cannot be reached or cannot serve.
+type away struct {
+	reply []byte // error for requests; nil if the newest attempt to connect has succeeded
+	until int64  // the next attempt to connect begins at this time or later
+	slow  bool   // the last attempt took long: requests do not wait for the next one
+
+	rejects bool // the server is up, and has answered the greeting of the last attempt with an error
+
+	since int64 // when the server began to fail; 0 if it works
+	last  int64 // when it failed last
+
+	servesReads bool // the last refusal concerned only writes, so other replies do not show that the failure is over
+}
+
+const (
+	ReconnectPause = 10 * time.Millisecond // pause between attempts to connect
+	attemptSlow    = 50 * time.Millisecond // an attempt that fails later than this is slow
+)
+
+// Address returns the address of the server; "" for Group.Nobody.
+func (p *Backend) Address() string {
+	if p.Server == nil {
+		return ""
+	}
+	return p.Server.Address
+}
+
+// Down reports whether the newest attempt to connect has failed.
+func (p *Backend) Down() bool { return p.away.reply != nil }
+
+// Rejects reports whether the server is up, and has answered the handshake of the newest attempt with an error.
+func (p *Backend) Rejects() bool { return p.away.rejects }
+
+// Failing reports whether the server has failed to serve a request, and has served none since.
+func (p *Backend) Failing() bool { return p.away.since != 0 }
+
+// FailedLately reports whether the server is failing, and its newest failure is at most Settings.Patience ago.
+func (p *Backend) FailedLately() bool {
+	return p.Failing() && p.Group.Loop.Now()-p.away.last <= int64(p.Group.Settings.Patience)
+}
+
+// Conn returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
+func (p *Backend) Conn(kind Kind) (k *Conn, problem []byte) { return p.ConnOf(&kind) }
+
+// ConnOf does what link does without a copy of the kind, for the way of each request.
+func (p *Backend) ConnOf(kind *Kind) (k *Conn, problem []byte) {
+	for _, k := range p.Shared {
+		if k.Kind.equals(kind) && k.state == ready && !k.Closing() {
+			return k, nil
+		}
+	}
+	return p.unreadyConn(*kind)
+}
+
+// unreadyConn does what link does if no link of the kind is ready.
+func (p *Backend) unreadyConn(kind Kind) (k *Conn, problem []byte) {
+	at := slices.IndexFunc(p.Shared, func(k *Conn) bool { return k.Kind == kind })
+	if at >= 0 {
+		k = p.Shared[at]
+	}
+	if k != nil && k.Closing() {
+		if p.Group.Settings.Follows { // the requests of the old link are to be sent again before new ones
+			return nil, wire.Error(wire.NoConnection + p.Server.Title + ": it has ended")
+		}
+		p.Shared, k = slices.Delete(p.Shared, at, at+1), nil
+	}
+	if k == nil {
+		if k, problem = p.Connect(kind); k == nil {
+			return nil, problem
+		}
+		p.Shared = append(p.Shared, k)
+		p.ReserveFiles()
+	}
+	if k.state == connecting && p.away.slow || p.away.reply != nil && p.givenUp() {
+		return nil, p.away.reply
+	}
+	return k, nil
+}
+
+// Connect begins a connection, which becomes ready or fails later. It returns an error reply if the server is away.
+func (p *Backend) Connect(kind Kind) (k *Conn, problem []byte) {
+	lp := p.Group.Loop
+	if p.Server == nil || p.Group.Ended {
+		return nil, p.Group.owner.NoMaster()
+	}
+	if p.away.reply != nil && lp.Now() < p.away.until {
+		return nil, p.away.reply
+	}
+	k = newConn(p, kind)
+	if p.Open == nil {
+		p.Open = map[*Conn]struct{}{}
+	}
+	p.Open[k] = struct{}{}
+	p.Group.Backends[p.Server] = p // a job may have kept a server that the Group has forgotten
+	lp.Timers.Soon(&p.Group.sweep, SweepEvery)
+	return k, nil
+}
+
+// spareMax is how many private links of a server are kept while no client needs them.
+const spareMax = 64
+
+// Borrow returns a link for one client alone, or an error reply if the server is away. The client ends it by giveBack or by close.
+func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
+	kind.Use = Private
+	for i, k := range slices.Backward(p.spare) {
+		if k.Kind == kind && !k.socket.Closing() {
+			p.spare = slices.Delete(p.spare, i, i+1)
+			return k, nil
+		}
+	}
+	return p.Connect(kind)
+}
+
+// Release keeps a private link for the next client if the link is as it was after its greeting, and closes it otherwise.
+func (k *Conn) Release() {
+	if p := k.Backend; k.state == ready && k.Idle() && len(p.spare) < spareMax {
+		k.usedAt = p.Group.Loop.Now()
+		p.spare = append(p.spare, k)
+		return
+	}
+	k.Close()
+}
+
+// forget removes a link that has ended.
+func (p *Backend) forget(k *Conn) {
+	delete(p.Open, k)
+	p.Shared, p.spare = without(p.Shared, k), without(p.spare, k)
+	p.ReserveFiles()
+}
+
+// without removes an element from a list.
+func without[T comparable](list []T, element T) []T {
+	if i := slices.Index(list, element); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}
+
+// NoteFailure notes that the server has not served a request that came at a time.
+func (p *Backend) NoteFailure(since int64) {
+	a, now := &p.away, p.Group.Loop.Now()
+	if a.since == 0 || since-a.last > int64(p.Group.Settings.Patience) {
+		a.since, a.servesReads = since, false
+	}
+	a.last = now
+	p.Group.owner.Refresh()
+}
+
+// noteSuccess notes that the server has sent replies without a refusal among them.
+func (p *Backend) noteSuccess() {
+	if !p.away.servesReads {
+		p.away.since = 0
+	}
+	if s := p.Server; s.Failing.Load() {
+		s.Health.Recovered()
+	}
+}
+
+// PatientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that
+// stays away do not wait at all.
+func (p *Backend) PatientUntil(since int64) int64 {
+	patience := int64(p.Group.Settings.Patience)
+	if a := &p.away; a.since != 0 && since-a.last <= patience {
+		since = min(since, a.since)
+	}
+	return p.Group.PatientUntil(since)
+}
+
+// givenUp reports whether the server has been away for so long that requests get their error at once.
+func (p *Backend) givenUp() bool {
+	now := p.Group.Loop.Now()
+	return p.Group.Settings.Follows && p.PatientUntil(now) <= now
+}
+
+// DeposedGrace is how long a former master has for its last replies.
+const DeposedGrace = 250 * time.Millisecond
+
+// Depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
+// get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
+// hears of its successor, which the proxy may hear of first. stillDeposed is asked when that time is over.
+func (p *Backend) Depose(stillDeposed func() bool) {
+	lp := p.Group.Loop
+	end := func(isLate func(k *Conn) bool) {
+		for _, k := range slices.Collect(maps.Keys(p.Open)) {
+			if k.state != ready && (!k.Idle() || len(k.waiters) > 0) || !k.Idle() && isLate(k) {
+				k.Abort("the pool does not use it any more")
+			}
+		}
+	}
+	end(func(*Conn) bool { return false })
+	lp.Timers.Soon(&timer.Timer{Fn: func() {
+		if stillDeposed() {
+			end(func(k *Conn) bool { return lp.Now()-k.Since() >= int64(DeposedGrace) })
+		}
+	}}, DeposedGrace)
+}
+
+// RecordLatency counts requests of a command that have taken some nanoseconds.
+func (p *Backend) RecordLatency(command uint16, count int, took int64) {
+	if missing := int(command) + 1 - len(p.Latency); missing > 0 {
+		p.Latency = append(p.Latency, make([]*hist.Histogram, missing)...)
+	}
+	if p.Latency[command] == nil {
+		p.Latency[command] = hist.New()
+		p.Group.owner.FirstReply(command) // once for each command is enough, and costs later requests nothing
+	}
+	p.Latency[command].Add(took/int64(time.Microsecond), uint64(count))
+}
+
+// connsPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
+const connsPerServer = 2
+
+// ReserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
+func (p *Backend) ReserveFiles() {
+	missing := 0
+	if p.InLayout && p.Server != nil && !p.Group.Ended {
+		missing = max(connsPerServer-len(p.Shared), 0)
+	}
+	p.Group.Loop.FilesReserved.Add(int64(missing - p.filesReserved))
+	p.filesReserved = missing
+}
+
+// AddCounts adds what the event loop has counted of a server, and returns the number of its connections to the server.
+func (p *Backend) AddCounts(to *stats.Server) (connections int64) {
+	from := &p.Counts
+	to.EOFs += from.EOFs
+	to.Errors += from.Errors
+	to.Timeouts += from.Timeouts
+	to.Requests += from.Requests
+	to.RequestBytes += from.RequestBytes
+	to.Responses += from.Responses
+	to.ResponseBytes += from.ResponseBytes
+	for k := range p.Open {
+		requests, bytes := k.Unanswered()
+		if k.state != ready {
+			to.InQueue += requests
+			to.InQueueBytes += bytes
+		} else {
+			to.OutQueue += requests
+			to.OutQueueBytes += bytes
+		}
+		if k.state != connecting {
+			to.Connections += int64(k.Sockets())
+			connections += int64(k.Sockets())
+		}
+	}
+	return connections
+}
+
+const (
+	SweepEvery = 10 * time.Second
+	UnusedMax  = time.Minute // a link that nobody has used for so long is closed
+)

@@ -1,0 +1,189 @@
+package backend
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+	"strings"
+
+	"kvorum/acl"
+	"kvorum/client"
+	"kvorum/netloop"
+	"kvorum/proxy/wire"
+	"kvorum/resp"
+)
+
+// step is one request of the greeting of a link.
+type step struct {
+	words []string
+	// tolerates reports whether the link can be used after an error reply; nil: after none.
+	tolerates func(reply []byte) bool
+}
+
+func anyError([]byte) bool { return true }
+
+// noHello reports whether a server before Redis 6 has answered HELLO. Its replies are in the older protocol then, which every client
+// understands that speaks the newer one.
+func noHello(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR unknown command")) }
+
+// Credentials returns how the link logs in.
+func (k *Conn) Credentials() Credentials {
+	if k.Kind.Login != nil {
+		return k.Kind.Login.Credentials
+	}
+	return Credentials{k.Backend.Server.Access.User, k.Backend.Server.Access.Password}
+}
+
+// handshake returns what a server has to answer before a link is ready.
+func (k *Conn) handshake() (steps []step) {
+	s, o := k.Backend.Server, k.Backend.Group.Settings
+	if o.Dialect.Protocol != nil {
+		return nil
+	}
+	switch who := k.Credentials(); {
+	case who != Credentials{} && k.Kind.Login != nil:
+		steps = append(steps, step{client.Login(who.User, who.Password), needsNoPassword})
+	case who != Credentials{}:
+		steps = append(steps, step{words: client.Login(who.User, who.Password)})
+	case k.Kind.Login != nil: // the server may have got a password since it let the client in without one
+		steps = append(steps, step{[]string{"PING"}, func(reply []byte) bool { return !rejectsCredentials(reply) }})
+	}
+	if k.Kind.Proto == 3 {
+		steps = append(steps, step{[]string{"HELLO", "3"}, noHello})
+	}
+	if db := s.DB + int(k.Kind.DB); db != 0 && k.Kind.Use != ScriptKills { // a busy server refuses SELECT
+		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
+	}
+	if k.Kind.Name != (ConnName{}) {
+		steps = append(steps, step{[]string{"CLIENT", "SETNAME", k.Kind.Name.Value()}, anyError})
+	}
+	if k.Kind.NoTouch {
+		steps = append(steps, step{words: []string{"CLIENT", "NO-TOUCH", "ON"}})
+	}
+	if k.Kind.Replica && o.Cluster {
+		steps = append(steps, step{words: []string{"READONLY"}})
+	}
+	if o.Migration != "" && s.InCluster { // a move back ends the connections that have this name
+		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", o.Migration}})
+	}
+	if o.Migration != "" && !s.InCluster { // Owner.Admits needs the run_id
+		steps = append(steps, step{RunIDRequest, anyError})
+	}
+	if k.needsMaster() {
+		steps = append(steps, k.roleSteps()...)
+	}
+	switch {
+	case k.Kind.Use == Private:
+		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
+	case len(steps) == 0 && (o.Follows || k.Kind.Replica):
+		// The system accepts connections for a server that hangs. What was not sent to it can go to its successor.
+		steps = append(steps, step{[]string{"PING"}, anyError})
+	}
+	return steps
+}
+
+// Opened greets the server, and returns false if the link is not needed any more.
+func (k *Conn) Opened(c *netloop.Conn) bool {
+	if k.state == broken {
+		return false
+	}
+	k.socket = c
+	c.Send(k.beginHandshake())
+	return true
+}
+
+// beginHandshake is called when the connection is made, and returns the requests of the greeting.
+func (k *Conn) beginHandshake() (requests []byte) {
+	k.Backend.Group.Loop.connections += int64(k.Sockets())
+	k.state, k.steps = handshaking, k.handshake()
+	for _, s := range k.steps {
+		requests = resp.AppendCommandStrings(requests, s.words...)
+	}
+	if len(k.steps) == 0 {
+		k.Admit()
+	}
+	return requests
+}
+
+// Admit sends the requests that have waited for the end of the greeting, unless the server has turned out to be a former master.
+func (k *Conn) Admit() {
+	if k.demoted {
+		k.Abort("it is a replica, and the Sentinels name no other master yet")
+		return
+	}
+	a := &k.Backend.away
+	k.state, k.readyAt = ready, k.Backend.Group.Loop.Now()
+	a.reply, a.slow, a.rejects = nil, false, false
+	k.Send(k.waiting)
+	k.waiting = nil
+	k.wakeWaiters()
+}
+
+// readHandshake reads the replies to the greeting and returns how many bytes it has consumed.
+func (k *Conn) readHandshake(in []byte) (consumed int) {
+	if len(k.steps) == 0 { // the link waits for its Owner
+		k.Abort("it sent an unsolicited reply")
+		return 0
+	}
+	for ; len(k.steps) > 0; k.steps = k.steps[1:] {
+		var c resp.ReplyCutter
+		n, ended, err := c.Next(in[consumed:])
+		if err != nil {
+			k.Abort(err.Error())
+			return consumed
+		}
+		if !ended {
+			return consumed // the replies are short: the next call begins once more
+		}
+		reply, tolerates := in[consumed:consumed+n], k.steps[0].tolerates
+		if reply[0] == '-' && (tolerates == nil || !tolerates(reply)) {
+			k.Refusal = bytes.Clone(reply)
+			k.Abort("it refuses the proxy: " + strings.TrimSpace(string(reply[1:])))
+			return consumed
+		}
+		if reply[0] == ':' {
+			k.ClientID = bytes.Clone(bytes.TrimSpace(reply[1:]))
+		}
+		if reply[0] == '$' || reply[0] == '=' {
+			k.RunID = RunIDIn(reply)
+		}
+		if k.needsMaster() && saysReplica(reply) {
+			k.demoted = true
+		}
+		consumed += n
+	}
+	if k.Backend.Group.owner.Admits(k) {
+		k.Admit()
+	}
+	return consumed
+}
+
+// Credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
+// stand for a client that has not logged in.
+type Credentials struct{ User, Password string }
+
+// Name returns the name of the user.
+func (c Credentials) Name() string { return cmp.Or(c.User, acl.DefaultName) }
+
+// Login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
+type Login struct {
+	Credentials
+	Checked int64 // when a server has accepted them last
+}
+
+// rejectsCredentials reports whether a reply in the greeting of a link says that its credentials are not valid, or that it needs some.
+func rejectsCredentials(reply []byte) bool {
+	return wire.IsWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
+}
+
+// needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the link works without one.
+func needsNoPassword(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-ERR AUTH <password> called without any password")) ||
+		bytes.HasPrefix(reply, []byte("-ERR Client sent AUTH, but no password is set"))
+}
+
+// RunIDRequest is the request whose reply has the run_id of a server.
+var RunIDRequest = []string{"INFO", "server"}
+
+// RunIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
+func RunIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }

@@ -1,0 +1,193 @@
+package backend
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"kvorum/base/ascii"
+	"kvorum/proxy/timer"
+	"kvorum/resp"
+)
+
+// Subscribers are links of one event loop, one to each master, on which servers send messages. While they are wanted, a link that ends is
+// made anew, and a new master gets one.
+type Subscribers struct {
+	group     *Group
+	kind      Kind
+	listener  Listener
+	ByBackend map[*Backend]*Subscriber
+	Wanted    bool
+	retry     timer.Timer
+	pause     time.Duration // before the next attempt to make the missing links
+}
+
+// Listener is whoever wants the messages.
+type Listener interface {
+	Opened(e *Subscriber)                  // there is a new link: the server has to be told what to send
+	Received(e *Subscriber, v *resp.Value) // the server has sent something; v is borrowed
+	Closed(e *Subscriber)
+}
+
+// Subscriber is one of the links.
+type Subscriber struct {
+	set       *Subscribers
+	Conn      *Conn
+	pings     []func(complaint []byte, heard bool) // what is to be called when each PING is answered
+	complaint []byte                               // first error since the newest answer to PING
+	awaitedAt int64                                // since when pings have waited without any input from the server
+	wokeAt    int64                                // when the server has last ended a silence of silenceShort; 0 if never
+	Works     bool                                 // the server has answered a PING
+	Refused   bool                                 // the server has refused to send messages
+	Data      any                                  // for the Listener
+}
+
+// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
+const SilenceShort = 250 * time.Millisecond
+
+const (
+	retryPauseMin = 10 * time.Millisecond
+	retryPauseMax = time.Second
+)
+
+// Init prepares a set without connections. Its connections have a kind, apart from its Use.
+func (es *Subscribers) Init(g *Group, kind Kind, h Listener) {
+	kind.Use = Subscription
+	*es = Subscribers{group: g, kind: kind, listener: h, ByBackend: map[*Backend]*Subscriber{}, pause: retryPauseMin}
+	es.retry.Fn = es.Maintain
+}
+
+// Want says whether the links are needed.
+func (es *Subscribers) Want(wanted bool) {
+	if wanted != es.Wanted || len(es.ByBackend) < len(es.group.Masters) {
+		es.Wanted = wanted
+		es.Maintain()
+	}
+}
+
+// Maintain closes the links that are not needed, and makes those that are missing.
+func (es *Subscribers) Maintain() {
+	masters := es.group.Masters
+	for p, e := range es.ByBackend {
+		if !es.Wanted || !slices.Contains(masters, p) {
+			e.Conn.Close()
+		}
+	}
+	for _, p := range masters {
+		if !es.Wanted || es.ByBackend[p] != nil || p.Server == nil {
+			continue
+		}
+		k, _ := p.Connect(es.kind)
+		if k == nil {
+			es.maintainLater()
+			continue
+		}
+		k.subscriber = &Subscriber{set: es, Conn: k}
+		es.ByBackend[p] = k.subscriber
+		es.listener.Opened(k.subscriber)
+	}
+}
+
+// maintainLater calls tend after a pause, which grows while links keep failing.
+func (es *Subscribers) maintainLater() {
+	if es.Wanted && !es.retry.IsSet() {
+		es.group.Loop.Timers.Soon(&es.retry, es.pause)
+		es.pause = min(2*es.pause, retryPauseMax)
+	}
+}
+
+// List returns all links.
+func (es *Subscribers) List() (all []*Subscriber) {
+	for _, e := range es.ByBackend {
+		all = append(all, e)
+	}
+	return all
+}
+
+// Send sends a request whose reply matters only if it is an error.
+func (e *Subscriber) Send(args ...[]byte) { e.Conn.Send(resp.AppendCommand(nil, args...)) }
+
+// Ping calls done when the server has executed all that was sent, or the link has ended. complaint is the first error that the server
+// has sent since the PING before.
+func (e *Subscriber) Ping(done func(complaint []byte, heard bool)) {
+	if len(e.pings) == 0 {
+		e.awaitedAt = e.set.group.Loop.Now()
+	}
+	e.Send([]byte("PING"))
+	e.pings = append(e.pings, done)
+}
+
+// Pinging reports whether the server owes the answer to a PING.
+func (e *Subscriber) Pinging() bool { return len(e.pings) > 0 }
+
+// SilentFor reports whether the server owes the answer to a PING, and has sent nothing at all for some time.
+func (e *Subscriber) SilentFor(limit time.Duration) bool {
+	return len(e.pings) > 0 && e.set.group.Loop.Now()-e.awaitedAt >= int64(limit)
+}
+
+// AwakeFor reports whether the server's last silence has ended at least some time ago.
+func (e *Subscriber) AwakeFor(least time.Duration) bool {
+	return e.wokeAt == 0 || e.set.group.Loop.Net.Now-e.wokeAt >= int64(least)
+}
+
+// serve reads what the server has sent.
+func (e *Subscriber) serve(in []byte) (consumed, need int) {
+	lp := e.set.group.Loop
+	parser := lp.Parser
+	if e.SilentFor(SilenceShort) {
+		e.wokeAt = lp.Net.Now
+	}
+	e.awaitedAt = lp.Net.Now
+	for consumed < len(in) && !e.Conn.socket.Closing() {
+		v, n, wanted, err := parser.Next(in[consumed:])
+		if err != nil {
+			e.Conn.Abort(err.Error())
+		}
+		if n == 0 {
+			return consumed, wanted
+		}
+		e.take(&v, in[consumed:consumed+n])
+		consumed += n
+	}
+	return consumed, 0
+}
+
+// take handles one reply or message, whose bytes are raw.
+func (e *Subscriber) take(v *resp.Value, raw []byte) {
+	pong := v.Type == '+' && string(v.Str) == "PONG" || v.Type == '*' && len(v.Elems) == 2 && ascii.EqualFold(v.Elems[0].Str, "pong")
+	switch {
+	case pong && len(e.pings) > 0:
+		done, complaint := e.pings[0], e.complaint
+		if !e.Works {
+			e.Works, e.set.pause = true, retryPauseMin
+		}
+		e.pings, e.complaint = e.pings[1:], nil
+		done(complaint, true)
+		return
+	case !v.IsError():
+	case refusesPing(raw):
+		e.Conn.Abort(string(v.Str))
+		return
+	case e.complaint == nil:
+		e.complaint = bytes.Clone(raw)
+	}
+	e.set.listener.Received(e, v)
+}
+
+// refusesPing reports whether an error may be the reply to PING.
+func refusesPing(reply []byte) bool {
+	return CannotWork(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH")) || bytes.HasPrefix(reply, []byte("-MASTERDOWN")) ||
+		bytes.HasPrefix(reply, []byte("-MISCONF")) || bytes.Contains(reply, []byte("'ping'"))
+}
+
+// ended is called when the link has ended.
+func (e *Subscriber) ended() {
+	es := e.set
+	delete(es.ByBackend, e.Conn.Backend)
+	for _, done := range e.pings {
+		done(nil, false)
+	}
+	e.pings = nil
+	es.listener.Closed(e)
+	es.maintainLater()
+}
