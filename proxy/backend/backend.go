@@ -18,9 +18,9 @@ type Backend struct {
 	InLayout  bool    // the Owner has the server as a master or a replica now
 	SampleKey []byte  // for the Owner: a key that the server had lately
 
-	Shared []*Conn            // links that clients share, one of each kind
-	spare  []*Conn            // private links that no client has at the moment
-	Open   map[*Conn]struct{} // all links that are not broken
+	Shared []*Conn            // connections that clients share, one of each kind
+	spare  []*Conn            // private connections that no client has at the moment
+	Open   map[*Conn]struct{} // all connections that are not broken
 	away   away
 
 	filesReserved int // the server's part of Loop.FilesReserved
@@ -35,7 +35,7 @@ type away struct {
 	until int64  // the next attempt to connect begins at this time or later
 	slow  bool   // the last attempt took long: requests do not wait for the next one
 
-	rejects bool // the server is up, and has answered the greeting of the last attempt with an error
+	rejects bool // the server is up, and has answered the handshake of the last attempt with an error
 
 	since int64 // when the server began to fail; 0 if it works
 	last  int64 // when it failed last
@@ -70,10 +70,10 @@ func (p *Backend) FailedLately() bool {
 	return p.Failing() && p.Group.Loop.Now()-p.away.last <= int64(p.Group.Settings.Patience)
 }
 
-// Conn returns the link of a kind that clients share, or an error reply if the server is away. A link that does not exist is made.
+// Conn returns the connection of a kind that clients share, or an error reply if the server is down. A connection that does not exist is made.
 func (p *Backend) Conn(kind Kind) (k *Conn, problem []byte) { return p.ConnOf(&kind) }
 
-// ConnOf does what link does without a copy of the kind, for the way of each request.
+// ConnOf does what Conn does without a copy of the kind, for the way of each request.
 func (p *Backend) ConnOf(kind *Kind) (k *Conn, problem []byte) {
 	for _, k := range p.Shared {
 		if k.Kind.equals(kind) && k.state == ready && !k.Closing() {
@@ -83,14 +83,14 @@ func (p *Backend) ConnOf(kind *Kind) (k *Conn, problem []byte) {
 	return p.unreadyConn(*kind)
 }
 
-// unreadyConn does what link does if no link of the kind is ready.
+// unreadyConn does what Conn does if no connection of the kind is ready.
 func (p *Backend) unreadyConn(kind Kind) (k *Conn, problem []byte) {
 	at := slices.IndexFunc(p.Shared, func(k *Conn) bool { return k.Kind == kind })
 	if at >= 0 {
 		k = p.Shared[at]
 	}
 	if k != nil && k.Closing() {
-		if p.Group.Settings.Follows { // the requests of the old link are to be sent again before new ones
+		if p.Group.Settings.Follows { // the requests of the old connection are to be sent again before new ones
 			return nil, wire.Error(wire.NoConnection + p.Server.Title + ": it has ended")
 		}
 		p.Shared, k = slices.Delete(p.Shared, at, at+1), nil
@@ -108,7 +108,7 @@ func (p *Backend) unreadyConn(kind Kind) (k *Conn, problem []byte) {
 	return k, nil
 }
 
-// Connect begins a connection, which becomes ready or fails later. It returns an error reply if the server is away.
+// Connect begins a connection, which becomes ready or fails later. It returns an error reply if the server is down.
 func (p *Backend) Connect(kind Kind) (k *Conn, problem []byte) {
 	lp := p.Group.Loop
 	if p.Server == nil || p.Group.Ended {
@@ -127,10 +127,10 @@ func (p *Backend) Connect(kind Kind) (k *Conn, problem []byte) {
 	return k, nil
 }
 
-// spareMax is how many private links of a server are kept while no client needs them.
+// spareMax is how many private connections of a server are kept while no client needs them.
 const spareMax = 64
 
-// Borrow returns a link for one client alone, or an error reply if the server is away. The client ends it by giveBack or by close.
+// Borrow returns a connection for one client alone, or an error reply if the server is down. The client ends it by Conn.Release or Conn.Close.
 func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
 	kind.Use = Private
 	for i, k := range slices.Backward(p.spare) {
@@ -142,7 +142,7 @@ func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
 	return p.Connect(kind)
 }
 
-// Release keeps a private link for the next client if the link is as it was after its greeting, and closes it otherwise.
+// Release keeps a private connection for the next client if the connection is as it was after its handshake, and closes it otherwise.
 func (k *Conn) Release() {
 	if p := k.Backend; k.state == ready && k.Idle() && len(p.spare) < spareMax {
 		k.usedAt = p.Group.Loop.Now()
@@ -152,7 +152,7 @@ func (k *Conn) Release() {
 	k.Close()
 }
 
-// forget removes a link that has ended.
+// forget removes a connection that has ended.
 func (p *Backend) forget(k *Conn) {
 	delete(p.Open, k)
 	p.Shared, p.spare = without(p.Shared, k), without(p.spare, k)
@@ -188,7 +188,7 @@ func (p *Backend) noteSuccess() {
 }
 
 // PatientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that
-// stays away do not wait at all.
+// stays down do not wait at all.
 func (p *Backend) PatientUntil(since int64) int64 {
 	patience := int64(p.Group.Settings.Patience)
 	if a := &p.away; a.since != 0 && since-a.last <= patience {
@@ -197,7 +197,7 @@ func (p *Backend) PatientUntil(since int64) int64 {
 	return p.Group.PatientUntil(since)
 }
 
-// givenUp reports whether the server has been away for so long that requests get their error at once.
+// givenUp reports whether the server has been down for so long that requests get their error at once.
 func (p *Backend) givenUp() bool {
 	now := p.Group.Loop.Now()
 	return p.Group.Settings.Follows && p.PatientUntil(now) <= now
@@ -206,8 +206,8 @@ func (p *Backend) givenUp() bool {
 // DeposedGrace is how long a former master has for its last replies.
 const DeposedGrace = 250 * time.Millisecond
 
-// Depose ends the links of a former master or replica that does not answer. Links that are not ready end at once. The others
-// get deposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
+// Depose ends the connections of a former master or replica that does not answer. Those that are not ready end at once. The others
+// get DeposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
 // hears of its successor, which the proxy may hear of first. stillDeposed is asked when that time is over.
 func (p *Backend) Depose(stillDeposed func() bool) {
 	lp := p.Group.Loop
@@ -238,10 +238,10 @@ func (p *Backend) RecordLatency(command uint16, count int, took int64) {
 	p.Latency[command].Add(took/int64(time.Microsecond), uint64(count))
 }
 
-// connsPerServer is how many shared links each event loop may need to each server, with one database, protocol and user.
+// connsPerServer is how many shared connections each event loop may need to each server, with one database, protocol and user.
 const connsPerServer = 2
 
-// ReserveFiles updates the server's part of the reserve, after its shared links or its place in the layout have changed.
+// ReserveFiles updates the server's part of the reserve, after its shared connections or its place in the layout have changed.
 func (p *Backend) ReserveFiles() {
 	missing := 0
 	if p.InLayout && p.Server != nil && !p.Group.Ended {
@@ -277,8 +277,3 @@ func (p *Backend) AddCounts(to *stats.Server) (connections int64) {
 	}
 	return connections
 }
-
-const (
-	SweepEvery = 10 * time.Second
-	UnusedMax  = time.Minute // a link that nobody has used for so long is closed
-)

@@ -3,22 +3,22 @@ package backend
 import "time"
 
 // A write to a server costs the proxy and the server about as much as a dozen requests. So while pipelines keep arriving, the event loop
-// gathers their requests over several rounds. It never sleeps meanwhile: the first round without a new request sends them.
+// coalesces their requests over several rounds. It never sleeps meanwhile: the first round without a new request sends them.
 
 // coalesceFor is how long requests wait at most for those of later rounds.
 const coalesceFor = 300 * time.Microsecond
 
-// coalescedMax is the size in bytes at which a link sends what it has gathered.
+// coalescedMax is the size in bytes at which a connection sends what it has coalesced.
 const coalescedMax = 12 << 10
 
-// coalescing is the links of an event loop that have gathered requests.
+// coalescing has the connections of an event loop that have coalesced requests.
 type coalescing struct {
 	conns []*Conn
 	since int64 // time of the oldest request
 	fresh bool  // a request has come in this round
 }
 
-// Coalesce does what send does, but lets the requests wait for those of the next rounds.
+// Coalesce does what Send does, but lets the requests wait for those of the next rounds.
 func (k *Conn) Coalesce(b []byte) {
 	if k.state != ready || len(k.coalesced)+len(b) > coalescedMax {
 		k.Send(b)
@@ -35,7 +35,7 @@ func (k *Conn) Coalesce(b []byte) {
 	k.coalesced = append(k.coalesced, b...)
 }
 
-// sendCoalesced sends the requests that the link has gathered.
+// sendCoalesced sends the requests that the connection has coalesced.
 func (k *Conn) sendCoalesced() {
 	b := k.coalesced
 	if k.coalesced = b[:0]; k.state == ready {
@@ -43,7 +43,7 @@ func (k *Conn) sendCoalesced() {
 	}
 }
 
-// KeepsCoalescing is called at the end of each round. It sends what the links have gathered, or reports that the loop is to look for
+// KeepsCoalescing is called at the end of each round. It sends what the connections have coalesced, or reports that the loop is to look for
 // more requests first.
 func (lp *Loop) KeepsCoalescing(now int64) bool {
 	g := &lp.coalescing

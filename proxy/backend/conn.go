@@ -1,10 +1,8 @@
 package backend
 
 import (
-	"bytes"
 	"context"
 	"time"
-	"unique"
 
 	"kvorum/netloop"
 	"kvorum/proxy/order"
@@ -15,74 +13,43 @@ type connState uint8
 
 const (
 	connecting  connState = iota
-	handshaking           // the server has not answered all of the greeting yet
+	handshaking           // the server has not answered all of the handshake yet
 	ready
 	broken
 )
 
-// Use says what a link is for.
-type Use uint8
-
-const (
-	Light          Use = iota // requests of all clients
-	Heavy                     // requests of all clients that may take long or have large replies
-	PasswordChecks            // nothing but AUTH, by which passwords are checked
-	ScriptKills               // nothing but SCRIPT KILL and FUNCTION KILL, which must not wait behind the script
-	ScriptLoads               // nothing but SCRIPT LOAD and SCRIPT FLUSH for which nobody waits; the server may be a replica
-	Private                   // requests of one client at a time
-	Subscription              // messages: see ears
-)
-
-// Kind is all that the greeting of a link depends on. Clients share a link if they need the same kind.
-type Kind struct {
-	Login   *Login // nil: the pool's own user
-	Name    ConnName
-	DB      int32 // database as clients count
-	Proto   uint8 // version of the protocol of replies: 2 or 3
-	Use     Use
-	NoTouch bool // CLIENT NO-TOUCH
-	Replica bool // the server is asked as a replica
-}
-
-// CarriesRequests reports whether connections of the kind carry the ordinary requests of all clients.
-func (a *Kind) CarriesRequests() bool { return a.Use <= Heavy }
-
-// equals does what == does, without the call that the compiler makes of it.
-func (a *Kind) equals(b *Kind) bool {
-	return a.Use == b.Use && a.Login == b.Login && a.Name == b.Name && a.DB == b.DB && a.Proto == b.Proto && a.NoTouch == b.NoTouch && a.Replica == b.Replica
-}
-
-// Conn is one connection of an event loop to a server. It never connects again: a new link takes its place.
+// Conn is one connection of an event loop to a server. It never connects again: a new one takes its place. Its exported fields are
+// only to be read. A Conn made by a literal with Backend and Lost has no socket; it records where a client has written.
 type Conn struct {
 	order.Link
 
 	Backend     *Backend
-	socket      *netloop.Conn // nil while connecting, and with shared
-	shared      *membership   // not nil if the link shares its connection with others
-	multiplexed int           // what Group.sharing said when the link was made
+	socket      *netloop.Conn // nil while connecting, and with a multiplexed socket
+	shared      *membership   // not nil if the socket is multiplexed
+	multiplexed int           // what Group.multiplexed said when the connection was made
 	Kind        Kind
 	state       connState
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
-	demoted     bool        // the server has said in the greeting that it is a replica, and the link is for a master
-	Lost        bool        // the link has ended by a fault
-	steps       []step      // steps of the greeting whose replies are still to come
-	ClientID    []byte      // number of a private link among the clients of the server; nil if the server does not tell it
+	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
+	Lost        bool        // the connection has ended by a fault
+	steps       []step      // steps of the handshake whose replies are still to come
+	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
 	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it
-	waiting     []byte      // requests that are sent when the link is ready
+	waiting     []byte      // requests that are sent when the connection is ready
 	coalesced   []byte      // requests that wait for those of the next rounds
-	waiters     []Waiter    // wait until the link is ready or broken
-	subscriber  *Subscriber // not nil for a listening link
+	waiters     []Waiter    // wait until the connection is ready or broken
+	subscriber  *Subscriber // not nil for a subscriber connection
 
 	cutter order.Cutter // nil for RESP
 
-	CreatedAt int64 // netloop.Server.Mono when the link was made
+	CreatedAt int64 // netloop.Server.Mono when the connection was made
 	readyAt   int64
 	usedAt    int64
-	RepliedAt int64  // when the server has last sent a reply after the greeting; 0 if never
+	RepliedAt int64  // when the server has last sent a reply after the handshake; 0 if never
 	problem   string // why the connection is being closed
-	Refusal   []byte // error by which the server has refused the greeting
-	Ending    []byte // error for requests when the link is broken
+	Refusal   []byte // error by which the server has refused the handshake
+	Ending    []byte // error for requests when the connection is broken
 }
 
 // newConn begins a connection. It becomes ready, or fails, later.
@@ -140,7 +107,7 @@ func (k *Conn) Settled() bool { return k.state >= ready }
 // SocketClosing reports whether the socket of a private connection that is ready is about to be closed.
 func (k *Conn) SocketClosing() bool { return k.socket.Closing() }
 
-// unreachable ends a link that has not become ready.
+// unreachable ends a connection that has not become ready.
 func (k *Conn) unreachable(why string) {
 	if k.state == broken {
 		return
@@ -169,7 +136,7 @@ func (k *Conn) unreachable(why string) {
 	k.end(reply)
 }
 
-// end sets all requests of the link aside or answers them with an error, and gives up the link's place.
+// end sets all requests of the connection aside or answers them with an error, and gives up the connection's place.
 func (k *Conn) end(reply []byte) {
 	lp, unsent := k.Backend.Group.Loop, k.state != ready
 	if protocol := k.Backend.Group.Settings.Dialect.Protocol; protocol != nil {
@@ -201,13 +168,13 @@ func (k *Conn) RemoveWaiter(w Waiter) { k.waiters = without(k.waiters, w) }
 func (k *Conn) Waiters() []Waiter { return k.waiters }
 
 func (k *Conn) wakeWaiters() {
-	for _, j := range k.waiters {
-		j.Wake()
+	for _, w := range k.waiters {
+		w.Wake()
 	}
 	k.waiters = nil
 }
 
-// Close ends a link that is not needed any more.
+// Close ends a connection that is not needed any more.
 func (k *Conn) Close() {
 	if k.state == broken {
 		return
@@ -229,7 +196,7 @@ func (k *Conn) Abort(problem string) {
 	k.hangUp()
 }
 
-// hangUp closes the connection. The event loop calls closed later.
+// hangUp closes the socket. The event loop calls Closed later.
 func (k *Conn) hangUp() {
 	if k.socket != nil {
 		k.socket.Close()
@@ -249,7 +216,7 @@ func (k *Conn) Closing() bool {
 	return k.shared != nil && k.shared.closing
 }
 
-// Sockets returns what the link adds to the number of the connections to its server.
+// Sockets returns what the connection adds to the number of sockets to its server.
 func (k *Conn) Sockets() int {
 	if k.shared != nil && !k.shared.member.Oldest() {
 		return 0
@@ -257,7 +224,7 @@ func (k *Conn) Sockets() int {
 	return 1
 }
 
-// RoundTrip returns the time of the way to the server and back, as the system has measured it. The link is ready.
+// RoundTrip returns the time of the way to the server and back, as the system has measured it. The connection is ready.
 func (k *Conn) RoundTrip() time.Duration {
 	if k.shared != nil {
 		return k.shared.roundTrip()
@@ -265,7 +232,7 @@ func (k *Conn) RoundTrip() time.Duration {
 	return roundTrip(k.socket.FD())
 }
 
-// waitsSince returns since when the link waits for its server.
+// waitsSince returns since when the connection waits for its server.
 func (k *Conn) waitsSince() (since int64, waits bool) {
 	switch {
 	case k.state == connecting: // connecting has a limit of its own
@@ -276,7 +243,7 @@ func (k *Conn) waitsSince() (since int64, waits bool) {
 	return k.CreatedAt, k.state == handshaking
 }
 
-// TimeOut closes a link that has waited for its server for too long.
+// TimeOut closes a connection that has waited for its server for too long.
 func (k *Conn) TimeOut(since int64) {
 	p := k.Backend
 	if k.problem == "" {
@@ -289,7 +256,7 @@ func (k *Conn) TimeOut(since int64) {
 	k.Abort(why)
 }
 
-// Closed is called when the connection has ended.
+// Closed is called when the socket has been closed.
 func (k *Conn) Closed() {
 	p := k.Backend
 	if k.state == broken {
@@ -371,12 +338,6 @@ func (k *Conn) Refuses(reply []byte) bool {
 	return why != NotRefused
 }
 
-// CannotWork reports whether an error counts towards the ejection of its server: it loads its data, runs a script that does not
-// end, or is out of memory.
-func CannotWork(b []byte) bool {
-	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
-}
-
 // Count counts requests of size bytes in all.
 func (k *Conn) Count(requests, size int) {
 	counts := &k.Backend.Counts
@@ -405,7 +366,7 @@ func (k *Conn) Give(b []byte) {
 	k.socket.Give(b)
 }
 
-// write gives requests to the connection, or keeps them until the link is ready.
+// write gives requests to the socket, or keeps them until the connection is ready.
 func (k *Conn) write(b []byte) {
 	switch {
 	case k.state != ready:
@@ -438,10 +399,7 @@ func (unobserved) Refuses([]byte) bool { return false }
 // Answered implements order.Observer.
 func (unobserved) Answered(*order.Client, uint16, int, int64, []byte) {}
 
-// SilentFor reports whether the server of a link owes a reply, and has sent none for some time.
+// SilentFor reports whether the server of a connection owes a reply, and has sent none for some time.
 func (k *Conn) SilentFor(limit time.Duration) bool {
 	return !k.Idle() && k.Backend.Group.Loop.Net.Now-max(k.Since(), k.RepliedAt) >= int64(limit)
 }
-
-// ConnName is the name that a link has at its server. The zero value means none.
-type ConnName = unique.Handle[string]

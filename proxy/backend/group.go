@@ -121,3 +121,8 @@ func (g *Group) CloseUnused(retire func(p *Backend)) {
 		}
 	}
 }
+
+const (
+	SweepEvery = 10 * time.Second // pause between two calls of Owner.Sweep
+	UnusedMax  = time.Minute      // a connection that nobody has used for so long is closed
+)

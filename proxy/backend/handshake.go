@@ -2,21 +2,18 @@ package backend
 
 import (
 	"bytes"
-	"cmp"
 	"strconv"
 	"strings"
 
-	"kvorum/acl"
 	"kvorum/client"
 	"kvorum/netloop"
-	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
-// step is one request of the greeting of a link.
+// step is one request of the handshake of a connection.
 type step struct {
 	words []string
-	// tolerates reports whether the link can be used after an error reply; nil: after none.
+	// tolerates reports whether the connection can be used after an error reply; nil: after none.
 	tolerates func(reply []byte) bool
 }
 
@@ -26,15 +23,7 @@ func anyError([]byte) bool { return true }
 // understands that speaks the newer one.
 func noHello(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR unknown command")) }
 
-// Credentials returns how the link logs in.
-func (k *Conn) Credentials() Credentials {
-	if k.Kind.Login != nil {
-		return k.Kind.Login.Credentials
-	}
-	return Credentials{k.Backend.Server.Access.User, k.Backend.Server.Access.Password}
-}
-
-// handshake returns what a server has to answer before a link is ready.
+// handshake returns what a server has to answer before a connection is ready.
 func (k *Conn) handshake() (steps []step) {
 	s, o := k.Backend.Server, k.Backend.Group.Settings
 	if o.Dialect.Protocol != nil {
@@ -82,7 +71,7 @@ func (k *Conn) handshake() (steps []step) {
 	return steps
 }
 
-// Opened greets the server, and returns false if the link is not needed any more.
+// Opened begins the handshake, and returns false if the connection is not needed any more.
 func (k *Conn) Opened(c *netloop.Conn) bool {
 	if k.state == broken {
 		return false
@@ -92,7 +81,7 @@ func (k *Conn) Opened(c *netloop.Conn) bool {
 	return true
 }
 
-// beginHandshake is called when the connection is made, and returns the requests of the greeting.
+// beginHandshake is called when the connection is made, and returns the requests of the handshake.
 func (k *Conn) beginHandshake() (requests []byte) {
 	k.Backend.Group.Loop.connections += int64(k.Sockets())
 	k.state, k.steps = handshaking, k.handshake()
@@ -105,7 +94,7 @@ func (k *Conn) beginHandshake() (requests []byte) {
 	return requests
 }
 
-// Admit sends the requests that have waited for the end of the greeting, unless the server has turned out to be a former master.
+// Admit sends the requests that have waited for the end of the handshake, unless the server has turned out to be a former master.
 func (k *Conn) Admit() {
 	if k.demoted {
 		k.Abort("it is a replica, and the Sentinels name no other master yet")
@@ -119,9 +108,9 @@ func (k *Conn) Admit() {
 	k.wakeWaiters()
 }
 
-// readHandshake reads the replies to the greeting and returns how many bytes it has consumed.
+// readHandshake reads the replies to the handshake and returns how many bytes it has consumed.
 func (k *Conn) readHandshake(in []byte) (consumed int) {
-	if len(k.steps) == 0 { // the link waits for its Owner
+	if len(k.steps) == 0 { // the connection waits for its Owner
 		k.Abort("it sent an unsolicited reply")
 		return 0
 	}
@@ -158,32 +147,8 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 	return consumed
 }
 
-// Credentials are a user and a password. The user "" is the one that AUTH with a password alone means; without a password, too, they
-// stand for a client that has not logged in.
-type Credentials struct{ User, Password string }
-
-// Name returns the name of the user.
-func (c Credentials) Name() string { return cmp.Or(c.User, acl.DefaultName) }
-
-// Login is credentials that the servers have accepted. Clients with the same credentials share it, and so their links.
-type Login struct {
-	Credentials
-	Checked int64 // when a server has accepted them last
-}
-
-// rejectsCredentials reports whether a reply in the greeting of a link says that its credentials are not valid, or that it needs some.
-func rejectsCredentials(reply []byte) bool {
-	return wire.IsWrongPassword(reply) || bytes.HasPrefix(reply, []byte("-NOAUTH"))
-}
-
-// needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the link works without one.
-func needsNoPassword(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-ERR AUTH <password> called without any password")) ||
-		bytes.HasPrefix(reply, []byte("-ERR Client sent AUTH, but no password is set"))
-}
-
 // RunIDRequest is the request whose reply has the run_id of a server.
 var RunIDRequest = []string{"INFO", "server"}
 
-// RunIDIn returns the run_id in a reply to whoRuns, "" if the reply has none.
+// RunIDIn returns the run_id in a reply to RunIDRequest, "" if the reply has none.
 func RunIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }

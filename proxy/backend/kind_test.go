@@ -6,11 +6,11 @@ import (
 	"unique"
 )
 
-// Links of different kinds must never be taken for each other: a client would get another user's rights or database.
+// Connections of different kinds must never be taken for each other: a client would get another user's rights or database.
 func TestKindsOfLinksDifferByEachField(t *testing.T) {
 	kinds := []Kind{{}, {Login: &Login{}}, {Name: unique.Make("a")}, {DB: 1}, {Proto: 3}, {Use: Heavy}, {NoTouch: true}, {Replica: true}}
 	if fields := reflect.TypeFor[Kind]().NumField(); len(kinds) != 1+fields {
-		t.Fatalf("linkKind has %d fields: add the new one to equals and to this test", fields)
+		t.Fatalf("Kind has %d fields: add the new one to equals and to this test", fields)
 	}
 	for i := range kinds {
 		for j := range kinds {

@@ -35,10 +35,10 @@ func (lp *Loop) Now() int64 { return lp.Net.Server().Mono() }
 // ConnectionsMade returns how many connections to servers the event loop has made since the start.
 func (lp *Loop) ConnectionsMade() int64 { return lp.connections }
 
-// lateEvery is how often links are looked at for late replies.
+// lateEvery is how often connections are looked at for late replies.
 const lateEvery = 5 * time.Millisecond
 
-// CloseLate closes the links whose replies are late, and returns when to look again; -1 if no link waits for a reply.
+// CloseLate closes the connections whose replies are late, and returns when to look again; -1 if no connection waits for a reply.
 func (lp *Loop) CloseLate(now int64) (next int64) {
 	if now < lp.lateAt {
 		return lp.lateAt

@@ -10,8 +10,8 @@ import (
 	"kvorum/proxy/trunk"
 )
 
-// With Settings.Multiplexed the links for ordinary requests have no connection of their own: the links of all event loops and
-// databases are members of a few connections (package trunk).
+// With Settings.Multiplexed the connections for ordinary requests have no socket of their own: the connections of all event loops and
+// databases are members of a few sockets (package trunk).
 
 // Multiplexer has the sockets that the event loops of a pool share. The zero value has none. Any goroutine may use it.
 type Multiplexer struct{ set trunk.Set[trunkKey] }
@@ -19,7 +19,7 @@ type Multiplexer struct{ set trunk.Set[trunkKey] }
 // Close closes all sockets.
 func (m *Multiplexer) Close() { m.set.Close() }
 
-// trunkKey says which links can share a connection.
+// trunkKey says which connections can share a socket.
 type trunkKey struct {
 	server *Server
 	who    Credentials
@@ -27,16 +27,16 @@ type trunkKey struct {
 	number int  // which of the Settings.Multiplexed sockets
 }
 
-// membership stands for the connection of a link that shares one. Only the link's event loop uses its fields.
+// membership stands for the socket of a connection that shares one. Only the connection's event loop uses its fields.
 type membership struct {
 	conn    *Conn
 	member  *trunk.Member
 	output  []byte // requests of this round
-	input   []byte // the beginning of a reply that the link has not consumed
+	input   []byte // the beginning of a reply that the connection has not consumed
 	closing bool
 }
 
-// multiplexed returns how many connections the links of a kind share; 0 if each has its own.
+// multiplexed returns how many sockets the connections of a kind share; 0 if each has its own.
 func (g *Group) multiplexed(kind Kind) int {
 	if !kind.CarriesRequests() {
 		return 0
@@ -44,7 +44,7 @@ func (g *Group) multiplexed(kind Kind) int {
 	return g.Settings.Multiplexed
 }
 
-// share makes a new link a member of a connection, which has to be made before a time.
+// share makes a new connection a member of a socket, which has to be made before a time.
 func (k *Conn) share(limit time.Time) {
 	lp, s := k.Backend.Group.Loop, k.Backend.Server
 	key := trunkKey{server: s, who: k.Credentials(), kind: k.Kind, number: lp.Net.ID % k.multiplexed}
@@ -58,7 +58,7 @@ func (k *Conn) share(limit time.Time) {
 	})
 }
 
-// post runs a function on the link's event loop.
+// post runs a function on the connection's event loop.
 func (m *membership) post(fn func()) { m.conn.Backend.Group.Loop.Net.Post(fn) }
 
 // Opened implements trunk.Receiver.
@@ -102,7 +102,7 @@ func (m *membership) Ended(err error) {
 	})
 }
 
-// send keeps requests until the end of the round, so that they reach the connection's goroutine together.
+// send keeps requests until the end of the round, so that they reach the socket's goroutine together.
 func (m *membership) send(requests []byte) {
 	if len(m.output) == 0 && len(requests) > 0 {
 		m.post(func() {
@@ -115,8 +115,8 @@ func (m *membership) send(requests []byte) {
 	m.output = append(m.output, requests...)
 }
 
-// close ends the membership. The link is told later, as by the end of a connection. A fault of the server ends the connection for all links;
-// a greeting that is refused, or finds a replica, concerns only this one.
+// close ends the membership. The connection is told later, as by the end of a socket. A fault of the server ends the socket for all connections;
+// a handshake that is refused, or finds a replica, concerns only this one.
 func (m *membership) close() {
 	if m.closing {
 		return
@@ -130,7 +130,7 @@ func (m *membership) close() {
 	m.post(k.Closed)
 }
 
-// roundTrip returns what the function roundTrip says of the connection.
+// roundTrip returns what the function roundTrip says of the socket.
 func (m *membership) roundTrip() (took time.Duration) {
 	conn := m.member.Conn()
 	for {
@@ -142,7 +142,7 @@ func (m *membership) roundTrip() (took time.Duration) {
 	}
 	if socket, ok := conn.(syscall.Conn); ok {
 		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { took = roundTrip(int(fd)) }) // a closed connection has no figure
+			_ = raw.Control(func(fd uintptr) { took = roundTrip(int(fd)) }) // a closed socket has no figure
 		}
 	}
 	return took

@@ -9,7 +9,7 @@ type query struct {
 	done func(reply []byte)
 }
 
-// Query sends count requests on a shared link of the server. done, unless it is nil, is called later on the event loop with all
+// Query sends count requests on a shared connection of the server. done, unless it is nil, is called later on the event loop with all
 // replies, or with nil if the server has not answered. Nothing is sent again.
 func (p *Backend) Query(kind Kind, requests []byte, count int, done func(reply []byte)) {
 	q := &query{loop: p.Group.Loop, done: done}
@@ -25,7 +25,7 @@ func (p *Backend) Query(kind Kind, requests []byte, count int, done func(reply [
 	k.Count(count, len(requests))
 }
 
-// Wake is called when the replies have come, or the link has ended.
+// Wake is called when the replies have come, or the connection has ended.
 func (q *query) Wake() {
 	if q.done == nil {
 		return

@@ -13,12 +13,13 @@ import (
 // Refusal says why a server has not executed a request that may succeed later or elsewhere.
 type Refusal uint8
 
+// The values of Refusal.
 const (
 	NotRefused Refusal = iota
 	Moved              // another node serves the slot
 	Asked              // the slot moves, and another node has the key
 	Unsettled          // the slot moves, and both nodes have some of the keys
-	Unable             // the server is away, is no master, has too few replicas, loads its data, or finds its cluster down
+	Unable             // the server is down, is no master, has too few replicas, loads its data, or finds its cluster down
 	NoScript           // the server does not have the script
 	Outdated           // the request was not sent: its slot of Codis has changed, or is locked
 )
@@ -115,4 +116,10 @@ func Redirection(reply []byte, from string) string {
 		}
 	}
 	return client.Address(host, port)
+}
+
+// CannotWork reports whether an error counts towards the ejection of its server: it loads its data, runs a script that does not
+// end, or is out of memory.
+func CannotWork(b []byte) bool {
+	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
 }

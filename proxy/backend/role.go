@@ -6,11 +6,11 @@ import (
 )
 
 // Sentinels learn of a failover some time after it has happened. Until then they name the former master, which as a replica would answer
-// reads with old data. So the greeting of a link asks the server for its role, and a link to a replica never becomes ready: its requests
-// wait as they do for a master that is down. One question for each connection is enough, because with min-sync-replicas a demoted master
-// answers no read on the connections that it had as the master. A node of a cluster needs no question: it redirects.
+// reads with old data. So the handshake of a connection asks the server for its role, and a connection to a replica never becomes ready: its
+// requests wait as they do for a master that is down. One question for each connection is enough, because with min-sync-replicas a demoted
+// master answers no read on the connections that it had as the master. A node of a cluster needs no question: it redirects.
 
-// needsMaster reports whether the greeting has to check the role of the server.
+// needsMaster reports whether the handshake has to check the role of the server.
 func (k *Conn) needsMaster() bool {
 	if k.Kind.Replica || k.Kind.Use == PasswordChecks || k.Kind.Use == ScriptKills || k.Kind.Use == ScriptLoads {
 		return false
@@ -18,13 +18,13 @@ func (k *Conn) needsMaster() bool {
 	return k.Backend.Group.Settings.CheckRole && !k.Backend.Server.InCluster
 }
 
-// roleSteps returns the steps of a greeting whose replies tell the role. ROLE is in the category @dangerous, which a user may lack, while
+// roleSteps returns the steps of a handshake whose replies tell the role. ROLE is in the category @dangerous, which a user may lack, while
 // everybody may send HELLO, which Redis has since 6.0. A user with a name proves such a version, and is spared the entry in the ACL LOG.
 func (k *Conn) roleSteps() (steps []step) {
 	if user := k.Credentials().User; user == "" || user == acl.DefaultName {
 		steps = append(steps, step{[]string{"ROLE"}, anyError})
 	}
-	if k.Kind.Proto != 3 { // else the greeting has HELLO already
+	if k.Kind.Proto != 3 { // else the handshake has HELLO already
 		steps = append(steps, step{[]string{"HELLO", "2"}, anyError})
 	}
 	return steps

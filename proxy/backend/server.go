@@ -62,7 +62,7 @@ func (a *Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return raw, err
 }
 
-// Connect returns a connection for a goroutine, logged in. patience limits connecting and each exchange.
+// Connect returns a connection for a goroutine, authenticated. patience limits connecting and each exchange.
 func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

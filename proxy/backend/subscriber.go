@@ -10,8 +10,8 @@ import (
 	"kvorum/resp"
 )
 
-// Subscribers are links of one event loop, one to each master, on which servers send messages. While they are wanted, a link that ends is
-// made anew, and a new master gets one.
+// Subscribers are connections of one event loop, one to each master, on which servers send messages. While they are wanted, a connection
+// that ends is made anew, and a new master gets one.
 type Subscribers struct {
 	group     *Group
 	kind      Kind
@@ -19,30 +19,30 @@ type Subscribers struct {
 	ByBackend map[*Backend]*Subscriber
 	Wanted    bool
 	retry     timer.Timer
-	pause     time.Duration // before the next attempt to make the missing links
+	pause     time.Duration // before the next attempt to make the missing connections
 }
 
-// Listener is whoever wants the messages.
+// Listener gets the messages of a set of Subscribers.
 type Listener interface {
-	Opened(e *Subscriber)                  // there is a new link: the server has to be told what to send
+	Opened(e *Subscriber)                  // there is a new connection: the server has to be told what to send
 	Received(e *Subscriber, v *resp.Value) // the server has sent something; v is borrowed
 	Closed(e *Subscriber)
 }
 
-// Subscriber is one of the links.
+// Subscriber is the connection of a set of Subscribers to one master.
 type Subscriber struct {
 	set       *Subscribers
 	Conn      *Conn
 	pings     []func(complaint []byte, heard bool) // what is to be called when each PING is answered
 	complaint []byte                               // first error since the newest answer to PING
 	awaitedAt int64                                // since when pings have waited without any input from the server
-	wokeAt    int64                                // when the server has last ended a silence of silenceShort; 0 if never
+	wokeAt    int64                                // when the server has last ended a silence of SilenceShort; 0 if never
 	Works     bool                                 // the server has answered a PING
 	Refused   bool                                 // the server has refused to send messages
 	Data      any                                  // for the Listener
 }
 
-// After silenceShort without a reply the proxy turns to another server, where a false alarm does no harm.
+// SilenceShort is the time without a reply after which the proxy turns to another server, where a false alarm does no harm.
 const SilenceShort = 250 * time.Millisecond
 
 const (
@@ -57,7 +57,7 @@ func (es *Subscribers) Init(g *Group, kind Kind, h Listener) {
 	es.retry.Fn = es.Maintain
 }
 
-// Want says whether the links are needed.
+// Want says whether the connections are needed.
 func (es *Subscribers) Want(wanted bool) {
 	if wanted != es.Wanted || len(es.ByBackend) < len(es.group.Masters) {
 		es.Wanted = wanted
@@ -65,7 +65,7 @@ func (es *Subscribers) Want(wanted bool) {
 	}
 }
 
-// Maintain closes the links that are not needed, and makes those that are missing.
+// Maintain closes the connections that are not needed, and makes those that are missing.
 func (es *Subscribers) Maintain() {
 	masters := es.group.Masters
 	for p, e := range es.ByBackend {
@@ -88,7 +88,7 @@ func (es *Subscribers) Maintain() {
 	}
 }
 
-// maintainLater calls tend after a pause, which grows while links keep failing.
+// maintainLater calls Maintain after a pause, which grows while connections keep failing.
 func (es *Subscribers) maintainLater() {
 	if es.Wanted && !es.retry.IsSet() {
 		es.group.Loop.Timers.Soon(&es.retry, es.pause)
@@ -96,7 +96,7 @@ func (es *Subscribers) maintainLater() {
 	}
 }
 
-// List returns all links.
+// List returns all connections.
 func (es *Subscribers) List() (all []*Subscriber) {
 	for _, e := range es.ByBackend {
 		all = append(all, e)
@@ -107,7 +107,7 @@ func (es *Subscribers) List() (all []*Subscriber) {
 // Send sends a request whose reply matters only if it is an error.
 func (e *Subscriber) Send(args ...[]byte) { e.Conn.Send(resp.AppendCommand(nil, args...)) }
 
-// Ping calls done when the server has executed all that was sent, or the link has ended. complaint is the first error that the server
+// Ping calls done when the server has executed all that was sent, or the connection has ended. complaint is the first error that the server
 // has sent since the PING before.
 func (e *Subscriber) Ping(done func(complaint []byte, heard bool)) {
 	if len(e.pings) == 0 {
@@ -180,7 +180,7 @@ func refusesPing(reply []byte) bool {
 		bytes.HasPrefix(reply, []byte("-MISCONF")) || bytes.Contains(reply, []byte("'ping'"))
 }
 
-// ended is called when the link has ended.
+// ended is called when the connection has ended.
 func (e *Subscriber) ended() {
 	es := e.set
 	delete(es.ByBackend, e.Conn.Backend)
