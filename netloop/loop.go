@@ -461,5 +461,6 @@ func (l *Loop) teardown() {
 		fn() // Post returned true for fn, so it must run; all connections are closed by now
 	}
 	l.settle()
+	l.buffers.regions.Close()
 	l.sysRelease()
 }

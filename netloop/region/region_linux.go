@@ -121,6 +121,12 @@ func (r *Set) Trim() {
 	r.spare = len(r.free)
 }
 
+// Close gives all unused regions back to the system.
+func (r *Set) Close() {
+	r.spare = len(r.free)
+	r.Trim()
+}
+
 // unmap gives a region back to the system. The only possible error is an address range that is no mapping, which
 // cannot happen here.
 func unmap(region []byte) {

@@ -20,3 +20,6 @@ func (Set) Put([]byte) bool { return false }
 
 // Trim does nothing.
 func (Set) Trim() {}
+
+// Close does nothing.
+func (Set) Close() {}

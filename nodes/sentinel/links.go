@@ -73,7 +73,7 @@ func (d *Driver) dialAll() {
 	for len(d.links.dials) > 0 {
 		next := d.links.dials[0]
 		d.links.dials = d.links.dials[1:]
-		if next.link.gone {
+		if next.link.gone || d.closed {
 			continue
 		}
 		d.mu.Unlock()

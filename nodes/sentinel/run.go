@@ -48,6 +48,7 @@ type Driver struct {
 	loop  *netloop.Loop
 	log   logger
 	names names
+	tasks sync.WaitGroup // goroutines that start has started
 
 	// These fields belong to the loop.
 	replies  *resp.ReplyParser
@@ -61,6 +62,7 @@ type Driver struct {
 
 	newScripts []*script // running ones without a process yet
 	starting   bool      // startProcesses runs
+	closed     bool      // Close was called: no script or dial starts
 
 	notices []rules.Notice
 	exit    bool // the process must end when the notices have been told
@@ -101,9 +103,26 @@ func (d *Driver) Run(stop <-chan struct{}) {
 	d.log.stop()
 }
 
+// Close kills the scripts that still run, and waits for saves and dials. It is for processes that continue after the Sentinel,
+// and is called after Run has returned, or instead of Run.
+func (d *Driver) Close() {
+	_ = d.net.Shutdown(context.Background()) // fails only if its context ends
+	d.mu.Lock()
+	d.closed, d.newScripts = true, nil
+	for _, s := range d.scripts {
+		if s.process != nil {
+			_ = s.process.Kill() // fails if the process has just ended
+		}
+	}
+	d.mu.Unlock()
+	d.tasks.Wait()
+}
+
 // start runs a goroutine of the program.
 func (d *Driver) start(run func()) {
+	d.tasks.Add(1)
 	go func() {
+		defer d.tasks.Done()
 		if d.o.Guard == nil {
 			run()
 			return

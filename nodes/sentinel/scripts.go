@@ -60,7 +60,7 @@ func (d *Driver) startScripts(nowMs int64) {
 		}
 	}
 	for _, s := range d.scripts {
-		if running < scriptsRunningMax && !s.running && s.at <= nowMs {
+		if running < scriptsRunningMax && !s.running && s.at <= nowMs && !d.closed {
 			running++
 			s.running, s.at = true, nowMs
 			s.tries++
@@ -87,6 +87,9 @@ func (d *Driver) startProcesses() {
 		d.mu.Lock()
 		if err == nil {
 			s.process = cmd.Process
+			if d.closed {
+				_ = s.process.Kill() // fails if the process has just ended
+			}
 			d.tell(logx.LevelDebug, "+script-child", fmt.Sprint(cmd.Process.Pid))
 		}
 		d.start(func() { d.awaitScript(s, cmd, err) })
