@@ -228,6 +228,11 @@ func (m *Machine) reachable(n *Node) {
 // rejoinDelay returns how long a master waits that was in a minority, ms.
 func (m *Machine) rejoinDelay() int64 { return min(max(m.settings.Timeout, rejoinMin), rejoinMax) }
 
+// booting reports whether the node has started so recently that it may not have heard yet of a replica that has replaced it.
+func (m *Machine) booting(now int64) bool {
+	return !m.health.founder && now-m.health.firstAt < bootDelay
+}
+
 // judgeHealth looks whether the cluster works as this node sees it.
 func (m *Machine) judgeHealth() {
 	h := &m.health
@@ -252,7 +257,7 @@ func (m *Machine) judgeHealth() {
 		}
 	}
 	isMaster := m.self.is(bus.Master)
-	if isMaster && !h.ok && m.now-h.firstAt < bootDelay {
+	if isMaster && !h.ok && m.booting(m.now) {
 		return
 	}
 	ok := !m.loss.suspected && (!m.settings.NeedsAllSlots || m.covered())

@@ -33,6 +33,12 @@ type loss struct {
 	toldAt      int64 // time at which this node last called itself down
 }
 
+// Found says that the text which Load has read describes a cluster that has never run. The node has lost no data and cannot have been
+// replaced, so it serves as soon as a majority of the masters has answered. It must be called before the first event.
+func (m *Machine) Found() {
+	m.loss.suspected, m.loss.unconfirmed, m.lease.since, m.health.founder = false, false, 0, true
+}
+
 // awaitSuccessor has a replica with data replace this master, which has none.
 func (m *Machine) awaitSuccessor() {
 	l := &m.loss

@@ -20,7 +20,7 @@ var ErrNotOwned = errors.New("Slots are no longer owned by source node")
 // did not correct it. Before that it must neither take slots nor give any away: its claims would be new, but what they are
 // about may be old.
 func (m *Machine) Knows(now int64) bool {
-	return m.health.ok || now < m.lease.until && m.health.firstAt != 0 && now-m.health.firstAt >= bootDelay
+	return m.health.ok || now < m.lease.until && m.health.firstAt != 0 && !m.booting(now)
 }
 
 // MayTakeSlots returns why this node cannot take slots of another one, nil if it can.

@@ -213,6 +213,7 @@ type health struct {
 	heard      int   // masters with slots that this node has heard since its start, with itself
 	firstAt    int64 // time of the first look
 	minorityAt int64 // last time at which this node saw only a minority of the masters
+	founder    bool  // the node starts together with a new cluster, so nobody can have replaced it
 	mixed      bool  // some of the other masters with slots do not tell their node timeout, as those of Redis
 }
 
