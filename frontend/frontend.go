@@ -72,6 +72,8 @@ type Outgoing interface {
 
 // Options are what New needs.
 type Options struct {
+	FixedFileLimit bool // the limit of open files belongs to another program, and is never raised
+
 	Config   *config.Config
 	ConfigMu sync.Locker // guards Config once clients are served
 	Log      *logx.Logger

@@ -36,8 +36,9 @@ type fileLimit struct {
 }
 
 // raiseFileLimit allows the process to open want files, or as many as the system permits. It
-// never lowers the limit. It returns an error if the present limit cannot be read.
-func raiseFileLimit(want int64) (fileLimit, error) {
+// never lowers the limit. It returns an error if the present limit cannot be read. If fixed is true, it behaves as if the system
+// permitted no more files.
+func raiseFileLimit(want int64, fixed bool) (fileLimit, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return fileLimit{}, err
@@ -45,6 +46,10 @@ func raiseFileLimit(want int64) (fileLimit, error) {
 	was := int64(min(limit.Cur, 1<<62)) // "unlimited" is a larger number than int64 holds
 	f := fileLimit{was: was, now: was}
 	if was >= want {
+		return f, nil
+	}
+	if fixed {
+		f.refusal = syscall.EPERM
 		return f, nil
 	}
 	if f.refusal = setFileLimit(want, limit.Max); f.refusal == nil {
@@ -95,7 +100,7 @@ func (f *Frontend) fileReserve(int) int { return filesKeptFree + int(f.nodeLinks
 // enough for, if reserved files are not for clients. It returns an error if not even one client can be served.
 func (f *Frontend) roomForClients(n, reserved int64) (int64, error) {
 	want := n + reserved
-	files, err := raiseFileLimit(want)
+	files, err := raiseFileLimit(want, f.FixedFileLimit)
 	switch {
 	case err != nil:
 		f.Log.Warningf("Unable to obtain the current NOFILE limit (%s), assuming %d and setting the max clients configuration accordingly.",

@@ -21,6 +21,9 @@ const (
 // The goroutine keeps the thread until it ends. If the system refuses, the priority stays as it
 // is.
 func StepBack() {
+	if shared.Load() {
+		return
+	}
 	runtime.LockOSThread()
 	told, err := syscall.Getpriority(syscall.PRIO_PROCESS, syscall.Getpid())
 	if err != nil {

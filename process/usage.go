@@ -44,18 +44,27 @@ func seconds(t syscall.Timeval) string {
 
 // statm is the kernel's page about this process's memory. It stays open, as INFO and the memory limit
 // read it often; each read from its beginning gives present figures.
-var statm = sync.OnceValue(func() *os.File {
+var statm = sync.OnceValue(openStatm)
+
+// openStatm returns nil where the system has no such page.
+func openStatm() *os.File {
 	f, err := os.Open("/proc/self/statm")
 	if err != nil {
 		return nil
 	}
 	return f
-})
+}
 
 // ResidentBytes returns the memory of the process that is in RAM, 0 where the
 // system does not tell.
 func ResidentBytes() int64 {
-	f := statm()
+	var f *os.File
+	if shared.Load() {
+		f = openStatm()
+		defer f.Close() // also for nil
+	} else {
+		f = statm()
+	}
 	if f == nil {
 		return 0
 	}

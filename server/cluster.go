@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,8 +36,9 @@ type clustering struct {
 	session   *command.Session
 	moves     *slotmover.Mover
 
-	mu       sync.Mutex // guards pausedTo, and is held while writes are paused or go on
-	pausedTo time.Time  // end of a pause of writes that nobody ends earlier; zero: writes are not paused
+	mu       sync.Mutex  // guards pausedTo and unpause, and is held while writes are paused or go on
+	pausedTo time.Time   // end of a pause of writes that nobody ends earlier; zero: writes are not paused
+	unpause  *time.Timer // ends the last pause; nil before the first one
 
 	self   atomic.Pointer[cluster.Place] // where clients find this node
 	latest atomic.Pointer[cluster.View]  // newest View of the machine, without what is held
@@ -73,7 +75,11 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	if _, _, ok := s.cfg.ReplicaOf(); ok {
 		return errors.New("replicaof directive not allowed in cluster mode")
 	}
-	file, text, err := clusternode.OpenFile(s.cfg.String("cluster-config-file"))
+	path := s.cfg.String("cluster-config-file")
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(s.cfg.String("dir"), path) // dir is the working directory only if the process is the server's
+	}
+	file, text, err := clusternode.OpenFile(path)
 	if err != nil {
 		return err
 	}
@@ -200,6 +206,15 @@ func (c *clustering) begin() {
 
 // end gives back what the node has when the server has ended.
 func (c *clustering) end() error {
+	c.mu.Lock()
+	if c.unpause != nil {
+		c.unpause.Stop()
+	}
+	c.pausedTo = time.Time{}
+	c.mu.Unlock()
+	for _, ln := range c.listeners {
+		_ = ln.Close() // it is closed already, unless the start has failed
+	}
 	c.worker.Close()
 	c.moves.Close()
 	return c.file.Close()
@@ -321,14 +336,17 @@ func (c *clustering) pause(most time.Duration) {
 	c.pausedTo = time.Now().Add(most)
 	c.s.freeze(frozenForCluster)
 	c.s.repl.HoldStream(true)
-	c.mu.Unlock()
-	time.AfterFunc(most, func() {
+	if c.unpause != nil {
+		c.unpause.Stop()
+	}
+	c.unpause = time.AfterFunc(most, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !time.Now().Before(c.pausedTo) {
 			c.endPause()
 		}
 	})
+	c.mu.Unlock()
 	c.Paused()
 }
 

@@ -22,16 +22,18 @@ const (
 	availableTicks = 100
 )
 
+// processStart is the origin of the time of package mem, which all servers of a process share.
+var processStart = time.Now()
+
 // cron maintains the memory, samples counters and starts automatic saves until the server ends.
 func (s *Server) cron() {
 	defer s.done.Done()
-	limit := newHeapLimit(s.ownsHeap)
+	limit := newHeapLimit(s.ownsProcess)
 	var spare spareHeap
 	pace := pace{clock: &s.clock, step: 1}
 	timer := time.NewTimer(pace.pause())
 	defer timer.Stop()
-	start := time.Now()
-	last := start
+	last := time.Now()
 	var saveLook time.Time
 	for turns := 0; ; {
 		select {
@@ -51,7 +53,7 @@ func (s *Server) cron() {
 			continue
 		}
 		now := time.Now()
-		purging := mem.Housekeep(now.Sub(start).Milliseconds())
+		purging := mem.Housekeep(now.Sub(processStart).Milliseconds())
 		s.reports.sampleRates(now.Sub(last))
 		last = now
 		s.targets.Retire(now)
@@ -68,7 +70,7 @@ func (s *Server) cron() {
 		heap := readGo()
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))
-		if s.ownsHeap && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
+		if s.ownsProcess && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}
 		saves := s.files.SaveCron(&saveLook)

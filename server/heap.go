@@ -152,8 +152,8 @@ type heapLimit struct {
 	now int64
 }
 
-func newHeapLimit(ownsHeap bool) *heapLimit {
-	l := &heapLimit{off: !ownsHeap || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
+func newHeapLimit(ownsProcess bool) *heapLimit {
+	l := &heapLimit{off: !ownsProcess || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
 	if !l.off {
 		debug.SetGCPercent(gcPercent)
 	}

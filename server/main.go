@@ -234,11 +234,6 @@ func (b *boot) read(args []string) error {
 	}
 	b.dir = dir
 	b.cfg = config.New(config.Options{Dir: dir, Chdir: chdir, Warn: b.warn})
-	if b.watches {
-		if err := b.cfg.Load([]byte(sentinelDefaults), config.Loader{}); err != nil {
-			return err
-		}
-	}
 	cl := config.ParseArgs(args)
 	var text []byte
 	if cl.File != "" {
@@ -260,6 +255,16 @@ func (b *boot) read(args []string) error {
 			return fmt.Errorf("Fatal error, can't read standard input: %s", logx.Reason(err))
 		}
 	}
+	return b.parse(cl.Text(text, b.stdin))
+}
+
+// parse loads the text of a configuration into b.cfg.
+func (b *boot) parse(text []byte) (err error) {
+	if b.watches {
+		if err := b.cfg.Load([]byte(sentinelDefaults), config.Loader{}); err != nil {
+			return err
+		}
+	}
 	table := commandTable
 	if b.watches {
 		table = all.SentinelTable
@@ -268,7 +273,7 @@ func (b *boot) read(args []string) error {
 		return fmt.Errorf("server: %w", err)
 	}
 	loader := config.Loader{Include: new(includes).read, Extra: b.extra.take, Sentinel: b.watches}
-	if err := b.cfg.Load(cl.Text(text, b.stdin), loader); err != nil {
+	if err := b.cfg.Load(text, loader); err != nil {
 		return err
 	}
 	if b.complete != nil {

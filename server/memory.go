@@ -147,7 +147,7 @@ func (s *Server) noteMemory(f goFigures) {
 	limit := s.eng.Settings().Memory.Max
 	stream, backlog, conns := s.repl.Memory()
 	st := mem.ReadStats()
-	if !s.ownsHeap {
+	if !s.ownsProcess {
 		// The size of the heap and of the process say nothing about this server.
 		s.eng.NoteMemory(stream+conns, 0, stream-backlog+conns)
 		s.shareMemory(st.Resident + st.Metadata)
@@ -175,7 +175,7 @@ func (s *Server) noteMemory(f goFigures) {
 // settleHeap runs the first garbage collection, so that the live heap is known, and records the
 // result as the memory of an empty server. A shared heap is not collected.
 func (s *Server) settleHeap() {
-	if s.ownsHeap {
+	if s.ownsProcess {
 		runtime.GC()
 	}
 	s.noteAvailable(process.AvailableMemory())
@@ -201,7 +201,9 @@ func (r *reports) Memory() command.Memory {
 
 // PurgeMemory implements command.ReportHost.
 func (r *reports) PurgeMemory() {
-	debug.FreeOSMemory()
+	if r.s.ownsProcess {
+		debug.FreeOSMemory()
+	}
 	mem.Purge(math.MaxInt64)
 	mem.Purge(math.MaxInt64) // the first call has emptied the current spans, and the second one can return them
 }

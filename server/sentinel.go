@@ -116,7 +116,7 @@ func NewSentinel(cfg *config.Config, file string, log *logx.Logger, lines []conf
 func (s *Server) watch(m *sentinel.Machine, parts *command.Host) (err error) {
 	s.sentinelState = m.StateFile()
 	s.sentinel, err = sentinelnode.New(sentinelnode.Options{
-		Machine: m, Log: s.log, Clock: s.clock, Guard: s.guard, Exit: os.Exit, Save: s.saveSentinel,
+		Machine: m, Log: s.log, Clock: s.clock, Guard: s.guard, Exit: s.exit, Save: s.saveSentinel,
 		TLS:     s.front.Sockets.LinkTLS,
 		Publish: func(channel, text string) { s.eng.Bus.Publish([]byte(channel), []byte(text)) },
 		Source: func() string {
@@ -130,6 +130,14 @@ func (s *Server) watch(m *sentinel.Machine, parts *command.Host) (err error) {
 	}
 	parts.Sentinel = s.sentinel
 	return nil
+}
+
+// exit ends the process for SENTINEL SIMULATE-FAILURE, or only the Sentinel if the process belongs to another program.
+func (s *Server) exit(status int) {
+	if s.ownsProcess {
+		os.Exit(status)
+	}
+	s.Stop()
 }
 
 // saveSentinel writes the state of the Sentinel into its state file or else into the configuration file.

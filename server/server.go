@@ -20,7 +20,7 @@
 //
 // A server that Main runs has a program, which manages the process: signals, pid file, title,
 // crash report. A Server made by New alone has none. It also leaves the settings of Go's garbage
-// collector as they are, and does not count Go's heap, which it shares, as used memory.
+// collector and the limit of open files as they are, and does not count Go's heap, which it shares, as used memory.
 //
 // I1: only the goroutine of its loop touches a session; others use EachClient. I2: if a command
 // waits for something, this something never waits for the command.
@@ -74,7 +74,7 @@ type Server struct {
 	ks             *keyspace.Keyspace
 	front          *frontend.Frontend
 	stats          stats
-	ownsHeap       bool         // Go's heap and its garbage collector are the server's alone: Main runs it
+	ownsProcess    bool         // the process, with Go's heap and its garbage collector, is the server's alone: Main runs it
 	goMem          goMemory     // used by cron only
 	ownResident    int64        // resident bytes of the process without data, when it was empty; used by cron only
 	available      atomic.Int64 // bytes of memory that this process can have; 0 if it is not known
@@ -97,7 +97,10 @@ type Server struct {
 	frozen   uint32           // reasons for which the data are frozen (frozenFor...); guarded by the engine's gate
 	process  *process.Process // nil if the server does not manage its process
 	stopOnce sync.Once
+	served   bool // Run has come as far as end
 	done     sync.WaitGroup
+
+	sequencer sync.WaitGroup // goroutine of the feed, which ends after all of done
 
 	latency    latencyMonitor
 	metrics    *metricsPort
@@ -131,9 +134,9 @@ func New(cfg *config.Config, file string, log *logx.Logger) (*Server, error) {
 
 // newServer does what New does, with a table in which commands may be renamed. If machine is not
 // nil the server is a Sentinel.
-func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine, ownsHeap bool) (*Server, error) {
+func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine, ownsProcess bool) (*Server, error) {
 	s := &Server{
-		cfg: cfg, file: file, log: log, clock: clock.New(), table: table, runID: process.NewID(), executable: os.Args[0], ownsHeap: ownsHeap,
+		cfg: cfg, file: file, log: log, clock: clock.New(), table: table, runID: process.NewID(), executable: os.Args[0], ownsProcess: ownsProcess,
 		loggedIneffective: make(map[string]bool),
 		ready:             make(chan struct{}), stop: make(chan struct{}),
 		debugFor:   cfg.EnumBits("enable-debug-command"),
@@ -142,14 +145,16 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	}
 	s.startMs = s.clock.NowMs()
 	s.latency.now = s.clock.NowMs
-	mem.SetHugePages(!cfg.Bool("disable-thp"))
+	if ownsProcess {
+		mem.SetHugePages(!cfg.Bool("disable-thp"))
+	}
 	if cfg.Bool("cluster-enabled") && machine == nil {
 		s.ks = keyspace.NewBySlot(int(cfg.Int("cluster-databases")))
 	} else {
 		s.ks = keyspace.New(int(cfg.Int("databases")))
 	}
 	s.front = frontend.New(frontend.Options{
-		Config: cfg, ConfigMu: &s.cfgMu, Log: log, Clock: s.clock, Guard: s.guard, Stopped: s.stop,
+		Config: cfg, ConfigMu: &s.cfgMu, Log: log, Clock: s.clock, Guard: s.guard, Stopped: s.stop, FixedFileLimit: !ownsProcess,
 	})
 	s.targets = remote.New(remote.Options{Encrypt: s.front.EncryptBus, Guard: s.guard})
 	s.reports.s, s.shutdown.s = s, s
@@ -187,7 +192,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	parts.Group = s.group
 	if machine != nil {
 		if err := s.watch(machine, parts); err != nil {
-			return nil, err
+			return nil, errors.Join(err, s.Close())
 		}
 	} else {
 		s.repl.HookConfig()
@@ -196,7 +201,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	}
 	if cfg.Bool("cluster-enabled") && machine == nil {
 		if err := s.joinCluster(parts); err != nil {
-			return nil, err
+			return nil, errors.Join(err, s.Close())
 		}
 	}
 	s.settleHeap()
@@ -232,7 +237,7 @@ func (s *Server) Run() error {
 	}
 	endFeed := make(chan struct{})
 	defer close(endFeed)
-	go s.guard(nil, func() { s.eng.Feed.Run(endFeed) })
+	s.sequencer.Go(func() { s.guard(nil, func() { s.eng.Feed.Run(endFeed) }) })
 	s.done.Add(1)
 	go s.guard(nil, s.cron)
 	s.log.Noticef("Server initialized")
@@ -300,6 +305,7 @@ func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stop) }) }
 func (s *Server) end() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownWait)
 	defer cancel()
+	s.served = true
 	s.process.End()
 	s.eng.EndScripts(engine.EndAll)
 	s.eng.Exclusive(func() {}) // returns when no script runs
@@ -323,14 +329,22 @@ func (s *Server) end() error {
 	return err
 }
 
-// Close frees the data after Run has returned, and returns an error if memory blocks were lost.
+// Close frees the data after Run has returned, or instead of Run, and returns an error if memory blocks were lost.
 // It visits all data. It is for processes that continue after the server, such as tests.
 func (s *Server) Close() error {
+	if !s.served {
+		s.closeUnserved()
+	}
+	if s.watches() {
+		s.sentinel.Close()
+	}
+	s.parts.Load.StopHotKeys()
 	s.eng.Unpause() // a long command may wait for the end of the pause
 	s.eng.Thaw()
 	s.repl.Wait()
 	s.files.Wait()
 	s.front.Close()
+	s.sequencer.Wait()
 	err := s.ks.MemCheck()
 	s.eng.Tracking.Close()
 	s.ks.Close()
@@ -338,4 +352,13 @@ func (s *Server) Close() error {
 		err = errors.Join(err, s.cluster.end())
 	}
 	return err
+}
+
+// closeUnserved closes the sockets and loops of a server whose start has failed.
+func (s *Server) closeUnserved() {
+	s.Stop()
+	s.metrics.end()
+	s.targets.End()
+	s.front.Sockets.CloseUnix()
+	_ = s.front.Shutdown(context.Background()) // fails only if its context ends
 }

@@ -309,7 +309,11 @@ func (s *Server) warnOfFolder() {
 	if len(s.cfg.SavePoints()) == 0 && !s.cfg.Bool("appendonly") {
 		return
 	}
-	if err := syscall.Access(".", mayWrite); err != nil {
+	dir := "." // its absolute path may lead through directories that the user cannot enter
+	if !s.ownsProcess {
+		dir = s.cfg.String("dir")
+	}
+	if err := syscall.Access(dir, mayWrite); err != nil {
 		s.log.Warningf("WARNING: The dataset cannot be saved, because the directory %s is not writable: %s. The server will refuse writes, "+
 			"and will not exit on SHUTDOWN or SIGTERM.", s.cfg.String("dir"), logx.Reason(err))
 	}

@@ -1,0 +1,68 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/base/vfs"
+	"kvorum/config"
+	"kvorum/process"
+)
+
+// EmbedOptions are the options of Embed.
+type EmbedOptions struct {
+	Log        io.Writer     // gets the log, whatever the directive logfile says
+	Sentinel   bool          // the server is a Sentinel
+	NewCluster bool          // nodes.conf was written for a cluster that has never run, so the node serves without the delay of a restart
+	Ahead      time.Duration // see SetAhead
+}
+
+// Embed builds a server from a configuration file, for a process that belongs to another program. It reads the file as Main does,
+// and dir is the directory of the file. file must be absolute. The caller calls Run and then Close, also if Run fails.
+//
+// Tests use package kvorumtest, which is built on Embed.
+func Embed(file string, o EmbedOptions) (*Server, error) {
+	process.Share()
+	role := logx.RoleMaster
+	if o.Sentinel {
+		role = logx.RoleSentinel
+	}
+	b := &boot{file: file, watches: o.Sentinel, log: logx.New(logx.Options{Stdout: o.Log, Role: role})}
+	b.cfg = config.New(config.Options{Dir: filepath.Dir(file), Warn: b.warn})
+	text, err := vfs.ReadLimited(file, config.FileBytesMax)
+	if err != nil {
+		return nil, cannotOpen(file, err)
+	}
+	if err := b.parse(config.Decode(text)); err != nil {
+		return nil, err
+	}
+	machine, err := b.machine()
+	if err != nil {
+		return nil, err
+	}
+	s, err := newServer(b.cfg, file, b.log, b.extra.table, machine, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.AdoptUsers(b.extra.users); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.clock.ShiftWall(o.Ahead.Milliseconds())
+	if o.NewCluster && s.cluster != nil {
+		s.cluster.machine.Found()
+	}
+	return s, nil
+}
+
+// SetAhead sets the wall clock of a running server ahead of the machine's, by ten years at most. Commands that arrive afterwards see
+// the new time. The monotonic clock, by which servers detect failures, does not change. Any goroutine may call it, before Close.
+func (s *Server) SetAhead(by time.Duration) {
+	s.clock.ShiftWall(by.Milliseconds())
+	time.Sleep(time.Millisecond) // commands read the time once per millisecond
+	for _, l := range s.front.Loops() {
+		l.Post(func() {}) // the loop may sleep until a timeout that has now passed
+	}
+}
