@@ -66,7 +66,7 @@ dirs = $(foreach d,$(1),$(if $(wildcard $(d)/.),./$(d)/...,$(error Makefile name
 
 # Those that take longest come first: the others run beside them.
 UNIT_PKGS      = $$($(GO) list ./server ./engine ./... | grep -v -e '^kvorum/test' -e '^kvorum/bench' -e '^kvorum/internal/lint$$')
-RACE_PKGS     := $(call dirs,internal/lockorder server frontend persist engine netloop resp config command feed pubsub tracking client \
+RACE_PKGS     := $(call dirs,internal/lockorder server kvorumtest frontend persist engine netloop resp config command feed pubsub tracking client \
 	base/clock base/hist base/logx data/ds data/keyspace data/mem data/object)
 MEMDEBUG_PKGS := $(call dirs,internal/lockorder engine command data/ds data/keyspace data/mem data/object)
 PORTABLE_PKGS := $(call dirs,server frontend netloop)

@@ -89,6 +89,7 @@ var layout = []room{
 	{folder: "certs/certstest", zone: tool},
 	{folder: "engine/enginetest", zone: tool},
 	{folder: "server/servertest", zone: tool},
+	{folder: "kvorumtest", zone: tool},
 	{folder: "test", zone: outside},
 	{folder: "bench", zone: outside},
 }
@@ -191,7 +192,7 @@ func arrow(importer string, inTest bool, imp string) string {
 		return fmt.Sprintf("%s is the inside of another program: move what both need to programs/cmdline, admin or client", dir)
 	case inTest || from == to:
 		return ""
-	case b.zone == tool:
+	case b.zone == tool && a.zone != tool:
 		return fmt.Sprintf("%s is for tests only", dir)
 	case to > from:
 		return fmt.Sprintf("%s imports %s, whose room %s is higher: arrows point down", a.folder, dir, b.folder)

@@ -98,7 +98,7 @@ func TestBlocksOfPages(t *testing.T) {
 			for i, b := range blocksOf(string(text)) {
 				script += r.before[b.heading]
 				delete(r.before, b.heading)
-				if r.skip[b.heading] {
+				if r.skip[b.heading] || b.language == "go" || b.language == "gomod" { // see TestExampleOfGoTests
 					continue
 				}
 				verb := "run"

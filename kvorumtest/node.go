@@ -1,0 +1,225 @@
+package kvorumtest
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/client"
+	"kvorum/config"
+	"kvorum/data/mem"
+	"kvorum/internal/child"
+	"kvorum/resp"
+	"kvorum/server"
+)
+
+const host = "127.0.0.1"
+
+// node is a data server or a Sentinel, through all its restarts.
+type node struct {
+	addr     string
+	port     int
+	id       string // node ID in a cluster, run ID of a Sentinel
+	dir      string
+	sentinel bool
+	log      logBuffer
+
+	// These fields change only while the node is started, which one goroutine does at a time.
+	restarts bool          // the node has run before
+	done     chan struct{} // closed when the last run is over and has freed everything; nil if stop has seen that
+	err      error         // of the last run; valid when done is closed
+
+	mu     sync.Mutex     // guards server, and keeps it from being closed
+	server *server.Server // nil while the node is down
+}
+
+// newNodes returns nodes that have a port and a directory, and do not run yet.
+func (d *Deployment) newNodes(count int) []*node {
+	d.t.Helper()
+	nodes := make([]*node, count)
+	for i := range nodes {
+		var id [20]byte
+		_, _ = rand.Read(id[:]) // never fails
+		port := d.reservePort()
+		nodes[i] = &node{addr: client.Address(host, port), port: port, id: hex.EncodeToString(id[:]), dir: filepath.Join(d.dir, strconv.Itoa(port))}
+		d.check(os.Mkdir(nodes[i].dir, 0o700))
+	}
+	return nodes
+}
+
+// reservePort returns a port that nobody else gets until the deployment has stopped.
+func (d *Deployment) reservePort() int {
+	d.t.Helper()
+	port, release, err := child.ReservePort()
+	d.check(err)
+	d.ports = append(d.ports, release)
+	return port
+}
+
+func addrsOf(nodes []*node) (addrs []string) {
+	for _, n := range nodes {
+		addrs = append(addrs, n.addr)
+	}
+	return addrs
+}
+
+func (n *node) file() string { return filepath.Join(n.dir, "kvorum.conf") }
+
+// configure writes the configuration file. Later directives override earlier ones.
+func (n *node) configure(directives ...[]string) error {
+	lines := []string{"bind " + host, "port " + strconv.Itoa(n.port), "io-threads 1", "io-uring no"}
+	lines = append(lines, slices.Concat(directives...)...)
+	return os.WriteFile(n.file(), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+}
+
+// startAll starts nodes for the first time, side by side.
+func startAll(nodes []*node) error {
+	errs := make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() { errs[i] = n.start(0) })
+	}
+	all.Wait()
+	return cmp.Or(errs...) // a wrong directive is wrong for all of them
+}
+
+// start runs the node with its clock ahead of the machine's, and returns when it accepts connections.
+func (n *node) start(ahead time.Duration) error {
+	s, err := server.Embed(n.file(), server.EmbedOptions{Log: &n.log, Sentinel: n.sentinel, NewCluster: !n.restarts, Ahead: ahead})
+	if wrong, ok := errors.AsType[*config.LoadError](err); ok {
+		return fmt.Errorf("directive %q: %s", wrong.Text, wrong.Problem)
+	}
+	if err != nil {
+		return fmt.Errorf("%s did not start: %w", n.addr, err)
+	}
+	done := make(chan struct{})
+	n.restarts, n.done = true, done
+	n.setServer(s)
+	go func() {
+		defer close(done)
+		err := s.Run() // also ends with SHUTDOWN
+		n.setServer(nil)
+		n.err = errors.Join(err, s.Close())
+		mem.Purge(math.MaxInt64) // no other server may be left to return the pages
+	}()
+	select {
+	case <-s.Started():
+	case <-done:
+		n.done = nil
+		return fmt.Errorf("%s did not start: %w", n.addr, n.err)
+	}
+	if n.sentinel {
+		_, err = n.ask(sentinelPeriods...)
+	}
+	return err
+}
+
+func (n *node) setServer(s *server.Server) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.server = s
+}
+
+// ifRunning calls use unless the node is down, and reports whether it did.
+func (n *node) ifRunning(use func(s *server.Server)) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.server != nil {
+		use(n.server)
+	}
+	return n.server != nil
+}
+
+func (n *node) running() bool { return n.ifRunning(func(*server.Server) {}) }
+
+// stop returns when the node is down and has freed everything.
+func (n *node) stop() error {
+	if n.done == nil {
+		return nil
+	}
+	n.ifRunning((*server.Server).Stop)
+	<-n.done
+	n.done = nil
+	if n.err != nil {
+		return fmt.Errorf("%s stopped with an error: %w", n.addr, n.err)
+	}
+	return nil
+}
+
+// askTimeout is how long a node may take to answer. It only ends tests that hang.
+const askTimeout = time.Minute
+
+// ask runs a command on a connection of its own. An error reply is an error.
+func (n *node) ask(words ...string) (resp.Value, error) {
+	conn, err := net.DialTimeout("tcp", n.addr, askTimeout)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	_ = conn.(*net.TCPConn).SetLinger(0) // otherwise each look would use up a local port for a minute
+	c := client.New(conn, askTimeout)
+	defer c.Close()
+	var reply resp.Value
+	for _, command := range [][]string{n.login(), words} {
+		if command == nil {
+			continue
+		}
+		if reply, err = c.Do(command...); err != nil {
+			return reply, fmt.Errorf("%s: %w", n.addr, err)
+		}
+		if reply.IsError() {
+			return reply, fmt.Errorf("%s answers %s with %s", n.addr, command[0], reply.Str)
+		}
+	}
+	return reply, nil
+}
+
+// login returns the command that authenticates at the node as it is configured now, nil if none is needed.
+func (n *node) login() (words []string) {
+	n.ifRunning(func(s *server.Server) {
+		get := func(name string) string { return s.ConfigGet([]string{name})[0].Text }
+		if user := get("masteruser"); user != "" {
+			words = client.Login(user, get("masterauth"))
+		} else if password := get("requirepass"); password != "" {
+			words = client.Login("", password)
+		}
+	})
+	return words
+}
+
+// logBytesMax is how much of a node's log a failed test shows.
+const logBytesMax = 8 << 10
+
+// logBuffer keeps the end of a log.
+type logBuffer struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+// Write implements io.Writer.
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text = append(b.text, p...)
+	if extra := len(b.text) - logBytesMax; extra > 0 {
+		_, b.text, _ = bytes.Cut(b.text[extra:], []byte("\n"))
+	}
+	return len(p), nil
+}
+
+func (b *logBuffer) tail() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return string(b.text)
+}
