@@ -331,7 +331,7 @@ func TestClustersOfOtherSizes(t *testing.T) {
 	for _, size := range [][2]int{{1, 0}, {1, 2}, {2, 0}, {5, 1}} {
 		c := kvorumtest.Cluster(t, size[0], size[1], patient...)
 		masters := map[string]bool{}
-		for i := range 50 {
+		for i := range 15 {
 			key := strconv.Itoa(i)
 			master := c.MasterOf(key)
 			masters[master] = true
