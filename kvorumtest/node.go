@@ -186,16 +186,20 @@ func (n *node) ask(words ...string) (resp.Value, error) {
 }
 
 // login returns the command that authenticates at the node as it is configured now, nil if none is needed.
-func (n *node) login() (words []string) {
-	n.ifRunning(func(s *server.Server) {
-		get := func(name string) string { return s.ConfigGet([]string{name})[0].Text }
-		if user := get("masteruser"); user != "" {
-			words = client.Login(user, get("masterauth"))
-		} else if password := get("requirepass"); password != "" {
-			words = client.Login("", password)
-		}
-	})
-	return words
+func (n *node) login() []string {
+	if user := n.setting("masteruser"); user != "" {
+		return client.Login(user, n.setting("masterauth"))
+	}
+	if password := n.setting("requirepass"); password != "" {
+		return client.Login("", password)
+	}
+	return nil
+}
+
+// setting returns the present value of a directive, "" if the node is down.
+func (n *node) setting(name string) (value string) {
+	n.ifRunning(func(s *server.Server) { value = s.ConfigGet([]string{name})[0].Text })
+	return value
 }
 
 // logBytesMax is how much of a node's log a failed test shows.

@@ -81,9 +81,29 @@ func replicating(master *node, replicas []*node) error {
 			return fmt.Errorf("%s has no link to %s", n.addr, master.addr)
 		case got["master_replid"] != has["master_replid"] || got.Number("slave_repl_offset") < has.Number("master_repl_offset"):
 			return fmt.Errorf("%s lags behind %s", n.addr, master.addr)
+		case !listsOnline(has, "slave", n) || got["sync_promise"] != "" && !listsOnline(has, "sync_member", n):
+			return fmt.Errorf("%s does not count on its replica %s yet", master.addr, n.addr)
 		}
 	}
+	needed, _ := strconv.Atoi(master.setting("min-sync-replicas"))
+	switch {
+	case needed == 0 || len(replicas) < needed:
+	case has["sync_promise"] != "holds" || has["sync_members_changing"] == "1":
+		return fmt.Errorf("%s acknowledges no writes: %s", master.addr, has["sync_promise_reason"])
+	case len(replicas) > needed && int(has.Number("sync_members")) == 1+len(replicas) && has["sync_failover_possible"] != "1":
+		return fmt.Errorf("%s could not be replaced: %s", master.addr, has["sync_warning"])
+	}
 	return nil
+}
+
+// listsOnline reports whether one of the numbered INFO fields with a prefix shows a node as online.
+func listsOnline(info client.Info, prefix string, n *node) bool {
+	for i := 0; info[prefix+strconv.Itoa(i)] != ""; i++ {
+		if strings.Contains(info[prefix+strconv.Itoa(i)], fmt.Sprintf("port=%d,state=online", n.port)) {
+			return true
+		}
+	}
+	return false
 }
 
 // member is a line of CLUSTER NODES.
