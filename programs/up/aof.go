@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ type dataFiles struct {
 	loadsAOF    bool
 }
 
-// nextSettings returns the last value of each directive with one value that the next start of a server gets.
+// nextSettings returns the last value of each directive with one value that the next start of a server gets. Of replicaof it has the port.
 func (n *node) nextSettings() map[string]string {
 	values := map[string]string{}
 	var read func(lines [][]string, depth int)
@@ -38,6 +39,10 @@ func (n *node) nextSettings() map[string]string {
 		const depthMax = 8 // the server reports files that include each other
 		for _, words := range lines {
 			values[words[0]] = words[1]
+			if words[0] == "replicaof" || words[0] == "slaveof" {
+				last := words[len(words)-1]
+				values["replicaof"] = last[strings.LastIndex(last, " ")+1:]
+			}
 			if words[0] != "include" || depth == depthMax {
 				continue
 			}
@@ -128,7 +133,7 @@ func (n *node) checkFiles() (warning string, err error) {
 			"start again with -- --appendonly yes. CONFIG SET appendonly yes would overwrite it.", n.port, f.aofDir, f.rdb), nil
 	case !f.loadsAOF || !f.outdated():
 	case aof.After(rdb):
-		return fmt.Sprintf("%d has run with appendonly no and saved no snapshot since. It loads %s, which lacks the writes of that time.", n.port, f.aofDir), nil
+		return fmt.Sprintf("%d has run with appendonly no, and has no snapshot that is newer than its AOF. It loads %s, which lacks the writes of that time.", n.port, f.aofDir), nil
 	default:
 		return "", fmt.Errorf("node %d has run with appendonly no, and would now load an AOF that lacks the writes of that time.\n"+
 			"The snapshot %s has what the node held then, which may lack the data of the AOF; kvorum check-rdb counts its keys. Choose one:\n"+
@@ -158,7 +163,7 @@ func (r *run) checkFiles(nodes []*node) error {
 			return errors.Join(errs...)
 		}
 	}
-	for _, n := range outdated {
+	for _, n := range nodes {
 		r.keepSnapshot(n)
 	}
 	return nil
@@ -178,31 +183,37 @@ func (r *run) checkRestart(n *node) error {
 			continue
 		}
 		if f := n.nextFiles(); f.loadsAOF && f.outdated() {
-			return fmt.Errorf("node %d has run with appendonly no, and its AOF lacks the writes of that time. A restart would roll back its replica %d.\n"+
-				"Promote a replica: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it. Or:\n"+
-				"  discard those writes:  rm %s", n.port, other.port, shellWord(f.offPath()))
+			if err == nil { // there is no newer snapshot to offer
+				err = fmt.Errorf("  discard those writes:  rm %s", shellWord(f.offPath()))
+			}
+			return fmt.Errorf("node %d has run with appendonly no, and its AOF lacks the writes of that time. A restart may roll back its replica %d.\n"+
+				"Promote a replica that was in sync: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it. Or:\n%w",
+				n.port, other.port, err)
 		}
 	}
 	if warning != "" {
 		r.say("Warning: %s", warning)
 	}
-	if err != nil && hasSource {
-		r.keepSnapshot(n)
-		return nil
+	if err != nil && !hasSource {
+		return err
 	}
-	return err
+	r.keepSnapshot(n)
+	return nil
 }
 
-// keepSnapshot gives a second name to the snapshot of a server that is about to load an outdated AOF, so that the next save leaves it.
+// keepSnapshot gives a second name to the snapshot of a server if that is about to load an outdated AOF, so that the next save leaves it.
 func (r *run) keepSnapshot(n *node) {
 	f := n.nextFiles()
 	_, at := f.written()
+	if !n.hasData() || !f.loadsAOF || !f.outdated() || at.IsZero() {
+		return
+	}
 	if err := os.Link(f.rdb, dated(f.rdb, at)); err != nil && !errors.Is(err, fs.ErrExist) {
 		r.say("Warning: %d has run with appendonly no, and loads an outdated AOF. Its snapshot cannot be kept: %v", n.port, err)
 		return
 	}
-	r.say("Warning: %d has run with appendonly no, and loads an outdated AOF; another node has the current data. Its snapshot is kept as %s, "+
-		"which you can delete once the node is in sync.", n.port, dated(f.rdb, at))
+	r.say("Warning: %d has run with appendonly no, and loads an outdated AOF. Its snapshot is kept as %s. "+
+		"It may have writes that no other node has; kvorum check-rdb counts its keys.", n.port, dated(f.rdb, at))
 }
 
 // sharesDataWith reports whether two different servers belong to the same shard, as the deployment was created.
@@ -218,8 +229,13 @@ func (n *node) startsAsReplica() bool {
 		text, _ := os.ReadFile(path) // without the file a node is a master
 		return strings.Contains(string(text), "myself,slave")
 	}
-	master := cmp.Or(values["replicaof"], values["slaveof"])
-	return master != "" && !strings.EqualFold(master, "no")
+	return n.nextMaster() != 0
+}
+
+// nextMaster returns the port that replicaof names at the next start of a server; 0 for none.
+func (n *node) nextMaster() int {
+	port, _ := strconv.Atoi(n.nextSettings()["replicaof"]) // "no one" is no number
+	return port
 }
 
 // noteAOF saves whether a server runs without its AOF.

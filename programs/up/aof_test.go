@@ -174,7 +174,28 @@ func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {
 		}
 	}
 	p = start(t, args...)
-	p.await("REPLICAOF 127.0.0.1 " + strconv.Itoa(port))
-	wantReply(t, ask(t, port+1, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)), "OK")
+	p.await("send it REPLICAOF NO ONE, and all other servers REPLICAOF 127.0.0.1 " + strconv.Itoa(port+1))
+	wantReply(t, ask(t, port+1, "REPLICAOF", "NO", "ONE")+ask(t, port, "REPLICAOF", "127.0.0.1", strconv.Itoa(port+1)), "OKOK")
 	p.await("Healthy")
+
+	// The roles that were changed during the start are saved.
+	until(t, "that the former master has the key", p, func() bool { return ask(t, port, "GET", "a") == "kept" })
+	p.stop()
+	started(t, args...)
+	wantReply(t, ask(t, port+1, "SET", "b", "1"), "OK")
+}
+
+// The node completes the rewrite while it stops, without the writes that have followed.
+func TestRewriteDuringAStopLeavesTheAOFOutdated(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 1), t.TempDir()
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, args...)
+	wantReply(t, ask(t, port, "MSET", "a", "1", "b", "2"), "OK")
+	turnAOFOff(t, p, dir, port)
+	wantReply(t, ask(t, port, "CONFIG", "SET", "rdb-key-save-delay", "500000"), "OK")
+	ask(t, port, "BGREWRITEAOF")
+	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
+	p.stop()
+	refusedStart(t, "load the snapshot", args...)
 }

@@ -134,8 +134,8 @@ func (n *node) look(d *deployment) state {
 		if f["master_link_status"] != "up" {
 			s.trouble = fmt.Sprintf("is not in sync with %d", s.master)
 			if f["master_sync_last_error"] == repl.ReasonEmpty && !d.isCluster() && !d.Sync {
-				s.trouble += fmt.Sprintf(", which is empty (to keep this replica's keys, send it REPLICAOF NO ONE; to discard them, REPLICAOF %s %d)",
-					f["master_host"], s.master)
+				s.trouble += fmt.Sprintf(", which is empty (to keep this replica's keys, %s; to discard them, send it REPLICAOF %s %d)",
+					promotionStep(d, n.port), f["master_host"], s.master)
 			}
 		}
 	}
@@ -147,6 +147,14 @@ func (n *node) look(d *deployment) state {
 		n.lookAtGoodReplicas(d, f, &s)
 	}
 	return s
+}
+
+// promotionStep says how an operator makes a replica the master.
+func promotionStep(d *deployment, port int) string {
+	if d.Kind == sentinel {
+		return "send a Sentinel SENTINEL FAILOVER " + masterName
+	}
+	return fmt.Sprintf("send it REPLICAOF NO ONE, and all other servers REPLICAOF %s %d", host, port)
 }
 
 // lookAtCluster adds what a node says about its cluster.

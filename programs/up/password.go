@@ -100,7 +100,7 @@ func (r *run) checkPasswords(nodes []*node) error {
 	return nil
 }
 
-// cannotAuthenticate reports whether a node starts as a replica whose masterauth no master of its shard accepts. In doubt it returns false.
+// cannotAuthenticate reports whether a node starts as a replica whose masterauth its master does not accept. In doubt it returns false.
 func (n *node) cannotAuthenticate(nodes []*node) bool {
 	own := n.nextSettings()
 	if user := cmp.Or(own["masteruser"], own["primaryuser"]); !n.startsAsReplica() || user != "" && user != "default" {
@@ -108,7 +108,7 @@ func (n *node) cannotAuthenticate(nodes []*node) bool {
 	}
 	password, refused := cmp.Or(own["masterauth"], own["primaryauth"]), false
 	for _, master := range nodes {
-		if !n.sharesDataWith(master) || master.startsAsReplica() {
+		if named := n.nextMaster(); !n.sharesDataWith(master) || named != master.port && (named != 0 || master.startsAsReplica()) {
 			continue
 		}
 		values := master.nextSettings()

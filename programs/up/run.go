@@ -151,8 +151,10 @@ func (r *run) addProxy(n *node) error {
 func (r *run) awaitHealthy(proxy *node) (bool, error) {
 	began := time.Now()
 	next, troubleAt := began.Add(patience), began
+	roles := r.savedRoles()
 	for {
 		r.look()
+		r.keepRolesAtStart(roles)
 		trouble, err := r.startTrouble()
 		if err != nil {
 			return false, err
@@ -351,8 +353,12 @@ func (r *run) end() {
 	}()
 	for _, n := range r.nodes {
 		if n.hasData() && !n.ended() && !silent(&n.seen) {
-			info, _ := n.health.ask(n.port, "INFO", "persistence") // without a reply the last look counts
-			n.followAOF(client.ParseInfo(info))
+			text, _ := n.health.ask(n.port, "INFO", "persistence") // without a reply the last look counts
+			info := client.ParseInfo(text)
+			n.followAOF(info)
+			if n.aofOff && info["aof_enabled"] == "0" { // a BGREWRITEAOF may replace the base file while the node stops
+				defer func() { _ = n.noteAOF(true) }()
+			}
 		}
 	}
 	for _, which := range []func(n *node) bool{

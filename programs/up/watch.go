@@ -70,13 +70,13 @@ func (w *watcher) compare(r *run) {
 		case old.master == now.master:
 		case now.master == 0 && r.d.Kind == replication && n.isRemoved():
 			r.event("%d was removed from the deployment", n.port)
-			w.keepRole(r, n)
+			r.keepRole(n)
 		case now.master == 0:
 			r.event("%d was promoted to master, replacing %d", n.port, old.master)
-			w.keepRole(r, n)
+			r.keepRole(n)
 		default:
 			r.event("%d is now a replica of %d", n.port, now.master)
-			w.keepRole(r, n)
+			r.keepRole(n)
 		}
 	}
 	w.before = states(r)
@@ -107,12 +107,33 @@ func silent(s *state) bool {
 
 // keepRole makes a node begin with its new role the next time. Nodes of a cluster and those that Sentinels
 // watch do so by themselves.
-func (w *watcher) keepRole(r *run, n *node) {
+func (r *run) keepRole(n *node) {
 	if r.d.Kind != replication {
 		return
 	}
 	if _, err := n.health.ask(n.port, "CONFIG", "REWRITE"); err != nil {
 		r.event("%d cannot save its new role: %v", n.port, err)
+	}
+}
+
+// savedRoles returns the master with which each server has started, where keepRole has to save another. A group saves its own.
+func (r *run) savedRoles() map[*node]int {
+	roles := map[*node]int{}
+	for _, n := range r.nodes {
+		if r.d.Kind == replication && !r.d.Sync && n.hasData() {
+			roles[n] = n.nextMaster()
+		}
+	}
+	return roles
+}
+
+// keepRolesAtStart saves the roles that an operator changes while the start waits, and updates saved.
+func (r *run) keepRolesAtStart(saved map[*node]int) {
+	for n, master := range saved {
+		if !silent(&n.seen) && !n.seen.loading && n.seen.master != master {
+			saved[n] = n.seen.master
+			r.keepRole(n)
+		}
 	}
 }
 
