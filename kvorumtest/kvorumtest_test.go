@@ -3,7 +3,6 @@ package kvorumtest_test
 import (
 	"errors"
 	"fmt"
-	"net"
 	"runtime"
 	"slices"
 	"strconv"
@@ -18,14 +17,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-func dial(t testing.TB, addr string) *servertest.Conn {
-	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return servertest.NewConn(t, conn)
-}
+var dial = servertest.Dial
 
 // scope is a test whose end and failure the real test can look at.
 type scope struct {
@@ -160,11 +152,13 @@ func TestFastForwardExpiresKeysOnAllNodes(t *testing.T) {
 		c := dial(t, d.MasterOf("k"))
 		c.Want("+OK", "SET", "k", "v", "EX", "3600")
 		c.Want("+OK", "SET", "{k}unread", "v", "EX", "3600")
-		c.Want("+OK", "SET", "{k}lasting", "v")
+		c.Want(":2", "HSET", "{k}lasting", "brief", "v", "other", "v")
+		c.Want("*1\n  :1", "HEXPIRE", "{k}lasting", "3600", "FIELDS", "1", "brief")
 		d.FastForward(30 * time.Minute)
 		c.Want(`"v"`, "GET", "k")
 		d.FastForward(30 * time.Minute)
 		c.Want("$-1", "GET", "k")
+		c.Want("$-1", "HGET", "{k}lasting", "brief")
 		for _, addr := range append(d.ReplicasOf("k"), d.MasterOf("k")) {
 			c := dial(t, addr)
 			wait.For(t, "the removal of expired keys", func() bool { return c.Do("DBSIZE") == ":1" })
@@ -179,6 +173,15 @@ func TestFastForwardByYears(t *testing.T) {
 	c.Want("+OK", "SET", "k", "v", "EX", "100000000")
 	s.FastForward(9 * 365 * 24 * time.Hour)
 	wait.For(t, "the removal of the key", func() bool { return c.Do("DBSIZE") == ":0" })
+}
+
+func TestFastForwardEndsAPause(t *testing.T) {
+	t.Parallel()
+	s := kvorumtest.Server(t)
+	c := dial(t, s.Addr())
+	c.Want("+OK", "CLIENT", "PAUSE", "3000000", "WRITE")
+	s.FastForward(time.Hour)
+	c.Want("+OK", "SET", "k", "v")
 }
 
 func TestFastForwardEndsBlockingCommands(t *testing.T) {
@@ -324,6 +327,21 @@ func TestClientsConnectWithAPassword(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDefaultUserCanBeDisabled(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Cluster(t, 1, 1, "user default off", "user ops on >secret ~* &* +@all", "masteruser ops", "masterauth secret")
+	conn := dial(t, c.MasterOf("k"))
+	conn.Want("+OK", "AUTH", "ops", "secret")
+	conn.Want("+OK", "SET", "k", "v")
+}
+
+func TestDataOfOneServerDoesNotCountForAnother(t *testing.T) {
+	t.Parallel()
+	large, small := dial(t, kvorumtest.Server(t).Addr()), dial(t, kvorumtest.Server(t, "maxmemory 4mb").Addr())
+	large.Want(":16000001", "SETRANGE", "k", "16000000", "x")
+	small.Want("+OK", "SET", "k", "v")
 }
 
 func TestClustersOfOtherSizes(t *testing.T) {

@@ -3,6 +3,7 @@ package kvorumtest
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -163,37 +164,21 @@ const askTimeout = time.Minute
 
 // ask runs a command on a connection of its own. An error reply is an error.
 func (n *node) ask(words ...string) (resp.Value, error) {
-	conn, err := net.DialTimeout("tcp", n.addr, askTimeout)
+	dialer := client.Dialer{Password: n.setting("requirepass"), Timeout: askTimeout}
+	if user := n.setting("masteruser"); user != "" {
+		dialer.User, dialer.Password = user, n.setting("masterauth")
+	}
+	conn, err := dialer.Connect(context.Background(), n.addr)
 	if err != nil {
 		return resp.Value{}, err
 	}
 	_ = conn.(*net.TCPConn).SetLinger(0) // otherwise each look would use up a local port for a minute
 	c := client.New(conn, askTimeout)
 	defer c.Close()
-	var reply resp.Value
-	for _, command := range [][]string{n.login(), words} {
-		if command == nil {
-			continue
-		}
-		if reply, err = c.Do(command...); err != nil {
-			return reply, fmt.Errorf("%s: %w", n.addr, err)
-		}
-		if reply.IsError() {
-			return reply, fmt.Errorf("%s answers %s with %s", n.addr, command[0], reply.Str)
-		}
+	if err := dialer.Greet(c.Call); err != nil {
+		return resp.Value{}, err
 	}
-	return reply, nil
-}
-
-// login returns the command that authenticates at the node as it is configured now, nil if none is needed.
-func (n *node) login() []string {
-	if user := n.setting("masteruser"); user != "" {
-		return client.Login(user, n.setting("masterauth"))
-	}
-	if password := n.setting("requirepass"); password != "" {
-		return client.Login("", password)
-	}
-	return nil
+	return c.Call(words...)
 }
 
 // setting returns the present value of a directive, "" if the node is down.

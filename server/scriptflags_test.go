@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"kvorum/kvorumtest"
 	"kvorum/server/servertest"
 )
 
@@ -25,12 +26,10 @@ func TestDeclaredFlagsAreCheckedWhenQueued(t *testing.T) {
 		few      = "-NOREPLICAS Not enough good replicas to write."
 		oom      = "-OOM command not allowed when used memory > 'maxmemory'."
 	)
-	port := fmt.Sprint(freePort(t))
-	m := servertest.Start(t, "bind 127.0.0.1", "port "+port, "repl-diskless-sync-delay 0")
-	c, other := m.Dial(), m.Dial()
+	d := kvorumtest.Sentinel(t, 1, "sentinel down-after-milliseconds mymaster 600000")
+	c, other, r := servertest.Dial(t, d.MasterOf("k")), servertest.Dial(t, d.MasterOf("k")), servertest.Dial(t, d.ReplicasOf("k")[0])
 	c.Do("FUNCTION", "LOAD", library)
-	r := servertest.Start(t, "replicaof 127.0.0.1 "+port).Dial()
-	await(t, func() bool { return r.Info("master_link_status") == "up" })
+	d.AwaitSettled()
 
 	r.Want(readOnly, "EVAL", writes, "0")
 	r.Want(readOnly, "EVAL_RO", writes, "0")

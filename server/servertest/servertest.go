@@ -1,6 +1,6 @@
 // Package servertest runs whole servers inside the process of a test, with sockets, event loops
 // and configuration. For tests of single commands engine/enginetest is better: it runs the engine
-// alone.
+// alone. Package kvorumtest starts whole deployments, with failovers.
 //
 //	func TestScript(t *testing.T) {
 //		datadriven.Dir(t, "testdata", func(t *testing.T) datadriven.Exec {
@@ -205,6 +205,16 @@ func (in *Instance) Dial() *Conn {
 		in.t.Fatal(err)
 	}
 	return NewConn(in.t, conn)
+}
+
+// Dial opens a TCP connection that is closed when the test ends, as to a node of package kvorumtest.
+func Dial(t testing.TB, addr string) *Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return NewConn(t, conn)
 }
 
 // Conn is a client's connection. Any error ends the test.
