@@ -274,27 +274,8 @@ func (s *session) await(joined func() bool) error {
 
 // joined reports whether every node knows all others.
 func (s *session) joined() bool {
-	for _, err := range each(s.nodes, func(n *node) error {
-		lines, err := n.view()
-		if err != nil {
-			return err
-		}
-		known := map[string]bool{}
-		for i := range lines {
-			known[lines[i].ID] = !lines[i].Is("handshake")
-		}
-		for _, other := range s.nodes {
-			if !known[other.ID] {
-				return errFailed
-			}
-		}
-		return nil
-	}) {
-		if err != nil {
-			return false
-		}
-	}
-	return true
+	tables, ok := s.tables()
+	return ok && nodetable.Acquainted(tables) == nil
 }
 
 // whyNotJoined names the ports of the bus that other nodes may not reach. Two nodes of which one does not reach the

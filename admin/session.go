@@ -161,24 +161,20 @@ func (s *session) masters() []*node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.IsReplica() })
 }
 
-// agree reports whether all nodes say the same about who serves which slots.
-func (s *session) agree() bool {
-	signatures := make([]string, len(s.nodes))
-	byNode := map[*node]int{}
-	for i, n := range s.nodes {
-		byNode[n] = i
-	}
-	errs := each(s.nodes, func(n *node) error {
-		lines, err := n.view()
-		signatures[byNode[n]] = nodetable.Signature(lines)
+// tables returns CLUSTER NODES of all nodes. ok is false if one of them does not answer.
+func (s *session) tables() (tables []nodetable.Table, ok bool) {
+	tables = make([]nodetable.Table, len(s.nodes))
+	errs := each(s.nodes, func(n *node) (err error) {
+		tables[slices.Index(s.nodes, n)], err = n.view()
 		return err
 	})
-	for i := range signatures {
-		if errs[i] != nil || signatures[i] != signatures[0] {
-			return false
-		}
-	}
-	return true
+	return tables, errors.Join(errs...) == nil
+}
+
+// agree reports whether all nodes say the same about who serves which slots.
+func (s *session) agree() bool {
+	tables, ok := s.tables()
+	return ok && nodetable.AgreeOnSlots(tables) == nil
 }
 
 // openFrom opens the cluster of the node at an address.

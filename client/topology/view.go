@@ -15,6 +15,8 @@
 //  4. The newest View stays when nobody answers. Problem says so.
 //  5. The log has each change of a master, and each problem once.
 //
+// Settled is the other half of the package: one look at all processes of a deployment, which says whether it has converged.
+//
 // The package must not know the clients of the proxy, or how to log in: it gets its connections from Options.
 package topology
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/process/child"
 )
 
@@ -171,6 +172,8 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 		}
 		// A group that is just forming takes writes a moment before it could fail over.
 		forming := r.d.Sync && time.Since(troubleAt) < patience && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
+		// A node that an operator has taken out of the cluster never agrees, so this wait has an end, too.
+		forming = forming || trouble == "" && time.Since(troubleAt) < patience && !r.nodesAgree()
 		if trouble == "" && !forming {
 			r.forgetRemovals()
 			r.sayStarted(time.Since(began), "")
@@ -190,6 +193,17 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 		case <-time.After(lookEvery):
 		}
 	}
+}
+
+// nodesAgree reports whether the nodes of a cluster that have answered agree on roles and slots. Other deployments always do.
+func (r *run) nodesAgree() bool {
+	var tables []nodetable.Table
+	for _, n := range r.nodes {
+		if len(n.seen.cluster) > 0 {
+			tables = append(tables, n.seen.cluster)
+		}
+	}
+	return nodetable.Agree(tables) == nil
 }
 
 // startTrouble returns the first reason why the deployment is not healthy yet, or an error if it never will be.

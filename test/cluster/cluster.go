@@ -20,6 +20,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/certs/certstest"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/internal/wait"
 	"kvorum/resp"
@@ -132,21 +133,34 @@ func start(t testing.TB, masters, replicas string, newNode func(ours bool, i int
 				}
 			}
 		}
-		return !slices.ContainsFunc(c.Nodes(), func(n *Node) bool { // during a handshake a node is listed under a random ID
-			known := n.Ask("CLUSTER", "NODES")
-			return strings.Contains(known, "handshake") || slices.ContainsFunc(c.Nodes(), func(o *Node) bool { return !strings.Contains(known, o.ID) })
-		})
+		return nodetable.Acquainted(c.tables()) == nil
 	})
 	for i, r := range c.Replicas {
 		r.Must("CLUSTER", "REPLICATE", c.Masters[i%len(masters)].ID)
 	}
-	c.AwaitHealthy()
-	c.Until("that all nodes know all replicas", func() bool {
-		return !slices.ContainsFunc(c.Nodes(), func(n *Node) bool {
-			return strings.Count(n.Ask("CLUSTER", "NODES"), "slave ") != len(c.Replicas)
-		})
-	})
+	c.AwaitSettled()
 	return c
+}
+
+// AwaitSettled waits until the nodes that run have settled: see topology.Settled.
+func (c *Cluster) AwaitSettled() {
+	c.T.Helper()
+	var d topology.Deployment
+	for _, n := range c.Nodes() {
+		if n.Alive() {
+			d.Servers = append(d.Servers, topology.Process{Name: n.Server.String(), Do: n.Do})
+		}
+	}
+	c.Until("that the cluster settles", func() bool { return topology.Settled(d) == nil })
+}
+
+// tables returns CLUSTER NODES of all nodes. The table of a node that does not answer now is empty.
+func (c *Cluster) tables() (tables []nodetable.Table) {
+	for _, n := range c.Nodes() {
+		table, _ := nodetable.Parse(n.Ask("CLUSTER", "NODES")) // empty after an error
+		tables = append(tables, table)
+	}
+	return tables
 }
 
 // MissSoon has all nodes miss a silent one after a second: for tests that wait until a replica takes over.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"kvorum/client/topology/nodetable"
 	"kvorum/test/peer"
 )
 
@@ -50,25 +51,13 @@ func (n *Node) address() string { return "127.0.0.1:" + strconv.Itoa(n.Port) }
 func settled(c *Cluster, count int) {
 	c.T.Helper()
 	c.Until("that all nodes agree", func() bool {
-		first := ""
-		for _, n := range c.Nodes() {
-			var owners []string
-			for _, line := range n.Lines() {
-				if words := strings.Fields(line); len(words) > 7 {
-					owners = append(owners, words[0]+" "+words[3]+" "+strings.Join(words[8:], " "))
-				}
-			}
-			slices.Sort(owners)
-			if len(owners) != count {
-				return false
-			}
-			if text := strings.Join(owners, "\n"); first == "" {
-				first = text
-			} else if text != first {
-				return false
-			}
+		tables := c.tables()
+		differs := func(n nodetable.Node) bool { // also a node that c does not list
+			first := tables[0].ByID(n.ID)
+			return first == nil || first.MasterID != n.MasterID
 		}
-		return true
+		return nodetable.Agree(tables) == nil &&
+			!slices.ContainsFunc(tables, func(t nodetable.Table) bool { return len(t) != count || slices.ContainsFunc(t, differs) })
 	})
 }
 

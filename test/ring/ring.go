@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"kvorum/certs/certstest"
+	"kvorum/client/topology"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -185,38 +186,20 @@ func (s *Server) Hasten(t testing.TB) {
 	}
 }
 
-// AwaitHealthy waits until every Sentinel knows all others and all data servers, and finds
-// everything in order.
+// AwaitHealthy waits until all processes run and have settled: see topology.Settled.
 func (r *Ring) AwaitHealthy() {
 	r.T.Helper()
-	for m := range r.Nodes {
-		for _, s := range r.Sentinels {
-			r.Until("that "+s.String()+" finds everything in order", func() bool { return s.findsAllWell(r, m) })
-		}
+	for m, nodes := range r.Nodes {
+		d := topology.Deployment{Servers: processes(nodes), Sentinels: processes(r.Sentinels), MasterName: Name(m)}
+		r.Until("that "+Name(m)+" settles", func() bool { return topology.Settled(d) == nil })
 	}
 }
 
-// findsAllWell reports whether a Sentinel sees a whole ring.
-func (s *Server) findsAllWell(r *Ring, m int) bool {
-	state := s.Fields("SENTINEL", "MASTER", Name(m))
-	if len(state) != 1 || state[0]["flags"] != "master" || state[0]["num-other-sentinels"] != strconv.Itoa(len(r.Sentinels)-1) {
-		return false
+func processes(servers []*Server) (list []topology.Process) {
+	for _, s := range servers {
+		list = append(list, topology.Process{Name: s.String(), Do: s.do})
 	}
-	replicas := s.Fields("SENTINEL", "REPLICAS", Name(m))
-	for _, state := range replicas {
-		if state["flags"] != "slave" || state["master-link-status"] != "ok" {
-			return false
-		}
-	}
-	for _, state := range s.Fields("SENTINEL", "SENTINELS", Name(m)) {
-		if s.Name == "valkey" { // shows what others have said about the master of old until it asks them about the next one
-			state["flags"] = strings.TrimSuffix(state["flags"], ",master_down")
-		}
-		if state["flags"] != "sentinel" {
-			return false
-		}
-	}
-	return len(replicas) == len(r.Nodes[m])-1
+	return list
 }
 
 // Master returns the data server that a Sentinel names as the master, or nil.

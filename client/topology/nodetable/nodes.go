@@ -1,4 +1,4 @@
-// Package nodetable reads the reply of CLUSTER NODES: what one node knows about its cluster.
+// Package nodetable reads the reply of CLUSTER NODES: what one node knows about its cluster. It also tells whether nodes agree.
 //
 // The package is pure, so that code which only decides can use it. Any goroutine may call its functions.
 package nodetable

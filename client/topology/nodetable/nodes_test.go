@@ -28,3 +28,33 @@ cc ::1:7002@7003 master,noaddr - 0 0 0 connected
 		}
 	}
 }
+
+// Each case lacks the next sign of convergence, which an earlier sign must not be taken for.
+func TestNodesAgreeOnlyWhenAllHaveHeardEverything(t *testing.T) {
+	const (
+		master  = "a h:1 myself,master - 0 0 1 connected 0-16383\n"
+		replica = "b h:2 myself,slave a 0 0 1 connected\n"
+		hasA    = "a h:1 master - 0 0 1 connected 0-16383\n"
+		hasB    = "b h:2 slave a 0 0 1 connected\n"
+	)
+	for _, c := range []struct {
+		name, ofA, ofB           string
+		acquainted, slots, agree bool
+	}{
+		{"handshake", master + "b h:2 handshake - 0 0 0 connected\n", replica + hasA, false, true, false},
+		{"old slots", master + hasB, replica + "a h:1 master - 0 0 1 connected 0-5\n", true, false, false},
+		{"old role", master + "b h:2 master - 0 0 0 connected\n", replica + hasA, true, true, false},
+		{"no answer", master + hasB, "", false, false, false},
+		{"converged", master + hasB, replica + hasA, true, true, true},
+	} {
+		a, errA := Parse(c.ofA)
+		b, errB := Parse(c.ofB)
+		if errA != nil || errB != nil {
+			t.Fatal(errA, errB)
+		}
+		tables := []Table{a, b}
+		if Acquainted(tables) == nil != c.acquainted || AgreeOnSlots(tables) == nil != c.slots || Agree(tables) == nil != c.agree {
+			t.Errorf("%s: %v; %v; %v", c.name, Acquainted(tables), AgreeOnSlots(tables), Agree(tables))
+		}
+	}
+}

@@ -97,7 +97,7 @@ func askForUnevenKey(s *survey, words ...string) (int64, error) {
 // equalParts reports whether a node knows no two masters whose numbers of slots differ by more than rounding explains.
 func equalParts(m *member) bool {
 	var parts []int
-	for _, n := range append([]nodetable.Node{m.Node}, m.others...) {
+	for _, n := range m.table() {
 		if n.Slots.Len() > 0 {
 			parts = append(parts, n.Slots.Len())
 		}
@@ -110,7 +110,7 @@ func (r *resizing) fits(m *member) bool {
 	if owned := m.owned(); owned.Len() == 0 && !r.Create {
 		return true // an operator builds the cluster
 	}
-	nodes := append([]nodetable.Node{m.Node}, m.others...)
+	nodes := m.table()
 	followers, masters := map[string]int{}, 0
 	for i := range nodes {
 		followers[nodes[i].MasterID]++
@@ -135,6 +135,7 @@ func (r *resizing) agree(s *survey, _ []*member) error {
 		r.forget(s, n.ID)
 		return errChanged
 	}
+	var tables []nodetable.Table
 	for _, m := range s.members {
 		if err := r.meet(s, m, true); err != nil {
 			return err
@@ -142,11 +143,10 @@ func (r *resizing) agree(s *survey, _ []*member) error {
 		if owned := m.owned(); owned.Len() < slot.Count {
 			return errors.New("some slots have no master yet")
 		}
-		for _, other := range s.members {
-			if seen := m.knows(other.ID); seen != nil && (seen.MasterID != other.MasterID || seen.Slots != other.Slots) {
-				return errChanged
-			}
-		}
+		tables = append(tables, m.table())
+	}
+	if nodetable.Agree(tables) != nil {
+		return errChanged
 	}
 	return nil
 }

@@ -74,6 +74,9 @@ type member struct {
 	info   client.Info
 }
 
+// table returns what the node says about all nodes, itself first.
+func (m *member) table() nodetable.Table { return append(nodetable.Table{m.Node}, m.others...) }
+
 // survey is what the hosts say at one moment.
 type survey struct {
 	byHost  []*member // node of each host; nil for a host that has not answered

@@ -1,0 +1,197 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+	"kvorum/resp"
+)
+
+// Process is a running server or Sentinel, and a way to ask it.
+type Process struct {
+	Name string                                    // for messages
+	Do   func(words ...string) (resp.Value, error) // an error reply may be the value or the error
+}
+
+// Deployment lists what runs of a cluster, or of a master with its replicas and Sentinels. All other nodes count as down. Nodes are
+// told apart by their IDs, so the addresses at which they reach each other do not matter.
+type Deployment struct {
+	Servers    []Process
+	Sentinels  []Process
+	MasterName string // by which the Sentinels know the master
+}
+
+// Settled returns nil if the deployment has settled, else the first reason why it has not. Settled means:
+//
+//  1. Every key has one running master.
+//  2. All running nodes know each other, are connected, and agree on the roles, the slots and who is down.
+//  3. Every running replica has the writes that its master had when it was asked.
+//
+// It asks each process a few questions, one after the other, and does not wait: callers repeat it.
+func Settled(d Deployment) error {
+	if len(d.Servers) == 0 {
+		return errors.New("all servers are down")
+	}
+	servers := make([]surveyed, len(d.Servers))
+	for i, p := range d.Servers {
+		info, err := p.info("INFO")
+		if err != nil {
+			return err
+		}
+		servers[i] = surveyed{p, info}
+	}
+	if servers[0].Info["cluster_enabled"] == "1" {
+		return clusterSettled(servers)
+	}
+	at := slices.IndexFunc(servers, func(s surveyed) bool { return s.Info["role"] == "master" })
+	if at < 0 {
+		return errors.New("no running server is a master")
+	}
+	master, replicas := servers[at], slices.Delete(slices.Clone(servers), at, at+1)
+	if err := sentinelsSettled(d, master, replicas); err != nil {
+		return err
+	}
+	for _, replica := range replicas {
+		if err := inSync(replica, master); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// surveyed is a process with its INFO at the beginning of Settled.
+type surveyed struct {
+	Process
+	client.Info
+}
+
+func (p Process) call(words ...string) (resp.Value, error) {
+	v, err := p.Do(words...)
+	if err == nil {
+		err = client.ErrorOf(v)
+	}
+	if err != nil {
+		return v, fmt.Errorf("%s: %s: %w", p.Name, strings.Join(words, " "), err)
+	}
+	return v, nil
+}
+
+func (p Process) info(words ...string) (client.Info, error) {
+	v, err := p.call(words...)
+	return client.ParseInfo(string(v.Str)), err
+}
+
+// inSync asks a replica anew, so that its offset is not older than that of the master.
+func inSync(replica, master surveyed) error {
+	now, err := replica.info("INFO", "replication")
+	switch {
+	case err != nil:
+		return err
+	case now["master_link_status"] != "up" || now["master_replid"] != master.Info["master_replid"]:
+		return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
+	case now.Number("slave_repl_offset") < master.Number("master_repl_offset"):
+		return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
+	}
+	return nil
+}
+
+func clusterSettled(servers []surveyed) error {
+	tables := make([]nodetable.Table, len(servers))
+	for i, s := range servers {
+		v, err := s.call("CLUSTER", "NODES")
+		if err == nil {
+			tables[i], err = nodetable.Parse(string(v.Str))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := nodetable.Agree(tables); err != nil {
+		return err
+	}
+	running := map[string]surveyed{}
+	for i, s := range servers {
+		running[tables[i].Myself().ID] = s
+	}
+	for i, s := range servers {
+		for _, n := range tables[i] {
+			_, runs := running[n.ID]
+			switch {
+			case !runs && n.Slots.Len() > 0:
+				return fmt.Errorf("the master %s is down, and %s knows of no successor", n.Address(), s.Name)
+			case runs == n.Is("fail") || n.Is("fail?") || runs && !n.Connected:
+				return fmt.Errorf("%s has not noticed whether %s is up", s.Name, n.Address())
+			}
+		}
+		state, err := s.info("CLUSTER", "INFO")
+		if err != nil || state["cluster_state"] != "ok" {
+			return errors.Join(fmt.Errorf("%s does not report cluster_state:ok", s.Name), err)
+		}
+		if master, runs := running[tables[i].Myself().MasterID]; runs {
+			if err := inSync(s, master); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// sentinelsSettled checks that each Sentinel finds the running processes in order and in their roles, and all others down.
+func sentinelsSettled(d Deployment, master surveyed, replicas []surveyed) error {
+	roles := map[string]string{master.Info["run_id"]: "master"} // by run ID, as in the flags of a Sentinel
+	for _, r := range replicas {
+		roles[r.Info["run_id"]] = "slave"
+	}
+	for _, s := range d.Sentinels {
+		id, err := s.call("SENTINEL", "MYID")
+		if err != nil {
+			return err
+		}
+		roles[string(id.Str)] = "sentinel"
+	}
+	for _, s := range d.Sentinels {
+		known, err := s.monitored(d.MasterName)
+		if err != nil {
+			return err
+		}
+		inOrder := 1 // itself
+		for _, f := range known {
+			// Valkey shows what a Sentinel has said about an earlier master until it asks about the next one.
+			flags := strings.TrimSuffix(f["flags"], ",master_down")
+			role, runs := roles[f["runid"]]
+			switch {
+			case runs && flags == role && (role != "slave" || f["master-link-status"] == "ok" && f["master-port"] == known[0]["port"]):
+				inOrder++
+			case runs || !strings.Contains(flags, "s_down"):
+				return fmt.Errorf("the Sentinel %s has not caught up with %s (flags %s)", s.Name, addressOf(f), f["flags"])
+			}
+		}
+		if inOrder < len(roles) {
+			return fmt.Errorf("the Sentinel %s does not know all nodes", s.Name)
+		}
+	}
+	return nil
+}
+
+// monitored returns what a Sentinel knows of a master, and then of its replicas and of the other Sentinels.
+func (p Process) monitored(name string) ([]client.Info, error) {
+	master, err := p.call("SENTINEL", "MASTER", name)
+	if err != nil {
+		return nil, err
+	}
+	known := []client.Info{fields(master)}
+	for _, what := range []string{"REPLICAS", "SENTINELS"} {
+		list, err := p.call("SENTINEL", what, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range list.Elems {
+			known = append(known, fields(v))
+		}
+	}
+	return known, nil
+}
