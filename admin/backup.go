@@ -84,11 +84,9 @@ func (op Backup) run(s *session) error {
 func (s *session) checkSlotsStayed() error {
 	for _, n := range s.masters() {
 		lines, _ := n.view() // none after an error
-		for _, line := range lines {
-			if line.Is("myself") && !line.IsReplica() && line.Slots != n.Slots {
-				return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
-					"run the backup again after the resharding.", n.address())
-			}
+		if own := lines.Myself(); own != nil && !own.IsReplica() && own.Slots != n.Slots {
+			return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
+				"run the backup again after the resharding.", n.address())
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -209,8 +208,7 @@ func (s *session) remove(gone *node) error {
 			master.replicas++
 		}
 		_, err := n.do("CLUSTER", "FORGET", gone.ID)
-		var reply *client.ReplyError
-		if err != nil && !(errors.As(err, &reply) && strings.HasPrefix(reply.Text, unknownNode)) {
+		if err != nil && !client.IsReply(err, unknownNode) {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/client"
@@ -43,20 +42,10 @@ func (n *node) group() syncGroup {
 	g.needed = int(info.Number("sync_replicas_needed"))
 	g.changing = info["sync_members_changing"] == "1"
 	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
-		fields := parsePairs(info["sync_member"+strconv.Itoa(i)])
+		fields := client.Pairs(info["sync_member"+strconv.Itoa(i)])
 		g.members = append(g.members, syncMember{fields["id"], fields["ip"] + ":" + fields["port"], fields["state"] == "away"})
 	}
 	return g
-}
-
-// parsePairs reads a value of INFO of the form a=1,b=2.
-func parsePairs(text string) map[string]string {
-	pairs := map[string]string{}
-	for pair := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		pairs[name] = value
-	}
-	return pairs
 }
 
 // memberID returns the ID that the node has in its group, "" if it has none or does not tell it.

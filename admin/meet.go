@@ -14,7 +14,7 @@ const meetAgain = 5 * time.Second
 
 // run introduces the nodes of a cluster to each other again after their addresses have changed.
 func (op Meet) run(s *session) error {
-	known := map[*node][]nodetable.Node{} // what each node says about the others
+	known := map[*node]nodetable.Table{} // what each node says about the others
 	for _, w := range op.Nodes {
 		n, err := parseAddress(w)
 		if err != nil {
@@ -77,11 +77,11 @@ func (s *session) mustDiffer() error {
 
 // mustBeOneCluster returns an error if the nodes are of several clusters, which would become one. It names members of the
 // cluster that are not among the nodes.
-func (s *session) mustBeOneCluster(known map[*node][]nodetable.Node) error {
+func (s *session) mustBeOneCluster(known map[*node]nodetable.Table) error {
 	found := []*node{s.nodes[0]} // nodes that know the first one, or of which it has heard through others
 	for i := 0; i < len(found); i++ {
 		for _, n := range s.nodes {
-			if !slices.Contains(found, n) && (knows(known[n], found[i]) || knows(known[found[i]], n)) {
+			if !slices.Contains(found, n) && (known[n].ByID(found[i].ID) != nil || known[found[i]].ByID(n.ID) != nil) {
 				found = append(found, n)
 			}
 		}
@@ -101,10 +101,6 @@ func (s *session) mustBeOneCluster(known map[*node][]nodetable.Node) error {
 		}
 	}
 	return nil
-}
-
-func knows(lines []nodetable.Node, other *node) bool {
-	return slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.ID == other.ID })
 }
 
 // strangers returns pairs of nodes of which the first one does not reach the other.

@@ -198,8 +198,7 @@ func (p *pair) assign(slots []int) error {
 	if err := p.to.setSlots(slots, "NODE", p.to.ID); err != nil {
 		return err
 	}
-	var reply *client.ReplyError
-	if err := p.from.setSlots(slots, "NODE", p.to.ID); err != nil && !(errors.As(err, &reply) && strings.HasPrefix(reply.Text, onlyMasters)) {
+	if err := p.from.setSlots(slots, "NODE", p.to.ID); err != nil && !client.IsReply(err, onlyMasters) {
 		return err
 	}
 	return p.s.announce(slots, p.from.ID, p.to.ID)

@@ -48,7 +48,7 @@ func (n *node) text(words ...string) (string, error) { return n.conn.Text(words.
 func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
 
 // view returns CLUSTER NODES of the node.
-func (n *node) view() ([]nodetable.Node, error) {
+func (n *node) view() (nodetable.Table, error) {
 	text, err := n.text("CLUSTER", "NODES")
 	if err != nil {
 		if !client.IsReply(err) {
@@ -65,20 +65,13 @@ func (n *node) load() (others []nodetable.Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	found := false
-	for i := range lines {
-		if !lines[i].Is("myself") {
-			others = append(others, lines[i])
-			continue
-		}
-		host, port := n.Host, n.Port
-		n.Node, found = lines[i], true
-		n.Host, n.Port = host, port
-	}
-	if !found {
+	own := lines.Myself()
+	if own == nil {
 		return nil, fmt.Errorf("Node %s does not name itself in CLUSTER NODES", n.address())
 	}
-	return others, nil
+	own.Host, own.Port = n.Host, n.Port
+	n.Node = *own
+	return lines.Others(), nil
 }
 
 // checkIsCluster returns an error unless the node is in cluster mode.

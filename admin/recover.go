@@ -10,7 +10,6 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
 )
 
 // Any node may restart or fail over while slots move. The manager's connections and its picture of the cluster are outdated then, and it
@@ -34,8 +33,7 @@ const (
 func (s *session) disturbed() bool {
 	return errors.Join(each(s.nodes, func(n *node) error {
 		lines, err := n.view()
-		promoted := n.IsReplica() && slices.ContainsFunc(lines, func(l nodetable.Node) bool { return l.Is("myself") && !l.IsReplica() })
-		if promoted {
+		if own := lines.Myself(); own != nil && n.IsReplica() && !own.IsReplica() { // promoted
 			return errFailed
 		}
 		return err

@@ -3,6 +3,8 @@ package client
 import (
 	"strconv"
 	"strings"
+
+	"kvorum/resp"
 )
 
 // Info has the fields of a reply of INFO by their names.
@@ -15,6 +17,25 @@ func ParseInfo(text string) Info {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			f[name] = value
 		}
+	}
+	return f
+}
+
+// Pairs reads a value of INFO such as ip=10.0.0.1,port=6379.
+func Pairs(value string) Info {
+	f := Info{}
+	for pair := range strings.SplitSeq(value, ",") {
+		name, v, _ := strings.Cut(pair, "=")
+		f[name] = v
+	}
+	return f
+}
+
+// Fields reads a reply that has names and values in turn, such as that of CONFIG GET or SENTINEL MASTER.
+func Fields(v resp.Value) Info {
+	f := Info{}
+	for rest := v.Elems; len(rest) >= 2; rest = rest[2:] {
+		f[string(rest[0].Str)] = string(rest[1].Str)
 	}
 	return f
 }

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -438,12 +437,9 @@ func (j *Job) functions() error {
 		return err
 	}
 	for i := range v.Elems {
-		fields := v.Elems[i].Elems
-		for at := 0; at+1 < len(fields); at += 2 {
-			if bytes.Equal(fields[at].Str, []byte("library_code")) {
-				if err := j.function(string(fields[at+1].Str)); err != nil {
-					return err
-				}
+		if code, ok := client.Fields(v.Elems[i])["library_code"]; ok {
+			if err := j.function(code); err != nil {
+				return err
 			}
 		}
 	}

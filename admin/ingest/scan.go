@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"kvorum/client"
@@ -25,7 +24,7 @@ var later = []string{"LOADING", "NOMASTERLINK", "MASTERDOWN", "BUSY"}
 // refusal returns the reply of a server that never sends its data as to a replica, "" for other errors.
 func refusal(err error) string {
 	var reply *client.ReplyError
-	if !errors.As(err, &reply) || slices.ContainsFunc(later, func(s string) bool { return strings.HasPrefix(reply.Text, s) }) {
+	if !errors.As(err, &reply) || client.IsReply(err, later...) {
 		return ""
 	}
 	return reply.Text

@@ -292,10 +292,8 @@ func (src *source) unmoved() error {
 	if err != nil {
 		return err
 	}
-	for _, n := range nodes {
-		if n.Is("myself") && n.Slots == src.server.Slots && len(n.Migrating)+len(n.Importing) == 0 {
-			return nil
-		}
+	if n := nodes.Myself(); n != nil && n.Slots == src.server.Slots && len(n.Migrating)+len(n.Importing) == 0 {
+		return nil
 	}
 	return fmt.Errorf("[ERR] Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/client"
@@ -112,8 +111,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 			ttl = max(found[0].due-time.Now().UnixMilli(), 1)
 		}
 		_, err = home.Do("RESTORE", s.Key, strconv.FormatInt(ttl, 10), string(found[0].value))
-		var reply *client.ReplyError
-		if errors.As(err, &reply) && strings.HasPrefix(reply.Text, "BUSYKEY") {
+		if client.IsReply(err, "BUSYKEY") {
 			continue
 		}
 		if err == nil {

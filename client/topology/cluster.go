@@ -297,11 +297,11 @@ func askNodes(c *client.Conn) (nodes, error) {
 	}
 	lines, err := nodetable.Parse(string(v.Str))
 	lines = slices.DeleteFunc(lines, func(n nodetable.Node) bool { return n.Is("handshake") })
-	own := slices.IndexFunc(lines, func(n nodetable.Node) bool { return n.Is("myself") })
-	if err != nil || own < 0 {
+	own := lines.Myself()
+	if err != nil || own == nil {
 		return nodes{}, errors.New("the reply to CLUSTER NODES cannot be read")
 	}
-	answer := nodes{lines: lines, myself: &lines[own]}
+	answer := nodes{lines: lines, myself: own}
 	if !slices.ContainsFunc(lines, func(n nodetable.Node) bool { return n.Hostname != "" }) {
 		return answer, nil
 	}

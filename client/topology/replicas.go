@@ -245,11 +245,7 @@ func askState(c *client.Conn) (state, error) {
 		if _, err := strconv.Atoi(number); err != nil {
 			continue
 		}
-		fields := map[string]string{} // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
-		for field := range strings.SplitSeq(line, ",") {
-			key, value, _ := strings.Cut(field, "=")
-			fields[key] = value
-		}
+		fields := client.Pairs(line) // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
 		if fields["state"] == "online" && fields["port"] != "0" {
 			s.listed = append(s.listed, net.JoinHostPort(fields["ip"], fields["port"]))
 		}

@@ -145,7 +145,7 @@ func (r *report) read(name string, master, address resp.Value) error {
 			return err
 		}
 	}
-	epoch, err := strconv.ParseInt(fields(master)["config-epoch"], 10, 64)
+	epoch, err := strconv.ParseInt(client.Fields(master)["config-epoch"], 10, 64)
 	if err != nil || epoch < 0 || len(address.Elems) != 2 {
 		return errors.New("the replies are not those of a Sentinel")
 	}
@@ -157,7 +157,7 @@ func (r *report) read(name string, master, address resp.Value) error {
 func (r *report) readOthers(master, sentinels resp.Value, replicas []resp.Value) (peers []peer) {
 	heard := int64(1)
 	for _, v := range sentinels.Elems {
-		f := fields(v)
+		f := client.Fields(v)
 		if f.Number("last-hello-message") < heardWithinMs {
 			heard++
 		}
@@ -165,11 +165,11 @@ func (r *report) readOthers(master, sentinels resp.Value, replicas []resp.Value)
 			peers = append(peers, peer{addressOf(f), f["runid"]})
 		}
 	}
-	state := fields(master)
+	state := client.Fields(master)
 	r.backed = heard >= state.Number("quorum") && 2*heard > 1+state.Number("num-other-sentinels")
 	for _, list := range replicas {
 		for _, v := range list.Elems {
-			if f := fields(v); !strings.Contains(f["flags"], "s_down") && addressOf(f) != r.master {
+			if f := client.Fields(v); !strings.Contains(f["flags"], "s_down") && addressOf(f) != r.master {
 				r.replicas = append(r.replicas, addressOf(f))
 			}
 		}
@@ -186,7 +186,7 @@ func askMembers(c *client.Conn) (map[string][]string, error) {
 	}
 	var commands [][]string
 	for _, v := range masters.Elems {
-		commands = append(commands, []string{"SENTINEL", "REPLICAS", fields(v)["name"]})
+		commands = append(commands, []string{"SENTINEL", "REPLICAS", client.Fields(v)["name"]})
 	}
 	replies, err := exchange(c, commands...)
 	if err != nil {
@@ -194,9 +194,9 @@ func askMembers(c *client.Conn) (map[string][]string, error) {
 	}
 	members := map[string][]string{}
 	for i, master := range masters.Elems {
-		name := fields(master)["name"]
+		name := client.Fields(master)["name"]
 		for _, v := range append(replies[i].Elems, master) {
-			members[name] = append(members[name], addressOf(fields(v)))
+			members[name] = append(members[name], addressOf(client.Fields(v)))
 		}
 	}
 	return members, nil
@@ -253,15 +253,6 @@ func listen(ctx context.Context, s *source, announced func()) (refused error) {
 		announced()
 	}
 	return client.ErrorOf(v)
-}
-
-// fields returns a reply that has names and values in turn.
-func fields(v resp.Value) client.Info {
-	f := client.Info{}
-	for e := v.Elems; len(e) > 1; e = e[2:] {
-		f[string(e[0].Str)] = string(e[1].Str)
-	}
-	return f
 }
 
 func addressOf(f client.Info) string { return net.JoinHostPort(f["ip"], f["port"]) }

@@ -183,14 +183,14 @@ func (p Process) monitored(name string) ([]client.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := []client.Info{fields(master)}
+	known := []client.Info{client.Fields(master)}
 	for _, what := range []string{"REPLICAS", "SENTINELS"} {
 		list, err := p.call("SENTINEL", what, name)
 		if err != nil {
 			return nil, err
 		}
 		for _, v := range list.Elems {
-			known = append(known, fields(v))
+			known = append(known, client.Fields(v))
 		}
 	}
 	return known, nil

@@ -22,12 +22,12 @@ func refuseForeignSlots(server Server, dir, path string, slots *slot.Set) error 
 	}
 	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.Contains(line, "connected") })
 	nodes, err := nodetable.Parse(strings.Join(lines, "\n"))
-	own := slices.IndexFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") })
-	if err != nil || own < 0 {
+	own := nodes.Myself()
+	if err != nil || own == nil {
 		return nil // the server judges a damaged file at its start, and the restore is rolled back
 	}
 	for _, n := range nodes {
-		if n.ID == nodes[own].ID || n.ID == nodes[own].MasterID {
+		if n.ID == own.ID || n.ID == own.MasterID {
 			continue
 		}
 		for number := slots.Next(0); number < slot.Count; number = slots.Next(number + 1) {

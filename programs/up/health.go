@@ -88,8 +88,8 @@ type state struct {
 	loading bool   // the node loads its data
 	master  int    // port of the master that a replica follows, 0 for a master
 	keys    int64
-	memory  string           // used memory, for people
-	cluster []nodetable.Node // CLUSTER NODES
+	memory  string          // used memory, for people
+	cluster nodetable.Table // CLUSTER NODES
 
 	warning  string // what the user should know about a master, although waiting may not change it
 	readOnly bool   // min-replicas-to-write wants more replicas than the deployment has; warning says so
@@ -198,11 +198,7 @@ func (n *node) lookAtSentinel(d *deployment) state {
 		return unanswered(err)
 	}
 	// master0:name=mymaster,status=ok,address=127.0.0.1:6379,slaves=2,sentinels=3
-	f := map[string]string{}
-	for _, pair := range strings.Split(client.ParseInfo(text)["master0"], ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		f[name] = value
-	}
+	f := client.Pairs(client.ParseInfo(text)["master0"])
 	s := state{}
 	_, port, _ := strings.Cut(f["address"], ":")
 	s.master, _ = strconv.Atoi(port) // 0 if the Sentinel has no master

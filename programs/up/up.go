@@ -312,10 +312,8 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 		case seen.master != 0:
 			what = fmt.Sprintf("replica of %d", seen.master)
 		}
-		for i := range seen.cluster {
-			if c := &seen.cluster[i]; c.Is("myself") && seen.master == 0 {
-				what += fmt.Sprintf(", %d slots", c.Slots.Len())
-			}
+		if own := seen.cluster.Myself(); own != nil && seen.master == 0 {
+			what += fmt.Sprintf(", %d slots", own.Slots.Len())
 		}
 		line := fmt.Sprintf("  %-6d %-32s", s.port, what)
 		if seen.refused {

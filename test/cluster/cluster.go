@@ -217,11 +217,11 @@ func (c *Cluster) Until(what string, ok func() bool) {
 // busPort returns the port on which the node talks to others.
 func (n *Node) busPort() string {
 	nodes, err := nodetable.Parse(n.Ask("CLUSTER", "NODES"))
-	own := slices.IndexFunc(nodes, func(one nodetable.Node) bool { return one.Is("myself") })
-	if own < 0 {
+	own := nodes.Myself()
+	if own == nil {
 		n.t.Fatalf("%s does not name itself in CLUSTER NODES: %v", n.Server, err)
 	}
-	return strconv.Itoa(nodes[own].BusPort)
+	return strconv.Itoa(own.BusPort)
 }
 
 // Do sends a command on a new connection.

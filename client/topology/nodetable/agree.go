@@ -14,6 +14,11 @@ func (t Table) Myself() *Node {
 	return t.find(func(n *Node) bool { return n.Is("myself") })
 }
 
+// Others returns the lines of all nodes but the one that was asked.
+func (t Table) Others() Table {
+	return slices.DeleteFunc(slices.Clone(t), func(n Node) bool { return n.Is("myself") })
+}
+
 // ByID returns the line of a node, or nil. A node whose handshake has not ended does not count.
 func (t Table) ByID(id string) *Node {
 	return t.find(func(n *Node) bool { return n.ID == id && !n.Is("handshake") })

@@ -53,8 +53,8 @@ func (n *Node) Address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 const nodeFields = 8
 
 // Parse reads the reply of CLUSTER NODES of any version since Redis 4.0.
-func Parse(text string) ([]Node, error) {
-	var nodes []Node
+func Parse(text string) (Table, error) {
+	var nodes Table
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 {

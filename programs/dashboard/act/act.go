@@ -317,7 +317,7 @@ func (p *planner) settings(address string, names ...string) client.Info {
 	defer c.Close()
 	for _, name := range names { // Redis 6 takes only one
 		v, _ := c.Do("CONFIG", "GET", name)
-		values[name] = reach.Fields(v)[name]
+		values[name] = client.Fields(v)[name]
 	}
 	return values
 }

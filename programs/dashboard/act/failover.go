@@ -218,7 +218,7 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 // master's password need not be its requirepass.
 func (p *planner) lockedOut(replica, master string) bool {
 	v, err := reach.Once(p.ctx, replica, p.Login, "CONFIG", "GET", "master*")
-	own := reach.Fields(v)
+	own := client.Fields(v)
 	password, readable := own["masterauth"]
 	if err != nil || !readable {
 		return false
@@ -299,7 +299,7 @@ func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.No
 	for _, sentinel := range p.answering(g.Sentinels) {
 		// The epoch is read first, so the address is at least as new.
 		v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "MASTER", watchedName(g))
-		epoch := client.Info(reach.Fields(v)).Number("config-epoch")
+		epoch := client.Fields(v).Number("config-epoch")
 		if err != nil || epoch <= highest {
 			continue
 		}

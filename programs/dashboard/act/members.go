@@ -162,7 +162,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 			return err
 		}
 		for _, setting := range []string{"down-after-milliseconds", "failover-timeout", "parallel-syncs"} {
-			commands = append(commands, []string{"SENTINEL", "SET", name, setting, reach.Fields(v)[setting]})
+			commands = append(commands, []string{"SENTINEL", "SET", name, setting, client.Fields(v)[setting]})
 		}
 	}
 	if p.Login.Authenticates() { // the person's own password is not handed on
@@ -278,7 +278,7 @@ func (p *planner) forgetMember(gone *survey.Node) {
 	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
 		info, _ := p.info(p.ctx, master.Address) // the master removes a member that stays away by itself, too
 		for name, value := range info {
-			if pairs := reach.Pairs(value); strings.HasPrefix(name, "sync_member") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
+			if pairs := client.Pairs(value); strings.HasPrefix(name, "sync_member") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
 				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", pairs["id"]})
 			}
 		}
@@ -346,7 +346,7 @@ func (p *planner) maybeAwaitUnlisted(gone *survey.Node) {
 // replicasIn returns the addresses of the replicas that INFO lists, sorted.
 func replicasIn(info client.Info) (addresses []string) {
 	for name, value := range info {
-		if pairs := reach.Pairs(value); strings.TrimRight(name, "0123456789") == "slave" {
+		if pairs := client.Pairs(value); strings.TrimRight(name, "0123456789") == "slave" {
 			addresses = append(addresses, net.JoinHostPort(pairs["ip"], pairs["port"]))
 		}
 	}

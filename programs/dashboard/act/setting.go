@@ -91,16 +91,16 @@ func (p *planner) examine(t *target, name string) error {
 	if err != nil {
 		return err
 	}
-	old, known := reach.Fields(v)[name]
+	old, known := client.Fields(v)[name]
 	if !known {
 		return text.Say("error.setting", t.Address, name)
 	}
 	t.old = old
 	if name == "requirepass" {
 		v, _ := c.Do("CONFIG", "GET", "masteruser") // a server without the setting authenticates as the default user
-		t.masterUser = reach.Fields(v)["masteruser"]
+		t.masterUser = client.Fields(v)["masteruser"]
 		v, _ = c.Do("CONFIG", "GET", "aclfile")
-		t.hasACLFile = reach.Fields(v)["aclfile"] != ""
+		t.hasACLFile = client.Fields(v)["aclfile"] != ""
 	}
 	if name == "dir" { // parsing a new value would change the working directory for a moment
 		return validate(c, name, old)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 )
@@ -69,7 +70,7 @@ func (p *planner) risksOfUsers(source *survey.Node, targets []*survey.Node, cach
 func (p *planner) librariesOf(n *survey.Node) (names []string) {
 	v, _ := reach.Once(p.ctx, n.Address, p.Login, "FUNCTION", "LIST") // Redis 6 has no functions
 	for _, library := range v.Elems {
-		names = append(names, reach.Fields(library)["library_name"])
+		names = append(names, client.Fields(library)["library_name"])
 	}
 	slices.Sort(names)
 	return names

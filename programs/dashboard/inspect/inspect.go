@@ -96,11 +96,11 @@ func commands(c *reach.Conn) ([]*Table, error) {
 		return nil, err
 	}
 	stats, latencies := client.ParseInfo(string(replies[0].Str)), client.ParseInfo(string(replies[1].Str))
-	usec := func(field string) int64 { return client.Info(reach.Pairs(stats[field])).Number("usec") }
+	usec := func(field string) int64 { return client.Info(client.Pairs(stats[field])).Number("usec") }
 	t := &Table{Columns: []string{"column.command", "column.calls", "column.total", "column.mean", "column.p50", "column.p99", "column.p999", "column.failed"}}
 	for _, field := range slices.SortedFunc(maps.Keys(stats), func(a, b string) int { return cmp.Or(cmp.Compare(usec(b), usec(a)), cmp.Compare(a, b)) }) {
 		name := strings.TrimPrefix(field, "cmdstat_")
-		s, l := client.Info(reach.Pairs(stats[field])), reach.Pairs(latencies["latency_percentiles_usec_"+name])
+		s, l := client.Info(client.Pairs(stats[field])), client.Pairs(latencies["latency_percentiles_usec_"+name])
 		t.add(name, s["calls"], s["usec"], s["usec_per_call"], l["p50"], l["p99"], l["p99.9"], strconv.FormatInt(s.Number("failed_calls")+s.Number("rejected_calls"), 10))
 	}
 	return []*Table{t}, nil
@@ -181,12 +181,12 @@ func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login client.
 	if err != nil {
 		return nil, err
 	}
-	own := reach.Fields(v)
+	own := client.Fields(v)
 	others := p.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers && n.Address != c.Address })
 	theirs := make([]map[string]string, len(others))
 	reach.Each(len(others), func(i int) {
 		v, _ := reach.Once(ctx, others[i].Address, login, "CONFIG", "GET", "*") // a server that does not tell has nothing that differs
-		theirs[i] = reach.Fields(v)
+		theirs[i] = client.Fields(v)
 	})
 	differing := &Table{Columns: []string{"column.setting", "column.value", "column.others"}}
 	same := &Table{Columns: []string{"column.setting", "column.value"}}

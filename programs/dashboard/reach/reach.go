@@ -215,25 +215,6 @@ func (c *Conn) read() (resp.Value, error) {
 	return v, nil
 }
 
-// Fields returns a reply that has names and values in turn.
-func Fields(v resp.Value) map[string]string {
-	fields := map[string]string{}
-	for rest := v.Elems; len(rest) >= 2; rest = rest[2:] {
-		fields[string(rest[0].Str)] = string(rest[1].Str)
-	}
-	return fields
-}
-
-// Pairs returns the parts of a value of INFO such as ip=10.0.0.1,port=6379.
-func Pairs(value string) map[string]string {
-	pairs := map[string]string{}
-	for pair := range strings.SplitSeq(value, ",") {
-		name, v, _ := strings.Cut(pair, "=")
-		pairs[name] = v
-	}
-	return pairs
-}
-
 // ClientFields returns the fields of a line of CLIENT LIST.
 func ClientFields(line string) client.Info {
 	fields := client.Info{}

@@ -88,7 +88,7 @@ func (p *probe) askMoves(own *ownView) error {
 		return nil // if the account may not ask, moves are seen when they have ended
 	}
 	for _, e := range v.Elems {
-		if job := reach.Fields(e); job["operation"] == "EXPORT" && !slices.Contains([]string{"success", "failed", "cancelled"}, job["state"]) {
+		if job := client.Fields(e); job["operation"] == "EXPORT" && !slices.Contains([]string{"success", "failed", "cancelled"}, job["state"]) {
 			own.moves = append(own.moves, move{job["target_node"], job["slot_ranges"]})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -91,7 +92,7 @@ func (m *member) node() *Node {
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
 	n.Promises, n.syncID = info["sync_promise"] != "", info["sync_id"]
 	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
-		n.syncMembers = append(n.syncMembers, reach.Pairs(info["sync_member"+strconv.Itoa(i)])["id"])
+		n.syncMembers = append(n.syncMembers, client.Pairs(info["sync_member"+strconv.Itoa(i)])["id"])
 	}
 	if !isProxy(info) {
 		n.RunID, n.LastKeys = info["run_id"], info.Keys()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
 )
 
 // Servers report counters. A member keeps them from each answer as a mark, and rates are the differences between marks.
@@ -38,7 +37,7 @@ type load struct {
 }
 
 func markOf(r *report) mark {
-	errorCount := func(code string) int64 { return client.Info(reach.Pairs(r.info["errorstat_"+code])).Number("count") }
+	errorCount := func(code string) int64 { return client.Info(client.Pairs(r.info["errorstat_"+code])).Number("count") }
 	if isProxy(r.info) {
 		return mark{at: r.at}
 	}
@@ -76,7 +75,7 @@ func loadOf(r *report) load {
 	for field, value := range r.commands {
 		name, _, _ := strings.Cut(strings.TrimPrefix(field, "cmdstat_"), "|")
 		if !slices.Contains(housekeeping, name) {
-			stats := client.Info(reach.Pairs(value))
+			stats := client.Pairs(value)
 			l.calls += stats.Number("calls")
 			l.usec += stats.Number("usec")
 		}
@@ -89,7 +88,7 @@ func Backends(info client.Info) map[string]client.Info {
 	backends := map[string]client.Info{}
 	for name, value := range info {
 		if strings.TrimRight(name, "0123456789") == "server" {
-			fields := reach.Pairs(value)
+			fields := client.Pairs(value)
 			backends[fields["address"]] = fields
 		}
 	}

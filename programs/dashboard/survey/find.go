@@ -128,10 +128,10 @@ func neighbours(info client.Info) (addresses []string) {
 	for name, value := range info {
 		switch strings.TrimRight(name, "0123456789") {
 		case "slave":
-			pairs := reach.Pairs(value)
+			pairs := client.Pairs(value)
 			addresses = append(addresses, reach.Join(pairs["ip"], pairs["port"]))
 		case "server":
-			addresses = append(addresses, reach.Join(reach.Split(reach.Pairs(value)["address"])))
+			addresses = append(addresses, reach.Join(reach.Split(client.Pairs(value)["address"])))
 		}
 	}
 	return addresses

@@ -36,7 +36,7 @@ func instanceOf(fields map[string]string) instance {
 
 func instancesOf(v resp.Value) (list []instance) {
 	for _, e := range v.Elems {
-		if i := instanceOf(reach.Fields(e)); i.address != "" {
+		if i := instanceOf(client.Fields(e)); i.address != "" {
 			list = append(list, i)
 		}
 	}
@@ -53,7 +53,7 @@ func (p *probe) askSentinel(r *report) error {
 	var questions [][]string
 	var summary strings.Builder
 	for _, e := range v.Elems {
-		fields := reach.Fields(e)
+		fields := client.Fields(e)
 		w := watch{name: fields["name"], master: instanceOf(fields), failingOver: strings.Contains(fields["flags"], "failover_in_progress")}
 		w.epoch, _ = strconv.ParseInt(fields["config-epoch"], 10, 64) // always a number
 		w.quorum, _ = strconv.Atoi(fields["quorum"])                  // always a number

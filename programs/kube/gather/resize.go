@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"kvorum/admin"
@@ -68,9 +67,8 @@ func (r *resizing) recall(s *survey) error {
 		return nil
 	}
 	found, err := askForUnevenKey(s, "EXISTS", unevenKey)
-	var refusal *client.ReplyError
 	switch {
-	case errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, "ASK "): // the slot of the key is still moving
+	case client.IsReply(err, "ASK "): // the slot of the key is still moving
 		r.uneven = true
 	case err != nil && (r.divided || !equalParts(s.members[0])):
 		return err

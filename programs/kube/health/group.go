@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/admin/wire"
@@ -99,7 +98,7 @@ func nodeServes(c *wire.Conn) bool {
 	if err != nil {
 		return false
 	}
-	if slices.ContainsFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") && n.Slots.Len() == 0 }) {
+	if own := nodes.Myself(); own != nil && own.Slots.Len() == 0 {
 		return true
 	}
 	_, err = c.Do("DBSIZE") // a master that commits nothing refuses all commands with data
@@ -118,11 +117,7 @@ func (p peer) address() string { return client.Address(p.host, p.port) }
 // otherMembers returns the members that INFO lists but for the one with an ID, and whether that one is listed.
 func otherMembers(info client.Info, id string) (others []peer, isMember bool) {
 	for i := range int(info.Number("sync_members")) {
-		fields := client.Info{} // sync_member0:id=ID,ip=HOST,port=PORT,...
-		for pair := range strings.SplitSeq(info["sync_member"+strconv.Itoa(i)], ",") {
-			name, value, _ := strings.Cut(pair, "=")
-			fields[name] = value
-		}
+		fields := client.Pairs(info["sync_member"+strconv.Itoa(i)]) // sync_member0:id=ID,ip=HOST,port=PORT,...
 		if fields["id"] == id {
 			isMember = true
 		} else {

@@ -11,6 +11,7 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -164,8 +165,7 @@ func (n Note) ready() (remark string, err error) {
 	defer c.Close()
 	text, err := c.Text("INFO", "default")
 	var reply *client.ReplyError
-	if errors.As(err, &reply) && (strings.HasPrefix(reply.Text, "NOAUTH") || strings.HasPrefix(reply.Text, "NOPERM") ||
-		strings.HasPrefix(reply.Text, "ERR unknown command")) {
+	if errors.As(err, &reply) && client.IsReply(err, "NOAUTH", "NOPERM", "ERR unknown command") {
 		return "the server answers, and tells no more: " + reply.Text, nil
 	}
 	if err != nil {
@@ -204,9 +204,8 @@ func (n Note) ready() (remark string, err error) {
 // readyWithoutLink judges a replica that is not in step with its master. While the master is away the replica is ready: its
 // data are the best that there are, and Kubernetes may start the master's pod only when the replica's pod is ready.
 func (n Note) readyWithoutLink(info client.Info) (remark string, err error) {
-	master := link.Target{Host: info["master_host"], Port: int(info.Number("master_port")), Timeout: answerMax / 3}
-	address := client.Address(master.Host, master.Port)
-	conn, err := master.Connect()
+	address := client.Address(info["master_host"], int(info.Number("master_port")))
+	conn, err := client.Dialer{Timeout: answerMax / 3}.Connect(context.Background(), address)
 	if err != nil {
 		return "the replica serves what it has while its master " + address + " is unreachable", nil
 	}

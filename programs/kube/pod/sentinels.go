@@ -54,26 +54,17 @@ func askSentinel(a health.Access, host, name string) (o opinion) {
 	if len(replies[1].Elems) != 2 {
 		return o
 	}
-	state := fields(replies[0])
+	state := client.Fields(replies[0])
 	o = opinion{
 		host: host, master: string(replies[1].Elems[0].Str), port: string(replies[1].Elems[1].Str),
 		epoch: state.Number("config-epoch"), failingOver: strings.Contains(state["flags"], "failover_in_progress"),
 	}
 	for _, v := range replies[2].Elems {
-		if f := fields(v); f["flags"] == "slave" && f["runid"] != "" {
+		if f := client.Fields(v); f["flags"] == "slave" && f["runid"] != "" {
 			o.working = append(o.working, f["ip"])
 		}
 	}
 	return o
-}
-
-// fields returns a reply that has names and values in turn.
-func fields(v resp.Value) client.Info {
-	f := client.Info{}
-	for e := v.Elems; len(e) > 1; e = e[2:] {
-		f[string(e[0].Str)] = string(e[1].Str)
-	}
-	return f
 }
 
 // sentinel is the role "sentinel". A Sentinel without a state file begins with what the other Sentinels know, else with the
