@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"kvorum/client"
 	"kvorum/netloop"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
@@ -86,7 +87,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 			err = lp.Net.AdoptTLS(conn, k, config, limit)
 		}
 		if err != nil {
-			lp.Net.Post(func() { k.unreachable(reasonOf(err)) })
+			lp.Net.Post(func() { k.unreachable(client.Reason(err)) })
 		}
 	}()
 	return k

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"kvorum/acl"
+	"kvorum/client"
 	"kvorum/proxy/wire"
 )
 
@@ -36,6 +37,6 @@ func rejectsCredentials(reply []byte) bool {
 
 // needsNoPassword reports whether a reply to AUTH says that the user default has no password any more: the connection works without one.
 func needsNoPassword(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-ERR AUTH <password> called without any password")) ||
-		bytes.HasPrefix(reply, []byte("-ERR Client sent AUTH, but no password is set"))
+	text, isError := bytes.CutPrefix(reply, []byte("-"))
+	return isError && client.NeedsNoPassword(string(text))
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/client"
 	"kvorum/proxy/trunk"
 )
 
@@ -92,7 +93,7 @@ func (m *membership) Ended(err error) {
 	m.post(func() {
 		k := m.conn
 		if m.closing = true; err != nil && k.problem == "" {
-			k.problem = reasonOf(err)
+			k.problem = client.Reason(err)
 		}
 		if k.state == connecting {
 			k.unreachable(k.problem)

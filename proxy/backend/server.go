@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kvorum/base/logx"
 	"kvorum/client"
 )
 
@@ -41,8 +40,7 @@ func IsSocket(address string) bool { return strings.HasPrefix(address, "/") }
 // dial makes a connection that is not encrypted. source is its local address, if that can be used; "" for any.
 func dial(ctx context.Context, source, address string) (net.Conn, error) {
 	if IsSocket(address) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", address)
+		return client.Dialer{}.Connect(ctx, address)
 	}
 	return client.Dial(ctx, net.Dialer{}, source, address, func(error) {})
 }
@@ -53,45 +51,27 @@ func hostOf(address string) string {
 	return host
 }
 
+// dialer returns the settings for a server. Connections to Unix sockets are never encrypted.
+func (a *Access) dialer(address string, timeout time.Duration) client.Dialer {
+	d := client.Dialer{User: a.User, Password: a.Password, Timeout: timeout}
+	if !IsSocket(address) {
+		d.TLS = a.TLS
+	}
+	return d
+}
+
 // Dial makes a connection for a goroutine, and encrypts it if the server wants that.
 func (a *Access) Dial(ctx context.Context, address string) (net.Conn, error) {
-	raw, err := dial(ctx, "", address)
-	if err == nil && a.TLS != nil && !IsSocket(address) {
-		return client.Encrypt(ctx, raw, a.TLS, hostOf(address))
-	}
-	return raw, err
+	return a.dialer(address, 0).Connect(ctx, address)
 }
 
 // Connect returns a connection for a goroutine, authenticated. patience limits connecting and each exchange.
 func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	raw, err := a.Dial(ctx, address)
-	if err != nil {
-		return nil, err
+	conn, err := a.dialer(address, patience).Dial(ctx, address)
+	if client.IsReply(err) {
+		return nil, errors.New("it refuses the proxy: " + err.Error()) // not wrapped: client.Reason would drop the beginning
 	}
-	conn := client.New(raw, patience)
-	if a.Password == "" {
-		return conn, nil
-	}
-	reply, err := conn.Do(client.Login(a.User, a.Password)...)
-	if err == nil && reply.IsError() {
-		err = errors.New("it refuses the proxy: " + string(reply.Str))
-	}
-	if err != nil {
-		_ = conn.Close() // err says what is wrong
-		return nil, err
-	}
-	return conn, nil
-}
-
-// reasonOf returns why a connection to a server failed, in a few words.
-func reasonOf(err error) string {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
-		return "Connection timed out"
-	}
-	return logx.Reason(err)
+	return conn, err
 }
 
 // Access is what a connection to a server or a Sentinel needs.
