@@ -366,7 +366,8 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	case e.Step == move.Final:
 		return fmt.Errorf("[ERR] The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
 	case len(s.lost) > 0:
-		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster.", s.lost[0].address())
+		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster. "+
+			"If a master is gone with its keys, a rollback deletes their only copy, on the old servers. %s", s.lost[0].address(), p.Store.LossAdvice())
 	}
 	if err := p.findServers(s.DryRun); err != nil {
 		return err
@@ -381,8 +382,13 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 		s.wouldDo("%d old servers would be emptied and get all keys of the cluster", len(p.Servers))
 		return nil
 	}
-	if !s.Yes && !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
-		return errors.New("*** Nothing was changed.")
+	if !s.Yes {
+		if !s.confirm(fmt.Sprintf("Empty the %d old servers and give them all keys of the cluster?", len(p.Servers))) {
+			return errors.New("*** Nothing was changed.")
+		}
+		if err := s.refuseEmptied(job, p); err != nil { // a master may have restarted during the prompt
+			return err
+		}
 	}
 	s.step(">>> Moving the keys of the pool %s back\n", p.Name)
 	return p.MoveBack(job)

@@ -64,6 +64,7 @@ func (pool *Pool) watchMove() {
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
 		Followed:  pool.entry,
+		Previous:  pool.watcher.Load(),
 		Store:     move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
 		Changed:   func(e move.Entry) { pool.followEntry(ctx, e) },
 		Reopened:  pool.release,

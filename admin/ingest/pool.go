@@ -250,6 +250,9 @@ func (p *Pool) sources() (all []*Server) {
 // Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
 // Inspect must have found no objection.
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
+	if err := trySnapshots(j.Masters); err != nil {
+		return err
+	}
 	j.inPool, j.Move, j.Sources = true, false, p.sources()
 	j.retry = p.past.attempted && !p.Origin.Shared
 	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings, Origin: p.Origin}, func(m *mover) []func() error {

@@ -54,7 +54,24 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 	}
 	if err != nil {
 		return fmt.Errorf("[ERR] The migration record says %s, but the keys are not saved:\n%w\n"+
-			"Keep the servers of both sides. Remove the cause, and run the same command again.", p.entry, err)
+			"Keep the servers of both sides. %s", p.entry, err, saveAdvice)
+	}
+	return nil
+}
+
+// saveAdvice is the next step after a snapshot has failed.
+const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (MISCONF). Remove the cause, run BGSAVE there, and run the same command again."
+
+// trySnapshots returns an error if a master cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
+func trySnapshots(masters []*Server) error {
+	err := eachOf(masters, func(s *Server) error {
+		if err := s.save("", func() {}); !errors.Is(err, errVolatile) && !refused(err) {
+			return listed(client.Address(strings.Trim(s.Host, "[]"), s.Port), err)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("[ERR] These masters cannot save a snapshot, so no key was copied:\n%w\n%s", err, saveAdvice)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ const LossManual = `"If the cluster loses the record" in docs/ops/proxy.md`
 // LossAdvice tells an operator how to go on after the loss of a record or of keys.
 func (s *Store) LossAdvice() string {
 	return "To keep the cluster as it is, give each proxy a pool with cluster: true. To return to the keys that the old servers have, " +
-		"stop all proxies, run DEL " + s.key + " in the cluster, run SLAVEOF NO ONE on each old server and restore its " +
+		"stop all proxies, run DEL " + s.key + " in the cluster and then SAVE on each node, run SLAVEOF NO ONE on each old server and restore its " +
 		minReplicas + " and " + serveStale + ", and start the proxies. See " + LossManual + "."
 }
 
@@ -65,7 +65,7 @@ func (s *Store) noteLost(e Entry) error {
 // wasFlushed reports whether the entry has just been deleted at a node that has kept running, so that the proxy may write it anew.
 func (w *Watcher) wasFlushed(found Entry) bool {
 	return found.Step == "" && found.Lost == nil && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) &&
-		time.Since(w.lookedAt) < restoreWithin && w.dials == w.Store.dials
+		time.Since(w.lookedAt) < restoreWithin && w.process == w.Store.process
 }
 
 // contradictsServers reports whether an old server has been through a cutover that an entry does not know.
@@ -80,7 +80,7 @@ func (w *Watcher) contradictsServers(found Entry) bool {
 // refuse holds the requests because the entry that the cluster has is not the latest one, and returns the reason.
 func (w *Watcher) refuse(found Entry) error {
 	w.Hold()
-	if found.Lost == nil && w.lookedAt.IsZero() { // nothing shows that this cluster is the one of the migration
+	if found.Lost == nil && !w.looked.Load() { // nothing shows that this cluster is the one of the migration
 		return loss("this pool has been migrated, but the cluster of moves_to does not have its latest migration record, so requests are refused. " +
 			"If moves_to was changed, change it back. " + w.Store.LossAdvice())
 	}

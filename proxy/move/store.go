@@ -1,6 +1,8 @@
 package move
 
 import (
+	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,7 +58,9 @@ type Store struct {
 	conn  *client.Conn // connection to the node that has answered last; nil after an error
 	at    string       // address of the node behind conn
 	safe  string       // the newest entry that the replicas are known to have
-	dials int          // connections so far; while the number stays, the same process answers
+
+	// process names the node behind conn: by its run_id, or by a random text for each connection if it does not tell.
+	process string
 }
 
 // NewStore returns the store of a pool in the cluster of some nodes. dial returns a connection that is logged in and has a time limit.
@@ -315,10 +319,14 @@ func (s *Store) redirected(to string) string {
 
 // connect connects to the node s.at and learns the other nodes from it.
 func (s *Store) connect() (err error) {
-	s.dials++
 	if s.conn, err = s.dial(s.at); err != nil {
 		return err
 	}
+	v, err := s.conn.Do("INFO", "server") // a refusal has no run_id
+	if err != nil {
+		return err
+	}
+	s.process = cmp.Or(client.ParseInfo(string(v.Str))["run_id"], rand.Text())
 	nodes, err := nodesOf(s.conn.Do)
 	if err != nil {
 		return err

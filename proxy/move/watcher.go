@@ -36,6 +36,8 @@ type Proxy struct {
 	Title string // prefix of each line of the log
 	// Followed is the entry that the pool has followed before a reload.
 	Followed Entry
+	// Previous is the Watcher from before a reload, or nil.
+	Previous *Watcher
 
 	// Changed gets the first entry and each different one. At the step Closing it returns when the requests under way have their
 	// replies, or have had enough time.
@@ -59,6 +61,7 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
+	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
 
@@ -69,7 +72,7 @@ type Watcher struct {
 	// Only the goroutine of run uses these fields.
 	entry    Entry
 	latest   Entry     // the latest decision that the proxy has followed
-	dials    int       // Store.dials at the newest look that has succeeded
+	process  string    // Store.process at the newest look that has succeeded
 	known    bool      // Changed has got entry, and Hold has not been called since
 	seenAt   time.Time // when entry was seen first
 	lookedAt time.Time // start of the newest look that has succeeded
@@ -85,6 +88,8 @@ type Watcher struct {
 func Watch(ctx context.Context, p Proxy) *Watcher {
 	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
 	p.Store.safe = p.Followed.text // so a replica that lags or is down at a reload delays no connection
+	w.looked.Store(p.Previous != nil && p.Previous.looked.Load() && slices.Equal(p.Previous.Store.seeds, p.Store.seeds))
+	w.Previous = nil // or all earlier ones would stay in memory
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
 	go func() {
@@ -232,7 +237,8 @@ func (w *Watcher) look() error {
 	if err != nil || w.ctx.Err() != nil {
 		return err
 	}
-	w.lookedAt, w.dials = began, w.Store.dials
+	w.lookedAt, w.process = began, w.Store.process
+	w.looked.Store(true)
 	if e.Step != "" && (e.InCluster != w.latest.InCluster || e.DecidedMs == 0 || e.DecidedMs >= w.latest.DecidedMs) {
 		w.latest = e
 	}

@@ -58,6 +58,7 @@ func (w *world) returnToOldServers() client {
 	}
 	for _, n := range w.cluster.Masters {
 		n.Ask("DEL", record) // all but one redirect
+		n.Must("SAVE")
 	}
 	for _, s := range w.old {
 		c := w.connect(s.Sock())
@@ -103,12 +104,40 @@ func TestFailedSnapshotIsNoSuccess(t *testing.T) {
 	c.Want("SET key moved", "OK")
 	obstacle := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
 	w.must(os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
-	node.Must("CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
-	w.imports("", 1, "the keys are not saved")
+	w.imports("", 1, "no key was copied", "run BGSAVE there")
+	c.Want("SET other 1", "OK")
 	w.must(os.RemoveAll(obstacle))
+	node.Must("SAVE")
+	w.imports("", 0, "The cluster has all keys")
+
+	w.must(os.Remove(obstacle))
+	w.must(os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
+	w.imports("", 1, "the keys are not saved", "run BGSAVE there")
+	w.must(os.RemoveAll(obstacle))
+	node.Must("SAVE")
 	w.imports("", 0, "moved to the cluster already")
 	w.crashNode()
 	w.restart(w.proxies[0]).Want("GET key", "moved")
+}
+
+func TestReturnToTheOldServersOutlastsACrash(t *testing.T) {
+	w, _, c := newSnapshotWorld(t)
+	c.Want("SET key before", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	w.returnToOldServers().Want("SET key after", "OK")
+	w.crashNode()
+	w.restart(w.proxies[0]).Want("GET key", "after")
+}
+
+// A proxy that is reloaded while the node is down still knows that this is the cluster of the migration.
+func TestReloadedProxyNotesTheLoss(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	w.imports("", 0, "The cluster has all keys")
+	c.Await("INFO proxy", "keys=cluster")
+	w.must(node.Kill())
+	w.reload(w.proxies[0], w.read(w.proxies[0].args[1]), "has been read again")
+	w.must(node.StartAgain())
+	w.awaitReport("shop", "lost-origin")
 }
 
 // The old server has restarted, too, so only the memory of the running proxy tells of the migration.
@@ -371,4 +400,20 @@ func TestDryRunOfARestoreNamesTheRecord(t *testing.T) {
 	if p.end(t) != 0 || !strings.Contains(p.text(), "has the migration record "+record) {
 		t.Fatal("the dry run does not warn")
 	}
+}
+
+// Redis does not keep the record through FLUSHALL. The proxy has lost its connection as well, as when the flush outlasts its time limit.
+func TestRecordIsRewrittenAfterAFlushOnAnotherConnection(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "r", "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	w.imports("", 0, "The cluster has all keys")
+	w.awaitLog(w.proxies[0], "keys=cluster,step=moved")
+	node := w.connect(w.cluster.Masters[0].Sock())
+	for _, request := range []string{"MULTI", "FLUSHALL", "CLIENT KILL TYPE normal", "EXEC"} {
+		node.Do(strings.Fields(request)...)
+	}
+	node.Await("HGET "+record+" entry", "moved")
 }
