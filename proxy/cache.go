@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"container/list"
 	"encoding/binary"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +12,6 @@ import (
 	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
-	"kvorum/resp"
 )
 
 // With PoolOptions.Cache each event loop keeps replies to reads of some keys, and answers equal requests by itself.
@@ -30,12 +29,6 @@ import (
 //  4. Neither CacheOptions.TTL nor the key's own TTL is over. Both count from before the request was sent.
 //  5. The client has the same database and protocol, and at the servers the same user, as the client that has asked.
 //  6. No earlier request of the client for this key is under way.
-
-// cachedCommands are the commands whose replies follow from the value of one key alone, and not from time or chance.
-const cachedCommands = `get mget getrange substr strlen getbit bitcount bitpos bitfield_ro exists type
-	hget hmget hgetall hkeys hvals hlen hexists hstrlen lindex llen lpos lrange scard sismember smismember smembers
-	zcard zcount zlexcount zmscore zscore zrank zrevrank zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore
-	geodist geohash geopos geosearch xlen xrange xrevrange`
 
 // replyCache is the cached replies of a pool on one event loop.
 type replyCache struct {
@@ -133,82 +126,6 @@ func (c *replyCache) init(b *branch) {
 	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
 }
 
-// useCache shows the cache a request that is admitted, which is loop.request and in[from:to].
-func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
-	c, args := &s.branch.replyCache, s.loop.request.Args
-	// WATCH and CLIENT TRACKING promise to tell of each change behind a read, so their reads must be the server's own.
-	cacheable := int(r.id) < len(c.cacheable) && c.cacheable[r.id] && (r.oneKey || len(args) == 2) && c.options.covers(args[1]) &&
-		s.watch == nil && s.cache == nil
-	if !cacheable {
-		if s.cacheClient != nil {
-			s.cacheClient.fromMaster = false
-		}
-		s.noteKeys(r, args)
-		return admitted
-	}
-	s.cacheState().fromMaster = true
-	word := c.versions.wordOf(args[1])
-	v := s.readCached(r, word, in, from, to)
-	switch v {
-	case admitted:
-		c.counts.Misses++
-		s.noteUnderWay(word, false)
-	case dealtWith:
-		s.last = r.id
-		s.noteRequest(r, args[1], to-from)
-	}
-	return v
-}
-
-// readCached does what useCache does for a request whose reply may be cached. word is that of the request's key.
-func (s *session) readCached(r *rule, word int32, in []byte, from, to int) verdict {
-	c, cc, now := &s.branch.replyCache, s.cacheClient, s.loop.now()
-	if cc.awaited != nil && cc.awaitedFor == s.requests {
-		return s.takeAwaited(now)
-	}
-	busy := len(cc.underWay) > 0 && s.isUnderWay(word)
-	version, quiet := c.versions.version(word)
-	if !quiet || s.isBlind() {
-		return admitted
-	}
-	id := c.idOf(s, r, s.loop.request.Args)
-	e := c.find(id, version, cc.notBefore, now)
-	switch {
-	case e == nil:
-		return s.fetch(&cachedReply{cache: c, id: string(id), version: version, askedAt: now}, r, word, in, from, to)
-	case now >= e.lease.until, e.link == nil && e.Reply == nil:
-		return admitted
-	case busy && !s.alone(): // the earlier request may get a newer value than the cache has
-		return deferred
-	case e.link != nil:
-		cc.awaited, cc.awaitedFor, e.waiters = e, s.requests, append(e.waiters, s)
-		return deferred
-	}
-	c.counts.Hits++
-	c.byUse.MoveToFront(e.place)
-	s.Answer(e.Reply)
-	return dealtWith
-}
-
-// takeAwaited serves a request that has waited for the reply to an equal one. The reply was valid when the request came, so a change
-// of the key since then does not matter.
-func (s *session) takeAwaited(now int64) verdict {
-	e := s.cacheClient.awaited
-	if e.link != nil {
-		return deferred
-	}
-	switch s.cacheClient.awaited = nil; {
-	case e.failure != nil:
-		s.Answer(e.failure)
-	case e.Reply != nil && now < e.until:
-		e.cache.counts.Coalesced++
-		s.Answer(e.Reply)
-	default:
-		return admitted
-	}
-	return dealtWith
-}
-
 // idOf returns all that the reply to a request depends on beside the data. The result is valid until the next call.
 func (c *replyCache) idOf(s *session, r *rule, args [][]byte) []byte {
 	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(s.kind.DB)<<32|uint64(r.id)<<8|uint64(s.kind.Proto))
@@ -239,43 +156,6 @@ func (c *replyCache) find(id []byte, version, notBefore uint64, now int64) *cach
 	}
 	c.drop(e)
 	return nil
-}
-
-// fetch sends a request to the master of its key, and lets a new entry of the cache have a copy of the reply.
-func (s *session) fetch(e *cachedReply, r *rule, word int32, in []byte, from, to int) verdict {
-	c, lp, args := e.cache, s.loop, s.loop.request.Args
-	place := s.layout.placeOf(args[1])
-	e.lease, e.SizeMax = c.leaseOf(s.branch.masterAt(place)), int(min(c.bytesMax/8, cachedSizeMax))
-	if e.lease == nil || e.askedAt >= e.lease.until || len(e.id) > e.SizeMax {
-		return admitted
-	}
-	k, again, _ := s.linkFor(r, place)
-	if k == nil {
-		return admitted
-	}
-	life := c.options.TTL
-	if s.kind.Login != nil { // servers do not tell when a user loses a right
-		life = min(life, checkedFor)
-	}
-	e.link, e.until, e.serial, e.Receiver, e.keyTTL.Asker = k, e.askedAt+int64(life), c.serial, e, e
-	c.serial++
-	c.counts.Misses++
-	c.replies[e.id], e.place = e, c.byUse.PushFront(e)
-	c.resize(e)
-	s.noteUnderWay(word, false)
-
-	request := order.Request{Bytes: in[from:to], Now: lp.net.Now, Command: r.id, Again: again}
-	if lp.request.Inline {
-		request.Bytes = resp.AppendCommand(nil, args...)
-	}
-	askTTL := resp.AppendCommand(nil, []byte("PTTL"), args[1]) // goes first: behind the read it could find the key gone
-	lp.flush(in)
-	k.Ask(&e.keyTTL, 1, len(askTTL), lp.net.Now)
-	k.Send(askTTL)
-	k.ExpectCopied(&s.Client, &request, &e.Copy)
-	k.Send(request.Bytes)
-	k.Count(2, len(askTTL)+len(request.Bytes))
-	return dealtWith
 }
 
 // Wake is called when PTTL has its reply. Copied follows, and reads the reply.
@@ -369,15 +249,24 @@ func (c *replyCache) addTo(f *CacheFigures) {
 	}
 }
 
-// addFields adds the figures to the proxy's section of INFO.
-func (f *CacheFigures) addFields(s *section) {
-	add := func(name string, n int64) { s.set("cache_"+name, strconv.FormatInt(n, 10)) }
-	add("hits", f.Hits)
-	add("coalesced", f.Coalesced)
-	add("misses", f.Misses)
-	add("invalidations", f.Invalidations)
-	add("evictions", f.Evictions)
-	add("replies", f.Replies)
-	add("bytes", f.Bytes)
-	add("masters_unheard", f.Unheard)
+// CacheOptions say which replies the proxy keeps.
+type CacheOptions struct {
+	Prefixes []string      // beginnings of the keys; "" stands for all keys
+	TTL      time.Duration // longest time for which a reply is kept
+	Bytes    int64         // memory for all event loops together
+}
+
+// covers reports whether replies for a key may be cached.
+func (o *CacheOptions) covers(key []byte) bool {
+	return slices.ContainsFunc(o.Prefixes, func(prefix string) bool { return hasPrefix(key, prefix) })
+}
+
+// shortestPrefixes returns the prefixes that do not begin with another one. Servers refuse to track prefixes that overlap.
+func (o *CacheOptions) shortestPrefixes() (shortest []string) {
+	for _, prefix := range slices.Sorted(slices.Values(o.Prefixes)) {
+		if len(shortest) == 0 || !strings.HasPrefix(prefix, shortest[len(shortest)-1]) {
+			shortest = append(shortest, prefix)
+		}
+	}
+	return shortest
 }

@@ -104,13 +104,6 @@ type PoolOptions struct {
 	SlowlogMax int           // entries of the slow log
 }
 
-// CacheOptions say which replies the proxy keeps.
-type CacheOptions struct {
-	Prefixes []string      // beginnings of the keys; "" stands for all keys
-	TTL      time.Duration // longest time for which a reply is kept
-	Bytes    int64         // memory for all event loops together
-}
-
 // CodisOptions are the limits for the clients of a proxy for Codis.
 type CodisOptions struct {
 	Databases  int
