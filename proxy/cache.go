@@ -14,28 +14,13 @@ import (
 	"kvorum/proxy/wire"
 )
 
-// With PoolOptions.Cache each event loop keeps replies to reads of some keys, and answers equal requests by itself.
-//
-//	request ─► reply is cached ──────────────────────────────► answer
-//	        ─► equal request is under way ─► wait for its reply ─► answer
-//	        ─► otherwise PTTL, and the request as any other ─► the client gets the reply, and the cache a copy
-//
-// A cached reply is used only while all of this holds:
-//
-//  1. The version of its key is the one from before the request was sent (cacheversions.go). Every write through the proxy changes the
-//     version, and so does every invalidation.
-//  2. The master of its key has told of all changes since then, and has answered lately (cacheears.go).
-//  3. The pool has the same layout: a failover, a moved slot, an ejection and a reload empty the cache.
-//  4. Neither CacheOptions.TTL nor the key's own TTL is over. Both count from before the request was sent.
-//  5. The client has the same database and protocol, and at the servers the same user, as the client that has asked.
-//  6. No earlier request of the client for this key is under way.
-
 // replyCache is the cached replies of a pool on one event loop.
 type replyCache struct {
-	cacheEars
-	options   *CacheOptions // nil if the pool has no cache
-	versions  *keyVersions
-	cacheable []bool // by rule.id
+	leasing
+	group    *backend.Group
+	loops    int           // event loops that share Options.Bytes
+	options  *CacheOptions // nil if the pool has no cache now; only Reset changes it
+	versions *keyVersions
 
 	replies  map[string]*cachedReply // by their ids
 	byUse    list.List               // all replies; the front one was used last
@@ -73,36 +58,33 @@ type cachedReply struct {
 
 	link    *backend.Conn  // not nil while the server owes the reply
 	keyTTL  order.Question // PTTL
-	waiters []*session
+	waiters []*cacheClient
 	failure []byte // error for the waiters if the link has ended and the pool does not send requests again
 }
 
 const (
 	cachedOverhead = 400         // bytes that a reply takes beside its id and its text
 	cachedSizeMax  = 1 << 20     // bytes of the largest reply that is cached
+	idKept         = 64 << 10    // bytes of the largest id whose memory is reused
 	uncachedFor    = time.Second // time for which the cache remembers that a reply cannot be cached
 )
 
-// use empties the cache for the branch's new layout.
-func (c *replyCache) use(b *branch) {
+// init prepares a Cache for the masters of a group. It caches nothing until Reset gives it options.
+func (c *replyCache) init(g *backend.Group, v *keyVersions, loops int) {
+	c.group, c.versions, c.loops, c.replies = g, v, loops, map[string]*cachedReply{}
+	c.subscribers.Init(g, backend.Kind{Proto: 3}, c)
+	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
+}
+
+// reset empties the cache, and follows the present masters of its group. With nil the pool has no cache from now on.
+func (c *replyCache) reset(o *CacheOptions) {
 	c.dropAll()
-	o := b.layout.options.Cache
-	if o != nil && c.versions == nil {
-		c.init(b)
+	if o != c.options { // the masters may have to track other prefixes
+		c.subscribers.Want(false)
 	}
-	if c.versions == nil {
-		return
-	}
-	if o != c.options { // the prefixes may be others, and writes that are under way may not have been noted
-		c.Want(false)
-		b.eachClient(func(s *session) {
-			if !s.Idle() || s.job != nil {
-				s.distrustCache()
-			}
-		})
-	}
-	if c.options = o; o != nil && !b.group.Ended {
-		c.bytesMax = o.Bytes / int64(len(b.loop.proxy.loops))
+	c.options = o
+	if o != nil && !c.group.Ended {
+		c.bytesMax = o.Bytes / int64(c.loops)
 		c.listen()
 	}
 }
@@ -110,34 +92,23 @@ func (c *replyCache) use(b *branch) {
 // end closes the links of the cache and frees its memory.
 func (c *replyCache) end() {
 	if c.versions != nil {
-		c.Want(false)
+		c.subscribers.Want(false)
 		c.dropAll()
 	}
 }
 
-func (c *replyCache) init(b *branch) {
-	p := b.loop.proxy
-	c.versions, c.replies, c.cacheable = b.pool.keyVersions(), map[string]*cachedReply{}, make([]bool, len(p.rules))
-	for _, name := range strings.Fields(cachedCommands) {
-		c.cacheable[p.commands.Lookup([]byte(name)).ID] = true
-	}
-	c.branch = b
-	c.Subscribers.Init(&b.group, backend.Kind{Proto: 3}, c)
-	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
-}
-
 // idOf returns all that the reply to a request depends on beside the data. The result is valid until the next call.
-func (c *replyCache) idOf(s *session, r *rule, args [][]byte) []byte {
-	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(s.kind.DB)<<32|uint64(r.id)<<8|uint64(s.kind.Proto))
+func (c *replyCache) idOf(r *cacheRead) []byte {
+	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(r.kind.DB)<<32|uint64(r.command)<<8|uint64(r.kind.Proto))
 	user := ""
-	if s.kind.Login != nil {
-		user = s.userName
+	if r.kind.Login != nil {
+		user = r.user
 	}
 	id = append(binary.AppendUvarint(id, uint64(len(user))), user...)
-	for _, a := range args[1:] {
+	for _, a := range r.args[1:] {
 		id = append(binary.AppendUvarint(id, uint64(len(a))), a...)
 	}
-	if cap(id) <= partKept {
+	if cap(id) <= idKept {
 		c.id = id
 	}
 	return id
@@ -164,25 +135,26 @@ func (*cachedReply) Wake() {}
 // Copied is called when the request has its reply, or will not get one that can be cached.
 func (e *cachedReply) Copied() {
 	c, k := e.cache, e.link
-	o := c.branch.layout.options
+	o := c.group.Settings
 	ms, isNumber := num.ParseInt64(bytes.TrimSpace(bytes.TrimPrefix(e.keyTTL.Reply, []byte(":"))))
 	const noKey = -2
 	switch {
 	case k.Broken():
-		if e.Reply = nil; !o.follows() {
+		e.Reply = nil
+		if !o.Follows {
 			e.failure = k.Ending
 		}
 		c.drop(e)
 	case e.Reply == nil || wire.IsError(e.Reply) || !isNumber:
 		e.Reply, e.until = nil, min(e.until, e.askedAt+int64(uncachedFor))
-	case ms == noKey && o.Kind == Cluster: // while its slot moves, the key may be made at a node that the proxy does not know yet
+	case ms == noKey && o.Cluster: // while its slot moves, the key may be made at a node that the proxy does not know yet
 		c.drop(e)
 	case ms >= 0 && ms <= (e.until-e.askedAt)/int64(time.Millisecond):
 		e.until = e.askedAt + ms*int64(time.Millisecond)
 	}
-	for _, s := range e.waiters {
-		if !s.gone {
-			s.conn.Resume()
+	for _, cl := range e.waiters {
+		if !cl.gone {
+			cl.conn.Resume()
 		}
 	}
 	e.link, e.waiters, e.keyTTL = nil, nil, order.Question{}
@@ -258,7 +230,9 @@ type CacheOptions struct {
 
 // covers reports whether replies for a key may be cached.
 func (o *CacheOptions) covers(key []byte) bool {
-	return slices.ContainsFunc(o.Prefixes, func(prefix string) bool { return hasPrefix(key, prefix) })
+	return slices.ContainsFunc(o.Prefixes, func(prefix string) bool {
+		return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
+	})
 }
 
 // shortestPrefixes returns the prefixes that do not begin with another one. Servers refuse to track prefixes that overlap.

@@ -3,11 +3,20 @@ package proxy
 import (
 	"time"
 
+	"kvorum/netloop"
+	"kvorum/proxy/order"
 	"kvorum/proxy/timer"
 )
 
 // cacheClient is what the cache of replies knows of a client.
 type cacheClient struct {
+	cache  *replyCache
+	queue  *order.Client
+	conn   *netloop.Conn
+	timers *timer.Queue
+	inJob  func(number uint64) bool
+	gone   bool
+
 	underWay map[int32]keyRequest // by the word of a key: the client's newest request for the key that went to a server
 	sweep    timer.Timer          // ends the requests in underWay that have their replies
 	pause    time.Duration        // time until the next sweep
@@ -18,12 +27,11 @@ type cacheClient struct {
 
 	awaited    *cachedReply // the reply that a request waits for
 	awaitedFor uint64       // number of the request that waits
-	fromMaster bool         // the request that is being served must not go to a replica
 }
 
 // keyRequest is a request that may have no reply yet.
 type keyRequest struct {
-	number uint64 // session.requests
+	number uint64 // Read.Number
 	mark   uint32 // order.Client.NextMark
 	writes bool   // keyVersions counts the client among those with a write under way
 }
@@ -34,79 +42,76 @@ const (
 	sweepPauseMax = 100 * time.Millisecond
 )
 
+// newCacheClient returns the record of a client with its queue of requests and its connection. The Cache need not be prepared yet. inJob
+// reports whether the request with a number is being served outside of the queue; only a timer calls it.
+func newCacheClient(c *replyCache, queue *order.Client, conn *netloop.Conn, timers *timer.Queue, inJob func(number uint64) bool) *cacheClient {
+	cc := &cacheClient{cache: c, queue: queue, conn: conn, timers: timers, inJob: inJob}
+	cc.sweep.Fn = cc.sweepUnderWay
+	return cc
+}
+
+// close must be called when the client's connection has ended.
+func (cc *cacheClient) close() { cc.gone = true }
+
+// noteKey notes that the client's next request, which has a number, names a key that the Options cover.
+func (cc *cacheClient) noteKey(key []byte, number uint64, writes bool) {
+	cc.noteUnderWay(cc.cache.versions.wordOf(key), number, writes)
+}
+
+// noteFlush notes that the client's next request, which has a number, changes all keys.
+func (cc *cacheClient) noteFlush(number uint64) { cc.noteUnderWay(allKeys, number, true) }
+
 // noteUnderWay notes that the client's next request names a key.
-func (s *session) noteUnderWay(word int32, writes bool) {
-	cc := s.cacheState()
+func (cc *cacheClient) noteUnderWay(word int32, number uint64, writes bool) {
 	if cc.underWay == nil {
 		cc.underWay, cc.pause = map[int32]keyRequest{}, sweepPauseMin
-		s.loop.timers.Soon(&cc.sweep, cc.pause)
+		cc.timers.Soon(&cc.sweep, cc.pause)
 	}
 	wrote := cc.underWay[word].writes
 	if writes && !wrote {
-		s.branch.replyCache.versions.beginWrite(word)
+		cc.cache.versions.beginWrite(word)
 	}
-	cc.underWay[word] = keyRequest{s.requests, s.NextMark(), writes || wrote}
+	cc.underWay[word] = keyRequest{number, cc.queue.NextMark(), writes || wrote}
 }
 
-// isUnderWay reports whether a request of the client for a key has no reply yet. A request that has its reply is forgotten.
-func (s *session) isUnderWay(word int32) bool {
-	request, noted := s.cacheClient.underWay[word]
-	inJob := s.job != nil && request.number+1 == s.requests // a job has no place in the client's queue
-	if !noted || inJob || !s.Passed(request.mark) {
+// isUnderWay reports whether a request of the client for a key has no reply yet. A request that has its reply is forgotten. No job serves
+// the request: a job has no place in the client's queue.
+func (cc *cacheClient) isUnderWay(word int32) bool {
+	request, noted := cc.underWay[word]
+	if !noted || !cc.queue.Passed(request.mark) {
 		return noted
 	}
-	if delete(s.cacheClient.underWay, word); request.writes {
-		s.branch.replyCache.versions.endWrite(word)
+	delete(cc.underWay, word)
+	if request.writes {
+		cc.cache.versions.endWrite(word)
 	}
 	return false
 }
 
 // sweepUnderWay forgets the client's requests that have their replies.
-func (s *session) sweepUnderWay() {
-	cc := s.cacheClient
+func (cc *cacheClient) sweepUnderWay() {
 	cc.pause = min(2*cc.pause, sweepPauseMax)
-	for word := range cc.underWay {
-		if !s.isUnderWay(word) {
+	for word, request := range cc.underWay {
+		if !cc.inJob(request.number) && !cc.isUnderWay(word) {
 			cc.pause = sweepPauseMin
 		}
 	}
 	if len(cc.underWay) == 0 {
 		cc.underWay = nil
 	} else {
-		s.loop.timers.Soon(&cc.sweep, cc.pause)
+		cc.timers.Soon(&cc.sweep, cc.pause)
 	}
 }
 
-// distrustCache keeps the client from all replies that are asked for before its next request has a reply.
-func (s *session) distrustCache() {
-	cc := s.cacheState()
-	cc.blind, cc.blindMark = true, s.NextMark()
+// distrust keeps the client from all replies that are asked for before its next request has a reply.
+func (cc *cacheClient) distrust() {
+	cc.blind, cc.blindMark = true, cc.queue.NextMark()
 }
 
 // isBlind reports whether a request of the client is under way that may change any key. The client has no job.
-func (s *session) isBlind() bool {
-	cc := s.cacheClient
-	if cc.blind && s.Passed(cc.blindMark) {
-		cc.blind, cc.notBefore = false, s.branch.replyCache.serial
+func (cc *cacheClient) isBlind() bool {
+	if cc.blind && cc.queue.Passed(cc.blindMark) {
+		cc.blind, cc.notBefore = false, cc.cache.serial
 	}
 	return cc.blind
-}
-
-// takeAwaited serves a request that has waited for the reply to an equal one. The reply was valid when the request came, so a change
-// of the key since then does not matter.
-func (s *session) takeAwaited(now int64) verdict {
-	e := s.cacheClient.awaited
-	if e.link != nil {
-		return deferred
-	}
-	switch s.cacheClient.awaited = nil; {
-	case e.failure != nil:
-		s.Answer(e.failure)
-	case e.Reply != nil && now < e.until:
-		e.cache.counts.Coalesced++
-		s.Answer(e.Reply)
-	default:
-		return admitted
-	}
-	return dealtWith
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math"
 	"time"
 
 	"kvorum/proxy/backend"
@@ -12,14 +13,13 @@ import (
 // For the cache of replies, every master tells each event loop of all changes of keys with the prefixes (CLIENT TRACKING BCAST). A link
 // that is half open looks like one without changes, so the loop sends PING all the time, and each answer renews a lease.
 
-// cacheEars are the links on which the cache of replies hears of changes.
-type cacheEars struct {
-	backend.Subscribers
-	branch   *branch
-	leases   map[string]*lease // by the address of the master, one for each link
-	shortest lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
-	pulse    timer.Timer
-	warnedAt int64 // when the log was told last that a server does not tell of changes
+// leasing has the connections on which the cache hears of changes, and their leases.
+type leasing struct {
+	subscribers backend.Subscribers
+	leases      map[string]*lease // by the address of the master, one for each link
+	shortest    lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
+	pulse       timer.Timer
+	warnedAt    int64 // when the log was told last that a server does not tell of changes
 }
 
 // lease says until when the replies of a master may be taken from the cache.
@@ -38,15 +38,15 @@ const (
 
 // listen makes the links that are missing, and closes those of former masters.
 func (c *replyCache) listen() {
-	c.Wanted = true
-	c.Maintain()
+	c.subscribers.Wanted = true
+	c.subscribers.Maintain()
 	c.findShortest()
-	c.branch.loop.timers.Soon(&c.pulse, pulseEvery)
+	c.group.Loop.Timers.Soon(&c.pulse, pulseEvery)
 }
 
 // leaseOf returns the lease for the replies of a master; nil if there is no link to the master.
 func (c *replyCache) leaseOf(p *backend.Backend) *lease {
-	if c.branch.layout.options.Kind == Cluster {
+	if c.group.Settings.Cluster {
 		return &c.shortest
 	}
 	return c.leases[p.Address()]
@@ -54,8 +54,8 @@ func (c *replyCache) leaseOf(p *backend.Backend) *lease {
 
 // findShortest sets shortest after a lease or the masters have changed.
 func (c *replyCache) findShortest() {
-	c.shortest.until = never
-	for _, p := range c.branch.group.Masters {
+	c.shortest.until = math.MaxInt64
+	for _, p := range c.group.Masters {
 		if l := c.leases[p.Address()]; l != nil {
 			c.shortest.until = min(c.shortest.until, l.until)
 		} else {
@@ -66,8 +66,8 @@ func (c *replyCache) findShortest() {
 
 // unheard returns the number of masters without a lease.
 func (c *replyCache) unheard() (count int64) {
-	now := c.branch.loop.now()
-	for _, p := range c.branch.group.Masters {
+	now := c.group.Loop.Now()
+	for _, p := range c.group.Masters {
 		if l := c.leases[p.Address()]; l == nil || now >= l.until {
 			count++
 		}
@@ -77,12 +77,12 @@ func (c *replyCache) unheard() (count int64) {
 
 // beat renews the leases, and frees the memory of old replies.
 func (c *replyCache) beat() {
-	if !c.Wanted {
+	if !c.subscribers.Wanted {
 		return
 	}
-	lp := c.branch.loop
-	now := lp.now()
-	for _, e := range c.List() {
+	lp := c.group.Loop
+	now := lp.Now()
+	for _, e := range c.subscribers.List() {
 		switch waited := time.Duration(now - c.leases[e.Conn.Backend.Address()].askedAt); {
 		case e.Pinging():
 			if e.Conn.Ready() && waited > silenceMax {
@@ -95,13 +95,13 @@ func (c *replyCache) beat() {
 		}
 	}
 	c.dropExpired(now)
-	lp.timers.Soon(&c.pulse, pulseEvery)
+	lp.Timers.Soon(&c.pulse, pulseEvery)
 }
 
 // renew sends PING. A server sends its answer behind the invalidations for all changes before.
 func (c *replyCache) renew(e *backend.Subscriber) {
 	l := c.leases[e.Conn.Backend.Address()]
-	l.askedAt = c.branch.loop.now()
+	l.askedAt = c.group.Loop.Now()
 	e.Ping(func(complaint []byte, heard bool) {
 		if e.Refused = complaint != nil; e.Refused {
 			c.warn(e.Conn.Backend, complaint)
@@ -114,11 +114,11 @@ func (c *replyCache) renew(e *backend.Subscriber) {
 
 // warn writes to the log now and then that a server does not tell of changes. The first event loop speaks for all.
 func (c *replyCache) warn(p *backend.Backend, complaint []byte) {
-	lp := c.branch.loop
-	if now := lp.now(); lp.net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
+	lp := c.group.Loop
+	if now := lp.Now(); lp.Net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
 		c.warnedAt = now
-		lp.proxy.log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
-			c.branch.pool.name, p.Server.Title, wire.ErrorText(complaint))
+		lp.Log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
+			c.group.Settings.Pool, p.Server.Title, wire.ErrorText(complaint))
 	}
 }
 

@@ -22,6 +22,9 @@ const (
 	oneChange = 1 << 24
 )
 
+// newVersions returns the versions for all event loops of a pool.
+func newVersions() *keyVersions { return &keyVersions{seed: maphash.MakeSeed()} }
+
 // wordOf returns the index of a key's word.
 func (v *keyVersions) wordOf(key []byte) int32 { return int32(maphash.Bytes(v.seed, key) % allKeys) }
 

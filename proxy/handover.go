@@ -151,7 +151,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	s.header, s.noEvict = a.HeaderDue, a.NoEvict
 	s.kind.DB, s.kind.Proto, s.kind.NoTouch = a.DB, max(a.Proto, 2), a.NoTouch
 	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
-		s.distrustCache()
+		s.cacheState().distrust()
 	}
 	if a.RepliesOff {
 		s.setReplies(repliesOff)

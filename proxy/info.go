@@ -258,7 +258,7 @@ func (b *branch) proxySection(c *census) *section {
 		}
 	}
 	if l.options.Cache != nil {
-		c.cache.addFields(s)
+		addCacheFields(s, &c.cache)
 	}
 	roles := map[string]string{}
 	for i, sh := range l.shards {

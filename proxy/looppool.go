@@ -37,6 +37,7 @@ type branch struct {
 	big      []bigKey
 
 	replyCache replyCache
+	cacheable  []bool // by rule.id; nil until the pool has had a cache
 
 	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
 	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
@@ -148,7 +149,7 @@ func (b *branch) use(l *layout) {
 			p.Depose(func() bool { return b.deposed(p) })
 		}
 	}
-	b.replyCache.use(b)
+	b.resetCache()
 	if l.options != options {
 		b.reloaded(options)
 	}

@@ -30,6 +30,7 @@ type session struct {
 	anonymous bool // the servers have not been asked yet whether they let a client in that does not log in
 	gone      bool
 	noEvict   bool
+	cacheable bool   // the request that is being served may be cached, so it must not go to a replica
 	writes    bool   // a request without a reply may change data
 	atReplica bool   // a request without a reply may be at a replica
 	resends   bool   // a request without a reply may have to be sent again
@@ -107,6 +108,9 @@ func (s *session) closed() {
 		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.remote(), s.Held>>20)
 	}
 	s.Gone()
+	if s.cacheClient != nil {
+		s.cacheClient.close()
+	}
 	s.forget()
 	s.leaveQuota()
 	if s.spool != nil {
