@@ -28,8 +28,8 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	if v := s.admitAny(r.spec.Flags&command.NoAuth != 0); v != admitted {
 		return v
 	}
-	if s.cache != nil {
-		s.cache.next(s, r)
+	if s.tracking != nil {
+		s.tracking.next(s, r)
 	}
 	if s.name != "" || s.kind.Name != (backend.ConnName{}) {
 		s.forwardName()
@@ -58,8 +58,8 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	case s.txn != nil && !r.spec.AtOnce:
 		s.enqueue(r, args)
 	default:
-		if s.cache != nil {
-			s.branch.caches.note(s, r, args)
+		if s.tracking != nil {
+			s.branch.trackers.note(s, r, args)
 		}
 		return admitted
 	}

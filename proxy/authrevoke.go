@@ -52,7 +52,7 @@ const (
 
 // needsRecheck reports whether the client gets messages for which no server checks its permissions.
 func (s *session) needsRecheck() bool {
-	return s.kind.Login != nil && (s.topics != nil || s.cache != nil)
+	return s.kind.Login != nil && (s.topics != nil || s.tracking != nil)
 }
 
 // revokedAtNode disconnects a subscriber of a node's proxy port whose user has lost one of its channels, and reports whether it did.

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/proxy/cache"
 	"kvorum/proxy/order"
 	"kvorum/resp"
 )
@@ -25,25 +26,25 @@ func (b *branch) resetCache() {
 		for _, name := range strings.Fields(cachedCommands) {
 			b.cacheable[p.commands.Lookup([]byte(name)).ID] = true
 		}
-		b.replyCache.init(&b.group, b.pool.keyVersions(), len(p.loops))
+		b.replyCache.Init(&b.group, b.pool.keyVersions(), len(p.loops))
 	}
 	if b.cacheable == nil {
 		return
 	}
-	if o != b.replyCache.options { // the prefixes may be others, and writes that are under way may not have been noted
+	if o != b.replyCache.Options { // the prefixes may be others, and writes that are under way may not have been noted
 		b.eachClient(func(s *session) {
 			if !s.Idle() || s.job != nil {
-				s.cacheState().distrust()
+				s.cacheState().Distrust()
 			}
 		})
 	}
-	b.replyCache.reset(o)
+	b.replyCache.Reset(o)
 }
 
 // cacheState returns what the cache knows of the client.
-func (s *session) cacheState() *cacheClient {
+func (s *session) cacheState() *cache.Client {
 	if s.cacheClient == nil {
-		s.cacheClient = newCacheClient(&s.branch.replyCache, &s.Client, s.conn, &s.loop.timers, s.inJob)
+		s.cacheClient = cache.NewClient(&s.branch.replyCache, &s.Client, s.conn, &s.loop.timers, s.inJob)
 	}
 	return s.cacheClient
 }
@@ -55,23 +56,23 @@ func (s *session) inJob(number uint64) bool { return s.job != nil && number+1 ==
 func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
 	b, args := s.branch, s.loop.request.Args
 	// WATCH and CLIENT TRACKING promise to tell of each change behind a read, so their reads must be the server's own.
-	s.cacheable = int(r.id) < len(b.cacheable) && b.cacheable[r.id] && (r.oneKey || len(args) == 2) && b.replyCache.options.covers(args[1]) &&
-		s.watch == nil && s.cache == nil
+	s.cacheable = int(r.id) < len(b.cacheable) && b.cacheable[r.id] && (r.oneKey || len(args) == 2) && b.replyCache.Options.Covers(args[1]) &&
+		s.watch == nil && s.tracking == nil
 	if !s.cacheable {
 		s.noteKeys(r, args)
 		return admitted
 	}
-	cc, read := s.cacheState(), cacheRead{args: args, command: r.id, number: s.requests, kind: &s.kind, user: s.userName}
-	switch outcome := cc.lookup(&read); {
-	case outcome == hit:
-		s.Answer(read.reply)
-	case outcome == awaiting:
+	cc, read := s.cacheState(), cache.Read{Args: args, Command: r.id, Number: s.requests, Kind: &s.kind, User: s.userName}
+	switch outcome := cc.Lookup(&read); {
+	case outcome == cache.Hit:
+		s.Answer(read.Reply)
+	case outcome == cache.Wait:
 		return deferred
-	case outcome == behind:
+	case outcome == cache.Behind:
 		s.alone() // asks to be served again when the earlier requests have their replies
 		return deferred
-	case outcome == uncacheable || !s.fetch(&read, r, in, from, to):
-		cc.bypass(&read)
+	case outcome == cache.Uncacheable || !s.fetch(&read, r, in, from, to):
+		cc.Bypass(&read)
 		return admitted
 	}
 	s.last = r.id
@@ -81,31 +82,31 @@ func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
 
 // fetch sends a read that the cache has missed to the master of its key, so that the cache gets a copy of the reply. It reports whether
 // this was possible.
-func (s *session) fetch(read *cacheRead, r *rule, in []byte, from, to int) bool {
+func (s *session) fetch(read *cache.Read, r *rule, in []byte, from, to int) bool {
 	cc, lp := s.cacheClient, s.loop
-	place := s.layout.placeOf(read.args[1])
-	if !cc.mayFetch(read, s.branch.masterAt(place)) {
+	place := s.layout.placeOf(read.Args[1])
+	if !cc.MayFetch(read, s.branch.masterAt(place)) {
 		return false
 	}
 	k, again, _ := s.linkFor(r, place)
 	if k == nil {
 		return false
 	}
-	life := s.branch.replyCache.options.TTL
+	life := s.branch.replyCache.Options.TTL
 	if s.kind.Login != nil { // servers do not tell when a user loses a right
 		life = min(life, checkedFor)
 	}
 	request := order.Request{Bytes: in[from:to], Now: lp.net.Now, Command: r.id, Again: again}
 	if lp.request.Inline {
-		request.Bytes = resp.AppendCommand(nil, read.args...)
+		request.Bytes = resp.AppendCommand(nil, read.Args...)
 	}
 	lp.flush(in)
-	cc.fetch(read, k, &request, life)
+	cc.Fetch(read, k, &request, life)
 	return true
 }
 
 // addCacheFields adds the figures to the proxy's section of INFO.
-func addCacheFields(s *section, f *CacheFigures) {
+func addCacheFields(s *section, f *cache.Figures) {
 	add := func(name string, n int64) { s.set("cache_"+name, strconv.FormatInt(n, 10)) }
 	add("hits", f.Hits)
 	add("coalesced", f.Coalesced)
@@ -118,8 +119,8 @@ func addCacheFields(s *section, f *CacheFigures) {
 }
 
 // keyVersions returns the versions of the pool's keys, which are made at the first call. Any goroutine.
-func (pool *Pool) keyVersions() *keyVersions {
-	pool.versionsOnce.Do(func() { pool.versions = newVersions() })
+func (pool *Pool) keyVersions() *cache.Versions {
+	pool.versionsOnce.Do(func() { pool.versions = cache.NewVersions() })
 	return pool.versions
 }
 
@@ -131,16 +132,16 @@ func (s *session) noteKeys(r *rule, args [][]byte) {
 			s.noteKeys(q.rule, q.args)
 		}
 	case name == "flushall" || name == "flushdb" || name == "swapdb":
-		s.cacheState().noteFlush(s.requests)
+		s.cacheState().NoteFlush(s.requests)
 	case !r.reads && (r.spec.RunsScripts || s.loop.onlyServersKnow(r)):
-		s.cacheState().distrust()
+		s.cacheState().Distrust()
 	}
 	if !r.keyed {
 		return
 	}
 	for _, key := range s.loop.keysOf(r, args) {
-		if s.branch.replyCache.options.covers(key) {
-			s.cacheState().noteKey(key, s.requests, !r.reads)
+		if s.branch.replyCache.Options.Covers(key) {
+			s.cacheState().NoteKey(key, s.requests, !r.reads)
 		}
 	}
 }
@@ -154,5 +155,5 @@ func (lp *loop) onlyServersKnow(r *rule) bool {
 // masters tell of changes.
 func (s *session) readsFromMaster(place int) bool {
 	b := s.branch
-	return s.cacheable && b.replyCache.options != nil && b.masterAt(place) != b.group.Nobody
+	return s.cacheable && b.replyCache.Options != nil && b.masterAt(place) != b.group.Nobody
 }

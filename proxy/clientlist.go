@@ -38,7 +38,7 @@ func (s *session) flags() string {
 		on     bool
 		letter byte
 	}{
-		{s.topics != nil, 'P'}, {s.txn != nil, 'x'}, {s.waits(), 'b'}, {s.cache != nil, 't'}, {s.cache != nil && s.cache.mode.Bcast, 'B'},
+		{s.topics != nil, 'P'}, {s.txn != nil, 'x'}, {s.waits(), 'b'}, {s.tracking != nil, 't'}, {s.tracking != nil && s.tracking.mode.Bcast, 'B'},
 		{s.conn.Unix(), 'U'}, {s.noEvict, 'e'}, {s.kind.NoTouch, 'T'},
 	} {
 		if f.on {

@@ -28,7 +28,7 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 		if verdict := s.admit(r, args); verdict != admitted {
 			return verdict == dealtWith
 		}
-		if s.branch.replyCache.options != nil {
+		if s.branch.replyCache.Options != nil {
 			if verdict := s.useCache(r, in, from, to); verdict != admitted {
 				return verdict == dealtWith
 			}
@@ -221,7 +221,7 @@ func (s *session) linkFor(r *rule, place int) (k *backend.Conn, again order.Agai
 // replicaLink returns a link to the replica that answers the client's reads of a place; nil if the master has to answer.
 func (s *session) replicaLink(place int) *backend.Conn {
 	shard := s.layout.shardOf(place)
-	if shard < 0 || s.writes || s.watch != nil || s.cache != nil || s.readsFromMaster(place) {
+	if shard < 0 || s.writes || s.watch != nil || s.tracking != nil || s.readsFromMaster(place) {
 		return nil
 	}
 	readers := s.branch.readers[shard]

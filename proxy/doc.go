@@ -14,7 +14,7 @@
 // The keys of a pool can move to a cluster while clients go on (migration.go). Package dialect says how a pool imitates twemproxy,
 // Codis or memcached. A proxy for Codis also has its slots (codisslots.go) and commands (codiscommands.go).
 //
-// A pool can have a cache of replies for hot keys (cache.go).
+// A pool can have a cache of replies for hot keys (cachedreads.go).
 //
 // A Node is the same proxy on the event loops of a node of a cluster, behind its plain port.
 //

@@ -16,6 +16,7 @@ import (
 
 	"kvorum/internal/wait"
 	"kvorum/proxy"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/place"
 	"kvorum/resp"
 	"kvorum/server/servertest"
@@ -241,7 +242,7 @@ func underFaults(t *testing.T, seed uint64, sharedConnections int) {
 		o.Kind, o.Sentinels = proxy.Sentinels, []string{t.TempDir() + "/none"}
 	}
 	if seed%4 == 1 || seed%4 == 2 {
-		o.Cache = &proxy.CacheOptions{Prefixes: []string{"c"}, TTL: time.Hour, Bytes: 1 << 20}
+		o.Cache = &cache.Options{Prefixes: []string{"c"}, TTL: time.Hour, Bytes: 1 << 20}
 	}
 	o.SharedConnections = sharedConnections
 	address, _ := proxy.StartProxy(t, 1<<30, o)

@@ -92,9 +92,9 @@ func (s *session) pack(socket int, input []byte) *Carried {
 			c.Wrote = append(c.Wrote, k.Backend.Address())
 		}
 	}
-	if s.cache != nil {
-		m := &s.cache.mode
-		c.Tracking = &carriedTracking{Bcast: m.Bcast, OptIn: m.OptIn, OptOut: m.OptOut, NoLoop: m.NoLoop, Caching: s.cache.caching && s.requests <= s.cache.cachingFor}
+	if s.tracking != nil {
+		m := &s.tracking.mode
+		c.Tracking = &carriedTracking{Bcast: m.Bcast, OptIn: m.OptIn, OptOut: m.OptOut, NoLoop: m.NoLoop, Caching: s.tracking.caching && s.requests <= s.tracking.cachingFor}
 		for _, prefix := range m.Prefixes {
 			c.Tracking.Prefixes = append(c.Tracking.Prefixes, []byte(prefix))
 		}
@@ -151,7 +151,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	s.header, s.noEvict = a.HeaderDue, a.NoEvict
 	s.kind.DB, s.kind.Proto, s.kind.NoTouch = a.DB, max(a.Proto, 2), a.NoTouch
 	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
-		s.cacheState().distrust()
+		s.cacheState().Distrust()
 	}
 	if a.RepliesOff {
 		s.setReplies(repliesOff)
@@ -217,13 +217,13 @@ func (s *session) restoreWrites(addresses []string) (complete bool) {
 // restoreTracking turns the tracking of a carried client on again, and tells the client to forget all keys: this process does not
 // know which keys the client has read, nor which have changed meanwhile.
 func (j *job) restoreTracking(t *carriedTracking) {
-	c := &j.branch.caches
+	c := &j.branch.trackers
 	mode := tracking.Mode{Bcast: t.Bcast, OptIn: t.OptIn, OptOut: t.OptOut, NoLoop: t.NoLoop}
 	for _, prefix := range t.Prefixes {
 		mode.Prefixes = append(mode.Prefixes, string(prefix))
 	}
 	if c.turnOn(j.session, mode); t.Caching {
-		j.cache.caching, j.cache.cachingFor = true, j.requests
+		j.tracking.caching, j.tracking.cachingFor = true, j.requests
 	}
 	j.catchUp(c.List())
 	if c.settled = c.Wanted; slices.ContainsFunc(c.List(), func(e *backend.Subscriber) bool { return e.Refused }) {

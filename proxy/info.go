@@ -14,6 +14,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/wire"
 )
 
@@ -168,7 +169,7 @@ func infoText(all []*section) string {
 type census struct {
 	clients, waiting, subscribers, caching int
 	servers                                map[string]*serverCensus // by address
-	cache                                  CacheFigures
+	cache                                  cache.Figures
 }
 
 // serverCensus is what all event loops have of a server.
@@ -189,8 +190,8 @@ func (b *branch) addTo(c *census) {
 			c.subscribers++
 		}
 	})
-	c.caching += len(b.caches.clients)
-	b.replyCache.addTo(&c.cache)
+	c.caching += len(b.trackers.clients)
+	b.replyCache.AddTo(&c.cache)
 	for s, p := range b.group.Backends {
 		if c.servers[s.Address] == nil {
 			c.servers[s.Address] = &serverCensus{}

@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/hist"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/stats"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
@@ -28,7 +29,7 @@ type branch struct {
 	databases int                      // every database below this number is known to exist
 
 	channels channels
-	caches   caches
+	trackers trackers
 	bells    map[int32]*bell // by database
 	scripts  scriptsSeen
 	foreign  map[string]*foreignCommand
@@ -36,7 +37,7 @@ type branch struct {
 	hot      hotKeys
 	big      []bigKey
 
-	replyCache replyCache
+	replyCache cache.Cache
 	cacheable  []bool // by rule.id; nil until the pool has had a cache
 
 	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
@@ -53,7 +54,7 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	}
 	b.group.Init(&lp.backends, l.settings, &pool.multiplexer, b)
 	b.channels.init(b)
-	b.caches.init(b)
+	b.trackers.init(b)
 	b.idleSweep.Fn = b.closeIdle
 	b.recheck.Fn = b.recheckPermissions
 	for name, r := range lp.ownRules {
@@ -162,7 +163,7 @@ func (b *branch) use(l *layout) {
 		j.Wake()
 	}
 	b.channels.tend()
-	b.caches.Maintain()
+	b.trackers.Maintain()
 	for _, bell := range b.bells {
 		bell.Maintain()
 	}

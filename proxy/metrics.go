@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/hist"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/stats"
 )
 
@@ -20,7 +21,7 @@ type PoolFigures struct {
 	ShardsWithoutMaster           int
 	Servers                       []*ServerFigures           // the servers that the pool has now, by address in ascending order
 	Latency                       map[string]*hist.Histogram // microseconds until the reply, by command
-	Cache                         *CacheFigures              // nil if the pool has no cache of replies
+	Cache                         *cache.Figures             // nil if the pool has no cache of replies
 }
 
 // ServerFigures are the figures of a server of a pool.
@@ -52,7 +53,7 @@ func (pool *Pool) figures() *PoolFigures {
 	defer pool.mu.Unlock()
 	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Latency: map[string]*hist.Histogram{}}
 	if pool.setup.options.Cache != nil {
-		f.Cache = &CacheFigures{}
+		f.Cache = &cache.Figures{}
 	}
 	servers := map[string]*ServerFigures{}
 	for _, sh := range pool.layout.shards {
@@ -80,7 +81,7 @@ func (b *branch) addFigures(f *PoolFigures) {
 		}
 	})
 	if f.Cache != nil {
-		b.replyCache.addTo(f.Cache)
+		b.replyCache.AddTo(f.Cache)
 	}
 	f.ClosedClients += b.counts.ClientEOFs
 	f.ForwardErrors += b.counts.ForwardErrors

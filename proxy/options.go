@@ -7,6 +7,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/dialect"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
@@ -94,9 +95,9 @@ type PoolOptions struct {
 
 	Clients ClientOptions
 
-	Cache *CacheOptions // nil unless the proxy answers some reads by itself
-	Move  *MoveOptions  // nil unless the keys are going to move to a cluster, or have moved
-	Codis *CodisOptions // nil unless Dialect is dialect.Codis
+	Cache *cache.Options // nil unless the proxy answers some reads by itself
+	Move  *MoveOptions   // nil unless the keys are going to move to a cluster, or have moved
+	Codis *CodisOptions  // nil unless Dialect is dialect.Codis
 
 	Unused []string // directives of the file that have no effect, for the log
 

@@ -14,6 +14,7 @@ import (
 	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
@@ -43,7 +44,7 @@ type Pool struct {
 	quotas      quotas
 	multiplexer backend.Multiplexer
 
-	versions     *keyVersions // see keyVersions
+	versions     *cache.Versions // see keyVersions
 	versionsOnce sync.Once
 
 	mu         sync.Mutex // guards the fields below, and the failures of the servers

@@ -174,8 +174,8 @@ func (b *branch) end() {
 	b.group.Ended = true
 	b.eachClient(func(s *session) { s.conn.Close() })
 	b.channels.Want(false)
-	b.caches.Want(false)
-	b.replyCache.end()
+	b.trackers.Want(false)
+	b.replyCache.End()
 	for _, bell := range b.bells {
 		bell.Want(false)
 	}
@@ -193,7 +193,7 @@ func (b *branch) end() {
 func (b *branch) reloaded(before *PoolOptions) {
 	o := b.layout.options
 	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
-		b.caches.allChanged()
+		b.trackers.allChanged()
 	}
 	if o.SharedConnections != before.SharedConnections {
 		b.Sweep()

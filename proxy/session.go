@@ -4,6 +4,7 @@ import (
 	"kvorum/acl"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -45,20 +46,20 @@ type session struct {
 	wrote    []*backend.Conn // links that have carried writes since the last WAIT that succeeded
 	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
-	txn      *transaction // not nil between MULTI and EXEC
-	watch    *watch       // not nil while the client watches keys
-	topics   *topics      // not nil while the client is subscribed
-	cache    *cache       // not nil with CLIENT TRACKING
-	user     *acl.User    // nil in a pool without an ACL file
-	quota    *quota       // nil if the client's user has no limits
-	throttle *throttle    // nil until a request of the client counts for a rate of the pool
-	spool    *spool       // not nil while replies wait in a file
+	txn      *transaction    // not nil between MULTI and EXEC
+	watch    *watch          // not nil while the client watches keys
+	topics   *topics         // not nil while the client is subscribed
+	tracking *clientTracking // not nil with CLIENT TRACKING
+	user     *acl.User       // nil in a pool without an ACL file
+	quota    *quota          // nil if the client's user has no limits
+	throttle *throttle       // nil until a request of the client counts for a rate of the pool
+	spool    *spool          // not nil while replies wait in a file
 
 	publisher publisher
 
 	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
 
-	cacheClient *cacheClient // nil until the client has to do with the pool's cache of replies
+	cacheClient *cache.Client // nil until the client has to do with the pool's cache of replies
 
 	memcached *memcachedClient // nil in a pool of Redis servers
 
@@ -91,7 +92,7 @@ func newSession(b *branch, c *netloop.Conn) *session {
 
 // review sets special after the state of the client has changed.
 func (s *session) review() {
-	s.special = !s.known || s.txn != nil || s.topics != nil || s.cache != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
+	s.special = !s.known || s.txn != nil || s.topics != nil || s.tracking != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
 		s.branch.layout.options.checksRequests() || s.kind.Name != backend.ConnName{}
 	if s.needsRecheck() {
 		s.loop.timers.Soon(&s.branch.recheck, recheckEvery)
@@ -109,7 +110,7 @@ func (s *session) closed() {
 	}
 	s.Gone()
 	if s.cacheClient != nil {
-		s.cacheClient.close()
+		s.cacheClient.Close()
 	}
 	s.forget()
 	s.leaveQuota()
@@ -127,7 +128,7 @@ func (s *session) forget() {
 	s.txn = nil
 	s.unwatch()
 	s.branch.channels.leaveAll(s)
-	s.branch.caches.turnOff(s)
+	s.branch.trackers.turnOff(s)
 }
 
 // remote returns the client's address.

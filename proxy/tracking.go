@@ -19,16 +19,16 @@ import (
 //
 // COMPAT: proxy-noloop: servers do not tell who has changed a key.
 
-// cache is the tracking of one client.
-type cache struct {
+// clientTracking is the tracking of one client.
+type clientTracking struct {
 	mode       tracking.Mode
 	caching    bool   // CLIENT CACHING holds
 	cachingFor uint64 // number of the last request that it holds for
 	broken     bool   // the client that gets the invalidations is gone
 }
 
-// caches are the clients of an event loop that cache keys.
-type caches struct {
+// trackers are the clients of an event loop that have CLIENT TRACKING on.
+type trackers struct {
 	backend.Subscribers
 	clients   map[uint64]*session // by their numbers
 	broadcast map[*session]struct{}
@@ -39,30 +39,30 @@ type caches struct {
 // trackedMax is how many keys an event loop remembers, as tracking-table-max-keys does in a server.
 const trackedMax = 1_000_000
 
-func (c *caches) init(b *branch) {
+func (c *trackers) init(b *branch) {
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 3}, c)
 	c.clients, c.broadcast, c.readers = map[uint64]*session{}, map[*session]struct{}{}, map[string][]uint64{}
 }
 
 // trackMode returns the mode in which the client tracks keys, nil if it does not.
 func (s *session) trackMode() *tracking.Mode {
-	if s.cache == nil {
+	if s.tracking == nil {
 		return nil
 	}
-	return &s.cache.mode
+	return &s.tracking.mode
 }
 
 // redirect returns the number of the client that gets the invalidations: 0 for the client itself, -1 if it does not track keys.
 func (s *session) redirect() int64 {
-	if s.cache == nil {
+	if s.tracking == nil {
 		return -1
 	}
-	return int64(s.cache.mode.Redirect)
+	return int64(s.tracking.mode.Redirect)
 }
 
 // track serves CLIENT TRACKING.
 func (j *job) track(_ *rule, args [][]byte) []byte {
-	c := &j.branch.caches
+	c := &j.branch.trackers
 	mode, problem := conncmd.ParseTracking(args, func(id uint64) bool { return j.branch.clientBy(id) != nil })
 	switch {
 	case problem != "":
@@ -91,32 +91,32 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 }
 
 // turnOn gives a client a mode. Prefixes are added to those that it has.
-func (c *caches) turnOn(s *session, mode tracking.Mode) {
+func (c *trackers) turnOn(s *session, mode tracking.Mode) {
 	if mode.Bcast {
 		if len(mode.Prefixes) == 0 {
 			mode.Prefixes = []string{""}
 		}
-		if s.cache != nil {
-			mode.Prefixes = append(mode.Prefixes, s.cache.mode.Prefixes...)
+		if s.tracking != nil {
+			mode.Prefixes = append(mode.Prefixes, s.tracking.mode.Prefixes...)
 		}
 		slices.Sort(mode.Prefixes)
 		mode.Prefixes = slices.Compact(mode.Prefixes)
 		c.broadcast[s] = struct{}{}
 	}
-	if s.cache == nil {
-		s.cache, c.clients[s.id] = &cache{}, s
+	if s.tracking == nil {
+		s.tracking, c.clients[s.id] = &clientTracking{}, s
 	}
-	s.cache.mode, s.cache.broken = mode, false
+	s.tracking.mode, s.tracking.broken = mode, false
 	s.review()
 	c.Want(true)
 }
 
 // turnOff ends the tracking of a client.
-func (c *caches) turnOff(s *session) {
-	if s.cache == nil {
+func (c *trackers) turnOff(s *session) {
+	if s.tracking == nil {
 		return
 	}
-	s.cache = nil
+	s.tracking = nil
 	s.review()
 	delete(c.broadcast, s)
 	if delete(c.clients, s.id); len(c.clients) == 0 {
@@ -127,7 +127,7 @@ func (c *caches) turnOff(s *session) {
 
 // next is told of the client's next request. CLIENT CACHING holds for one command, or for a whole transaction; commands that begin with
 // CLIENT do not count.
-func (c *cache) next(s *session, r *rule) {
+func (c *clientTracking) next(s *session, r *rule) {
 	c.caching = c.caching && s.requests <= c.cachingFor
 	switch name := r.spec.FullName(); {
 	case name == "exec" || name == "discard":
@@ -137,8 +137,8 @@ func (c *cache) next(s *session, r *rule) {
 }
 
 // note remembers the keys that a request reads.
-func (c *caches) note(s *session, r *rule, args [][]byte) {
-	mode, said := &s.cache.mode, s.cache.caching
+func (c *trackers) note(s *session, r *rule, args [][]byte) {
+	mode, said := &s.tracking.mode, s.tracking.caching
 	if mode.Bcast || !r.keyed {
 		return
 	}
@@ -180,7 +180,7 @@ func overwrites(r *rule, args [][]byte) bool {
 }
 
 // forgetReader forgets that a client has read some keys.
-func (c *caches) forgetReader(s *session, keys [][]byte) {
+func (c *trackers) forgetReader(s *session, keys [][]byte) {
 	for _, key := range keys {
 		if ids := slices.DeleteFunc(c.readers[string(key)], func(id uint64) bool { return id == s.id }); len(ids) > 0 {
 			c.readers[string(key)] = ids
@@ -191,13 +191,13 @@ func (c *caches) forgetReader(s *session, keys [][]byte) {
 }
 
 // changed tells the clients that have read a key to forget it; toPrefixes also tells those that track a prefix of it.
-func (c *caches) changed(key string, toPrefixes bool) {
+func (c *trackers) changed(key string, toPrefixes bool) {
 	if len(c.readers[key]) == 0 && len(c.broadcast) == 0 {
 		return
 	}
 	keys := resp.AppendCommandStrings(nil, key)
 	for _, id := range c.readers[key] {
-		if s := c.clients[id]; s != nil && !s.cache.mode.Bcast {
+		if s := c.clients[id]; s != nil && !s.tracking.mode.Bcast {
 			s.invalidate(keys)
 		}
 	}
@@ -205,14 +205,14 @@ func (c *caches) changed(key string, toPrefixes bool) {
 		return
 	}
 	for s := range c.broadcast {
-		if slices.ContainsFunc(s.cache.mode.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+		if slices.ContainsFunc(s.tracking.mode.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
 			s.invalidate(keys)
 		}
 	}
 }
 
 // allChanged tells all clients to forget all keys.
-func (c *caches) allChanged() {
+func (c *trackers) allChanged() {
 	clear(c.readers)
 	for _, s := range c.clients {
 		s.invalidate(nil)
@@ -221,7 +221,7 @@ func (c *caches) allChanged() {
 
 // invalidate tells a client, or the client that it has named, to forget keys, which are an array as it is sent; nil for all keys.
 func (s *session) invalidate(keys []byte) {
-	id := s.cache.mode.Redirect
+	id := s.tracking.mode.Redirect
 	if id == 0 {
 		s.sendInvalidation(keys, false)
 		return
@@ -230,7 +230,7 @@ func (s *session) invalidate(keys []byte) {
 		target.loop.net.Post(func() { target.sendInvalidation(keys, true) })
 		return
 	}
-	if s.cache.broken = true; s.kind.Proto == 3 {
+	if s.tracking.broken = true; s.kind.Proto == 3 {
 		w := s.writer()
 		w.Push(2)
 		w.BulkString("tracking-redir-broken")
@@ -262,7 +262,7 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 }
 
 // Opened implements backend.Listener.
-func (c *caches) Opened(e *backend.Subscriber) {
+func (c *trackers) Opened(e *backend.Subscriber) {
 	e.Send(wire.Words("CLIENT", "TRACKING", "ON", "BCAST")...)
 	e.Ping(func(complaint []byte, heard bool) {
 		if e.Refused = complaint != nil; heard && c.settled {
@@ -272,7 +272,7 @@ func (c *caches) Opened(e *backend.Subscriber) {
 }
 
 // Received implements backend.Listener.
-func (c *caches) Received(_ *backend.Subscriber, v *resp.Value) {
+func (c *trackers) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.allChanged()
@@ -285,7 +285,7 @@ func (c *caches) Received(_ *backend.Subscriber, v *resp.Value) {
 }
 
 // Closed implements backend.Listener.
-func (c *caches) Closed(e *backend.Subscriber) {
+func (c *trackers) Closed(e *backend.Subscriber) {
 	if e.Works {
 		c.allChanged()
 	}
@@ -295,7 +295,7 @@ func caching(s *session, args [][]byte) []byte {
 	if problem := conncmd.RefuseCaching(s.trackMode(), args[2]); problem != "" {
 		return wire.Line(problem)
 	}
-	s.cache.caching = true
+	s.tracking.caching = true
 	return okReply
 }
 
@@ -303,6 +303,6 @@ func getRedirect(s *session, _ [][]byte) []byte { return intReply(s.redirect()) 
 
 func trackingInfo(s *session, _ [][]byte) []byte {
 	w := s.writer()
-	conncmd.WriteTrackingInfo(w, s.trackMode(), s.cache != nil && s.cache.caching, s.cache != nil && s.cache.broken)
+	conncmd.WriteTrackingInfo(w, s.trackMode(), s.tracking != nil && s.tracking.caching, s.tracking != nil && s.tracking.broken)
 	return w.B
 }

@@ -145,8 +145,8 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		}
 	}
 	for _, c := range t.queue {
-		if j.cache != nil {
-			j.branch.caches.note(j.session, c.rule, c.args)
+		if j.tracking != nil {
+			j.branch.trackers.note(j.session, c.rule, c.args)
 		}
 	}
 	reply := j.execAtServer(t)

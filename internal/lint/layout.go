@@ -70,10 +70,11 @@ var layout = []room{
 	// Backend connections and the cache know no sessions.
 	{folder: "proxy/backend", zone: shell, sees: []string{
 		"base", "resp", "proxy/stats", "proxy/wire", "proxy/order", "proxy/dialect", "acl", "client", "netloop", "proxy/trunk", "proxy/timer"}},
+	{folder: "proxy/cache", zone: shell, sees: []string{"base", "resp", "proxy/wire", "proxy/order", "netloop", "proxy/timer", "proxy/backend"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis",
-		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "acl", "tracking", "command", "client", "netloop"}},
+		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
 	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
@@ -82,7 +83,7 @@ var layout = []room{
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

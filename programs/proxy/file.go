@@ -17,6 +17,7 @@ import (
 	"kvorum/config"
 	"kvorum/netloop"
 	"kvorum/proxy"
+	"kvorum/proxy/cache"
 	"kvorum/proxy/dialect"
 	"kvorum/proxy/pools"
 )
@@ -103,7 +104,7 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 	o.Clients.Denied, o.Clients.CommandRates, o.Clients.PrefixRates, o.Clients.CloseOnBad = p.DeniedCommands, p.CommandRates, p.PrefixRates, p.CloseOnBad
 	o.Clients.ForwardNames = p.ForwardNames
 	if p.CachePrefixes != nil {
-		o.Cache = &proxy.CacheOptions{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
+		o.Cache = &cache.Options{Prefixes: p.CachePrefixes, TTL: ms(p.CacheTTLMs), Bytes: p.CacheBytes}
 	}
 	if p.MovesTo != nil {
 		o.Move = &proxy.MoveOptions{Nodes: p.MovesTo, Access: proxy.Access{User: p.MovesToUser, Password: p.MovesToAuth}}

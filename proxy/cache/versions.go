@@ -1,4 +1,4 @@
-package proxy
+package cache
 
 import (
 	"hash/maphash"
@@ -9,10 +9,10 @@ import (
 // does not wait for the server: a write makes the cached replies of its keys void on all event loops before the write is sent, and no
 // reply for these keys is cached until the write has its own reply.
 
-// keyVersions tell all event loops of a pool whether a key may have changed. Keys with the same hash share a word:
+// Versions tell all event loops of a pool whether a key may have changed. Keys with the same hash share a word:
 //
 //	40 bits: number of changes so far | 24 bits: clients with a write under way
-type keyVersions struct {
+type Versions struct {
 	seed  maphash.Seed
 	words [1 + allKeys]atomic.Uint64
 }
@@ -22,18 +22,18 @@ const (
 	oneChange = 1 << 24
 )
 
-// newVersions returns the versions for all event loops of a pool.
-func newVersions() *keyVersions { return &keyVersions{seed: maphash.MakeSeed()} }
+// NewVersions returns the versions for all event loops of a pool.
+func NewVersions() *Versions { return &Versions{seed: maphash.MakeSeed()} }
 
 // wordOf returns the index of a key's word.
-func (v *keyVersions) wordOf(key []byte) int32 { return int32(maphash.Bytes(v.seed, key) % allKeys) }
+func (v *Versions) wordOf(key []byte) int32 { return int32(maphash.Bytes(v.seed, key) % allKeys) }
 
 // version returns a number that differs after each change of the keys of a word. quiet says that no write of these keys is under way.
-func (v *keyVersions) version(word int32) (version uint64, quiet bool) {
+func (v *Versions) version(word int32) (version uint64, quiet bool) {
 	version = v.words[word].Load() + v.words[allKeys].Load()
 	return version, version%oneChange == 0
 }
 
-func (v *keyVersions) change(word int32)     { v.words[word].Add(oneChange) }
-func (v *keyVersions) beginWrite(word int32) { v.words[word].Add(oneChange + 1) }
-func (v *keyVersions) endWrite(word int32)   { v.words[word].Add(^uint64(0)) }
+func (v *Versions) change(word int32)     { v.words[word].Add(oneChange) }
+func (v *Versions) beginWrite(word int32) { v.words[word].Add(oneChange + 1) }
+func (v *Versions) endWrite(word int32)   { v.words[word].Add(^uint64(0)) }

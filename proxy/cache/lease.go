@@ -1,4 +1,4 @@
-package proxy
+package cache
 
 import (
 	"math"
@@ -10,13 +10,13 @@ import (
 	"kvorum/resp"
 )
 
-// For the cache of replies, every master tells each event loop of all changes of keys with the prefixes (CLIENT TRACKING BCAST). A link
+// For the cache of replies, every master tells each event loop of all changes of keys with the prefixes (CLIENT TRACKING BCAST). A connection
 // that is half open looks like one without changes, so the loop sends PING all the time, and each answer renews a lease.
 
 // leasing has the connections on which the cache hears of changes, and their leases.
 type leasing struct {
 	subscribers backend.Subscribers
-	leases      map[string]*lease // by the address of the master, one for each link
+	leases      map[string]*lease // by the address of the master, one for each connection
 	shortest    lease             // ends with the first of all leases; in a cluster any master may be the one that changes a key
 	pulse       timer.Timer
 	warnedAt    int64 // when the log was told last that a server does not tell of changes
@@ -29,23 +29,23 @@ type lease struct {
 }
 
 const (
-	leaseTime    = time.Second
-	pulseEvery   = leaseTime / 4
-	silenceMax   = 10 * time.Second // a link whose PING has no answer for so long is made anew
-	deafRetry    = 10 * time.Second // pause before a server that has refused to tell of changes is asked again
-	deafLogEvery = time.Minute
+	leaseTime       = time.Second
+	pulseEvery      = leaseTime / 4
+	silenceMax      = 10 * time.Second // a connection whose PING has no answer for so long is made anew
+	refusedRetry    = 10 * time.Second // pause before a server that has refused to tell of changes is asked again
+	refusedLogEvery = time.Minute
 )
 
-// listen makes the links that are missing, and closes those of former masters.
-func (c *replyCache) listen() {
+// listen makes the connections that are missing, and closes those of former masters.
+func (c *Cache) listen() {
 	c.subscribers.Wanted = true
 	c.subscribers.Maintain()
 	c.findShortest()
 	c.group.Loop.Timers.Soon(&c.pulse, pulseEvery)
 }
 
-// leaseOf returns the lease for the replies of a master; nil if there is no link to the master.
-func (c *replyCache) leaseOf(p *backend.Backend) *lease {
+// leaseOf returns the lease for the replies of a master; nil if there is no connection to the master.
+func (c *Cache) leaseOf(p *backend.Backend) *lease {
 	if c.group.Settings.Cluster {
 		return &c.shortest
 	}
@@ -53,7 +53,7 @@ func (c *replyCache) leaseOf(p *backend.Backend) *lease {
 }
 
 // findShortest sets shortest after a lease or the masters have changed.
-func (c *replyCache) findShortest() {
+func (c *Cache) findShortest() {
 	c.shortest.until = math.MaxInt64
 	for _, p := range c.group.Masters {
 		if l := c.leases[p.Address()]; l != nil {
@@ -65,7 +65,7 @@ func (c *replyCache) findShortest() {
 }
 
 // unheard returns the number of masters without a lease.
-func (c *replyCache) unheard() (count int64) {
+func (c *Cache) unheard() (count int64) {
 	now := c.group.Loop.Now()
 	for _, p := range c.group.Masters {
 		if l := c.leases[p.Address()]; l == nil || now >= l.until {
@@ -76,7 +76,7 @@ func (c *replyCache) unheard() (count int64) {
 }
 
 // beat renews the leases, and frees the memory of old replies.
-func (c *replyCache) beat() {
+func (c *Cache) beat() {
 	if !c.subscribers.Wanted {
 		return
 	}
@@ -90,7 +90,7 @@ func (c *replyCache) beat() {
 			}
 		case !e.Refused:
 			c.renew(e)
-		case waited > deafRetry:
+		case waited > refusedRetry:
 			e.Conn.Close()
 		}
 	}
@@ -99,7 +99,7 @@ func (c *replyCache) beat() {
 }
 
 // renew sends PING. A server sends its answer behind the invalidations for all changes before.
-func (c *replyCache) renew(e *backend.Subscriber) {
+func (c *Cache) renew(e *backend.Subscriber) {
 	l := c.leases[e.Conn.Backend.Address()]
 	l.askedAt = c.group.Loop.Now()
 	e.Ping(func(complaint []byte, heard bool) {
@@ -113,9 +113,9 @@ func (c *replyCache) renew(e *backend.Subscriber) {
 }
 
 // warn writes to the log now and then that a server does not tell of changes. The first event loop speaks for all.
-func (c *replyCache) warn(p *backend.Backend, complaint []byte) {
+func (c *Cache) warn(p *backend.Backend, complaint []byte) {
 	lp := c.group.Loop
-	if now := lp.Now(); lp.Net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(deafLogEvery)) {
+	if now := lp.Now(); lp.Net.ID == 0 && (c.warnedAt == 0 || now-c.warnedAt > int64(refusedLogEvery)) {
 		c.warnedAt = now
 		lp.Log.Warningf("Pool %s: replies of server %s are not cached: cache_prefixes needs Redis 6 or later, and permission to use CLIENT TRACKING: %s",
 			c.group.Settings.Pool, p.Server.Title, wire.ErrorText(complaint))
@@ -123,19 +123,19 @@ func (c *replyCache) warn(p *backend.Backend, complaint []byte) {
 }
 
 // Opened implements backend.Listener.
-func (c *replyCache) Opened(e *backend.Subscriber) {
+func (c *Cache) Opened(e *backend.Subscriber) {
 	track := wire.Words("CLIENT", "TRACKING", "ON", "BCAST")
-	for _, prefix := range c.options.shortestPrefixes() {
+	for _, prefix := range c.Options.shortestPrefixes() {
 		track = append(track, wire.Words("PREFIX", prefix)...)
 	}
-	e.Send(wire.Words("HELLO", "3")...) // the greeting accepts a server without HELLO, which would track keys and send nothing
+	e.Send(wire.Words("HELLO", "3")...) // the handshake accepts a server without HELLO, which would track keys and send nothing
 	e.Send(track...)
 	c.leases[e.Conn.Backend.Address()] = &lease{}
 	c.renew(e)
 }
 
 // Received implements backend.Listener.
-func (c *replyCache) Received(_ *backend.Subscriber, v *resp.Value) {
+func (c *Cache) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
 		c.dropAll()
@@ -146,7 +146,7 @@ func (c *replyCache) Received(_ *backend.Subscriber, v *resp.Value) {
 }
 
 // Closed implements backend.Listener.
-func (c *replyCache) Closed(e *backend.Subscriber) {
+func (c *Cache) Closed(e *backend.Subscriber) {
 	address := e.Conn.Backend.Address()
 	if c.leases[address].until != 0 {
 		c.dropAll()

@@ -1,11 +1,9 @@
-package proxy
+package cache
 
 import (
 	"bytes"
 	"container/list"
 	"encoding/binary"
-	"slices"
-	"strings"
 	"time"
 
 	"kvorum/base/num"
@@ -14,24 +12,24 @@ import (
 	"kvorum/proxy/wire"
 )
 
-// replyCache is the cached replies of a pool on one event loop.
-type replyCache struct {
+// Cache is the cached replies of a pool on one event loop.
+type Cache struct {
 	leasing
 	group    *backend.Group
-	loops    int           // event loops that share Options.Bytes
-	options  *CacheOptions // nil if the pool has no cache now; only Reset changes it
-	versions *keyVersions
+	loops    int      // event loops that share Options.Bytes
+	Options  *Options // nil if the pool has no cache now; only Reset changes it
+	versions *Versions
 
-	replies  map[string]*cachedReply // by their ids
-	byUse    list.List               // all replies; the front one was used last
+	replies  map[string]*entry // by their ids
+	byUse    list.List         // all replies; the front one was used last
 	bytesMax int64
-	serial   uint64 // cachedReply.serial of the next reply
+	serial   uint64 // entry.serial of the next reply
 	id       []byte // memory for the result of idOf
-	counts   CacheFigures
+	counts   Figures
 }
 
-// CacheFigures are the figures of a pool's cache of replies.
-type CacheFigures struct {
+// Figures are the figures of a pool's cache of replies.
+type Figures struct {
 	Hits           int64 // requests that were answered from the cache
 	Coalesced      int64 // requests that got the reply to an equal request that was under way
 	Misses         int64 // requests that the cache could answer in principle, and that went to a server
@@ -41,14 +39,14 @@ type CacheFigures struct {
 	Unheard        int64 // masters whose changes do not reach an event loop now; the most of any loop
 }
 
-// cachedReply is a reply in the cache, or one that a server still owes.
-type cachedReply struct {
+// entry is a reply in the cache, or one that a server still owes.
+type entry struct {
 	// Copy.Reply is nil for a reply that cannot be cached: equal requests then go straight to the server for a while.
 	order.Copy
-	cache *replyCache
+	cache *Cache
 	id    string
 	place *list.Element // in byUse; nil when the cache does not have the reply any more
-	size  int64         // bytes that CacheFigures.Bytes includes
+	size  int64         // bytes that Figures.Bytes includes
 
 	serial  uint64 // counts the requests that the loop has sent for the cache
 	version uint64 // version that the key had before the request was sent
@@ -56,41 +54,41 @@ type cachedReply struct {
 	askedAt int64
 	until   int64 // the reply is void from this time on
 
-	link    *backend.Conn  // not nil while the server owes the reply
+	conn    *backend.Conn  // not nil while the server owes the reply
 	keyTTL  order.Question // PTTL
-	waiters []*cacheClient
-	failure []byte // error for the waiters if the link has ended and the pool does not send requests again
+	waiters []*Client
+	failure []byte // error for the waiters if the connection has ended and the pool does not send requests again
 }
 
 const (
-	cachedOverhead = 400         // bytes that a reply takes beside its id and its text
-	cachedSizeMax  = 1 << 20     // bytes of the largest reply that is cached
-	idKept         = 64 << 10    // bytes of the largest id whose memory is reused
-	uncachedFor    = time.Second // time for which the cache remembers that a reply cannot be cached
+	entryOverhead = 400         // bytes that a reply takes beside its id and its text
+	entrySizeMax  = 1 << 20     // bytes of the largest reply that is cached
+	idKept        = 64 << 10    // bytes of the largest id whose memory is reused
+	uncachedFor   = time.Second // time for which the cache remembers that a reply cannot be cached
 )
 
-// init prepares a Cache for the masters of a group. It caches nothing until Reset gives it options.
-func (c *replyCache) init(g *backend.Group, v *keyVersions, loops int) {
-	c.group, c.versions, c.loops, c.replies = g, v, loops, map[string]*cachedReply{}
+// Init prepares a Cache for the masters of a group. It caches nothing until Reset gives it options.
+func (c *Cache) Init(g *backend.Group, v *Versions, loops int) {
+	c.group, c.versions, c.loops, c.replies = g, v, loops, map[string]*entry{}
 	c.subscribers.Init(g, backend.Kind{Proto: 3}, c)
 	c.leases, c.pulse.Fn = map[string]*lease{}, c.beat
 }
 
-// reset empties the cache, and follows the present masters of its group. With nil the pool has no cache from now on.
-func (c *replyCache) reset(o *CacheOptions) {
+// Reset empties the cache, and follows the present masters of its group. With nil the pool has no cache from now on.
+func (c *Cache) Reset(o *Options) {
 	c.dropAll()
-	if o != c.options { // the masters may have to track other prefixes
+	if o != c.Options { // the masters may have to track other prefixes
 		c.subscribers.Want(false)
 	}
-	c.options = o
+	c.Options = o
 	if o != nil && !c.group.Ended {
 		c.bytesMax = o.Bytes / int64(c.loops)
 		c.listen()
 	}
 }
 
-// end closes the links of the cache and frees its memory.
-func (c *replyCache) end() {
+// End closes the connections of the cache and frees its memory.
+func (c *Cache) End() {
 	if c.versions != nil {
 		c.subscribers.Want(false)
 		c.dropAll()
@@ -98,14 +96,14 @@ func (c *replyCache) end() {
 }
 
 // idOf returns all that the reply to a request depends on beside the data. The result is valid until the next call.
-func (c *replyCache) idOf(r *cacheRead) []byte {
-	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(r.kind.DB)<<32|uint64(r.command)<<8|uint64(r.kind.Proto))
+func (c *Cache) idOf(r *Read) []byte {
+	id := binary.LittleEndian.AppendUint64(c.id[:0], uint64(r.Kind.DB)<<32|uint64(r.Command)<<8|uint64(r.Kind.Proto))
 	user := ""
-	if r.kind.Login != nil {
-		user = r.user
+	if r.Kind.Login != nil {
+		user = r.User
 	}
 	id = append(binary.AppendUvarint(id, uint64(len(user))), user...)
-	for _, a := range r.args[1:] {
+	for _, a := range r.Args[1:] {
 		id = append(binary.AppendUvarint(id, uint64(len(a))), a...)
 	}
 	if cap(id) <= idKept {
@@ -115,7 +113,7 @@ func (c *replyCache) idOf(r *cacheRead) []byte {
 }
 
 // find returns the reply with an id, or nil. A reply that is void, or whose serial is below notBefore, is dropped.
-func (c *replyCache) find(id []byte, version, notBefore uint64, now int64) *cachedReply {
+func (c *Cache) find(id []byte, version, notBefore uint64, now int64) *entry {
 	e := c.replies[string(id)]
 	switch {
 	case e == nil:
@@ -130,11 +128,11 @@ func (c *replyCache) find(id []byte, version, notBefore uint64, now int64) *cach
 }
 
 // Wake is called when PTTL has its reply. Copied follows, and reads the reply.
-func (*cachedReply) Wake() {}
+func (*entry) Wake() {}
 
 // Copied is called when the request has its reply, or will not get one that can be cached.
-func (e *cachedReply) Copied() {
-	c, k := e.cache, e.link
+func (e *entry) Copied() {
+	c, k := e.cache, e.conn
 	o := c.group.Settings
 	ms, isNumber := num.ParseInt64(bytes.TrimSpace(bytes.TrimPrefix(e.keyTTL.Reply, []byte(":"))))
 	const noKey = -2
@@ -157,25 +155,25 @@ func (e *cachedReply) Copied() {
 			cl.conn.Resume()
 		}
 	}
-	e.link, e.waiters, e.keyTTL = nil, nil, order.Question{}
+	e.conn, e.waiters, e.keyTTL = nil, nil, order.Question{}
 	if e.place != nil {
 		c.resize(e)
 	}
 }
 
 // resize counts the memory that a reply has now, and drops the replies that were used least lately until all fit.
-func (c *replyCache) resize(e *cachedReply) {
-	size := int64(cachedOverhead + len(e.id) + cap(e.Reply))
+func (c *Cache) resize(e *entry) {
+	size := int64(entryOverhead + len(e.id) + cap(e.Reply))
 	c.counts.Bytes += size - e.size
 	e.size = size
 	for c.counts.Bytes > c.bytesMax {
 		c.counts.Evictions++
-		c.drop(c.byUse.Back().Value.(*cachedReply))
+		c.drop(c.byUse.Back().Value.(*entry))
 	}
 }
 
 // drop takes a reply out of the cache, if it is there. Clients that wait for the reply still get it.
-func (c *replyCache) drop(e *cachedReply) {
+func (c *Cache) drop(e *entry) {
 	if e.place == nil {
 		return
 	}
@@ -186,10 +184,10 @@ func (c *replyCache) drop(e *cachedReply) {
 }
 
 // dropAll empties the cache.
-func (c *replyCache) dropAll() {
+func (c *Cache) dropAll() {
 	c.counts.Invalidations += int64(c.byUse.Len())
 	for c.byUse.Len() > 0 {
-		c.drop(c.byUse.Back().Value.(*cachedReply))
+		c.drop(c.byUse.Back().Value.(*entry))
 	}
 }
 
@@ -197,9 +195,9 @@ func (c *replyCache) dropAll() {
 const expiredAtOnce = 4096
 
 // dropExpired frees the memory of replies whose time is over and that nobody has asked for again.
-func (c *replyCache) dropExpired(now int64) {
+func (c *Cache) dropExpired(now int64) {
 	for range min(c.byUse.Len(), expiredAtOnce) {
-		e := c.byUse.Back().Value.(*cachedReply)
+		e := c.byUse.Back().Value.(*entry)
 		if now < e.until {
 			return
 		}
@@ -207,8 +205,8 @@ func (c *replyCache) dropExpired(now int64) {
 	}
 }
 
-// addTo adds the figures of the event loop.
-func (c *replyCache) addTo(f *CacheFigures) {
+// AddTo adds the figures of the event loop.
+func (c *Cache) AddTo(f *Figures) {
 	f.Hits += c.counts.Hits
 	f.Coalesced += c.counts.Coalesced
 	f.Misses += c.counts.Misses
@@ -216,31 +214,7 @@ func (c *replyCache) addTo(f *CacheFigures) {
 	f.Evictions += c.counts.Evictions
 	f.Replies += int64(c.byUse.Len())
 	f.Bytes += c.counts.Bytes
-	if c.options != nil {
+	if c.Options != nil {
 		f.Unheard = max(f.Unheard, c.unheard())
 	}
-}
-
-// CacheOptions say which replies the proxy keeps.
-type CacheOptions struct {
-	Prefixes []string      // beginnings of the keys; "" stands for all keys
-	TTL      time.Duration // longest time for which a reply is kept
-	Bytes    int64         // memory for all event loops together
-}
-
-// covers reports whether replies for a key may be cached.
-func (o *CacheOptions) covers(key []byte) bool {
-	return slices.ContainsFunc(o.Prefixes, func(prefix string) bool {
-		return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
-	})
-}
-
-// shortestPrefixes returns the prefixes that do not begin with another one. Servers refuse to track prefixes that overlap.
-func (o *CacheOptions) shortestPrefixes() (shortest []string) {
-	for _, prefix := range slices.Sorted(slices.Values(o.Prefixes)) {
-		if len(shortest) == 0 || !strings.HasPrefix(prefix, shortest[len(shortest)-1]) {
-			shortest = append(shortest, prefix)
-		}
-	}
-	return shortest
 }
