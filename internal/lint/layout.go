@@ -64,12 +64,12 @@ var layout = []room{
 	{folder: "nodes", zone: shell},
 	// Of the data server only package server knows the proxy: frontend has the interface ProxyPort.
 	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client"}},
-	{folder: "proxy/trunk", zone: shell, sees: []string{"resp"}},
+	{folder: "proxy/backend/multiplex", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
 	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},
 	// Backend connections and the cache know no sessions.
 	{folder: "proxy/backend", zone: shell, sees: []string{
-		"base", "resp", "proxy/stats", "proxy/wire", "proxy/order", "proxy/dialect", "acl", "client", "netloop", "proxy/trunk", "proxy/timer"}},
+		"base", "resp", "proxy/stats", "proxy/wire", "proxy/order", "proxy/dialect", "acl", "client", "netloop", "proxy/backend/multiplex", "proxy/timer"}},
 	{folder: "proxy/cache", zone: shell, sees: []string{"base", "resp", "proxy/wire", "proxy/order", "netloop", "proxy/timer", "proxy/backend"}},
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{

@@ -8,20 +8,20 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/proxy/trunk"
+	"kvorum/proxy/backend/multiplex"
 )
 
 // With Settings.Multiplexed the connections for ordinary requests have no socket of their own: the connections of all event loops and
-// databases are members of a few sockets (package trunk).
+// databases are members of a few sockets (package multiplex).
 
 // Multiplexer has the sockets that the event loops of a pool share. The zero value has none. Any goroutine may use it.
-type Multiplexer struct{ set trunk.Set[trunkKey] }
+type Multiplexer struct{ set multiplex.Set[socketKey] }
 
 // Close closes all sockets.
 func (m *Multiplexer) Close() { m.set.Close() }
 
-// trunkKey says which connections can share a socket.
-type trunkKey struct {
+// socketKey says which connections can share a socket.
+type socketKey struct {
 	server *Server
 	who    Credentials
 	kind   Kind // without the login and the database
@@ -31,7 +31,7 @@ type trunkKey struct {
 // membership stands for the socket of a connection that shares one. Only the connection's event loop uses its fields.
 type membership struct {
 	conn    *Conn
-	member  *trunk.Member
+	member  *multiplex.Member
 	output  []byte // requests of this round
 	input   []byte // the beginning of a reply that the connection has not consumed
 	closing bool
@@ -48,7 +48,7 @@ func (g *Group) multiplexed(kind Kind) int {
 // share makes a new connection a member of a socket, which has to be made before a time.
 func (k *Conn) share(limit time.Time) {
 	lp, s := k.Backend.Group.Loop, k.Backend.Server
-	key := trunkKey{server: s, who: k.Credentials(), kind: k.Kind, number: lp.Net.ID % k.multiplexed}
+	key := socketKey{server: s, who: k.Credentials(), kind: k.Kind, number: lp.Net.ID % k.multiplexed}
 	key.kind.Login, key.kind.DB = nil, 0
 	m := &membership{conn: k}
 	k.shared = m
@@ -62,18 +62,18 @@ func (k *Conn) share(limit time.Time) {
 // post runs a function on the connection's event loop.
 func (m *membership) post(fn func()) { m.conn.Backend.Group.Loop.Net.Post(fn) }
 
-// Opened implements trunk.Receiver.
+// Opened implements multiplex.Receiver.
 func (m *membership) Opened() {
 	m.post(func() {
 		if k := m.conn; k.state == connecting {
 			if requests := k.beginHandshake(); requests != nil {
-				m.member.Greet(requests)
+				m.member.Handshake(requests)
 			}
 		}
 	})
 }
 
-// Replies implements trunk.Receiver.
+// Replies implements multiplex.Receiver.
 func (m *membership) Replies(b []byte, done func()) {
 	m.post(func() {
 		defer done()
@@ -88,7 +88,7 @@ func (m *membership) Replies(b []byte, done func()) {
 	})
 }
 
-// Ended implements trunk.Receiver.
+// Ended implements multiplex.Receiver.
 func (m *membership) Ended(err error) {
 	m.post(func() {
 		k := m.conn

@@ -1,4 +1,4 @@
-package trunk
+package multiplex
 
 import (
 	"bytes"
@@ -13,28 +13,28 @@ import (
 	"kvorum/resp"
 )
 
-// trunk is one connection. One goroutine writes to it, and another one reads.
-type trunk struct {
+// socket is one connection. One goroutine writes to it, and another one reads.
+type socket struct {
 	mu          sync.Mutex
-	changed     sync.Cond // tells the writer of parcels and of SELECT's reply, the reader of room, and both of the end
+	changed     sync.Cond // tells the writer of batches and of SELECT's reply, the reader of room, and both of the end
 	conn        net.Conn  // nil until the connection is made
 	ended       bool
-	members     []*Member // the oldest first
-	parcels     []parcel  // requests that are not sent yet
-	owed        []debt    // replies that the server owes, in their order
-	selectReply []byte    // what has come of the reply to the writer's SELECT
-	undelivered int       // bytes of replies for which receivers have not called done
+	members     []*Member        // the oldest first
+	batches     []batch          // requests that are not sent yet
+	owed        []pendingReplies // replies that the server owes, in their order
+	selectReply []byte           // what has come of the reply to the writer's SELECT
+	undelivered int              // bytes of replies for which receivers have not called done
 }
 
-// parcel is what one call of Greet or Send was given.
-type parcel struct {
-	from     *Member
-	requests []byte
-	greets   bool
+// batch is what one call of Handshake or Send was given.
+type batch struct {
+	from      *Member
+	requests  []byte
+	handshake bool
 }
 
-// debt is replies that the server owes.
-type debt struct {
+// pendingReplies is replies that the server owes.
+type pendingReplies struct {
 	to      *Member // nil: the reply is that to the writer's SELECT
 	replies int
 }
@@ -47,14 +47,14 @@ const (
 
 var errUnasked = errors.New("the server sent an unsolicited reply")
 
-func newTrunk() *trunk {
-	t := &trunk{}
+func newSocket() *socket {
+	t := &socket{}
 	t.changed.L = &t.mu
 	return t
 }
 
 // run makes the connection, and uses it until it ends.
-func (t *trunk) run(dial func() (net.Conn, error)) {
+func (t *socket) run(dial func() (net.Conn, error)) {
 	conn, err := dial()
 	if err != nil {
 		t.end(err)
@@ -75,13 +75,13 @@ func (t *trunk) run(dial func() (net.Conn, error)) {
 }
 
 // end closes the connection, and tells all members.
-func (t *trunk) end(err error) {
+func (t *socket) end(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.endLocked(err)
 }
 
-func (t *trunk) endLocked(err error) {
+func (t *socket) endLocked(err error) {
 	if t.ended {
 		return
 	}
@@ -91,33 +91,33 @@ func (t *trunk) endLocked(err error) {
 	for _, m := range t.members {
 		m.to.Ended(err)
 	}
-	t.members, t.parcels, t.owed = nil, nil, nil
+	t.members, t.batches, t.owed = nil, nil, nil
 	t.changed.Broadcast()
 }
 
-func (t *trunk) add(p parcel) {
+func (t *socket) add(p batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.ended {
-		t.parcels = append(t.parcels, p)
+		t.batches = append(t.batches, p)
 		t.changed.Broadcast()
 	}
 }
 
-// write sends parcels until the connection has ended. The parcels of one database go together, since each change of the database
+// write sends batches until the connection has ended. The batches of one database go together, since each change of the database
 // takes a round trip.
-func (t *trunk) write(conn net.Conn) error {
+func (t *socket) write(conn net.Conn) error {
 	db := 0
 	for {
-		rest := t.awaitParcels()
+		rest := t.awaitBatches()
 		if rest == nil {
 			return nil
 		}
 		for len(rest) > 0 {
-			var some []parcel
-			if some, rest = take(rest, func(p parcel) bool { return !p.greets && p.from.db == db }); some == nil {
+			var some []batch
+			if some, rest = take(rest, func(p batch) bool { return !p.handshake && p.from.db == db }); some == nil {
 				next := rest[0]
-				some, rest = take(rest, func(p parcel) bool { return p.greets == next.greets && p.from.db == next.from.db })
+				some, rest = take(rest, func(p batch) bool { return p.handshake == next.handshake && p.from.db == next.from.db })
 			}
 			var err error
 			if db, err = t.writeIn(conn, db, some); err != nil {
@@ -127,19 +127,19 @@ func (t *trunk) write(conn net.Conn) error {
 	}
 }
 
-// awaitParcels returns the parcels that are not sent yet; nil when the connection has ended.
-func (t *trunk) awaitParcels() (all []parcel) {
+// awaitBatches returns the batches that are not sent yet; nil when the connection has ended.
+func (t *socket) awaitBatches() (all []batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for t.parcels == nil && !t.ended {
+	for t.batches == nil && !t.ended {
 		t.changed.Wait()
 	}
-	all, t.parcels = t.parcels, nil
+	all, t.batches = t.batches, nil
 	return all
 }
 
-// take divides parcels into those for which a function returns true, and the others. Both keep their order.
-func take(all []parcel, wanted func(parcel) bool) (some, rest []parcel) {
+// take divides batches into those for which a function returns true, and the others. Both keep their order.
+func take(all []batch, wanted func(batch) bool) (some, rest []batch) {
 	for _, p := range all {
 		if wanted(p) {
 			some = append(some, p)
@@ -148,14 +148,14 @@ func take(all []parcel, wanted func(parcel) bool) (some, rest []parcel) {
 	return some, slices.DeleteFunc(all, wanted)
 }
 
-// writeIn sends greetings, or other parcels, for one database. db is the database that the connection has; the result is the one that
+// writeIn sends handshakes, or other batches, for one database. db is the database that the connection has; the result is the one that
 // it has afterwards.
-func (t *trunk) writeIn(conn net.Conn, db int, some []parcel) (int, error) {
+func (t *socket) writeIn(conn net.Conn, db int, some []batch) (int, error) {
 	wanted := some[0].from.db
 	switch {
 	case wanted == db:
-	case some[0].greets:
-		db = unknownDB // the server may refuse the greeting's SELECT, and a greeting for database 0 has none
+	case some[0].handshake:
+		db = unknownDB // the server may refuse the handshake's SELECT, and a handshake for database 0 has none
 	default:
 		reply, err := t.selectDB(conn, wanted)
 		if err != nil {
@@ -169,25 +169,25 @@ func (t *trunk) writeIn(conn net.Conn, db int, some []parcel) (int, error) {
 		}
 		db = wanted
 	}
-	var debts []debt
+	var pending []pendingReplies
 	var out net.Buffers
 	for _, p := range some {
-		debts, out = append(debts, debt{p.from, countRequests(p.requests)}), append(out, p.requests)
+		pending, out = append(pending, pendingReplies{p.from, countRequests(p.requests)}), append(out, p.requests)
 	}
-	t.expect(debts...)
+	t.expect(pending...)
 	_, err := out.WriteTo(conn)
 	return db, err
 }
 
-func (t *trunk) expect(debts ...debt) {
+func (t *socket) expect(pending ...pendingReplies) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.owed = append(t.owed, debts...)
+	t.owed = append(t.owed, pending...)
 }
 
 // selectDB sends SELECT and returns its reply. All earlier replies have been delivered then.
-func (t *trunk) selectDB(conn net.Conn, db int) (reply []byte, err error) {
-	t.expect(debt{nil, 1})
+func (t *socket) selectDB(conn net.Conn, db int) (reply []byte, err error) {
+	t.expect(pendingReplies{nil, 1})
 	if _, err := conn.Write(resp.AppendCommandStrings(nil, "SELECT", strconv.Itoa(db))); err != nil {
 		return nil, err
 	}
@@ -218,7 +218,7 @@ func countRequests(b []byte) (count int) {
 }
 
 // read brings replies to their members until the connection ends. It returns nil if the server has closed the connection.
-func (t *trunk) read(conn net.Conn) error {
+func (t *socket) read(conn net.Conn) error {
 	var cutter resp.ReplyCutter
 	var in []byte
 	for {
@@ -238,7 +238,7 @@ func (t *trunk) read(conn net.Conn) error {
 }
 
 // divide delivers the replies in the input, and returns how many bytes it has consumed.
-func (t *trunk) divide(cutter *resp.ReplyCutter, in []byte) (consumed int, err error) {
+func (t *socket) divide(cutter *resp.ReplyCutter, in []byte) (consumed int, err error) {
 	for consumed < len(in) {
 		t.mu.Lock()
 		if len(t.owed) == 0 {
@@ -263,8 +263,8 @@ func (t *trunk) divide(cutter *resp.ReplyCutter, in []byte) (consumed int, err e
 	return consumed, nil
 }
 
-// settle notes what is left of the oldest debt.
-func (t *trunk) settle(left debt) {
+// settle notes what is left of the oldest entry of owed.
+func (t *socket) settle(left pendingReplies) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
@@ -280,7 +280,7 @@ func (t *trunk) settle(left debt) {
 }
 
 // deliver gives replies to a member, unless it has left; for nil to the writer. It waits while receivers are far behind.
-func (t *trunk) deliver(to *Member, replies []byte) {
+func (t *socket) deliver(to *Member, replies []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for t.undelivered > undeliveredMax && !t.ended {
@@ -295,7 +295,7 @@ func (t *trunk) deliver(to *Member, replies []byte) {
 }
 
 // delivered is told that a receiver has dealt with some bytes of replies.
-func (t *trunk) delivered(size int) {
+func (t *socket) delivered(size int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.undelivered > undeliveredMax {

@@ -1,4 +1,4 @@
-// Package trunk lets several event loops of the proxy, and clients of several databases, use one connection to a server.
+// Package multiplex lets several event loops of the proxy, and clients of several databases, use one connection to a server.
 //
 //	loop 1, database 0 ── Member ─┐
 //	loop 2, database 0 ── Member ─┼─► queue ─► writer ─► server
@@ -13,8 +13,8 @@
 //     each of them gets this refusal as its reply.
 //  4. A member belongs to one connection, and ends with it.
 //
-// Requests must get one reply each, must not wait at the server, and must not change the connection, except in a greeting. All members of
-// a connection must have the same greeting, apart from SELECT.
+// Requests must get one reply each, must not wait at the server, and must not change the connection, except in a handshake. All members of
+// a connection must have the same handshake, apart from SELECT.
 //
 // The package must not know pools or event loops.
-package trunk
+package multiplex

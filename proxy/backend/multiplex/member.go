@@ -1,4 +1,4 @@
-package trunk
+package multiplex
 
 import (
 	"net"
@@ -18,15 +18,15 @@ type Receiver interface {
 
 // Set has the connections that members can join, by keys of the type K. The zero value is ready.
 type Set[K comparable] struct {
-	mu     sync.Mutex
-	trunks map[K]*trunk
+	mu      sync.Mutex
+	sockets map[K]*socket
 }
 
 // Member is one user of a connection.
 type Member struct {
-	trunk *trunk
-	db    int
-	to    Receiver
+	socket *socket
+	db     int
+	to     Receiver
 }
 
 // Join returns a new member of the connection with a key, for requests to a database. If there is no such connection, a goroutine makes
@@ -35,21 +35,21 @@ func (s *Set[K]) Join(key K, db int, to Receiver, dial func() (net.Conn, error))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := &Member{db: db, to: to}
-	if t := s.trunks[key]; t != nil && t.admit(m) {
+	if t := s.sockets[key]; t != nil && t.admit(m) {
 		return m
 	}
-	t := newTrunk()
+	t := newSocket()
 	t.admit(m)
-	if s.trunks == nil {
-		s.trunks = map[K]*trunk{}
+	if s.sockets == nil {
+		s.sockets = map[K]*socket{}
 	}
-	s.trunks[key] = t
+	s.sockets[key] = t
 	go func() {
 		t.run(dial)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.trunks[key] == t {
-			delete(s.trunks, key)
+		if s.sockets[key] == t {
+			delete(s.sockets, key)
 		}
 	}()
 	return m
@@ -59,37 +59,37 @@ func (s *Set[K]) Join(key K, db int, to Receiver, dial func() (net.Conn, error))
 func (s *Set[K]) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, t := range s.trunks {
+	for _, t := range s.sockets {
 		t.end(net.ErrClosed)
 	}
 }
 
 // admit adds a member, unless the connection has ended.
-func (t *trunk) admit(m *Member) bool {
+func (t *socket) admit(m *Member) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended {
 		return false
 	}
-	m.trunk, t.members = t, append(t.members, m)
+	m.socket, t.members = t, append(t.members, m)
 	if t.conn != nil {
 		m.to.Opened()
 	}
 	return true
 }
 
-// Greet sends the member's first requests, which log in and select its database. They belong to the connection from now on.
-func (m *Member) Greet(requests []byte) {
-	m.trunk.add(parcel{from: m, requests: requests, greets: true})
+// Handshake sends the member's first requests, which log in and select its database. They belong to the connection from now on.
+func (m *Member) Handshake(requests []byte) {
+	m.socket.add(batch{from: m, requests: requests, handshake: true})
 }
 
-// Send sends whole requests, which belong to the connection from now on. The greeting must have its replies.
-func (m *Member) Send(requests []byte) { m.trunk.add(parcel{from: m, requests: requests}) }
+// Send sends whole requests, which belong to the connection from now on. The handshake must have its replies.
+func (m *Member) Send(requests []byte) { m.socket.add(batch{from: m, requests: requests}) }
 
 // Leave ends the membership. Requests that the member has sent may still be executed, and their replies are dropped. The last member
 // closes the connection.
 func (m *Member) Leave() {
-	t := m.trunk
+	t := m.socket
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.members = slices.DeleteFunc(t.members, func(other *Member) bool { return other == m }); len(t.members) == 0 {
@@ -98,11 +98,11 @@ func (m *Member) Leave() {
 }
 
 // Break closes the connection for all members, because the server does not work. Each member is told the error.
-func (m *Member) Break(err error) { m.trunk.end(err) }
+func (m *Member) Break(err error) { m.socket.end(err) }
 
 // Oldest reports whether no member of the connection has joined before this one. Counting such members counts connections.
 func (m *Member) Oldest() bool {
-	t := m.trunk
+	t := m.socket
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.members) > 0 && t.members[0] == m
@@ -110,7 +110,7 @@ func (m *Member) Oldest() bool {
 
 // Conn returns the connection, for questions to the system about it; nil while it is being made.
 func (m *Member) Conn() net.Conn {
-	t := m.trunk
+	t := m.socket
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.conn
