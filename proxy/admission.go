@@ -59,7 +59,7 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 		s.enqueue(r, args)
 	default:
 		if s.tracking != nil {
-			s.branch.trackers.note(s, r, args)
+			s.loopPool.trackers.note(s, r, args)
 		}
 		return admitted
 	}

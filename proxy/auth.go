@@ -12,7 +12,7 @@ import (
 )
 
 // Who a client is can be decided in three ways: by the pool's one password, as with twemproxy; by an ACL file of the pool; and by the
-// servers. In the last case the client's requests take links that are logged in as its user, so the servers check every right, those
+// servers. In the last case the client's requests take connections that are logged in as its user, so the servers check every right, those
 // of scripts too.
 
 // checkedFor is how long credentials that a server has accepted are taken without asking again.
@@ -20,7 +20,7 @@ const checkedFor = time.Second
 
 // welcome makes a client the user default, if this user needs no password.
 func (s *session) welcome() {
-	l := s.branch.layout
+	l := s.loopPool.layout
 	s.known, s.anonymous = false, l.options.Clients.ServerUsers
 	switch host, atNode := s.conn.Data.(Host); {
 	case atNode:
@@ -43,13 +43,13 @@ func (l *layout) mayHaveUser(name string) bool {
 
 // become makes the client a user.
 func (s *session) become(name string) {
-	l := s.branch.layout
+	l := s.loopPool.layout
 	s.leaveQuota()
 	s.userName, s.user = name, nil
 	if l.users != nil {
 		s.user = l.users.Find(name)
 	}
-	s.quota = s.branch.pool.quotas.of(name, l.options)
+	s.quota = s.loopPool.pool.quotas.of(name, l.options)
 	s.review()
 }
 
@@ -83,7 +83,7 @@ func (j *job) auth(_ *rule, args [][]byte) []byte {
 
 // logIn makes the client a user, or returns the error reply.
 func (j *job) logIn(who backend.Credentials) (refusal []byte) {
-	l, name := j.branch.layout, who.Name()
+	l, name := j.loopPool.layout, who.Name()
 	o := &l.options.Clients
 	switch {
 	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.Password)) == nil:
@@ -103,7 +103,7 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 		if accepted == nil {
 			return problem
 		}
-		if j.branch.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
+		if j.loopPool.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
 			return j.logIn(who)
 		}
 		j.kind.Login = accepted
@@ -113,7 +113,7 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 	return nil
 }
 
-// loginsMax is how many credentials a branch remembers.
+// loginsMax is how many credentials a loopPool remembers.
 const loginsMax = 4096
 
 // checkAtServer asks a server whether it accepts credentials, and returns its error if it does not.
@@ -121,17 +121,17 @@ func (j *job) checkAtServer(who backend.Credentials) (*backend.Login, []byte) {
 	if host, atNode := j.conn.Data.(Host); atNode {
 		return j.checkAtNode(host, who)
 	}
-	b := j.branch
+	b := j.loopPool
 	if l := b.logins[who]; l != nil && !b.layout.options.Clients.CheckEachLogin && j.loop.now()-l.Checked < int64(checkedFor) {
 		return l, nil
 	}
 	var reply []byte
 	if who == (backend.Credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
-		e := newErrand(j.anyLiveKey(), true, wire.Words("PING")...)
+		e := newSubrequest(j.anyLiveKey(), true, wire.Words("PING")...)
 		e.kind = &backend.Kind{Login: nobodyLoggedIn, Proto: 2}
 		reply = j.runAlone(e)
 	} else {
-		reply = j.runAs(backend.Kind{Proto: 2, Use: backend.PasswordChecks}, newErrand(j.anyLiveKey(), true, wire.Words(client.Login(who.User, who.Password)...)...))
+		reply = j.runAs(backend.Kind{Proto: 2, Use: backend.PasswordChecks}, newSubrequest(j.anyLiveKey(), true, wire.Words(client.Login(who.User, who.Password)...)...))
 	}
 	if wire.IsError(reply) {
 		return nil, reply
@@ -140,7 +140,7 @@ func (j *job) checkAtServer(who backend.Credentials) (*backend.Login, []byte) {
 }
 
 // remember returns the login for credentials that a server has just accepted.
-func (b *branch) remember(who backend.Credentials) *backend.Login {
+func (b *loopPool) remember(who backend.Credentials) *backend.Login {
 	if b.logins[who] == nil {
 		if len(b.logins) == loginsMax {
 			clear(b.logins)
@@ -151,11 +151,11 @@ func (b *branch) remember(who backend.Credentials) *backend.Login {
 	return b.logins[who]
 }
 
-// nobodyLoggedIn is the login of links that send no password.
+// nobodyLoggedIn is the login of connections that send no password.
 var nobodyLoggedIn = &backend.Login{}
 
-// runAs does what run does, on links of another kind than the client's.
-func (j *job) runAs(kind backend.Kind, e *errand) []byte {
+// runAs does what run does, on connections of another kind than the client's.
+func (j *job) runAs(kind backend.Kind, e *subrequest) []byte {
 	e.kind = &kind
 	return j.run(e)
 }
@@ -169,7 +169,7 @@ func (j *job) askForRight(r *rule, args [][]byte) []byte {
 		args = wire.Words("SLOWLOG", "GET")
 	}
 	question := append(wire.Words("ACL", "DRYRUN", j.userName), args...)
-	switch reply := j.runAs(backend.Kind{Proto: 2}, newErrand(j.anyLiveKey(), true, question...)); {
+	switch reply := j.runAs(backend.Kind{Proto: 2}, newSubrequest(j.anyLiveKey(), true, question...)); {
 	case reply[0] == '+':
 		return nil
 	case wire.IsError(reply):
@@ -183,10 +183,10 @@ func whoAmI(s *session, _ [][]byte) []byte { return resp.AppendBulk(nil, []byte(
 
 // listUsers serves ACL USERS and ACL LIST.
 func (j *job) listUsers(r *rule, args [][]byte) []byte {
-	l := j.branch.layout
+	l := j.loopPool.layout
 	users := l.users
 	if users == nil && l.options.Clients.ServerUsers {
-		return j.run(newErrand(j.anyLiveKey(), true, args...))
+		return j.run(newSubrequest(j.anyLiveKey(), true, args...))
 	}
 	if users == nil {
 		users = acl.New(j.loop.proxy.commands.ForRules())

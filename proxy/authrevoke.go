@@ -12,11 +12,11 @@ import (
 )
 
 // When the servers decide who a client is (ClientOptions.ServerUsers), they enforce a change of its user on every request, because the
-// client's links are authenticated as this user. Two things escape them:
+// client's connections are authenticated as this user. Two things escape them:
 //
-//   - A new link has to authenticate, with the credentials that the client gave when it connected. If a server rejects them, the clients
-//     that need the link are disconnected, so that they authenticate again. Other clients go on, as at a server whose password has changed.
-//   - Messages and invalidations come on links of the pool's own user. So the proxy checks once a second that the user of a subscriber or a
+//   - A new connection has to authenticate, with the credentials that the client gave when it connected. If a server rejects them, the clients
+//     that need the connection are disconnected, so that they authenticate again. Other clients go on, as at a server whose password has changed.
+//   - Messages and invalidations come on connections of the pool's own user. So the proxy checks once a second that the user of a subscriber or a
 //     tracking client still exists and may have its subscriptions, and disconnects the client if not, as a server does. A node's proxy port
 //     has the node's users at hand, and also checks before each message.
 //
@@ -25,8 +25,8 @@ import (
 // rejectionsEvery is the shortest time between two log lines of an event loop about rejected credentials.
 const rejectionsEvery = 10 * time.Second
 
-// Rejected implements backend.Owner: it disconnects the clients that wait for a link whose server has rejected their credentials.
-func (b *branch) Rejected(k *backend.Conn) {
+// Rejected implements backend.Owner: it disconnects the clients that wait for a connection whose server has rejected their credentials.
+func (b *loopPool) Rejected(k *backend.Conn) {
 	rejected := k.Kind.Login
 	if b.logins[rejected.Credentials] == rejected {
 		rejected.Checked = -int64(checkedFor) // the next AUTH asks a server
@@ -75,7 +75,7 @@ func (s *session) revokedAtNode() bool {
 }
 
 // recheckPermissions disconnects the clients that may not get their messages any more. It repeats itself while there are such clients.
-func (b *branch) recheckPermissions() {
+func (b *loopPool) recheckPermissions() {
 	subscriptions := map[string]map[topic]struct{}{} // by user; empty for a user whose clients only track keys
 	b.eachClient(func(s *session) {
 		if !s.needsRecheck() {
@@ -107,7 +107,7 @@ func (b *branch) recheckPermissions() {
 }
 
 // recheckUser asks the server whether a user still exists, and may have some subscriptions.
-func (b *branch) recheckUser(p *backend.Backend, user string, subscriptions map[topic]struct{}) {
+func (b *loopPool) recheckUser(p *backend.Backend, user string, subscriptions map[topic]struct{}) {
 	b.dryRun(p, user, []string{"PING"}, func(reply []byte) {
 		if bytes.HasPrefix(reply, []byte("-ERR User '")) && bytes.HasSuffix(reply, []byte("' not found\r\n")) {
 			b.disconnectUser(user, func(*session) bool { return true })
@@ -126,7 +126,7 @@ func (b *branch) recheckUser(p *backend.Backend, user string, subscriptions map[
 
 // recheckTopics asks the server whether a user may subscribe to some channels or patterns. If not, it asks for each of them, and then
 // disconnects the user's subscribers of those that are denied.
-func (b *branch) recheckTopics(p *backend.Backend, user string, kind topicKind, names []string) {
+func (b *loopPool) recheckTopics(p *backend.Backend, user string, kind topicKind, names []string) {
 	command := kind.prefix() + "subscribe"
 	b.dryRun(p, user, append([]string{command}, names...), func(reply []byte) {
 		if !deniesChannel(reply) {
@@ -153,7 +153,7 @@ func (b *branch) recheckTopics(p *backend.Backend, user string, kind topicKind, 
 func deniesChannel(reply []byte) bool { return bytes.HasSuffix(reply, []byte("' channel\r\n")) }
 
 // dryRun asks the server by ACL DRYRUN whether a user may send a request. done gets the reply, or a nil one if the server has not answered.
-func (b *branch) dryRun(p *backend.Backend, user string, request []string, done func(reply []byte)) {
+func (b *loopPool) dryRun(p *backend.Backend, user string, request []string, done func(reply []byte)) {
 	b.rechecks[p]++
 	question := resp.AppendCommandStrings(nil, append([]string{"ACL", "DRYRUN", user}, request...)...)
 	p.Query(backend.Kind{Proto: 2}, question, 1, func(reply []byte) {
@@ -166,7 +166,7 @@ func (b *branch) dryRun(p *backend.Backend, user string, request []string, done 
 }
 
 // disconnectUser disconnects those clients of a user of the servers for which a condition holds.
-func (b *branch) disconnectUser(user string, affected func(s *session) bool) {
+func (b *loopPool) disconnectUser(user string, affected func(s *session) bool) {
 	b.eachClient(func(s *session) {
 		if s.kind.Login != nil && s.userName == user && affected(s) {
 			s.conn.Close()

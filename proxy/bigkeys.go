@@ -19,7 +19,7 @@ type bigKey struct {
 const bigMax = 32
 
 // noteBig remembers a key whose request or reply had size bytes, at least order.LargeMin, if it is among the largest.
-func (b *branch) noteBig(key []byte, command uint16, size int) {
+func (b *loopPool) noteBig(key []byte, command uint16, size int) {
 	seen := bigKey{string(key[:min(len(key), shownBytesMax)]), b.loop.names[command], size}
 	b.big = largestKeys(append(b.big, seen), bigMax)
 }
@@ -36,7 +36,7 @@ func largestKeys(all []bigKey, count int) (largest []bigKey) {
 }
 
 // LargeReply implements backend.Owner: it notes the key of a command that names only one.
-func (b *branch) LargeReply(command uint16, request []byte, size int) {
+func (b *loopPool) LargeReply(command uint16, request []byte, size int) {
 	rules := b.loop.proxy.rules
 	if int(command) >= len(rules) || !rules[command].keyed || !rules[command].oneKey {
 		return
@@ -49,13 +49,13 @@ func (b *branch) LargeReply(command uint16, request []byte, size int) {
 // noteRequest counts a request of size bytes for its first key.
 func (s *session) noteRequest(r *rule, key []byte, size int) {
 	if s.sample(key); size >= order.LargeMin {
-		s.branch.noteBig(key, r.id, size)
+		s.loopPool.noteBig(key, r.id, size)
 	}
 }
 
 func (j *job) writeBigKeys(w *resp.Writer, count int) {
 	var all []bigKey
-	if !j.onAllLoops(func(b *branch) { all = append(all, b.big...) }) {
+	if !j.onAllLoops(func(b *loopPool) { all = append(all, b.big...) }) {
 		return
 	}
 	all = largestKeys(all, count)

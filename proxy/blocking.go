@@ -15,7 +15,7 @@ import (
 	"kvorum/resp"
 )
 
-// A command that waits for keys of one place waits at their server, on a private link. One that waits for keys of several places
+// A command that waits for keys of one place waits at their server, on a private connection. One that waits for keys of several places
 // never waits at a server, because two servers could each give it an element: see blockingshards.go. Both outlast a failover:
 // see blockingfailover.go.
 
@@ -29,7 +29,7 @@ type waiter struct {
 	lostAt *backend.Backend // the server at which the request has last lost a reply while this server was the master
 	pauses int              // how often the client has paused because a server was unavailable
 
-	rung  bool   // one of the keys may have changed
+	woken bool   // one of the keys may have changed
 	group string // group of the command: only clients of one group can take each other's elements
 }
 
@@ -131,7 +131,7 @@ func (j *job) waitForKeys(r *rule, args [][]byte) []byte {
 
 // waitUntil does what waitForKeys does, with the timeout of the request.
 func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
-	l, key := j.branch.layout, j.loop.firstKey(r, args)
+	l, key := j.loopPool.layout, j.loop.firstKey(r, args)
 	apart := j.loop.apart(l, r, args, l.placeOf(key))
 	if l.options.Move != nil && j.sourcesOf(r, args, t.at) == nil {
 		j.noteSlots("", r, args, key)
@@ -164,7 +164,7 @@ func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *time
 		if string(ids[i]) != "$" {
 			continue
 		}
-		reply := j.runWhileWaiting(newErrand(key, true, slices.Insert(wire.Words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
+		reply := j.runWhileWaiting(newSubrequest(key, true, slices.Insert(wire.Words("XREVRANGE", "+", "-", "COUNT", "1"), 1, key)...), w, t)
 		switch {
 		case reply == nil:
 			return j.abandonWait(w)
@@ -197,7 +197,7 @@ func (j *job) beginWait(w *waiter) {
 
 // waitAtServer serves a request that may wait at the server of a key. It returns nil if the client is disconnected instead.
 func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *timeout) []byte {
-	e, shortened := newErrand(key, r.reads, args...), false
+	e, shortened := newSubrequest(key, r.reads, args...), false
 	e.own = func(k *backend.Conn) *order.Question {
 		if j.waiter != nil && t.until != never { // the client has waited already
 			args[t.at], shortened = t.rest(j.loop.now()), true
@@ -211,7 +211,7 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 		return q
 	}
 	for {
-		if l := j.branch.layout; t.blocks() && j.loop.apart(l, r, args, l.placeOf(key)) { // a migration or a reload has parted the keys
+		if l := j.loopPool.layout; t.blocks() && j.loop.apart(l, r, args, l.placeOf(key)) { // a migration or a reload has parted the keys
 			if sources := j.sourcesOf(r, args, t.at); sources != nil {
 				return j.waitApart(r, sources, w, t)
 			}
@@ -238,7 +238,7 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 
 // hasLost reports whether a reload or an ejection has given a key of a server to another one, while both stay in the pool. The nodes of a
 // cluster tell waiting clients of a move by themselves.
-func (b *branch) hasLost(p *backend.Backend, key []byte) bool {
+func (b *loopPool) hasLost(p *backend.Backend, key []byte) bool {
 	o, master := b.layout.options, b.masterOf(key)
 	return p.InLayout && o.Kind != Cluster && o.Place.Distribution != "random" && master.Server != nil && master != p
 }
@@ -253,7 +253,7 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 	late := int64(never)
 	if t.until != never {
 		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
-		o := j.branch.layout.options
+		o := j.loopPool.layout.options
 		late = max(t.until+j.delayed, j.loop.now()) + int64(serverTick+o.patience()) // the server counts from when it gets the request
 		if t.whole {
 			late += int64(time.Second)
@@ -262,12 +262,12 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 			late += o.failoverWait()
 		}
 	}
-	j.branch.paused[j] = struct{}{}
+	j.loopPool.paused[j] = struct{}{}
 	ends := j.await(late, func() bool {
-		w.moved = key != nil && !q.Done && j.branch.hasLost(k.Backend, key)
+		w.moved = key != nil && !q.Done && j.loopPool.hasLost(k.Backend, key)
 		return q.Done || w.unblocked || w.moved
 	})
-	if delete(j.branch.paused, j); ends {
+	if delete(j.loopPool.paused, j); ends {
 		j.unblockAtServer(k, q, w.asError)
 	}
 	if !q.Done && !j.gone {
@@ -282,7 +282,7 @@ func (j *job) unblockAtServer(k *backend.Conn, q *order.Question, asError bool) 
 	if asError {
 		how = "ERROR"
 	}
-	e := newErrand(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.ClientID), how)...)
+	e := newSubrequest(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.ClientID), how)...)
 	e.kind = &backend.Kind{Proto: 2}
 	for limit := j.replyLimit(); !q.Done && !j.gone && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
 		if reply, _ := j.attempt(e, k.Backend); wire.IsError(reply) {

@@ -16,10 +16,10 @@ import (
 //	at the server ──server fails, or refuses──► in the proxy ──a master responds──► at the server
 //	                                                └──waitLimit is over──► disconnected
 //
-// When the link ends, the server may just have handed an element out, in a reply that never arrives. A direct client would lose its
+// When the connection ends, the server may just have handed an element out, in a reply that never arrives. A direct client would lose its
 // connection, and so does the proxy's, unless the server itself has failed (mayResume):
 //
-//   - A server that is still up may have closed the link because of the reply, as at its output buffer limit. Each further attempt would
+//   - A server that is still up may have closed the connection because of the reply, as at its output buffer limit. Each further attempt would
 //     then lose another element.
 //   - If the beginning of the reply has arrived, an element is certainly concerned.
 //   - What BLMOVE, BRPOPLPUSH and XREADGROUP have taken stays in the destination list or the pending entries, where a client looks after it
@@ -40,7 +40,7 @@ func (o *PoolOptions) failoverWait() int64 {
 
 // runIfAvailable does what run does, but for a blocking command it returns nil instead of waiting when the key's server is down or
 // cannot serve for now.
-func (j *job) runIfAvailable(e *errand, t *timeout) []byte {
+func (j *job) runIfAvailable(e *subrequest, t *timeout) []byte {
 	if !t.blocks() {
 		return j.run(e)
 	}
@@ -49,7 +49,7 @@ func (j *job) runIfAvailable(e *errand, t *timeout) []byte {
 	if why == backend.NotRefused {
 		return reply
 	}
-	if !j.branch.masterOf(e.key).Rejects() {
+	if !j.loopPool.masterOf(e.key).Rejects() {
 		return nil
 	}
 	e.impatient = false // a wrong password does not pass with time, and the client has to learn of it
@@ -58,7 +58,7 @@ func (j *job) runIfAvailable(e *errand, t *timeout) []byte {
 
 // runWhileWaiting runs a read that a blocking command needs, and waits for its server as long as the command may. It returns nil if the
 // wait has ended first.
-func (j *job) runWhileWaiting(e *errand, w *waiter, t *timeout) []byte {
+func (j *job) runWhileWaiting(e *subrequest, w *waiter, t *timeout) []byte {
 	for {
 		if reply := j.runIfAvailable(e, t); reply != nil {
 			return reply
@@ -71,13 +71,13 @@ func (j *job) runWhileWaiting(e *errand, w *waiter, t *timeout) []byte {
 
 // awaitServer keeps a blocked client in the proxy until the master of a key is responsive. It returns false if the wait has ended first.
 func (j *job) awaitServer(key []byte, w *waiter, t *timeout) bool {
-	b := j.branch
+	b := j.loopPool
 	j.beginWait(w)
 	for {
 		w.pauses++
 		j.pause(w.pauses, never, b.layout) // also lets the event loop notice a client that has hung up
 		p := b.masterOf(key)
-		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(j.branch.layout.options, p) {
+		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(j.loopPool.layout.options, p) {
 			return false
 		}
 		if j.responsive(p, j.kind, backend.SilenceShort) && !w.unblocked {
@@ -104,10 +104,10 @@ func (j *job) abandonWait(w *waiter) []byte {
 
 // receiptsOf returns the reads that show whether a blocking request has taken an element that the server keeps for the client. Each
 // reply is 0 or an empty array if it has not.
-func (j *job) receiptsOf(r *rule, args [][]byte) (reads []*errand) {
+func (j *job) receiptsOf(r *rule, args [][]byte) (reads []*subrequest) {
 	switch r.spec.Name {
 	case "blmove", "brpoplpush":
-		return []*errand{newErrand(args[1], true, []byte("LLEN"), args[2])}
+		return []*subrequest{newSubrequest(args[1], true, []byte("LLEN"), args[2])}
 	case "xreadgroup":
 		at := slices.IndexFunc(args, func(a []byte) bool { return ascii.EqualFold(a, "group") })
 		if at < 0 || at+2 >= len(args) {
@@ -115,23 +115,23 @@ func (j *job) receiptsOf(r *rule, args [][]byte) (reads []*errand) {
 		}
 		group, consumer := args[at+1], args[at+2]
 		for _, key := range j.loop.keysOf(r, args) {
-			reads = append(reads, newErrand(key, true, []byte("XPENDING"), key, group, []byte("-"), []byte("+"), []byte("1"), consumer))
+			reads = append(reads, newSubrequest(key, true, []byte("XPENDING"), key, group, []byte("-"), []byte("+"), []byte("1"), consumer))
 		}
 	}
 	return reads
 }
 
 // mayResume reports whether a blocking request whose reply is lost may be sent again.
-func (j *job) mayResume(r *rule, args [][]byte, lost *errand, w *waiter, t *timeout) bool {
+func (j *job) mayResume(r *rule, args [][]byte, lost *subrequest, w *waiter, t *timeout) bool {
 	if lost.asked.Cut {
 		return false
 	}
-	if p := lost.sentTo; j.branch.masterOf(lost.key) == p {
+	if p := lost.sentTo; j.loopPool.masterOf(lost.key) == p {
 		if w.lostAt == p { // the request itself may be what makes the server fail
 			return false
 		}
 		w.lostAt = p
-		if j.acceptsConnection(p) && j.branch.masterOf(lost.key) == p {
+		if j.acceptsConnection(p) && j.loopPool.masterOf(lost.key) == p {
 			return false
 		}
 	}
@@ -146,7 +146,7 @@ func (j *job) mayResume(r *rule, args [][]byte, lost *errand, w *waiter, t *time
 	return true
 }
 
-// acceptsConnection reports whether a server completes the greeting of a new link. The links that exist may have ended unnoticed.
+// acceptsConnection reports whether a server completes the handshake of a new connection. The connections that exist may have ended unnoticed.
 func (j *job) acceptsConnection(p *backend.Backend) bool {
 	k, _ := p.Connect(backend.Kind{Proto: 2, Use: backend.Private})
 	if k == nil {
@@ -154,7 +154,7 @@ func (j *job) acceptsConnection(p *backend.Backend) bool {
 	}
 	defer k.Close()
 	k.AddWaiter(j)
-	j.await(j.branch.group.PatientUntil(j.loop.now()), func() bool { return k.Settled() })
+	j.await(j.loopPool.group.PatientUntil(j.loop.now()), func() bool { return k.Settled() })
 	return k.Ready()
 }
 

@@ -17,7 +17,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// scriptedServer answers each request that is no greeting and no probe with what answer returns, and closes the connection behind a reply
+// scriptedServer answers each request that is no handshake and no probe with what answer returns, and closes the connection behind a reply
 // that is not whole. The reply "crash" also closes the next connection at once.
 func scriptedServer(t *testing.T, answer func(request string) string) place.Options {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,7 +78,7 @@ func TestRestOfTheTimeoutForAnOldServer(t *testing.T) {
 	startRig(t, proxy.PoolOptions{Place: places}).client().want("BLPOP jobs 3000", "jobs x")
 }
 
-// A server that closes the link instead of each reply does not get the request again and again: each time an element would be lost.
+// A server that closes the connection instead of each reply does not get the request again and again: each time an element would be lost.
 func TestBlockingCommandWhoseReplyIsLost(t *testing.T) {
 	for _, c := range []struct {
 		request, fate string

@@ -15,9 +15,9 @@ import (
 // A client that waits for keys of several places must get exactly one element, also if two servers have one at the same moment. So
 // it waits in the proxy, and takes elements by commands that do not wait, one key after the other:
 //
-//	take ─nothing─► ask the servers to tell of a change ─► take ─nothing─► wait for the bell ─► take ...
+//	take ─nothing─► ask the servers to tell of a change ─► take ─nothing─► wait for a change ─► take ...
 //
-// The servers tell of changes by CLIENT TRACKING. The bell wakes only the client that has waited longest, and this client wakes the
+// The servers tell of changes by CLIENT TRACKING. A change wakes only the client that has waited longest, and this client wakes the
 // next one when it leaves.
 
 // source is one key of a request that waits for several.
@@ -53,7 +53,7 @@ func (j *job) sourcesOf(r *rule, args [][]byte, timeoutAt int) (all []source) {
 	return all
 }
 
-// How often a client looks at its keys without the bell: if the servers tell of changes, and if one of them may not.
+// How often a client looks at its keys without being woken: if the servers tell of changes, and if one of them may not.
 const (
 	lookRarely = time.Second
 	lookOften  = 100 * time.Millisecond
@@ -75,7 +75,7 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 	}
 	limit := func() int64 {
 		if unavailable != nil {
-			return t.waitLimit(j.branch.layout.options, unavailable)
+			return t.waitLimit(j.loopPool.layout.options, unavailable)
 		}
 		return t.until
 	}
@@ -86,13 +86,13 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		return j.emptyReply(w)
 	}
 
-	bell := j.branch.bellOf(j.kind.DB)
+	kw := j.loopPool.keyWaitersOf(j.kind.DB)
 	j.beginWait(w)
-	bell.join(j, sources)
-	defer bell.leave(j, sources)
+	kw.join(j, sources)
+	defer kw.leave(j, sources)
 	for {
-		w.rung = false
-		armed := bell.arm(j, sources)
+		w.woken = false
+		armed := kw.arm(j, sources)
 		if takes(false) {
 			return reply
 		}
@@ -100,8 +100,8 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		if unavailable != nil || !armed {
 			look = lookOften
 		}
-		j.await(min(limit(), j.loop.now()+int64(look)), func() bool { return w.rung || w.unblocked })
-		if w.rung && !w.unblocked && takes(false) { // an element is taken before the bell is armed again
+		j.await(min(limit(), j.loop.now()+int64(look)), func() bool { return w.woken || w.unblocked })
+		if w.woken && !w.unblocked && takes(false) { // an element is taken before the servers are asked again
 			return reply
 		}
 		if !w.unblocked && !j.gone && j.loop.now() < limit() {
@@ -127,7 +127,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		}
 		pending := slices.Concat(wire.Words("XPENDING"), [][]byte{s.key, s.take[at+1]}, wire.Words("+", "+", "1"))
 		if streamID.Match(s.take[len(s.take)-1]) {
-			reply := j.runWhileWaiting(newErrand(s.key, true, pending...), w, t)
+			reply := j.runWhileWaiting(newSubrequest(s.key, true, pending...), w, t)
 			if reply == nil {
 				return j.abandonWait(w)
 			}
@@ -139,7 +139,7 @@ func (j *job) checkGroups(sources []source, w *waiter, t *timeout) []byte {
 		if id := &probe[len(probe)-1]; streamID.Match(*id) {
 			*id = []byte("18446744073709551615-0") // behind all entries
 		}
-		reply := j.runWhileWaiting(newErrand(s.key, true, probe...), w, t)
+		reply := j.runWhileWaiting(newSubrequest(s.key, true, probe...), w, t)
 		if reply == nil {
 			return j.abandonWait(w)
 		}
@@ -164,7 +164,7 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 			break
 		}
 		if reply == nil {
-			unavailable = j.branch.masterOf(s.key)
+			unavailable = j.loopPool.masterOf(s.key)
 			continue
 		}
 		elements := wire.Elements(reply)
@@ -198,11 +198,11 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 // takeFrom returns the reply of one source, or nil if the request is a blocking one and the source's master is unavailable. If a reply
 // is lost that may have had an element, the connection ends after this look at the sources.
 func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
-	e := newErrand(s.key, r.reads, s.take...)
+	e := newSubrequest(s.key, r.reads, s.take...)
 	if !t.blocks() {
 		return j.run(e)
 	}
-	if !j.responsive(j.branch.masterOf(s.key), j.kind, silenceLong) {
+	if !j.responsive(j.loopPool.masterOf(s.key), j.kind, silenceLong) {
 		return nil // a server that hangs would pop an element when it wakes up, for nobody
 	}
 	if j.conn.Closing() {
@@ -215,61 +215,61 @@ func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 	return reply
 }
 
-// bell wakes the clients of one database that wait for keys of several places.
-type bell struct {
+// keyWaiters wakes the clients of one database that wait for keys of several places.
+type keyWaiters struct {
 	backend.Subscribers
 	waiting map[string][]*job // by key, the oldest first
 	usedAt  int64
 }
 
-// bellOf returns the bell of a database.
-func (b *branch) bellOf(db int32) *bell {
-	if b.bells[db] == nil {
-		bl := &bell{waiting: map[string][]*job{}}
-		bl.Subscribers.Init(&b.group, backend.Kind{Proto: 3, DB: db}, bl)
-		b.bells[db] = bl
+// keyWaitersOf returns the keyWaiters of a database.
+func (b *loopPool) keyWaitersOf(db int32) *keyWaiters {
+	if b.keyWaiters[db] == nil {
+		kw := &keyWaiters{waiting: map[string][]*job{}}
+		kw.Subscribers.Init(&b.group, backend.Kind{Proto: 3, DB: db}, kw)
+		b.keyWaiters[db] = kw
 	}
-	return b.bells[db]
+	return b.keyWaiters[db]
 }
 
 // join adds a client to those that wait for some keys.
-func (bl *bell) join(j *job, sources []source) {
-	bl.Want(true)
+func (kw *keyWaiters) join(j *job, sources []source) {
+	kw.Want(true)
 	for _, s := range sources {
-		bl.waiting[string(s.key)] = append(bl.waiting[string(s.key)], j)
+		kw.waiting[string(s.key)] = append(kw.waiting[string(s.key)], j)
 	}
 }
 
 // leave undoes join. The next client looks at each key: the key may have more elements, and the servers tell of a change only once.
-func (bl *bell) leave(j *job, sources []source) {
-	bl.usedAt = j.loop.now()
+func (kw *keyWaiters) leave(j *job, sources []source) {
+	kw.usedAt = j.loop.now()
 	for _, s := range sources {
 		key := string(s.key)
-		bl.waiting[key] = slices.DeleteFunc(bl.waiting[key], func(other *job) bool { return other == j })
-		if len(bl.waiting[key]) == 0 {
-			delete(bl.waiting, key)
+		kw.waiting[key] = slices.DeleteFunc(kw.waiting[key], func(other *job) bool { return other == j })
+		if len(kw.waiting[key]) == 0 {
+			delete(kw.waiting, key)
 		}
 	}
 	for _, s := range sources {
-		bl.ring(string(s.key), false)
+		kw.wake(string(s.key), false)
 	}
 }
 
-// closeIfUnused closes the links of a bell that nobody has used for long, and reports whether it did.
-func (bl *bell) closeIfUnused(now int64) bool {
-	unused := len(bl.waiting) == 0 && now-bl.usedAt > int64(backend.UnusedMax)
+// closeIfUnused closes the connections if no client has waited for long, and reports whether it did.
+func (kw *keyWaiters) closeIfUnused(now int64) bool {
+	unused := len(kw.waiting) == 0 && now-kw.usedAt > int64(backend.UnusedMax)
 	if unused {
-		bl.Want(false)
+		kw.Want(false)
 	}
 	return unused
 }
 
 // arm asks the servers to tell of the next change of each key, and reports whether all of them will.
-func (bl *bell) arm(j *job, sources []source) bool {
+func (kw *keyWaiters) arm(j *job, sources []source) bool {
 	var asked []*backend.Subscriber
 	sure := true
 	for _, s := range sources {
-		e := bl.ByBackend[j.branch.masterOf(s.key)]
+		e := kw.ByBackend[j.loopPool.masterOf(s.key)]
 		if e == nil || e.Refused {
 			sure = false
 			continue
@@ -282,13 +282,13 @@ func (bl *bell) arm(j *job, sources []source) bool {
 	return sure && whole && complaint == nil
 }
 
-// ring wakes the first client of each group that waits for a key. Readers of a stream do not take each other's entries, so a change
+// wake wakes the first client of each group that waits for a key. Readers of a stream do not take each other's entries, so a change
 // wakes all of them.
-func (bl *bell) ring(key string, changed bool) {
+func (kw *keyWaiters) wake(key string, changed bool) {
 	var groups []string
-	for _, j := range bl.waiting[key] {
+	for _, j := range kw.waiting[key] {
 		if w := j.waiter; changed && w.group == "stream" || !slices.Contains(groups, w.group) {
-			w.rung = true
+			w.woken = true
 			j.Wake()
 			if !slices.Contains(groups, w.group) {
 				groups = append(groups, w.group)
@@ -297,33 +297,33 @@ func (bl *bell) ring(key string, changed bool) {
 	}
 }
 
-// ringAll wakes the clients of all keys.
-func (bl *bell) ringAll() {
-	for key := range bl.waiting {
-		bl.ring(key, true)
+// wakeAll wakes the clients of all keys.
+func (kw *keyWaiters) wakeAll() {
+	for key := range kw.waiting {
+		kw.wake(key, true)
 	}
 }
 
 // Opened implements backend.Listener.
-func (bl *bell) Opened(e *backend.Subscriber) {
+func (kw *keyWaiters) Opened(e *backend.Subscriber) {
 	e.Send(wire.Words("CLIENT", "TRACKING", "ON")...)
 	e.Ping(func(complaint []byte, heard bool) {
 		if e.Refused = complaint != nil; heard {
-			bl.ringAll()
+			kw.wakeAll()
 		}
 	})
 }
 
 // Received implements backend.Listener.
-func (bl *bell) Received(_ *backend.Subscriber, v *resp.Value) {
+func (kw *keyWaiters) Received(_ *backend.Subscriber, v *resp.Value) {
 	keys, all, ok := wire.Invalidation(v)
 	if ok && all {
-		bl.ringAll()
+		kw.wakeAll()
 	}
 	for _, key := range keys {
-		bl.ring(string(key.Str), true)
+		kw.wake(string(key.Str), true)
 	}
 }
 
 // Closed implements backend.Listener.
-func (bl *bell) Closed(*backend.Subscriber) {}
+func (kw *keyWaiters) Closed(*backend.Subscriber) {}

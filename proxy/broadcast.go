@@ -17,7 +17,7 @@ import (
 
 // awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
 func (j *job) awaitMasters() {
-	b := j.branch
+	b := j.loopPool
 	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.Masters, b.group.Nobody)) && !j.gone; try++ {
 		b.group.Nobody.NoteFailure(j.loop.now())
 		until := b.group.Nobody.PatientUntil(j.since)
@@ -30,35 +30,35 @@ func (j *job) awaitMasters() {
 
 // awaitRelease waits while a move holds the requests, for as long as a request may wait.
 func (j *job) awaitRelease() {
-	if j.branch.layout.held {
+	if j.loopPool.layout.held {
 		j.awaitMasters()
 	}
 }
 
 // askMasters does what askEach does for all masters. They are asked once more if one has not answered because the keys have moved meanwhile.
-func (j *job) askMasters(e *errand) (replies [][]byte, why []backend.Refusal) {
+func (j *job) askMasters(e *subrequest) (replies [][]byte, why []backend.Refusal) {
 	for {
 		j.awaitMasters()
-		tried := j.branch.layout
-		if replies, why = j.askEach(j.branch.group.Masters, e); !slices.Contains(why, backend.Unable) || !j.overtaken(tried) {
+		tried := j.loopPool.layout
+		if replies, why = j.askEach(j.loopPool.group.Masters, e); !slices.Contains(why, backend.Unable) || !j.overtaken(tried) {
 			return replies, why
 		}
 	}
 }
 
 // askEach sends a request to some servers at the same time, and returns for each the reply, and why it has not executed the request.
-func (j *job) askEach(peers []*backend.Backend, e *errand) (replies [][]byte, why []backend.Refusal) {
-	replies, why = make([][]byte, len(peers)), make([]backend.Refusal, len(peers))
-	links, questions := make([]*backend.Conn, len(peers)), make([]*order.Question, len(peers))
-	for _, p := range peers {
-		p.Conn(j.kind) // missing links are made side by side
+func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]byte, why []backend.Refusal) {
+	replies, why = make([][]byte, len(backends)), make([]backend.Refusal, len(backends))
+	conns, questions := make([]*backend.Conn, len(backends)), make([]*order.Question, len(backends))
+	for _, p := range backends {
+		p.Conn(j.kind) // missing connections are made side by side
 	}
-	for i, p := range peers {
-		if links[i], replies[i], why[i] = j.readyLink(p, j.kind, false); links[i] != nil {
-			questions[i] = j.send(links[i], e)
+	for i, p := range backends {
+		if conns[i], replies[i], why[i] = j.readyConn(p, j.kind, false); conns[i] != nil {
+			questions[i] = j.send(conns[i], e)
 		}
 	}
-	for i, k := range links {
+	for i, k := range conns {
 		if k != nil {
 			j.awaitReply(k, questions[i])
 			replies[i], why[i] = j.result(e, k, questions[i])
@@ -69,12 +69,12 @@ func (j *job) askEach(peers []*backend.Backend, e *errand) (replies [][]byte, wh
 
 // askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
 func (j *job) askAll(reads bool, args [][]byte) [][]byte {
-	return j.askAllFor(newErrand(nil, reads, args...))
+	return j.askAllFor(newSubrequest(nil, reads, args...))
 }
 
-// askAllFor does what askAll does for an errand.
-func (j *job) askAllFor(e *errand) [][]byte {
-	b := j.branch
+// askAllFor does what askAll does for a subrequest.
+func (j *job) askAllFor(e *subrequest) [][]byte {
+	b := j.loopPool
 	answers := map[*backend.Backend][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
@@ -107,7 +107,7 @@ func (j *job) askAllFor(e *errand) [][]byte {
 
 // everywhere serves a command that all masters execute.
 func (j *job) everywhere(r *rule, args [][]byte) []byte {
-	if r.spec.Name == "swapdb" && j.branch.layout.options.DB != 0 {
+	if r.spec.Name == "swapdb" && j.loopPool.layout.options.DB != 0 {
 		return wire.Line(errOneDatabase)
 	}
 	return r.merge(nil, j.askAll(r.reads, args), nil)
@@ -115,7 +115,7 @@ func (j *job) everywhere(r *rule, args [][]byte) []byte {
 
 // flushAll serves FLUSHALL. In a pool whose clients have one database, the other databases belong to somebody else.
 func (j *job) flushAll(_ *rule, args [][]byte) []byte {
-	if j.branch.layout.options.DB != 0 {
+	if j.loopPool.layout.options.DB != 0 {
 		args[0] = []byte("FLUSHDB")
 	}
 	return order.First(nil, j.askAll(false, args), nil)
@@ -136,7 +136,7 @@ func joined(dst []byte, answers [][]byte, _ []uint16) []byte {
 	}
 	count := 0
 	for i, answer := range answers {
-		n, _ := num.ParseInt64(wire.Text(answer)) // the link has checked the header
+		n, _ := num.ParseInt64(wire.Text(answer)) // the connection has checked the header
 		count, answers[i] = count+int(n), answer[bytes.IndexByte(answer, '\n')+1:]
 	}
 	return slices.Concat(slices.Insert(answers, 0, resp.AppendArrayHead(dst, count))...)

@@ -18,8 +18,8 @@ const cachedCommands = `get mget getrange substr strlen getbit bitcount bitpos b
 	zcard zcount zlexcount zmscore zscore zrank zrevrank zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore
 	geodist geohash geopos geosearch xlen xrange xrevrange`
 
-// resetCache empties the cache for the branch's new layout.
-func (b *branch) resetCache() {
+// resetCache empties the cache for the loopPool's new layout.
+func (b *loopPool) resetCache() {
 	p, o := b.loop.proxy, b.layout.options.Cache
 	if o != nil && b.cacheable == nil {
 		b.cacheable = make([]bool, len(p.rules))
@@ -44,7 +44,7 @@ func (b *branch) resetCache() {
 // cacheState returns what the cache knows of the client.
 func (s *session) cacheState() *cache.Client {
 	if s.cacheClient == nil {
-		s.cacheClient = cache.NewClient(&s.branch.replyCache, &s.Client, s.conn, &s.loop.timers, s.inJob)
+		s.cacheClient = cache.NewClient(&s.loopPool.replyCache, &s.Client, s.conn, &s.loop.timers, s.inJob)
 	}
 	return s.cacheClient
 }
@@ -54,7 +54,7 @@ func (s *session) inJob(number uint64) bool { return s.job != nil && number+1 ==
 
 // useCache shows the cache a request that is admitted, which is loop.request and in[from:to].
 func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
-	b, args := s.branch, s.loop.request.Args
+	b, args := s.loopPool, s.loop.request.Args
 	// WATCH and CLIENT TRACKING promise to tell of each change behind a read, so their reads must be the server's own.
 	s.cacheable = int(r.id) < len(b.cacheable) && b.cacheable[r.id] && (r.oneKey || len(args) == 2) && b.replyCache.Options.Covers(args[1]) &&
 		s.watch == nil && s.tracking == nil
@@ -85,14 +85,14 @@ func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
 func (s *session) fetch(read *cache.Read, r *rule, in []byte, from, to int) bool {
 	cc, lp := s.cacheClient, s.loop
 	place := s.layout.placeOf(read.Args[1])
-	if !cc.MayFetch(read, s.branch.masterAt(place)) {
+	if !cc.MayFetch(read, s.loopPool.masterAt(place)) {
 		return false
 	}
-	k, again, _ := s.linkFor(r, place)
+	k, again, _ := s.connFor(r, place)
 	if k == nil {
 		return false
 	}
-	life := s.branch.replyCache.Options.TTL
+	life := s.loopPool.replyCache.Options.TTL
 	if s.kind.Login != nil { // servers do not tell when a user loses a right
 		life = min(life, checkedFor)
 	}
@@ -140,7 +140,7 @@ func (s *session) noteKeys(r *rule, args [][]byte) {
 		return
 	}
 	for _, key := range s.loop.keysOf(r, args) {
-		if s.branch.replyCache.Options.Covers(key) {
+		if s.loopPool.replyCache.Options.Covers(key) {
 			s.cacheState().NoteKey(key, s.requests, !r.reads)
 		}
 	}
@@ -154,6 +154,6 @@ func (lp *loop) onlyServersKnow(r *rule) bool {
 // readsFromMaster reports whether the request that is being served is one whose reply may be cached, and its place has a master. Only
 // masters tell of changes.
 func (s *session) readsFromMaster(place int) bool {
-	b := s.branch
+	b := s.loopPool
 	return s.cacheable && b.replyCache.Options != nil && b.masterAt(place) != b.group.Nobody
 }

@@ -19,9 +19,9 @@ import (
 // COMPAT: proxy-clients: they have the filters of Redis 7.2.
 
 // eachClient calls fn for every client of the pool on this event loop.
-func (b *branch) eachClient(fn func(s *session)) {
+func (b *loopPool) eachClient(fn func(s *session)) {
 	b.loop.net.Each(func(c *netloop.Conn) bool {
-		if s := sessionOf(c); s != nil && s.branch == b {
+		if s := sessionOf(c); s != nil && s.loopPool == b {
 			fn(s)
 		}
 		return true
@@ -123,7 +123,7 @@ func (s *session) parseFilter(args [][]byte, kill bool) (f filter, problem strin
 			f = append(f, func(c *session) bool { return c.remote() == value })
 		case option == "laddr":
 			f = append(f, func(c *session) bool { return c.conn.LocalAddr() == value })
-		case option == "user" && !s.branch.layout.mayHaveUser(value):
+		case option == "user" && !s.loopPool.layout.mayHaveUser(value):
 			return nil, "-ERR No such user '" + command.Text(args[1]) + "'"
 		case option == "user":
 			f = append(f, func(c *session) bool { return c.userName == value })
@@ -148,7 +148,7 @@ func (j *job) listClients(_ *rule, args [][]byte) []byte {
 		line string
 	}
 	var all []listed
-	if !j.onAllLoops(func(b *branch) {
+	if !j.onAllLoops(func(b *loopPool) {
 		b.eachClient(func(s *session) {
 			if f.passes(s) {
 				all = append(all, listed{s.id, s.line()})
@@ -177,7 +177,7 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 		return wire.Line(problem)
 	}
 	killed, me := int64(0), false
-	if !j.onAllLoops(func(b *branch) {
+	if !j.onAllLoops(func(b *loopPool) {
 		b.eachClient(func(s *session) {
 			if !f.passes(s) {
 				return
@@ -202,9 +202,9 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 }
 
 // clientBy returns the client of the pool that has a number, nil if there is none. Only its own event loop may use it.
-func (b *branch) clientBy(id uint64) *session {
+func (b *loopPool) clientBy(id uint64) *session {
 	found, _ := b.loop.proxy.clients.Load(id)
-	if s, ok := found.(*session); ok && s.branch.pool == b.pool {
+	if s, ok := found.(*session); ok && s.loopPool.pool == b.pool {
 		return s
 	}
 	return nil
@@ -221,9 +221,9 @@ func (j *job) unblock(_ *rule, args [][]byte) []byte {
 	case !isNumber:
 		return wire.Line(command.ErrNotInt)
 	}
-	target, freed := j.branch.clientBy(uint64(id)), int64(0)
-	if target != nil && !j.onAllLoops(func(b *branch) {
-		if target.branch == b && target.waits() {
+	target, freed := j.loopPool.clientBy(uint64(id)), int64(0)
+	if target != nil && !j.onAllLoops(func(b *loopPool) {
+		if target.loopPool == b && target.waits() {
 			target.job.waiter.unblocked, target.job.waiter.asError, freed = true, asError, 1
 			target.job.Wake()
 		}

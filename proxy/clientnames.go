@@ -7,10 +7,10 @@ import (
 )
 
 // With ClientOptions.ForwardNames, servers see the names of clients in their slow log and in CLIENT LIST: the name is a part of backend.Kind,
-// so only clients with the same name share a link.
+// so only clients with the same name share a connection.
 
-// forwardName lets the client's next request take a link with the client's name. The name changes only while no request of the client is
-// on a link, because requests keep their order on one link only, and not between WATCH and EXEC.
+// forwardName lets the client's next request take a connection with the client's name. The name changes only while no request of the client is
+// on a connection, because requests keep their order on one connection only, and not between WATCH and EXEC.
 func (s *session) forwardName() {
 	have, want := "", ""
 	if s.kind.Name != (backend.ConnName{}) {

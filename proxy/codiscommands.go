@@ -55,9 +55,9 @@ func (j *job) codisInfo(r *rule, args [][]byte) []byte {
 	case len(args) == 1:
 		return errCodisArity("SLOTSINFO")
 	}
-	for s, p := range j.branch.group.Backends {
+	for s, p := range j.loopPool.group.Backends {
 		if p.InLayout && s.Address == string(args[1]) {
-			reply, _ := j.attempt(newErrand(nil, true, slices.Delete(slices.Clone(args), 1, 2)...), p)
+			reply, _ := j.attempt(newSubrequest(nil, true, slices.Delete(slices.Clone(args), 1, 2)...), p)
 			return reply
 		}
 	}
@@ -70,10 +70,10 @@ func (s *session) slotNamed(number []byte) (*codis.Slot, []byte) {
 	if !ok || n < 0 || n >= codis.SlotCount {
 		return nil, wire.Line("-ERR parse slotnum '" + command.Text(number) + "' failed, out of range")
 	}
-	if s.branch.layout.codis == nil {
+	if s.loopPool.layout.codis == nil {
 		return nil, wire.Line("-ERR the keys have moved to a cluster, which does not have the slots of Codis")
 	}
-	return s.branch.layout.codis.slots[n], nil
+	return s.loopPool.layout.codis.slots[n], nil
 }
 
 // scanSlot serves SLOTSSCAN.
@@ -87,8 +87,8 @@ func (j *job) scanSlot(_ *rule, args [][]byte) []byte {
 	}
 	for n := 0; ; n++ { // one of some thousand numbers is a key of the slot
 		if key := strconv.AppendInt(nil, int64(n), 10); codis.SlotOf(key) == s.ID {
-			e := newErrand(key, true, args...)
-			return j.runAlone(e) // an errand with a link of its own goes to the new master of a slot that moves
+			e := newSubrequest(key, true, args...)
+			return j.runAlone(e) // a subrequest with a connection of its own goes to the new master of a slot that moves
 		}
 	}
 }
@@ -131,7 +131,7 @@ func slotsMapping(s *session, args [][]byte) []byte {
 
 // admitToCodis turns a new client away if the proxy is not online, or has too many.
 func (s *session) admitToCodis(o *CodisOptions) {
-	b := s.branch
+	b := s.loopPool
 	switch {
 	case b.pool.clientCount.Load() > int64(o.ClientsMax):
 		s.say("-ERR max number of clients reached")
@@ -145,7 +145,7 @@ func (s *session) admitToCodis(o *CodisOptions) {
 }
 
 // closeIdle disconnects the clients that have sent nothing for longer than CodisOptions.IdleMax.
-func (b *branch) closeIdle() {
+func (b *loopPool) closeIdle() {
 	most, now := b.layout.options.Codis.IdleMax, b.loop.now()
 	if most == 0 {
 		return
@@ -194,7 +194,7 @@ type CommandUsage struct{ Calls, Micros int64 }
 // Usage returns the usage of a proxy for Codis. Any goroutine may call it after Start; it waits for the event loops.
 func (p *Proxy) Usage() Usage {
 	u, done := Usage{Commands: map[string]CommandUsage{}}, make(chan struct{}, 1)
-	for _, b := range p.allPools()[0].branches {
+	for _, b := range p.allPools()[0].loopPools {
 		if b.loop.net.Post(func() { b.addUsage(&u); done <- struct{}{} }) {
 			<-done
 		}
@@ -202,7 +202,7 @@ func (p *Proxy) Usage() Usage {
 	return u
 }
 
-func (b *branch) addUsage(u *Usage) {
+func (b *loopPool) addUsage(u *Usage) {
 	u.Clients += b.counts.ClientConnections
 	u.ClientsEver += b.counts.ClientConnections + b.counts.ClientEOFs
 	u.Failures += b.counts.ForwardErrors + b.retiredFaults

@@ -116,8 +116,8 @@ func (p *Proxy) FillSlots(ctx context.Context, list []*codis.Slot) error {
 }
 
 // attemptInSlot does what attempt does for the key of a slot of Codis, and also returns the server that has answered.
-func (j *job) attemptInSlot(e *errand) (p *backend.Backend, reply []byte, why backend.Refusal) {
-	b, s := j.branch, e.slot
+func (j *job) attemptInSlot(e *subrequest) (p *backend.Backend, reply []byte, why backend.Refusal) {
+	b, s := j.loopPool, e.slot
 	switch {
 	case j.gone:
 		return b.group.Nobody, errGone, backend.NotRefused
@@ -130,14 +130,14 @@ func (j *job) attemptInSlot(e *errand) (p *backend.Backend, reply []byte, why ba
 	}
 	if s.From != "" && len(e.key) > 0 && e.own == nil {
 		ask := j.askFormerMaster
-		if p = b.peerAt(s.From); s.Method == codis.Sync {
+		if p = b.backendAt(s.From); s.Method == codis.Sync {
 			ask = j.fetchKey
 		}
 		if reply, why = ask(e, p); reply != nil || why != backend.NotRefused {
 			return p, reply, why
 		}
 	}
-	p = b.peerAt(s.Master)
+	p = b.backendAt(s.Master)
 	reply, why = j.attempt(e, p)
 	return p, reply, why
 }
@@ -145,10 +145,10 @@ func (j *job) attemptInSlot(e *errand) (p *backend.Backend, reply []byte, why ba
 // pauseLongest is a number of attempts after which job.pause waits for pauseMax.
 const pauseLongest = 10
 
-// fetchKey has the former master of a slot hand the key of an errand over. It returns no reply if the new master has the key now.
-func (j *job) fetchKey(e *errand, from *backend.Backend) (reply []byte, why backend.Refusal) {
+// fetchKey has the former master of a slot hand the key of a subrequest over. It returns no reply if the new master has the key now.
+func (j *job) fetchKey(e *subrequest, from *backend.Backend) (reply []byte, why backend.Refusal) {
 	host, port, _ := net.SplitHostPort(e.slot.Master) // Slot.Check has read the address
-	fetch := newErrand(e.key, true, append(wire.Words("SLOTSMGRTTAGONE", host, port, "3000"), e.key)...)
+	fetch := newSubrequest(e.key, true, append(wire.Words("SLOTSMGRTTAGONE", host, port, "3000"), e.key)...)
 	fetch.slot, fetch.kind = e.slot, e.kind
 	switch reply, why = j.attempt(fetch, from); {
 	case why != backend.NotRefused:
@@ -159,8 +159,8 @@ func (j *job) fetchKey(e *errand, from *backend.Backend) (reply []byte, why back
 	return wire.Error("handle request, bad slotsmgrt resp: " + string(wire.Text(reply))), backend.NotRefused
 }
 
-// askFormerMaster has the former master of a slot execute an errand of one request. It returns no reply if the key is not there.
-func (j *job) askFormerMaster(e *errand, from *backend.Backend) (reply []byte, why backend.Refusal) {
+// askFormerMaster has the former master of a slot execute a subrequest of one request. It returns no reply if the key is not there.
+func (j *job) askFormerMaster(e *subrequest, from *backend.Backend) (reply []byte, why backend.Refusal) {
 	count, _ := num.ParseInt64(wire.Text(e.request[:bytes.IndexByte(e.request, '\n')+1])) // the proxy has written the request
 	wrapped := *e
 	wrapped.request = resp.AppendBulk(resp.AppendBulk(resp.AppendArrayHead(nil, int(count)+2), []byte("SLOTSMGRT-EXEC-WRAPPER")), e.key)
@@ -177,11 +177,11 @@ func (j *job) askFormerMaster(e *errand, from *backend.Backend) (reply []byte, w
 		case "0":
 			return nil, backend.NotRefused
 		case "1": // the key is on its way, and the request would change it
-			if j.pause(min(try, 3), never, j.branch.layout); j.gone {
+			if j.pause(min(try, 3), never, j.loopPool.layout); j.gone {
 				return errGone, backend.NotRefused
 			}
 		default: // the reply to the request, or why it cannot be executed
-			return pair[1], backend.RefusalOf(pair[1], j.branch.layout.settings)
+			return pair[1], backend.RefusalOf(pair[1], j.loopPool.layout.settings)
 		}
 	}
 }

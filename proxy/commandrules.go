@@ -26,7 +26,7 @@ type inTxn uint8
 const (
 	beside    inTxn = iota // the command needs no keys: the proxy serves it behind the others
 	atServer               // the server of the transaction executes it
-	ownLink                // as atServer, on a private link: outside of a transaction the command would wait, or change the link
+	ownConn                // as atServer, on a private connection: outside of a transaction the command would wait, or change the connection
 	oneServer              // as atServer, if the pool has only one server
 )
 
@@ -44,7 +44,7 @@ type rule struct {
 	script   bool // the command runs a script or a function
 	byText   bool // argument 1 is a script
 	byName   bool // argument 1 is the name of a script
-	alone    bool // with here: earlier requests must have their replies, because later ones take another link or output
+	alone    bool // with here: earlier requests must have their replies, because later ones take another connection or output
 	guarded  bool // no server executes the command, so the proxy has to ask whether the client's user may use it
 	confirms bool // the reply is a message, which a client gets also if it wants no replies
 	first    int  // argument that is the first key; 0 if that depends on the request
@@ -77,15 +77,15 @@ func special() map[string]rule {
 		return rule{way: inSteps, steps: (*job).listSubscriptions, merge: merge, reads: true}
 	}
 	publish := rule{way: published, txn: atServer, first: 1}
-	read := rule{way: inSteps, txn: ownLink, steps: (*job).waitForKeys, direct: readsAtOnce}
-	wait := rule{way: inSteps, txn: ownLink, steps: (*job).waitForReplicas}
+	read := rule{way: inSteps, txn: ownConn, steps: (*job).waitForKeys, direct: readsAtOnce}
+	wait := rule{way: inSteps, txn: ownConn, steps: (*job).waitForReplicas}
 	return map[string]rule{
 		"mget": split(order.Elements, 1), "mset": split(order.First, 2),
 		"del": split(order.Sum, 1), "unlink": split(order.Sum, 1), "exists": split(order.Sum, 1), "touch": split(order.Sum, 1),
 
 		"ping": answered(ping), "echo": answered(echo), "quit": answered(quit), "role": answered(role),
 		"auth": steps((*job).auth), "hello": steps((*job).hello), "reset": alone(answered(reset)),
-		"select": {way: inSteps, txn: ownLink, steps: (*job).selectDB},
+		"select": {way: inSteps, txn: ownConn, steps: (*job).selectDB},
 		"asking": answered(noCluster), "readonly": answered(noCluster), "readwrite": answered(noCluster),
 
 		"client|setname": answered(setName), "client|getname": answered(getName), "client|setinfo": answered(setInfo),
@@ -145,7 +145,7 @@ func plainRule(s *command.Spec) rule {
 	case container == "command" || s.Name == "help":
 		return rule{way: toKeys, txn: atServer, reads: true}
 	case s.MayBlock:
-		return rule{way: inSteps, txn: ownLink, steps: (*job).waitForKeys}
+		return rule{way: inSteps, txn: ownConn, steps: (*job).waitForKeys}
 	case len(s.Keys) == 0 && s.GetKeys == nil:
 		return refusedRule(nameOf(s))
 	}
@@ -178,7 +178,7 @@ func (r *rule) describe(s *command.Spec, id int) {
 }
 
 // ruleOf returns the rule of a request, nil if the proxy does not know its command.
-func (b *branch) ruleOf(args [][]byte) *rule {
+func (b *loopPool) ruleOf(args [][]byte) *rule {
 	lp := b.loop
 	if lp.lastRule != nil && string(args[0]) == string(lp.lastName) {
 		return lp.lastRule

@@ -64,13 +64,13 @@ func reset(s *session, _ [][]byte) []byte {
 const errOneDatabase = "-ERR DB index is out of range: clients of this pool have only database 0"
 
 func (j *job) selectDB(_ *rule, args [][]byte) []byte {
-	b := j.branch
+	b := j.loopPool
 	n, isNumber := num.ParseInt64(args[1])
 	switch {
 	case n != 0 && b.layout.options.DB != 0:
 		return wire.Line(errOneDatabase)
 	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
-		if reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...)); wire.IsError(reply) {
+		if reply := j.runAlone(newSubrequest(j.anyLiveKey(), true, args...)); wire.IsError(reply) {
 			return inPlainWords(reply)
 		}
 		b.databases = max(b.databases, int(n)+1)
@@ -88,7 +88,7 @@ func inPlainWords(reply []byte) []byte {
 }
 
 func (j *job) noTouch(_ *rule, args [][]byte) []byte {
-	reply := j.runAlone(newErrand(j.anyLiveKey(), true, args...))
+	reply := j.runAlone(newSubrequest(j.anyLiveKey(), true, args...))
 	if !wire.IsError(reply) {
 		j.kind.NoTouch = ascii.EqualFold(args[2], "on")
 	}
@@ -204,7 +204,7 @@ func clientReply(s *session, args [][]byte) []byte {
 }
 
 // anyKey returns a key of a master that works, for a question that every server can answer.
-func (b *branch) anyKey() []byte {
+func (b *loopPool) anyKey() []byte {
 	if p := b.masterOf(placeholder); p.Server != nil && !p.Down() {
 		return placeholder
 	}

@@ -17,7 +17,7 @@ import (
 // once more.
 func (s *session) serveRequest(in []byte, from, to int) bool {
 	args := s.loop.request.Args
-	r := s.branch.ruleOf(args)
+	r := s.loopPool.ruleOf(args)
 	if r == nil {
 		return s.serveUnknown(args)
 	}
@@ -28,7 +28,7 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 		if verdict := s.admit(r, args); verdict != admitted {
 			return verdict == dealtWith
 		}
-		if s.branch.replyCache.Options != nil {
+		if s.loopPool.replyCache.Options != nil {
 			if verdict := s.useCache(r, in, from, to); verdict != admitted {
 				return verdict == dealtWith
 			}
@@ -106,7 +106,7 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 	place := s.layout.placeOf(key)
 	if !r.oneKey && len(args) > 1 {
 		if r.byText {
-			s.branch.noteScript(args[1])
+			s.loopPool.noteScript(args[1])
 		}
 		if r.way == toKeys {
 			s.noteSlots("", r, args, key)
@@ -119,14 +119,14 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 	if r.keyed {
 		s.noteRequest(r, key, to-from)
 	} else if r.reads {
-		place = s.layout.placeOf(s.branch.anyKey())
+		place = s.layout.placeOf(s.loopPool.anyKey())
 	}
 	s.forward(r, place, in, from, to)
 }
 
 // run is a series of requests of one client to one server, which lie one behind the other in the input.
 type run struct {
-	link     *backend.Conn // nil if there is no run
+	conn     *backend.Conn // nil if there is no run
 	from, to int
 	bundled  bool // the requests are part of a pipeline over several servers
 }
@@ -134,19 +134,19 @@ type run struct {
 // flush sends the requests of the current run.
 func (lp *loop) flush(in []byte) {
 	switch r := &lp.run; {
-	case r.link == nil:
+	case r.conn == nil:
 	case r.bundled:
-		r.link.Coalesce(in[r.from:r.to])
+		r.conn.Coalesce(in[r.from:r.to])
 	default:
-		r.link.Send(in[r.from:r.to])
+		r.conn.Send(in[r.from:r.to])
 	}
-	lp.run.link = nil
+	lp.run.conn = nil
 }
 
 // forward sends loop.request, which is in[from:to], to a place.
 func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 	lp := s.loop
-	k, again, problem := s.linkFor(r, place)
+	k, again, problem := s.connFor(r, place)
 	var request order.Request // the compiler would build a literal elsewhere and copy it, which makes the processor wait
 	request.Bytes, request.Now, request.Command, request.Again = in[from:to], lp.net.Now, r.id, again
 	request.Bundles = to < len(in) && s.bundles(again)
@@ -158,7 +158,7 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 			s.SetAside(&request, problem)
 			return
 		}
-		s.branch.counts.ForwardErrors++
+		s.loopPool.counts.ForwardErrors++
 		s.Answer(problem)
 		return
 	}
@@ -168,11 +168,11 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 	case lp.request.Inline:
 		lp.flush(in)
 		k.Send(request.Bytes)
-	case run.link == k && run.to == from:
+	case run.conn == k && run.to == from:
 		run.to = to
 	default:
 		lp.flush(in)
-		run.link, run.from, run.to, run.bundled = k, from, to, request.Bundles || from > 0 && s.bundles(again)
+		run.conn, run.from, run.to, run.bundled = k, from, to, request.Bundles || from > 0 && s.bundles(again)
 	}
 }
 
@@ -182,13 +182,13 @@ const bundleWait = 4 * time.Millisecond
 // bundles reports whether the requests of a pipeline form a bundle. The replies of a single server come together anyway, and the slow log
 // sees only the first request of a server's share.
 func (s *session) bundles(again order.Again) bool {
-	return (again != order.Never || len(s.layout.shards) > 1) && !s.branch.group.Settings.IsSlow(int64(bundleWait))
+	return (again != order.Never || len(s.layout.shards) > 1) && !s.loopPool.group.Settings.IsSlow(int64(bundleWait))
 }
 
-// linkFor returns the link that carries a request to a place, or an error reply, and says when the request is sent again.
-func (s *session) linkFor(r *rule, place int) (k *backend.Conn, again order.Again, problem []byte) {
-	b, o := s.branch, s.layout.options
-	if !s.Owed() { // requests keep their order only on one link
+// connFor returns the connection that carries a request to a place, or an error reply, and says when the request is sent again.
+func (s *session) connFor(r *rule, place int) (k *backend.Conn, again order.Again, problem []byte) {
+	b, o := s.loopPool, s.layout.options
+	if !s.Owed() { // requests keep their order only on one connection
 		s.kind.Use, s.writes, s.resends, s.atReplica = r.use, false, false, false
 	}
 	switch {
@@ -202,7 +202,7 @@ func (s *session) linkFor(r *rule, place int) (k *backend.Conn, again order.Agai
 		again = order.IfNotDone
 	}
 	if o.ReadReplicas && r.reads && r.keyed {
-		if k = s.replicaLink(place); k != nil {
+		if k = s.replicaConn(place); k != nil {
 			s.resends, s.atReplica = true, true
 			return k, order.IfNoAnswer, nil
 		}
@@ -218,13 +218,13 @@ func (s *session) linkFor(r *rule, place int) (k *backend.Conn, again order.Agai
 	return k, again, problem
 }
 
-// replicaLink returns a link to the replica that answers the client's reads of a place; nil if the master has to answer.
-func (s *session) replicaLink(place int) *backend.Conn {
+// replicaConn returns a connection to the replica that answers the client's reads of a place; nil if the master has to answer.
+func (s *session) replicaConn(place int) *backend.Conn {
 	shard := s.layout.shardOf(place)
 	if shard < 0 || s.writes || s.watch != nil || s.tracking != nil || s.readsFromMaster(place) {
 		return nil
 	}
-	readers := s.branch.readers[shard]
+	readers := s.loopPool.readers[shard]
 	if len(readers) == 0 {
 		return nil
 	}
@@ -340,7 +340,7 @@ func (s *session) toleratesKeyless(r *rule) bool {
 
 // tolerates is toleratesApart with the words of the log line.
 func (s *session) tolerates(r *rule, what, advice string) bool {
-	pool, o, now := s.branch.pool, s.layout.options, s.loop.net.Now
+	pool, o, now := s.loopPool.pool, s.layout.options, s.loop.net.Now
 	if o.RefuseApart || o.Kind == Cluster {
 		return false
 	}

@@ -53,22 +53,22 @@ func (lp *loop) dismiss(how Parting) (carried []*Carried, remaining int) {
 			if socket, input, ok := c.Detach(); ok {
 				carried = append(carried, s.pack(socket, input))
 			}
-		case how.End, s.redirect() > 0 && s.branch.clientBy(uint64(s.redirect())) == nil: // nobody would get its invalidations
+		case how.End, s.redirect() > 0 && s.loopPool.clientBy(uint64(s.redirect())) == nil: // nobody would get its invalidations
 			s.End()
 		}
 		return true
 	})
 	if remaining == 0 {
-		remaining = lp.busyLinks()
+		remaining = lp.busyConns()
 	}
 	return carried, remaining
 }
 
-// busyLinks returns how many links have requests without a reply. A client that wants no replies may have left before its
+// busyConns returns how many connections have requests without a reply. A client that wants no replies may have left before its
 // requests were executed.
-func (lp *loop) busyLinks() (n int) {
+func (lp *loop) busyConns() (n int) {
 	for _, pool := range lp.proxy.allPools() {
-		for _, p := range pool.branches[lp.net.ID].group.Backends {
+		for _, p := range pool.loopPools[lp.net.ID].group.Backends {
 			for k := range p.Open {
 				if !k.Idle() {
 					n++

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-
 	"kvorum/internal/wait"
 	"kvorum/netloop"
 	"kvorum/proxy"
@@ -257,7 +256,7 @@ func TestFormerMasterHasTimeToAnswer(t *testing.T) {
 	}
 }
 
-// SCRIPT KILL does not wait behind the script, whichever link carries the script.
+// SCRIPT KILL does not wait behind the script, whichever connection carries the script.
 func TestScriptKillOvertakesTheScript(t *testing.T) {
 	s := servertest.Start(t, "busy-reply-threshold 10")
 	r := startRig(t, proxy.PoolOptions{Place: placesOf(s), DB: 1})

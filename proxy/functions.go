@@ -31,7 +31,7 @@ func (t *functionTable) reach(name []byte) *reach {
 }
 
 // cachedFunctions returns the pool's table; nil if it has to be fetched.
-func (b *branch) cachedFunctions() *functionTable {
+func (b *loopPool) cachedFunctions() *functionTable {
 	if t := b.pool.scripts.functions.Load(); t != nil && b.loop.net.Now < t.expires {
 		return t
 	}
@@ -40,7 +40,7 @@ func (b *branch) cachedFunctions() *functionTable {
 
 // functions returns the pool's table, and fetches it if it has expired.
 func (j *job) functions() *functionTable {
-	cache := &j.branch.pool.scripts.functions
+	cache := &j.loopPool.pool.scripts.functions
 	old, interim := cache.Load(), &functionTable{}
 	if old != nil {
 		if j.loop.now() < old.expires {
@@ -61,9 +61,9 @@ func (j *job) functions() *functionTable {
 
 // fetchFunctions asks a server for the source of its libraries. It does not wait for a failover.
 func (j *job) fetchFunctions() *functionTable {
-	key := j.liveKey(backend.Kind{Proto: 2}, j.branch.anyKey())
+	key := j.liveKey(backend.Kind{Proto: 2}, j.loopPool.anyKey())
 	list := func(who *backend.Login) []byte {
-		e := newErrand(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
+		e := newSubrequest(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
 		e.impatient = true
 		return j.runAs(backend.Kind{Login: who, Proto: 2, Use: backend.Heavy}, e)
 	}
@@ -92,7 +92,7 @@ func (j *job) fetchFunctions() *functionTable {
 // changeFunctions serves FUNCTION LOAD, DELETE, FLUSH and RESTORE.
 func (j *job) changeFunctions(r *rule, args [][]byte) []byte {
 	reply := j.everywhere(r, args)
-	j.branch.pool.scripts.functions.Store(nil)
+	j.loopPool.pool.scripts.functions.Store(nil)
 	return reply
 }
 

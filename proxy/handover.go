@@ -75,7 +75,7 @@ func (s *session) movable() bool {
 func (s *session) pack(socket int, input []byte) *Carried {
 	now := s.loop.now()
 	c := &Carried{
-		Socket: socket, Pool: s.branch.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
+		Socket: socket, Pool: s.loopPool.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
 		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,
@@ -86,7 +86,7 @@ func (s *session) pack(socket int, input []byte) *Carried {
 		c.Login = &carriedLogin{[]byte(l.User), []byte(l.Password)}
 	}
 	for _, k := range s.wrote {
-		if k.Lost || !slices.Contains(s.branch.masters, k.Backend) {
+		if k.Lost || !slices.Contains(s.loopPool.masters, k.Backend) {
 			c.Wrote = append(c.Wrote, "")
 		} else {
 			c.Wrote = append(c.Wrote, k.Backend.Address())
@@ -138,7 +138,7 @@ type arrival struct {
 
 // opened makes the session of a carried client, and returns false if the pool does not take the client.
 func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
-	b := a.pool.branches[l.ID]
+	b := a.pool.loopPools[l.ID]
 	if o := b.layout.options; b.group.Ended || o.Clients.TLS != nil || (o.Dialect.Protocol != nil) != a.Memcached {
 		return false
 	}
@@ -171,9 +171,9 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	return true
 }
 
-// restoreLogin makes a carried client its user again, by the rules for a pool that has got other options: see branch.reloaded.
+// restoreLogin makes a carried client its user again, by the rules for a pool that has got other options: see loopPool.reloaded.
 func (s *session) restoreLogin(c *Carried) {
-	b := s.branch
+	b := s.loopPool
 	serverUsers := b.layout.options.Clients.ServerUsers
 	if !c.LoggedIn || serverUsers && c.Login == nil {
 		s.welcome()
@@ -200,10 +200,10 @@ func (s *session) restoreLogin(c *Carried) {
 
 // restoreWrites notes for WAIT which masters a carried client has written to, and reports whether the layout has all of them.
 func (s *session) restoreWrites(addresses []string) (complete bool) {
-	b := s.branch
+	b := s.loopPool
 	s.wrote, complete = nil, true
 	for _, address := range addresses {
-		k := &backend.Conn{Backend: b.group.Nobody, Lost: true} // stands for a link of the other process
+		k := &backend.Conn{Backend: b.group.Nobody, Lost: true} // stands for a connection of the other process
 		if at := slices.IndexFunc(b.masters, func(p *backend.Backend) bool { return p.Server != nil && p.Address() == address }); at >= 0 {
 			k.Backend, k.Lost = b.masters[at], false
 		} else if address != "" && b.layout.options.follows() {
@@ -217,7 +217,7 @@ func (s *session) restoreWrites(addresses []string) (complete bool) {
 // restoreTracking turns the tracking of a carried client on again, and tells the client to forget all keys: this process does not
 // know which keys the client has read, nor which have changed meanwhile.
 func (j *job) restoreTracking(t *carriedTracking) {
-	c := &j.branch.trackers
+	c := &j.loopPool.trackers
 	mode := tracking.Mode{Bcast: t.Bcast, OptIn: t.OptIn, OptOut: t.OptOut, NoLoop: t.NoLoop}
 	for _, prefix := range t.Prefixes {
 		mode.Prefixes = append(mode.Prefixes, string(prefix))

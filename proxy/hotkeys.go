@@ -31,7 +31,7 @@ const (
 
 // sample counts a key of a request now and then.
 func (s *session) sample(key []byte) {
-	h := &s.branch.hot
+	h := &s.loopPool.hot
 	if h.skip--; h.skip < 0 {
 		h.count(key, s.loop.net.Now)
 	}

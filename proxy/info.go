@@ -114,7 +114,7 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 	}
 	var all []*section
 	if len(args) != 2 || !ascii.EqualFold(args[1], "proxy") { // the proxy's own section must not wait for servers
-		replies, why := j.askMasters(newErrand(nil, true, args...))
+		replies, why := j.askMasters(newSubrequest(nil, true, args...))
 		for i, reply := range replies {
 			if !wire.IsError(reply) {
 				all = addInfo(all, string(wire.Text(reply)))
@@ -174,14 +174,14 @@ type census struct {
 
 // serverCensus is what all event loops have of a server.
 type serverCensus struct {
-	links            int
+	conns            int
 	requests, faults int64
 	replies, usec    uint64 // timed replies, and the sum of their latencies
 	away             bool
 }
 
 // addTo adds what the event loop has.
-func (b *branch) addTo(c *census) {
+func (b *loopPool) addTo(c *census) {
 	b.eachClient(func(s *session) {
 		if c.clients++; s.waits() {
 			c.waiting++
@@ -198,7 +198,7 @@ func (b *branch) addTo(c *census) {
 		}
 		to := c.servers[s.Address]
 		for k := range p.Open {
-			to.links += k.Sockets()
+			to.conns += k.Sockets()
 		}
 		to.requests, to.away = to.requests+p.Counts.Requests, to.away || p.Down()
 		to.faults += p.Counts.Errors + p.Counts.Timeouts + p.Counts.EOFs
@@ -213,7 +213,7 @@ func (b *branch) addTo(c *census) {
 // ownSections returns the fields of INFO that the proxy knows by itself.
 func (j *job) ownSections() []*section {
 	c := &census{servers: map[string]*serverCensus{}}
-	if !j.onAllLoops(func(b *branch) { b.addTo(c) }) {
+	if !j.onAllLoops(func(b *loopPool) { b.addTo(c) }) {
 		return nil
 	}
 	p, number := j.loop.proxy, strconv.Itoa
@@ -221,7 +221,7 @@ func (j *job) ownSections() []*section {
 	uptime := time.Since(p.started)
 	server := newSection("Server", "redis_mode", "standalone", "process_id", number(os.Getpid()), "tcp_port", port,
 		"uptime_in_seconds", number(int(uptime.Seconds())), "uptime_in_days", number(int(uptime.Hours()/24)))
-	if !slices.ContainsFunc(j.branch.group.Masters, func(p *backend.Backend) bool { return p.Server != nil && !p.Down() }) {
+	if !slices.ContainsFunc(j.loopPool.group.Masters, func(p *backend.Backend) bool { return p.Server != nil && !p.Down() }) {
 		server.set("redis_version", command.RedisVersion)
 	}
 	return []*section{
@@ -231,14 +231,14 @@ func (j *job) ownSections() []*section {
 		newSection("Persistence", "loading", "0"),
 		newSection("Replication", "role", "master", "connected_slaves", "0"),
 		newSection("Cluster", "cluster_enabled", "0"),
-		j.branch.proxySection(c),
+		j.loopPool.proxySection(c),
 	}
 }
 
 // proxySection returns the section about the pool and its servers.
-func (b *branch) proxySection(c *census) *section {
+func (b *loopPool) proxySection(c *census) *section {
 	l := b.layout
-	s := newSection("Proxy", "pool", b.pool.name, "pool_kind", l.options.Kind.String(), "event_loops", strconv.Itoa(len(b.pool.branches)),
+	s := newSection("Proxy", "pool", b.pool.name, "pool_kind", l.options.Kind.String(), "event_loops", strconv.Itoa(len(b.pool.loopPools)),
 		"shards", strconv.Itoa(len(l.shards)), "commands_with_keys_apart", strconv.FormatInt(b.pool.apart.Load(), 10))
 	s.set("proxy_connected_clients", strconv.Itoa(c.clients))
 	if usage := b.loop.proxy.usage; usage != nil {
@@ -281,7 +281,7 @@ func (b *branch) proxySection(c *census) *section {
 			state = "away"
 		}
 		s.set("server"+strconv.Itoa(i), fmt.Sprintf("address=%s,%s,state=%s,connections=%d,requests=%d,faults=%d,replies=%d,usec=%d",
-			address, roles[address], state, counts.links, counts.requests, counts.faults, counts.replies, counts.usec))
+			address, roles[address], state, counts.conns, counts.requests, counts.faults, counts.replies, counts.usec))
 	}
 	return s
 }

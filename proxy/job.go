@@ -28,7 +28,7 @@ type job struct {
 	queued  bool          // the job is in loop.runnable
 	since   int64         // when the request came, or the server answered last: the time for waiting counts from here
 	delayed int64         // nanoseconds for which the job has waited for connections and masters
-	served  *backend.Conn // link of the newest reply
+	served  *backend.Conn // connection of the newest reply
 	waiter  *waiter       // not nil while the client waits for keys or replicas
 	final   bool          // the connection ends after the reply
 	loss    []byte        // the newest error that stands for a lost reply to a write
@@ -54,7 +54,7 @@ func (s *session) begin(steps func(j *job)) {
 // beginRequest starts a job for a request. steps returns the reply; nil if it has sent the reply by itself.
 func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rule, args [][]byte) []byte) {
 	args, since := cloneArgs(args), s.loop.net.Now
-	s.kind.Use = r.use // no earlier request is on a link
+	s.kind.Use = r.use // no earlier request is on a connection
 	s.begin(func(j *job) {
 		reply := steps(j, r, args)
 		if s.gone {
@@ -79,7 +79,7 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 // closeIfLost applies PoolOptions.CloseOnLoss to the reply that the client is about to get. The connection drops it then.
 func (j *job) closeIfLost(reply []byte) {
 	only := j.Idle() || !j.Pipelined() // the request of a job is not in the queue, one that is sent again is
-	if only && j.loss != nil && j.branch.layout.options.CloseOnLoss && bytes.Equal(reply, j.loss) {
+	if only && j.loss != nil && j.loopPool.layout.options.CloseOnLoss && bytes.Equal(reply, j.loss) {
 		j.Out.CloseAfterWrite()
 	}
 }
@@ -119,7 +119,7 @@ func (lp *loop) runJobs() {
 func (j *job) end() {
 	s := j.session
 	if s.job = nil; s.gone {
-		s.forget() // a reply that came just before the client's end may have given it a link for WATCH
+		s.forget() // a reply that came just before the client's end may have given it a connection for WATCH
 		return
 	}
 	if len(j.pushes) > 0 {
@@ -160,7 +160,7 @@ const (
 // pause waits before another attempt, at most until a time, or until the pool has another layout than the given one. try counts the
 // attempts so far, from 0.
 func (j *job) pause(try int, until int64, tried *layout) {
-	b, begun := j.branch, j.loop.now()
+	b, begun := j.loopPool, j.loop.now()
 	b.paused[j] = struct{}{}
 	j.await(min(until, begun+int64(min(pauseMin<<min(try, 10), pauseMax))), func() bool { return b.layout != tried })
 	delete(b.paused, j)
@@ -168,8 +168,8 @@ func (j *job) pause(try int, until int64, tried *layout) {
 }
 
 // onAllLoops calls fn for the client's pool on each event loop, one after the other, and returns false if the client is gone.
-func (j *job) onAllLoops(fn func(b *branch)) bool {
-	for _, b := range j.branch.pool.branches {
+func (j *job) onAllLoops(fn func(b *loopPool)) bool {
+	for _, b := range j.loopPool.pool.loopPools {
 		done := false
 		b.loop.net.Post(func() {
 			fn(b)

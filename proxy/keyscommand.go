@@ -39,10 +39,10 @@ const (
 // keys serves KEYS.
 func (j *job) keys(_ *rule, args [][]byte) []byte {
 	for {
-		f, stamp, e := &keyFile{}, j.branch.layout.stamp, newErrand(nil, true, args...)
+		f, stamp, e := &keyFile{}, j.loopPool.layout.stamp, newSubrequest(nil, true, args...)
 		e.grown = f.takeKeys
 		reply := joined(nil, j.askAllFor(e), nil)
-		replaced := j.branch.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
+		replaced := j.loopPool.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
 		again := false
 		switch {
 		case wire.IsError(reply) || f.donors == nil:
@@ -71,7 +71,7 @@ func (f *keyFile) takeKeys(q *order.Question) {
 	for whole := true; whole && to < len(q.Reply); {
 		var c resp.ReplyCutter
 		var n int
-		if n, whole, _ = c.Next(q.Reply[to:]); whole { // the link has checked the bytes
+		if n, whole, _ = c.Next(q.Reply[to:]); whole { // the connection has checked the bytes
 			to += n
 		}
 	}

@@ -16,14 +16,14 @@ func (j *job) record(r *rule, args [][]byte, since int64) {
 	took := j.loop.now() - since
 	if j.waiter != nil {
 		if j.served != nil {
-			j.branch.FirstReply(r.id)
+			j.loopPool.FirstReply(r.id)
 		}
 		return
 	}
 	if j.served != nil {
 		j.served.Backend.RecordLatency(r.id, 1, took)
 	}
-	if j.branch.group.Settings.IsSlow(took) && !secret(r) {
+	if j.loopPool.group.Settings.IsSlow(took) && !secret(r) {
 		j.logSlow(shownArgs(args, len(args)), j.served, took, j.delayed)
 	}
 }
@@ -35,7 +35,7 @@ type latencyKey struct{ server, command string }
 // It returns nothing if the client is gone.
 func (j *job) latencies(byServer bool) (keys []latencyKey, all map[latencyKey]*hist.Histogram) {
 	merged := map[latencyKey]*hist.Histogram{}
-	if !j.onAllLoops(func(b *branch) {
+	if !j.onAllLoops(func(b *loopPool) {
 		for s, p := range b.group.Backends {
 			for id, h := range p.Latency {
 				key := latencyKey{command: b.loop.names[id]}

@@ -9,7 +9,7 @@ import (
 // What the proxy keeps from its clients: file descriptors for its backend connections, and memory.
 
 const (
-	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private links.
+	// filesSpare is for the log file, a reload, DNS, the ports of statistics and metrics, and some private backend connections.
 	filesSpare = 16
 
 	refusalLogNs = 60e9 // shortest time between two warnings about refused clients
@@ -17,12 +17,12 @@ const (
 
 // fileReserve decides how many file descriptors clients must leave. Any goroutine may use it.
 type fileReserve struct {
-	links    atomic.Int64 // links that the event loops may need and have not opened
+	conns    atomic.Int64 // backend connections that the event loops may need and have not opened
 	nextWarn atomic.Int64 // netloop.Server.Mono from which on a refusal is logged again
 }
 
 // size implements netloop.Config.FileReserve.
-func (r *fileReserve) size(int) int { return filesSpare + int(r.links.Load()) }
+func (r *fileReserve) size(int) int { return filesSpare + int(r.conns.Load()) }
 
 // logRefusal implements netloop.Config.Refused.
 func (p *Proxy) logRefusal() {

@@ -15,7 +15,7 @@ import (
 // BLPOP on keys of several masters, first makes sure that its server is responsive: by a reply that has just come, or else by a PING.
 
 const (
-	// freshFor is how long a reply vouches for its server. An idle link costs one PING, a busy one none.
+	// freshFor is how long a reply vouches for its server. An idle connection costs one PING, a busy one none.
 	freshFor = 5 * time.Millisecond
 
 	// After silenceLong the proxy goes on without the server, where a false alarm can change what a client sees.
@@ -28,28 +28,28 @@ var (
 )
 
 // isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
-func (b *branch) isOwnNode(p *backend.Backend) bool {
+func (b *loopPool) isOwnNode(p *backend.Backend) bool {
 	node := b.loop.proxy.node
 	if node == nil {
 		return false
 	}
-	self := node.selfLink(b)
+	self := node.selfConn(b)
 	return self != nil && self.Backend == p
 }
 
-// fresh reports whether the server of a link is known to be responsive without a PING.
-func (b *branch) fresh(k *backend.Conn) bool {
+// fresh reports whether the server of a connection is known to be responsive without a PING.
+func (b *loopPool) fresh(k *backend.Conn) bool {
 	return k.RepliedAt != 0 && b.loop.net.Now-k.RepliedAt < int64(freshFor) || b.isOwnNode(k.Backend)
 }
 
-// responsive reports whether a server answers on the shared link of a kind. It waits until the server has been silent for limit, and
-// not at all for one that is known to be down. A server that rejects the link counts as responsive: the request is to get that error.
+// responsive reports whether a server answers on the shared connection of a kind. It waits until the server has been silent for limit, and
+// not at all for one that is known to be down. A server that rejects the connection counts as responsive: the request is to get that error.
 func (j *job) responsive(p *backend.Backend, kind backend.Kind, limit time.Duration) bool {
-	k, _ := p.Conn(kind) // a server that is down gets a new link, by which the proxy finds out that it is back
+	k, _ := p.Conn(kind) // a server that is down gets a new connection, by which the proxy finds out that it is back
 	if k == nil || !k.Ready() && p.Down() {
 		return p.Rejects()
 	}
-	if j.branch.fresh(k) {
+	if j.loopPool.fresh(k) {
 		return true
 	}
 
@@ -74,9 +74,9 @@ func (j *job) responsive(p *backend.Backend, kind backend.Kind, limit time.Durat
 	return !backend.CannotWork(q.Reply)
 }
 
-// probe sends a request that only shows whether the server of a link answers.
+// probe sends a request that only shows whether the server of a connection answers.
 func (j *job) probe(k *backend.Conn) *order.Question {
-	e := &errand{request: pingRequest, count: 1}
+	e := &subrequest{request: pingRequest, count: 1}
 	if k.Credentials().User != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
 		e.request = helloRequest
 	}
@@ -84,14 +84,14 @@ func (j *job) probe(k *backend.Conn) *order.Question {
 }
 
 // hasChoice reports whether a request that any master can serve has several to choose from.
-func (b *branch) hasChoice() bool {
+func (b *loopPool) hasChoice() bool {
 	return len(b.group.Masters) > 1 && !b.layout.held && b.layout.options.Kind != Codis
 }
 
-// liveKey returns a key whose master is responsive, for a request that any master can serve on a link of a kind. The result is preferred
+// liveKey returns a key whose master is responsive, for a request that any master can serve on a connection of a kind. The result is preferred
 // if its master is, and also if no master is.
 func (j *job) liveKey(kind backend.Kind, preferred []byte) []byte {
-	b := j.branch
+	b := j.loopPool
 	first := b.masterOf(preferred)
 	if !b.hasChoice() || j.responsive(first, kind, backend.SilenceShort) {
 		return preferred
@@ -109,24 +109,24 @@ func (j *job) liveKey(kind backend.Kind, preferred []byte) []byte {
 	return preferred
 }
 
-// anyLiveKey does what branch.anyKey does, and also avoids a master that hangs.
+// anyLiveKey does what loopPool.anyKey does, and also avoids a master that hangs.
 func (j *job) anyLiveKey() []byte {
-	if key := j.branch.ownKey(); key != nil {
+	if key := j.loopPool.ownKey(); key != nil {
 		return key
 	}
-	return j.liveKey(backend.Kind{Proto: 2}, j.branch.anyKey())
+	return j.liveKey(backend.Kind{Proto: 2}, j.loopPool.anyKey())
 }
 
 // ownKey returns a key of the proxy's own node; nil if the proxy is not part of a master.
-func (b *branch) ownKey() []byte {
-	if node := b.loop.proxy.node; node != nil && node.selfLink(b) != nil {
-		return b.keyAt(node.selfLink(b).Backend)
+func (b *loopPool) ownKey() []byte {
+	if node := b.loop.proxy.node; node != nil && node.selfConn(b) != nil {
+		return b.keyAt(node.selfConn(b).Backend)
 	}
 	return nil
 }
 
 // keyAt returns a key of a master, or nil. Nobody may change the key.
-func (b *branch) keyAt(p *backend.Backend) []byte {
+func (b *loopPool) keyAt(p *backend.Backend) []byte {
 	const triesMax = 1 << 17 // enough for a node with a single slot
 	if key := p.SampleKey; key != nil && b.masterOf(key) == p {
 		return key
@@ -145,16 +145,16 @@ func (b *branch) keyAt(p *backend.Backend) []byte {
 	return nil
 }
 
-// catchUp waits until the servers have executed all that was sent through some links. It returns the first of their errors; whole
+// catchUp waits until the servers have executed all that was sent through some connections. It returns the first of their errors; whole
 // says that all have answered. It does not wait for servers that are down, and only for silenceLong for those that hang while another
 // one answers.
-func (j *job) catchUp(ears []*backend.Subscriber) (complaint []byte, whole bool) {
+func (j *job) catchUp(subscribers []*backend.Subscriber) (complaint []byte, whole bool) {
 	down := func(e *backend.Subscriber) bool {
 		return e.Conn.Broken() || !e.Conn.Ready() && e.Conn.Backend.Down()
 	}
-	someWork := slices.ContainsFunc(ears, func(e *backend.Subscriber) bool { return !down(e) && !e.SilentFor(silenceLong) })
+	someWork := slices.ContainsFunc(subscribers, func(e *backend.Subscriber) bool { return !down(e) && !e.SilentFor(silenceLong) })
 	open, answered := 0, 0
-	for _, e := range ears {
+	for _, e := range subscribers {
 		if down(e) || someWork && e.SilentFor(silenceLong) {
 			continue
 		}
@@ -172,6 +172,6 @@ func (j *job) catchUp(ears []*backend.Subscriber) (complaint []byte, whole bool)
 	}
 	begun := j.loop.now()
 	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
-	j.await(begun+int64(j.branch.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
-	return complaint, answered == len(ears)
+	j.await(begun+int64(j.loopPool.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
+	return complaint, answered == len(subscribers)
 }

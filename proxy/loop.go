@@ -48,7 +48,7 @@ func newLoop(p *Proxy, l *netloop.Loop) *loop {
 		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(),
 	}
 	lp.backends = backend.Loop{
-		Net: l, Calls: &lp.calls, Timers: &lp.timers, Log: p.log, Context: p.context, FilesReserved: &p.files.links,
+		Net: l, Calls: &lp.calls, Timers: &lp.timers, Log: p.log, Context: p.context, FilesReserved: &p.files.conns,
 		Parser: resp.NewReplyParser(inputMax),
 	}
 	lp.strangers.Unauth = true
@@ -69,10 +69,10 @@ type handler struct{ proxy *Proxy }
 func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	switch d := c.Data.(type) {
 	case *Pool:
-		if d.branches[l.ID].group.Ended {
+		if d.loopPools[l.ID].group.Ended {
 			return false
 		}
-		s := newSession(d.branches[l.ID], c)
+		s := newSession(d.loopPools[l.ID], c)
 		c.Data = s
 		if s.welcome(); s.layout.options.Codis != nil {
 			s.admitToCodis(s.layout.options.Codis)

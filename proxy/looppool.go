@@ -12,8 +12,8 @@ import (
 	"kvorum/proxy/wire"
 )
 
-// branch is what one event loop has of a pool.
-type branch struct {
+// loopPool is one event loop's state for a pool: backend connections, subscriptions, blocked clients, the cache.
+type loopPool struct {
 	loop   *loop
 	pool   *Pool
 	layout *layout
@@ -28,28 +28,28 @@ type branch struct {
 	rechecks  map[*backend.Backend]int // questions of recheckPermissions that each server has not answered yet
 	databases int                      // every database below this number is known to exist
 
-	channels channels
-	trackers trackers
-	bells    map[int32]*bell // by database
-	scripts  scriptsSeen
-	foreign  map[string]*foreignCommand
-	logins   map[backend.Credentials]*backend.Login
-	hot      hotKeys
-	big      []bigKey
+	channels   channels
+	trackers   trackers
+	keyWaiters map[int32]*keyWaiters // by database
+	scripts    scriptsSeen
+	foreign    map[string]*foreignCommand
+	logins     map[backend.Credentials]*backend.Login
+	hot        hotKeys
+	big        []bigKey
 
 	replyCache cache.Cache
 	cacheable  []bool // by rule.id; nil until the pool has had a cache
 
-	retired       map[string]*hist.Histogram // latencies of the servers that the branch has forgotten, by command
-	retiredFaults int64                      // errors and timeouts of the connections to the servers that the branch has forgotten
+	retired       map[string]*hist.Histogram // latencies of the servers that the loopPool has forgotten, by command
+	retiredFaults int64                      // errors and timeouts of the connections to the servers that the loopPool has forgotten
 	counts        stats.Pool
 	rejectedAt    int64 // when the log was last told that a server rejects the credentials of clients; 0: never
 }
 
-func newBranch(lp *loop, pool *Pool, l *layout) *branch {
-	b := &branch{
+func newLoopPool(lp *loop, pool *Pool, l *layout) *loopPool {
+	b := &loopPool{
 		loop: lp, pool: pool, layout: l, databases: 1,
-		rechecks: map[*backend.Backend]int{}, paused: map[*job]struct{}{}, bells: map[int32]*bell{},
+		rechecks: map[*backend.Backend]int{}, paused: map[*job]struct{}{}, keyWaiters: map[int32]*keyWaiters{},
 		foreign: map[string]*foreignCommand{}, logins: map[backend.Credentials]*backend.Login{}, retired: map[string]*hist.Histogram{},
 	}
 	b.group.Init(&lp.backends, l.settings, &pool.multiplexer, b)
@@ -60,20 +60,20 @@ func newBranch(lp *loop, pool *Pool, l *layout) *branch {
 	for name, r := range lp.ownRules {
 		b.foreign[name] = &foreignCommand{rule: r}
 	}
-	b.findPeers()
+	b.findBackends()
 	return b
 }
 
-// peerOf returns the loop's state of a server.
-func (b *branch) peerOf(s *server) *backend.Backend {
+// backendOf returns the loop's state of a server.
+func (b *loopPool) backendOf(s *server) *backend.Backend {
 	if s == nil {
 		return b.group.Nobody
 	}
 	return b.group.Of(&s.Server)
 }
 
-// peerAt returns the loop's state of the server that has an address. The layout need not know the server.
-func (b *branch) peerAt(address string) *backend.Backend {
+// backendAt returns the loop's state of the server that has an address. The layout need not know the server.
+func (b *loopPool) backendAt(address string) *backend.Backend {
 	if i := slices.IndexFunc(b.masters, func(p *backend.Backend) bool { return p.Server != nil && p.Server.Address == address }); i >= 0 {
 		return b.masters[i]
 	}
@@ -82,11 +82,11 @@ func (b *branch) peerAt(address string) *backend.Backend {
 			return p
 		}
 	}
-	return b.peerOf(newServer(b.pool, b.layout.options, serverKey{address: address}))
+	return b.backendOf(newServer(b.pool, b.layout.options, serverKey{address: address}))
 }
 
 // masterAt returns the master of a place.
-func (b *branch) masterAt(place int) *backend.Backend {
+func (b *loopPool) masterAt(place int) *backend.Backend {
 	if shard := b.layout.shardOf(place); shard >= 0 {
 		return b.masters[shard]
 	}
@@ -94,22 +94,22 @@ func (b *branch) masterAt(place int) *backend.Backend {
 }
 
 // masterOf returns the master that has a key.
-func (b *branch) masterOf(key []byte) *backend.Backend { return b.masterAt(b.layout.placeOf(key)) }
+func (b *loopPool) masterOf(key []byte) *backend.Backend { return b.masterAt(b.layout.placeOf(key)) }
 
-// findPeers sets masters, readers and all by the layout.
-func (b *branch) findPeers() {
+// findBackends sets masters, readers and all by the layout.
+func (b *loopPool) findBackends() {
 	b.masters, b.readers, b.group.Masters = nil, nil, nil
 	for _, p := range b.group.Backends {
 		p.InLayout = false
 	}
 	addresses := map[string]bool{}
 	for _, sh := range b.layout.shards {
-		master := b.peerOf(sh.master)
+		master := b.backendOf(sh.master)
 		master.InLayout = true
 		var readers []*backend.Backend
 		for _, s := range sh.readers {
-			readers = append(readers, b.peerOf(s))
-			b.peerOf(s).InLayout = true
+			readers = append(readers, b.backendOf(s))
+			b.backendOf(s).InLayout = true
 		}
 		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
 			b.masters[len(b.masters)-1] = b.group.Nobody
@@ -135,7 +135,7 @@ func (b *branch) findPeers() {
 }
 
 // use takes a new layout into use.
-func (b *branch) use(l *layout) {
+func (b *loopPool) use(l *layout) {
 	before, options := slices.Concat(b.masters, slices.Concat(b.readers...)), b.layout.options
 	switch {
 	case l.held && !b.layout.held:
@@ -144,7 +144,7 @@ func (b *branch) use(l *layout) {
 		before, b.group.HeldUntil = b.group.Masters, b.loop.now()
 	}
 	b.layout, b.group.Settings = l, l.settings
-	b.findPeers()
+	b.findBackends()
 	for _, p := range before {
 		if b.deposed(p) {
 			p.Depose(func() bool { return b.deposed(p) })
@@ -164,30 +164,30 @@ func (b *branch) use(l *layout) {
 	}
 	b.channels.tend()
 	b.trackers.Maintain()
-	for _, bell := range b.bells {
-		bell.Maintain()
+	for _, kw := range b.keyWaiters {
+		kw.Maintain()
 	}
 }
 
 // Sweep implements backend.Owner. It also closes the subscriber connections that no blocked client has needed for long.
-func (b *branch) Sweep() {
+func (b *loopPool) Sweep() {
 	now := b.loop.now()
 	b.group.CloseUnused(func(p *backend.Backend) {
 		b.eachLatencyOf(p, func(command string, h *hist.Histogram) { merge(b.retired, command, h) })
 		b.retiredFaults += p.Counts.Errors + p.Counts.Timeouts
 	})
-	for db, bell := range b.bells {
-		if bell.closeIfUnused(now) {
-			delete(b.bells, db)
+	for db, kw := range b.keyWaiters {
+		if kw.closeIfUnused(now) {
+			delete(b.keyWaiters, db)
 		}
 	}
 }
 
 // Refresh implements backend.Owner.
-func (b *branch) Refresh() { b.pool.hurry() }
+func (b *loopPool) Refresh() { b.pool.hurry() }
 
 // NoMaster implements backend.Owner.
-func (b *branch) NoMaster() []byte {
+func (b *loopPool) NoMaster() []byte {
 	if b.loop.proxy.node != nil {
 		return wire.Error("-CLUSTERDOWN Hash slot not served")
 	}
@@ -208,7 +208,7 @@ func (b *branch) NoMaster() []byte {
 }
 
 // deposed reports whether the layout has no server with the address of a backend.
-func (b *branch) deposed(p *backend.Backend) bool {
+func (b *loopPool) deposed(p *backend.Backend) bool {
 	if p.InLayout || p.Server == nil {
 		return false
 	}

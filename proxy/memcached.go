@@ -6,7 +6,7 @@ import (
 	"kvorum/proxy/order"
 )
 
-// A pool for memcached has the sessions, links and layouts of every pool. Only the form of requests and replies differs, and no request is
+// A pool for memcached has the sessions, connections and layouts of every pool. Only the form of requests and replies differs, and no request is
 // ever sent again.
 
 // memcachedClient is what a session has in a pool for memcached.
@@ -31,15 +31,15 @@ func (s *session) serveMemcached(in []byte) (consumed, need int) {
 		s.memcached.silent.Init(&s.loop.calls, nowhere{muted{s.conn}}, s)
 	}
 	m := s.memcached
-	if s.layout != s.branch.layout && !m.silent.Idle() { // a request must not overtake one that went to the former server of its key
+	if s.layout != s.loopPool.layout && !m.silent.Idle() { // a request must not overtake one that went to the former server of its key
 		m.silent.TellSettled = true
 		s.conn.Park()
 		return 0, 0
 	}
-	if s.layout != s.branch.layout && !s.alone() {
+	if s.layout != s.loopPool.layout && !s.alone() {
 		return 0, 0
 	}
-	s.layout, s.seen = s.branch.layout, s.loop.net.Now
+	s.layout, s.seen = s.loopPool.layout, s.loop.net.Now
 	for consumed < len(in) && !s.Ending() {
 		if s.parts() {
 			s.conn.Park()
@@ -83,8 +83,8 @@ func (s *session) refuseMemcached(refusal *memcache.Refusal) {
 		s.Answer([]byte(refusal.Reply))
 	}
 	if refusal.Ends || closes {
-		s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: it has sent an invalid request", s.branch.pool.name, s.remote())
-		s.branch.counts.ClientErrors++
+		s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: it has sent an invalid request", s.loopPool.pool.name, s.remote())
+		s.loopPool.counts.ClientErrors++
 		s.End()
 	}
 }
@@ -109,9 +109,9 @@ func (s *session) forwardMemcached(r *memcache.Request, key, whole []byte) {
 	if r.NoReply {
 		queue = &s.memcached.silent
 	}
-	k, problem := s.branch.masterOf(key).Conn(s.kind)
+	k, problem := s.loopPool.masterOf(key).Conn(s.kind)
 	if k == nil {
-		s.branch.counts.ForwardErrors++
+		s.loopPool.counts.ForwardErrors++
 		queue.Answer(s.layout.options.Dialect.Protocol.Error(problem))
 		return
 	}
@@ -131,12 +131,12 @@ func (s *session) splitMemcached(r *memcache.Request) {
 	for i := range p.list {
 		t := &p.list[i]
 		t.request = append(t.request, "\r\n"...)
-		if k, problem := s.branch.masterAt(t.place).Conn(s.kind); k != nil {
+		if k, problem := s.loopPool.masterAt(t.place).Conn(s.kind); k != nil {
 			k.ExpectPart(whole, &order.Request{Bytes: t.request, Now: s.loop.net.Now, Command: uint16(r.Kind)})
 			k.Count(1, len(t.request))
 			k.Send(t.request)
 		} else {
-			s.branch.counts.ForwardErrors++
+			s.loopPool.counts.ForwardErrors++
 			whole.AnswerPart(s.layout.options.Dialect.Protocol.Error(problem))
 		}
 		if cap(t.request) > partKept {

@@ -38,7 +38,7 @@ func (p *Proxy) Figures() (all []*PoolFigures) {
 		f := pool.figures()
 		done := make(chan struct{})
 		for _, lp := range p.loops {
-			if lp.net.Post(func() { pool.branches[lp.net.ID].addFigures(f); done <- struct{}{} }) {
+			if lp.net.Post(func() { pool.loopPools[lp.net.ID].addFigures(f); done <- struct{}{} }) {
 				<-done
 			}
 		}
@@ -71,7 +71,7 @@ func (pool *Pool) figures() *PoolFigures {
 }
 
 // addFigures adds the figures of the event loop, which calls it.
-func (b *branch) addFigures(f *PoolFigures) {
+func (b *loopPool) addFigures(f *PoolFigures) {
 	b.eachClient(func(s *session) {
 		if f.Clients++; s.waits() {
 			f.Waiting++
@@ -96,7 +96,7 @@ func (b *branch) addFigures(f *PoolFigures) {
 }
 
 // eachLatency calls f with each histogram of the event loop. Servers that the pool has lost are included, so that no count ever falls.
-func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
+func (b *loopPool) eachLatency(f func(command string, h *hist.Histogram)) {
 	for command, h := range b.retired {
 		f(command, h)
 	}
@@ -106,7 +106,7 @@ func (b *branch) eachLatency(f func(command string, h *hist.Histogram)) {
 }
 
 // eachLatencyOf calls f with the histogram of each command that a server has executed.
-func (b *branch) eachLatencyOf(p *backend.Backend, f func(command string, h *hist.Histogram)) {
+func (b *loopPool) eachLatencyOf(p *backend.Backend, f func(command string, h *hist.Histogram)) {
 	for id, h := range p.Latency {
 		if h != nil {
 			f(b.loop.names[id], h)

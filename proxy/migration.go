@@ -47,7 +47,7 @@ func (pool *Pool) watchMove() {
 	o := pool.given.options
 	if o.Move == nil {
 		pool.entry, pool.entryAwaited, pool.holding = move.Entry{}, false, false
-		pool.checksLinks.Store(false)
+		pool.checksConns.Store(false)
 		pool.watcher.Store(nil)
 		return
 	}
@@ -98,7 +98,7 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	// After a move that is given up, requests wait until the old servers are open: a server that opens in the middle of a pipeline would
 	// execute a later write of a key, and the earlier one could not be sent again.
 	pool.holding = e.Step == move.Closing || pool.holding && !switched && !e.InCluster
-	pool.checksLinks.Store(e.Step != move.Final)
+	pool.checksConns.Store(e.Step != move.Final)
 	if switched {
 		pool.adopt(pool.currentSetup())
 	} else {
@@ -144,7 +144,7 @@ func (pool *Pool) release(e move.Entry) {
 
 // overtaken reports whether the pool is about to move or has moved, and has another layout than the one with which the job has failed.
 func (j *job) overtaken(tried *layout) bool {
-	return tried.options.Move != nil && j.branch.layout != tried && !j.gone
+	return tried.options.Move != nil && j.loopPool.layout != tried && !j.gone
 }
 
 // masterCalled returns the address of the old server with a name, "" if the layout has none.
@@ -176,7 +176,7 @@ func (pool *Pool) identity() move.Identity {
 
 // FirstReply implements backend.Owner. It records that a server has answered a command, if the command shows that clients use its keys.
 // A health check does not.
-func (b *branch) FirstReply(command uint16) {
+func (b *loopPool) FirstReply(command uint16) {
 	rules := b.loop.proxy.rules
 	if int(command) >= len(rules) || rules[command].keyed || b.loop.names[command] == "exec" { // commands of modules have no fixed rule
 		b.pool.servedKeys.Store(true)
@@ -202,8 +202,8 @@ type waker func()
 func (f waker) Wake() { f() }
 
 // Admits implements backend.Owner. During a migration a new connection has to wait for checkSide.
-func (b *branch) Admits(k *backend.Conn) bool {
-	if !b.pool.checksLinks.Load() {
+func (b *loopPool) Admits(k *backend.Conn) bool {
+	if !b.pool.checksConns.Load() {
 		return true
 	}
 	w := b.pool.watcher.Load()
@@ -214,9 +214,10 @@ func (b *branch) Admits(k *backend.Conn) bool {
 	return false
 }
 
-// checkSide lets a link that has been greeted become ready if its server cannot have forgotten a refusal. An old server has not if an older
-// link to the same process still works: a restart and a move back both end all connections. So such a link needs no answer of the cluster.
-func (b *branch) checkSide(k *backend.Conn, w *move.Watcher) {
+// checkSide lets a connection that has finished its handshake become ready if its server cannot have forgotten a refusal. An old server has
+// not if an older connection to the same process still works: a restart and a move back both end all connections. So such a connection needs
+// no answer of the cluster.
+func (b *loopPool) checkSide(k *backend.Conn, w *move.Watcher) {
 	at := slices.IndexFunc(k.Backend.Shared, func(older *backend.Conn) bool {
 		return older.Ready() && older.Kind.CarriesRequests() && !older.Closing()
 	})
@@ -244,8 +245,8 @@ func (b *branch) checkSide(k *backend.Conn, w *move.Watcher) {
 	older.Count(1, len(request))
 }
 
-// checkEntry lets a link that has been greeted become ready if its server is on the side that has the keys now.
-func (b *branch) checkEntry(k *backend.Conn, w *move.Watcher) {
+// checkEntry lets a connection that has finished its handshake become ready if its server is on the side that has the keys now.
+func (b *loopPool) checkEntry(k *backend.Conn, w *move.Watcher) {
 	inCluster, patience := k.Backend.Server.InCluster, b.layout.options.patience()
 	go func() {
 		e, err := w.Decided(patience)
@@ -303,7 +304,7 @@ func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
 	if name == "" {
 		name = nameOf(r.spec)
 	}
-	s.branch.pool.refused.count(name)
+	s.loopPool.pool.refused.count(name)
 }
 
 // count counts a request under a name.
@@ -318,7 +319,7 @@ func (c *refusedCommands) count(name string) {
 // tag stay together, and only if the tag counts on both sides of a move.
 func (j *job) executeByKey(r *rule, args [][]byte) []byte {
 	var p parts
-	numbers, tags := map[string]int{}, j.branch.layout.options.Move != nil && j.branch.layout.options.Move.sameTags
+	numbers, tags := map[string]int{}, j.loopPool.layout.options.Move != nil && j.loopPool.layout.options.Move.sameTags
 	for i := 1; i < len(args); i += r.step {
 		together := args[i]
 		if tags {

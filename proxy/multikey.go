@@ -115,9 +115,9 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 	}
 }
 
-// sendPart sends the next part of a request to a place. A request of more than partKept bytes belongs to the link from now on.
+// sendPart sends the next part of a request to a place. A request of more than partKept bytes belongs to the connection from now on.
 func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byte) {
-	k, again, problem := s.linkFor(r, place)
+	k, again, problem := s.connFor(r, place)
 	part := order.Request{Bytes: request, Now: s.loop.net.Now, Command: r.id, Again: again}
 	switch {
 	case k != nil:
@@ -131,7 +131,7 @@ func (s *session) sendPart(whole *order.Split, r *rule, place int, request []byt
 	case again >= order.IfNotDone:
 		whole.SetPartAside(&part, problem)
 	default:
-		s.branch.counts.ForwardErrors++
+		s.loopPool.counts.ForwardErrors++
 		whole.AnswerPart(problem)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // event loops of the server, which listens, admits clients, and passes on the events of the connections that belong to the Node.
 //
 //	client ─► Guest ─┬─ own keys ─► the server executes the requests directly
-//	                 └─ session ──► links to all masters, the node itself among them
+//	                 └─ session ──► connections to all masters, the node itself among them
 type Node struct {
 	handler // gets the events of the connections for which Owns holds, and every Tick
 	pool    *Pool
@@ -27,7 +27,7 @@ type Node struct {
 type nodeLoop struct {
 	address string  // NodeSettings.Address
 	layout  *layout // for which self was found
-	// self stands for direct writes among the links that WAIT looks at; it has no connection. nil if the node is not a master in layout.
+	// self stands for direct writes among the connections that WAIT looks at; it has no socket. nil if the node is not a master in layout.
 	self *backend.Conn
 }
 
@@ -82,12 +82,12 @@ func (n *Node) Configure(set NodeSettings) {
 	}
 	for i, lp := range n.proxy.loops {
 		lp.net.Post(func() {
-			lp.limits.MaxBulk = set.BulkMax // a node would end a link, which many clients share, because of a longer argument
+			lp.limits.MaxBulk = set.BulkMax // a node would end a connection, which many clients share, because of a longer argument
 			n.loops[i] = nodeLoop{address: set.Address}
 		})
 	}
 	if pool.setup.options.Access != set.Access {
-		pool.servers = nil // the links to the known servers are of no use any more
+		pool.servers = nil // the connections to the known servers are of no use any more
 	}
 	pool.setup = nodeSetup(&set)
 	pool.change()
@@ -97,15 +97,15 @@ func (n *Node) Configure(set NodeSettings) {
 func (n *Node) Show(v *topology.View) { n.pool.show(v) }
 
 // SourceFor implements backend.Owner.
-func (b *branch) SourceFor(address string) string {
+func (b *loopPool) SourceFor(address string) string {
 	if set := b.loop.proxy.nodeSettings.Load(); set != nil && address != set.Address {
 		return set.Source
 	}
 	return ""
 }
 
-// selfLink returns nodeLoop.self for the present layout of a branch.
-func (n *Node) selfLink(b *branch) *backend.Conn {
+// selfConn returns nodeLoop.self for the present layout of a loopPool.
+func (n *Node) selfConn(b *loopPool) *backend.Conn {
 	nl := &n.loops[b.loop.net.ID]
 	if nl.layout != b.layout {
 		nl.layout, nl.self = b.layout, nil

@@ -16,7 +16,7 @@ import (
 // A pipeline that mixes own and other keys takes the session's way as a whole: the node's part then travels with the parts of other
 // clients, and the client gets its replies in fewer writes.
 //
-// The node may lose a slot between Direct and the execution. Recover then puts the requests into the session's queue as if a link had
+// The node may lose a slot between Direct and the execution. Recover then puts the requests into the session's queue as if a connection had
 // carried them, and the refused ones are sent again like any others. Retry does the same for reads whose replies the server withholds later,
 // because it has ceased to be the master before they were committed (min-sync-replicas).
 
@@ -44,7 +44,7 @@ type Guest struct {
 
 // Welcome returns the Guest for a new connection, whose Data is its Host.
 func (n *Node) Welcome(c *netloop.Conn) *Guest {
-	s := newSession(n.pool.branches[c.Loop().ID], c)
+	s := newSession(n.pool.loopPools[c.Loop().ID], c)
 	s.welcome()
 	return &Guest{session: s}
 }
@@ -74,7 +74,7 @@ func (s *session) checkAtNode(host Host, who backend.Credentials) (*backend.Logi
 	if refusal := host.LogIn(who.User, who.Password); refusal != "" {
 		return nil, wire.Line(refusal)
 	}
-	return s.branch.remember(who), nil
+	return s.loopPool.remember(who), nil
 }
 
 // Serve does what netloop.Handler.Serve does: the session gets the requests.
@@ -115,7 +115,7 @@ const (
 func (g *Guest) Direct(in []byte, own *slot.Set) (requests, bytes int) {
 	s := g.session
 	lp := s.loop
-	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfLink(s.branch) == nil {
+	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfConn(s.loopPool) == nil {
 		return 0, 0
 	}
 	var parser resp.Parser
@@ -126,7 +126,7 @@ func (g *Guest) Direct(in []byte, own *slot.Set) (requests, bytes int) {
 			break
 		}
 		args := lp.request.Args
-		r := s.branch.ruleOf(args)
+		r := s.loopPool.ruleOf(args)
 		if r == nil || lp.request.Inline || !lp.hasOwnKeys(r, args, own) {
 			if requests < runMin {
 				return 0, 0
@@ -193,7 +193,7 @@ func (g *Guest) Ran(count int) {
 	if !g.writes {
 		return
 	}
-	if k, n := s.loop.proxy.node.selfLink(s.branch), len(s.wrote); k != nil && (n == 0 || s.wrote[n-1] != k) {
+	if k, n := s.loop.proxy.node.selfConn(s.loopPool), len(s.wrote); k != nil && (n == 0 || s.wrote[n-1] != k) {
 		s.noteWrite(k)
 	}
 }
@@ -237,7 +237,7 @@ func (g *Guest) expect(requests []byte) {
 	var parser resp.Parser
 	for len(requests) > 0 {
 		n, _, _, _ := parser.Next(requests, &lp.request, &lp.limits) // Direct has checked the requests
-		r := s.branch.ruleOf(lp.request.Args)
+		r := s.loopPool.ruleOf(lp.request.Args)
 		g.late.Expect(&s.Client, &order.Request{Bytes: requests[:n], Now: lp.net.Now, Command: r.id, Again: order.IfNotDone})
 		requests = requests[n:]
 	}
@@ -261,7 +261,7 @@ func (g *Guest) Take(replies []byte) {
 
 // Refuses implements order.Observer.
 func (g *Guest) Refuses(reply []byte) bool {
-	return backend.RefusalOf(reply, g.session.branch.layout.settings) != backend.NotRefused
+	return backend.RefusalOf(reply, g.session.loopPool.layout.settings) != backend.NotRefused
 }
 
 // Answered implements order.Observer.

@@ -81,7 +81,7 @@ func (p *Proxy) pending(l *netloop.Loop, c *netloop.Conn, bytes int) {
 // disconnected.
 func (s *session) limitOutput() {
 	if s.topics != nil {
-		s.branch.channels.limit.check(s)
+		s.loopPool.channels.limit.check(s)
 	}
 	lp, now := s.loop, s.backlog()
 	lp.waitingSum += int64(now - s.counted) // what clients have read since is taken out below

@@ -171,7 +171,7 @@ func (s *session) refuseBad(r *rule, text string) {
 		s.refuse(r, text)
 		return
 	}
-	s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: %s", s.branch.pool.name, s.remote(), wire.ErrorText([]byte(text)))
-	s.branch.counts.ClientErrors++
+	s.loop.proxy.log.Verbosef("Pool %s: client %s is disconnected: %s", s.loopPool.pool.name, s.remote(), wire.ErrorText([]byte(text)))
+	s.loopPool.counts.ClientErrors++
 	s.End()
 }

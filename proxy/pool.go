@@ -24,7 +24,7 @@ import (
 type Pool struct {
 	proxy        *Proxy
 	name         string
-	branches     []*branch // by netloop.Loop.ID
+	loopPools    []*loopPool // by netloop.Loop.ID
 	follower     atomic.Pointer[topology.Follower]
 	certificates atomic.Pointer[tls.Config] // for the next client
 	wantsHeader  atomic.Bool                // ClientOptions.ProxyProtocol for the next client with TLS
@@ -34,7 +34,7 @@ type Pool struct {
 	onlineOnce  sync.Once
 
 	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
-	checksLinks atomic.Bool                  // a new link waits for a look at the entry of the move
+	checksConns atomic.Bool                  // a new connection waits for a look at the entry of the move
 	servedKeys  atomic.Bool                  // see move.Identity.Served
 	refused     refusedCommands
 
@@ -113,10 +113,10 @@ func newPool(p *Proxy, s *setup) *Pool {
 	if s.options.Kind == Codis {
 		pool.slots = offlineSlots()
 	}
-	pool.checksLinks.Store(pool.entryAwaited)
+	pool.checksConns.Store(pool.entryAwaited)
 	pool.layout = pool.lay()
 	for _, lp := range p.loops {
-		pool.branches = append(pool.branches, newBranch(lp, pool, pool.layout))
+		pool.loopPools = append(pool.loopPools, newLoopPool(lp, pool, pool.layout))
 	}
 	return pool
 }
@@ -240,7 +240,7 @@ func (pool *Pool) change() {
 // publish gives the layout to the event loops. pool.mu is held, so that layouts arrive in their order.
 func (pool *Pool) publish() {
 	l := pool.layout
-	for _, b := range pool.branches {
+	for _, b := range pool.loopPools {
 		b.loop.net.Post(func() { b.use(l) })
 	}
 }

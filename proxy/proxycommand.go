@@ -29,7 +29,7 @@ var proxyHelp = []string{
 	"    Print this help.",
 }
 
-// addInspection gives the loop the rule of PROXY, before the loop runs: a reload makes branches on another goroutine.
+// addInspection gives the loop the rule of PROXY, before the loop runs: a reload makes loopPools on another goroutine.
 func (lp *loop) addInspection() {
 	lp.ownRules = map[string]*rule{"proxy": lp.addRule(rule{way: inSteps, steps: (*job).inspect, guarded: true}, &command.Spec{Name: "proxy", Arity: -2})}
 }
@@ -45,14 +45,14 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 			w.Simple(line)
 		}
 	case name == "where" && len(args) == 3:
-		if s := j.branch.layout.slotOf(args[2]); s != nil && s.Master != "" {
+		if s := j.loopPool.layout.slotOf(args[2]); s != nil && s.Master != "" {
 			w.BulkString(s.Master)
 			break
 		}
-		if j.awaitMasters(); j.branch.masterOf(args[2]).Server == nil {
-			return j.branch.NoMaster()
+		if j.awaitMasters(); j.loopPool.masterOf(args[2]).Server == nil {
+			return j.loopPool.NoMaster()
 		}
-		w.BulkString(j.branch.masterOf(args[2]).Address())
+		w.BulkString(j.loopPool.masterOf(args[2]).Address())
 	case name == "latency" && len(args) == 2:
 		j.writeLatencies(w)
 	case (name == "hotkeys" || name == "bigkeys" || name == "slowlog") && !isCount:
@@ -62,7 +62,7 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 	case name == "bigkeys":
 		j.writeBigKeys(w, count)
 	case name == "slowlog":
-		writeSlowlog(w, j.branch.pool.slowlog.newest(count))
+		writeSlowlog(w, j.loopPool.pool.slowlog.newest(count))
 	default:
 		w.Err("-ERR unknown subcommand or wrong number of arguments for '" + command.Text(args[1]) + "'. Try PROXY HELP.")
 	}
@@ -97,7 +97,7 @@ func (j *job) writeLatencies(w *resp.Writer) {
 
 func (j *job) writeHotKeys(w *resp.Writer, count int) {
 	all := map[string]int64{}
-	if !j.onAllLoops(func(b *branch) { b.hot.addTo(all, b.loop.now()) }) {
+	if !j.onAllLoops(func(b *loopPool) { b.hot.addTo(all, b.loop.now()) }) {
 		return
 	}
 	keys := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(cmp.Compare(all[b], all[a]), cmp.Compare(a, b)) })
@@ -107,7 +107,7 @@ func (j *job) writeHotKeys(w *resp.Writer, count int) {
 		w.Map(3)
 		textField(w, "key", key)
 		numberField(w, "requests", all[key])
-		textField(w, "server", j.branch.masterOf([]byte(key)).Address())
+		textField(w, "server", j.loopPool.masterOf([]byte(key)).Address())
 	}
 }
 

@@ -101,7 +101,7 @@ func parseBinaryHeader(in []byte) (size int, address string, err error) {
 func (s *session) readHeader(in []byte) (consumed int) {
 	size, address, err := parseHeader(in)
 	if err != nil {
-		s.branch.counts.ClientErrors++
+		s.loopPool.counts.ClientErrors++
 		s.Answer(wire.Error(err.Error()))
 		s.End()
 		return len(in)

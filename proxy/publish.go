@@ -41,7 +41,7 @@ func (p *publisher) mayOvertake(to *backend.Server, now int64) bool {
 
 // liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake a diverted one.
 func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
-	b, p, key := j.branch, &j.publisher, channel
+	b, p, key := j.loopPool, &j.publisher, channel
 	if b.layout.pins(r) {
 		return key
 	}
@@ -66,7 +66,7 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 // hasFailed reports whether a server outside of a cluster is down, or silent for the pool's timeout. Its direct subscribers miss a message
 // that goes elsewhere, so the message waits for it as long as any request would.
 func (j *job) hasFailed(master *backend.Backend) bool {
-	o := j.branch.layout.options
+	o := j.loopPool.layout.options
 	limit := time.Duration(o.replyTimeout())
 	if limit == 0 {
 		limit = never / 2 // can be added to a time
@@ -77,13 +77,13 @@ func (j *job) hasFailed(master *backend.Backend) bool {
 		return false
 	}
 	k, _ := master.Conn(j.kind)
-	return k == nil || !j.branch.fresh(k) // a server that has answered LOADING is up, and takes messages
+	return k == nil || !j.loopPool.fresh(k) // a server that has answered LOADING is up, and takes messages
 }
 
 // publish sends loop.request, which is PUBLISH or SPUBLISH and lies in in[from:to], on its way. It returns false if the request has to
 // wait, and is to be served once more.
 func (s *session) publish(r *rule, in []byte, from, to int) bool {
-	b, p, args, now := s.branch, &s.publisher, s.loop.request.Args, s.loop.net.Now
+	b, p, args, now := s.loopPool, &s.publisher, s.loop.request.Args, s.loop.net.Now
 	place := s.layout.placeOf(args[1])
 	if len(b.group.Masters) > 1 && !s.layout.pins(r) {
 		if now-p.sentAt >= int64(freshFor) {
@@ -116,23 +116,23 @@ func (s *session) publish(r *rule, in []byte, from, to int) bool {
 // needsProbe reports whether a master may have failed, and another one could take the client's message. It is enough that the master has
 // not been heard from in this burst, unless the probe would have to wait for other requests of the client, which can take long.
 func (s *session) needsProbe(r *rule, master *backend.Backend) bool {
-	if !s.branch.hasChoice() {
+	if !s.loopPool.hasChoice() {
 		return false
 	}
 	if !s.Owed() {
-		s.kind.Use = r.use // as linkFor does
+		s.kind.Use = r.use // as connFor does
 	}
 	k, _ := master.ConnOf(&s.kind)
 	switch {
 	case k == nil:
 		return true
-	case s.branch.fresh(k):
+	case s.loopPool.fresh(k):
 		return false
 	case master.Failing():
 		return true
 	case !k.Ready():
 		return !s.publisher.behindOthers
-	case s.branch.layout.options.replyTimeout() == 0: // silence is no failure
+	case s.loopPool.layout.options.replyTimeout() == 0: // silence is no failure
 		return false
 	}
 	unheard := k.RepliedAt == 0 || k.RepliedAt < s.publisher.burstAt-int64(freshFor)
@@ -144,7 +144,7 @@ func (s *session) needsProbe(r *rule, master *backend.Backend) bool {
 func (j *job) awaitBus(from *backend.Backend) {
 	j.pingAll([]*backend.Backend{from})
 	j.await(j.loop.now()+int64(busTime), func() bool { return false })
-	j.pingAll(j.branch.group.Masters)
+	j.pingAll(j.loopPool.group.Masters)
 }
 
 // pingAll waits for a round trip to those of some servers that are not known to be down or silent.
@@ -166,15 +166,15 @@ func (j *job) pingAll(servers []*backend.Backend) {
 // awaitDelivery waits until all event loops have read the messages that a server has published so far: the answer to a PING on a
 // subscriber connection comes after them. It gives up on a server that hangs.
 func (j *job) awaitDelivery(from *backend.Server) {
-	branches := j.branch.pool.branches
-	open := len(branches)
+	loopPools := j.loopPool.pool.loopPools
+	open := len(loopPools)
 	done := func([]byte, bool) {
 		j.loop.net.Post(func() {
 			open--
 			j.Wake()
 		})
 	}
-	for _, b := range branches {
+	for _, b := range loopPools {
 		b.loop.net.Post(func() {
 			e := b.channels.ByBackend[b.group.Backends[from]]
 			if e == nil || len(stateOf(e).has) == 0 || !e.Conn.Ready() || e.SilentFor(backend.SilenceShort) {
@@ -193,9 +193,9 @@ func (j *job) publishInSteps(r *rule, args [][]byte) []byte {
 	if j.publisher.stops == 2 {
 		j.probeIdleMasters()
 	}
-	e := newErrand(j.liveOutletFor(r, args[1]), false, args...)
+	e := newSubrequest(j.liveOutletFor(r, args[1]), false, args...)
 	e.message = true
-	more := j.branch.unknownReceivers(r, args[1])
+	more := j.loopPool.unknownReceivers(r, args[1])
 	reply := j.run(e)
 	j.publisher.sentAt = j.loop.now()
 	return order.Sum(nil, [][]byte{reply, intReply(more)}, nil)
@@ -203,9 +203,9 @@ func (j *job) publishInSteps(r *rule, args [][]byte) []byte {
 
 // probeIdleMasters probes all masters at once and waits for none, so that a burst over many channels need not stop for each of them.
 func (j *job) probeIdleMasters() {
-	for _, p := range j.branch.group.Masters {
+	for _, p := range j.loopPool.group.Masters {
 		for _, k := range p.Shared {
-			if k.Kind == j.kind && k.Ready() && !k.Closing() && k.Idle() && !j.branch.fresh(k) {
+			if k.Kind == j.kind && k.Ready() && !k.Closing() && k.Idle() && !j.loopPool.fresh(k) {
 				j.probe(k)
 			}
 		}
@@ -213,7 +213,7 @@ func (j *job) probeIdleMasters() {
 }
 
 // unknownReceivers returns how many clients of the pool get a message beyond those that its server counts.
-func (b *branch) unknownReceivers(r *rule, channel []byte) int64 {
+func (b *loopPool) unknownReceivers(r *rule, channel []byte) int64 {
 	kind, _ := kindOf(r.spec.Name, "publish")
 	return b.pool.audience.of(kind, channel, kind == channelTopic)
 }

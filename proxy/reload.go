@@ -109,7 +109,7 @@ func (pool *Pool) adopt(s *setup) {
 	old, o := pool.setup.options, s.options
 	pool.endFollow()
 	if old.Access != o.Access || old.DB != o.DB || (old.Kind == Cluster) != (o.Kind == Cluster) {
-		pool.servers = nil // the links to the known servers are of no use any more
+		pool.servers = nil // the connections to the known servers are of no use any more
 	}
 	if old.Kind != o.Kind || o.Kind != Cluster && !reflect.DeepEqual(old.Place.Servers, o.Place.Servers) {
 		pool.view = nil
@@ -134,7 +134,7 @@ func (pool *Pool) end() {
 	if pool.endWatch != nil {
 		pool.endWatch()
 	}
-	for _, b := range pool.branches {
+	for _, b := range pool.loopPools {
 		b.loop.net.Post(b.drain)
 	}
 }
@@ -144,8 +144,8 @@ const (
 	drainEvery = 10 * time.Millisecond // pause between two looks at the clients of such a pool
 )
 
-// drain serves no further requests, and ends the branch when its clients have their replies.
-func (b *branch) drain() {
+// drain serves no further requests, and ends the loopPool when its clients have their replies.
+func (b *loopPool) drain() {
 	limit, look := b.loop.now()+int64(drainMax), &timer.Timer{}
 	look.Fn = func() {
 		remaining := 0
@@ -169,15 +169,15 @@ func (b *branch) drain() {
 	look.Fn()
 }
 
-// end closes all connections of the branch.
-func (b *branch) end() {
+// end closes all connections of the loopPool.
+func (b *loopPool) end() {
 	b.group.Ended = true
 	b.eachClient(func(s *session) { s.conn.Close() })
 	b.channels.Want(false)
 	b.trackers.Want(false)
 	b.replyCache.End()
-	for _, bell := range b.bells {
-		bell.Want(false)
+	for _, kw := range b.keyWaiters {
+		kw.Want(false)
 	}
 	for _, p := range b.group.Backends {
 		for k := range p.Open {
@@ -190,7 +190,7 @@ func (b *branch) end() {
 // reloaded gives the clients their users and limits anew, after the pool has got other options. A client whose user is gone, or may not
 // hear one of its channels any more, is disconnected, as by ACL LOAD. So is a client whose database the pool does not offer any more, and
 // every client when the servers begin or cease to decide who a client is.
-func (b *branch) reloaded(before *PoolOptions) {
+func (b *loopPool) reloaded(before *PoolOptions) {
 	o := b.layout.options
 	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
 		b.trackers.allChanged()

@@ -41,7 +41,7 @@ func (j *job) sendAgain() {
 	j.since = 0
 	for _, a := range j.planAgain() {
 		j.since = max(j.since, a.Since())
-		reply, since := forClient(bytes.Clone(a.Reply()), j.branch.layout.settings), a.Since()
+		reply, since := forClient(bytes.Clone(a.Reply()), j.loopPool.layout.settings), a.Since()
 		if !a.giveUp {
 			j.served, j.delayed = nil, j.loop.now()-since
 			reply = j.execute(a.rule, a.args, bytes.Clone(a.Reply()))
@@ -98,18 +98,18 @@ func (j *job) parseAgain(e order.Entry) *again {
 	if _, ok, _, _ := parser.Next(bytes.Clone(e.Request()), &request, &j.loop.limits); !ok {
 		return nil
 	}
-	r := j.branch.ruleOf(request.Args)
+	r := j.loopPool.ruleOf(request.Args)
 	return &again{Entry: e, rule: r, args: request.Args, keys: slices.Clone(j.loop.keysOf(r, request.Args))}
 }
 
 // execute has a request executed by the masters of its keys, and returns the reply. refused is the error of an earlier attempt, or nil.
 func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
-	b := j.branch
+	b := j.loopPool
 	key := j.loop.firstKey(r, args)
 	if r.way == published {
 		key = j.liveOutletFor(r, key)
 	}
-	e := newErrand(key, r.reads, args...)
+	e := newSubrequest(key, r.reads, args...)
 	e.script, e.message = scriptName(r, args), r.way == published
 	why := backend.RefusalOf(refused, b.layout.settings)
 	switch {
@@ -129,13 +129,13 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	return j.executeParts(r, args, e)
 }
 
-// executeParts does what execute does for a command that may be split. whole is the errand for all of the request.
-func (j *job) executeParts(r *rule, args [][]byte, whole *errand) []byte {
-	if o := j.branch.layout.options; o.Move != nil || o.Dialect.RetryByKey {
+// executeParts does what execute does for a command that may be split. whole is the subrequest for all of the request.
+func (j *job) executeParts(r *rule, args [][]byte, whole *subrequest) []byte {
+	if o := j.loopPool.layout.options; o.Move != nil || o.Dialect.RetryByKey {
 		return j.executeByKey(r, args)
 	}
 	var p parts
-	if p.divide(j.branch.layout, args, r.step); len(p.list) == 1 {
+	if p.divide(j.loopPool.layout, args, r.step); len(p.list) == 1 {
 		return j.run(whole)
 	}
 	return j.runParts(r, args, &p)
@@ -146,7 +146,7 @@ func (j *job) runParts(r *rule, args [][]byte, p *parts) []byte {
 	p.write(r, args)
 	answers := make([][]byte, len(p.list))
 	for i := range p.list {
-		answers[i] = j.run(&errand{key: p.list[i].key, request: p.list[i].request, count: 1, reads: r.reads})
+		answers[i] = j.run(&subrequest{key: p.list[i].key, request: p.list[i].request, count: 1, reads: r.reads})
 	}
 	return r.merge(nil, answers, p.of)
 }

@@ -19,7 +19,7 @@ import (
 // The stamp is made from the layout. After a failover a server's cursor means nothing, and after a move keys may be on a master that
 // the scan has left. So a cursor with another stamp begins anew: SCAN may return a key twice, but must not miss one. Behind a load
 // balancer a scan ends only if all proxies have the same stamp. So in a cluster it is made from node IDs, not from addresses: a node
-// reaches itself by another address than its peers do. Older proxies make it from addresses. Their stamp is accepted and kept, so that a
+// reaches itself by another address than its backends do. Older proxies make it from addresses. Their stamp is accepted and kept, so that a
 // scan ends during a rolling upgrade.
 
 const stampBits = 10
@@ -29,10 +29,10 @@ func scanStamp(checksum uint32) uint64 { return 1 + uint64(checksum)%(1<<stampBi
 
 // scan serves SCAN.
 func (j *job) scan(_ *rule, args [][]byte) []byte {
-	b := j.branch
+	b := j.loopPool
 	cursor, ok := num.ParseCursor(args[1])
 	if !ok || len(b.layout.shards) == 1 && !b.layout.options.follows() { // the server's cursor is good, or the server says why not
-		return j.run(newErrand(b.anyKey(), true, args...))
+		return j.run(newSubrequest(b.anyKey(), true, args...))
 	}
 	var keys [][]byte
 	for try, wanted := 0, scanCount(args); ; {
@@ -44,7 +44,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		count := uint64(len(masters))
 		at, inner := (cursor>>stampBits)%count, (cursor>>stampBits)/count
 		args[1] = strconv.AppendUint(nil, inner, 10)
-		e := newErrand(nil, true, args...)
+		e := newSubrequest(nil, true, args...)
 		reply, why := j.attempt(e, masters[at])
 		if why != backend.NotRefused && j.prepareAgain(e, masters[at], reply, why, try, l) {
 			try++

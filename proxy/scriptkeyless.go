@@ -27,7 +27,7 @@ func isKeyless(r *rule, args [][]byte) bool {
 }
 
 // readsScripts reports whether the source of a script without keys matters: the pool has several masters, or is going to.
-func (b *branch) readsScripts() bool {
+func (b *loopPool) readsScripts() bool {
 	return len(b.group.Masters) > 1 || b.layout.options.awaitsMove()
 }
 
@@ -36,7 +36,7 @@ func (o *PoolOptions) awaitsMove() bool { return o.Move != nil && o.Kind != Clus
 
 // serveKeyless does what serveRequest does for a request for which isKeyless holds.
 func (s *session) serveKeyless(r *rule, in []byte, from, to int) bool {
-	b, args := s.branch, s.loop.request.Args
+	b, args := s.loopPool, s.loop.request.Args
 	var calls *reach
 	switch {
 	case b.layout.options.follows() && b.group.Masters[0] == b.group.Nobody: // the masters are not known yet
@@ -73,30 +73,30 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 		return refusal
 	}
 	if r.byText {
-		j.branch.noteScript(args[1])
+		j.loopPool.noteScript(args[1])
 	}
 	if r.reads && isFunctionCall(r) { // as in toKeys, a read avoids a master that is down
-		return j.run(newErrand(j.branch.anyKey(), true, args...))
+		return j.run(newSubrequest(j.loopPool.anyKey(), true, args...))
 	}
 	return j.execute(r, args, nil)
 }
 
 // checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
 func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
-	if j.branch.group.Masters[0] == j.branch.group.Nobody { // a failover of another master must not delay the call
+	if j.loopPool.group.Masters[0] == j.loopPool.group.Nobody { // a failover of another master must not delay the call
 		j.awaitMasters()
 	}
 	switch {
-	case !j.branch.readsScripts():
+	case !j.loopPool.readsScripts():
 		return nil
 	case isFunctionCall(r):
 		return j.refuseKeyless(r, args, j.functions().reach(args[1]), placed)
 	}
-	return j.refuseKeyless(r, args, j.branch.scriptReach(r, args), placed)
+	return j.refuseKeyless(r, args, j.loopPool.scriptReach(r, args), placed)
 }
 
 // scriptReach returns what the script of EVAL or EVALSHA calls.
-func (b *branch) scriptReach(r *rule, args [][]byte) *reach {
+func (b *loopPool) scriptReach(r *rule, args [][]byte) *reach {
 	if r.byText {
 		return b.loop.proxy.reachOf(args[1])
 	}
@@ -116,7 +116,7 @@ func (b *branch) scriptReach(r *rule, args [][]byte) *reach {
 // refuseKeyless returns the error for a request without keys whose script would see only a part of the data, else nil. placed says that
 // other commands of a transaction choose the server, so that the keys which the script uses may well be there.
 func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed bool) (refusal []byte) {
-	b, what := s.branch, "script"
+	b, what := s.loopPool, "script"
 	if isFunctionCall(r) {
 		what = "function"
 	}
@@ -144,7 +144,7 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 
 // warnOfKeyless writes to the log, now and then, that a script without keys runs although the proxy cannot tell what it calls.
 func (s *session) warnOfKeyless(r *rule, args [][]byte) {
-	pool, now := s.branch.pool, s.loop.net.Now
+	pool, now := s.loopPool.pool, s.loop.net.Now
 	last := pool.scripts.warnedAt.Load()
 	if (last == 0 || now-last >= int64(apartEvery)) && pool.scripts.warnedAt.CompareAndSwap(last, now) {
 		pool.proxy.log.Warningf("Pool %s: %s %.60q names no keys, and the proxy cannot tell which commands it calls. It sees the keys of one "+

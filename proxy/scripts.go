@@ -44,7 +44,7 @@ type scriptsSeen struct {
 }
 
 // seenScripts returns what the event loop knows of the scripts that the pool has now.
-func (b *branch) seenScripts() *scriptsSeen {
+func (b *loopPool) seenScripts() *scriptsSeen {
 	seen := &b.scripts
 	if cleared := b.pool.scripts.cleared.Load(); seen.texts == nil || seen.cleared != cleared {
 		*seen = scriptsSeen{map[string]struct{}{}, map[string]*reach{}, cleared}
@@ -53,7 +53,7 @@ func (b *branch) seenScripts() *scriptsSeen {
 }
 
 // noteScript keeps the text of a script.
-func (b *branch) noteScript(text []byte) {
+func (b *loopPool) noteScript(text []byte) {
 	seen := b.seenScripts()
 	if _, known := seen.texts[string(text)]; !known {
 		seen.texts[string(text)] = struct{}{}
@@ -62,7 +62,7 @@ func (b *branch) noteScript(text []byte) {
 }
 
 // findScript returns the text of a script that a client has sent, or that the node of a proxy port has; nil if there is none.
-func (b *branch) findScript(name []byte) []byte {
+func (b *loopPool) findScript(name []byte) []byte {
 	text, node := b.pool.scripts.find(name), b.loop.proxy.node
 	if text == nil && name != nil && node != nil {
 		text = node.script(name)
@@ -130,10 +130,10 @@ func scriptName(r *rule, args [][]byte) []byte {
 
 func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	// A master that is away gets the script when it is asked to run it.
-	replies, why := j.askMasters(newErrand(nil, true, args...))
+	replies, why := j.askMasters(newSubrequest(nil, true, args...))
 	reply := replies[max(slices.Index(why, backend.NotRefused), 0)]
 	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
-		j.branch.pool.scripts.add(args[2], true)
+		j.loopPool.pool.scripts.add(args[2], true)
 		j.tellReplicas(args)
 	}
 	return reply
@@ -142,7 +142,7 @@ func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 	reply := order.First(nil, j.askAll(true, args), nil)
 	if !wire.IsError(reply) {
-		j.branch.pool.scripts.clear()
+		j.loopPool.pool.scripts.clear()
 		j.tellReplicas(args)
 	}
 	return reply
@@ -183,7 +183,7 @@ func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
 	}
 	reply := resp.AppendArrayHead(nil, len(names))
 	for i, name := range names {
-		if holders[i] == len(answers) || holders[i] > 0 && j.branch.findScript(name) != nil {
+		if holders[i] == len(answers) || holders[i] > 0 && j.loopPool.findScript(name) != nil {
 			reply = append(reply, intReply(1)...)
 		} else {
 			reply = append(reply, intReply(0)...)

@@ -44,7 +44,7 @@ func (pool *Pool) spreadScripts() {
 	if len(added) == 0 {
 		return
 	}
-	b := pool.branches[0]
+	b := pool.loopPools[0]
 	b.loop.net.Post(func() {
 		texts := pool.scripts.allLoaded()
 		if len(texts) == 0 {
@@ -55,14 +55,14 @@ func (pool *Pool) spreadScripts() {
 			requests = resp.AppendCommand(requests, []byte("SCRIPT"), []byte("LOAD"), text)
 		}
 		for _, h := range added {
-			b.peerAt(h.address).Query(backend.Kind{Proto: 2, Use: backend.ScriptLoads}, requests, len(texts), nil)
+			b.backendAt(h.address).Query(backend.Kind{Proto: 2, Use: backend.ScriptLoads}, requests, len(texts), nil)
 		}
 	})
 }
 
 // tellReplicas sends a request of the client to the replicas of all masters, and does not wait for their replies.
 func (j *job) tellReplicas(args [][]byte) {
-	pool := j.branch.pool
+	pool := j.loopPool.pool
 	var addresses []string
 	pool.mu.Lock()
 	for h := range pool.scriptHolders {
@@ -74,6 +74,6 @@ func (j *job) tellReplicas(args [][]byte) {
 
 	request := resp.AppendCommand(nil, args...)
 	for _, address := range addresses {
-		j.branch.peerAt(address).Query(backend.Kind{Login: j.kind.Login, Proto: 2, Use: backend.ScriptLoads}, request, 1, nil)
+		j.loopPool.backendAt(address).Query(backend.Kind{Login: j.kind.Login, Proto: 2, Use: backend.ScriptLoads}, request, 1, nil)
 	}
 }

@@ -18,13 +18,13 @@ const waitingMax = 4 << 20
 type session struct {
 	order.Client
 
-	loop   *loop
-	branch *branch
-	layout *layout // by which the requests were sent that have no reply yet
-	conn   *netloop.Conn
-	parser resp.Parser
-	kind   backend.Kind // kind of the links that the client's requests take
-	job    *job         // not nil while a job serves the client
+	loop     *loop
+	loopPool *loopPool
+	layout   *layout // by which the requests were sent that have no reply yet
+	conn     *netloop.Conn
+	parser   resp.Parser
+	kind     backend.Kind // kind of the backend connections that the client's requests take
+	job      *job         // not nil while a job serves the client
 
 	special   bool // requests have to pass admit
 	known     bool // the client has logged in, or need not
@@ -43,7 +43,7 @@ type session struct {
 	received uint64          // bytes of the requests that were served
 	skipped  uint64          // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64          // 1 + number of the newest request about whose command a server was asked
-	wrote    []*backend.Conn // links that have carried writes since the last WAIT that succeeded
+	wrote    []*backend.Conn // backend connections that have carried writes since the last WAIT that succeeded
 	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn      *transaction    // not nil between MULTI and EXEC
@@ -77,9 +77,9 @@ type identity struct {
 	lib, version  string
 }
 
-func newSession(b *branch, c *netloop.Conn) *session {
+func newSession(b *loopPool, c *netloop.Conn) *session {
 	lp := b.loop
-	s := &session{loop: lp, branch: b, layout: b.layout, conn: c, kind: backend.Kind{Proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
+	s := &session{loop: lp, loopPool: b, layout: b.layout, conn: c, kind: backend.Kind{Proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
 	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
 	s.Init(&lp.calls, c, s)
 	c.ServeAll() // a server executes what a client has sent, also if the client closes without reading
@@ -93,18 +93,18 @@ func newSession(b *branch, c *netloop.Conn) *session {
 // review sets special after the state of the client has changed.
 func (s *session) review() {
 	s.special = !s.known || s.txn != nil || s.topics != nil || s.tracking != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
-		s.branch.layout.options.checksRequests() || s.kind.Name != backend.ConnName{}
+		s.loopPool.layout.options.checksRequests() || s.kind.Name != backend.ConnName{}
 	if s.needsRecheck() {
-		s.loop.timers.Soon(&s.branch.recheck, recheckEvery)
+		s.loop.timers.Soon(&s.loopPool.recheck, recheckEvery)
 	}
 }
 
 // closed is called when the connection has ended.
 func (s *session) closed() {
 	s.gone = true
-	s.branch.counts.ClientConnections--
-	s.branch.pool.clientCount.Add(-1)
-	s.branch.counts.ClientEOFs++
+	s.loopPool.counts.ClientConnections--
+	s.loopPool.pool.clientCount.Add(-1)
+	s.loopPool.counts.ClientEOFs++
 	if s.Held > s.loop.calls.HeldMax { // package order has disconnected the client
 		s.loop.proxy.log.Warningf("Client %s is disconnected: it asked for %d MB that had to wait for an earlier reply", s.remote(), s.Held>>20)
 	}
@@ -127,8 +127,8 @@ func (s *session) closed() {
 func (s *session) forget() {
 	s.txn = nil
 	s.unwatch()
-	s.branch.channels.leaveAll(s)
-	s.branch.trackers.turnOff(s)
+	s.loopPool.channels.leaveAll(s)
+	s.loopPool.trackers.turnOff(s)
 }
 
 // remote returns the client's address.
@@ -151,11 +151,11 @@ func (s *session) serve(in []byte) (consumed, need int) {
 		n, need := s.serveMemcached(in[consumed:])
 		return consumed + n, need
 	}
-	if s.layout != s.branch.layout { // a request must not overtake one that went to the former master of its key
+	if s.layout != s.loopPool.layout { // a request must not overtake one that went to the former master of its key
 		if !s.alone() {
 			return consumed, 0
 		}
-		s.layout = s.branch.layout
+		s.layout = s.loopPool.layout
 	}
 	s.seen = lp.net.Now
 	n, need := s.serveRequests(in[consumed:])
@@ -193,7 +193,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		}
 		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)
 		if err != nil {
-			s.branch.counts.ClientErrors++
+			s.loopPool.counts.ClientErrors++
 			s.Answer(wire.Error(err.Text))
 			s.End()
 			return len(in), 0

@@ -45,14 +45,14 @@ const (
 )
 
 // Slow implements backend.Owner.
-func (b *branch) Slow(cl *order.Client, request []byte, k *backend.Conn, took, queued int64) {
+func (b *loopPool) Slow(cl *order.Client, request []byte, k *backend.Conn, took, queued int64) {
 	cl.Owner.(*session).logSlow(shownRequest(request), k, took, queued)
 }
 
 // secret reports whether the arguments of a command may have a password.
 func secret(r *rule) bool { return r.spec.Flags&command.NoAuth != 0 || r.spec.Name == "migrate" }
 
-// logSlow adds a request of the client to the slow log. k is the link that has brought the reply, or nil.
+// logSlow adds a request of the client to the slow log. k is the connection that has brought the reply, or nil.
 func (s *session) logSlow(args []string, k *backend.Conn, took, queue int64) {
 	if len(args) > 0 && client.IsPoll(s.name, strings.ToLower(args[0])) {
 		return
@@ -63,12 +63,12 @@ func (s *session) logSlow(args []string, k *backend.Conn, took, queue int64) {
 			e.network = min(k.RoundTrip(), e.took-e.queue)
 		}
 	}
-	log := &s.branch.pool.slowlog
+	log := &s.loopPool.pool.slowlog
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	e.number = log.next
 	log.next++
-	log.entries = append(log.entries[max(len(log.entries)+1-s.branch.layout.options.SlowlogMax, 0):], e)
+	log.entries = append(log.entries[max(len(log.entries)+1-s.loopPool.layout.options.SlowlogMax, 0):], e)
 }
 
 // shownArgs returns what an entry shows of a request of count arguments, of which args are the first ones.
@@ -139,7 +139,7 @@ func slowlogGet(s *session, args [][]byte) []byte {
 	if !ok {
 		return wire.Line(errSlowlogCount)
 	}
-	entries, w := s.branch.pool.slowlog.newest(count), s.writer()
+	entries, w := s.loopPool.pool.slowlog.newest(count), s.writer()
 	w.Array(len(entries))
 	for _, e := range entries {
 		w.Array(6)
@@ -154,14 +154,14 @@ func slowlogGet(s *session, args [][]byte) []byte {
 }
 
 func slowlogLen(s *session, _ [][]byte) []byte {
-	log := &s.branch.pool.slowlog
+	log := &s.loopPool.pool.slowlog
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	return intReply(int64(len(log.entries)))
 }
 
 func slowlogReset(s *session, _ [][]byte) []byte {
-	log := &s.branch.pool.slowlog
+	log := &s.loopPool.pool.slowlog
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	log.entries = nil

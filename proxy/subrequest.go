@@ -10,8 +10,8 @@ import (
 	"kvorum/resp"
 )
 
-// errand is one or several requests that a job sends to the master of a key, and sends again until they are executed or its time is up.
-type errand struct {
+// subrequest is one or several requests that a job sends to the master of a key, and sends again until they are executed or its time is up.
+type subrequest struct {
 	key     []byte
 	request []byte
 	count   int    // requests in request; the reply to the last one is the result
@@ -21,7 +21,7 @@ type errand struct {
 	before  []byte // further requests whose replies do not matter; they go first
 	extra   int    // requests in before
 
-	// own is set for requests that need a link for themselves. It gets the link, and returns the question that it has asked.
+	// own is set for requests that need a connection for themselves. It gets the connection, and returns the question that it has asked.
 	own func(k *backend.Conn) *order.Question
 
 	grown func(q *order.Question) // order.Question.Grown of each attempt
@@ -30,41 +30,41 @@ type errand struct {
 	asked     *order.Question  // that of the newest attempt; nil if it has not been sent
 	sentTo    *backend.Backend // the server of the newest attempt
 
-	kind *backend.Kind // not nil: the kind of link, instead of the client's
+	kind *backend.Kind // not nil: the kind of connection, instead of the client's
 
 	to     *backend.Backend // not nil: the node that a redirection has named
 	asking bool             // ASKING goes first
 
-	slot *codis.Slot // not nil: the errand is sent only while this is the state of its key's slot
+	slot *codis.Slot // not nil: the subrequest is sent only while this is the state of its key's slot
 }
 
-// newErrand returns the errand for one request.
-func newErrand(key []byte, reads bool, args ...[]byte) *errand {
-	return &errand{key: key, request: resp.AppendCommand(nil, args...), count: 1, reads: reads}
+// newSubrequest returns the subrequest for one request.
+func newSubrequest(key []byte, reads bool, args ...[]byte) *subrequest {
+	return &subrequest{key: key, request: resp.AppendCommand(nil, args...), count: 1, reads: reads}
 }
 
-// replyLost reports whether the newest attempt may have been executed although its link has ended before the reply.
-func (e *errand) replyLost() bool { return e.asked != nil && e.asked.Lost && !e.asked.Unsent }
+// replyLost reports whether the newest attempt may have been executed although its connection has ended before the reply.
+func (e *subrequest) replyLost() bool { return e.asked != nil && e.asked.Lost && !e.asked.Unsent }
 
 // hopsAtOnce is how many redirections in a row are followed without a pause.
 const hopsAtOnce = 3
 
-// run carries an errand out and returns its result, or an error reply.
-func (j *job) run(e *errand) []byte {
+// run carries a subrequest out and returns its result, or an error reply.
+func (j *job) run(e *subrequest) []byte {
 	reply, _ := j.runOrGiveUp(e)
 	return reply
 }
 
-// runOrGiveUp does what run does. If it gives up on an errand that has not been executed, it also returns the last refusal.
-func (j *job) runOrGiveUp(e *errand) ([]byte, backend.Refusal) {
+// runOrGiveUp does what run does. If it gives up on a subrequest that has not been executed, it also returns the last refusal.
+func (j *job) runOrGiveUp(e *subrequest) ([]byte, backend.Refusal) {
 	for try := 0; ; try++ {
-		tried, p := j.branch.layout, e.to
+		tried, p := j.loopPool.layout, e.to
 		var reply []byte
 		var why backend.Refusal
 		if e.slot = tried.slotOf(e.key); e.slot != nil {
 			p, reply, why = j.attemptInSlot(e)
 		} else {
-			p = cmp.Or(p, j.branch.masterOf(e.key))
+			p = cmp.Or(p, j.loopPool.masterOf(e.key))
 			reply, why = j.attempt(e, p)
 		}
 		if why == backend.Outdated {
@@ -80,10 +80,10 @@ func (j *job) runOrGiveUp(e *errand) ([]byte, backend.Refusal) {
 	}
 }
 
-// prepareAgain prepares the next attempt after a server has refused an errand, and returns false if there is to be none. try counts
+// prepareAgain prepares the next attempt after a server has refused a subrequest, and returns false if there is to be none. try counts
 // the attempts before the refused one; tried is the layout that it was made with.
-func (j *job) prepareAgain(e *errand, p *backend.Backend, reply []byte, why backend.Refusal, try int, tried *layout) bool {
-	b := j.branch
+func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why backend.Refusal, try int, tried *layout) bool {
+	b := j.loopPool
 	if why == backend.NoScript {
 		text := b.findScript(e.script)
 		if text == nil || e.extra > 0 {
@@ -105,7 +105,7 @@ func (j *job) prepareAgain(e *errand, p *backend.Backend, reply []byte, why back
 		b.pool.hurry()
 	}
 	if address := backend.Redirection(reply, p.Address()); (why == backend.Moved || why == backend.Asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
-		e.to, e.asking = b.peerAt(address), why == backend.Asked
+		e.to, e.asking = b.backendAt(address), why == backend.Asked
 		return true
 	}
 	if j.gone || e.impatient || j.loop.now() >= until {
@@ -115,14 +115,14 @@ func (j *job) prepareAgain(e *errand, p *backend.Backend, reply []byte, why back
 	return !j.gone
 }
 
-// attempt sends an errand to a server once.
-func (j *job) attempt(e *errand, p *backend.Backend) (reply []byte, why backend.Refusal) {
+// attempt sends a subrequest to a server once.
+func (j *job) attempt(e *subrequest, p *backend.Backend) (reply []byte, why backend.Refusal) {
 	e.asked, e.sentTo = nil, p
-	k, problem, why := j.readyLink(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
+	k, problem, why := j.readyConn(p, *cmp.Or(e.kind, &j.kind), e.own != nil)
 	if k == nil {
 		return problem, why
 	}
-	if e.slot != nil && e.own == nil && e.slot != j.branch.layout.slotOf(e.key) {
+	if e.slot != nil && e.own == nil && e.slot != j.loopPool.layout.slotOf(e.key) {
 		return nil, backend.Outdated
 	}
 	if e.own != nil {
@@ -137,9 +137,9 @@ func (j *job) attempt(e *errand, p *backend.Backend) (reply []byte, why backend.
 // errGone is the reply that a job has when its client is gone.
 var errGone = []byte("-ERR the client is gone\r\n")
 
-// readyLink returns a link to a server that is ready: a private one, or the one that clients share. Otherwise
+// readyConn returns a connection to a server that is ready: a private one, or the one that clients share. Otherwise
 // it returns an error reply, and whether another attempt may succeed.
-func (j *job) readyLink(p *backend.Backend, kind backend.Kind, own bool) (k *backend.Conn, problem []byte, why backend.Refusal) {
+func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *backend.Conn, problem []byte, why backend.Refusal) {
 	if own {
 		k, problem = p.Borrow(kind)
 	} else {
@@ -154,10 +154,10 @@ func (j *job) readyLink(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 	begun := j.loop.now()
 	k.AddWaiter(j)
 	until := p.PatientUntil(begun)
-	if !j.branch.layout.options.follows() {
+	if !j.loopPool.layout.options.follows() {
 		until = j.replyLimit()
 	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
-		until = j.branch.group.PatientUntil(begun)
+		until = j.loopPool.group.PatientUntil(begun)
 	}
 	j.await(until, func() bool { return k.Settled() })
 	j.delayed += j.loop.now() - begun
@@ -183,8 +183,8 @@ func (j *job) readyLink(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 // askingRequest lets a node answer the next request, or the next transaction, for a slot that is moving to it.
 var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 
-// send sends the requests of an errand through a link.
-func (j *job) send(k *backend.Conn, e *errand) *order.Question {
+// send sends the requests of a subrequest through a connection.
+func (j *job) send(k *backend.Conn, e *subrequest) *order.Question {
 	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
 	k.Send(e.before)
 	if e.asking {
@@ -199,7 +199,7 @@ func (j *job) send(k *backend.Conn, e *errand) *order.Question {
 
 // replyLimit returns until when the reply to a request that is sent now may take.
 func (j *job) replyLimit() int64 {
-	if timeout := j.branch.layout.options.replyTimeout(); timeout > 0 {
+	if timeout := j.loopPool.layout.options.replyTimeout(); timeout > 0 {
 		return j.loop.now() + timeout
 	}
 	return never
@@ -208,14 +208,14 @@ func (j *job) replyLimit() int64 {
 // awaitReply waits until a question has its reply, or has failed because the reply is late, or until the client is gone.
 func (j *job) awaitReply(k *backend.Conn, q *order.Question) {
 	done, since := func() bool { return q.Done }, j.loop.now()
-	if k.Kind.Use == backend.Private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other links
+	if k.Kind.Use == backend.Private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other connections
 		k.TimeOut(since)
 	}
 	j.await(never, done)
 }
 
-// result returns the result of an errand, and why it was not executed. It notes a write for WAIT.
-func (j *job) result(e *errand, k *backend.Conn, q *order.Question) (reply []byte, why backend.Refusal) {
+// result returns the result of a subrequest, and why it was not executed. It notes a write for WAIT.
+func (j *job) result(e *subrequest, k *backend.Conn, q *order.Question) (reply []byte, why backend.Refusal) {
 	if !e.reads && !q.Unsent {
 		j.noteWrite(k)
 	}
@@ -229,7 +229,7 @@ func (j *job) result(e *errand, k *backend.Conn, q *order.Question) (reply []byt
 		return q.Reply, backend.NotRefused
 	}
 	j.served = k
-	o := j.branch.layout.settings
+	o := j.loopPool.layout.settings
 	if e.count == 1 && e.extra == 0 && !e.asking {
 		return q.Reply, e.refusalOf(q.Reply, o)
 	}
@@ -258,8 +258,8 @@ func (j *job) result(e *errand, k *backend.Conn, q *order.Question) (reply []byt
 	return last, backend.NotRefused
 }
 
-// refusalOf returns what the reply to an errand's last request means.
-func (e *errand) refusalOf(reply []byte, o *backend.Settings) backend.Refusal {
+// refusalOf returns what the reply to a subrequest's last request means.
+func (e *subrequest) refusalOf(reply []byte, o *backend.Settings) backend.Refusal {
 	if e.message && backend.IsWithheld(reply) {
 		return backend.NotRefused
 	}

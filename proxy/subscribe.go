@@ -20,7 +20,7 @@ import (
 // wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (subscribededup.go);
 // only keyspace events stay on their node. publish.go has the other direction.
 //
-// COMPAT: proxy-messages: messages and replies take different links.
+// COMPAT: proxy-messages: messages and replies take different connections.
 
 // topicKind says what a subscription names.
 type topicKind uint8
@@ -60,7 +60,7 @@ type topics struct {
 // channels are the subscriptions of an event loop's clients.
 type channels struct {
 	backend.Subscribers
-	branch    *branch
+	loopPool  *loopPool
 	listeners map[topic]map[*session]struct{}
 	copies    dedup
 	limit     subscriberLimit
@@ -75,21 +75,21 @@ type subscriberState struct {
 
 func stateOf(e *backend.Subscriber) *subscriberState { return e.Data.(*subscriberState) }
 
-func (c *channels) init(b *branch) {
-	c.branch = b
+func (c *channels) init(b *loopPool) {
+	c.loopPool = b
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 2}, c)
 	c.listeners, c.resync.Fn = map[topic]map[*session]struct{}{}, c.tend
 	c.copies.init(c)
 	c.limit.init(b)
 }
 
-// belongs reports whether a link has to subscribe to a topic. In a cluster only one node has a shard channel.
+// belongs reports whether a connection has to subscribe to a topic. In a cluster only one node has a shard channel.
 func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
-	b := c.branch
+	b := c.loopPool
 	return c.listeners[t] != nil && (t.kind != shardTopic || b.layout.options.Kind != Cluster || b.masterOf([]byte(t.name)) == e.Conn.Backend)
 }
 
-// sync subscribes a link to a topic, or unsubscribes it, as it belongs.
+// sync subscribes a connection to a topic, or unsubscribes it, as it belongs.
 func (c *channels) sync(t topic, e *backend.Subscriber) {
 	switch belongs := c.belongs(t, e); {
 	case belongs && !stateOf(e).has[t]:
@@ -101,9 +101,9 @@ func (c *channels) sync(t topic, e *backend.Subscriber) {
 	}
 }
 
-// earsFor returns the links that subscribe to some channels or patterns.
-func (c *channels) earsFor(kind topicKind, names [][]byte) []*backend.Subscriber {
-	b, all := c.branch, c.List()
+// subscribersFor returns the connections that subscribe to some channels or patterns.
+func (c *channels) subscribersFor(kind topicKind, names [][]byte) []*backend.Subscriber {
+	b, all := c.loopPool, c.List()
 	if kind != shardTopic || b.layout.options.Kind != Cluster {
 		return all
 	}
@@ -112,7 +112,7 @@ func (c *channels) earsFor(kind topicKind, names [][]byte) []*backend.Subscriber
 	})
 }
 
-// tend brings links and subscriptions in line with the layout.
+// tend brings connections and subscriptions in line with the layout.
 func (c *channels) tend() {
 	c.Subscribers.Maintain()
 	for t := range c.listeners {
@@ -141,11 +141,11 @@ func (c *channels) join(s *session, t topic) bool {
 	s.topics.counts[t.kind]++
 	if c.listeners[t] != nil {
 		c.listeners[t][s] = struct{}{}
-		c.branch.pool.audience.add(t, 1)
+		c.loopPool.pool.audience.add(t, 1)
 		return true
 	}
 	c.listeners[t] = map[*session]struct{}{s: {}}
-	c.branch.pool.audience.subscriptions.Add(1)
+	c.loopPool.pool.audience.subscriptions.Add(1)
 	c.syncAll(t)
 	return true
 }
@@ -161,11 +161,11 @@ func (c *channels) leave(s *session, t topic) {
 		s.review()
 	}
 	if delete(c.listeners[t], s); len(c.listeners[t]) > 0 {
-		c.branch.pool.audience.add(t, -1)
+		c.loopPool.pool.audience.add(t, -1)
 		return
 	}
 	delete(c.listeners, t)
-	c.branch.pool.audience.subscriptions.Add(-1)
+	c.loopPool.pool.audience.subscriptions.Add(-1)
 	c.syncAll(t)
 }
 
@@ -199,7 +199,7 @@ func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []by
 
 // subscribe serves SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. The client gets its reply when the servers have the subscriptions.
 func (j *job) subscribe(r *rule, args [][]byte) []byte {
-	c, w := &j.branch.channels, j.writer()
+	c, w := &j.loopPool.channels, j.writer()
 	kind, _ := kindOf(r.spec.Name, "subscribe")
 	if j.awaitMasters(); j.gone {
 		return errGone
@@ -212,8 +212,8 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 		}
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	complaint, _ := j.catchUp(c.earsFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
-	if complaint == nil || backend.RefusalOf(complaint, j.branch.layout.settings) != backend.NotRefused {
+	complaint, _ := j.catchUp(c.subscribersFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
+	if complaint == nil || backend.RefusalOf(complaint, j.loopPool.layout.settings) != backend.NotRefused {
 		return w.B
 	}
 	for _, t := range added {
@@ -224,7 +224,7 @@ func (j *job) subscribe(r *rule, args [][]byte) []byte {
 
 // unsubscribe serves UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE.
 func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
-	c, w, names := &j.branch.channels, j.writer(), args[1:]
+	c, w, names := &j.loopPool.channels, j.writer(), args[1:]
 	kind, _ := kindOf(r.spec.Name, "unsubscribe")
 	w.B, j.pushes = j.pushes, nil // messages that have come already go first
 	if len(names) == 0 && j.topics != nil {
@@ -242,7 +242,7 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 		c.leave(j.session, topic{kind, string(name)})
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	j.catchUp(c.earsFor(kind, names)) // PUBLISH does not count the client any more
+	j.catchUp(c.subscribersFor(kind, names)) // PUBLISH does not count the client any more
 	return w.B
 }
 
@@ -261,7 +261,7 @@ func (c *channels) Closed(e *backend.Subscriber) { c.copies.ended(e) }
 // Received implements backend.Listener.
 func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 	if v.IsError() {
-		if backend.RefusalOf(append([]byte{'-'}, v.Str...), c.branch.layout.settings) != backend.NotRefused {
+		if backend.RefusalOf(append([]byte{'-'}, v.Str...), c.loopPool.layout.settings) != backend.NotRefused {
 			c.shardChannelsMoved(e)
 		}
 		return
@@ -276,18 +276,18 @@ func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 	case word == "sunsubscribe" && stateOf(e).has[topic{shardTopic, string(channel)}]:
 		c.shardChannelsMoved(e)
 	case !isMessage, event && (isMark(channel) || isMark(text)):
-	case c.branch.layout.options.Kind != Cluster || event || kind == shardTopic:
+	case c.loopPool.layout.options.Kind != Cluster || event || kind == shardTopic:
 		c.deliver(topic{kind, string(v.Elems[1].Str)}, v.AppendWire(nil))
 	default:
 		c.copies.heard(e, topic{kind, string(v.Elems[1].Str)}, v)
 	}
 }
 
-// shardChannelsMoved subscribes to the shard channels of a link anew, a moment later: its node has refused one, or given one away.
+// shardChannelsMoved subscribes to the shard channels of a connection anew, a moment later: its node has refused one, or given one away.
 func (c *channels) shardChannelsMoved(e *backend.Subscriber) {
 	maps.DeleteFunc(stateOf(e).has, func(t topic, _ bool) bool { return t.kind == shardTopic })
-	c.branch.pool.hurry()
-	c.branch.loop.timers.Soon(&c.resync, pauseMax)
+	c.loopPool.pool.hurry()
+	c.loopPool.loop.timers.Soon(&c.resync, pauseMax)
 }
 
 // deliver sends a message to the clients of a topic. It changes the message's first byte.
@@ -351,17 +351,17 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 	w.Array(2 * len(args[2:]))
 	for _, channel := range args[2:] {
 		key := channel
-		if kind != shardTopic || j.branch.layout.options.Kind != Cluster {
+		if kind != shardTopic || j.loopPool.layout.options.Kind != Cluster {
 			key = j.liveKey(j.kind, channel)
 		}
-		reply := j.run(newErrand(key, true, args[0], args[1], channel))
+		reply := j.run(newSubrequest(key, true, args[0], args[1], channel))
 		pair := wire.Elements(reply)
 		if len(pair) != 2 {
 			return reply
 		}
 		n, _ := num.ParseInt64(wire.Text(pair[1])) // what is no number counts as no subscriber
 		w.Bulk(channel)
-		w.Int(n + j.branch.pool.audience.of(kind, channel, false))
+		w.Int(n + j.loopPool.pool.audience.of(kind, channel, false))
 	}
 	return w.B
 }
@@ -369,10 +369,10 @@ func (j *job) countSubscribers(r *rule, args [][]byte) []byte {
 // listSubscriptions serves PUBSUB CHANNELS and PUBSUB NUMPAT. Every master has the subscriptions of the proxies, so those that are down or
 // hang are left out.
 func (j *job) listSubscriptions(r *rule, args [][]byte) []byte {
-	b := j.branch
+	b := j.loopPool
 	if b.hasChoice() {
 		live := slices.DeleteFunc(slices.Clone(b.group.Masters), func(p *backend.Backend) bool { return !j.responsive(p, j.kind, silenceLong) })
-		replies, why := j.askEach(live, newErrand(nil, true, args...))
+		replies, why := j.askEach(live, newSubrequest(nil, true, args...))
 		if len(live) > 0 && !slices.Contains(why, backend.Unable) {
 			return r.merge(nil, replies, nil)
 		}

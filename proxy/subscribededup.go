@@ -63,7 +63,7 @@ func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 	}
 	log.untracked = false
 
-	lp := d.channels.branch.loop
+	lp := d.channels.loopPool.loop
 	lp.timers.Soon(&d.timer, compareEvery)
 	m := loggedMessage{at: lp.net.Now, topic: t}
 	for i := range v.Elems {
@@ -82,7 +82,7 @@ func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 
 // deliver gives a message of the primary to the clients, and notes this for the other connections.
 func (d *dedup) deliver(m loggedMessage) {
-	now := d.channels.branch.loop.net.Now
+	now := d.channels.loopPool.loop.net.Now
 	for _, e := range d.channels.ByBackend {
 		switch log := &stateOf(e).copies; {
 		case e == d.primary || log.untracked:
@@ -98,7 +98,7 @@ func (d *dedup) deliver(m loggedMessage) {
 // firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
 func (d *dedup) firstPrimary(sender *backend.Subscriber) *backend.Subscriber {
 	for p, e := range d.channels.ByBackend {
-		if d.channels.branch.isOwnNode(p) && e.Conn.Ready() {
+		if d.channels.loopPool.isOwnNode(p) && e.Conn.Ready() {
 			return e
 		}
 	}
@@ -138,7 +138,7 @@ func (d *dedup) compare() {
 	}
 
 	// What is ahead is kept only briefly, as it might be delivered twice. The hashes of what is behind keep a server that lags from that.
-	lp := d.channels.branch.loop
+	lp := d.channels.loopPool.loop
 	now := lp.now()
 	someAhead, someBehind := d.furthestAhead() != nil, false
 	for _, e := range d.channels.ByBackend {

@@ -33,7 +33,7 @@ const (
 
 // subscriberLimit disconnects the subscribers of an event loop that let too much output wait.
 type subscriberLimit struct {
-	branch     *branch
+	loopPool   *loopPool
 	limit      outputLimit
 	validUntil int64 // nobody is disconnected by an older limit: it may have been raised
 	asking     map[*backend.Backend]bool
@@ -42,8 +42,8 @@ type subscriberLimit struct {
 	timer   timer.Timer
 }
 
-func (sl *subscriberLimit) init(b *branch) {
-	*sl = subscriberLimit{branch: b, asking: map[*backend.Backend]bool{}, lagging: map[*session]int64{}}
+func (sl *subscriberLimit) init(b *loopPool) {
+	*sl = subscriberLimit{loopPool: b, asking: map[*backend.Backend]bool{}, lagging: map[*session]int64{}}
 	sl.timer.Fn = sl.look
 }
 
@@ -71,7 +71,7 @@ func (sl *subscriberLimit) check(s *session) {
 	overSoft := since != 0 && now-since > int64(sl.limit.softFor)
 	if overSoft || sl.limit.hardBytes != 0 && backlog >= sl.limit.hardBytes {
 		lp.proxy.log.Warningf("Pool %s: disconnecting subscriber %s: %d bytes of unread output exceed client-output-buffer-limit",
-			s.branch.pool.name, s.remote(), backlog)
+			s.loopPool.pool.name, s.remote(), backlog)
 		s.conn.Close()
 	}
 }
@@ -81,7 +81,7 @@ func (sl *subscriberLimit) look() {
 	if len(sl.lagging) == 0 {
 		return
 	}
-	lp := sl.branch.loop
+	lp := sl.loopPool.loop
 	lp.timers.Soon(&sl.timer, lagLookEvery)
 	if lp.now()+int64(lagLookEvery) >= sl.validUntil {
 		sl.ask()
@@ -100,7 +100,7 @@ var limitRequest = resp.AppendCommandStrings(nil, "CONFIG", "GET", "client-outpu
 // ask asks all masters for the limit, since any of them may hang. The first answer counts.
 func (sl *subscriberLimit) ask() {
 	answered := false
-	for _, p := range sl.branch.group.Masters {
+	for _, p := range sl.loopPool.group.Masters {
 		if sl.asking[p] {
 			continue
 		}
@@ -116,7 +116,7 @@ func (sl *subscriberLimit) ask() {
 			if !told {
 				limit, validFor = defaultSubscriberLimit, limitRetry
 			}
-			sl.limit, sl.validUntil = limit, sl.branch.loop.now()+int64(validFor)
+			sl.limit, sl.validUntil = limit, sl.loopPool.loop.now()+int64(validFor)
 			sl.checkAll()
 		})
 	}

@@ -33,13 +33,13 @@ type trackers struct {
 	clients   map[uint64]*session // by their numbers
 	broadcast map[*session]struct{}
 	readers   map[string][]uint64 // by key, the numbers of the clients that have read it
-	settled   bool                // the first links have been made: a further one means that changes were not heard
+	settled   bool                // the first connections have been made: a further one means that changes were not heard
 }
 
 // trackedMax is how many keys an event loop remembers, as tracking-table-max-keys does in a server.
 const trackedMax = 1_000_000
 
-func (c *trackers) init(b *branch) {
+func (c *trackers) init(b *loopPool) {
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 3}, c)
 	c.clients, c.broadcast, c.readers = map[uint64]*session{}, map[*session]struct{}{}, map[string][]uint64{}
 }
@@ -62,8 +62,8 @@ func (s *session) redirect() int64 {
 
 // track serves CLIENT TRACKING.
 func (j *job) track(_ *rule, args [][]byte) []byte {
-	c := &j.branch.trackers
-	mode, problem := conncmd.ParseTracking(args, func(id uint64) bool { return j.branch.clientBy(id) != nil })
+	c := &j.loopPool.trackers
+	mode, problem := conncmd.ParseTracking(args, func(id uint64) bool { return j.loopPool.clientBy(id) != nil })
 	switch {
 	case problem != "":
 	case ascii.EqualFold(args[2], "off"):
@@ -226,7 +226,7 @@ func (s *session) invalidate(keys []byte) {
 		s.sendInvalidation(keys, false)
 		return
 	}
-	if target := s.branch.clientBy(id); target != nil {
+	if target := s.loopPool.clientBy(id); target != nil {
 		target.loop.net.Post(func() { target.sendInvalidation(keys, true) })
 		return
 	}

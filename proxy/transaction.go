@@ -14,8 +14,8 @@ import (
 )
 
 // The proxy keeps the commands of a transaction until EXEC, and then sends MULTI, the commands and EXEC to the server of their keys in
-// one piece. So a transaction takes the link that clients share, and is sent again like any write. Only WATCH needs a private link:
-// the server forgets the watched keys with the connection, so EXEC fails, as if a key had changed, when the link has ended.
+// one piece. So a transaction takes the connection that clients share, and is sent again like any write. Only WATCH needs a private connection:
+// the server forgets the watched keys with the connection, so EXEC fails, as if a key had changed, when the connection has ended.
 //
 // COMPAT: proxy-queued: the server sees the commands only at EXEC.
 
@@ -35,7 +35,7 @@ type queued struct {
 
 // watch is the keys that a client watches.
 type watch struct {
-	link   *backend.Conn // nil if EXEC has to fail
+	conn   *backend.Conn // nil if EXEC has to fail
 	key    []byte
 	asking bool // the keys are at the node that their slot is moving to
 }
@@ -76,13 +76,13 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 		return
 	}
 	args = cloneArgs(args)
-	if keys := s.loop.keysOf(r, args); t.key == nil && s.branch.layout.pins(r) && len(keys) > 0 {
+	if keys := s.loop.keysOf(r, args); t.key == nil && s.loopPool.layout.pins(r) && len(keys) > 0 {
 		t.key = keys[0]
 	}
 	if r.byText {
-		s.branch.noteScript(args[1])
+		s.loopPool.noteScript(args[1])
 	} else if r.spec.FullName() == "script|load" {
-		s.branch.noteScript(args[2]) // a later command of the transaction may run it
+		s.loopPool.noteScript(args[2]) // a later command of the transaction may run it
 	}
 	t.queue = append(t.queue, queued{r, args})
 	s.Answer(queuedReply)
@@ -95,7 +95,7 @@ func (l *layout) pins(r *rule) bool {
 
 // unfitForTxn returns why a command cannot be a part of the client's transaction, "" if it can.
 func (s *session) unfitForTxn(r *rule, args [][]byte) string {
-	l, t := s.branch.layout, s.txn
+	l, t := s.loopPool.layout, s.txn
 	switch {
 	case r.spec.Flags&command.NoMulti != 0:
 		return "-ERR Command not allowed inside a transaction"
@@ -103,7 +103,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return r.why
 	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
-	case r.txn == oneServer && len(s.branch.group.Masters) > 1:
+	case r.txn == oneServer && len(s.loopPool.group.Masters) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
 	case !l.pins(r):
 		return ""
@@ -146,7 +146,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 	}
 	for _, c := range t.queue {
 		if j.tracking != nil {
-			j.branch.trackers.note(j.session, c.rule, c.args)
+			j.loopPool.trackers.note(j.session, c.rule, c.args)
 		}
 	}
 	reply := j.execAtServer(t)
@@ -176,24 +176,24 @@ func (j *job) exec(*rule, [][]byte) []byte {
 
 // execAtServer has the server of a transaction execute the commands that the proxy does not serve, and returns the reply to EXEC.
 func (j *job) execAtServer(t *transaction) []byte {
-	e := &errand{key: t.key, request: bytes.Clone(multiRequest), count: 2, reads: true}
+	e := &subrequest{key: t.key, request: bytes.Clone(multiRequest), count: 2, reads: true}
 	own := false
 	for _, c := range t.queue {
 		if c.rule.txn == beside {
 			continue
 		}
-		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownLink
+		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
-		if text := j.branch.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
+		if text := j.loopPool.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
 			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
 		}
 	}
 	e.request = append(e.request, execRequest...)
 	if e.key == nil {
-		e.key = j.branch.anyKey()
+		e.key = j.loopPool.anyKey()
 	}
 	switch {
 	case j.watch != nil:
@@ -206,8 +206,8 @@ func (j *job) execAtServer(t *transaction) []byte {
 	return j.run(e)
 }
 
-// runAlone does what run does on a private link, which is closed afterwards: the requests may have changed it.
-func (j *job) runAlone(e *errand) []byte {
+// runAlone does what run does on a private connection, which is closed afterwards: the requests may have changed it.
+func (j *job) runAlone(e *subrequest) []byte {
 	e.own = func(k *backend.Conn) *order.Question {
 		q := j.send(k, e)
 		j.awaitReply(k, q)
@@ -217,20 +217,20 @@ func (j *job) runAlone(e *errand) []byte {
 	return j.run(e)
 }
 
-// execWatched does what execAtServer does, on the link that watches the client's keys.
-func (j *job) execWatched(t *transaction, e *errand) []byte {
-	w, l := j.watch, j.branch.layout
+// execWatched does what execAtServer does, on the connection that watches the client's keys.
+func (j *job) execWatched(t *transaction, e *subrequest) []byte {
+	w, l := j.watch, j.loopPool.layout
 	aborted := j.writer()
 	aborted.NullArray()
 	switch {
 	case t.key != nil && j.watchesElsewhere(t.key):
 		return append([]byte(wire.ExecRefused), errApart(l)[1:]...)
-	case !j.updateWatchLink():
+	case !j.updateWatchConn():
 		return aborted.B
-	case (l.options.Kind != Cluster || !w.link.Backend.Server.InCluster) && j.branch.masterOf(w.key) != w.link.Backend && l.options.Place.Distribution != "random":
+	case (l.options.Kind != Cluster || !w.conn.Backend.Server.InCluster) && j.loopPool.masterOf(w.key) != w.conn.Backend && l.options.Place.Distribution != "random":
 		return aborted.B // another master has the keys now, and nobody has watched them there
 	}
-	k := w.link
+	k := w.conn
 	j.watch, e.asking = nil, w.asking
 	q := j.send(k, e)
 	j.awaitReply(k, q)
@@ -243,19 +243,19 @@ func (j *job) execWatched(t *transaction, e *errand) []byte {
 	if why == backend.NotRefused {
 		return reply
 	}
-	j.branch.pool.hurry()
+	j.loopPool.pool.hurry()
 	return aborted.B
 }
 
-// updateWatchLink gives the link that watches the client's keys the database and the protocol that the client has now, and reports whether
-// the link can be used. A link cannot be used if the client has become another user since WATCH.
-func (j *job) updateWatchLink() bool {
-	k, kind := j.watch.link, j.kind
+// updateWatchConn gives the connection that watches the client's keys the database and the protocol that the client has now, and reports whether
+// the connection can be used. It cannot be used if the client has become another user since WATCH.
+func (j *job) updateWatchConn() bool {
+	k, kind := j.watch.conn, j.kind
 	if k == nil || !k.Ready() || k.SocketClosing() {
 		return false
 	}
 	accepts := func(request ...string) bool {
-		q := j.send(k, newErrand(nil, true, wire.Words(request...)...))
+		q := j.send(k, newSubrequest(nil, true, wire.Words(request...)...))
 		j.awaitReply(k, q)
 		return !j.gone && !wire.IsError(q.Reply) && k.Ready()
 	}
@@ -273,12 +273,12 @@ func (j *job) updateWatchLink() bool {
 
 // watchesElsewhere reports whether a key is on another server than the keys that the client watches.
 func (s *session) watchesElsewhere(key []byte) bool {
-	b, w := s.branch, s.watch
+	b, w := s.loopPool, s.watch
 	return b.layout.options.Place.Distribution != "random" && b.masterOf(key) != b.masterOf(w.key)
 }
 
 func (j *job) watchKeys(r *rule, args [][]byte) []byte {
-	l := j.branch.layout
+	l := j.loopPool.layout
 	if j.txn != nil {
 		return wire.Line("-ERR WATCH inside MULTI is not allowed")
 	}
@@ -288,7 +288,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check
 		return errApart(l)
 	}
-	e := newErrand(args[1], true, args...)
+	e := newSubrequest(args[1], true, args...)
 	if j.watch != nil {
 		return j.watchMore(e)
 	}
@@ -308,16 +308,16 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	case wire.IsError(reply):
 		newest.Close()
 	default:
-		j.watch = &watch{link: newest, key: args[1], asking: e.asking}
+		j.watch = &watch{conn: newest, key: args[1], asking: e.asking}
 	}
 	return reply
 }
 
 // watchMore adds keys to those that the client watches.
-func (j *job) watchMore(e *errand) []byte {
+func (j *job) watchMore(e *subrequest) []byte {
 	w := j.watch
-	k := w.link
-	if !j.updateWatchLink() {
+	k := w.conn
+	if !j.updateWatchConn() {
 		return okReply // EXEC fails anyway
 	}
 	e.asking = w.asking
@@ -341,11 +341,11 @@ var unwatchRequest = resp.AppendCommandStrings(nil, "UNWATCH")
 // unwatch forgets the keys that the client watches.
 func (s *session) unwatch() {
 	w := s.watch
-	if s.watch = nil; w == nil || w.link == nil {
+	if s.watch = nil; w == nil || w.conn == nil {
 		return
 	}
-	if k := w.link; k.Ready() && k.Idle() {
-		c := &cleanup{link: k}
+	if k := w.conn; k.Ready() && k.Idle() {
+		c := &cleanup{conn: k}
 		c.Asker = c
 		k.Send(unwatchRequest)
 		k.Ask(&c.Question, 1, len(unwatchRequest), s.loop.now())
@@ -354,15 +354,15 @@ func (s *session) unwatch() {
 	}
 }
 
-// cleanup gives a private link back when its server has answered UNWATCH.
+// cleanup gives a private connection back when its server has answered UNWATCH.
 type cleanup struct {
 	order.Question
-	link *backend.Conn
+	conn *backend.Conn
 }
 
 // Wake is called when the reply has come.
 func (c *cleanup) Wake() {
-	k := c.link
+	k := c.conn
 	k.Backend.Group.Loop.Net.Post(func() {
 		if wire.IsError(c.Reply) {
 			k.Close()

@@ -30,7 +30,7 @@ func (p *Proxy) Report() *stats.Report {
 		add := func() {
 			r.TotalConnections += lp.connections + lp.backends.ConnectionsMade()
 			for i, pool := range pools {
-				r.Connections += pool.branches[lp.net.ID].report(&r.Pools[i], indexes[i])
+				r.Connections += pool.loopPools[lp.net.ID].report(&r.Pools[i], indexes[i])
 			}
 			done <- struct{}{}
 		}
@@ -64,7 +64,7 @@ func (pool *Pool) report() (r stats.Pool, index map[string]int) {
 }
 
 // report adds the figures of the event loop, which calls it, to those of the pool, and returns the number of its connections.
-func (b *branch) report(r *stats.Pool, index map[string]int) (connections int64) {
+func (b *loopPool) report(r *stats.Pool, index map[string]int) (connections int64) {
 	r.ClientEOFs += b.counts.ClientEOFs
 	r.ClientErrors += b.counts.ClientErrors
 	r.ClientConnections += b.counts.ClientConnections

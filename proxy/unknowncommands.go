@@ -29,7 +29,7 @@ const (
 )
 
 // foreignRule returns the rule of a command that is not in kvorum's table, nil if there is none.
-func (b *branch) foreignRule(args [][]byte) *rule {
+func (b *loopPool) foreignRule(args [][]byte) *rule {
 	if len(args[0]) > nameMax {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (s *session) serveUnknown(args [][]byte) bool {
 	// A node asks nobody: the command may be one that rename-command has taken away.
 	if lp.proxy.node == nil && len(args[0]) <= nameMax && s.known && commands.Lookup(args[0]) == nil && s.learned != s.requests+1 {
 		name := ascii.Lower(string(args[0]))
-		if c := s.branch.foreign[name]; c == nil || lp.net.Now-c.askedAt > int64(unknownFor) {
+		if c := s.loopPool.foreign[name]; c == nil || lp.net.Now-c.askedAt > int64(unknownFor) {
 			if s.alone() {
 				s.learned = s.requests + 1
 				s.begin(func(j *job) { j.learn(name) })
@@ -75,9 +75,9 @@ func (s *session) serveUnknown(args [][]byte) bool {
 
 // learn asks a server about a command.
 func (j *job) learn(name string) {
-	b := j.branch
-	reply := j.runAs(backend.Kind{Proto: 2}, newErrand(b.anyKey(), true, wire.Words("COMMAND", "INFO", name)...))
-	v, _, _, _ := resp.NewReplyParser(inputMax).Next(reply) // the link has checked the reply
+	b := j.loopPool
+	reply := j.runAs(backend.Kind{Proto: 2}, newSubrequest(b.anyKey(), true, wire.Words("COMMAND", "INFO", name)...))
+	v, _, _, _ := resp.NewReplyParser(inputMax).Next(reply) // the connection has checked the reply
 	if known := b.foreign[name]; len(v.Elems) != 1 || known != nil && known.rule != nil {
 		return
 	}
@@ -133,15 +133,15 @@ func (lp *loop) foreignRuleOf(name string, row []resp.Value) *rule {
 	case has("admin"):
 		return lp.addRule(refusedRule(strings.ToUpper(name)), spec)
 	case has("movablekeys") || has("blocking") || container:
-		return lp.addRule(rule{way: inSteps, txn: ownLink, steps: (*job).serveForeign}, spec)
+		return lp.addRule(rule{way: inSteps, txn: ownConn, steps: (*job).serveForeign}, spec)
 	}
 	return lp.addRule(rule{way: toKeys, txn: atServer}, spec)
 }
 
 // serveForeign serves a command whose keys only a server can find, or that may wait.
 func (j *job) serveForeign(r *rule, args [][]byte) []byte {
-	l, key := j.branch.layout, j.branch.anyKey()
-	keys := wire.Elements(j.runAs(backend.Kind{Proto: 2}, newErrand(key, true, append(wire.Words("COMMAND", "GETKEYS"), args...)...)))
+	l, key := j.loopPool.layout, j.loopPool.anyKey()
+	keys := wire.Elements(j.runAs(backend.Kind{Proto: 2}, newSubrequest(key, true, append(wire.Words("COMMAND", "GETKEYS"), args...)...)))
 	if len(keys) > 0 { // otherwise any server executes the request, or says what is wrong with it
 		key = wire.Text(keys[0])
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // A server's WAIT is about the writes of the connection that sends it, and holds that connection up. The client's writes went through
-// a shared link, so the proxy first makes a change on a private link, which comes behind them in the server's stream, and then sends
+// a shared connection, so the proxy first makes a change on a private connection, which comes behind them in the server's stream, and then sends
 // WAIT there. The change is a key that one transaction sets and deletes: no client can read it.
 //
 // COMPAT: proxy-wait: the servers see this change.
@@ -20,9 +20,9 @@ import (
 // markPrefix begins the name of that key.
 const markPrefix = "__kvorum_wait__:"
 
-// noteWrite remembers that a link has carried a write of the client.
+// noteWrite remembers that a connection has carried a write of the client.
 func (s *session) noteWrite(k *backend.Conn) {
-	const linksMax = 64 // beyond it, links that have ended in order make room
+	const connsMax = 64 // beyond it, connections that have ended in order make room
 	if slices.Contains(s.wrote, k) {
 		return
 	}
@@ -31,7 +31,7 @@ func (s *session) noteWrite(k *backend.Conn) {
 		s.wrote[i], s.wrote[last] = s.wrote[last], k
 		return
 	}
-	if len(s.wrote) >= linksMax { // one lost link says all that WAIT has to know
+	if len(s.wrote) >= connsMax { // one lost connection says all that WAIT has to know
 		first := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Lost })
 		if first >= 0 {
 			s.wrote = append(s.wrote[:first+1], slices.DeleteFunc(s.wrote[first+1:], func(old *backend.Conn) bool { return old.Lost })...)
@@ -42,25 +42,25 @@ func (s *session) noteWrite(k *backend.Conn) {
 
 // waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
 func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
-	b, t := j.branch, j.timeoutOf(r, args)
+	b, t := j.loopPool, j.timeoutOf(r, args)
 	j.awaitRelease()
 	wrote, tried := j.wrote, b.layout
 	j.wrote = nil
-	var peers []*backend.Backend
+	var backends []*backend.Backend
 	unsure := false // a master has failed since a write: its successor may not have the write
 	for _, k := range wrote {
 		if k.Lost || !slices.Contains(b.masters, k.Backend) {
 			unsure = true
-		} else if !slices.Contains(peers, k.Backend) {
-			peers = append(peers, k.Backend)
+		} else if !slices.Contains(backends, k.Backend) {
+			backends = append(backends, k.Backend)
 		}
 	}
-	if peers == nil {
+	if backends == nil {
 		j.awaitMasters()
-		peers = b.group.Masters
+		backends = b.group.Masters
 	}
 	var least []int64
-	for _, p := range peers {
+	for _, p := range backends {
 		counts, problem, failed := j.waitAt(p, args, &t)
 		if problem != nil {
 			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
@@ -105,7 +105,7 @@ func noAcknowledgements(r *rule) []byte {
 // waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply. failed says that the reason for
 // the error is a master that is down or has been demoted.
 func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
-	k, problem, why := j.readyLink(p, j.kind, true)
+	k, problem, why := j.readyConn(p, j.kind, true)
 	if k == nil {
 		return nil, problem, why == backend.Unable && !p.Rejects()
 	}
@@ -123,7 +123,7 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []in
 	if t.until != never {
 		args[t.at] = t.rest(j.loop.now())
 	}
-	e := newErrand(nil, false, args...)
+	e := newSubrequest(nil, false, args...)
 	q := j.send(k, e)
 	j.awaitWaiting(k, q, w, t, nil)
 	reply, why := j.result(e, k, q)
@@ -141,19 +141,19 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []in
 	return counts, nil, false
 }
 
-// mark makes a change through a private link, or returns an error reply. failed is as for waitAt.
+// mark makes a change through a private connection, or returns an error reply. failed is as for waitAt.
 func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
 	problem = wire.Error("server " + k.Backend.Server.Title + " is not the master any more")
 	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
 		key := []byte(markPrefix + strconv.Itoa(n))
-		if j.branch.layout.options.Kind == Cluster && j.branch.masterOf(key) != k.Backend {
+		if j.loopPool.layout.options.Kind == Cluster && j.loopPool.masterOf(key) != k.Backend {
 			continue
 		}
 		slots++
 		request := resp.AppendCommand(bytes.Clone(multiRequest), []byte("SET"), key, nil)
 		request = append(resp.AppendCommand(request, []byte("DEL"), key), execRequest...)
-		e := &errand{request: request, count: 4}
+		e := &subrequest{request: request, count: 4}
 		q := j.send(k, e)
 		j.awaitReply(k, q)
 		reply, why := j.result(e, k, q)
