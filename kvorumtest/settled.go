@@ -1,13 +1,9 @@
 package kvorumtest
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"kvorum/client"
 	"kvorum/client/topology"
 )
 
@@ -38,67 +34,17 @@ func (d *Deployment) settled() error {
 	if !d.sharded && d.sentinels == nil && d.servers[0].running() {
 		return nil // whatever its users and its role are
 	}
-	servers := running(d.servers)
-	if err := topology.Settled(topology.Deployment{Servers: processes(servers), Sentinels: processes(running(d.sentinels)), MasterName: MasterName}); err != nil {
-		return err
-	}
-	infos := make(map[*node]client.Info)
-	for _, n := range servers {
-		reply, err := n.ask("INFO", "replication")
-		if err != nil {
-			return fmt.Errorf("%s: %w", n.addr, err)
-		}
-		infos[n] = client.ParseInfo(string(reply.Str))
-	}
-	for _, n := range servers {
-		if err := countsOnReplicas(n, infos); err != nil {
-			return err
-		}
-	}
-	return nil
+	return topology.Settled(topology.Deployment{Servers: processes(d.servers), Sentinels: processes(d.sentinels), MasterName: MasterName})
 }
 
 func running(nodes []*node) []*node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !n.running() })
 }
 
+// processes returns those of some nodes that run.
 func processes(nodes []*node) (list []topology.Process) {
-	for _, n := range nodes {
+	for _, n := range running(nodes) {
 		list = append(list, topology.Process{Name: n.addr, Do: n.ask})
 	}
 	return list
-}
-
-// countsOnReplicas returns nil if a server finds its running replicas online, which is a moment after they find their link up. Until
-// then, a master with min-sync-replicas refuses writes. infos has INFO replication of all running servers.
-func countsOnReplicas(master *node, infos map[*node]client.Info) error {
-	has, replicas := infos[master], 0
-	for n, got := range infos {
-		if got.Number("master_port") != int64(master.port) {
-			continue
-		}
-		replicas++
-		if !listsOnline(has, "slave", n) || got["sync_promise"] != "" && !listsOnline(has, "sync_member", n) {
-			return fmt.Errorf("%s does not count on its replica %s yet", master.addr, n.addr)
-		}
-	}
-	needed, _ := strconv.Atoi(master.setting("min-sync-replicas"))
-	switch {
-	case needed == 0 || replicas < needed:
-	case has["sync_promise"] != "holds" || has["sync_members_changing"] == "1":
-		return fmt.Errorf("%s acknowledges no writes: %s", master.addr, has["sync_promise_reason"])
-	case replicas > needed && int(has.Number("sync_members")) == 1+replicas && has["sync_failover_possible"] != "1":
-		return fmt.Errorf("%s could not be replaced: %s", master.addr, has["sync_warning"])
-	}
-	return nil
-}
-
-// listsOnline reports whether one of the numbered INFO fields with a prefix shows a node as online.
-func listsOnline(info client.Info, prefix string, n *node) bool {
-	for i := 0; info[prefix+strconv.Itoa(i)] != ""; i++ {
-		if strings.Contains(info[prefix+strconv.Itoa(i)], fmt.Sprintf("port=%d,state=online", n.port)) {
-			return true
-		}
-	}
-	return false
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kvorum/client"
@@ -30,6 +31,7 @@ type Deployment struct {
 //  1. Every key has one running master.
 //  2. All running nodes know each other, are connected, and agree on the roles, the slots and who is down.
 //  3. Every running replica has the writes that its master had when it was asked.
+//  4. With min-sync-replicas and enough replicas, each master acknowledges writes.
 //
 // It asks each process a few questions, one after the other, and does not wait: callers repeat it.
 func Settled(d Deployment) error {
@@ -55,12 +57,7 @@ func Settled(d Deployment) error {
 	if err := sentinelsSettled(d, master, replicas); err != nil {
 		return err
 	}
-	for _, replica := range replicas {
-		if err := inSync(replica, master); err != nil {
-			return err
-		}
-	}
-	return nil
+	return replicating(master, replicas)
 }
 
 // surveyed is a process with its INFO at the beginning of Settled.
@@ -85,18 +82,44 @@ func (p Process) info(words ...string) (client.Info, error) {
 	return client.ParseInfo(string(v.Str)), err
 }
 
-// inSync asks a replica anew, so that its offset is not older than that of the master.
-func inSync(replica, master surveyed) error {
-	now, err := replica.info("INFO", "replication")
+// replicating checks that a master counts on its replicas, and that they have its writes.
+func replicating(master surveyed, replicas []surveyed) error {
+	members := online(master.Info, "sync_member")
+	for _, replica := range replicas {
+		now, err := replica.info("INFO") // anew, so that its offset is not older than that of the master
+		isIt := func(member client.Info) bool { return member["id"] == now["sync_id"] }
+		switch {
+		case err != nil:
+			return err
+		case now["master_link_status"] != "up" || now["master_replid"] != master.Info["master_replid"]:
+			return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
+		case now.Number("slave_repl_offset") < master.Number("master_repl_offset"):
+			return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
+		case now["sync_promise"] != "" && master.Info["sync_promise"] != "" && !slices.ContainsFunc(members, isIt):
+			return fmt.Errorf("%s is not an online member of the group of %s", replica.Name, master.Name)
+		}
+	}
+	has, needed := master.Info, int(master.Number("sync_replicas_needed"))
 	switch {
-	case err != nil:
-		return err
-	case now["master_link_status"] != "up" || now["master_replid"] != master.Info["master_replid"]:
-		return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
-	case now.Number("slave_repl_offset") < master.Number("master_repl_offset"):
-		return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
+	case len(online(has, "slave")) < len(replicas):
+		return fmt.Errorf("%s does not list all its replicas as online", master.Name)
+	case needed == 0 || len(replicas) < needed: // waiting would not help
+	case has["sync_promise"] != "holds" || has["sync_members_changing"] == "1":
+		return fmt.Errorf("%s acknowledges no writes: %s", master.Name, has["sync_promise_reason"])
+	case len(replicas) > needed && int(has.Number("sync_members")) == 1+len(replicas) && has["sync_failover_possible"] != "1":
+		return fmt.Errorf("%s could not be replaced: %s", master.Name, has["sync_warning"])
 	}
 	return nil
+}
+
+// online returns those of the numbered INFO fields with a prefix that have state=online.
+func online(info client.Info, prefix string) (list []client.Info) {
+	for i := 0; info[prefix+strconv.Itoa(i)] != ""; i++ {
+		if pairs := client.Pairs(info[prefix+strconv.Itoa(i)]); pairs["state"] == "online" {
+			list = append(list, pairs)
+		}
+	}
+	return list
 }
 
 func clusterSettled(servers []surveyed) error {
@@ -113,13 +136,16 @@ func clusterSettled(servers []surveyed) error {
 	if err := nodetable.Agree(tables); err != nil {
 		return err
 	}
-	running := map[string]surveyed{}
+	running := map[string]bool{}
+	replicas := map[string][]surveyed{} // by the ID of their master
 	for i, s := range servers {
-		running[tables[i].Myself().ID] = s
+		own := tables[i].Myself()
+		running[own.ID] = true
+		replicas[own.MasterID] = append(replicas[own.MasterID], s)
 	}
 	for i, s := range servers {
 		for _, n := range tables[i] {
-			_, runs := running[n.ID]
+			runs := running[n.ID]
 			switch {
 			case !runs && n.Slots.Len() > 0:
 				return fmt.Errorf("the master %s is down, and %s knows of no successor", n.Address(), s.Name)
@@ -131,8 +157,10 @@ func clusterSettled(servers []surveyed) error {
 		if err != nil || state["cluster_state"] != "ok" {
 			return errors.Join(fmt.Errorf("%s does not report cluster_state:ok", s.Name), err)
 		}
-		if master, runs := running[tables[i].Myself().MasterID]; runs {
-			if err := inSync(s, master); err != nil {
+	}
+	for i, s := range servers {
+		if own := tables[i].Myself(); !own.IsReplica() {
+			if err := replicating(s, replicas[own.ID]); err != nil {
 				return err
 			}
 		}
