@@ -33,6 +33,10 @@ func (t *Target) Connect() (net.Conn, error) {
 	d, address := client.Dialer{Network: cmp.Or(t.Network, "tcp"), TLS: t.TLS, Timeout: t.Timeout}, client.Address(t.Host, t.Port)
 	if t.Socket != "" {
 		d.Network, address = "unix", t.Socket
+		if t.TLS != nil && t.TLS.ServerName == "" { // a socket has no name of its own
+			d.TLS = t.TLS.Clone()
+			d.TLS.ServerName = t.Host
+		}
 	}
 	conn, err := d.Connect(context.Background(), address)
 	if err != nil {
