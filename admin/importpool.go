@@ -304,7 +304,8 @@ func (p *oldPool) judge(reports map[string]move.Report) error {
 		}
 	}
 	if len(alive) == 0 {
-		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1.", p.Name)
+		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1. "+
+			"If that is done, the log of the proxy says what it lacks.", p.Name)
 	}
 	for name, r := range alive {
 		if r.Placement != p.Placement {
@@ -413,6 +414,7 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 		return err
 	}
 	s.good("[OK] The migration is closed: rollback is no longer possible, and the old servers can be stopped.\n")
-	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s.\n", move.Key(p.Name))
+	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s. "+
+		"Keep it while other pools migrate to this cluster: it tells their imports that the cluster is shared.\n", move.Key(p.Name))
 	return nil
 }

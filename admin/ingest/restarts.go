@@ -15,8 +15,13 @@ import (
 // A server that restarts during an import ends that import, whose connections break. This file is about restarts at other times: the result of
 // a cutover is saved, and no later command deletes the only copy of keys that a restart may have lost on the other side.
 
-// errVolatile says that a server has neither an AOF nor save points.
-var errVolatile = errors.New("it has neither an AOF nor save points")
+// volatile says why a server is not saved, if its operator does not rely on snapshots or may not. It is a warning only.
+type volatile string
+
+func (v volatile) Error() string { return string(v) }
+
+// mayStayUnsaved reports whether an error of Server.save lets the migration go on.
+func mayStayUnsaved(err error) bool { return errors.As(err, new(volatile)) || refused(err) }
 
 // Save has the side that has the keys, and the migration record, written to disk. masters are those of the cluster.
 func (p *Pool) Save(out Messages, masters []*Server) error {
@@ -41,7 +46,7 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 		if s.Port != 0 {
 			address = client.Address(strings.Trim(s.Host, "[]"), s.Port)
 		}
-		if err == nil || slices.Contains(holders, s) && !errors.Is(err, errVolatile) && !refused(err) {
+		if err == nil || slices.Contains(holders, s) && !mayStayUnsaved(err) {
 			return listed(address, err)
 		}
 		mu.Lock()
@@ -60,12 +65,13 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 }
 
 // saveAdvice is the next step after a snapshot has failed.
-const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (MISCONF). Remove the cause, run BGSAVE there, and run the same command again."
+const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (MISCONF). Remove the cause and run BGSAVE there, " +
+	"or set stop-writes-on-bgsave-error no if the keys need not be saved. Then run the same command again."
 
 // trySnapshots returns an error if a master cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
 func trySnapshots(masters []*Server) error {
 	err := eachOf(masters, func(s *Server) error {
-		if err := s.save("", func() {}); !errors.Is(err, errVolatile) && !refused(err) {
+		if err := s.save("", func() {}); !mayStayUnsaved(err) {
 			return listed(client.Address(strings.Trim(s.Host, "[]"), s.Port), err)
 		}
 		return nil
@@ -92,8 +98,13 @@ func (s *Server) save(runID string, announce func()) error {
 		return errors.New("it has restarted since the cutover and has probably lost keys; to return to the other side's copy, see " + move.LossManual)
 	}
 	points, err := r.Do("CONFIG", "GET", "save")
-	if err == nil && len(points.Elems) == 2 && len(points.Elems[1].Str) == 0 {
-		return errVolatile
+	switch { // a snapshot that no save point replaces would bring deleted keys back at a restart
+	case err != nil && !refused(err):
+		return err
+	case len(points.Elems) != 2:
+		return volatile("it has no AOF, and CONFIG GET does not tell whether it has save points")
+	case len(points.Elems[1].Str) == 0:
+		return volatile("it has neither an AOF nor save points")
 	}
 	announce()
 	for begun := false; ; time.Sleep(lookEvery) {
@@ -111,7 +122,11 @@ func (s *Server) save(runID string, announce func()) error {
 			return err
 		case !begun || info["rdb_bgsave_in_progress"] != "0":
 		case info["rdb_last_bgsave_status"] != "ok":
-			return errors.New("BGSAVE has failed; its log file says why")
+			const failed = "BGSAVE has failed; its log file says why"
+			if stops, _ := r.Do("CONFIG", "GET", "stop-writes-on-bgsave-error"); len(stops.Elems) == 2 && string(stops.Elems[1].Str) == "no" {
+				return volatile(failed)
+			}
+			return errors.New(failed)
 		default:
 			return nil
 		}

@@ -20,7 +20,7 @@ const LossManual = `"If the cluster loses the record" in docs/ops/proxy.md`
 // LossAdvice tells an operator how to go on after the loss of a record or of keys.
 func (s *Store) LossAdvice() string {
 	return "To keep the cluster as it is, give each proxy a pool with cluster: true. To return to the keys that the old servers have, " +
-		"stop all proxies, run DEL " + s.key + " in the cluster and then SAVE on each node, run SLAVEOF NO ONE on each old server and restore its " +
+		"stop all proxies, run DEL " + s.key + " in the cluster and then SAVE on each node that has save points, run SLAVEOF NO ONE on each old server and restore its " +
 		minReplicas + " and " + serveStale + ", and start the proxies. See " + LossManual + "."
 }
 

@@ -77,6 +77,7 @@ type Watcher struct {
 	seenAt   time.Time // when entry was seen first
 	lookedAt time.Time // start of the newest look that has succeeded
 	toldAt   time.Time // when the newest report was written
+	untold   bool      // the newest report has failed
 	began    time.Time
 	judged   Entry   // the newest entry that was identified
 	verdict  Verdict // about that entry
@@ -88,7 +89,9 @@ type Watcher struct {
 func Watch(ctx context.Context, p Proxy) *Watcher {
 	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
 	p.Store.safe = p.Followed.text // so a replica that lags or is down at a reload delays no connection
-	w.looked.Store(p.Previous != nil && p.Previous.looked.Load() && slices.Equal(p.Previous.Store.seeds, p.Store.seeds))
+	if was := p.Previous; was != nil && was.looked.Load() {
+		w.looked.Store(slices.ContainsFunc(p.Store.seeds, func(node string) bool { return slices.Contains(was.Store.seeds, node) }))
+	}
 	w.Previous = nil // or all earlier ones would stay in memory
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
@@ -261,10 +264,19 @@ func (w *Watcher) look() error {
 	if server := w.server.Load(); server != nil {
 		r.RunID, r.MasterID = server.RunID, server.masterID()
 	}
-	if w.Store.Tell(w.Name, r) == nil { // the import names the proxies whose reports are old
-		w.toldAt = time.Now()
-	}
+	w.tell(r)
 	return nil
+}
+
+// tell writes the proxy's report. Of the failures in a row only the first one is logged. The import names the proxies whose reports are old.
+func (w *Watcher) tell(r Report) {
+	err := w.Store.Tell(w.Name, r)
+	if err == nil {
+		w.toldAt = time.Now()
+	} else if !w.untold {
+		w.Log.Warningf("%s: cannot report to the cluster of moves_to: %s", w.Title, err)
+	}
+	w.untold = err != nil
 }
 
 // identify returns the proxy's verdict about an entry.

@@ -417,3 +417,23 @@ func TestRecordIsRewrittenAfterAFlushOnAnotherConnection(t *testing.T) {
 	}
 	node.Await("HGET "+record+" entry", "moved")
 }
+
+// A snapshot that no save point replaces would bring deleted keys back.
+func TestNodeThatHidesItsSettingsIsNotSaved(t *testing.T) {
+	w, node, _ := newSmallWorld(t)
+	snapshot := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	node.Must("ACL", "SETUSER", "default", "-config")
+	w.imports("", 0, "CONFIG GET does not tell", "The cluster has all keys")
+	if _, err := os.Stat(snapshot); err == nil {
+		t.Error("the node has saved a snapshot")
+	}
+}
+
+func TestCacheWhoseSnapshotsFailIsMigrated(t *testing.T) {
+	w, node, c := newSnapshotWorld(t)
+	w.must(os.MkdirAll(filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb", "full"), 0o700))
+	node.Must("CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
+	w.imports("", 0, "BGSAVE has failed", "The cluster has all keys")
+	c.Want("SET key moved", "OK")
+	node.Must("CONFIG", "SET", "save", "") // or it would refuse to shut down
+}
