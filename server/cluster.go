@@ -180,15 +180,21 @@ func (c *clustering) listen() (err error) {
 	return err
 }
 
-// begin makes the configuration fit the data, and begins to talk to the other nodes.
-func (c *clustering) begin() {
-	loaded := c.s.eng.Feed.Offset() > 0 || c.s.ks.Len() > 0
-	var filled slot.Set // asked for before the lock of the machine is taken, which clients may wait for while they hold keys
+// loadedSlots reports whether the start has loaded any data, and returns the slots that have keys. It must be called before
+// replication runs, because a full resync replaces the databases, and without the lock of the machine, which clients may wait for
+// while they hold keys.
+func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
+	loaded = c.s.eng.Feed.Offset() > 0 || c.s.ks.Len() > 0
 	for s := range slot.Count {
 		if c.hasKeys(s) {
 			filled.Add(s)
 		}
 	}
+	return loaded, filled
+}
+
+// begin makes the configuration fit the data that loadedSlots has found, and begins to talk to the other nodes.
+func (c *clustering) begin(loaded bool, filled *slot.Set) {
 	_ = c.Change(func(m *cluster.Machine) error {
 		m.Adopt(loaded, filled.Has)
 		if !c.s.files.LogWanted() { // a log has all changes until the end of the server

@@ -255,10 +255,7 @@ func (s *Server) Run() error {
 		s.Stop()
 		return errors.Join(err, s.end())
 	}
-	s.done.Go(func() { s.guard(nil, func() { s.repl.Run(s.stop) }) })
-	if s.cluster != nil {
-		s.cluster.begin()
-	}
+	s.beginReplication()
 	s.done.Go(func() { s.guard(nil, s.group.Run) })
 	loaded := s.files.Loaded() // if not loaded, the server was told to end during the load
 	if loaded {
@@ -270,6 +267,18 @@ func (s *Server) Run() error {
 	}
 	<-s.stop
 	return s.end()
+}
+
+// beginReplication begins to talk to masters, replicas and the other nodes of a cluster.
+func (s *Server) beginReplication() {
+	run := func() { s.guard(nil, func() { s.repl.Run(s.stop) }) }
+	if s.cluster == nil {
+		s.done.Go(run)
+		return
+	}
+	loaded, filled := s.cluster.loadedSlots()
+	s.done.Go(run)
+	s.cluster.begin(loaded, &filled)
 }
 
 // applyConfig puts the configuration in force at the start, together with what the group file adds to it. The caller holds cfgMu.
