@@ -196,6 +196,7 @@ func (n *Node) identify(runID string, before *report) {
 		}
 		if n == w.master && !before.saysReplica {
 			n.lostHistory = before.replID
+			w.askReplicas()
 		}
 		n.stray = n != w.master && !n.saysReplica
 	}
@@ -210,20 +211,22 @@ func (w *Watch) judgeRestart() {
 		return
 	}
 	kept := int64(0) // largest offset of the old data on a replica
+	awaited := false // a replica may have got its first keys since its last INFO
 	for _, other := range w.replicas {
+		awaited = awaited || other.health.downSince == 0 && other.infoAt < n.foundAt
 		if other.health.downSince == 0 && other.hasKeys && (other.replID == n.lostHistory || other.olderID == n.lostHistory) {
 			kept = max(kept, other.offset)
 		}
 	}
 	lost := kept > 1 && !n.hasKeys
 	if n.replID == n.lostHistory || n.olderID == n.lostHistory {
-		lost = kept > n.offset
+		lost, awaited = kept > n.offset, false // a later offset of a replica may come from new writes
 	}
 	if n.lostData != lost {
 		n.lostData = lost
 		w.machine.wake(&n.timer)
 	}
-	if !lost {
+	if !lost && (!awaited || n.hasKeys) {
 		n.lostHistory = ""
 	}
 }
