@@ -40,8 +40,8 @@ func (n *node) nextSettings() map[string]string {
 		for _, words := range lines {
 			values[words[0]] = words[1]
 			if words[0] == "replicaof" || words[0] == "slaveof" {
-				last := words[len(words)-1]
-				values["replicaof"] = last[strings.LastIndex(last, " ")+1:]
+				_, rest, _ := strings.Cut(strings.Join(words[1:], " "), " ") // host and port may be one word, and a comment may follow
+				values["replicaof"], _, _ = strings.Cut(rest, " ")
 			}
 			if words[0] != "include" || depth == depthMax {
 				continue
@@ -187,7 +187,8 @@ func (r *run) checkRestart(n *node) error {
 				err = fmt.Errorf("  discard those writes:  rm %s", shellWord(f.offPath()))
 			}
 			return fmt.Errorf("node %d has run with appendonly no, and its AOF lacks the writes of that time. A restart may roll back its replica %d.\n"+
-				"Promote a replica that was in sync: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it. Or:\n%w",
+				"Promote a replica that was in sync: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it.\n"+
+				"Or lose the writes that only the replicas have:\n%w",
 				n.port, other.port, err)
 		}
 	}

@@ -174,7 +174,7 @@ func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {
 		}
 	}
 	p = start(t, args...)
-	p.await("send it REPLICAOF NO ONE, and all other servers REPLICAOF 127.0.0.1 " + strconv.Itoa(port+1))
+	p.await("REPLICAOF NO ONE, and point all other servers to it")
 	wantReply(t, ask(t, port+1, "REPLICAOF", "NO", "ONE")+ask(t, port, "REPLICAOF", "127.0.0.1", strconv.Itoa(port+1)), "OKOK")
 	p.await("Healthy")
 
@@ -198,4 +198,18 @@ func TestRewriteDuringAStopLeavesTheAOFOutdated(t *testing.T) {
 	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
 	p.stop()
 	refusedStart(t, "load the snapshot", args...)
+}
+
+func TestCommentAfterReplicaofIsNoChangeOfRole(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, args...).stop()
+	file := nodeFile(dir, port+1, "kvorum.conf")
+	line := "replicaof 127.0.0.1 " + strconv.Itoa(port) + " # the master\n"
+	want := editFile(t, file, func(old string) string { return old + line }) + line
+	started(t, args...).stop()
+	if have := editFile(t, file, func(old string) string { return old }); have != want {
+		t.Errorf("the file was rewritten:\n%s", have)
+	}
 }

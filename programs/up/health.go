@@ -134,8 +134,8 @@ func (n *node) look(d *deployment) state {
 		if f["master_link_status"] != "up" {
 			s.trouble = fmt.Sprintf("is not in sync with %d", s.master)
 			if f["master_sync_last_error"] == repl.ReasonEmpty && !d.isCluster() && !d.Sync {
-				s.trouble += fmt.Sprintf(", which is empty (to keep this replica's keys, %s; to discard them, send it REPLICAOF %s %d)",
-					promotionStep(d, n.port), f["master_host"], s.master)
+				s.trouble += fmt.Sprintf(", which is empty (to keep the keys, %s; to discard them, send this replica REPLICAOF %s %d)",
+					promotionStep(d), f["master_host"], s.master)
 			}
 		}
 	}
@@ -149,12 +149,12 @@ func (n *node) look(d *deployment) state {
 	return s
 }
 
-// promotionStep says how an operator makes a replica the master.
-func promotionStep(d *deployment, port int) string {
+// promotionStep says how an operator makes the replica with the most keys the master.
+func promotionStep(d *deployment) string {
 	if d.Kind == sentinel {
-		return "send a Sentinel SENTINEL FAILOVER " + masterName
+		return "set replica-priority 0 on all replicas but the one with the most keys, and send a Sentinel SENTINEL FAILOVER " + masterName
 	}
-	return fmt.Sprintf("send it REPLICAOF NO ONE, and all other servers REPLICAOF %s %d", host, port)
+	return "send the replica with the most keys REPLICAOF NO ONE, and point all other servers to it"
 }
 
 // lookAtCluster adds what a node says about its cluster.
