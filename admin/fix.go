@@ -28,6 +28,11 @@ func (op Fix) run(s *session) error {
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
 // would give them away without their keys.
 func (s *session) mayFix(what string) error {
+	for _, gone := range s.lost {
+		if s.Abandon != nil && gone.Slots.Len() > 0 && !slices.Contains(s.Abandon, gone.ID) {
+			return fmt.Errorf("*** The master %s cannot be reached, or refuses the login. It is not among those whose keys may be abandoned.", gone.address())
+		}
+	}
 	covered := s.covered()
 	if s.unreachable == 0 || s.WithUnreachable || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
 		return nil

@@ -24,6 +24,8 @@ type Options struct {
 
 	SearchOwners    bool // checks look for slots with several owners
 	WithUnreachable bool // repair although masters are unreachable: their slots go to others, without their keys
+	// Abandon has the IDs of the only masters whose slots WithUnreachable may give away; nil allows any.
+	Abandon []string
 
 	Simulate         bool // Rebalance and Drain only show which slots they would migrate
 	MigrateTimeoutMs int  // time limit of a MIGRATE; 0 is a minute

@@ -3,10 +3,12 @@ package dashboard
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/survey"
@@ -285,4 +287,47 @@ func TestAddFailsIfTheReplicaNeverGetsInSync(t *testing.T) {
 	if !strings.Contains(failure, "repeats its full resync") {
 		t.Errorf("the action ends with %q", failure)
 	}
+}
+
+// One master is down. Another one works, but refuses the user with which the person has logged in.
+func TestRepairAbandonsOnlyTheMastersThatItNames(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kkk", "")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	for _, n := range c.Masters {
+		n.Must("ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
+	}
+	p := startPage(t, "--connect", address(c.Masters[0]))
+	p.awaitWell(group(address(c.Masters[0])), group(address(c.Masters[1])), group(address(c.Masters[2])))
+	p.logIn("ops", "rules")
+	others := slices.DeleteFunc(slices.Clone(c.Masters), func(n *cluster.Node) bool { return n == c.Masters[1] })
+	refusing := slices.MaxFunc(others, func(a, b *cluster.Node) int { return strings.Compare(address(a), address(b)) }) // not the plan's entry node
+	refusing.Must("ACL", "SETUSER", "ops", "off")
+	if err := c.Masters[1].Kill(); err != nil {
+		t.Fatal(err)
+	}
+	p.await("that the master is down", func(picture *survey.Picture) bool {
+		return len(picture.Where(func(n *survey.Node) bool { return n.Address == address(c.Masters[1]) && !n.Works() })) > 0
+	})
+	repair := act.Request{Action: "repair", Abandon: "yes"}
+	p.refuses(address(refusing)+" cannot be reached, or refuses the login", "plan", repair)
+	refusing.Must("ACL", "SETUSER", "ops", "on")
+	p.wantRisks("risk.abandon", repair)
+}
+
+// The old master would ask for the promotion without TLS, and wait for ever.
+func TestFailoverNeedsTLSReplicationOnTheOldMaster(t *testing.T) {
+	t.Parallel()
+	authority := certstest.New(t)
+	pair := authority.Both("server")
+	start := func(args ...string) (address string) {
+		port := strconv.Itoa(peer.ReservePort(t))
+		startServer(t, here, true, append(args, "--tls-port", port, "--tls-cert-file", pair.Cert, "--tls-key-file", pair.Key, "--tls-ca-cert-file", authority.File)...)
+		return here + ":" + port
+	}
+	master := start()
+	replica := start("--tls-replication", "yes", "--replicaof", here, strings.TrimPrefix(master, here+":"))
+	p := startPage(t, "--connect", master, "--tls", "--cacert", authority.File, "--cert", pair.Cert, "--key", pair.Key)
+	p.awaitWell(group(master, replica))
+	p.refuses("lacks tls-replication", "plan", act.Request{Action: "failover", Group: master})
 }

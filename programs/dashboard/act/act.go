@@ -111,6 +111,7 @@ type planner struct {
 	picture *survey.Picture
 
 	withoutFile []string // servers that are changed, and have no configuration file to keep the change in
+	abandoned   []string // IDs of the masters whose keys a repair gives up; nil for other actions
 }
 
 // Prepare returns the plan of an action, or why it cannot be done.

@@ -31,7 +31,7 @@ func (p *planner) entry(except *survey.Node) (string, error) {
 func (p *planner) adminOptions(out io.Writer) admin.Options {
 	return admin.Options{
 		Console: admin.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true,
-		WithUnreachable: p.Action == "repair" && p.Abandon == "yes",
+		WithUnreachable: p.abandoned != nil, Abandon: p.abandoned,
 	}
 }
 
@@ -233,11 +233,13 @@ func (p *planner) repair() error {
 		}
 		return err
 	}
+	p.abandoned = []string{}
 	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
 		if heir := p.picture.Successor(p.picture.GroupOf(n.Address)); heir != nil {
 			return text.Say("error.abandon", heir.Address, n.Address)
 		}
 		p.risk("risk.abandon", n.Address, n.SlotCount)
+		p.abandoned = append(p.abandoned, n.ID)
 	}
 	return p.manage(text.Say("step.repair"), admin.Fix{Node: entry})
 }

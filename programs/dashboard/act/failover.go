@@ -49,6 +49,9 @@ func (p *planner) failover() error {
 		if !old.Promises && p.lockedOut(old.Address, heir.Address) {
 			return text.Say("error.heir.auth", old.Address, heir.Address)
 		}
+		if p.settings(old.Address, "tls-replication")["tls-replication"] == "no" && p.settings(heir.Address, "tls-replication")["tls-replication"] == "yes" {
+			return text.Say("error.heir.tls", old.Address, heir.Address)
+		}
 		promoted = p.unlessAborted(old.Address, promoted)
 		host, port := reach.Split(heir.Address)
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
@@ -62,7 +65,8 @@ func (p *planner) failover() error {
 	if p.picture.Cluster {
 		return nil
 	}
-	changed := []string{heir.Address}
+	p.maybeRewrite(heir.Address, heir.HasFile, p.Login) // at once, because a later step may fail
+	var changed []string
 	answering := p.answering(g.Replicas)
 	for _, address := range g.Replicas {
 		switch n := p.picture.Node(address); {
