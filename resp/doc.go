@@ -21,6 +21,7 @@
 //	I3  The parser allocates nothing in proportion to a length that a peer merely
 //	    announced: argument slots are reserved only when the bytes that could
 //	    fill them have arrived, and argument bytes are never copied.
+//	I4  A request costs time linear in its size, in however many pieces it
 //	    arrives: each byte is looked at a small fixed number of times.
 //	I5  In steady state neither Parser.Next nor any Writer method allocates.
 //
