@@ -138,6 +138,9 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 			k.journal = j.journal
 		}
 	}
+	if c.Leftovers() > 0 { // the last snapshots have them
+		return trySnapshots(j)
+	}
 	return nil
 }
 

@@ -250,7 +250,7 @@ func (p *Pool) sources() (all []*Server) {
 // Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
 // Inspect must have found no objection.
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
-	if err := trySnapshots(j.Masters); err != nil {
+	if err := trySnapshots(j); err != nil {
 		return err
 	}
 	j.inPool, j.Move, j.Sources = true, false, p.sources()

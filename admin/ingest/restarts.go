@@ -20,6 +20,9 @@ type volatile string
 
 func (v volatile) Error() string { return string(v) }
 
+// errSnapshot says that a server has failed to write a snapshot that its operator relies on.
+var errSnapshot = errors.New("BGSAVE has failed; its log file says why")
+
 // mayStayUnsaved reports whether an error of Server.save lets the migration go on.
 func mayStayUnsaved(err error) bool { return errors.As(err, new(volatile)) || refused(err) }
 
@@ -31,22 +34,22 @@ func (p *Pool) Save(out Messages, masters []*Server) error {
 	return p.save(out, masters, nil)
 }
 
-// save makes the servers that have the keys, and all nodes, complete a snapshot unless they have an AOF. Only a failure at one of the
-// holders is an error. runIDs has the processes that have got the keys, if these are known.
+// save makes the servers that have the keys, and all nodes, complete a snapshot unless they have an AOF. A node other than the
+// holders may be unreachable. runIDs has the processes that have got the keys, if these are known.
 func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) error {
 	others := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Server) bool {
 		return slices.ContainsFunc(holders, func(h *Server) bool { return h.Host == n.Host && h.Port == n.Port })
 	})
 	var mu sync.Mutex
 	var unsaved []string
-	announce := sync.OnceFunc(func() { fmt.Fprint(out.Writer, ">>> Waiting for snapshots of the servers that have no AOF\n") })
+	announce := announcer(out)
 	err := eachOf(slices.Concat(holders, others), func(s *Server) error {
 		err := s.save(runIDs[s], announce)
 		address := s.Host
 		if s.Port != 0 {
 			address = client.Address(strings.Trim(s.Host, "[]"), s.Port)
 		}
-		if err == nil || slices.Contains(holders, s) && !mayStayUnsaved(err) {
+		if err == nil || err == errSnapshot || slices.Contains(holders, s) && !mayStayUnsaved(err) {
 			return listed(address, err)
 		}
 		mu.Lock()
@@ -64,14 +67,20 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 	return nil
 }
 
+// announcer returns a function that tells once why the import waits.
+func announcer(out Messages) func() {
+	return sync.OnceFunc(func() { fmt.Fprint(out.Writer, ">>> Waiting for snapshots of the servers that have no AOF\n") })
+}
+
 // saveAdvice is the next step after a snapshot has failed.
 const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (MISCONF). Remove the cause and run BGSAVE there, " +
 	"or set stop-writes-on-bgsave-error no if the keys need not be saved. Then run the same command again."
 
 // trySnapshots returns an error if a master cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
-func trySnapshots(masters []*Server) error {
-	err := eachOf(masters, func(s *Server) error {
-		if err := s.save("", func() {}); !mayStayUnsaved(err) {
+func trySnapshots(j *Job) error {
+	announce := announcer(j.Out)
+	err := eachOf(j.Masters, func(s *Server) error {
+		if err := s.save("", announce); !mayStayUnsaved(err) {
 			return listed(client.Address(strings.Trim(s.Host, "[]"), s.Port), err)
 		}
 		return nil
@@ -111,10 +120,14 @@ func (s *Server) save(runID string, announce func()) error {
 		if !begun {
 			_, err := r.Do("BGSAVE")
 			reply := refusal(err)
-			if err != nil && !strings.Contains(reply, "in progress") && !strings.Contains(reply, "right now") {
+			switch {
+			case err == nil:
+				begun = true
+			case reply == "" || refused(err):
 				return err
+			case !strings.Contains(reply, "in progress") && !strings.Contains(reply, "right now"): // as when Redis cannot fork
+				return r.failedSnapshot()
 			}
-			begun = err == nil
 		}
 		info, err := r.info("persistence")
 		switch {
@@ -122,15 +135,20 @@ func (s *Server) save(runID string, announce func()) error {
 			return err
 		case !begun || info["rdb_bgsave_in_progress"] != "0":
 		case info["rdb_last_bgsave_status"] != "ok":
-			const failed = "BGSAVE has failed; its log file says why"
-			if stops, _ := r.Do("CONFIG", "GET", "stop-writes-on-bgsave-error"); len(stops.Elems) == 2 && string(stops.Elems[1].Str) == "no" {
-				return volatile(failed)
-			}
-			return errors.New(failed)
+			return r.failedSnapshot()
 		default:
 			return nil
 		}
 	}
+}
+
+// failedSnapshot returns the error for a server whose BGSAVE has failed.
+func (r *reader) failedSnapshot() error {
+	stops, _ := r.Do("CONFIG", "GET", "stop-writes-on-bgsave-error") // without a reply the default counts
+	if len(stops.Elems) == 2 && string(stops.Elems[1].Str) == "no" {
+		return volatile(errSnapshot.Error())
+	}
+	return errSnapshot
 }
 
 // runIDsOf returns the run_id of each server.

@@ -82,7 +82,8 @@ func (s *Store) OfPool(pool string) *Store {
 
 // RehearsalAdvice returns the sentence that tells an operator how to get rid of a record that nobody needs.
 func (s *Store) RehearsalAdvice() string {
-	return "If the record is left from a rehearsal whose proxies have stopped, run DEL " + s.key + " in the cluster: FLUSHALL keeps it."
+	return "If the record is left from a rehearsal whose proxies have stopped, run DEL " + s.key + " in the cluster: FLUSHALL keeps it. " +
+		"Then run SAVE on each node that has save points."
 }
 
 // Close ends the connection. The store makes a new one if it is used again.

@@ -437,3 +437,16 @@ func TestCacheWhoseSnapshotsFailIsMigrated(t *testing.T) {
 	c.Want("SET key moved", "OK")
 	node.Must("CONFIG", "SET", "save", "") // or it would refuse to shut down
 }
+
+// A node that loaded the record of the cutover again would send the proxies back to the cluster.
+func TestRollbackNeedsTheSnapshotOfTheRecord(t *testing.T) {
+	w, node, _ := newSnapshotWorld(t)
+	w.imports("", 0, "The cluster has all keys")
+	obstacle := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	w.must(os.Remove(obstacle))
+	w.must(os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
+	w.imports("--back --yes", 1, "BGSAVE has failed", "run BGSAVE there")
+	w.must(os.RemoveAll(obstacle))
+	node.Must("SAVE")
+	w.imports("--back --yes", 0, "are on the old servers")
+}
