@@ -8,6 +8,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/netloop"
+	"kvorum/proxy/place"
 	"kvorum/proxy/timer"
 )
 
@@ -113,6 +114,10 @@ func (pool *Pool) adopt(s *setup) {
 	}
 	if old.Kind != o.Kind || o.Kind != Cluster && !reflect.DeepEqual(old.Place.Servers, o.Place.Servers) {
 		pool.view = nil
+	}
+	isFormer := func(node place.Server) bool { return slices.Contains(old.Place.Servers, node) }
+	if o.Kind == Cluster && o.Move != nil && old.Move != nil && !slices.ContainsFunc(o.Place.Servers, isFormer) {
+		pool.view = nil // the record in the cluster of moves_to must not release requests to the masters of another cluster
 	}
 	pool.setup = s
 	pool.follow()
