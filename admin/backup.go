@@ -95,6 +95,9 @@ func (s *session) checkSlotsStayed() error {
 // lostOwner returns a master that does not answer, and whose slots no other master serves. It returns nil if there is none.
 func (s *session) lostOwner() *node {
 	for _, n := range s.lost {
+		if n.refuses && n.Slots.Len() == 0 && s.isMissed(n) { // it has the migrated keys of an open slot
+			return n
+		}
 		for number := range slot.Count {
 			if n.Slots.Has(number) && s.ownerOf(number) == nil {
 				return n

@@ -169,6 +169,10 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 				continue
 			}
 			importers := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == gone || !isOpen(n.Importing, open.Slot) })
+			if len(importers) == 0 && slices.ContainsFunc(s.lost, func(n *node) bool { return n.ID == gone.ID && n.refuses }) {
+				return nil, fmt.Errorf("[ERR] Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
+					gone.address(), open.Slot)
+			}
 			if len(importers) == 0 && down && source.memberID() != "" {
 				return nil, fmt.Errorf("[ERR] Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
 					"Start it again. If its data is lost, fix --fix-with-unreachable-masters closes the slot.", gone.address(), open.Slot)

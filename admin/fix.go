@@ -29,7 +29,7 @@ func (op Fix) run(s *session) error {
 // would give them away without their keys.
 func (s *session) mayFix(what string) error {
 	for _, gone := range s.lost {
-		if s.Abandon != nil && gone.Slots.Len() > 0 && !slices.Contains(s.Abandon, gone.ID) {
+		if s.Abandon != nil && (gone.Slots.Len() > 0 || gone.refuses && s.isMissed(gone)) && !slices.Contains(s.Abandon, gone.ID) {
 			return fmt.Errorf("*** The master %s cannot be reached, or refuses the login. It is not among those whose keys may be abandoned.", gone.address())
 		}
 	}

@@ -21,6 +21,8 @@ type node struct {
 	conn     *wire.Conn
 	replicas int  // how many nodes say that they follow this one
 	dry      bool // a dry run: nobody changes slots of the node
+
+	refuses bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
 }
 
 // address is the HOST:PORT of messages.

@@ -111,7 +111,7 @@ func (s *session) open(first *node) error {
 			continue
 		}
 		n.close()
-		s.lost = append(s.lost, &node{Node: others[i]})
+		s.lost = append(s.lost, &node{Node: others[i], refuses: client.IsReply(errs[i])})
 		if errs[i] != nil {
 			s.report(errs[i])
 		}

@@ -74,7 +74,8 @@ func announcer(out Messages) func() {
 
 // saveAdvice is the next step after a snapshot has failed.
 const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (MISCONF). Remove the cause and run BGSAVE there, " +
-	"or set stop-writes-on-bgsave-error no if the keys need not be saved. Then run the same command again."
+	"or set stop-writes-on-bgsave-error no if a restart may bring back older keys and an older migration record. " +
+	"Restart a replica that has exited. Then run the same command again."
 
 // trySnapshots returns an error if a master cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
 func trySnapshots(j *Job) error {

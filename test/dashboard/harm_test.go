@@ -331,3 +331,28 @@ func TestFailoverNeedsTLSReplicationOnTheOldMaster(t *testing.T) {
 	p.awaitWell(group(master, replica))
 	p.refuses("lacks tls-replication", "plan", act.Request{Action: "failover", Group: master})
 }
+
+// A master without slots has got a key of a migrating slot, and refuses the user with which the person has logged in.
+func TestTargetThatRefusesTheLoginKeepsItsKeys(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	nodes := slices.SortedFunc(slices.Values(c.Masters), func(a, b *cluster.Node) int { return strings.Compare(address(a), address(b)) })
+	source, target := nodes[0], nodes[1] // the source is the plan's entry node
+	for _, n := range nodes {
+		n.Must("ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
+		n.Must("CONFIG", "SET", "cluster-allow-replica-migration", "no")
+	}
+	p := startPage(t, "--connect", address(source))
+	p.awaitWell(group(address(source)), group(address(target)))
+	p.logIn("ops", "rules")
+	p.act(act.Request{Action: "drain", Node: address(target)})
+	p.await("that the target has no slots", func(picture *survey.Picture) bool {
+		return len(picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 })) == 1
+	})
+	target.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", "0", "MIGRATING", target.ID)
+	target.Must("ACL", "SETUSER", "ops", "off")
+	p.refuses("may have the only copy", "plan", act.Request{Action: "remove", Node: address(target)})
+	p.refuses("refuses the login", "plan", act.Request{Action: "repair", Abandon: "yes"})
+}

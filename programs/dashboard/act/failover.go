@@ -49,7 +49,11 @@ func (p *planner) failover() error {
 		if !old.Promises && p.lockedOut(old.Address, heir.Address) {
 			return text.Say("error.heir.auth", old.Address, heir.Address)
 		}
-		if p.settings(old.Address, "tls-replication")["tls-replication"] == "no" && p.settings(heir.Address, "tls-replication")["tls-replication"] == "yes" {
+		if _, err := p.info(p.ctx, heir.Address); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
+			return err
+		}
+		replicatesWithTLS := func(n *survey.Node) string { return p.settings(n.Address, "tls-replication")["tls-replication"] }
+		if p.Login.TLS != nil && replicatesWithTLS(old) == "no" && replicatesWithTLS(heir) == "yes" {
 			return text.Say("error.heir.tls", old.Address, heir.Address)
 		}
 		promoted = p.unlessAborted(old.Address, promoted)
