@@ -91,8 +91,9 @@ func crashWithLaggard(g *group) {
 // crashAfterFailover crashes all machines while a, whose configuration makes it a candidate, is a replica and far behind.
 func crashAfterFailover(g *group) {
 	g.form()
-	g.promote(g.b)
-	g.awaitWhole()
+	for g.awaitWhole() != g.b { // on an overloaded machine a may take over again
+		g.promote(g.b)
+	}
 	g.crash(pick(g.random, failures...), g.a)
 	g.overflowBacklog(g.b)
 	g.write(1 + g.random.IntN(3))
