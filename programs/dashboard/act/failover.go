@@ -45,16 +45,8 @@ func (p *planner) failover() error {
 	case alive && p.hasLastCopy(old, heir):
 		return text.Say("error.heir.last", old.Address, heir.Address)
 	case alive:
-		// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
-		if !old.Promises && p.lockedOut(old.Address, heir.Address) {
-			return text.Say("error.heir.auth", old.Address, heir.Address)
-		}
-		if _, err := p.info(p.ctx, heir.Address); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
+		if err := p.checkHandover(old, heir); err != nil {
 			return err
-		}
-		replicatesWithTLS := func(n *survey.Node) string { return p.settings(n.Address, "tls-replication")["tls-replication"] }
-		if p.Login.TLS != nil && replicatesWithTLS(old) == "no" && replicatesWithTLS(heir) == "yes" {
-			return text.Say("error.heir.tls", old.Address, heir.Address)
 		}
 		promoted = p.unlessAborted(old.Address, promoted)
 		host, port := reach.Split(heir.Address)
@@ -93,6 +85,22 @@ func (p *planner) failover() error {
 		p.maybeRewrite(address, p.picture.Node(address).HasFile, p.Login)
 	}
 	p.risk("risk.clients", heir.Address)
+	return nil
+}
+
+// checkHandover returns why a plain FAILOVER from old to heir cannot succeed, or nil.
+func (p *planner) checkHandover(old, heir *survey.Node) error {
+	// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
+	if !old.Promises && p.lockedOut(old.Address, heir.Address) {
+		return text.Say("error.heir.auth", old.Address, heir.Address)
+	}
+	if _, err := p.info(p.ctx, heir.Address); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
+		return err
+	}
+	replicatesWithTLS := func(n *survey.Node) string { return p.settings(n.Address, "tls-replication")["tls-replication"] }
+	if p.Login.TLS != nil && replicatesWithTLS(old) == "no" && replicatesWithTLS(heir) == "yes" {
+		return text.Say("error.heir.tls", old.Address, heir.Address)
+	}
 	return nil
 }
 
