@@ -241,7 +241,8 @@ func (s *session) announceServers(job *ingest.Job) error {
 // sourceLogin returns how the imported server lets somebody in.
 func (s *session) sourceLogin() (l client.Dialer, err error) {
 	if s.source.AskPassword {
-		if s.source.Dialer.Password, err = s.AskPassword("Please input import source node password: "); err != nil {
+		s.source.Dialer.Password, err = s.AskPassword("Please input import source node password: ")
+		if err != nil {
 			return l, err
 		}
 	}

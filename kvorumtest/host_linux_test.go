@@ -71,7 +71,7 @@ func TestNoGoroutineOrFileStays(t *testing.T) {
 	t.Setenv("TMPDIR", temp)
 	t.Setenv("GOTMPDIR", temp)
 	t.Chdir(temp)
-	time.Sleep(time.Nanosecond)                      // the first timer makes the runtime open its poller
+	time.AfterFunc(time.Hour, func() {}).Stop()      // the first timer makes the runtime open its poller, which stays open
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close forgotten files
 	goroutines, files := runtime.NumGoroutine(), openFiles()
 	t.Run("use", useEverything)

@@ -60,15 +60,9 @@ const comparers = 2
 
 // compare compares all keys, and notes those that may differ. Meanwhile the keys that are written are copied.
 func (j *Job) compare() error {
-	total := int64(0)
-	for _, p := range j.parts {
-		keys, err := p.size()
-		if err != nil {
-			return err
-		}
-		total += keys
+	if err := j.showProgress("compared"); err != nil {
+		return err
 	}
-	j.shown = j.Out.start("compared", total)
 	defer j.shown.end()
 	return j.each(func(p *part) error {
 		began := time.Now()

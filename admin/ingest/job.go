@@ -251,8 +251,8 @@ func (j *Job) connect() error {
 	return nil
 }
 
-// copy copies everything but the newest writes.
-func (j *Job) copy() error {
+// showProgress starts the progress bar of a pass over all keys of the sources. The caller ends it.
+func (j *Job) showProgress(verb string) error {
 	total := int64(0)
 	for _, p := range j.parts {
 		keys, err := p.size()
@@ -261,7 +261,15 @@ func (j *Job) copy() error {
 		}
 		total += keys
 	}
-	j.shown = j.Out.start("copied", total)
+	j.shown = j.Out.start(verb, total)
+	return nil
+}
+
+// copy copies everything but the newest writes.
+func (j *Job) copy() error {
+	if err := j.showProgress("copied"); err != nil {
+		return err
+	}
 	defer j.shown.end()
 	return j.each(func(p *part) error {
 		data, err := p.src.snapshot()

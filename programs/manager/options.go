@@ -136,7 +136,8 @@ var moveRows = []option{
 		return nil
 	}},
 	{names: "threshold", value: "PERCENT", help: "imbalance that rebalance tolerates (2)", set: func(o *options, v string) (err error) {
-		if o.rebalance.Threshold, err = strconv.ParseFloat(v, 32); err != nil {
+		o.rebalance.Threshold, err = strconv.ParseFloat(v, 32)
+		if err != nil {
 			return fmt.Errorf("%q is not a number", v)
 		}
 		return nil
@@ -187,7 +188,8 @@ var poolRows = []option{
 			return nil
 		}},
 	{names: "hold", value: "MS", help: "abort the cutover if clients are paused for longer than this (300)", set: func(o *options, v string) (err error) {
-		if o.source.Pool.HoldMs, err = strconv.Atoi(v); err != nil || o.source.Pool.HoldMs < 1 {
+		o.source.Pool.HoldMs, err = strconv.Atoi(v)
+		if err != nil || o.source.Pool.HoldMs < 1 {
 			return fmt.Errorf("%q is not a number of milliseconds", v)
 		}
 		return nil

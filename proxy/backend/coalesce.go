@@ -26,7 +26,8 @@ func (k *Conn) Coalesce(b []byte) {
 	}
 	lp := k.Backend.Group.Loop
 	g := &lp.coalescing
-	if g.fresh = true; len(k.coalesced) == 0 {
+	g.fresh = true
+	if len(k.coalesced) == 0 {
 		if len(g.conns) == 0 {
 			g.since = lp.Net.Now
 		}
@@ -38,7 +39,8 @@ func (k *Conn) Coalesce(b []byte) {
 // sendCoalesced sends the requests that the connection has coalesced.
 func (k *Conn) sendCoalesced() {
 	b := k.coalesced
-	if k.coalesced = b[:0]; k.state == ready {
+	k.coalesced = b[:0]
+	if k.state == ready {
 		k.write(b)
 	}
 }

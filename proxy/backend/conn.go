@@ -263,7 +263,8 @@ func (k *Conn) Closed() {
 	if k.state == broken {
 		return
 	}
-	if k.Lost = true; k.problem == "" {
+	k.Lost = true
+	if k.problem == "" {
 		k.problem = "it has closed the connection (Broken pipe)" // programs look for twemproxy's words
 		p.Counts.EOFs++
 	}

@@ -92,7 +92,8 @@ func (m *membership) Replies(b []byte, done func()) {
 func (m *membership) Ended(err error) {
 	m.post(func() {
 		k := m.conn
-		if m.closing = true; err != nil && k.problem == "" {
+		m.closing = true
+		if err != nil && k.problem == "" {
 			k.problem = client.Reason(err)
 		}
 		if k.state == connecting {

@@ -50,7 +50,8 @@ func (p *probe) askCluster(r *report) error {
 		return err
 	}
 	view := &clusterView{author: p.member, epoch: r.cluster.Number("cluster_current_epoch")}
-	if view.lines, err = nodetable.Parse(string(v.Str)); err != nil {
+	view.lines, err = nodetable.Parse(string(v.Str))
+	if err != nil {
 		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
 	}
 	view.lines = slices.DeleteFunc(view.lines, func(n nodetable.Node) bool { return n.Is("handshake") })
