@@ -98,7 +98,7 @@ func work(t *testing.T, apps []*queueApp, jobs ...string) {
 	}
 }
 
-// workThroughFailover lets the applications work, kills their master while the workers are blocked there, and lets them work again.
+// workThroughFailover lets the applications work, kills their master while the workers are idle, and lets them work again.
 func workThroughFailover(t *testing.T, apps []*queueApp, master, replica *peer.Server, promote func()) {
 	work(t, apps, "one", "two")
 	atMaster, atReplica := talk.Dial(t, master), talk.Dial(t, replica)
@@ -106,7 +106,10 @@ func workThroughFailover(t *testing.T, apps []*queueApp, master, replica *peer.S
 		n, _ := strconv.Atoi(infoField(string(c.Must("INFO").Str), field))
 		return n
 	}
-	wait.For(t, "that the workers are blocked, and the replica has all writes", func() bool {
+	wait.For(t, "that the workers are idle, and the replica has all writes", func() bool {
+		if len(atMaster.Must("KEYS", "*unacked").Elems) > 0 { // Celery blocks for its next task before it has acknowledged the last one
+			return false
+		}
 		return number(atReplica, "master_repl_offset") >= number(atMaster, "master_repl_offset") && number(atMaster, "blocked_clients") >= len(apps)
 	})
 	if err := master.Kill(); err != nil {

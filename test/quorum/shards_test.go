@@ -73,6 +73,7 @@ func TestExcludedMemberClaimsNoSlotOfAnother(t *testing.T) {
 	excluded, added := lost[1], startNodes(t, 1)[0]
 	excluded.awaitNote(`"taken`)
 	excluded.must(excluded.Pause())
+	lost[0].awaitInfo("sync_warning", "is unreachable") // until then a poll may be pending, whose answer would name the new member
 	added.meet(lost[0])
 	added.await("CLUSTER REPLICATE "+lost[0].id(), "OK")
 	wait.For(t, "the group goes on without the member", func() bool {
