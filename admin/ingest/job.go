@@ -125,6 +125,16 @@ func (j *Job) Interrupt() {
 	}
 }
 
+// interrupted returns errInterrupted after Interrupt, and nil before.
+func (j *Job) interrupted() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.stopped {
+		return errInterrupted
+	}
+	return nil
+}
+
 // mayEnd reports whether the last step may begin, which nobody can interrupt.
 func (j *Job) mayEnd() bool {
 	j.mu.Lock()
@@ -170,9 +180,7 @@ func (j *Job) begin() (err error) {
 
 // finish closes the journal after an import that has ended with err.
 func (j *Job) finish(err error) error {
-	j.mu.Lock()
-	stopped := j.stopped
-	j.mu.Unlock()
+	stopped := j.interrupted() != nil
 	if j.journal == nil && stopped {
 		return errUntouched
 	}

@@ -93,8 +93,8 @@ func knownIn(ids string, masters []*Server) bool {
 	return slices.ContainsFunc(masters, func(m *Server) bool { return slices.Contains(list, m.ID) })
 }
 
-// newJournal begins a journal. own are the hashes of the keys that the cluster has.
-func newJournal(path, what string, masters []*Server, own []uint64) (*Journal, error) {
+// newJournal begins a journal. own are the hashes of the keys that the cluster has, brought those of keys that count as sent.
+func newJournal(path, what string, masters []*Server, own []uint64, brought ...uint64) (*Journal, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func newJournal(path, what string, masters []*Server, own []uint64) (*Journal, e
 		ids[i] = m.ID
 	}
 	fmt.Fprintf(j.out, "%s\n%s\n%s\n%d\n", journalHead, strings.ReplaceAll(what, "\n", " "), strings.Join(ids, " "), len(own))
-	for _, h := range own {
+	for _, h := range slices.Concat(own, brought) {
 		j.write(h)
 	}
 	err = j.flush()

@@ -49,6 +49,7 @@ type Census struct {
 	count    [owners]int
 	examples [owners][]name
 	foreign  []uint64 // hashes of the foreign keys
+	deleted  []uint64 // hashes of the leftovers that have been deleted
 	replaced int      // clashing keys that Job.Replace has made leftovers
 	shared   bool     // it is known that somebody else has keys in the cluster
 
@@ -129,17 +130,29 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 	if err != nil {
 		return err
 	}
-	if j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, c.foreign); err != nil {
+	if len(c.deleted) > 0 {
+		// The last snapshots have the leftovers, and a node that restarts gets them back. Until there are newer ones, the journal names them.
+		if err := p.beginJournal(j, c.foreign, c.deleted); err != nil {
+			return err
+		}
+		if err := p.trySnapshots(j); err != nil {
+			return err
+		}
+		_ = j.journal.close() // it is replaced
+	}
+	return p.beginJournal(j, c.foreign, nil)
+}
+
+// beginJournal replaces the journal. foreign are the hashes of the cluster's other keys, and brought those of keys that count as sent.
+func (p *Pool) beginJournal(j *Job, foreign, brought []uint64) (err error) {
+	if j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, foreign, brought...); err != nil {
 		return err
 	}
-	j.journal.sends = len(c.foreign) > 0 // the next attempt needs the list even if this one copies nothing
+	j.journal.sends = len(foreign)+len(brought) > 0 // the next attempt needs the lists even if this one copies nothing
 	for _, part := range j.parts {
 		for _, k := range part.sinks {
 			k.journal = j.journal
 		}
-	}
-	if c.Leftovers() > 0 { // the last snapshots have them
-		return trySnapshots(j)
 	}
 	return nil
 }
@@ -174,6 +187,7 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 				o := p.decide(p.classify(n, inPool[key], earlier, c), j, c)
 				if c.add(n, o); o == leftover && sweep {
 					m.requests = resp.AppendCommandStrings(m.requests, "UNLINK", key)
+					c.deleted = append(c.deleted, n.hash())
 					unlinks++
 				}
 			}

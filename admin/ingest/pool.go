@@ -250,7 +250,7 @@ func (p *Pool) sources() (all []*Server) {
 // Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
 // Inspect must have found no objection.
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
-	if err := trySnapshots(j); err != nil {
+	if err := p.trySnapshots(j); err != nil {
 		return err
 	}
 	j.inPool, j.Move, j.Sources = true, false, p.sources()
@@ -400,7 +400,7 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 	if !m.back {
 		first.Origin.Import = m.name
 	}
-	claim := []func() error{p.awaitStore, func() error { return p.decideOn(first) }}
+	claim := []func() error{p.awaitStore, j.interrupted, func() error { return p.decideOn(first) }}
 	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteLosses, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {
 			return err

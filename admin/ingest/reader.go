@@ -89,6 +89,12 @@ func (r *reader) attend(ctx context.Context, every time.Duration) {
 	}
 }
 
+// dedicate ends the PINGs, so that the connection can carry a replication stream. Do must not be called afterwards.
+func (r *reader) dedicate() {
+	r.stop()
+	r.busy.Lock() // waits for the reply to a PING that is under way
+}
+
 // Close ends the connection. Any goroutine may call it, also several times.
 func (r *reader) Close() {
 	r.stop()

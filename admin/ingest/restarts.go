@@ -23,8 +23,17 @@ func (v volatile) Error() string { return string(v) }
 // errSnapshot says that a server has failed to write a snapshot that its operator relies on.
 var errSnapshot = errors.New("BGSAVE has failed; its log file says why")
 
-// mayStayUnsaved reports whether an error of Server.save lets the migration go on.
-func mayStayUnsaved(err error) bool { return errors.As(err, new(volatile)) || refused(err) }
+// stopsMigration reports whether an error of Server.save ends the migration. holder says that the server is one of those that have the keys.
+func stopsMigration(err error, holder bool) bool {
+	return err == errSnapshot || holder && !errors.As(err, new(volatile)) && !refused(err)
+}
+
+// withNodes returns some servers, and after them all other nodes of the cluster.
+func (p *Pool) withNodes(servers []*Server) []*Server {
+	return slices.Concat(servers, slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Server) bool {
+		return slices.ContainsFunc(servers, func(s *Server) bool { return s.Host == n.Host && s.Port == n.Port })
+	}))
+}
 
 // Save has the side that has the keys, and the migration record, written to disk. masters are those of the cluster.
 func (p *Pool) Save(out Messages, masters []*Server) error {
@@ -37,19 +46,16 @@ func (p *Pool) Save(out Messages, masters []*Server) error {
 // save makes the servers that have the keys, and all nodes, complete a snapshot unless they have an AOF. A node other than the
 // holders may be unreachable. runIDs has the processes that have got the keys, if these are known.
 func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) error {
-	others := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Server) bool {
-		return slices.ContainsFunc(holders, func(h *Server) bool { return h.Host == n.Host && h.Port == n.Port })
-	})
 	var mu sync.Mutex
 	var unsaved []string
 	announce := announcer(out)
-	err := eachOf(slices.Concat(holders, others), func(s *Server) error {
+	err := eachOf(p.withNodes(holders), func(s *Server) error {
 		err := s.save(runIDs[s], announce)
 		address := s.Host
 		if s.Port != 0 {
 			address = client.Address(strings.Trim(s.Host, "[]"), s.Port)
 		}
-		if err == nil || err == errSnapshot || slices.Contains(holders, s) && !mayStayUnsaved(err) {
+		if err == nil || stopsMigration(err, slices.Contains(holders, s)) {
 			return listed(address, err)
 		}
 		mu.Lock()
@@ -77,17 +83,17 @@ const saveAdvice = "A server whose BGSAVE has failed refuses writes by default (
 	"or set stop-writes-on-bgsave-error no if a restart may bring back older keys and an older migration record. " +
 	"Restart a replica that has exited. Then run the same command again."
 
-// trySnapshots returns an error if a master cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
-func trySnapshots(j *Job) error {
+// trySnapshots returns an error if a node cannot complete the snapshot that follows the cutover. A failure then would stop the pool's writes.
+func (p *Pool) trySnapshots(j *Job) error {
 	announce := announcer(j.Out)
-	err := eachOf(j.Masters, func(s *Server) error {
-		if err := s.save("", announce); !mayStayUnsaved(err) {
+	err := eachOf(p.withNodes(j.Masters), func(s *Server) error {
+		if err := s.save("", announce); stopsMigration(err, slices.Contains(j.Masters, s)) {
 			return listed(client.Address(strings.Trim(s.Host, "[]"), s.Port), err)
 		}
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("[ERR] These masters cannot save a snapshot, so no key was copied:\n%w\n%s", err, saveAdvice)
+		return fmt.Errorf("[ERR] These nodes cannot save a snapshot, so no key was copied:\n%w\n%s", err, saveAdvice)
 	}
 	return nil
 }

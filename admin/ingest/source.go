@@ -21,7 +21,7 @@ import (
 // source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
 type source struct {
 	asks     *reader    // for requests
-	link     *wire.Conn // the connection of a replica
+	link     *reader // the connection of a replica
 	table    *command.Table
 	server   *Server
 	layout   Layout
@@ -49,7 +49,7 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 	if src.asks, err = s.dial(); err != nil {
 		return nil, err
 	}
-	if src.link, err = wire.Dial(s.Host, s.Port, s.Login); err != nil {
+	if src.link, err = s.dial(); err != nil {
 		src.asks.Close()
 		return nil, err
 	}
@@ -305,6 +305,7 @@ func (src *source) snapshot() (io.Reader, error) {
 	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !client.IsReply(err) {
 		return nil, err
 	}
+	src.link.dedicate()
 	data, err := src.link.Snapshot("PSYNC ? -1\r\n")
 	if err != nil {
 		return nil, err

@@ -450,3 +450,59 @@ func TestRollbackNeedsTheSnapshotOfTheRecord(t *testing.T) {
 	node.Must("SAVE")
 	w.imports("--back --yes", 0, "are on the old servers")
 }
+
+// blockSnapshots makes the snapshots of a node fail. undo gives the node its last snapshot back.
+func (w *world) blockSnapshots(n *cluster.Node) (undo func()) {
+	path := filepath.Join(string(n.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	n.Must("SAVE")
+	w.must(os.Rename(path, path+".aside"))
+	w.must(os.MkdirAll(filepath.Join(path, "full"), 0o700))
+	return func() {
+		w.must(os.RemoveAll(path))
+		w.must(os.Rename(path+".aside", path))
+	}
+}
+
+func TestReplicaThatCannotSaveStopsTheImportBeforeTheCopy(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "k", "k", "--repl-diskless-sync-delay", "0")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	w.awaitReport("shop", "run_id")
+	replica := w.cluster.Replicas[0]
+	replica.Must("CONFIG", "SET", "save", "100000 1")
+	undo := w.blockSnapshots(replica)
+	w.imports("", 1, "no key was copied", addressOf(replica))
+	undo()
+	w.imports("", 0, "The cluster has all keys")
+}
+
+// The node restarts from a snapshot that has the leftovers which the last attempt has deleted.
+func TestLeftoversThatARestartBringsBackAreDeletedAgain(t *testing.T) {
+	w, node, c := newSnapshotWorld(t)
+	node.Must("SET", "foreign", "1")
+	c.Want("SET kept 1", "OK")
+	c.Want("SET deleted 1", "OK")
+	w.interrupt()
+	c.Want("DEL deleted", "1")
+
+	snapshot := filepath.Join(string(node.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb")
+	w.must(os.Remove(snapshot))
+	w.trap.when = func() bool { _, err := os.Stat(snapshot); return err == nil } // after the trial
+	w.trap.set("EXISTS")
+	p := w.startImport("--resume")
+	w.trap.await(t, p)
+	undo := w.blockSnapshots(node)
+	w.trap.release()
+	if status := p.end(t); status != 1 {
+		t.Fatalf("the import has the status %d although the snapshot after the deletion has failed", status)
+	}
+	undo()
+	w.crashNode()
+	w.connect(node.Sock()).Want("EXISTS deleted", "1")
+
+	w.imports("--resume", 0, "The cluster has all keys")
+	w.connect(node.Sock()).Want("EXISTS deleted", "0")
+	w.connect(node.Sock()).Want("GET foreign", "1")
+}
