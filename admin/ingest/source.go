@@ -20,7 +20,7 @@ import (
 
 // source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
 type source struct {
-	asks     *reader    // for requests
+	asks     *reader // for requests
 	link     *reader // the connection of a replica
 	table    *command.Table
 	server   *Server
