@@ -294,7 +294,7 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 // that has not caught up since its start does not count: it may have been excluded long ago.
 func (c *campaign) knowsSettledNotes(own *Message) bool {
 	answers := func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }
-	return !slices.ContainsFunc(c.group.Lists, func(l List) bool { return l.count(answers) < l.voters() })
+	return c.group.hasVoters(answers)
 }
 
 // allTried reports whether each member has answered, or has failed to.

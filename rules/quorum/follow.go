@@ -233,7 +233,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 			m.redirect(master)
 		} else {
 			step := m.silentStep()
-			if m.state.Group.member(a.ID) != nil { // it would answer in an election
+			if m.state.Group.member(a.ID) != nil && m.seesElectionWith(a) {
 				step = m.electStep()
 			}
 			f.trouble = f.master.String() + " is not the master of the group" + step

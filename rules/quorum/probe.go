@@ -79,15 +79,30 @@ func (m *Machine) probeAnswered(e *Answered) bool {
 }
 
 // seesQuorum reports whether this replica knows of no reason why it could not win an election without its master.
-func (m *Machine) seesQuorum() bool {
-	s := &m.state
-	counts := func(id string) bool {
-		if id == s.ID {
-			return m.data.complete && m.failed == ""
+func (m *Machine) seesQuorum() bool { return m.state.Group.hasVoters(m.seemsFit) }
+
+// seesElectionWith reports whether an election could succeed in which the sender of an answer takes part: all members answer, or
+// enough of them have caught up.
+func (m *Machine) seesElectionWith(a *Message) bool {
+	return m.unreached() == nil || m.state.Group.hasVoters(func(id string) bool {
+		if id == a.ID {
+			return a.mayVote()
 		}
-		return id != s.Term.Epoch.By && !slices.ContainsFunc(m.probes, func(p probe) bool { return p.id == id && (p.unfit || p.reason != "") })
+		return m.seemsFit(id)
+	})
+}
+
+// seemsFit reports whether this replica knows of no reason why a member would not count in an election without the master.
+func (m *Machine) seemsFit(id string) bool {
+	if id == m.state.ID {
+		return m.data.complete && m.failed == ""
 	}
-	return !slices.ContainsFunc(s.Group.Lists, func(list List) bool { return list.count(counts) < list.voters() })
+	return id != m.state.Term.Epoch.By && !slices.ContainsFunc(m.probes, func(p probe) bool { return p.id == id && (p.unfit || p.reason != "") })
+}
+
+// hasVoters reports whether each list has enough members for an election, if those count for which counts returns true.
+func (g *Group) hasVoters(counts func(id string) bool) bool {
+	return !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(counts) < list.voters() })
 }
 
 // unreached returns why members do not answer this server, by their IDs; nil if all do.

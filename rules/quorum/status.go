@@ -295,7 +295,7 @@ func (m *Machine) couldWin(candidate *Message) bool {
 	answers := func(id string) bool {
 		return l.isThere(id, m.now) && l.pupil(id).last.mayVote() && candidate.Unreached[id] == ""
 	}
-	return !slices.ContainsFunc(m.state.Group.Lists, func(list List) bool { return list.count(answers) < list.voters() })
+	return m.state.Group.hasVoters(answers)
 }
 
 // describeUnreached says which of the members that are there a server does not reach.

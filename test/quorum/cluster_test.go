@@ -323,6 +323,18 @@ func TestStatusNamesSalvageThroughoutAHopelessElection(t *testing.T) {
 	}, lost[2].explain)
 }
 
+// The master has restarted and one replica is gone. The master answers, but no election can succeed.
+func TestStatusNamesSalvageBesideARestartedMaster(t *testing.T) {
+	t.Parallel()
+	sound, lost := startNodes(t, 2), startNodes(t, 3)
+	formCluster(sound, lost)
+	lost.awaitWhole()
+	lost[0].must(lost[0].Kill())
+	lost[1].must(lost[1].Kill())
+	lost[0].must(lost[0].StartAgain())
+	lost[2].awaitInfo("sync_promise_reason", "is not the master of the group. If members are gone for good, SYNCGROUP SALVAGE")
+}
+
 // A sole member has no lease, and must get the slots all the same: nobody can add a replica before that.
 func TestSalvagedShardOfTwoKeepsTheSlotsThatItHasTaken(t *testing.T) {
 	t.Parallel()
