@@ -31,6 +31,19 @@ func TestFailoverIsRefusedIfTheMasterCannotAuthenticate(t *testing.T) {
 	wait.For(t, "the old master follows the new one", func() bool { return master.follows(heir) })
 }
 
+// The action could not see whether the replica has become the master.
+func TestFailoverIsRefusedIfTheReplicaRefusesTheLogin(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	heir := master.startReplica()
+	master.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
+	heir.awaitOnlineAt(master)
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), heir.address()))
+	p.logIn("ops", "rules")
+	p.refuses("WRONGPASS", "plan", act.Request{Action: "failover", Group: master.address()})
+}
+
 // awaitOnlineAt waits until FAILOVER accepts the only replica of a master. The replica reports its link a moment earlier.
 func (s *server) awaitOnlineAt(master *server) {
 	s.t.Helper()

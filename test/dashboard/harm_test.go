@@ -343,7 +343,7 @@ func TestTargetThatRefusesTheLoginKeepsItsKeys(t *testing.T) {
 		n.Must("ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
 		n.Must("CONFIG", "SET", "cluster-allow-replica-migration", "no")
 	}
-	p := startPage(t, "--connect", address(source))
+	p := startPage(t, "--connect", address(source), "--backup-dir", t.TempDir())
 	p.awaitWell(group(address(source)), group(address(target)))
 	p.logIn("ops", "rules")
 	p.act(act.Request{Action: "drain", Node: address(target)})
@@ -355,4 +355,7 @@ func TestTargetThatRefusesTheLoginKeepsItsKeys(t *testing.T) {
 	target.Must("ACL", "SETUSER", "ops", "off")
 	p.refuses("may have the only copy", "plan", act.Request{Action: "remove", Node: address(target)})
 	p.refuses("refuses the login", "plan", act.Request{Action: "repair", Abandon: "yes"})
+	if _, failure := p.attempt(act.Request{Action: "backup"}); !strings.Contains(failure, address(target)) {
+		t.Errorf("a backup without the target's keys ends with %q", failure)
+	}
 }
