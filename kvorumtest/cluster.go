@@ -4,15 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"kvorum/base/slot"
 )
 
+// nodesFile is the cluster configuration in the directory of a node.
+const nodesFile = "nodes.conf"
+
 // clusterDefaults come before the test's directives. With a shorter timeout, a busy machine would cause failovers.
-var clusterDefaults = []string{"cluster-enabled yes", "cluster-node-timeout 2000"}
+var clusterDefaults = []string{"cluster-node-timeout 2000"}
 
 // Cluster starts a cluster in which each master has the given number of replicas, and returns when it has settled. The masters share
 // the slots evenly. An automatic failover needs a majority of the masters, and so at least three. The directives apply to all nodes.
@@ -23,14 +25,12 @@ func Cluster(t testing.TB, masters, replicas int, directives ...string) *Deploym
 	}
 	d := newDeployment(t, directives)
 	d.sharded, d.servers = true, d.newNodes(masters*(1+replicas))
-	busPorts := make([]int, len(d.servers))
-	for i, n := range d.servers {
-		busPorts[i] = d.reservePort()
-		own := []string{"cluster-port " + strconv.Itoa(busPorts[i])}
-		d.check(n.configure(defaults, clusterDefaults, own, passwordFor("masterauth", directives), directives))
+	for _, n := range d.servers {
+		n.busPort = d.reservePort()
+		d.check(n.configure(defaults, clusterDefaults, passwordFor("masterauth", directives), directives))
 	}
 	for _, n := range d.servers {
-		d.check(os.WriteFile(filepath.Join(n.dir, "nodes.conf"), nodesConf(n, d.servers, busPorts, masters), 0o600))
+		d.check(os.WriteFile(filepath.Join(n.dir, nodesFile), nodesConf(n, d.servers, masters), 0o600))
 	}
 	d.check(startAll(d.servers[:masters])) // a replica that finds no master waits before it tries again
 	d.check(startAll(d.servers[masters:]))
@@ -40,7 +40,7 @@ func Cluster(t testing.TB, masters, replicas int, directives ...string) *Deploym
 
 // nodesConf returns the nodes.conf of self. The first nodes are the masters, and the others follow them in turn. A cluster that
 // begins with these files needs no gossip to form.
-func nodesConf(self *node, nodes []*node, busPorts []int, masters int) []byte {
+func nodesConf(self *node, nodes []*node, masters int) []byte {
 	var b strings.Builder
 	for i, n := range nodes {
 		shard := i % masters
@@ -51,7 +51,7 @@ func nodesConf(self *node, nodes []*node, busPorts []int, masters int) []byte {
 		if n == self {
 			flags = "myself," + flags
 		}
-		fmt.Fprintf(&b, "%s %s@%d,,shard-id=%s %s %s 0 0 %d connected%s\n", n.id, n.addr, busPorts[i], nodes[shard].id, flags, master, shard+1, slots)
+		fmt.Fprintf(&b, "%s %s@%d,,shard-id=%s %s %s 0 0 %d connected%s\n", n.id, n.addr, n.busPort, nodes[shard].id, flags, master, shard+1, slots)
 	}
 	return fmt.Appendf(nil, "%svars currentEpoch %d lastVoteEpoch 0\n", &b, masters)
 }

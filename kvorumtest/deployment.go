@@ -2,9 +2,11 @@ package kvorumtest
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +23,7 @@ type Deployment struct {
 	sentinels []*node
 	sharded   bool
 	ports     []func() error // each releases a port
+	closed    atomic.Bool    // the test has ended; set while mu is held
 
 	mu    sync.Mutex    // guards ahead, and is held while a node is killed or restarted
 	ahead time.Duration // sum of all FastForward calls
@@ -51,7 +54,9 @@ func newDeployment(t testing.TB, directives []string) *Deployment {
 			t.Fatalf("kvorumtest: the directive %s cannot be set: each node gets its own address and directory", name)
 		}
 	}
-	d := &Deployment{t: t, dir: t.TempDir()}
+	dir, err := filepath.Abs(t.TempDir()) // TMPDIR may be relative
+	d := &Deployment{t: t, dir: dir}
+	d.check(err)
 	t.Cleanup(d.close) // runs before the directory is removed
 	return d
 }
@@ -60,7 +65,7 @@ func newDeployment(t testing.TB, directives []string) *Deployment {
 func valuesOf(directives []string, name string) (values []string) {
 	for line := range strings.Lines(strings.Join(directives, "\n")) {
 		line = strings.TrimSpace(line)
-		if words := strings.Fields(line); len(words) > 0 && strings.EqualFold(words[0], name) {
+		if words := strings.Fields(line); len(words) > 0 && strings.EqualFold(strings.Trim(words[0], `"'`), name) {
 			values = append(values, strings.TrimSpace(line[len(words[0]):]))
 		}
 	}
@@ -79,6 +84,14 @@ func (d *Deployment) check(err error) {
 	d.t.Helper()
 	if err != nil {
 		d.t.Fatalf("kvorumtest: %v", err)
+	}
+}
+
+// checkOpen fails the test if the deployment has stopped.
+func (d *Deployment) checkOpen() {
+	d.t.Helper()
+	if d.closed.Load() {
+		d.t.Fatalf("kvorumtest: the deployment has stopped with the test that started it, %s", d.t.Name())
 	}
 }
 
@@ -111,6 +124,7 @@ func (d *Deployment) ReplicasOf(key string) []string {
 
 func (d *Deployment) shardOf(key string) shard {
 	d.t.Helper()
+	d.checkOpen()
 	s, err := d.locate(slot.Of([]byte(key)))
 	d.check(err)
 	return s
@@ -133,6 +147,7 @@ func (d *Deployment) Restart(addr string) {
 	n := d.nodeAt(addr)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.checkOpen() // nobody would stop the node, and its port may be another test's by now
 	d.check(n.stop())
 	d.check(n.start(d.ahead))
 }
@@ -167,6 +182,7 @@ func (d *Deployment) FastForward(by time.Duration) {
 func (d *Deployment) close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.closed.Store(true)
 	for _, n := range d.nodes() {
 		if d.t.Failed() {
 			d.t.Logf("kvorumtest: log of %s:\n%s", n.addr, n.log.tail())

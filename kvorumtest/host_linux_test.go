@@ -151,6 +151,21 @@ func TestSettingsOfTheProcessStay(t *testing.T) {
 	}
 }
 
+func TestTemporaryDirectoryMayBeRelative(t *testing.T) {
+	temp := t.TempDir()
+	t.Chdir(temp)
+	t.Setenv("TMPDIR", ".")
+	t.Setenv("GOTMPDIR", ".")
+	t.Run("use", func(t *testing.T) {
+		s := kvorumtest.Server(t)
+		dial(t, s.Addr()).Want("+OK", "CONFIG", "REWRITE")
+		s.Restart(s.Addr())
+		if dir := dial(t, s.Addr()).Do("CONFIG", "GET", "dir"); !strings.Contains(dir, temp) {
+			t.Errorf("dir is %s, which is not an absolute path in %s", dir, temp)
+		}
+	})
+}
+
 func TestSimulatedFailureEndsOnlyTheSentinel(t *testing.T) {
 	d := kvorumtest.Sentinel(t, 1)
 	c := dial(t, d.Addr())

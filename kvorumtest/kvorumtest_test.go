@@ -3,10 +3,15 @@ package kvorumtest_test
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -125,6 +130,8 @@ func TestMistakesFailTheTestWithTheirReason(t *testing.T) {
 		`directive "maxmemory lots"`:   func(t testing.TB) { kvorumtest.Cluster(t, 3, 0, "maxmemory lots") },
 		`directive "sentinel nonsense`: func(t testing.TB) { kvorumtest.Sentinel(t, 0, "sentinel nonsense 1") },
 		"port cannot be set":           func(t testing.TB) { kvorumtest.Server(t, " PORT 0") },
+		"dir cannot be set":            func(t testing.TB) { kvorumtest.Server(t, `"dir" `+t.TempDir()) },
+		"directives: cluster-plain":    func(t testing.TB) { kvorumtest.Server(t, "cluster-plain-port 1") },
 		"cannot have 0 masters":        func(t testing.TB) { kvorumtest.Cluster(t, 0, 1) },
 		"cannot have -1 replicas":      func(t testing.TB) { kvorumtest.Sentinel(t, -1) },
 		"no node has the address":      func(t testing.TB) { kvorumtest.Server(t).Kill("elsewhere") },
@@ -133,6 +140,59 @@ func TestMistakesFailTheTestWithTheirReason(t *testing.T) {
 	} {
 		if s := within(t, test); len(s.errors) != 1 || !strings.Contains(s.errors[0], want) {
 			t.Errorf("have %q, want one error with %q", s.errors, want)
+		}
+	}
+}
+
+// A redis.conf from production names the port and the directory of a real server.
+func TestIncludedFileCannotMoveANode(t *testing.T) {
+	t.Parallel()
+	theirs := t.TempDir()
+	file := filepath.Join(theirs, "redis.conf")
+	text := "port 0\nbind 127.0.0.2\ncluster-config-file other.conf\nmaxmemory 8mb\ndir " + theirs + "\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range kinds {
+		d := start(t, patient[0], "include "+file)
+		master := d.MasterOf("k")
+		dial(t, master).Want("+OK", "CONFIG", "REWRITE")
+		d.Restart(master)
+		c := dial(t, master)
+		c.Want("+OK", "SAVE")
+		c.Want("*2\n  \"maxmemory\"\n  \"8388608\"", "CONFIG", "GET", "maxmemory")
+	}
+	if files, err := os.ReadDir(theirs); len(files) != 1 {
+		t.Errorf("the directory of the included file has %v, %v", files, err)
+	}
+}
+
+func TestConfigSetDirStartsAtTheNodesDirectory(t *testing.T) {
+	t.Parallel()
+	c, dir := dial(t, kvorumtest.Server(t, "enable-protected-configs yes").Addr()), t.TempDir()
+	const refused = "-ERR CONFIG SET failed (possibly related to argument 'dir') - "
+	c.Want("+OK", "CONFIG", "SET", "dir", dir)
+	c.Want(refused+"No such file or directory", "CONFIG", "SET", "dir", "missing")
+	c.Want("+OK", "CONFIG", "SET", "dir", ".")
+	c.Want("+OK", "SAVE")
+	if _, err := os.Stat(filepath.Join(dir, "dump.rdb")); err != nil {
+		t.Error(err)
+	}
+	c.Want(refused+"Not a directory", "CONFIG", "SET", "dir", "dump.rdb")
+}
+
+func TestUseAfterTheTestFails(t *testing.T) {
+	t.Parallel()
+	for name, use := range map[string]func(d *kvorumtest.Deployment){
+		"Restart":      func(d *kvorumtest.Deployment) { d.Restart(d.Addr()) },
+		"AwaitSettled": (*kvorumtest.Deployment).AwaitSettled,
+		"MasterOf":     func(d *kvorumtest.Deployment) { d.MasterOf("k") },
+	} {
+		var d *kvorumtest.Deployment
+		ended := within(t, func(t testing.TB) { d = kvorumtest.Server(t) })
+		within(t, func(testing.TB) { d.Kill(d.Addr()); use(d) })
+		if len(ended.errors) != 1 || !strings.Contains(ended.errors[0], "has stopped with the test") {
+			t.Errorf("%s: have %q", name, ended.errors)
 		}
 	}
 }
@@ -220,6 +280,47 @@ func TestKillSavesNothing(t *testing.T) {
 	dial(t, s.Addr()).Want("+OK", "SET", "k", "v")
 	s.Restart(s.Addr())
 	dial(t, s.Addr()).Want("$-1", "GET", "k")
+}
+
+// A snapshot that begins while the node stops has no event loop left to complete it. Kill must not wait for it.
+func TestKillWhileSnapshotsBegin(t *testing.T) {
+	t.Parallel()
+	for _, request := range []string{"BGSAVE", "BGREWRITEAOF", "SYNC"} {
+		t.Run(request, func(t *testing.T) {
+			t.Parallel()
+			s := kvorumtest.Server(t, "enable-debug-command yes")
+			for range 10 {
+				dial(t, s.Addr()).Want("+OK", "DEBUG", "POPULATE", "20000")
+				var flood sync.WaitGroup
+				begun := make(chan struct{})
+				flood.Go(func() { repeatUntilDown(s.Addr(), request, sync.OnceFunc(func() { close(begun) })) })
+				<-begun
+				s.Kill(s.Addr())
+				flood.Wait()
+				s.Restart(s.Addr())
+			}
+		})
+	}
+}
+
+// repeatUntilDown sends a request again and again, until the node refuses connections. It calls replied after each attempt.
+func repeatUntilDown(addr, request string, replied func()) {
+	defer replied()
+	for {
+		c, err := net.Dial("tcp", addr)
+		if err != nil {
+			return
+		}
+		for reply := make([]byte, 256); err == nil; {
+			_, _ = io.WriteString(c, request+"\r\n") // the read fails, too
+			_, err = c.Read(reply)
+			replied()
+			if request == "SYNC" { // once per connection
+				break
+			}
+		}
+		_ = c.Close()
+	}
 }
 
 func TestRestartAfterShutdown(t *testing.T) {

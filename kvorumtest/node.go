@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/base/quote"
 	"kvorum/client"
 	"kvorum/config"
 	"kvorum/data/mem"
@@ -32,6 +33,7 @@ const host = "127.0.0.1"
 type node struct {
 	addr     string
 	port     int
+	busPort  int    // 0 outside of a cluster
 	id       string // node ID in a cluster, run ID of a Sentinel
 	dir      string
 	sentinel bool
@@ -78,10 +80,16 @@ func addrsOf(nodes []*node) (addrs []string) {
 
 func (n *node) file() string { return filepath.Join(n.dir, "kvorum.conf") }
 
-// configure writes the configuration file. Later directives override earlier ones.
+// configure writes the configuration file. Later directives override earlier ones, so the reserved ones come last: an included
+// redis.conf must not give the node the port or the data of a real server.
 func (n *node) configure(directives ...[]string) error {
-	lines := []string{"bind " + host, "port " + strconv.Itoa(n.port), "io-threads 1", "io-uring no"}
-	lines = append(lines, slices.Concat(directives...)...)
+	own := []string{"bind " + host, "port " + strconv.Itoa(n.port), string(quote.Append([]byte("dir "), n.dir))}
+	if n.busPort != 0 {
+		own = append(own, "cluster-enabled yes", "cluster-port "+strconv.Itoa(n.busPort), "cluster-config-file "+nodesFile)
+	} else if !n.sentinel {
+		own = append(own, "cluster-enabled no")
+	}
+	lines := slices.Concat([]string{"io-threads 1", "io-uring no"}, slices.Concat(directives...), own)
 	return os.WriteFile(n.file(), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
@@ -100,6 +108,9 @@ func startAll(nodes []*node) error {
 func (n *node) start(ahead time.Duration) error {
 	s, err := server.Embed(n.file(), server.EmbedOptions{Log: &n.log, Sentinel: n.sentinel, NewCluster: !n.restarts, Ahead: ahead})
 	if wrong, ok := errors.AsType[*config.LoadError](err); ok {
+		if wrong.Text == "" { // no single line is wrong
+			return fmt.Errorf("directives: %s", wrong.Problem)
+		}
 		return fmt.Errorf("directive %q: %s", wrong.Text, wrong.Problem)
 	}
 	if err != nil {
@@ -112,6 +123,7 @@ func (n *node) start(ahead time.Duration) error {
 		defer close(done)
 		err := s.Run() // also ends with SHUTDOWN
 		n.setServer(nil)
+		s.Files().StopBackground() // Close would wait forever for a save that began while the event loops were ending
 		n.err = errors.Join(err, s.Close())
 		mem.Purge(math.MaxInt64) // no other server may be left to return the pages
 	}()

@@ -21,6 +21,7 @@ func (d *Deployment) AwaitSettled() {
 	d.t.Helper()
 	start := time.Now()
 	for err := d.settled(); err != nil; err = d.settled() {
+		d.checkOpen()
 		waited := time.Since(start)
 		if waited > settleMax {
 			d.t.Fatalf("kvorumtest: not settled after %v: %v", settleMax, err)

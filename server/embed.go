@@ -3,7 +3,9 @@ package server
 import (
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"kvorum/base/logx"
@@ -31,7 +33,7 @@ func Embed(file string, o EmbedOptions) (*Server, error) {
 		role = logx.RoleSentinel
 	}
 	b := &boot{file: file, watches: o.Sentinel, log: logx.New(logx.Options{Stdout: o.Log, Role: role})}
-	b.cfg = config.New(config.Options{Dir: filepath.Dir(file), Warn: b.warn})
+	b.cfg = config.New(config.Options{Dir: filepath.Dir(file), Chdir: ownDirectory(filepath.Dir(file)), Warn: b.warn})
 	text, err := vfs.ReadLimited(file, config.FileBytesMax)
 	if err != nil {
 		return nil, cannotOpen(file, err)
@@ -55,6 +57,25 @@ func Embed(file string, o EmbedOptions) (*Server, error) {
 		s.cluster.machine.Found()
 	}
 	return s, nil
+}
+
+// ownDirectory returns a config.Options.Chdir for a server that begins in dir and must leave the working directory of the process
+// alone. As with chdir, a relative path starts at the server's present directory, and a path that is no directory is refused.
+func ownDirectory(dir string) func(path string) (string, error) {
+	return func(path string) (string, error) {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		info, err := os.Stat(path)
+		if err == nil && !info.IsDir() {
+			err = syscall.ENOTDIR
+		}
+		if err != nil {
+			return "", errors.New(logx.Reason(err))
+		}
+		dir = filepath.Clean(path)
+		return dir, nil
+	}
 }
 
 // SetAhead sets the wall clock of a running server ahead of the machine's, by ten years at most. Commands that arrive afterwards see
