@@ -123,7 +123,6 @@ func (n *node) start(ahead time.Duration) error {
 		defer close(done)
 		err := s.Run() // also ends with SHUTDOWN
 		n.setServer(nil)
-		s.Files().StopBackground() // Close would wait forever for a save that began while the event loops were ending
 		n.err = errors.Join(err, s.Close())
 		mem.Purge(math.MaxInt64) // no other server may be left to return the pages
 	}()

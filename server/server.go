@@ -347,6 +347,7 @@ func (s *Server) Close() error {
 	if s.watches() {
 		s.sentinel.Close()
 	}
+	s.files.StopBackground() // a save that began while the event loops were ending would never end
 	s.parts.Load.StopHotKeys()
 	s.eng.Unpause() // a long command may wait for the end of the pause
 	s.eng.Thaw()
