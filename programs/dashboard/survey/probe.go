@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -49,6 +51,7 @@ type probe struct {
 	sentinel   bool // the server is known to be a Sentinel
 	proxy      bool
 	inCluster  bool
+	sections   bool      // INFO takes several sections, as from Redis 7 on
 	summary    string    // what the short replies said when the long ones were last asked for
 	listedAt   time.Time // when the long replies were last asked for
 	watches    []watch
@@ -80,7 +83,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 		if p.conn, err = p.dial(ctx); err != nil {
 			return err
 		}
-		p.summary, p.proxy, p.inCluster = "", false, false // another program may have the address now
+		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now
 	}
 	if err = p.askFigures(r); err == nil {
 		switch {
@@ -130,13 +133,19 @@ func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
 
 // askFigures asks the questions of every round.
 func (p *probe) askFigures(r *report) error {
-	questions := [][]string{{"INFO"}, {"INFO", "commandstats"}} // Redis 6 takes only one section
+	var questions [][]string
 	switch {
 	case p.proxy:
 		questions = [][]string{{"INFO", "proxy"}} // for the other sections the proxy would ask all masters
 	case p.sentinel:
-		questions = questions[:1]
-	case p.inCluster:
+		questions = [][]string{{"INFO"}}
+	case p.sections: // costs an idle server half of what two requests do
+		questions = [][]string{{"INFO", "default", "commandstats"}}
+	default:
+		questions = [][]string{{"INFO"}, {"INFO", "commandstats"}}
+	}
+	infos := len(questions)
+	if p.inCluster && !p.proxy && !p.sentinel {
 		questions = append(questions, []string{"CLUSTER", "INFO"})
 	}
 	began := time.Now()
@@ -154,12 +163,17 @@ func (p *probe) askFigures(r *report) error {
 		p.inCluster = true
 		return p.askFigures(r)
 	}
-	if len(replies) > 1 {
-		r.commands = client.ParseInfo(string(replies[1].Str))
+	if _, stats, found := strings.Cut(string(replies[infos-1].Str), "# Commandstats\r\n"); found {
+		stats, _, _ = strings.Cut(stats, "#")
+		r.commands = client.ParseInfo(stats)
+		maps.DeleteFunc(r.info, func(field, _ string) bool { return r.commands[field] != "" })
 	}
-	if len(replies) > 2 && r.info["loading"] != "1" {
-		r.cluster = client.ParseInfo(string(replies[2].Str))
-		return p.conn.Failed(replies[2])
+	major, _, _ := strings.Cut(r.info["redis_version"], ".")
+	number, _ := strconv.Atoi(major) // 0 for a server that tells no version
+	p.sections = number >= 7
+	if len(replies) > infos && r.info["loading"] != "1" {
+		r.cluster = client.ParseInfo(string(replies[infos].Str))
+		return p.conn.Failed(replies[infos])
 	}
 	return nil
 }
