@@ -59,7 +59,7 @@ func (r *reading) serveGroup(c *command.Ctx, i int, s *stream.Stream) bool {
 		return false // the change of the key has added no entry
 	}
 	consumer, created := consumerOf(c, key, g, r.consumer)
-	if created && r.noAck {
+	if created && (r.noAck || !fresh || !some) { // no XCLAIM will create it
 		consumerEffect(c, key.Bytes, g, consumer)
 	}
 	if !some {
@@ -83,7 +83,7 @@ func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream
 	d, n := c.W.DeferLen(), int64(0)
 	for at := s.Seek(from); at.Valid() && (r.count == 0 || n < r.count); at.Next() {
 		id := at.ID()
-		g.SetLast(id, past.Advance(g.Read(), id))
+		g.SetLast(id, past.Advance(g.Last(), g.Read(), id))
 		replyEntry(c, &at)
 		if !r.noAck {
 			p := g.Give(id, consumer, c.Now, 1)
@@ -92,8 +92,8 @@ func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream
 		}
 		n++
 	}
-	if r.noAck && n > 0 {
-		groupEffect(c, key, g)
+	if n > 0 {
+		groupEffect(c, key, g) // XCLAIM does not carry the number of entries read
 	}
 	c.W.SetDeferredArray(d, int(n))
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -93,6 +94,18 @@ func (p *tap) until(mark string) string {
 	}
 }
 
+// deliveries returns a stream without what XREADGROUP feeds about its group, which differs between the versions of
+// Redis. The traces of package streamcmd compare that with the newest ones.
+func deliveries(stream string) string {
+	lines := slices.DeleteFunc(strings.Split(stream, "\n"), func(line string) bool {
+		return line == "MULTI" || line == "EXEC" || strings.HasPrefix(line, "XGROUP ")
+	})
+	for i := range lines {
+		lines[i], _, _ = strings.Cut(lines[i], " LASTID ")
+	}
+	return strings.Join(lines, "\n")
+}
+
 // The requests of testdata/stream.txt, one case per line, are sent to a kvorum and to a real
 // master. Both must send the same commands to their replicas, because otherwise the replicas
 // would differ.
@@ -117,6 +130,9 @@ func TestStreamIsTheSame(t *testing.T) {
 			}
 			p.n.do(t, "SET", mark, "1")
 			streams = append(streams, p.until(mark))
+		}
+		if strings.Contains(requests, "XREADGROUP") && !strings.Contains(requests, "NOACK") {
+			streams[0], streams[1] = deliveries(streams[0]), deliveries(streams[1])
 		}
 		if streams[0] != streams[1] {
 			t.Errorf("%s\nour stream:\n%s\ntheirs:\n%s", requests, streams[0], streams[1])

@@ -47,8 +47,11 @@ func (c *Counters) HolesFrom(id ID) bool {
 // delivered, read the number of entries that the group has read. ok is false if the number
 // cannot be known.
 func (c *Counters) Lag(last ID, read int64) (lag int64, ok bool) {
-	if c.Added == 0 {
+	switch {
+	case c.Added == 0, c.Length == 0:
 		return 0, true
+	case last.Less(c.First) && c.MaxDeleted.Less(c.First): // trimmed entries will never be delivered
+		return int64(c.Length), true
 	}
 	if read == ReadUnknown || c.HolesFrom(last) {
 		read = c.ReadUpTo(last)
@@ -60,9 +63,12 @@ func (c *Counters) Lag(last ID, read int64) (lag int64, ok bool) {
 }
 
 // Advance returns the number of entries that a group has read once the entry id is delivered to
-// it. read is the number before. id must be greater than the last delivered one.
-func (c *Counters) Advance(read int64, id ID) int64 {
-	if read != ReadUnknown && !c.HolesFrom(id) {
+// it. last and read are the group's state before; id is the first entry after last. Entries that
+// were removed before the group came to them count as read.
+//
+// COMPAT: entries-read: the count stays known if the entry that was delivered last is deleted.
+func (c *Counters) Advance(last ID, read int64, id ID) int64 {
+	if next, _ := last.Next(); read != ReadUnknown && !last.Less(c.First) && !c.HolesFrom(next) {
 		return read + 1
 	}
 	if c.Added != 0 {

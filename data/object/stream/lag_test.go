@@ -2,7 +2,7 @@ package stream
 
 import "testing"
 
-// Lag, ReadUpTo and Advance must follow the rules of Redis 7.2, as XINFO GROUPS shows them.
+// Lag, ReadUpTo and Advance must follow the rules of Redis 8.8, as XINFO GROUPS shows them.
 func TestLagIsToldOnlyWhenKnown(t *testing.T) {
 	// Ten entries were added, 1-0 to 10-0; the first five are gone.
 	trimmed := Counters{Length: 5, Added: 10, First: ID{6, 0}, Last: ID{10, 0}}
@@ -18,7 +18,7 @@ func TestLagIsToldOnlyWhenKnown(t *testing.T) {
 	}{
 		{Counters{}, ID{3, 3}, 7, 0, 0},
 		{Counters{Last: ID{5, 0}}, ID{3, 3}, ReadUnknown, 0, 0},
-		{trimmed, ID{}, 0, 5, 10},
+		{trimmed, ID{}, 0, 5, 5},
 		{trimmed, ID{}, ReadUnknown, 5, 5},
 		{trimmed, ID{6, 0}, ReadUnknown, 6, 4},
 		{trimmed, ID{7, 0}, ReadUnknown, ReadUnknown, -1},
@@ -30,10 +30,10 @@ func TestLagIsToldOnlyWhenKnown(t *testing.T) {
 		{holed, ID{8, 1}, 8, ReadUnknown, 2},
 		{holed, ID{10, 0}, ReadUnknown, 10, 0},
 		{before, ID{5, 0}, ReadUnknown, 5, 5},
-		{before, ID{3, 0}, 3, 5, 7},
+		{before, ID{3, 0}, 3, 5, 5},
 		{empty, ID{4, 0}, ReadUnknown, 10, 0},
-		{empty, ID{4, 0}, 4, 10, 6},
-		{empty, ID{12, 0}, ReadUnknown, ReadUnknown, -1},
+		{empty, ID{4, 0}, 4, 10, 0},
+		{empty, ID{12, 0}, ReadUnknown, ReadUnknown, 0},
 	} {
 		if got := c.c.ReadUpTo(c.last); got != c.upTo {
 			t.Errorf("case %d: read up to %v: %d, want %d", i, c.last, got, c.upTo)
@@ -52,17 +52,20 @@ func TestAdvanceKeepsOrLosesCount(t *testing.T) {
 	holed := Counters{Length: 4, Added: 10, First: ID{6, 0}, Last: ID{10, 0}, MaxDeleted: ID{8, 0}}
 	for i, c := range []struct {
 		c    Counters
+		last ID
 		read int64
 		id   ID
 		want int64
 	}{
-		{holed, 5, ID{7, 0}, ReadUnknown},
-		{holed, 8, ID{9, 0}, 9},
-		{holed, ReadUnknown, ID{9, 0}, ReadUnknown},
-		{holed, ReadUnknown, ID{10, 0}, 10},
-		{Counters{Length: 1, First: ID{1, 0}, Last: ID{1, 0}}, ReadUnknown, ID{1, 0}, ReadUnknown},
+		{holed, ID{6, 0}, 6, ID{7, 0}, ReadUnknown},
+		{holed, ID{7, 0}, 7, ID{9, 0}, ReadUnknown},
+		{holed, ID{8, 0}, 8, ID{9, 0}, 9},
+		{holed, ID{8, 0}, ReadUnknown, ID{9, 0}, ReadUnknown},
+		{holed, ID{9, 0}, ReadUnknown, ID{10, 0}, 10},
+		{Counters{Length: 5, Added: 10, First: ID{6, 0}, Last: ID{10, 0}}, ID{1, 0}, 1, ID{6, 0}, 6},
+		{Counters{Length: 1, First: ID{1, 0}, Last: ID{1, 0}}, ID{}, ReadUnknown, ID{1, 0}, ReadUnknown},
 	} {
-		if got := c.c.Advance(c.read, c.id); got != c.want {
+		if got := c.c.Advance(c.last, c.read, c.id); got != c.want {
 			t.Errorf("case %d: %d, want %d", i, got, c.want)
 		}
 	}
