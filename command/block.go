@@ -20,9 +20,18 @@ type Waiter struct {
 	Args    [][]byte // copies of the request's arguments
 	Keys    []keyspace.Key
 	UntilMs int64 // Unix ms; 0: for ever
+	AgainMs int64 // Unix ms at which the handler is called again though no key has changed; 0: never. Only its loop uses it
 	Refused bool  // the user has lost the right to the request while it waited
 	// Overdue writes the reply when the time is over; nil: the reply is a null array.
 	Overdue func(w *resp.Writer)
+}
+
+// NextMs returns the earlier one of UntilMs and AgainMs, 0 if there is neither.
+func (w *Waiter) NextMs() int64 {
+	if w.AgainMs != 0 && (w.UntilMs == 0 || w.AgainMs < w.UntilMs) {
+		return w.AgainMs
+	}
+	return w.UntilMs
 }
 
 // blockRequest is what a handler has passed to Block.
@@ -31,6 +40,7 @@ type blockRequest struct {
 	from    int // the request waits for Keys[from:to]
 	to      int
 	untilMs int64
+	againMs int64
 	args    [][]byte // arguments with which the handler is called again
 }
 
@@ -47,8 +57,12 @@ func (c *Ctx) Block(from, to int, untilMs int64, instead func(w *resp.Writer)) {
 		instead(c.W)
 		return
 	}
-	c.Retry.block = blockRequest{true, from, to, untilMs, c.Args}
+	c.Retry.block = blockRequest{true, from, to, untilMs, 0, c.Args}
 }
+
+// BlockAgainAt follows Block for a request that time alone may let go on: its handler is also called
+// again at a Unix time in milliseconds, with all keys locked, and then names the next time.
+func (c *Ctx) BlockAgainAt(ms int64) { c.Retry.block.againMs = ms }
 
 // Holds reports whether the handler may look at key i. Only for a request that has waited some keys
 // may not be locked.

@@ -4,6 +4,7 @@ import (
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
 	"kvorum/data/object/hash"
+	"kvorum/data/object/stream"
 )
 
 // dueFieldsMax is the number of expired fields that a command removes from a hash that it uses. If
@@ -62,11 +63,20 @@ func FeedGone(c *Ctx, k keyspace.Key, e keyspace.Entry, field []byte) {
 }
 
 // ExpireFields removes up to limit expired fields from the hash of a key whose field ticket has
-// fired, and schedules the next ticket.
+// fired, and schedules the next ticket. A stream forgets requests of its producers instead; each
+// server does so by itself, and nothing is fed.
 func (c *Ctx) ExpireFields(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, limit int) {
-	if !c.expireFields(db, k, e, limit) {
-		db.RescheduleFields(k, e.Rec)
+	if e.Type() == object.Stream {
+		db.Preserve(k, e)
+		var s stream.Stream
+		s.Open(e.Rec, nil)
+		producers, _ := s.Producers()
+		producers.Expire(c.Now)
+		db.CountStream(k, e.Rec)
+	} else if c.expireFields(db, k, e, limit) {
+		return
 	}
+	db.RescheduleFields(k, e.Rec)
 }
 
 // expireFields removes up to limit expired fields and reports whether no field is left, so that the

@@ -50,6 +50,9 @@ func (r *Retry) TakeMissed() bool {
 	return missed
 }
 
+// AgainMs returns the argument of BlockAgainAt, 0 if there is none. TakeBlock forgets it.
+func (r *Retry) AgainMs() int64 { return r.block.againMs }
+
 // TakeBlock returns and forgets the arguments of Block. args are borrowed as Args
 // are.
 func (r *Retry) TakeBlock() (from, to int, untilMs int64, args [][]byte, ok bool) {

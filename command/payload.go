@@ -10,9 +10,10 @@ import (
 
 // DumpForm says how DUMP writes values and what RESTORE checks.
 type DumpForm struct {
-	Version  int  // version of the RDB format
-	Compress bool // rdbcompression
-	TrustSum bool // RESTORE does not check checksums
+	Version      int  // version of the RDB format
+	Compress     bool // rdbcompression
+	OlderStreams bool // see rdb.Form
+	TrustSum     bool // RESTORE does not check checksums
 }
 
 // DefaultDump is the form of a server without a configuration.
@@ -39,10 +40,14 @@ func (c *Ctx) Payloads() *Payloads {
 	return c.payload
 }
 
+func (p *Payloads) form(version int) rdb.Form {
+	return rdb.Form{Version: version, NowMs: p.c.Now, OlderStreams: p.c.DumpForm.OlderStreams}
+}
+
 // Reply replies the value of an entry as DUMP does; off the loop it does so in parts.
 func (p *Payloads) Reply(e keyspace.Entry) {
 	c := p.c
-	form := rdb.Form{Version: c.DumpForm.Version, NowMs: c.Now}
+	form := p.form(c.DumpForm.Version)
 	how := rdb.Options{Compress: c.DumpForm.Compress}
 	if c.long.yield != nil {
 		p.writeParts(c.W, e, form, how)
@@ -57,7 +62,7 @@ func (p *Payloads) Reply(e keyspace.Entry) {
 
 // Dump returns the value of an entry as an uncompressed payload, in memory of its own.
 func (p *Payloads) Dump(e keyspace.Entry) (payload []byte) {
-	form := rdb.Form{Version: p.c.DumpForm.Version, NowMs: p.c.Now}
+	form := p.form(p.c.DumpForm.Version)
 	payload, p.frames = p.finisher.AppendDump(nil, p.frames, e.Rec, &form, rdb.Options{})
 	return payload
 }
@@ -70,7 +75,7 @@ const (
 // Write writes the bytes of Reply to w, a writer that only this command uses, in a version of the RDB format. It
 // writes large values in steps, and cuts the bytes into pieces.
 func (p *Payloads) Write(w *resp.Writer, e keyspace.Entry, version int) {
-	form, how := rdb.Form{Version: version, NowMs: p.c.Now}, rdb.Options{Compress: p.c.DumpForm.Compress}
+	form, how := p.form(version), rdb.Options{Compress: p.c.DumpForm.Compress}
 	if size, known := object.Footprint(e.Rec); known && size <= payloadAtOnce {
 		p.out, p.frames = p.finisher.AppendDump(p.out[:0], p.frames, e.Rec, &form, how)
 		w.Bulk(p.out)

@@ -42,6 +42,9 @@ type Settings struct {
 	Unshared bool
 }
 
+// versionNewerStreams is the first version of Redis that reads rdb.VersionStreams.
+const versionNewerStreams = 808
+
 // Read takes the values of all directives over. What no directive says stays as it is.
 func (s *Settings) Read(v *config.View) {
 	limit := func(name string) int { return int(v.Int(name)) }
@@ -55,6 +58,7 @@ func (s *Settings) Read(v *config.View) {
 	}
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
 	s.CompatibleWith = v.CompatibleWith()
+	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 
 	p := &s.Packing

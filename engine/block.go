@@ -26,11 +26,12 @@ type waiterQueue struct {
 // wait lets the request wait if its handler wants it to. The keys are locked.
 func (wq *waiterQueue) wait(s *command.Session) {
 	c := &wq.w.ctx
+	again := c.Retry.AgainMs()
 	from, to, until, args, ok := c.Retry.TakeBlock()
 	if !ok {
 		return
 	}
-	b := &command.Waiter{Sess: s, Copy: *s, Spec: c.Spec, UntilMs: until}
+	b := &command.Waiter{Sess: s, Copy: *s, Spec: c.Spec, UntilMs: until, AgainMs: again}
 	b.Owner = b
 	b.Gone = c.Spec.WaitsGone
 	var q command.Txn
@@ -83,7 +84,7 @@ func (wq *waiterQueue) serveShard(shard int) (served bool) {
 			}
 			ok, short := false, wq.pinnedFor(b)
 			if !short {
-				ok, short = wq.serveOne(b)
+				ok, short, _ = wq.serveOne(b)
 			}
 			if ok {
 				wait.Served()
@@ -153,11 +154,11 @@ func (wq *waiterQueue) serveLate() {
 }
 
 // serveOne tries to serve one request that waits, which is the caller's to try. short
-// tells that it takes a lock more.
-func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool) {
+// tells that it takes a lock more, againMs what the handler has passed to BlockAgainAt.
+func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs int64) {
 	// COMPAT: acl-waiting: its connection is about to end.
 	if b.Copy.User.Gone() {
-		return false, false
+		return false, false, 0
 	}
 	c := &wq.w.ctx
 	saved, out := *c, wq.w.out.Writer
@@ -177,6 +178,7 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool) {
 	} else {
 		wq.w.call(&b.Copy, b.Spec, b.Args, b.Keys)
 	}
+	againMs = c.Retry.AgainMs()
 	_, _, _, _, blocked := c.Retry.TakeBlock()
 	short = c.Retry.TakeMissed()
 	wq.w.recorder = recorder // the Feed of c is restored with it
@@ -187,10 +189,44 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool) {
 	*c, wq.w.out.Writer = saved, out
 	c.Buf, c.Buf2 = buf, buf2
 	if blocked {
-		return false, short
+		return false, short, againMs
 	}
 	wq.e.hooks.Deliver(b, reply)
-	return true, false
+	return true, false, 0
+}
+
+// againPauseMs is how long ServeAgain puts a request off that cannot be tried now.
+const againPauseMs = 100
+
+// PutOff moves the AgainMs of a request that cannot be tried at nowMs.
+func PutOff(b *command.Waiter, nowMs int64) { b.AgainMs = nowMs + againPauseMs }
+
+// ServeAgain tries to serve a request whose AgainMs has come, and sets the next one. No command of a client
+// has caused this write, so it is put off while clients may not write. The caller is on the session's loop,
+// whose worker this is, and in no batch.
+func (w *Worker) ServeAgain(b *command.Waiter) {
+	const forbidding = halted | readOnly | stale | fewReplicas | loading | noWrites | slowScript | standby
+	w.time.readSoon()
+	w.begin()
+	defer w.end()
+	PutOff(b, max(w.ctx.Now, b.AgainMs))
+	if w.unusual&forbidding != 0 || w.e.Frozen() {
+		return
+	}
+	w.locks.lock(b.Keys)
+	defer w.locks.unlock()
+	if w.waiters.pinnedFor(b) || !b.Try() {
+		return
+	}
+	served, _, againMs := w.waiters.serveOne(b)
+	if served {
+		b.Served()
+		return
+	}
+	b.Unserved()
+	if againMs != 0 {
+		b.AgainMs = againMs
+	}
 }
 
 // Released ends what is left of a wait that is over: the places in queues. The

@@ -1,10 +1,6 @@
 package engine
 
-import (
-	"fmt"
-
-	"kvorum/command"
-)
+import "kvorum/command"
 
 // Errors of commands that may not run now.
 const (
@@ -14,13 +10,6 @@ const (
 	errMasterDown = "-MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	errLoading    = "-LOADING Redis is loading the dataset in memory"
 )
-
-// errNewer returns the error of a command that the server of compatible-with does not have.
-func errNewer(spec *command.Spec, compatible int) string {
-	const hundred = 100 // versions are 100 times the first number plus the second one
-	return fmt.Sprintf("-ERR %s came with Redis %d.%d, and compatible-with is %d.%d",
-		command.AsciiUpper([]byte(spec.FullName())), spec.Came/hundred, spec.Came%hundred, compatible/hundred, compatible%hundred)
-}
 
 // SetLoading has commands that may not run while data are loaded refused, or no
 // longer. Meanwhile nothing expires in the background and nothing is evicted. Anywhere.
@@ -74,7 +63,7 @@ func (ad *admission) denial(s *command.Session, spec *command.Spec, flags comman
 	}
 	switch {
 	case ad.unusual&older != 0 && ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith:
-		return errNewer(spec, ad.settings.CompatibleWith)
+		return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), spec.Came, ad.settings.CompatibleWith)
 	case ad.unusual&noWrites != 0 && (writes || spec.Name == "ping"):
 		return *ad.e.noWrite.Load()
 	case ad.unusual&fewReplicas != 0 && writes:

@@ -94,7 +94,7 @@ func content(b []byte) (name, value string) {
 	f := frames(b)
 	start := f[0]
 	name = f[1]
-	if start[len(start)-1] == 21 {
+	if t := start[len(start)-1]; t == 21 || t == 27 {
 		return name, streamContent(f)
 	}
 	for i := range f {
@@ -265,6 +265,7 @@ var templates = []string{
 	"XADD x * a V b V", "XADD x * E V", "XADD x MAXLEN N * a V", "XDEL x 1-1", "XTRIM x MAXLEN N", "XGROUP CREATE x g 0 MKSTREAM", "XGROUP CREATECONSUMER x g C", "XREADGROUP GROUP g C COUNT 3 STREAMS x >",
 	"XREADGROUP GROUP g C COUNT 3 NOACK STREAMS x >", "XAUTOCLAIM x g C 0 0 COUNT 3", "XACK x g 1-1", "XSETID x 99999999999999-1", "XGROUP SETID x g 0", "XGROUP DESTROY x g", "XGROUP DELCONSUMER x g C",
 	"XCLAIM x g C 0 1-1 FORCE", "XREADGROUP GROUP g C COUNT N STREAMS x >", "XREADGROUP GROUP g C COUNT N STREAMS x 0", "XREADGROUP GROUP g C COUNT N STREAMS x >", "XAUTOCLAIM x g C 0 0 COUNT N",
+	"XREADGROUP GROUP g C COUNT N CLAIM 0 STREAMS x >", "XNACK x g FAIL IDS 1 1-1 FORCE", "XADD x IDMP C E * a V", "XCFGSET x IDMP-DURATION 1", "XTRIM x MAXLEN N ACKED", "XTRIM x MAXLEN N DELREF",
 	"SELECT 0", "SELECT 1", "SELECT 2",
 }
 
@@ -591,6 +592,7 @@ func TestSnapshotOfWhatFallsApart(t *testing.T) {
 	long := strings.Repeat("x", 70_000)
 	waiting := lines("XADD k %d-1 f v", 400) + "XGROUP CREATE k g 0\nXGROUP CREATE k h 0\nXGROUP CREATE k idle 0\n" +
 		"XREADGROUP GROUP g a COUNT 150 STREAMS k >\nXREADGROUP GROUP g b COUNT 150 STREAMS k >\nXREADGROUP GROUP h a COUNT 300 STREAMS k >"
+	released := waiting + "\n" + repeat("XNACK k g FAIL IDS 200", "%d-1", 200) + "\nXADD k IDMP p i * f v"
 	for i, c := range []struct{ make, change string }{
 		{repeat("SADD k", "m%d", 600), "SPOP k 570"},
 		{repeat("SADD k", "m%d", 600), "SPOP k 600"},
@@ -640,6 +642,9 @@ func TestSnapshotOfWhatFallsApart(t *testing.T) {
 		{repeat("RPUSH k", long+"%d", 4), "LTRIM k 1 1\nDEL k"},
 		{lines("XADD k %d-1 f "+long, 4), "XDEL k 1-1 3-1\nXTRIM k MAXLEN 1"},
 		{waiting, repeat("XACK k g", "%d-1", 300)},
+		{waiting, repeat("XNACK k g SILENT FORCE IDS 350", "%d-1", 350) + "\nXADD k IDMP p i * f v"},
+		{released, "XREADGROUP GROUP g c CLAIM 0 COUNT 250 STREAMS k >\nXCFGSET k IDMP-MAXSIZE 1"},
+		{released, "COPY k j\nXTRIM k MAXLEN 0 DELREF\nXGROUP DESTROY j g"},
 		{waiting, repeat("XCLAIM k g c 0", "%d-1", 300)},
 		{waiting, "XAUTOCLAIM k g b 0 0 COUNT 200"},
 		{waiting, "XREADGROUP GROUP g a COUNT 90 STREAMS k 0"},

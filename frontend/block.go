@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/command"
+	"kvorum/engine"
 	"kvorum/netloop"
 	"kvorum/resp"
 )
@@ -20,7 +21,7 @@ const errUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK"
 type deadlines []*Client
 
 func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].Wait.UntilMs < d[j].Wait.UntilMs }
+func (d deadlines) Less(i, j int) bool { return d[i].Wait.NextMs() < d[j].Wait.NextMs() }
 func (d deadlines) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
 	d[i].deadlineIndex, d[j].deadlineIndex = int32(i), int32(j)
@@ -51,7 +52,7 @@ func (state *loopState) beginWait(cl *Client) {
 	if cl.Session.Acks != nil {
 		f.replicas.AwaitAcks(cl)
 	}
-	if cl.Session.Wait.UntilMs > 0 {
+	if cl.Session.Wait.NextMs() > 0 {
 		heap.Push(&state.deadlines, cl)
 		f.timed.Add(1)
 	}
@@ -92,7 +93,7 @@ func (cl *Client) removeWait() {
 	f := cl.state.f
 	state := cl.state
 	f.blocked.Add(-1)
-	if cl.Session.Wait.UntilMs > 0 && cl.deadlineIndex >= 0 {
+	if cl.Session.Wait.NextMs() > 0 && cl.deadlineIndex >= 0 {
 		heap.Remove(&state.deadlines, int(cl.deadlineIndex))
 		f.timed.Add(-1)
 	}
@@ -108,23 +109,41 @@ func (cl *Client) abandonWait() {
 	cl.removeWait()
 }
 
+// sleepMaxMs keeps the time until a deadline within the range of a Duration.
+const sleepMaxMs = 1 << 40
+
 // expireWaits replies to the clients of a loop whose deadline has passed. It returns the time
 // until the next deadline, at most wait; a negative wait means no limit.
 func (state *loopState) expireWaits(wait time.Duration) time.Duration {
 	now := state.f.Clock.NowMs()
 	for len(state.deadlines) > 0 {
 		cl := state.deadlines[0]
-		if left := cl.Wait.UntilMs - now; left > 0 {
-			if next := time.Duration(left) * time.Millisecond; wait < 0 || next < wait {
+		if left := cl.Wait.NextMs() - now; left > 0 {
+			if next := time.Duration(min(left, sleepMaxMs)) * time.Millisecond; wait < 0 || next < wait {
 				return next
 			}
 			return wait
+		}
+		if until := cl.Wait.UntilMs; until == 0 || until > now {
+			state.serveAgain(cl, now)
+			continue
 		}
 		heap.Pop(&state.deadlines)
 		state.f.timed.Add(-1)
 		cl.unblock(false) // no effect if the client was served at this moment: its reply is on the way
 	}
 	return wait
+}
+
+// serveAgain tries to serve a client whose Wait.AgainMs has come. A reply is delivered as any other.
+func (state *loopState) serveAgain(cl *Client, nowMs int64) {
+	if state.suspended == nil {
+		state.worker.ServeAgain(cl.Wait)
+	} else {
+		engine.PutOff(cl.Wait, nowMs)
+	}
+	cl.Wait.AgainMs = max(cl.Wait.AgainMs, nowMs+1)
+	heap.Fix(&state.deadlines, int(cl.deadlineIndex))
 }
 
 // unblock ends a client's wait with the reply for a timeout, or with an error. It reports whether

@@ -49,7 +49,7 @@ func (a *Log) newFirstBase(inRDB bool) *snapshotBase {
 		b.form.Version = max(b.form.Version, rdb.VersionFunctions)
 	}
 	if !inRDB {
-		b.form = &rdb.Form{Version: rdb.VersionMax}
+		b.form = &rdb.Form{Version: rdb.VersionMax, OlderStreams: b.form.OlderStreams}
 	}
 	return b
 }

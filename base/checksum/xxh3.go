@@ -129,6 +129,12 @@ func xxhMiddle(p []byte) uint64 {
 }
 
 func xxhLong(p []byte) uint64 {
+	acc := accumulate(p)
+	return merge(&acc, uint64(len(p))*xxhPrime64A, 11)
+}
+
+// accumulate returns the accumulators after all stripes of a long text.
+func accumulate(p []byte) [8]uint64 {
 	acc := [8]uint64{
 		xxhPrime32C, xxhPrime64A, xxhPrime64B, xxhPrime64C, xxhPrime64D, xxhPrime32B, xxhPrime64E, xxhPrime32A,
 	}
@@ -146,9 +152,13 @@ func xxhLong(p []byte) uint64 {
 		addStripe(&acc, rest[xxhStripe*i:], 8*i)
 	}
 	addStripe(&acc, p[len(p)-xxhStripe:], 121)
-	h := uint64(len(p)) * xxhPrime64A
+	return acc
+}
+
+// merge adds the accumulators to h, and returns the hash.
+func merge(acc *[8]uint64, h uint64, secret int) uint64 {
 	for i := 0; i < len(acc); i += 2 {
-		h += foldedProduct(acc[i]^secret64(11+8*i), acc[i+1]^secret64(19+8*i))
+		h += foldedProduct(acc[i]^secret64(secret+8*i), acc[i+1]^secret64(secret+8+8*i))
 	}
 	return avalanche(h)
 }

@@ -64,6 +64,18 @@ func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 			XACKDEL s h ACKED IDS 1 3-0
 			XACKDEL s g DELREF IDS 1 4-0
 			XACKDEL s g IDS 1 5-0
+			XADD s KEEPREF 6-0 a 1
+			XADD s ACKED MAXLEN 0 7-* a 1
+			XADD s 8-0 a 1
+			XADD s 9-0 a 1
+			XADD s 10-0 a 1
+			XREADGROUP GROUP g c STREAMS s >
+			XREADGROUP GROUP h c NOACK STREAMS s >
+			XACK s g 6-0 8-0
+			XTRIM s MAXLEN 0 ACKED
+			XTRIM s DELREF MINID 9
+			XADD s KEEPREF MAXLEN 2 * a 1
+			XADD s DELREF MAXLEN ~ 0 * a 1
 		`},
 	} {
 		t.Run(c.family, func(t *testing.T) { enginetest.Replay(t, c.newest, c.requests, all.Families()...) })

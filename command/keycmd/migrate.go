@@ -138,7 +138,7 @@ type migration struct {
 	target  command.Target
 	selects bool
 	sent    []keyspace.Key
-	timed   []bool         // for each key that was sent: the value is a hash with TTLs on fields
+	timed   []bool         // for each key that was sent: the value needs a version of Redis that Valkey does not read
 	unread  []keyspace.Key // such keys whose payload the target cannot read
 	taken   []keyspace.Key // keys that the target has taken
 	refusal string         // first error that the target has replied
@@ -273,7 +273,7 @@ func (m *migration) try(c *command.Ctx) (failure string, again bool) {
 			continue
 		}
 		m.sent = append(m.sent, k)
-		m.timed = append(m.timed, object.Load(e.Rec).Timed())
+		m.timed = append(m.timed, object.Load(e.Rec).Timed() || object.NewerStream(e.Rec))
 		m.restore(c, &out, k, e)
 		if out.Size() < migrateBatch {
 			continue

@@ -9,6 +9,14 @@ import (
 
 // Names of commands and options that handlers feed.
 var (
+	xaddName           = []byte("XADD")
+	xidmprecordName    = []byte("XIDMPRECORD")
+	xackName           = []byte("XACK")
+	xdelName           = []byte("XDEL")
+	xtrimName          = []byte("XTRIM")
+	maxlenName         = []byte("MAXLEN")
+	minidName          = []byte("MINID")
+	ackedName          = []byte("ACKED")
 	xclaimName         = []byte("XCLAIM")
 	xgroupName         = []byte("XGROUP")
 	setidName          = []byte("SETID")
@@ -43,6 +51,10 @@ func claimEffect(c *command.Ctx, key []byte, g stream.Group, p stream.Pending, i
 		return
 	}
 	b := scratch(c)
+	if p.Released() { // the entry is no longer in the stream, and there is no consumer to name
+		c.Effect(xackName, key, g.Name(), p.ID().Append(b))
+		return
+	}
 	given := strconv.AppendInt(b, p.Time(), 10)
 	b = given[len(given):]
 	count := strconv.AppendInt(b, p.Count(), 10)

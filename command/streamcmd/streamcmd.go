@@ -20,8 +20,9 @@ import (
 // Specs returns the rows of the family.
 func Specs() []*command.Spec {
 	return []*command.Spec{
-		xackSpec, xackdelSpec, xaddSpec, xautoclaimSpec, xclaimSpec, xdelSpec, xdelexSpec, xgroupSpec, xinfoSpec,
-		xlenSpec, xpendingSpec, xrangeSpec, xreadSpec, xreadgroupSpec, xrevrangeSpec, xsetidSpec, xtrimSpec,
+		xackSpec, xackdelSpec, xaddSpec, xautoclaimSpec, xcfgsetSpec, xclaimSpec, xdelSpec, xdelexSpec, xgroupSpec,
+		xidmprecordSpec, xinfoSpec, xlenSpec, xnackSpec, xpendingSpec, xrangeSpec, xreadSpec, xreadgroupSpec,
+		xrevrangeSpec, xsetidSpec, xtrimSpec,
 	}
 }
 
@@ -58,6 +59,13 @@ func groupOf(c *command.Ctx, name []byte, s *stream.Stream) (g stream.Group, fou
 	return g, found, true
 }
 
+// recount must be called after a change that may have taken the last released entry from a stream.
+func recount(c *command.Ctx, k keyspace.Key, s *stream.Stream) {
+	if object.StreamCounted(s.Record()) != 0 {
+		c.DB.CountStream(k, s.Record())
+	}
+}
+
 // noGroup replies the error for an absent key or group.
 func noGroup(c *command.Ctx, key, group []byte) {
 	c.Err("-NOGROUP No such key '" + command.Text(key) + "' or consumer group '" + command.Text(group) + "'")
@@ -74,6 +82,11 @@ func replyID(c *command.Ctx, id stream.ID) { c.W.Bulk(id.Append(c.Scratch[:0])) 
 // replyEntry replies the entry at the cursor.
 func replyEntry(c *command.Ctx, at *stream.Cursor) {
 	c.W.Array(2)
+	replyContent(c, at)
+}
+
+// replyContent replies the id and the fields of the entry at the cursor.
+func replyContent(c *command.Ctx, at *stream.Cursor) {
 	replyID(c, at.ID())
 	c.W.Array(2 * at.Fields())
 	for range at.Fields() {

@@ -17,6 +17,9 @@ const (
 	errNoStrategy    = "-ERR syntax error, XTRIM must be called with a trimming strategy"
 )
 
+// versionReferences is the version of Redis that brought KEEPREF, DELREF and ACKED.
+const versionReferences = 802
+
 // options are the options of XADD and XTRIM.
 type options struct {
 	trim       stream.Trimming
@@ -24,8 +27,10 @@ type options struct {
 	at         int  // number of the argument with the length or the id to trim to
 	limit      int64
 	limitGiven bool
+	refs       references
 
 	// Options that only XADD has:
+	request  request
 	noCreate bool
 	idAt     int // number of the argument with the new entry's id
 	id       stream.ID
@@ -53,12 +58,24 @@ func (o *options) parse(c *command.Ctx, add bool) (ok bool) {
 				return false
 			}
 			continue
+		case o.refs == refsDefault && referencesAt(c, i) != refsDefault:
+			o.refs = referencesAt(c, i)
+			continue
 		case add && c.Is(i, "nomkstream"):
 			o.noCreate = true
+			continue
+		case add && (more > 0 && c.Is(i, "idmpauto") || more > 1 && c.Is(i, "idmp")):
+			if i, ok = o.request.parse(c, i); !ok {
+				return false
+			}
 			continue
 		case add:
 			if o.id, o.autoSeq, ok = parseAutoID(c.Args[i], 0); !ok {
 				c.Err(errID)
+				return false
+			}
+			if o.request.producer != nil && c.Sess.Flags&command.Internal == 0 {
+				c.Err(errProducerID)
 				return false
 			}
 		default:
@@ -127,6 +144,8 @@ func (o *options) check(c *command.Ctx, add bool) (ok bool) {
 		return false
 	case c.Sess.Flags&command.Internal != 0:
 		return true // for a master or a log any options are right
+	case o.refs == refsNone && c.RefusesNewer("ACKED", versionReferences):
+		return false
 	case o.limitGiven && !o.trim.Approx:
 		c.Err(errLimitExact)
 		return false

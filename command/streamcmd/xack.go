@@ -39,6 +39,7 @@ func xack(c *command.Ctx) {
 			n++
 		}
 	}
+	recount(c, c.Keys[0], &s)
 	c.Dirty += n
 	c.W.Int(int64(n))
 }

@@ -14,11 +14,20 @@ var xaddSpec = &command.Spec{
 	History: []command.Change{
 		{Since: "6.2.0", Text: "Added the `NOMKSTREAM` option, `MINID` trimming strategy and the `LIMIT` option."},
 		{Since: "7.0.0", Text: "Added support for the `<ms>-*` explicit ID form."},
+		{Since: "8.2.0", Text: "Added the `KEEPREF`, `DELREF` and `ACKED` options."},
 	},
 	Keys: []command.KeySpec{{Flags: command.RW | command.Update, Notes: "UPDATE instead of INSERT because of the optional trimming feature", Index: 1, Step: 1}},
 	Args: []command.Arg{
 		argKey,
 		{Name: "nomkstream", Type: "pure-token", Token: "NOMKSTREAM", Since: "6.2.0", Optional: true},
+		argReferences,
+		{Name: "idmp", Type: "oneof", Since: "8.6.0", Optional: true, Args: []command.Arg{
+			{Name: "pid", Type: "string", Token: "IDMPAUTO"},
+			{Name: "idmp", Type: "block", Token: "IDMP", Args: []command.Arg{
+				{Name: "pid", Type: "string"},
+				{Name: "iid", Type: "string"},
+			}},
+		}},
 		{Name: "trim", Type: "block", Optional: true, Args: []command.Arg{
 			{Name: "strategy", Type: "oneof", Args: []command.Arg{
 				{Name: "maxlen", Type: "pure-token", Token: "MAXLEN"},
@@ -76,10 +85,17 @@ func xadd(c *command.Ctx) {
 		return
 	}
 	pairs := c.Args[from:]
+	idempotent := o.request.producer != nil
+	if idempotent && o.request.name == nil {
+		o.request.nameBy(c, pairs)
+	}
 	var last stream.ID
 	var s stream.Stream
 	if e.OK() {
 		s.Open(e.Rec, &c.Buf)
+		if idempotent && o.request.repeated(c, &s, o.autoID) {
+			return
+		}
 		last = s.LastID()
 	}
 	id, ok := o.newID(c, last)
@@ -95,6 +111,9 @@ func xadd(c *command.Ctx) {
 		s.Open(e.Rec, &c.Buf)
 	}
 	s.Append(id, pairs, c.Packing.Stream)
+	if idempotent {
+		o.request.record(c, &s, id)
+	}
 	o.added(c, &s, id)
 }
 
@@ -138,15 +157,35 @@ func (o *options) added(c *command.Ctx, s *stream.Stream, id stream.ID) {
 	c.DB.Modified(key)
 	c.Dirty++
 	c.Notify(command.NotifyStream, "xadd", key.Bytes)
-	if o.given && s.Trim(o.trim) > 0 {
+	name := id.Append(c.Scratch[:0])
+	c.W.Bulk(name)
+	if o.finish(c, s, name) > 0 {
 		c.Notify(command.NotifyStream, "xtrim", key.Bytes)
 	}
-	name := id.Append(c.Scratch[:0])
+}
+
+// finish trims and feeds for added, and returns the number of removed entries. id is the text of the
+// new entry's id.
+func (o *options) finish(c *command.Ctx, s *stream.Stream, id []byte) (removed int) {
+	if r := &o.request; o.refs != refsDefault || r.producer != nil {
+		c.Words = append(append(c.Words[:0], xaddName, c.Keys[0].Bytes, id), c.Args[o.idAt+1:]...)
+		c.Effect(c.Words...)
+		if r.producer != nil { // with IDMP, a replica of Redis that still remembers the request would drop the entry
+			c.Effect(xidmprecordName, c.Keys[0].Bytes, r.producer, r.name, id)
+		}
+		if o.given {
+			removed = o.trimInEffects(c, s)
+		}
+		return removed
+	}
+	if o.given {
+		removed = s.Trim(o.trim)
+	}
 	switch {
 	case o.autoID || o.autoSeq:
-		o.rewritten(c, s, name)
+		o.rewritten(c, s, id)
 	case o.trim.Approx:
 		o.rewritten(c, s, nil)
 	}
-	c.W.Bulk(name)
+	return removed
 }

@@ -75,6 +75,7 @@ func xautoclaim(c *command.Ctx) {
 	c.W.InPieces = false
 	at := len(c.W.B)
 	next := r.sweep(c, &s, g, consumer)
+	recount(c, c.Keys[0], &s)
 	end := len(c.W.B)
 	replyID(c, next) // the next id is known last, but stands first in the reply
 	var id [stream.IDSize + 8]byte
@@ -138,7 +139,7 @@ func (r *sweeping) sweep(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 			continue
 		}
 		at.Next()
-		if r.minIdle > 0 && c.Now-p.Time() < r.minIdle {
+		if !p.IdleFor(r.minIdle, c.Now) {
 			continue
 		}
 		g.Assign(p, to)
@@ -146,7 +147,7 @@ func (r *sweeping) sweep(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 		if r.justID {
 			replyID(c, id)
 		} else {
-			count++
+			count = p.NextCount()
 			replyEntry(c, &e)
 		}
 		g.Deliver(p, c.Now, count)

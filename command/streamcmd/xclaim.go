@@ -75,6 +75,7 @@ func xclaim(c *command.Ctx) {
 		}
 	}
 	c.W.SetDeferredArray(d, n)
+	recount(c, key, &s)
 	if r.tell {
 		groupEffect(c, key.Bytes, g)
 		c.Dirty++
@@ -156,7 +157,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	if !e.Valid() || e.ID() != id {
 		if pending {
 			claimEffect(c, key, g, p, word)
-			r.tell = false
+			r.tell = r.tell && p.Released()
 			c.Dirty++
 			g.Ack(id)
 		}
@@ -167,7 +168,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 		return false
 	case !pending:
 		p = g.Give(id, to, c.Now, 1)
-	case r.minIdle > 0 && c.Now-p.Time() < r.minIdle:
+	case !p.IdleFor(r.minIdle, c.Now):
 		return false
 	default:
 		g.Assign(p, to)
@@ -176,7 +177,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	if r.retries >= 0 {
 		count = r.retries
 	} else if !r.justID {
-		count++
+		count = p.NextCount()
 	}
 	g.Deliver(p, r.time, count)
 	if r.justID {

@@ -38,16 +38,6 @@ var (
 	}}
 )
 
-// references says what the removal of an entry means for the groups of the stream.
-type references uint8
-
-const (
-	refsDefault references = iota // the request names no choice: works like refsKeep
-	refsKeep                      // the entry stays pending in its groups
-	refsDrop                      // the entry is pending no more
-	refsNone                      // an entry stays in the stream while a group has it to read or to acknowledge
-)
-
 // The replies for an id.
 const (
 	entryAbsent  = -1 // no such entry, or, in XACKDEL, it is not pending in the group
@@ -69,15 +59,7 @@ type removal struct {
 // parse reads the arguments from i on; ok is false after the error reply. The ids are checked later.
 func (r *removal) parse(c *command.Ctx, i int) (ok bool) {
 	for ; i < len(c.Args); i++ {
-		refs := refsDefault
-		switch {
-		case c.Is(i, "keepref"):
-			refs = refsKeep
-		case c.Is(i, "delref"):
-			refs = refsDrop
-		case c.Is(i, "acked"):
-			refs = refsNone
-		case c.Is(i, "ids") && i+1 < len(c.Args):
+		if c.Is(i, "ids") && i+1 < len(c.Args) {
 			n, ok := num.ParseInt64(c.Args[i+1])
 			if !ok || n < 1 {
 				c.Err("-ERR Number of IDs must be a positive integer")
@@ -92,6 +74,7 @@ func (r *removal) parse(c *command.Ctx, i int) (ok bool) {
 			i = r.from + r.count - 1
 			continue
 		}
+		refs := referencesAt(c, i)
 		if refs == refsDefault || r.refs != refsDefault {
 			c.Err(command.ErrSyntax)
 			return false
@@ -127,7 +110,7 @@ func xdelex(c *command.Ctx) {
 	for i := range r.count {
 		c.W.Int(r.remove(c, &s, i))
 	}
-	r.finish(c)
+	r.finish(c, &s)
 }
 
 func xackdel(c *command.Ctx) {
@@ -162,7 +145,7 @@ func xackdel(c *command.Ctx) {
 		c.Words = append(append(c.Words[:0], xackName, c.Keys[0].Bytes, g.Name()), r.acked...)
 		c.Effect(c.Words...)
 	}
-	r.finish(c)
+	r.finish(c, &s)
 }
 
 func (r *removal) replyAbsent(c *command.Ctx) {
@@ -171,11 +154,6 @@ func (r *removal) replyAbsent(c *command.Ctx) {
 		c.W.Int(entryAbsent)
 	}
 }
-
-var (
-	xackName = []byte("XACK")
-	xdelName = []byte("XDEL")
-)
 
 // remove removes the entry with id i of the request, if the options allow it, and returns the reply.
 func (r *removal) remove(c *command.Ctx, s *stream.Stream, i int) (reply int64) {
@@ -186,7 +164,7 @@ func (r *removal) remove(c *command.Ctx, s *stream.Stream, i int) (reply int64) 
 			return entryNeeded
 		}
 	case refsDrop:
-		r.unlink(c, s, i)
+		r.unlinked += unlink(c, s, id)
 	}
 	if !deleteEntry(s, id) {
 		return entryAbsent
@@ -195,32 +173,10 @@ func (r *removal) remove(c *command.Ctx, s *stream.Stream, i int) (reply int64) 
 	return entryRemoved
 }
 
-// isNeeded reports whether a group was not given the entry yet or has not acknowledged it.
-func isNeeded(s *stream.Stream, id stream.ID) bool {
-	groups := s.Groups()
-	for at := groups.First(); at.Valid(); at.Next() {
-		g := at.Group()
-		if _, pending := g.Pending(id); pending || g.Last().Less(id) {
-			return true
-		}
-	}
-	return false
-}
-
-// unlink makes the entry with id i of the request pending in no group, and feeds that.
-func (r *removal) unlink(c *command.Ctx, s *stream.Stream, i int) {
-	groups := s.Groups()
-	for at := groups.First(); at.Valid(); at.Next() {
-		if g := at.Group(); g.Ack(r.ids.at(i)) {
-			r.unlinked++
-			c.Effect(xackName, c.Keys[0].Bytes, g.Name(), c.Args[r.from+i])
-		}
-	}
-}
-
 // finish counts, feeds and tells what was removed.
-func (r *removal) finish(c *command.Ctx) {
+func (r *removal) finish(c *command.Ctx, s *stream.Stream) {
 	key := c.Keys[0]
+	recount(c, key, s)
 	if len(r.removed) == 0 {
 		if r.unlinked > 0 {
 			c.Dirty++ // there is something to save

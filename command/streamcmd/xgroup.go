@@ -246,6 +246,7 @@ func xgroupDestroy(c *command.Ctx) {
 		return
 	}
 	c.KS.Discard(rest)
+	recount(c, c.Keys[0], &s)
 	c.Dirty++
 	c.Notify(command.NotifyStream, "xgroup-destroy", c.Keys[0].Bytes)
 	c.DB.Signal(c.Keys[0]) // clients that wait as members of the group learn that it is gone

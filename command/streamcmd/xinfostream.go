@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"kvorum/command"
+	"kvorum/data/object"
 	"kvorum/data/object/stream"
 )
 
@@ -55,11 +56,17 @@ func xinfoStream(c *command.Ctx) {
 		return
 	}
 	past := s.Counters()
+	// COMPAT: xinfo-newer: clients that count the fields see those of Redis 7.2 for other streams.
+	_, newer := s.Producers()
+	newer = newer || object.StreamCounted(s.Record()) != 0
+	fields := 10
 	if full {
-		c.W.Map(9)
-	} else {
-		c.W.Map(10)
+		fields--
 	}
+	if newer {
+		fields += producerFields
+	}
+	c.W.Map(fields)
 	intField(c, "length", int64(past.Length))
 	intField(c, "radix-tree-keys", int64(s.NodeCount()))
 	intField(c, "radix-tree-nodes", int64(s.RadixNodes()))
@@ -67,10 +74,13 @@ func xinfoStream(c *command.Ctx) {
 	idField(c, "max-deleted-entry-id", past.MaxDeleted)
 	intField(c, "entries-added", int64(past.Added))
 	idField(c, "recorded-first-entry-id", past.First)
+	if newer {
+		replyProducers(c, &s)
+	}
 	if full {
 		c.W.BulkString("entries")
 		replyRange(c, &s, stream.ID{}, stream.MaxID, count, false, false)
-		replyGroups(c, &s, &past, count)
+		replyGroups(c, &s, &past, count, newer)
 		return
 	}
 	intField(c, "groups", int64(s.GroupCount()))
@@ -80,6 +90,25 @@ func xinfoStream(c *command.Ctx) {
 	c.W.BulkString("last-entry")
 	last := s.SeekBack(stream.MaxID)
 	replyEnd(c, &last)
+}
+
+// producerFields is the number of fields of replyProducers.
+const producerFields = 6
+
+// replyProducers replies the fields about idempotent producers.
+func replyProducers(c *command.Ctx, s *stream.Stream) {
+	retention := configuredRetention(c)
+	var producers, requests, added, duplicates int64
+	if p, ok := s.Producers(); ok {
+		retention, producers, requests = p.Retention(), int64(p.Len()), p.Requests()
+		added, duplicates = p.Totals()
+	}
+	intField(c, "idmp-duration", retention.Seconds)
+	intField(c, "idmp-maxsize", retention.Most)
+	intField(c, "pids-tracked", producers)
+	intField(c, "iids-tracked", requests)
+	intField(c, "iids-added", added)
+	intField(c, "iids-duplicates", duplicates)
 }
 
 // fullEffort returns how many entries FULL shows. A pending entry counts twice: it is shown with
@@ -107,18 +136,25 @@ func replyEnd(c *command.Ctx, at *stream.Cursor) {
 }
 
 // replyGroups replies the groups with their consumers and pending entries, at most count entries of
-// each (0: all).
-func replyGroups(c *command.Ctx, s *stream.Stream, past *stream.Counters, count int64) {
+// each (0: all). newer adds the number of released entries.
+func replyGroups(c *command.Ctx, s *stream.Stream, past *stream.Counters, count int64, newer bool) {
 	c.W.BulkString("groups")
 	c.W.Array(s.GroupCount())
 	all := s.Groups()
 	for at := all.First(); at.Valid(); at.Next() {
 		g := at.Group()
-		c.W.Map(7)
+		if newer {
+			c.W.Map(8)
+		} else {
+			c.W.Map(7)
+		}
 		c.W.BulkString("name")
 		c.W.Bulk(g.Name())
 		replyProgress(c, g, past)
 		intField(c, "pel-count", int64(g.PendingCount()))
+		if newer {
+			intField(c, "nacked-count", int64(g.ReleasedCount()))
+		}
 		replyPending(c, g.AllPending(), count, true)
 		replyConsumers(c, g, count)
 	}
@@ -149,7 +185,7 @@ func replyPending(c *command.Ctx, set stream.PendingSet, count int64, named bool
 		if named {
 			c.W.Array(4)
 			replyID(c, p.ID())
-			c.W.Bulk(p.Consumer().Name())
+			replyOwner(c, p)
 		} else {
 			c.W.Array(3)
 			replyID(c, p.ID())

@@ -146,15 +146,29 @@ func (r *pendingAsk) reply(c *command.Ctx, g stream.Group) {
 			break
 		}
 		idle := c.Now - p.Time()
-		if r.minIdle != 0 && idle < r.minIdle {
+		switch {
+		case p.Released():
+			idle = -1
+		case r.minIdle != 0 && idle < r.minIdle:
 			continue
+		default:
+			idle = max(idle, 0)
 		}
 		c.W.Array(4)
 		replyID(c, p.ID())
-		c.W.Bulk(p.Consumer().Name())
-		c.W.Int(max(idle, 0))
+		replyOwner(c, p)
+		c.W.Int(idle)
 		c.W.Int(p.Count())
 		n++
 	}
 	c.W.SetDeferredArray(d, int(n))
+}
+
+// replyOwner replies the name of the consumer that has a pending entry, an empty one if it is released.
+func replyOwner(c *command.Ctx, p stream.Pending) {
+	if p.Released() {
+		c.W.BulkString("")
+		return
+	}
+	c.W.Bulk(p.Consumer().Name())
 }

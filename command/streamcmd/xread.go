@@ -34,6 +34,9 @@ const (
 	errTimeoutRange    = "-ERR timeout is out of range"
 	errGroupOption     = "-ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errNoAckOption     = "-ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+	errClaimOption     = "-ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."
+	errClaimNumber     = "-ERR min-idle-time is not an integer or out of range"
+	errClaimNegative   = "-ERR min-idle-time must be a positive integer"
 	errNewID           = "-ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 	errLastID          = "-ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
 	errNoGroupOption   = "-ERR Missing GROUP option for XREADGROUP"
@@ -45,6 +48,9 @@ type reading struct {
 	timeout  int64
 	count    int64
 	noAck    bool
+	claims   bool  // CLAIM was given
+	minIdle  int64 // its argument
+	idleAt   int64 // Unix ms at which the next pending entry may be claimed, 0: none is known
 	group    []byte
 	consumer []byte
 	from     int // number of the argument with the first key
@@ -61,7 +67,7 @@ const noTimeout = -1
 func readKeys(args [][]byte, dst []command.KeyRef) ([]command.KeyRef, bool) {
 	for i := 1; i < len(args); i++ {
 		switch word := args[i]; {
-		case ascii.EqualFold(word, "block"), ascii.EqualFold(word, "count"):
+		case ascii.EqualFold(word, "block"), ascii.EqualFold(word, "count"), ascii.EqualFold(word, "claim"):
 			i++
 		case ascii.EqualFold(word, "group"):
 			i += 2
@@ -101,6 +107,11 @@ func (r *reading) parse(c *command.Ctx) (ok bool) {
 		case more > 0 && c.Is(i, "block"):
 			i++
 			if !r.readTimeout(c, i) {
+				return false
+			}
+		case more > 0 && c.Is(i, "claim"):
+			i++
+			if !r.readMinIdle(c, i) {
 				return false
 			}
 		case more > 0 && c.Is(i, "count"):
@@ -295,6 +306,9 @@ func (r *reading) wait(c *command.Ctx) {
 	}
 	c.Block(0, len(c.Keys), until, command.NullArray)
 	c.Args = said
+	if r.claims {
+		c.BlockAgainAt(r.nextClaim(c.Now))
+	}
 }
 
 // beginStream replies the name of a stream; the caller replies the entries.

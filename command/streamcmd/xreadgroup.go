@@ -18,6 +18,7 @@ var xreadgroupSpec = &command.Spec{
 		}},
 		{Name: "count", Type: "integer", Token: "COUNT", Optional: true},
 		{Name: "milliseconds", Type: "integer", Token: "BLOCK", Optional: true},
+		{Name: "min-idle-time", Type: "integer", Token: "CLAIM", Optional: true},
 		{Name: "noack", Type: "pure-token", Token: "NOACK", Optional: true},
 		{Name: "streams", Type: "block", Token: "STREAMS", Args: []command.Arg{
 			{Name: "key", Type: "key", Key: 1, Multiple: true},
@@ -54,7 +55,11 @@ func (r *reading) serveGroup(c *command.Ctx, i int, s *stream.Stream) bool {
 	key := c.Keys[i]
 	fresh := r.ids.at(i) == stream.MaxID
 	last := s.SeekBack(stream.MaxID)
-	some := !fresh || last.Valid() && g.Last().Less(last.ID())
+	var idle idSeq
+	if fresh && r.claims {
+		r.findIdle(c, s, g, &idle)
+	}
+	some := !fresh || idle.n > 0 || last.Valid() && g.Last().Less(last.ID())
 	if c.Serving && !some {
 		return false // the change of the key has added no entry
 	}
@@ -67,24 +72,38 @@ func (r *reading) serveGroup(c *command.Ctx, i int, s *stream.Stream) bool {
 	}
 	r.beginStream(c, i)
 	if fresh {
-		r.deliver(c, key.Bytes, s, g, consumer)
+		r.deliver(c, key.Bytes, s, g, consumer, &idle)
 	} else {
 		r.history(c, r.ids.at(i), s, g, consumer)
 	}
+	recount(c, key, s)
 	c.Dirty++
 	return true
 }
 
-// deliver replies entries that the group has not been given yet, and makes them pending with the
-// consumer.
-func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream.Group, consumer stream.Consumer) {
+// deliver replies the pending entries idle, then entries that the group has not been given yet, and
+// makes them pending with the consumer.
+func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream.Group, consumer stream.Consumer, idle *idSeq) {
 	past := s.Counters()
 	from, _ := g.Last().Next()
-	d, n := c.W.DeferLen(), int64(0)
+	d, n := c.W.DeferLen(), int64(idle.n)
+	for i := range idle.n {
+		p, _ := g.Pending(idle.at(i))
+		at := s.Seek(p.ID())
+		replyClaimed(c, &at, max(c.Now-p.Time(), 0), p.Count())
+		g.Assign(p, consumer)
+		g.Deliver(p, c.Now, p.NextCount())
+		consumer.SetActive(c.Now)
+		claimEffect(c, key, g, p, nil)
+	}
 	for at := s.Seek(from); at.Valid() && (r.count == 0 || n < r.count); at.Next() {
 		id := at.ID()
 		g.SetLast(id, past.Advance(g.Last(), g.Read(), id))
-		replyEntry(c, &at)
+		if r.claims {
+			replyClaimed(c, &at, 0, 0)
+		} else {
+			replyEntry(c, &at)
+		}
 		if !r.noAck {
 			p := g.Give(id, consumer, c.Now, 1)
 			consumer.SetActive(c.Now)
@@ -92,7 +111,7 @@ func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream
 		}
 		n++
 	}
-	if n > 0 {
+	if n > int64(idle.n) {
 		groupEffect(c, key, g) // XCLAIM does not carry the number of entries read
 	}
 	c.W.SetDeferredArray(d, int(n))
@@ -107,7 +126,7 @@ func (r *reading) history(c *command.Ctx, after stream.ID, s *stream.Stream, g s
 		p := at.Pending()
 		if e := s.Seek(p.ID()); e.Valid() && e.ID() == p.ID() {
 			replyEntry(c, &e)
-			g.Deliver(p, c.Now, p.Count()+1)
+			g.Deliver(p, c.Now, p.NextCount())
 		} else {
 			c.W.Array(2)
 			replyID(c, p.ID())

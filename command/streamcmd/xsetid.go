@@ -40,16 +40,10 @@ func xsetid(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	e := c.Write(0)
-	switch {
-	case !e.OK():
-		c.Err(command.ErrNoSuchKey)
-		return
-	case !isStream(c, e):
+	var s stream.Stream
+	if !existing(c, &s) {
 		return
 	}
-	var s stream.Stream
-	s.Open(e.Rec, &c.Buf)
 	top := s.SeekBack(stream.MaxID)
 	switch {
 	case id.Less(s.MaxDeleted()) && c.Sess.Flags&command.Internal == 0: // a master or an AOF of Redis 7.0 has no such check

@@ -13,6 +13,7 @@ var xtrimSpec = &command.Spec{
 	Tips: []string{"nondeterministic_output"},
 	History: []command.Change{
 		{Since: "6.2.0", Text: "Added the `MINID` trimming strategy and the `LIMIT` option."},
+		{Since: "8.2.0", Text: "Added the `KEEPREF`, `DELREF` and `ACKED` options."},
 	},
 	Keys: []command.KeySpec{{Flags: command.RW | command.Delete, Index: 1, Step: 1}},
 	Args: []command.Arg{
@@ -28,6 +29,7 @@ var xtrimSpec = &command.Spec{
 			}},
 			{Name: "threshold", Type: "string"},
 			{Name: "count", Type: "integer", Token: "LIMIT", Since: "6.2.0", Optional: true},
+			argReferences,
 		}},
 	},
 	Handler: xtrim,
@@ -48,11 +50,16 @@ func xtrim(c *command.Ctx) {
 	}
 	var s stream.Stream
 	s.Open(e.Rec, &c.Buf)
-	n := s.Trim(o.trim)
+	var n int
+	if o.refs == refsDefault {
+		n = s.Trim(o.trim)
+	} else {
+		n = o.trimInEffects(c, &s)
+	}
 	if n > 0 {
 		key := c.Keys[0]
 		c.Notify(command.NotifyStream, "xtrim", key.Bytes)
-		if o.trim.Approx {
+		if o.trim.Approx && o.refs == refsDefault {
 			o.rewritten(c, &s, nil)
 		}
 		c.DB.Modified(key)

@@ -99,6 +99,7 @@ func (db *DB) check() error {
 	keys := make([]int64, GroupCount)
 	volatile := make([]int64, GroupCount)
 	timed := make([]int64, GroupCount)
+	newer := int64(0)
 	var err error
 	for i := range db.tables {
 		t := &db.tables[i]
@@ -123,6 +124,7 @@ func (db *DB) check() error {
 				if object.Due(h) >= 0 {
 					volatile[i&groupMask]++
 				}
+				newer += newerStreams(h)
 				n, e := checkFields(h)
 				timed[i&groupMask] += n
 				if e != nil {
@@ -131,11 +133,14 @@ func (db *DB) check() error {
 			})
 		}
 	}
+	if n := db.NewerStreams(); n != newer {
+		return fmt.Errorf("keyspace: database %d counts %d newer streams; it has %d", db.index, n, newer)
+	}
 	for i := range db.groups {
 		g := &db.groups[i]
-		if g.keys.Load() != keys[i] || g.volatile.Load() != volatile[i] || g.timed.Load() != timed[i] {
+		if g.keys.Load() != keys[i] || g.volatile.Load() != volatile[i] || g.tickets() != timed[i] {
 			return fmt.Errorf("keyspace: database %d group %d counts %d keys, %d volatile, %d timed; it has %d, %d, %d",
-				db.index, i, g.keys.Load(), g.volatile.Load(), g.timed.Load(), keys[i], volatile[i], timed[i])
+				db.index, i, g.keys.Load(), g.volatile.Load(), g.tickets(), keys[i], volatile[i], timed[i])
 		}
 	}
 	return err

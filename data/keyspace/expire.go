@@ -233,7 +233,7 @@ const (
 func countsOn(h mem.Handle, t wheel.Ticket) (ofKey, ofFields bool) {
 	d := object.Load(h)
 	ofKey = d&object.FlagExpiry != 0 && object.TicketTick(h) == uint8(t.Tick())
-	if d.Timed() {
+	if d.Ticketed() {
 		due, tick := object.FieldTicket(h)
 		ofFields = due != 0 && tick == uint8(t.Tick())
 	}
@@ -292,7 +292,7 @@ func (db *DB) SweepBeyond(i, budget int, tolerated int64) (more bool) {
 	g := &db.groups[i]
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wheel == nil || int64(g.wheel.Count()) <= 2*(g.volatile.Load()+g.timed.Load())+tolerated {
+	if g.wheel == nil || int64(g.wheel.Count()) <= 2*(g.volatile.Load()+g.tickets())+tolerated {
 		return false
 	}
 	return !g.wheel.Sweep(budget, db.ticketNeeded)

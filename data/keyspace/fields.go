@@ -12,12 +12,19 @@ import (
 // due. When the field that the ticket was made for loses its TTL, or gets a later one, the ticket
 // stays, as with keys, and is renewed or dropped when it fires: a session whose field is refreshed
 // at each request costs no memory.
+//
+// A stream has such a ticket while it remembers requests of idempotent producers.
 
 // ScheduleFields makes sure that a hash has a ticket for the time when its next field is due. rec
-// is the record of key k, of any type. The caller has given fields a TTL, or stored rec.
+// is the record of key k, of any type. The caller has given fields a TTL, or stored rec. For a stream
+// it includes CountStream.
 func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
-	if !object.Load(rec).Timed() {
+	d := object.Load(rec)
+	if !d.Ticketed() {
 		return
+	}
+	if d.Type() == object.Stream {
+		db.CountStream(k, rec)
 	}
 	due := object.NextFieldDue(rec)
 	last, _ := object.FieldTicket(rec)
@@ -26,7 +33,7 @@ func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
 	}
 	g := &db.groups[ShardOf(k.Hash)&groupMask]
 	if last == 0 {
-		g.timed.Add(1)
+		g.countTicket(rec, 1)
 	}
 	db.addFieldTicket(g, k, rec, due)
 }
@@ -74,12 +81,71 @@ func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	return false
 }
 
-// forgetFields takes a hash that leaves the database, or has no field ticket any more, out of the
-// count of timed hashes.
+// forget takes a Ticketed record that leaves the database out of the counts.
+func (g *dbGroup) forget(rec mem.Handle) {
+	g.forgetFields(rec)
+	if object.Load(rec).Type() == object.Stream {
+		g.countStream(rec, 0)
+	}
+}
+
+// CountStream updates NewerStreams for the stream of key k. It must be called when
+// object.NewerStream may have changed. O(groups).
+func (db *DB) CountStream(k Key, rec mem.Handle) {
+	db.groups[ShardOf(k.Hash)&groupMask].countStream(rec, newerStreams(rec))
+}
+
+// countStream has a stream count as n newer streams.
+func (g *dbGroup) countStream(rec mem.Handle, n int64) {
+	if change := n - object.StreamCounted(rec); change != 0 {
+		g.newer.Add(change)
+		object.SetStreamCounted(rec, n)
+	}
+}
+
+// newerStreams returns 1 for a record that is an object.NewerStream, else 0.
+func newerStreams(rec mem.Handle) int64 {
+	if object.NewerStream(rec) {
+		return 1
+	}
+	return 0
+}
+
+// NewerStreams returns the number of streams that need the RDB format of Redis 8.8.
+func (db *DB) NewerStreams() int64 {
+	n := int64(0)
+	for i := range db.groups {
+		n += db.groups[i].newer.Load()
+	}
+	return n
+}
+
+// forgetFields takes a record that has no field ticket any more out of the count of these.
 func (g *dbGroup) forgetFields(rec mem.Handle) {
 	if due, _ := object.FieldTicket(rec); due != 0 {
-		g.timed.Add(-1)
+		g.countTicket(rec, -1)
 	}
+}
+
+func (g *dbGroup) countTicket(rec mem.Handle, change int64) {
+	count := &g.timed
+	if object.Load(rec).Type() == object.Stream {
+		count = &g.streams
+	}
+	count.Add(change)
+}
+
+// tickets returns the number of records with a field ticket.
+func (g *dbGroup) tickets() int64 { return g.timed.Load() + g.streams.Load() }
+
+// HasFieldTickets reports whether any hash or stream has a field ticket.
+func (db *DB) HasFieldTickets() bool {
+	for i := range db.groups {
+		if db.groups[i].tickets() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // TimedLen returns the number of hashes with a field ticket: one of their fields has a TTL, or had
@@ -95,7 +161,7 @@ func (db *DB) TimedLen() int64 {
 // checkFields checks that the field ticket of a hash is due no later than the next field, and
 // returns 1 if the hash has such a ticket.
 func checkFields(h mem.Handle) (timed int64, err error) {
-	if !object.Load(h).Timed() {
+	if !object.Load(h).Ticketed() {
 		return 0, nil
 	}
 	last, _ := object.FieldTicket(h)

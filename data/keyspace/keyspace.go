@@ -77,7 +77,9 @@ type dbGroup struct {
 	keys     atomic.Int64
 	volatile atomic.Int64
 	timed    atomic.Int64 // hashes with a ticket for their fields
-	_        [cacheLine - 40]byte
+	newer    atomic.Int64 // streams for which object.NewerStream is true
+	streams  atomic.Int64 // streams with a field ticket
+	_        [cacheLine - 56]byte
 }
 
 // Keyspace is all databases of a server.
@@ -352,8 +354,8 @@ func (db *DB) unlink(k Key, e Entry) {
 	if d&object.FlagVolatile != 0 {
 		g.volatile.Add(-1)
 	}
-	if d.Timed() {
-		g.forgetFields(e.Rec)
+	if d.Ticketed() {
+		g.forget(e.Rec)
 	}
 	tableIn(db.tables, k.Hash).Delete(db.ks.arenaOf(shard), k.Hash, e.slot, db.ks)
 	g.keys.Add(-1)

@@ -278,8 +278,8 @@ func (r *reader) table() (more bool) {
 	return more
 }
 
-// groups reads what follows the nodes of a stream: its counters, and then each group with its
-// pending entries.
+// groups reads what follows the nodes of a stream: its counters, each group with its pending
+// entries, and perhaps its producers.
 func (r *reader) groups() (more bool) {
 	p := r.p
 	for r.bytes < r.budget {

@@ -95,8 +95,8 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 	object.WriteString(a, h, k.Bytes, value, enc, n, d.Access(), expiry)
 	copyExpiry(h, old)
 	e.slot.Replace(h)
-	if d.Timed() {
-		db.groups[ShardOf(k.Hash)&groupMask].forgetFields(old)
+	if d.Ticketed() {
+		db.groups[ShardOf(k.Hash)&groupMask].forget(old)
 	}
 	db.ks.release(old)
 	return h
@@ -185,8 +185,8 @@ func (db *DB) Publish(k Key, e Entry, draft mem.Handle) Entry {
 		old := e.Rec
 		copyExpiry(draft, old)
 		e.slot.Replace(draft)
-		if object.Load(old).Timed() {
-			db.groups[ShardOf(k.Hash)&groupMask].forgetFields(old)
+		if object.Load(old).Ticketed() {
+			db.groups[ShardOf(k.Hash)&groupMask].forget(old)
 		}
 		db.ks.release(old)
 		e.Rec = draft
@@ -228,7 +228,7 @@ func (db *DB) Place(k Key, h mem.Handle, due int64, access uint32) {
 	if due >= 0 {
 		db.setDue(k, h, due)
 	}
-	if object.Load(h).Timed() {
+	if object.Load(h).Ticketed() {
 		object.SetFieldTicket(h, 0, 0) // the old field ticket carries the hash of another key
 		db.ScheduleFields(k, h)
 	}

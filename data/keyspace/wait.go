@@ -248,6 +248,9 @@ func (w *Wait) claim() bool {
 	}
 }
 
+// Try is Next for one client, whose keys are locked: it reports whether the client still waits.
+func (w *Wait) Try() bool { return w.claim() }
+
 // Served ends the waiting of a client that was served. Its places in queues stay until Leave.
 func (w *Wait) Served() { w.state.Store(done) }
 

@@ -51,9 +51,9 @@ const (
 
 // Claim is an entry that was pending in a group when the stream was cut.
 type Claim struct {
-	Ms, Seq     uint64     // id of the entry
-	Time, Count int64      // time of the last delivery in Unix milliseconds, and number of deliveries
-	Consumer    mem.Handle // consumer that has the entry
+	Ms, Seq      uint64     // id of the entry
+	Stamp, Count int64      // stamp of the last delivery or of the release, and number of deliveries
+	Consumer     mem.Handle // consumer that has the entry; 0: it was released
 }
 
 // claimAt decodes the pending block, or the copy of one, at the offset at of h. ms is the first
@@ -61,7 +61,7 @@ type Claim struct {
 func claimAt(ms uint64, h mem.Handle, at int) Claim {
 	return Claim{
 		Ms: ms, Seq: binary.BigEndian.Uint64(mem.View(h, at+8)[at:]),
-		Time: int64(mem.Load64(h, at+PendingTimeAt)), Count: int64(mem.Load64(h, at+PendingCountAt)),
+		Stamp: int64(mem.Load64(h, at+PendingStampAt)), Count: int64(mem.Load64(h, at+PendingCountAt)),
 		Consumer: consumerOf(mem.Load64(h, at+pendingConsumerAt)),
 	}
 }
@@ -167,6 +167,9 @@ func MarkNewClaim(group mem.Handle, ms uint64, h mem.Handle) {
 // whether this group has more; when it has not, the next call goes on with the next group.
 func ReadClaims(cut mem.Handle, walk int, fn func(c Claim, kept bool) bool) (more bool) {
 	one := mem.Handle(mem.Load64(cut, cutGroup))
+	if one == 0 {
+		return false // all groups have been read
+	}
 	for b := mem.Handle(mem.Load64(one, groupKept)); b != 0; b = mem.Handle(mem.Load64(one, groupKept)) {
 		n := int(mem.Load64(one, groupFill)) - 1
 		at := 8 + n*claimSize

@@ -12,13 +12,16 @@ import (
 // what is needed to free, copy and walk over them.
 //
 //	root:     | nodes 24 | groups 24 | length 8 | last id 16 | greatest deleted id 16 | added 8 |
+//	          | producers 8 | ticket 8 | counted 8 |
 //	node:     | id 16, big endian | listpack |
-//	group:    | name length 4 | name offset 4 | last id 16 | entries read 8 | pending 24 |
-//	          | consumers 24 | cuts 16 | name |
+//	group:    | name length 4 | name offset 4 | last id 16 | entries read 8 | last stamp 8 |
+//	          | releases 8 | released 8 | pending 24 | consumers 24 | order 24 | cuts 16 | name |
 //	consumer: | name length 4 | name offset 4 | seen 8 | active 8 | pending 24 | name |
-//	pending:  | seq of the id, big endian 8 | delivery time 8 | deliveries 8 | consumer and flags 8 |
+//	pending:  | seq of the id, big endian 8 | stamp 8 | deliveries 8 | consumer and flags 8 |
+//	ordered:  | id 16, big endian |
 //
-// Cuts and flags are for walks that read the pending entries: see cutgroups.go.
+// Cuts and flags are for walks that read the pending entries: see cutgroups.go. Stamps and the
+// tree order are explained in stream/order.go, producers in streamproducers.go.
 //
 // Fields of 24 bytes are trees (package btree). Trees of nodes and of pending entries are
 // ordered by id: ms is the first word of a tree entry, seq the name of the item. A pending
@@ -27,13 +30,16 @@ import (
 
 // Offsets in the root of a stream.
 const (
-	StreamNodesAt   = 0
-	StreamGroupsAt  = StreamNodesAt + btree.StateSize
-	StreamLenAt     = StreamGroupsAt + btree.StateSize
-	StreamLastAt    = StreamLenAt + 8
-	StreamDeletedAt = StreamLastAt + 16
-	StreamAddedAt   = StreamDeletedAt + 16
-	streamRootSize  = StreamAddedAt + 8
+	StreamNodesAt     = 0
+	StreamGroupsAt    = StreamNodesAt + btree.StateSize
+	StreamLenAt       = StreamGroupsAt + btree.StateSize
+	StreamLastAt      = StreamLenAt + 8
+	StreamDeletedAt   = StreamLastAt + 16
+	StreamAddedAt     = StreamDeletedAt + 16
+	StreamProducersAt = StreamAddedAt + 8
+	streamTicketAt    = StreamProducersAt + 8
+	streamCountedAt   = streamTicketAt + 8
+	streamRootSize    = streamCountedAt + 8
 )
 
 // StreamNodeHead is the offset of the listpack in a node: the id of the node stands before it.
@@ -43,9 +49,13 @@ const StreamNodeHead = 16
 const (
 	GroupLastAt      = 8
 	GroupReadAt      = GroupLastAt + 16
-	GroupPendingAt   = GroupReadAt + 8
+	GroupStampAt     = GroupReadAt + 8
+	GroupReleasesAt  = GroupStampAt + 8
+	GroupReleasedAt  = GroupReleasesAt + 8
+	GroupPendingAt   = GroupReleasedAt + 8
 	GroupConsumersAt = GroupPendingAt + btree.StateSize
-	groupCutsAt      = GroupConsumersAt + btree.StateSize
+	GroupOrderAt     = GroupConsumersAt + btree.StateSize
+	groupCutsAt      = GroupOrderAt + btree.StateSize
 	groupNameAt      = groupCutsAt + cutSlots
 
 	ConsumerSeenAt    = 8
@@ -56,11 +66,20 @@ const (
 
 // Offsets in a pending block, and its size.
 const (
-	PendingTimeAt     = 8
-	PendingCountAt    = PendingTimeAt + 8
+	PendingStampAt    = 8
+	PendingCountAt    = PendingStampAt + 8
 	pendingConsumerAt = PendingCountAt + 8
 	PendingSize       = pendingConsumerAt + 8
 )
+
+// StampShift is the number of bits of a stamp that are below the time of the delivery.
+const StampShift = 17
+
+// OrderedIDSize is the size of an item of a group's tree order.
+const OrderedIDSize = 16
+
+// OrderedID is the btree.Namer of the tree order: it returns the id, borrowed.
+func OrderedID(h mem.Handle) []byte { return mem.View(h, OrderedIDSize) }
 
 // StreamNodeSeq is the btree.Namer of nodes: it returns the seq of the id, borrowed.
 func StreamNodeSeq(h mem.Handle) []byte { return mem.View(h, StreamNodeHead)[8:] }
@@ -86,7 +105,7 @@ func PartyWord(name []byte) uint64 {
 // number of entries read.
 func NewGroup(a *mem.Arena, name []byte) mem.Handle {
 	h := newParty(a, name, groupNameAt)
-	clear(mem.View(h, groupNameAt)[groupCutsAt:])
+	clear(mem.View(h, groupNameAt)[GroupStampAt:])
 	pending, consumers := btree.New(PendingSeq), btree.New(PartyName)
 	pending.Save(h, GroupPendingAt)
 	consumers.Save(h, GroupConsumersAt)
@@ -134,9 +153,12 @@ func (streamValue) move(mem.Handle, int, int) (bytes, looked, next int) { return
 func (streamValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	left := budget - leafCost(&nodes)
-	done = nodes.Clear(a, budget, func(e btree.Entry) { mem.Free(mem.Handle(e.B), mem.KindNode) })
+	done = nodes.Clear(a, budget, freeItem)
 	nodes.Save(root, StreamNodesAt)
 	if !done {
+		return false
+	}
+	if !freeProducers(a, root, &left) {
 		return false
 	}
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
@@ -164,7 +186,7 @@ func freeGroup(a *mem.Arena, g mem.Handle, budget *int) (done bool) {
 			return false
 		}
 		h := mem.Handle(c.Entry().B)
-		if !clearPending(a, h, ConsumerPendingAt, budget, func(btree.Entry) {}) {
+		if !clearTree(a, h, ConsumerPendingAt, budget, func(btree.Entry) {}) {
 			return false
 		}
 		c.Delete(a)
@@ -172,13 +194,14 @@ func freeGroup(a *mem.Arena, g mem.Handle, budget *int) (done bool) {
 		mem.Free(h, mem.KindNode)
 		*budget--
 	}
-	return clearPending(a, g, GroupPendingAt, budget, func(e btree.Entry) { mem.Free(mem.Handle(e.B), mem.KindNode) })
+	return clearTree(a, g, GroupOrderAt, budget, freeItem) && clearTree(a, g, GroupPendingAt, budget, freeItem)
 }
 
-// clearPending clears the tree of pending entries at the offset at of h, which is a party, and
-// counts budget down.
-func clearPending(a *mem.Arena, h mem.Handle, at int, budget *int, free func(btree.Entry)) (done bool) {
-	t := btree.Load(h, at, PendingSeq)
+func freeItem(e btree.Entry) { mem.Free(mem.Handle(e.B), mem.KindNode) }
+
+// clearTree clears the tree at the offset at of h, and counts budget down.
+func clearTree(a *mem.Arena, h mem.Handle, at int, budget *int, free func(btree.Entry)) (done bool) {
+	t := btree.Load(h, at, nil)
 	cost := leafCost(&t)
 	done = t.Clear(a, max(*budget, 1), free)
 	t.Save(h, at)
@@ -202,7 +225,10 @@ func (streamValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 		})
 		pending := btree.Load(g, GroupPendingAt, PendingSeq)
 		pending.Blocks(fn, item)
+		order := btree.Load(g, GroupOrderAt, OrderedID)
+		order.Blocks(fn, item)
 	})
+	producerBlocks(root, fn)
 }
 
 // copy calls pause between nodes and between pending entries.
@@ -222,6 +248,8 @@ func (streamValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle 
 		appendEntry(a, &groups, e.A, copyGroup(a, mem.Handle(e.B), pause))
 	}
 	groups.Save(to, StreamGroupsAt)
+	mem.Store64(to, streamCountedAt, 0)
+	copyProducers(a, root, to, pause)
 	return to
 }
 
@@ -239,8 +267,8 @@ func copyNode(a *mem.Arena, h mem.Handle) mem.Handle {
 	return to
 }
 
-// copyGroup copies a group. It copies the pending blocks consumer by consumer, since each of
-// them belongs to one consumer.
+// copyGroup copies a group without its tree order. It copies the pending blocks consumer by
+// consumer, and then those that no consumer has.
 func copyGroup(a *mem.Arena, old mem.Handle, pause func()) mem.Handle {
 	g := NewGroup(a, PartyName(old))
 	copy(mem.View(g, GroupPendingAt)[GroupLastAt:], mem.View(old, GroupPendingAt)[GroupLastAt:])
@@ -251,6 +279,15 @@ func copyGroup(a *mem.Arena, old mem.Handle, pause func()) mem.Handle {
 		appendEntry(a, &consumers, e.A, copyConsumer(a, mem.Handle(e.B), &all, pause))
 	}
 	consumers.Save(g, GroupConsumersAt)
+	if mem.Load64(old, GroupReleasedAt) > 0 {
+		pending := btree.Load(old, GroupPendingAt, PendingSeq)
+		for c := pending.First(); c.Valid(); c.Next() {
+			pause()
+			if PendingConsumer(mem.Handle(c.Entry().B)) == 0 {
+				copyPending(a, c.Entry(), 0, &all)
+			}
+		}
+	}
 	all.Save(g, GroupPendingAt)
 	return g
 }
@@ -263,24 +300,55 @@ func copyConsumer(a *mem.Arena, old mem.Handle, all *btree.Tree, pause func()) m
 	for c := from.First(); c.Valid(); c.Next() {
 		pause()
 		e := c.Entry()
-		p := a.Alloc(PendingSize, mem.KindNode)
-		copy(mem.View(p, PendingSize), mem.View(mem.Handle(e.B), PendingSize))
-		mem.Store64(p, pendingConsumerAt, uint64(h))
-		appendEntry(a, &own, e.A, p)
-		at := all.Seek(btree.Key{A: e.A, Name: PendingSeq(p)})
-		at.Insert(a, btree.Entry{A: e.A, B: uint64(p)})
+		appendEntry(a, &own, e.A, copyPending(a, e, h, all))
 	}
 	own.Save(h, ConsumerPendingAt)
 	return h
 }
 
+// copyPending copies a pending block for a consumer, which may be 0, and adds it to the tree all.
+func copyPending(a *mem.Arena, e btree.Entry, consumer mem.Handle, all *btree.Tree) mem.Handle {
+	p := a.Alloc(PendingSize, mem.KindNode)
+	copy(mem.View(p, PendingSize), mem.View(mem.Handle(e.B), PendingSize))
+	mem.Store64(p, pendingConsumerAt, uint64(consumer))
+	at := all.Seek(btree.Key{A: e.A, Name: PendingSeq(p)})
+	at.Insert(a, btree.Entry{A: e.A, B: uint64(p)})
+	return p
+}
+
 func (streamValue) cost(root mem.Handle) int {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
-	cost := int(nodes.Len())
+	cost := int(nodes.Len()) + requestCount(root)
 	for c := groups.First(); c.Valid(); c.Next() {
 		pending := btree.Load(mem.Handle(c.Entry().B), GroupPendingAt, PendingSeq)
 		cost += 1 + int(pending.Len())
 	}
 	return cost
 }
+
+// NewerStream reports whether the record is a stream with something that only the RDB format of
+// Redis 8.8 has room for: released entries, or what it keeps for idempotent producers. O(groups).
+func NewerStream(h mem.Handle) bool {
+	if Load(h).Type() != Stream {
+		return false
+	}
+	root := Root(h)
+	if p := producersOf(root); p != 0 && (requestCount(root) > 0 ||
+		mem.Load64(p, ProducersSecondsAt) != DefaultRetention || mem.Load64(p, ProducersMostAt) != DefaultRetention) {
+		return true
+	}
+	groups := btree.Load(root, StreamGroupsAt, PartyName)
+	for c := groups.First(); c.Valid(); c.Next() {
+		if mem.Load64(mem.Handle(c.Entry().B), GroupReleasedAt) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// StreamCounted returns 1 if its database counts the stream of the record h as a NewerStream, else 0.
+func StreamCounted(h mem.Handle) int64 { return int64(mem.Load64(Root(h), streamCountedAt)) }
+
+// SetStreamCounted sets StreamCounted.
+func SetStreamCounted(h mem.Handle, n int64) { mem.Store64(Root(h), streamCountedAt, uint64(n)) }

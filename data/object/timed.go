@@ -39,6 +39,10 @@ func (d Header) Timed() bool {
 	return enc == EncListpackEx || enc == EncHashtableEx
 }
 
+// Ticketed reports whether the record may have a field ticket: it is a timed hash, or a stream,
+// for which the requests of idempotent producers are the fields that expire.
+func (d Header) Ticketed() bool { return d.Timed() || d.Encoding() == EncStream }
+
 // PackedTimed is Packed for a timed hash: it returns the listpack of triples.
 func PackedTimed(h mem.Handle) []byte {
 	root := Root(h)
@@ -66,15 +70,18 @@ func NewPackedTimed(a *mem.Arena, key, lp []byte, access uint32) mem.Handle {
 	return NewRecord(a, Hash, EncListpackEx, key, root, access)
 }
 
-// ticketAt returns the offset of the ticket word in the root block of a timed hash.
+// ticketAt returns the offset of the ticket word in the root block of a Ticketed record.
 func ticketAt(enc Encoding) int {
-	if enc == EncListpackEx {
+	switch enc {
+	case EncListpackEx:
 		return 0
+	case EncStream:
+		return streamTicketAt
 	}
 	return timedAt
 }
 
-// FieldTicket returns the due time that the ticket of a timed hash stands for, in Unix
+// FieldTicket returns the due time that the ticket of a Ticketed record stands for, in Unix
 // milliseconds, and the low 8 bits of the tick of this ticket. due is 0 if there is no ticket.
 func FieldTicket(h mem.Handle) (due int64, tick uint8) {
 	w := mem.Load64(Root(h), ticketAt(Load(h).Encoding()))
@@ -86,9 +93,12 @@ func SetFieldTicket(h mem.Handle, due int64, tick uint8) {
 	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(due)|uint64(tick)<<dueBits)
 }
 
-// NextFieldDue returns the earliest due time of a field of a timed hash, in Unix milliseconds,
-// or -1 if no field has a TTL. O(log n).
+// NextFieldDue returns the earliest due time of a field of a Ticketed record, in Unix
+// milliseconds, or -1 if no field has a TTL. O(log n).
 func NextFieldDue(h mem.Handle) int64 {
+	if Load(h).Encoding() == EncStream {
+		return nextRequestDue(Root(h))
+	}
 	if Load(h).Encoding() == EncListpackEx {
 		lp := PackedTimed(h)
 		p := listpack.HeaderSize

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"encoding/binary"
-	"math"
 
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
@@ -29,7 +28,7 @@ func (b *Builder) buildStream(in *input, to target, t byte) mem.Handle {
 		r.group()
 	}
 	if t >= typeStream4 {
-		r.skipProducers(math.MaxInt64)
+		r.producers()
 	}
 	b.name = r.own
 	return rec
@@ -175,35 +174,20 @@ func (r *streamReader) group() {
 	}
 }
 
-// releasedTo is the consumer that gets the entries which no consumer has.
-//
-// COMPAT: released-entries: XNACK of Redis 8.8 gives pending entries back to the group. Here each
-// has a consumer, so that a group gives out none twice; this one keeps them for XAUTOCLAIM and
-// XCLAIM.
-const releasedTo = "XNACK"
-
 // released reads the pending entries without a consumer, and returns how many there are.
 func (r *streamReader) released(g stream.Group) (n int) {
-	left := r.length()
-	if left == 0 || r.err != nil {
-		return 0
-	}
-	c, ok := g.CreateConsumer([]byte(releasedTo), r.now)
-	if !ok {
-		c, _ = g.Consumer([]byte(releasedTo))
-	}
-	for ; left > 0 && r.err == nil; left-- {
+	for left := r.length(); left > 0 && r.err == nil; left-- {
 		r.b.pause()
 		b := r.next(idSize)
 		if r.err != nil {
 			return n
 		}
 		p, ok := g.Pending(idAt(b))
-		if !ok || !p.Unassigned() {
+		if !ok || !p.Unassigned() || p.Released() {
 			r.corrupt("Stream NACK zone entry not found in group global PEL, or it has a consumer")
 			return n
 		}
-		g.Assign(p, c)
+		g.Release(p, p.Count())
 		n++
 	}
 	return n

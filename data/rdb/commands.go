@@ -56,6 +56,7 @@ const (
 	atCounters
 	atGroup
 	atPending
+	atProducers
 )
 
 const (
@@ -87,6 +88,8 @@ func (c *Commander) Append(dst, staged []byte) []byte {
 			c.beginGroup()
 		case atPending:
 			c.pending()
+		case atProducers:
+			c.producers()
 		}
 	}
 	dst, c.out, c.in.b = c.out, nil, nil
@@ -217,7 +220,7 @@ func (c *Commander) element() {
 	c.how.element(c)
 	switch c.left--; {
 	case c.left > 0:
-	case c.valueType == typeStream3:
+	case c.valueType == typeStream3, c.valueType == typeStream5:
 		c.at = atCounters
 	default:
 		c.end()
@@ -289,7 +292,17 @@ func (c *Commander) counters() {
 	added := in.length()
 	c.left = int(in.length())
 	c.command([]string{"XSETID"}, last.Append(nil), []byte("ENTRIESADDED"), strconv.AppendUint(nil, added, 10), []byte("MAXDELETEDID"), deleted.Append(nil))
-	if c.at = atGroup; c.left == 0 {
+	c.nextGroup()
+}
+
+// nextGroup goes on with the next group of a stream, or with what follows the last one.
+func (c *Commander) nextGroup() {
+	switch {
+	case c.left > 0:
+		c.at = atGroup
+	case c.valueType == typeStream5:
+		c.at = atProducers
+	default:
 		c.end()
 	}
 }
@@ -312,6 +325,9 @@ func (c *Commander) pending() {
 	for b := c.in.bytes(); len(b) > 0; {
 		var p stagedPending
 		p, b = g.takePending(b)
+		if p.with == nil {
+			continue // see endGroup
+		}
 		c.command([]string{"XCLAIM"}, g.name, p.with.name, []byte("0"), idAt(p.id).Append(id[:0]),
 			[]byte("TIME"), strconv.AppendInt(time[:0], p.time, 10), []byte("RETRYCOUNT"), c.int(p.count), []byte("JUSTID"), []byte("FORCE"))
 	}
@@ -320,7 +336,7 @@ func (c *Commander) pending() {
 	}
 }
 
-// endGroup appends commands that create the consumers without pending entries.
+// endGroup appends commands that create the consumers without pending entries, and the released entries.
 func (c *Commander) endGroup() {
 	g := &c.group
 	for i := range g.consumers {
@@ -328,9 +344,11 @@ func (c *Commander) endGroup() {
 			c.command([]string{"XGROUP", "CREATECONSUMER"}, g.name, one.name)
 		}
 	}
-	c.group = stagedGroup{}
-	c.at = atGroup
-	if c.left--; c.left == 0 {
-		c.end()
+	for _, r := range g.releases() {
+		c.command([]string{"XNACK"}, g.name, []byte("FAIL"), []byte("IDS"), []byte("1"), r.id.Append(nil),
+			[]byte("RETRYCOUNT"), c.int(max(r.count, 0)), []byte("FORCE"))
 	}
+	c.group = stagedGroup{}
+	c.left--
+	c.nextGroup()
 }

@@ -20,6 +20,9 @@ const (
 	// VersionTimed is written for a hash with TTLs on fields, whatever version was chosen, because
 	// no earlier version has a form for it. Valkey does not read this version.
 	VersionTimed = 12
+	// VersionStreams is written, in the same way, for a stream with released entries or idempotent
+	// producers. It is that of Redis 8.8.
+	VersionStreams = 14
 	// VersionValkey is that of Valkey 9.0 and 9.1, for files that these servers are to read.
 	VersionValkey = VersionValkeyMin
 	// VersionRead is the newest version of Redis that can be read: that of Redis 8.12.

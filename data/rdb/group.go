@@ -1,7 +1,9 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"kvorum/data/object"
 	"kvorum/data/object/stream"
@@ -15,7 +17,9 @@ import (
 //	group:    | group frame | name | version 1, last id 16, read 8, pending 8, consumers 8 |
 //	          | consumer, ... | entries, ... |
 //	consumer: | name | ref 8, seen 8, active 8 |
-//	entries:  | n times: id 16, time 8, deliveries 8, ref of the consumer 8 |    in any order
+//	entries:  | n times: id 16, stamp 8, deliveries 8, ref of the consumer 8 |   in any order
+//
+// The ref of a released entry is 0. In versions without released entries a consumer has this ref.
 
 const (
 	groupSize    = 1 + idSize + 3*wordSize
@@ -34,7 +38,7 @@ func (f *Form) stageGroup(dst []byte, g stream.Group) []byte {
 		dst, start = openRaw(dst)
 		for n := 0; n < pendingFrame && c.Valid(); n++ {
 			p := c.Pending()
-			dst = appendWords(appendID(dst, p.ID()), p.Time(), p.Count(), int64(p.Consumer().Ref()))
+			dst = appendWords(appendID(dst, p.ID()), p.Stamp(), p.Count(), int64(p.Consumer().Ref()))
 			c.Next()
 		}
 		dst = f.part(closeRaw(dst, start))
@@ -48,21 +52,41 @@ func (f *Form) stageGroupHead(dst []byte, g stream.Group) []byte {
 	dst = appendString(dst, g.Name())
 	dst = binary.LittleEndian.AppendUint32(dst, groupSize)
 	dst = appendID(append(dst, byte(f.Version)), g.Last())
-	dst = appendWords(dst, g.Read(), int64(g.PendingCount()), int64(g.ConsumerCount()))
+	count, substitute := g.ConsumerCount(), f.Version < VersionStreams && g.ReleasedCount() > 0
+	if substitute {
+		count++
+	}
+	dst = appendWords(dst, g.Read(), int64(g.PendingCount()), int64(count))
 	consumers := g.Consumers()
 	for c := consumers.First(); c.Valid(); c.Next() {
 		one := c.Consumer()
-		dst = appendString(dst, one.Name())
-		dst = binary.LittleEndian.AppendUint32(dst, consumerSize)
-		dst = appendWords(dst, int64(one.Ref()), one.Seen(), one.Active())
+		dst = stageConsumer(dst, one.Name(), int64(one.Ref()), one.Seen(), one.Active())
+	}
+	if substitute {
+		dst = stageConsumer(dst, substituteName(g), 0, f.NowMs, stream.NeverActive)
 	}
 	return dst
+}
+
+func stageConsumer(dst, name []byte, ref, seen, active int64) []byte {
+	dst = binary.LittleEndian.AppendUint32(appendString(dst, name), consumerSize)
+	return appendWords(dst, ref, seen, active)
+}
+
+// substituteName returns the name of the consumer that has the released entries of a group in older
+// versions, where XAUTOCLAIM and XCLAIM can take them.
+func substituteName(g stream.Group) []byte {
+	for name := []byte("XNACK"); ; name = append(name, '+') {
+		if _, taken := g.Consumer(name); !taken {
+			return name
+		}
+	}
 }
 
 // StageClaim appends the frame of one pending entry of a group.
 func (f *Form) StageClaim(dst []byte, c object.Claim) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, pendingSize)
-	return appendWords(appendID(dst, stream.ID{Ms: c.Ms, Seq: c.Seq}), c.Time, c.Count, int64(c.Consumer))
+	return appendWords(appendID(dst, stream.ID{Ms: c.Ms, Seq: c.Seq}), c.Stamp, c.Count, int64(c.Consumer))
 }
 
 func appendWords(dst []byte, a, b, c int64) []byte {
@@ -83,6 +107,19 @@ type stagedGroup struct {
 	left      int // pending entries that have not been read yet
 	consumers []stagedConsumer
 	byRef     map[int64]int // index in consumers by the consumer's ref
+	released  []stagedRelease
+}
+
+// stagedRelease is a released entry.
+type stagedRelease struct {
+	id           stream.ID
+	stamp, count int64
+}
+
+// releases returns the released entries in the order of their release.
+func (g *stagedGroup) releases() []stagedRelease {
+	slices.SortFunc(g.released, func(a, b stagedRelease) int { return cmp.Compare(a.stamp, b.stamp) })
+	return g.released
 }
 
 type stagedConsumer struct {
@@ -96,7 +133,7 @@ type stagedConsumer struct {
 type stagedPending struct {
 	id          []byte // borrowed
 	time, count int64
-	with        *stagedConsumer // consumer that has the entry
+	with        *stagedConsumer // consumer that has the entry; nil: it is released
 }
 
 // readHead reads a group up to its pending entries. Its group frame has been read already.
@@ -119,12 +156,17 @@ func (g *stagedGroup) readHead(in *frames) {
 // takePending reads the first entry in the content b of a frame of pending entries.
 func (g *stagedGroup) takePending(b []byte) (p stagedPending, rest []byte) {
 	w := b[idSize:]
-	i, ok := g.byRef[wordAt(w, 2)]
-	if !ok {
+	stamp, ref := wordAt(w, 0), wordAt(w, 2)
+	p = stagedPending{id: b[:idSize], time: stream.TimeOf(stamp), count: wordAt(w, 1)}
+	switch i, ok := g.byRef[ref]; {
+	case ok:
+		p.with = &g.consumers[i]
+		p.with.count++
+	case ref == 0 && g.version == VersionStreams:
+		g.released = append(g.released, stagedRelease{idAt(b), stamp, p.count})
+	default:
 		invariants.Fail("rdb: %x is pending with nobody of %d", b[:idSize], len(g.consumers))
 	}
-	p = stagedPending{id: b[:idSize], time: wordAt(w, 0), count: wordAt(w, 1), with: &g.consumers[i]}
-	p.with.count++
 	g.left--
 	return p, b[pendingSize:]
 }
@@ -152,7 +194,9 @@ func (fin *Finisher) addPending(dst []byte, in *frames, o Options) []byte {
 		p, b = g.takePending(b)
 		dst = binary.LittleEndian.AppendUint64(append(dst, p.id...), uint64(p.time))
 		dst = appendLen(dst, uint64(p.count))
-		p.with.ids = append(p.with.ids, p.id...)
+		if p.with != nil {
+			p.with.ids = append(p.with.ids, p.id...)
+		}
 	}
 	if g.left == 0 {
 		dst = fin.endGroup(dst, o)
@@ -160,7 +204,7 @@ func (fin *Finisher) addPending(dst []byte, in *frames, o Options) []byte {
 	return dst
 }
 
-// endGroup appends the consumers of the group that is being written, and ends it.
+// endGroup appends the consumers and released entries of the group that is being written, and ends it.
 func (fin *Finisher) endGroup(dst []byte, o Options) []byte {
 	g := &fin.group
 	dst = appendLen(dst, uint64(len(g.consumers)))
@@ -172,6 +216,12 @@ func (fin *Finisher) endGroup(dst []byte, o Options) []byte {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.active))
 		}
 		dst = append(appendLen(dst, uint64(c.count)), c.ids...)
+	}
+	if g.version == VersionStreams {
+		dst = appendLen(dst, uint64(len(g.released)))
+		for _, r := range g.releases() {
+			dst = appendID(dst, r.id)
+		}
 	}
 	fin.group = stagedGroup{}
 	return dst

@@ -154,7 +154,7 @@ func TestReleasedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer object.Free(rec)
-	if got := w.text(rec); !strings.Contains(got, `"XNACK"`) || !strings.Contains(got, `"c"`) {
+	if got := w.text(rec); !strings.Contains(got, "7-2 released 2 7-3 released 2") || !strings.Contains(got, `"c"`) {
 		t.Error(got)
 	}
 }

@@ -122,6 +122,10 @@ func (w *world) stream(rec mem.Handle, add func(string, ...any)) {
 		add("group %q %v %d", g.Group().Name(), g.Group().Last(), g.Group().Read())
 		all := g.Group().AllPending()
 		for p := all.Seek(stream.ID{}); p.Valid(); p.Next() {
+			if p.Pending().Released() {
+				add("%v released %d", p.Pending().ID(), p.Pending().Count())
+				continue
+			}
 			add("%v %d %d of %q", p.Pending().ID(), p.Pending().Time(), p.Pending().Count(), p.Pending().Consumer().Name())
 		}
 		consumers := g.Group().Consumers()

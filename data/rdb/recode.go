@@ -45,7 +45,7 @@ func (r *Recoder) AppendCommands(dst, key, payload []byte) ([]byte, error) {
 		return dst, err
 	}
 	defer object.Free(rec)
-	form := Form{Version: VersionMax}
+	form := Form{Version: VersionMax, OlderStreams: true}
 	r.frames = form.StageKey(r.frames[:0], rec)
 	return new(Commander).Append(dst, r.frames), nil
 }

@@ -583,11 +583,7 @@ func (in *input) skipStream(t byte, limit int64) (whole bool) {
 	return t < typeStream4 || in.skipProducers(limit)
 }
 
-// skipProducers skips what a stream keeps of producers that may send an entry twice.
-//
-// COMPAT: newer-details: kvorum has no commands for it.
-//
-// Its result has the meaning that it has for skipStream.
+// skipProducers skips what a stream keeps of idempotent producers. Its result has the meaning that it has for skipStream.
 func (in *input) skipProducers(limit int64) (whole bool) {
 	in.skipLengths(2) // how long ids of requests are kept, and how many
 	for n := in.length(); n > 0 && in.err == nil; n-- {
@@ -632,6 +628,8 @@ func (in *input) skipModule() {
 
 // skipKeyMeta skips what modules keep with a key, and returns the first name among them, such as
 // META-abcd.
+//
+// COMPAT: newer-details: kvorum has no commands for it.
 func (in *input) skipKeyMeta() (class []byte) {
 	const letters, otherBits, size = 4, 8, 4
 	for n := in.length(); n > 0 && in.err == nil; n-- {

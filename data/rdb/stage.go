@@ -20,10 +20,12 @@ const (
 
 // Form says in which form keys are written.
 type Form struct {
-	Version      int   // VersionMin to VersionMax, VersionTimed, or VersionValkey
+	Version      int   // VersionMin to VersionMax, VersionTimed, VersionStreams or VersionValkey
 	NowMs        int64 // Unix time, for idle times
 	Track        Track
 	DecayMinutes int // lfu-decay-time, for TrackFreq
+	// OlderStreams has streams written without what needs VersionStreams, as it is in Valkey's versions.
+	OlderStreams bool
 
 	// Part is called between two elements or nodes of a large value, if it is not nil. It takes the
 	// whole frames that are staged so far, and returns those that are left, to continue behind

@@ -5,20 +5,36 @@ import (
 	"fmt"
 
 	"kvorum/data/mem"
+	"kvorum/data/object"
 	"kvorum/data/object/stream"
 )
 
 // streamCodec is the codec of streams.
 type streamCodec struct{}
 
-func (streamCodec) typeOf(f Form, _ mem.Handle) byte {
+func (streamCodec) typeOf(f Form, rec mem.Handle) byte {
+	f = f.ofStream(rec)
 	switch {
+	case f.Version == VersionStreams:
+		return typeStream5
 	case f.Version >= versionSetListpack:
 		return typeStream3
 	case f.Version >= versionListpacks:
 		return typeStream2
 	}
 	return typeStream1
+}
+
+// ofStream returns the form for one stream: its Version is VersionStreams only if the stream needs it.
+//
+// COMPAT: older-streams: else producers are left out, and released entries get a consumer.
+func (f Form) ofStream(rec mem.Handle) Form {
+	if !f.OlderStreams && f.Version < VersionValkeyMin && object.NewerStream(rec) {
+		f.Version = VersionStreams
+	} else {
+		f.Version = min(f.Version, VersionMax)
+	}
+	return f
 }
 
 // digest mixes, for each entry, its id as "ms.seq", and its fields and values. Consumer groups do
@@ -42,6 +58,7 @@ func (streamCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	var s stream.Stream
 	var buf []byte
 	s.Open(rec, &buf)
+	f = f.ofStream(rec)
 	dst = appendLenFrame(dst, s.NodeCount())
 	for c := s.Nodes(stream.ID{}); c.Valid(); c.Next() {
 		dst = f.part(f.StageStreamNode(dst, c))
@@ -63,27 +80,35 @@ func appendID(dst []byte, id stream.ID) []byte {
 
 func appendIDLen(dst []byte, id stream.ID) []byte { return appendLen(appendLen(dst, id.Ms), id.Seq) }
 
-// stageTail appends the frames of what follows the nodes of a stream: its counters and its groups.
+// stageTail appends the frames of what follows the nodes of a stream: its counters, groups and producers.
 func (f *Form) stageTail(dst []byte, s *stream.Stream) []byte {
 	dst = f.stageCounters(dst, s)
 	groups := s.Groups()
 	for c := groups.First(); c.Valid(); c.Next() {
 		dst = f.part(f.stageGroup(dst, c.Group()))
 	}
+	if f.Version == VersionStreams {
+		dst = stageProducers(dst, s)
+	}
 	return dst
 }
 
 // StageFollow returns what follows the nodes of a stream when its pending entries are staged one by
-// one: first the frames of the counters, then for each group its frames without pending entries.
-// The pending entries of a group (StageClaim) have to follow the frames of the group.
+// one: first the frames of the counters, then for each group its frames without pending entries,
+// then perhaps those of the producers. The pending entries of a group (StageClaim) have to follow the
+// frames of the group.
 func (f *Form) StageFollow(rec mem.Handle) [][]byte {
+	form := f.ofStream(rec)
 	var s stream.Stream
 	var buf []byte
 	s.Open(rec, &buf)
-	out := [][]byte{f.stageCounters(nil, &s)}
+	out := [][]byte{form.stageCounters(nil, &s)}
 	groups := s.Groups()
 	for c := groups.First(); c.Valid(); c.Next() {
-		out = append(out, f.stageGroupHead(nil, c.Group()))
+		out = append(out, form.stageGroupHead(nil, c.Group()))
+	}
+	if form.Version == VersionStreams {
+		out = append(out, stageProducers(nil, &s))
 	}
 	return out
 }

@@ -45,6 +45,9 @@ func (f *Form) dueLast() bool { return f.Version >= VersionValkeyMin }
 
 // versionOf returns the version of a DUMP payload whose value has type t.
 func versionOf(t byte, version int) int {
+	if t == typeStream5 {
+		return VersionStreams
+	}
 	if t >= typeHashDueOld {
 		return max(version, VersionTimed)
 	}

@@ -86,7 +86,7 @@ var formats = [256]format{
 	typeStream2: {"stream-v2", (*input).skipStream, (*Builder).buildStream, nil},
 	typeStream3: {"stream-v3", (*input).skipStream, (*Builder).buildStream, &streamCommands},
 	typeStream4: {"stream-v4", (*input).skipStream, (*Builder).buildStream, nil},
-	typeStream5: {"stream-v5", (*input).skipStream, (*Builder).buildStream, nil},
+	typeStream5: {"stream-v5", (*input).skipStream, (*Builder).buildStream, &streamCommands},
 
 	// Types that kvorum does not have: lacking.go.
 	typeModuleOld: {"module-pre-release", (*input).skipUnknown, (*Builder).refuse, nil},

@@ -52,7 +52,7 @@ type expirer struct {
 // volatile reports whether any key, or a field, has a due time.
 func (x *expirer) volatile() bool {
 	for i := range x.s.ks.DBCount() {
-		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.TimedLen() > 0 {
+		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTickets() {
 			return true
 		}
 	}
@@ -74,7 +74,7 @@ func (x *expirer) quietNs(own bool) int64 {
 	}
 	rest := (most + clock.NsPerMs - 1) / clock.NsPerMs
 	for i := 0; i < x.s.ks.DBCount() && rest > 0; i++ {
-		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.TimedLen() > 0 {
+		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTickets() {
 			rest = db.ExpiryRest(x.k.ctx.Now, rest)
 		}
 	}

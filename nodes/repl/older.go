@@ -3,18 +3,47 @@ package repl
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kvorum/base/logx"
 	"kvorum/client"
 )
 
-// Replicas that are too old. Only TTLs on fields of hashes (HEXPIRE) have no form that Redis before 7.4 and Valkey before 9
-// understand: such a replica drops these changes without a word, and cannot load a snapshot that has them. Replicas do not
-// say their version when they connect, so the master asks for the version as soon as there are such TTLs.
+// Replicas that are too old. TTLs on fields of hashes (HEXPIRE) have no form that Redis before 7.4 and Valkey before 9
+// understand, and XNACK and idempotent producers have none for Redis before 8.8 and Valkey: such a replica drops these changes
+// without a word, and cannot load a snapshot that has them. Replicas do not say their version when they connect, so the master
+// asks for the version as soon as there are such data.
 
-// fieldTTLSince is the first version of Redis with TTLs on fields of hashes.
-const fieldTTLSince = "7.4"
+// need is what replicas must understand to follow. A server that meets a need meets the lower ones.
+type need int
+
+const (
+	needsNothing need = iota
+	needsFieldTTLs
+	needsNewerStreams
+)
+
+// needs has the first versions that meet a need, as major and minor number, and the texts for the log.
+var needs = [...]struct {
+	redis, valkey     []int // nil: no version does
+	have, what, avoid string
+}{
+	needsFieldTTLs: {[]int{7, 4}, []int{9}, "Hash fields have TTLs (HEXPIRE)", "hash field TTLs (HEXPIRE)", "remove the TTLs (HPERSIST) and set"},
+	needsNewerStreams: {[]int{8, 8}, nil, "Streams have released entries (XNACK) or idempotent producers (XADD IDMP)",
+		"XNACK, XADD IDMP and XCFGSET", "set"},
+}
+
+// needed returns what the present data need.
+func (r *Node) needed() need {
+	switch dumps := r.files.Dumps(); {
+	case dumps.HasNewerStreams():
+		return needsNewerStreams
+	case dumps.HasTimed():
+		return needsFieldTTLs
+	}
+	return needsNothing
+}
 
 // askPauseMax is the most calls of AskVersions between two questions to a replica that does not answer.
 const askPauseMax = 64
@@ -24,26 +53,31 @@ func (r *Node) AskVersions() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rc := range r.peers {
-		if rc.newEnough || rc.versionKnown || rc.port == 0 || !r.files.Dumps().HasTimed() { // port 0: nobody knows where the replica listens
+		if rc.newEnough || rc.port == 0 { // port 0: nobody knows where the replica listens
+			continue
+		}
+		n := r.needed()
+		if n <= rc.checked {
 			continue
 		}
 		if rc.askIn--; rc.askIn < 0 {
 			rc.askPause = min(max(2, 2*rc.askPause), askPauseMax)
 			rc.askIn = rc.askPause
-			go r.guard(func() { r.askVersion(rc) })
+			go r.guard(func() { r.askVersion(rc, n) })
 		}
 	}
 }
 
-func (r *Node) askVersion(rc *replicaConn) {
+func (r *Node) askVersion(rc *replicaConn, n need) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
 	info, err := r.askInfo(ctx, rc.host, rc.port, "server")
-	is := tooOld(client.ParseInfo(info))
+	is := tooOld(client.ParseInfo(info), n)
 	found := is
 	if err != nil {
 		found = logx.Reason(err)
 	}
+	found += needs[n].what
 	r.mu.Lock()
 	told := r.olderTold[rc.name] == found
 	if len(r.olderTold) == addressesMax {
@@ -52,41 +86,42 @@ func (r *Node) askVersion(rc *replicaConn) {
 	r.olderTold[rc.name] = found
 	r.mu.Unlock()
 	if !told {
-		r.logVersion(rc.name, is, err)
+		r.logVersion(rc.name, is, n, err)
 	}
 	// The log has the reason before INFO names the replica.
 	r.mu.Lock()
-	rc.tooOld, rc.versionKnown = is, err == nil
+	if err == nil && n >= rc.checked {
+		rc.tooOld, rc.checked = is, n
+	}
 	r.mu.Unlock()
 }
 
 // logVersion tells the operator about a replica that is too old (is has its name and version), or that did not say its version.
-func (r *Node) logVersion(name, is string, err error) {
+func (r *Node) logVersion(name, is string, n need, err error) {
 	switch {
 	case err != nil:
-		r.log.Noticef("Hash fields have TTLs (HEXPIRE), and replica %s does not report whether it supports them: %s", name, logx.Reason(err))
+		r.log.Noticef("%s, and replica %s does not report whether it supports them: %s", needs[n].have, name, logx.Reason(err))
 	case is != "":
-		r.log.Warningf("Replica %s is %s and cannot replicate hash field TTLs (HEXPIRE): it loses these changes and cannot complete a full "+
-			"resync. Upgrade it, or remove the TTLs (HPERSIST) and set compatible-with, which refuses such commands.", name, is)
+		r.log.Warningf("Replica %s is %s and cannot replicate %s: it loses these changes and cannot complete a full "+
+			"resync. Upgrade it, or %s compatible-with, which refuses such commands.", name, is, needs[n].what, needs[n].avoid)
 	}
 }
 
-// tooOld returns the name and version of a server that has no TTLs on fields of hashes, "" for a newer one.
-func tooOld(info client.Info) string {
-	switch {
-	case info["kvorum_version"] != "":
-		return ""
-	case info["valkey_version"] != "":
-		if major, _, _ := strings.Cut(info["valkey_version"], "."); len(major) == 1 && major < "9" {
-			return "Valkey " + info["valkey_version"]
-		}
+// tooOld returns the name and version of a server that does not meet a need, "" for one that does.
+func tooOld(info client.Info, n need) string {
+	name, version, since := "Redis", info["redis_version"], needs[n].redis
+	if info["valkey_version"] != "" {
+		name, version, since = "Valkey", info["valkey_version"], needs[n].valkey
+	}
+	var numbers []int
+	for part := range strings.SplitSeq(version, ".") {
+		number, _ := strconv.Atoi(part)
+		numbers = append(numbers, number)
+	}
+	if info["kvorum_version"] != "" || version == "" || since != nil && slices.Compare(numbers, since) >= 0 {
 		return ""
 	}
-	version := info["redis_version"]
-	if major, _, _ := strings.Cut(version, "."); version == "" || len(major) > 1 || version >= fieldTTLSince {
-		return ""
-	}
-	return "Redis " + version
+	return name + " " + version
 }
 
 // TooOld returns the connected replicas that cannot follow: each address with the name and version of the server.

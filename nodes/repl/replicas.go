@@ -23,7 +23,7 @@ const streamAhead = 256 << 10
 
 // Filters for replicas that want only a part of a snapshot, or another form of it.
 const (
-	filterValkey    = "valkey"    // everything; hashes with TTLs on fields in the form that Valkey 9 reads
+	filterValkey    = "valkey"    // everything; hashes with TTLs on fields, and streams, in the form that Valkey 9 reads
 	filterAll       = "none"      // neither keys nor functions
 	filterFunctions = "functions" // only the libraries of functions
 )
@@ -44,10 +44,10 @@ type replicaConn struct {
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
 
 	// The mutex of the Node guards the following four.
-	versionKnown bool   // the replica has told AskVersions its version
-	askIn        int    // calls of AskVersions until the replica is asked for its version
-	askPause     int    // the value of askIn after the last question
-	tooOld       string // name and version of a replica that cannot follow; "" for others
+	checked  need   // what the replica's version has been compared with
+	askIn    int    // calls of AskVersions until the replica is asked for its version
+	askPause int    // the value of askIn after the last question
+	tooOld   string // name and version of a replica that cannot follow; "" for others
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory
@@ -84,7 +84,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		info.Filter = filterFunctions
 	case sess.Replica.Filtered:
 		info.Filter = filterAll
-	case sess.Replica.IsValkey9() && r.files.Dumps().HasTimed():
+	case sess.Replica.IsValkey9() && r.needed() != needsNothing:
 		info.Filter = filterValkey
 	}
 	peer := rules.Peer{Info: info}
@@ -92,9 +92,12 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	rc := &replicaConn{
 		r: r, id: id, cl: c.Data.(*frontend.Client), loop: c.Loop(),
 		name: peer.Name(), host: host, port: port,
-		newEnough:    sess.Replica.Kvorum || sess.Replica.IsValkey9() || sess.Replica.RDBOnly || req.Old,
+		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old,
 		snapshotOnly: sess.Replica.RDBOnly, acked: req.Old,
 		keepsMoves: sess.Replica.KeepsMoves(),
+	}
+	if sess.Replica.IsValkey9() {
+		rc.checked = needsFieldTTLs
 	}
 	if req.Old {
 		rc.ackedUpTo = math.MaxInt64 // such a replica never acknowledges

@@ -238,7 +238,7 @@ func (x *outbound) copy(slots *slot.Set, from int) (next int, err error) {
 // cut makes the present moment that of a snapshot, and returns its offset in the stream of changes.
 func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, err error) {
 	e := x.m.Engine
-	form := &rdb.Form{Version: rdb.VersionMax, NowMs: x.m.Clock.NowMs()}
+	form := &rdb.Form{Version: rdb.VersionMax, NowMs: x.m.Clock.NowMs(), OlderStreams: e.Settings().DumpForm.OlderStreams}
 	for {
 		e.Exclusive(func() {
 			if snap, err = e.BeginSnapshotOf(set, form); err != nil {

@@ -90,9 +90,12 @@ func New(o Options) *Dumps {
 // Form returns the form in which keys are written now.
 func (d *Dumps) Form(set *Settings) *rdb.Form {
 	e := d.eng.Settings()
-	form := &rdb.Form{Version: set.Version, NowMs: d.clock.NowMs()}
+	form := &rdb.Form{Version: set.Version, NowMs: d.clock.NowMs(), OlderStreams: e.DumpForm.OlderStreams}
 	if d.HasTimed() {
 		form.Version = max(form.Version, rdb.VersionTimed) // the lowest version that has TTLs of fields
+	}
+	if !form.OlderStreams && d.HasNewerStreams() {
+		form.Version = max(form.Version, rdb.VersionStreams)
 	}
 	switch {
 	case e.LFU != nil:
@@ -107,6 +110,16 @@ func (d *Dumps) Form(set *Settings) *rdb.Form {
 func (d *Dumps) HasTimed() bool {
 	for i := range d.ks.DBCount() {
 		if d.ks.DB(i).TimedLen() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// HasNewerStreams reports whether any stream has released entries or idempotent producers.
+func (d *Dumps) HasNewerStreams() bool {
+	for i := range d.ks.DBCount() {
+		if d.ks.DB(i).NewerStreams() > 0 {
 			return true
 		}
 	}

@@ -181,6 +181,7 @@ func (g Group) DeleteConsumer(name []byte) (pending int, ok bool) {
 	for p := own.First(); p.Valid(); p.Next() {
 		e := p.Entry()
 		object.KeepClaim(g.arena, g.h, e.A, mem.Handle(e.B))
+		g.unorder(pendingOf(e))
 		drop(g.arena, &all, e)
 		pending++
 	}

@@ -22,30 +22,32 @@ func (p Pending) entry() btree.Entry { return btree.Entry{A: p.ms, B: uint64(p.h
 // ID returns the id of the entry.
 func (p Pending) ID() ID { return ID{p.ms, binary.BigEndian.Uint64(object.PendingSeq(p.h))} }
 
-// Time returns when the entry was last delivered, in Unix milliseconds.
-func (p Pending) Time() int64 { return int64(mem.Load64(p.h, object.PendingTimeAt)) }
+// Time returns when the entry was last delivered, in Unix milliseconds; 0 if it is released.
+func (p Pending) Time() int64 { return TimeOf(p.Stamp()) }
 
 // Count returns how often the entry was delivered.
 func (p Pending) Count() int64 { return int64(mem.Load64(p.h, object.PendingCountAt)) }
 
-// Deliver sets Time and Count of an entry that is pending in the group.
-func (g Group) Deliver(p Pending, ms, count int64) {
-	object.KeepClaim(g.arena, g.h, p.ms, p.h)
-	p.deliver(ms, count)
-}
+// NextCount returns Count after one more delivery. It stays at the greatest number.
+func (p Pending) NextCount() int64 { return max(p.Count(), p.Count()+1) }
 
-func (p Pending) deliver(ms, count int64) {
-	mem.Store64(p.h, object.PendingTimeAt, uint64(ms))
+// Deliver sets Time and Count of an entry that is pending with a consumer of the group.
+// Times are limited to the years 1970 to 4199.
+func (g Group) Deliver(p Pending, ms, count int64) { g.restamp(p, g.nextStamp(ms), count) }
+
+func (p Pending) set(stamp, count int64) {
+	mem.Store64(p.h, object.PendingStampAt, uint64(stamp))
 	mem.Store64(p.h, object.PendingCountAt, uint64(count))
 }
 
-// Consumer returns the consumer that has the entry. It is the zero Consumer only between
-// AddUnassigned and Assign.
+// Consumer returns the consumer that has the entry. It is the zero Consumer if the entry is
+// Unassigned.
 func (p Pending) Consumer() Consumer {
 	return Consumer{object.PendingConsumer(p.h)}
 }
 
-// Unassigned reports whether no consumer has the entry: between AddUnassigned and Assign.
+// Unassigned reports whether no consumer has the entry: it is released, or has just been added by
+// AddUnassigned.
 func (p Pending) Unassigned() bool { return p.Consumer().h == 0 }
 
 // insert adds the entry to the tree of pending entries at the offset at of h, a group or a
@@ -102,7 +104,7 @@ func (g Group) Give(id ID, c Consumer, ms, count int64) Pending {
 
 // AddUnassigned makes an entry pending in the group, but with no consumer yet. It is for
 // loading RDB files, which list the pending entries of a group before those of each consumer;
-// the caller must call Assign afterwards. If the entry is pending already, AddUnassigned
+// the caller must call Assign or Release. If the entry is pending already, AddUnassigned
 // changes nothing and returns ok false. O(log n).
 func (g Group) AddUnassigned(id ID, ms, count int64) (p Pending, ok bool) {
 	var seq [8]byte
@@ -116,14 +118,18 @@ func (g Group) AddUnassigned(id ID, ms, count int64) (p Pending, ok bool) {
 	p = Pending{id.Ms, g.arena.Alloc(object.PendingSize, mem.KindNode)}
 	copy(object.PendingSeq(p.h), seq[:])
 	object.InitPending(p.h)
-	p.deliver(ms, count)
+	p.set(stampOf(ms), count)
+	if g.ordered() {
+		g.order(p)
+	}
 	at.Insert(g.arena, p.entry())
 	t.Save(g.h, object.GroupPendingAt)
 	object.MarkNewClaim(g.h, id.Ms, p.h)
 	return p, true
 }
 
-// Assign gives a pending entry to a consumer of the same group. O(log n).
+// Assign gives a pending entry to a consumer of the same group. If the entry was released, the
+// caller must call Deliver afterwards. O(log n).
 func (g Group) Assign(p Pending, c Consumer) {
 	old := p.Consumer()
 	if old == c {
@@ -144,7 +150,12 @@ func (g Group) Ack(id ID) bool {
 		return false
 	}
 	object.KeepClaim(g.arena, g.h, p.ms, p.h)
-	p.remove(g.arena, p.Consumer().h, object.ConsumerPendingAt)
+	g.unorder(p)
+	if p.Released() {
+		g.countReleased(-1)
+	} else {
+		p.remove(g.arena, p.Consumer().h, object.ConsumerPendingAt)
+	}
 	p.remove(g.arena, g.h, object.GroupPendingAt)
 	mem.Free(p.h, mem.KindNode)
 	return true

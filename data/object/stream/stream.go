@@ -15,7 +15,7 @@
 // node has at least one entry, deleted or not; only in the first node all entries may be
 // deleted (trimming by id leaves it so). I3: a node without its last entry is within NodeBytes
 // and the limits. I4: an entry that is pending in a group is pending with exactly one of its
-// consumers, except between AddUnassigned and Assign.
+// consumers, or is released (order.go), except between AddUnassigned and Assign or Release.
 //
 // The package does not read a clock. Some counters (MaxDeleted, the times of consumers) change
 // only when the caller sets them, since commands differ in what they count.
@@ -43,6 +43,7 @@ type Limits struct {
 // Stream is a view of the record of a stream. Open sets it.
 type Stream struct {
 	arena *mem.Arena // arena of the value's blocks
+	rec   mem.Handle // record
 	root  mem.Handle // root block
 	nodes btree.Tree // nodes with the entries
 	cut   object.Cut // cuts of the stream, for walks that read it
@@ -56,11 +57,14 @@ func New(a *mem.Arena, key []byte, access uint32) mem.Handle {
 
 // Open makes s the view of the record of a stream. buf is scratch memory, which grows when needed.
 func (s *Stream) Open(rec mem.Handle, buf *[]byte) {
-	s.root, s.buf = object.Root(rec), buf
+	s.rec, s.root, s.buf = rec, object.Root(rec), buf
 	s.arena = mem.ArenaOf(s.root)
 	s.nodes = btree.Load(s.root, object.StreamNodesAt, object.StreamNodeSeq)
 	s.cut = object.CutOf(rec)
 }
+
+// Record returns the record that the stream was opened with.
+func (s *Stream) Record() mem.Handle { return s.rec }
 
 // keepNode must be called before the node that the cursor is on is changed in place: it keeps a
 // copy for walks that have still to read the node.

@@ -410,7 +410,7 @@ func (p *checkedStream) consumer(g Group, w *modelGroup) {
 	if _, there := w.consumers[name]; ok != there {
 		p.t.Fatalf("consumer %q there: %v", name, ok)
 	}
-	now := p.r.Int64()
+	now := p.r.Int64N(timeMax + 1)
 	switch op := p.r.IntN(30); {
 	case !ok || op == 0:
 		if _, created := g.CreateConsumer([]byte(name), now); created == ok {

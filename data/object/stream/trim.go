@@ -26,7 +26,7 @@ func (s *Stream) Trim(t Trimming) (removed int) {
 		}
 		if !s.covers(t, &n) {
 			if !t.Approx {
-				removed += s.trimNode(t, &c, &n)
+				removed += s.trimNode(t, &c, &n, nil)
 			}
 			break
 		}
@@ -37,7 +37,31 @@ func (s *Stream) Trim(t Trimming) (removed int) {
 	return removed
 }
 
-// covers reports whether t removes all entries of the first node, n.
+// TrimChosen is Trim for the entries for which chosen returns true; the others stay, and so do all
+// entries after the id until. chosen may change the groups of the stream, and nothing else. As in
+// Redis the first node that t does not cover is the last one to be looked at, and Approx only
+// allows a Limit. O(entries looked at).
+func (s *Stream) TrimChosen(t Trimming, until ID, chosen func(ID) bool) (removed int) {
+	first := true
+	for c, covered := s.nodes.First(), true; c.Valid() && covered; {
+		n := nodeAt(c.Entry())
+		if !t.ByID && s.Len() <= t.MaxLen || t.Limit > 0 && removed+n.live > t.Limit || until.Less(n.base) {
+			break
+		}
+		covered = s.covers(t, &n)
+		gone := s.trimNode(t, &c, &n, chosen)
+		removed += gone
+		if gone == n.live && (covered || !first) { // I2
+			s.dropNode(&c)
+			continue
+		}
+		first = false
+		c.Next()
+	}
+	return removed
+}
+
+// covers reports whether t removes all entries of the node n, if it has removed those before.
 func (s *Stream) covers(t Trimming, n *node) bool {
 	if !t.ByID {
 		return s.Len()-uint64(n.live) >= t.MaxLen
@@ -57,15 +81,16 @@ func (n *node) last() ID {
 	return ID{n.base.Ms + uint64(ms), n.base.Seq + uint64(seq)}
 }
 
-// trimNode removes entries from the start of the first node, n, which the cursor at is on.
-func (s *Stream) trimNode(t Trimming, at *btree.Cursor, n *node) (removed int) {
+// trimNode removes entries from the start of the node n, which the cursor at is on: those for
+// which chosen returns true, or all that t names if chosen is nil.
+func (s *Stream) trimNode(t Trimming, at *btree.Cursor, n *node, chosen func(ID) bool) (removed int) {
 	c := Cursor{c: *at}
 	c.open()
 	for c.p < listpack.End(c.node.lp) {
 		if c.read(); t.ByID && !c.id.Less(t.MinID) || !t.ByID && s.Len() <= t.MaxLen {
 			break
 		}
-		if c.flags&flagDeleted == 0 {
+		if c.flags&flagDeleted == 0 && (chosen == nil || chosen(c.id)) {
 			s.keepNode(at)
 			markDeleted(c.node.lp, c.p)
 			removed++
