@@ -3,6 +3,7 @@
 #   make build            bin/kvorum, one static binary
 #   make run              build, then a cluster of six nodes from 127.0.0.1:6379 on; RUNDIR=... has its data
 #   make test             all checks; installs the Debian packages they need
+#   make quick            format, lint, short unit tests and simulations: before each commit
 #   make lint race        parts of it; staticcheck runs on all code
 #   make fuzz             every fuzz target for FUZZTIME each (FUZZTIME=5m)
 #   make scripts          script tests against a real redis-server; REWRITE=1
@@ -77,7 +78,7 @@ CROSS         := linux/arm64 darwin/arm64
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build built run test deps profile check fmt vet staticcheck lint unit race memdebug portable system \
+.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system \
 	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
@@ -105,6 +106,11 @@ test: deps
 
 check:
 	@tools/steps.sh fmt vet staticcheck lint package-try unit system race portable cross fuzz-short
+
+# For the time between two commits. It installs nothing, and leaves out programs/up, whose tests wait for whole deployments.
+quick: fmt lint
+	$(GOTEST) -short $(TESTFLAGS) $$(printf '%s\n' $(UNIT_PKGS) | grep -vx kvorum/programs/up)
+	$(GOTEST) ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 30 -moves 10
 
 deps:
 	@tools/deps.sh
