@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/command/zsetcmd"
 	"kvorum/data/ds/geohash"
@@ -16,7 +17,7 @@ const searchComplexity = "O(N+log(M)) where N is the number of elements in the g
 
 // searchArgs describe where to search, in which order to reply, and how many members.
 var searchArgs = []command.Arg{
-	{Name: "from", Type: "oneof", Args: []command.Arg{
+	{Name: "from", Type: "oneof", Optional: true, Args: []command.Arg{
 		{Name: "member", Type: "string", Token: "FROMMEMBER"},
 		{Name: "fromlonlat", Type: "block", Token: "FROMLONLAT", Args: []command.Arg{
 			{Name: "longitude", Type: "double"},
@@ -33,16 +34,25 @@ var searchArgs = []command.Arg{
 			{Name: "height", Type: "double"},
 			argUnit,
 		}},
+		{Name: "polygon", Type: "block", Since: "9.0.0", Args: []command.Arg{
+			{Name: "num-vertices", Type: "integer", Token: "BYPOLYGON"},
+			{Name: "vertices", Type: "block", Multiple: true, Args: []command.Arg{
+				{Name: "longitude", Type: "double"},
+				{Name: "latitude", Type: "double"},
+			}},
+		}},
 	}},
 	argOrder,
 	argCount(""),
 }
 
+var polygonAdded = command.Change{Since: "9.0.0", Text: "Added support for the BYPOLYGON option."}
+
 var geosearchSpec = &command.Spec{
 	Name: "geosearch", Since: "6.2.0", Group: "geo", Complexity: searchComplexity,
-	Summary: "Finds members in a circle or a box around a position or a member.",
+	Summary: "Finds members in a polygon, or in a circle or a box around a position or a member.",
 	Arity:   -7, Flags: command.ReadOnly, Categories: command.CatGeo,
-	History: []command.Change{unitsAdded},
+	History: []command.Change{unitsAdded, polygonAdded},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
 	Args:    slices.Concat([]command.Arg{argKey}, searchArgs, withArgs),
 	Handler: geosearch,
@@ -50,9 +60,9 @@ var geosearchSpec = &command.Spec{
 
 var geosearchstoreSpec = &command.Spec{
 	Name: "geosearchstore", Since: "6.2.0", Group: "geo", Complexity: searchComplexity,
-	Summary: "Stores the members in a circle or a box around a position or a member under a key.",
+	Summary: "Stores the members that GEOSEARCH finds under a key.",
 	Arity:   -8, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatGeo,
-	History: []command.Change{unitsAdded},
+	History: []command.Change{unitsAdded, polygonAdded},
 	Keys: []command.KeySpec{
 		{Flags: command.OW | command.Update, Index: 1, Step: 1},
 		{Flags: command.RO | command.Access, Index: 2, Step: 1},
@@ -69,6 +79,7 @@ const (
 	errNegative = "-ERR radius cannot be negative"
 	errBoxSize  = "-ERR height or width cannot be negative"
 	errCount    = "-ERR COUNT must be > 0"
+	errCorners  = "-ERR GEOSEARCH BYPOLYGON must have at least 3 vertices"
 	errAny      = "-ERR the ANY argument requires COUNT argument"
 )
 
@@ -98,7 +109,7 @@ type finder struct {
 	store                         []byte // key to store the result under; nil: the result is replied
 	storeDist                     bool
 
-	fromMember, fromPlace, byRadius, byBox bool
+	fromMember, fromPlace, byRadius, byBox, byPolygon bool
 }
 
 func geosearch(c *command.Ctx) { search(c, finder{}) }
@@ -204,6 +215,27 @@ func (f *finder) box(c *command.Ctx, i int) (ok bool) {
 	return ok
 }
 
+// polygon reads the number of corners and the corners from argument i on. It returns the number of arguments read.
+func (f *finder) polygon(c *command.Ctx, i int) (used int, ok bool) {
+	n, ok := num.ParseInt64(c.Args[i])
+	if !ok {
+		c.Err("-ERR invalid number of vertices")
+		return 0, false
+	}
+	if n < 3 || n > int64(len(c.Args)-i-1)/2 {
+		c.Err(errCorners)
+		return 0, false
+	}
+	corners := make([]geohash.Point, n)
+	for j := range corners {
+		if corners[j], ok = parsePoint(c, i+1+2*j); !ok {
+			return 0, false
+		}
+	}
+	f.shape.SetPolygon(corners)
+	return 1 + 2*len(corners), true
+}
+
 // options reads the options from argument i on; ok is false after the error reply.
 func (f *finder) options(c *command.Ctx, i int) (ok bool) {
 	for i < len(c.Args) {
@@ -258,6 +290,11 @@ func (f *finder) valued(c *command.Ctx, i, more int) (used int, ok bool) {
 	case c.Is(i, "storedist") && more >= 1 && f.mayStore:
 		f.store, f.storeDist = c.Args[i+1], true
 		return 2, true
+	case c.Is(i, "bypolygon") && more >= 2 && f.plain() && !f.fromMember && !f.fromPlace && !f.byRadius && !f.byBox:
+		f.byPolygon = true
+		used, ok = f.polygon(c, i+1)
+		return 1 + used, ok
+	case f.byPolygon: // a polygon has neither a center nor a size
 	case c.Is(i, "frommember") && more >= 1 && f.plain() && !f.fromPlace:
 		f.fromMember = true
 		return 2, f.member(c, i+1)
@@ -285,9 +322,9 @@ func (f *finder) check(c *command.Ctx) (ok bool) {
 			what = "GEOSEARCHSTORE"
 		}
 		c.Err("-ERR " + what + " is not compatible with WITHDIST, WITHHASH and WITHCOORD options")
-	case f.plain() && !f.fromMember && !f.fromPlace:
+	case f.plain() && !f.fromMember && !f.fromPlace && !f.byPolygon:
 		c.Err("-ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + string(c.Args[0]))
-	case f.plain() && !f.byRadius && !f.byBox:
+	case f.plain() && !f.byRadius && !f.byBox && !f.byPolygon:
 		c.Err("-ERR exactly one of BYRADIUS and BYBOX can be specified for " + string(c.Args[0]))
 	case f.any && f.count == 0:
 		c.Err(errAny)
@@ -312,6 +349,8 @@ const (
 	// looksPerStep is how many elements can be replied in the time in which the place of one member
 	// is decoded and measured.
 	looksPerStep = 4
+	// cornersPerElement is how many corners of a polygon are looked at in the time in which an element is replied.
+	cornersPerElement = 16
 	// spareMatches is the least number of matches beyond COUNT that are gathered before the excess
 	// is dropped.
 	spareMatches = 1000
@@ -323,7 +362,7 @@ const (
 func (f *finder) find(c *command.Ctx) (found []match) {
 	ranges, n := f.shape.Ranges()
 	var at zset.Cursor
-	looked, many := 0, max(c.LongFrom/looksPerStep, 1)
+	looked, many := 0, max(c.LongFrom/(looksPerStep+f.shape.Corners()/cornersPerElement), 1)
 	most := math.MaxInt
 	if f.order != unsorted && f.count > 0 && f.count < math.MaxInt/2 {
 		most = int(f.count) + max(int(f.count), spareMatches)
@@ -441,6 +480,9 @@ func (f *finder) keep(c *command.Ctx, found []match) {
 		event = "geosearchstore"
 	}
 	zsetcmd.Store(c, k, &d, event)
+	if f.byPolygon {
+		zsetcmd.FeedStored(c, k)
+	}
 }
 
 // destination returns the key to store under, if possible the one that the engine has parsed.

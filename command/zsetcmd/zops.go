@@ -20,6 +20,7 @@ var (
 		{Flags: command.OW | command.Update, Index: 1, Step: 1},
 		{Flags: command.RO | command.Access, Index: 2, KeyNum: true, NumIndex: 0, FirstKey: 1, NumStep: 1},
 	}
+	countAdded       = []command.Change{{Since: "8.8.0", Text: "Added `COUNT` aggregate option."}}
 	argNumKeys       = command.Arg{Name: "numkeys", Type: "integer"}
 	argSources       = command.Arg{Name: "key", Type: "key", Key: 1, Multiple: true}
 	argDestination   = command.Arg{Name: "destination", Type: "key", Key: 1}
@@ -30,6 +31,7 @@ var (
 		{Name: "sum", Type: "pure-token", Token: "SUM"},
 		{Name: "min", Type: "pure-token", Token: "MIN"},
 		{Name: "max", Type: "pure-token", Token: "MAX"},
+		{Name: "count", Type: "pure-token", Token: "COUNT", Since: "8.8.0"},
 	}}
 )
 
@@ -50,6 +52,7 @@ func combineRow(name, complexity, summary string, handler command.Handler) *comm
 		Name: name, Since: "6.2.0", Group: "sorted-set", Complexity: complexity,
 		Summary: summary,
 		Arity:   -3, Flags: command.ReadOnly, Categories: command.CatSortedSet,
+		History: countAdded,
 		Keys:    countedSources,
 		Args:    []command.Arg{argNumKeys, argSources, argWeights, argAggregate, argWithScores},
 		Handler: handler,
@@ -63,6 +66,7 @@ func combineStoreRow(name, complexity, summary string, handler command.Handler) 
 		Name: name, Since: "2.0.0", Group: "sorted-set", Complexity: complexity,
 		Summary: summary,
 		Arity:   -4, Flags: command.Write | command.DenyOOM | command.Grows, Categories: command.CatSortedSet,
+		History: countAdded,
 		Keys:    storedFrom,
 		Args:    []command.Arg{argDestination, argNumKeys, argStoredSources, argWeights, argAggregate},
 		Handler: handler,
@@ -122,12 +126,21 @@ const (
 	aggSum aggregate = iota
 	aggMin
 	aggMax
+	aggCount // the sum, with 1 in the place of each score
 )
+
+// weighted returns what an input with a weight contributes for a member with a score.
+func (a aggregate) weighted(score, weight float64) float64 {
+	if a == aggCount {
+		return weight
+	}
+	return score * weight
+}
 
 // join combines two scores. A result that is not a number becomes 0.
 func (a aggregate) join(x, y float64) float64 {
 	switch {
-	case a == aggSum:
+	case a == aggSum, a == aggCount:
 		return orZero(x + y)
 	case a == aggMin && y < x, a == aggMax && y > x:
 		return y
@@ -149,6 +162,7 @@ type combination struct {
 	countOnly  bool
 	inputs     []input
 	aggregate  aggregate
+	newer      bool // the request has a word that servers before Redis 8.8 refuse
 	withScores bool
 	limit      int64 // LIMIT of ZINTERCARD, the count at which it stops; 0: none
 }
@@ -205,6 +219,9 @@ func combine(c *command.Ctx, o combination) {
 			d.Set.Pack(c.Packing.ZSet, &c.Buf)
 		}
 		Store(c, dst, &d, storeEvent[o.op])
+		if o.newer {
+			FeedStored(c, dst)
+		}
 		return
 	}
 	pairs(c, d.Len(), o.withScores)
@@ -292,6 +309,8 @@ func (o *combination) options(c *command.Ctx, i int) (ok bool) {
 				o.aggregate = aggMin
 			case c.Is(i+1, "max"):
 				o.aggregate = aggMax
+			case c.Is(i+1, "count"):
+				o.aggregate, o.newer = aggCount, true
 			default:
 				c.Err(command.ErrSyntax)
 				return false
@@ -338,7 +357,7 @@ func (o *combination) fill(c *command.Ctx, dst *zset.Set) {
 		for i := range o.inputs {
 			in := &o.inputs[i]
 			in.each(c, func(name []byte, score float64) bool {
-				score = orZero(in.weight * score)
+				score = orZero(o.aggregate.weighted(score, in.weight))
 				if old, ok := dst.Score(name); ok {
 					score = o.aggregate.join(old, score)
 					if score == 0 && math.Signbit(score) != math.Signbit(old) {
@@ -355,14 +374,14 @@ func (o *combination) fill(c *command.Ctx, dst *zset.Set) {
 // sorted by size.
 func (o *combination) common(c *command.Ctx, fn func(name []byte, score float64) bool) {
 	o.inputs[0].each(c, func(name []byte, raw float64) bool {
-		score := orZero(raw * o.inputs[0].weight)
+		score := orZero(o.aggregate.weighted(raw, o.inputs[0].weight))
 		for i := range o.inputs[1:] {
 			in := &o.inputs[1+i]
 			value, ok := in.find(name)
 			if !ok {
 				return true
 			}
-			score = o.aggregate.join(score, value*in.weight)
+			score = o.aggregate.join(score, o.aggregate.weighted(value, in.weight))
 		}
 		return fn(name, score)
 	})

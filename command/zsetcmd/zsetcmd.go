@@ -6,6 +6,7 @@
 package zsetcmd
 
 import (
+	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
@@ -57,6 +58,40 @@ func Store(c *command.Ctx, k keyspace.Key, rec *zset.Draft, event string) {
 	c.Store(k, rec.Rec)
 	c.W.Int(int64(n))
 	c.Notify(command.NotifyZSet, event, k.Bytes)
+}
+
+var zaddName = []byte("ZADD")
+
+// fedMembersMax is the number of members in one ZADD of FeedStored.
+const fedMembersMax = 512
+
+// FeedStored feeds what Store has left under k in place of the request. Cost: O(N) while the key's shard stays locked.
+//
+// COMPAT: newer-effects: older servers get the result of an option that they do not know.
+func FeedStored(c *command.Ctx, k keyspace.Key) {
+	if c.Dirty == 0 || c.Feed == nil {
+		return
+	}
+	c.Effect(command.Removal(true), k.Bytes)
+	e := c.DB.Find(k)
+	if !e.OK() {
+		return
+	}
+	var at zset.Cursor
+	for open(c, e).At(0, &at); at.Valid(); {
+		// A word stays valid if text grows: it keeps the former array.
+		words, text := append(c.Words[:0], zaddName, k.Bytes), c.Buf[:0]
+		for n := 0; n < fedMembersMax && at.Valid(); n++ {
+			score := len(text)
+			text = num.AppendFloat(text, at.Score())
+			name := len(text)
+			text = append(text, at.Member()...)
+			words = append(words, text[score:name], text[name:])
+			at.Next()
+		}
+		c.Effect(words...)
+		c.Words, c.Buf = words, text
+	}
 }
 
 // removed counts and publishes that count members were taken from the sorted set under k, whose

@@ -34,7 +34,7 @@
 // The first comment of a file says which server wrote the replies: "# written by redis 7.0.15"
 // or, if no other server has the command, "# written by hand: reason". A line "# needs 7.2" skips
 // the file if the oracle is an older server. Without this line the oracle must have at least the
-// version of the writer (Valkey counts as Redis 7.2).
+// version of the writer (Valkey counts as Redis 7.2). Only Valkey checks what Valkey 9 has written.
 //
 //	go test ./command/all -run Script/setcmd/sintercard -oracle HOST:PORT            check a server
 //	go test ./command/all -run Script/setcmd/sintercard -oracle HOST:PORT -rewrite   write the replies
@@ -185,6 +185,9 @@ func runOracle(t *testing.T, path, addr string, rewrite bool) {
 	}
 	if need := s.least(); older(srv.redisVersion, need) {
 		t.Skipf("%s needs an oracle of version %s, this is %s", path, need, srv.version())
+	}
+	if version, ok := strings.CutPrefix(s.writer, "valkey "); ok && !older(version, "9") && srv.name != "valkey" {
+		t.Skipf("%s has what only Valkey has, this is %s", path, srv.version())
 	}
 	if !rewrite {
 		if s.writer != srv.version() {

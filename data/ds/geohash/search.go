@@ -2,8 +2,8 @@ package geohash
 
 import "math"
 
-// Shape is the area of a search around the place Center: a circle, or a box whose sides
-// run along the meridians and parallels. Radius, Width and Height are in units of Unit
+// Shape is the area of a search around the place Center: a circle, a box whose sides
+// run along the meridians and parallels, or a polygon. Radius, Width and Height are in units of Unit
 // meters.
 type Shape struct {
 	Center        Point
@@ -11,11 +11,18 @@ type Shape struct {
 	Radius        float64
 	Width, Height float64
 	Unit          float64 // length of the unit in meters
+	corners       []Point // of a polygon
 }
 
 // Contains returns the distance of a place from the center in meters, and whether
 // the place is in the shape.
 func (s *Shape) Contains(p Point) (meters float64, ok bool) {
+	if s.corners != nil {
+		if !s.inPolygon(p) {
+			return 0, false
+		}
+		return Distance(s.Center, p), true
+	}
 	if !s.Box {
 		meters = Distance(s.Center, p)
 		return meters, meters <= s.Radius*s.Unit
@@ -29,6 +36,9 @@ func (s *Shape) Contains(p Point) (meters float64, ok bool) {
 
 // bounds returns the rectangle around the shape.
 func (s *Shape) bounds() area {
+	if s.corners != nil {
+		return s.polygonBounds()
+	}
 	height, width := s.Radius*s.Unit, s.Radius*s.Unit
 	if s.Box {
 		height, width = s.Unit*(s.Height/2), s.Unit*(s.Width/2)
@@ -46,6 +56,9 @@ func (s *Shape) bounds() area {
 
 // reach returns the distance from the center to the farthest place of the shape, in meters.
 func (s *Shape) reach() float64 {
+	if s.corners != nil {
+		return s.polygonReach()
+	}
 	if !s.Box {
 		return s.Radius * s.Unit
 	}
