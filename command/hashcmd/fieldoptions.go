@@ -18,13 +18,13 @@ const (
 	ttlKeep   // KEEPTTL
 )
 
-// fieldCondition is the condition of HSETEX, or none.
+// fieldCondition is a condition of HSETEX on its fields or on its key, or none.
 type fieldCondition uint8
 
 const (
 	noCondition fieldCondition = iota
-	noneExists                 // FNX
-	allExist                   // FXX
+	noneExists                 // FNX, NX
+	allExist                   // FXX, XX
 )
 
 // fieldOptions are the arguments of HGETEX and HSETEX behind the key, in any order.
@@ -34,6 +34,7 @@ type fieldOptions struct {
 	ttl       ttlChange
 	due       int64 // new due time in Unix milliseconds, if ttl is ttlSet
 	condition fieldCondition
+	onKey     fieldCondition
 	list      [][]byte // fields; in HSETEX fields and values in turns
 }
 
@@ -59,6 +60,10 @@ func (o *fieldOptions) parse(c *command.Ctx) (ok bool) {
 			ok = o.require(c, noneExists)
 		case c.Is(i, "fxx") && o.setting:
 			ok = o.require(c, allExist)
+		case c.Is(i, "nx") && o.setting:
+			ok = o.requireOfKey(c, noneExists)
+		case c.Is(i, "xx") && o.setting:
+			ok = o.requireOfKey(c, allExist)
 		default:
 			c.Err("-ERR unknown argument: " + command.Text(c.Args[i]))
 			return false
@@ -139,5 +144,15 @@ func (o *fieldOptions) require(c *command.Ctx, condition fieldCondition) (ok boo
 		return false
 	}
 	o.condition = condition
+	return true
+}
+
+// requireOfKey notes NX or XX, which only Valkey has; ok is false after the error reply if the other one was given before.
+func (o *fieldOptions) requireOfKey(c *command.Ctx, condition fieldCondition) (ok bool) {
+	if o.onKey != noCondition && o.onKey != condition {
+		c.Err(command.ErrSyntax)
+		return false
+	}
+	o.onKey = condition
 	return true
 }

@@ -106,12 +106,7 @@ func expireFields(c *command.Ctx, base, unit int64) {
 	if !ok {
 		return
 	}
-	cond := parseCondition(c)
-	at := 3
-	if cond != always {
-		at++
-	}
-	fields, ok := parseFields(c, at, "-ERR Parameter `numFields` should be greater than 0")
+	cond, fields, ok := parseConditionAndFields(c)
 	if !ok {
 		return
 	}
@@ -145,22 +140,44 @@ func parseDue(c *command.Ctx, at int, base, unit int64) (due int64, ok bool) {
 		return 0, false
 	}
 	if n > hash.DueMax/unit || n*unit > hash.DueMax-base {
+		if c.Sess.Flags&command.Internal != 0 { // COMPAT: late-fields: Valkey has accepted the time, and the write must not get lost
+			return hash.DueMax, true
+		}
 		c.Err("-ERR invalid expire time in '" + c.Spec.FullName() + "' command")
 		return 0, false
 	}
 	return n*unit + base, true
 }
 
-// parseCondition reads the option that argument 3 may be.
-func parseCondition(c *command.Ctx) condition {
+// parseConditionAndFields reads the arguments after the time. The condition stands before FIELDS or, since Redis 8.4, after the
+// last field. ok is false after the error reply.
+func parseConditionAndFields(c *command.Ctx) (cond condition, fields [][]byte, ok bool) {
+	at, last := 3, len(c.Args)-1
+	cond = parseCondition(c, last)
+	if cond != always && c.Is(at, "fields") {
+		fields = c.Args[at+2 : last]
+		if n, ok := num.ParseInt64(c.Args[at+1]); ok && n > 0 && n == int64(len(fields)) {
+			return cond, fields, true
+		}
+	}
+	cond = parseCondition(c, at)
+	if cond != always {
+		at++
+	}
+	fields, ok = parseFields(c, at, "-ERR Parameter `numFields` should be greater than 0")
+	return cond, fields, ok
+}
+
+// parseCondition reads the option that argument i may be.
+func parseCondition(c *command.Ctx, i int) condition {
 	switch {
-	case c.Is(3, "nx"):
+	case c.Is(i, "nx"):
 		return ifNone
-	case c.Is(3, "xx"):
+	case c.Is(i, "xx"):
 		return ifAny
-	case c.Is(3, "gt"):
+	case c.Is(i, "gt"):
 		return ifGreater
-	case c.Is(3, "lt"):
+	case c.Is(i, "lt"):
 		return ifLess
 	}
 	return always

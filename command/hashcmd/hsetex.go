@@ -15,6 +15,10 @@ var hsetexSpec = &command.Spec{
 	Keys: []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}},
 	Args: []command.Arg{
 		argKey,
+		{Name: "key-condition", Type: "oneof", Optional: true, Args: []command.Arg{
+			{Name: "nx", Type: "pure-token", Token: "NX"},
+			{Name: "xx", Type: "pure-token", Token: "XX"},
+		}},
 		{Name: "condition", Type: "oneof", Optional: true, Args: []command.Arg{
 			{Name: "fnx", Type: "pure-token", Token: "FNX"},
 			{Name: "fxx", Type: "pure-token", Token: "FXX"},
@@ -64,9 +68,12 @@ func hsetex(c *command.Ctx) {
 	c.W.Int(1)
 }
 
-// met reports whether the condition of HSETEX holds. e is the key's entry; h is a view if the key
+// met reports whether the conditions of HSETEX hold. e is the key's entry; h is a view if the key
 // exists.
 func (o *fieldOptions) met(e keyspace.Entry, h *hash.Hash) bool {
+	if o.onKey != noCondition && e.OK() != (o.onKey == allExist) {
+		return false
+	}
 	for i := 0; i < len(o.list) && o.condition != noCondition; i += 2 {
 		if exists := e.OK() && h.Has(o.list[i]); exists != (o.condition == allExist) {
 			return false
