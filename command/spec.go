@@ -217,6 +217,7 @@ type Change struct{ Since, Text string }
 type Spec struct {
 	Name            string // lower case
 	Since           string
+	OfValkey        bool   // Redis does not have the command, and Since is a version of Valkey
 	Group           string // string, generic, connection, server ...
 	Summary         string
 	Complexity      string
@@ -272,7 +273,7 @@ type Spec struct {
 
 	// Set by NewTable.
 	ID     int    // dense number, for per-command statistics
-	Came   int    // version of Redis since which a command that writes exists, 704 for 7.4; 0 for other commands
+	Came   int    // version since which a command that writes exists, 704 for 7.4; 0 for other commands
 	Parent *Spec  // container of a subcommand
 	full   string // "container|sub" or name
 

@@ -63,7 +63,11 @@ func (ad *admission) denial(s *command.Session, spec *command.Spec, flags comman
 	}
 	switch {
 	case ad.unusual&older != 0 && ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith:
-		return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), spec.Came, ad.settings.CompatibleWith)
+		server := "Redis"
+		if spec.OfValkey {
+			server = "Valkey"
+		}
+		return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), server, spec.Came, ad.settings.CompatibleWith)
 	case ad.unusual&noWrites != 0 && (writes || spec.Name == "ping"):
 		return *ad.e.noWrite.Load()
 	case ad.unusual&fewReplicas != 0 && writes:

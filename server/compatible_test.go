@@ -20,6 +20,7 @@ func TestCompatibleWith(t *testing.T) {
 	const refusal = "-ERR HEXPIRE came with Redis 7.4, and compatible-with is 7.0"
 	c.Want(refusal, "HEXPIRE", "timed", "1", "FIELDS", "1", "b")
 	c.Want("-ERR MSETEX came with Redis 8.4, and compatible-with is 7.0", "MSETEX", "1", "a", "b")
+	c.Want("-ERR DELIFEQ came with Valkey 9.0, and compatible-with is 7.0", "DELIFEQ", "a", "b")
 	c.Want("+OK", "MULTI")
 	c.Want(refusal, "HEXPIRE", "timed", "1", "FIELDS", "1", "b")
 	c.Want("-EXECABORT Transaction discarded because of previous errors.", "EXEC")

@@ -1,8 +1,13 @@
 package all_test
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"kvorum/base/clock"
+	"kvorum/base/quote"
 	"kvorum/command/all"
 	"kvorum/engine/enginetest"
 )
@@ -19,6 +24,9 @@ func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 			HSETEX h FNX FIELDS 1 a 8
 			HSETEX h PXAT 1 FIELDS 2 a 9 new 1
 			HSETEX new PXAT 1 FIELDS 1 a 1
+			HSETEX h XX FIELDS 1 a 1
+			HSETEX other NX EX 100 FIELDS 1 a 1
+			HEXPIRE h 500 FIELDS 1 a NX
 			HGETEX h EX 100 FIELDS 3 b c nosuch
 			HGETEX h PERSIST FIELDS 2 b d
 			HGETEX h PXAT 1 FIELDS 2 b nosuch
@@ -46,6 +54,8 @@ func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 			DELEX k IFEQ x
 			DELEX k IFEQ f
 			DELEX a
+			DELIFEQ b 1
+			DELIFEQ b 2
 		`},
 		{"streamcmd", "7.4", `
 			XADD s 1-0 a 1
@@ -79,5 +89,37 @@ func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 		`},
 	} {
 		t.Run(c.family, func(t *testing.T) { enginetest.Replay(t, c.newest, c.requests, all.Families()...) })
+	}
+}
+
+// Where an old command has a newer option, replicas and logs get its result, and never the command.
+func TestResultsOfNewerOptionsAreFed(t *testing.T) {
+	now := clock.NewManual(enginetest.StartMs).Clock()
+	first, second := enginetest.NewAt(t, now, all.Families()...), enginetest.NewAt(t, now, all.Families()...)
+	many := "ZADD many"
+	for i := range 1200 {
+		many += fmt.Sprintf(" %d m%d", i, i)
+	}
+	for _, line := range []string{
+		"SET a abc", "SET b abd9", "SET d old EX 100", "ZADD x 1 a 2 b", "SADD y b c", many, "GEOADD g 1 1 in 1.5 1.2 too 9 9 out",
+		"BITOP DIFF d a b", "BITOP DIFF1 a a b", "BITOP ANDOR d a b", "BITOP ONE d a b d", "BITOP ONE d nosuch",
+		"ZUNIONSTORE b 3 x y many WEIGHTS 0.1 -inf 1e17 AGGREGATE COUNT", "ZINTERSTORE x 2 x y AGGREGATE COUNT AGGREGATE MIN",
+		"ZINTERSTORE x 2 x nosuch AGGREGATE COUNT",
+		"GEOSEARCHSTORE d g BYPOLYGON 3 0 0 4 0 0 4 STOREDIST", "GEOSEARCHSTORE d nosuch BYPOLYGON 3 0 0 4 0 0 4",
+	} {
+		if reply := first.Do(strings.Fields(line)...); strings.HasPrefix(reply, "-") {
+			t.Fatalf("%.80s: %s", line, reply)
+		}
+		for _, effect := range first.Effects() {
+			words, _ := quote.Words(effect)
+			fed := words[1:]
+			if !slices.Contains([]string{"SET", "DEL", "UNLINK", "ZADD", "SADD"}, strings.ToUpper(fed[0])) {
+				t.Errorf("%.80s feeds %.80q", line, effect)
+			}
+			second.Do(fed...)
+		}
+		if second.Do("DEBUG", "DIGEST") != first.Do("DEBUG", "DIGEST") {
+			t.Fatalf("%.80s: the data differ", line)
+		}
 	}
 }

@@ -27,7 +27,7 @@ func Specs() []*command.Spec {
 		psetexSpec, setSpec, setexSpec, setnxSpec, setrangeSpec,
 		strlenSpec,
 
-		delexSpec, digestSpec, increxSpec, msetexSpec,
+		delexSpec, delifeqSpec, digestSpec, increxSpec, msetexSpec,
 	}
 }
 
