@@ -25,7 +25,7 @@ var failingWrites = []string{
 	"SET lonely",
 	"SET k v NEWOPTION",
 	"INCR list",
-	"CLUSTER FLUSHSLOT 7",
+	"CLUSTER FLUSHSLOT x",
 	"SELECT x",
 	"MULTI; SET k v; JSON.SET doc $ 1; EXEC",
 	"MULTI; SELECT 1; RENAME missing k; EXEC",

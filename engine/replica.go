@@ -341,12 +341,14 @@ func concernsNoData(args [][]byte) bool {
 	case len("PING"):
 		return len(args) == 1 && bytes.EqualFold(name, pingName)
 	case len("CLUSTER"):
-		return bytes.EqualFold(name, publishName) || bytes.EqualFold(name, clusterName)
+		return bytes.EqualFold(name, publishName) || bytes.EqualFold(name, clusterName) && !(len(args) > 1 && bytes.EqualFold(args[1], flushslotName))
 	case len("SPUBLISH"): // and REPLCONF
 		return bytes.EqualFold(name, spublishName) || bytes.EqualFold(name, getAck)
 	}
 	return false
 }
+
+var flushslotName = []byte("FLUSHSLOT")
 
 var pingName, publishName, clusterName, spublishName = []byte("PING"), []byte("PUBLISH"), []byte("CLUSTER"), []byte("SPUBLISH")
 

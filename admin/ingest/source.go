@@ -171,8 +171,10 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 			db, _ = strconv.Atoi(string(args[1])) // a master sends only numbers
 		}
 		return db
-	case "swapdb", "flushall":
+	case "swapdb", "flushall", "trimslots":
 		emptied = true
+	case "cluster":
+		emptied = len(args) > 1 && strings.EqualFold(string(args[1]), "flushslot")
 	case "flushdb":
 		emptied = src.copies(db)
 	case "move", "copy": // both may write to another database than the selected one

@@ -9,7 +9,7 @@ import "kvorum/command"
 
 // Specs returns the rows of the family.
 func Specs() []*command.Spec {
-	return []*command.Spec{clusterSpec, askingSpec, readonlySpec, readwriteSpec, slotsSpec}
+	return []*command.Spec{clusterSpec, askingSpec, readonlySpec, readwriteSpec, slotsSpec, trimslotsSpec}
 }
 
 // inCluster returns a handler that replies an error unless the server is a node of a cluster.

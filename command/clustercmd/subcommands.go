@@ -100,6 +100,7 @@ var subcommands = []*command.Spec{
 		},
 		Handler: inCluster(failover),
 	},
+	flushslotSpec,
 	{
 		Name: "flushslots", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Unassigns all hash slots of this node.",

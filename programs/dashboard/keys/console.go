@@ -56,7 +56,7 @@ var (
 		"flushall", "flushdb", "swapdb", "shutdown", "debug", "keys", "replicaof", "slaveof", "failover", "cluster|reset", "cluster|flushslots",
 		"cluster|failover", "cluster|forget", "cluster|delslots", "cluster|delslotsrange", "function|flush", "client|pause", "client|kill",
 		"cluster|setslot", "cluster|replicate", "cluster|addslots", "cluster|addslotsrange", "cluster|meet", "cluster|bumpepoch",
-		"cluster|set-config-epoch", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|syncslots", "cluster|flushslot",
+		"cluster|set-config-epoch", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|syncslots", "cluster|flushslot", "trimslots",
 		"acl|setuser", "acl|deluser", "acl|load", "script|flush", "function|restore", "function|delete", "module|load", "module|loadex", "module|unload",
 		"syncgroup|forget", "syncgroup|leave", "syncgroup|salvage",
 		"sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
