@@ -16,6 +16,7 @@ type Commands struct {
 	all        []Command
 	byName     map[string]*known
 	words      int // length of a bit set with a bit for each row
+	absent     func(name string) bool
 }
 
 // known is a command under its full name.
@@ -28,9 +29,10 @@ type known struct {
 const wordBits = 64
 
 // NewCommands returns the commands that rules can name. categories are the names by bit, without
-// "@". Both slices belong to the result.
-func NewCommands(categories []string, all []Command) *Commands {
-	cs := &Commands{categories: categories, all: all, byName: make(map[string]*known)}
+// "@". Both slices belong to the result. absent, if not nil, reports whether a command or "@category" is one that only other
+// servers have: a rule about it is kept, and changes no permission.
+func NewCommands(categories []string, all []Command, absent func(name string) bool) *Commands {
+	cs := &Commands{categories: categories, all: all, absent: absent, byName: make(map[string]*known)}
 	for i := range all {
 		c := &all[i]
 		cs.add(c, c.Name, false)

@@ -218,6 +218,10 @@ func (s *selector) addChannels(text string) error {
 // applyCommand allows or forbids a command, a subcommand, a category, or a command with one first
 // argument. name has no sign.
 func (s *selector) applyCommand(cs *Commands, name string, on bool) error {
+	if cs.absent != nil && cs.find(name) == nil && cs.absent(name) {
+		s.remember(ascii.Lower(name), on)
+		return nil
+	}
 	if strings.HasPrefix(name, "@") {
 		bit := cs.category(name[1:])
 		if bit == 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 )
 
 // Errors of Rename: the texts of the rename-command directive.
@@ -21,6 +22,9 @@ var (
 // COMPAT: rename-subcommand: Redis crashes on "container|sub" as the old name.
 func (t *Table) Renamed(from, to string) (*Table, error) {
 	spec := t.Lookup([]byte(from))
+	if spec == nil && IsAbsent(from) && !strings.ContainsAny(from, "@|") {
+		return t, nil
+	}
 	if spec == nil {
 		return nil, ErrRenameUnknown
 	}
@@ -28,7 +32,7 @@ func (t *Table) Renamed(from, to string) (*Table, error) {
 	if to != from && t.Lookup([]byte(to)) != nil {
 		return nil, ErrRenameTaken
 	}
-	n := &Table{slots: make([]slot, len(t.slots)), mask: t.mask, all: t.all, specs: t.specs}
+	n := &Table{slots: make([]slot, len(t.slots)), mask: t.mask, all: t.all, servers: t.servers, specs: t.specs}
 	for _, s := range t.slots {
 		if s.spec != nil && s.name != from {
 			n.put(s.name, s.spec)

@@ -28,7 +28,7 @@ func (t *Table) ForRules() *acl.Commands {
 			all = append(all, s.forRules())
 		}
 	}
-	return acl.NewCommands(categories, all)
+	return acl.NewCommands(categories, all, IsAbsent)
 }
 
 func (s *Spec) forRules() acl.Command {

@@ -13,6 +13,9 @@ func (t *Table) ErrUnknown(args [][]byte) string {
 	if len(args) > 1 && t.Lookup(args[0]) != nil {
 		return unknownSub(args[0], args[1])
 	}
+	if feature := absentFeatureOf(asciiLower(string(clip(args[0], nameMax)))); feature != "" {
+		return "-ERR unknown command '" + string(clip(args[0], nameMax)) + "': kvorum does not support " + feature
+	}
 	return unknownCommand(args)
 }
 

@@ -32,7 +32,7 @@ func (e *LoadError) Report(version string) string {
 }
 
 // A Line is a directive that has no value to keep: rename-command, user,
-// loadmodule, sentinel, or a module's (its name has a dot).
+// loadmodule, sentinel, or a module's.
 type Line struct {
 	Number int      // 1-based, in the text it came from
 	Text   string   // the whole line, trimmed
@@ -206,6 +206,12 @@ func (c *Config) addSavePoints(row int, before value, drop bool) {
 	c.savePointsLoaded = true
 }
 
+// ofModule reports whether a directive is a module's: its name has a dot, or the prefix of a module that comes with Redis 8.
+func ofModule(name string) bool {
+	prefix, _, dashed := strings.Cut(name, "-")
+	return strings.Contains(name, ".") || dashed && slices.Contains([]string{"search", "ts", "bf", "cf"}, prefix)
+}
+
 // extra hands over a directive that is not in the table.
 func extra(line Line, l *Loader) (problem string) {
 	name, count := line.Args[0], len(line.Args)
@@ -224,7 +230,7 @@ func extra(line Line, l *Loader) (problem string) {
 		if !l.Sentinel {
 			return "sentinel directive while not in sentinel mode"
 		}
-	case strings.Contains(name, "."):
+	case ofModule(name):
 		if count < 2 {
 			return "Module config specified without value"
 		}

@@ -205,7 +205,7 @@ func lineOption(line string, sentinel bool) (option string, ok bool) {
 		}
 		return name, true
 	default:
-		return name, strings.Contains(name, ".") && len(args) > 1 // a module's directive: it stays as it is
+		return name, ofModule(name) && len(args) > 1 // a module's directive: it stays as it is
 	}
 }
 

@@ -9,7 +9,7 @@ var newerRows = []Directive{
 	// Valkey 8.0
 	{Name: "availability-zone", Kind: KindString, Flags: Hidden},
 	{Name: "unixsocketgroup", Kind: KindString, Flags: Immutable | EmptyIsUnset | Hidden},
-	{Name: "dual-channel-replication-enabled", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "snapshot and stream share one connection, and the master buffers the stream once for all replicas"},
+	{Name: "dual-channel-replication-enabled", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: oneConnection},
 	{Name: "extended-redis-compatibility", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "the server always answers as Redis does"},
 	{Name: "events-per-io-thread", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "2", NoEffect: ownLoops},
 	{Name: "prefetch-batch-max-size", Kind: KindInt, Flags: Hidden, Max: 128, Default: "16", Unit: "keys", NoEffect: "every event loop prefetches the keys of a pipeline in batches"},
@@ -43,6 +43,13 @@ var newerRows = []Directive{
 	{Name: "min-string-size-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "16384", Unit: "bytes", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply-threaded", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "65536", Unit: "bytes", NoEffect: ownLoops},
 	// Redis 8
+	{Name: "lua-enable-deprecated-api", Newer: "lua-enable-insecure-api", Kind: KindBool, Flags: Immutable | Hidden, Default: "no", NoEffect: "scripts never have getfenv, setfenv and newproxy"},
+	{Name: "repl-rdb-channel", Kind: KindBool, Flags: Hidden, Default: "yes", NoEffect: oneConnection},
+	{Name: "key-memory-histograms", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "INFO has no histograms of key sizes; use kvorum cli --memkeys"},
+	{Name: "array-slice-size", Kind: KindInt, Flags: Hidden, Min: 256, Max: 65536, Default: "4096", NoEffect: noArrays},
+	{Name: "array-sparse-kmax", Kind: KindInt, Flags: Hidden, Max: 256, Default: "10", NoEffect: noArrays},
+	{Name: "array-sparse-kmin", Kind: KindInt, Flags: Hidden, Max: 256, Default: "5", NoEffect: noArrays},
+	{Name: "vset-force-single-threaded-execution", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "vector sets are not supported"},
 	{Name: "replica-full-sync-buffer-limit", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "0", Unit: "bytes", NoEffect: "the master buffers the stream during a full resync, see client-output-buffer-limit and repl-backlog-disk-size"},
 	{Name: "cluster-compatibility-sample-ratio", Kind: KindInt, Flags: Hidden, Max: 100, Default: "0", Unit: "%", NoEffect: "no statistics are kept of commands that a cluster would refuse"},
 	{Name: "lookahead", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "16", Unit: "requests", NoEffect: "every event loop prefetches the keys of a pipeline in batches"},
@@ -58,6 +65,8 @@ const (
 	acceptsBeside = "new connections are accepted concurrently with requests"
 	oneAddress    = "a node announces the same address to nodes and clients, see cluster-announce-ip"
 	onePort       = "a node announces the same port to nodes and clients, see cluster-announce-port"
+	oneConnection = "snapshot and stream share one connection, and the master buffers the stream once for all replicas"
+	noArrays      = "arrays are not supported"
 	noRDMA        = "RDMA is not supported"
 	onePath       = "Multipath TCP is not supported"
 	ownSlotMoves  = "slot migration has its own rules, see CLUSTER MIGRATESLOTS"

@@ -2,8 +2,12 @@ package server
 
 import (
 	"errors"
+	"path"
+	"slices"
+	"strings"
 
 	"kvorum/acl"
+	"kvorum/base/logx"
 	"kvorum/command"
 	"kvorum/config"
 )
@@ -16,10 +20,12 @@ type extraLines struct {
 	userNames map[string]bool // names in users
 	commands  *acl.Commands   // commands that rules of users can name; nil before the first user line
 	sentinel  []config.Line
-	settings  int // number of lines with settings of modules
+	modules   []string // paths of the bundled modules that loadmodule lines name
+	settings  []string // names of the directives of modules
 }
 
-// errModules is the error that stops a start with a loadmodule line.
+// errModules is the error that stops a start with a loadmodule line, unless the module is a bundled one: the official images load those
+// for everybody, so such a line does not say that the module is used.
 //
 // COMPAT: no-modules: Redis stops only if it cannot load the module; this server can load none.
 var errModules = errors.New("loadmodule: modules cannot be loaded, so the commands and data of this one would be missing. Remove the line to start without them")
@@ -44,19 +50,44 @@ func (x *extraLines) take(line config.Line) error {
 	case "sentinel":
 		x.sentinel = append(x.sentinel, line)
 	case "loadmodule":
-		if line.Args[1] != "" {
+		switch file := line.Args[1]; {
+		case bundledModule(file) != nil:
+			x.modules = append(x.modules, file)
+		case file != "":
 			return errModules
 		}
 	default:
-		x.settings++
+		x.settings = append(x.settings, name)
 	}
 	return nil
 }
 
-// check looks at all lines together. Its error stops the start.
-func (x *extraLines) check() error {
-	if x.settings > 0 {
-		return errors.New("Module Configuration detected without loadmodule directive or no ApplyConfig call: aborting")
+// bundledModule returns the module in a file, nil if it is none of the official images.
+func bundledModule(file string) *command.BundledModule {
+	for i, m := range command.BundledModules {
+		if slices.Contains(m.Files, path.Base(file)) {
+			return &command.BundledModules[i]
+		}
+	}
+	return nil
+}
+
+// check looks at all lines together, and logs those about modules. Its error stops the start.
+func (x *extraLines) check(log *logx.Logger) error {
+	var prefixes []string
+	for _, file := range x.modules {
+		m := bundledModule(file)
+		prefixes = append(prefixes, m.Settings...)
+		log.Warningf("Module %s is not loaded, because kvorum does not support modules: the commands %s* are missing, and their keys cannot be loaded",
+			file, strings.ToUpper(strings.Join(m.Commands, "*, ")))
+	}
+	for _, name := range x.settings {
+		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			return errors.New("Module Configuration detected without loadmodule directive or no ApplyConfig call: aborting")
+		}
+	}
+	if len(x.settings) > 0 {
+		log.Noticef("These directives have no effect, because their modules are not loaded: %s", strings.Join(x.settings, ", "))
 	}
 	return nil
 }

@@ -281,7 +281,7 @@ func (b *boot) parse(text []byte) (err error) {
 			return err
 		}
 	}
-	return b.extra.check()
+	return b.extra.check(b.log)
 }
 
 func cannotOpen(file string, err error) error {

@@ -1,0 +1,68 @@
+package command
+
+import (
+	"slices"
+	"strings"
+)
+
+// Commands of Redis 8 and Valkey 9 that kvorum does not have. Their configuration and ACL files name them, and must load.
+
+// An absentFeature is a group of such commands.
+type absentFeature struct {
+	name     string // for the error reply
+	commands []string
+}
+
+var absentFeatures = []absentFeature{
+	{"arrays", strings.Fields(`arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext
+		arop arring arscan arseek arset`)},
+	{"vector sets", strings.Fields("vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim")},
+}
+
+// absentOthers are single commands, by their full names.
+var absentOthers = strings.Fields("cluster|migration client|import-source")
+
+// A BundledModule is a module that the official images of Redis or Valkey load.
+type BundledModule struct {
+	Files      []string // names of the library, without a directory
+	Commands   []string // prefixes of the names of its commands
+	Categories []string // its ACL categories
+	Settings   []string // prefixes of the names of its directives
+}
+
+// BundledModules must not be changed.
+var BundledModules = []BundledModule{
+	{[]string{"rejson.so", "libjson.so"}, []string{"json."}, []string{"json"}, []string{"json."}},
+	{[]string{"redisbloom.so"}, []string{"bf.", "cf.", "cms.", "topk.", "tdigest."}, []string{"bloom", "cuckoo", "cms", "topk", "tdigest"}, []string{"bf-", "cf-"}},
+	{[]string{"libvalkey_bloom.so"}, []string{"bf."}, []string{"bloom"}, []string{"bf."}},
+	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
+	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},
+}
+
+// absentFeatureOf returns the feature that has a command, whose name is in lower case; "" if there is none.
+func absentFeatureOf(name string) string {
+	for _, f := range absentFeatures {
+		if slices.Contains(f.commands, name) {
+			return f.name
+		}
+	}
+	return ""
+}
+
+// IsAbsent reports whether name is a command, a "container|sub" or an "@category" that only the newer servers or their bundled modules have.
+//
+// COMPAT: absent-commands: ACL rules and rename-command may name them.
+func IsAbsent(name string) bool {
+	name = asciiLower(name)
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		return category == "array" || slices.ContainsFunc(BundledModules, func(m BundledModule) bool { return slices.Contains(m.Categories, category) })
+	}
+	for _, m := range BundledModules {
+		for _, prefix := range m.Commands {
+			if rest, ok := strings.CutPrefix(name, prefix); ok {
+				return rest != "" && strings.Trim(rest, "abcdefghijklmnopqrstuvwxyz_|") == ""
+			}
+		}
+	}
+	return absentFeatureOf(name) != "" || slices.Contains(absentOthers, name)
+}
