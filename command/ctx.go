@@ -226,7 +226,9 @@ func (c *Ctx) ReadKey(k keyspace.Key) keyspace.Entry {
 		return e
 	}
 	c.St.Hits++
-	c.touch(e)
+	if !c.LRM || c.Spec.Flags&Write != 0 && len(c.Keys) == 1 { // a write with several keys only reads its sources
+		c.touch(e)
+	}
 	return e
 }
 
@@ -268,6 +270,9 @@ func (c *Ctx) ReadWrite(i int) keyspace.Entry {
 	e := c.Read(i)
 	if e.OK() {
 		c.DB.Preserve(c.Keys[i], e)
+		if c.LRM {
+			c.touch(e)
+		}
 	}
 	return e
 }

@@ -24,6 +24,7 @@ type Settings struct {
 	HLLSparseMax int64    // hll-sparse-max-bytes: the longest sparse HyperLogLog
 	NotifyMask   uint32   // classes of keyspace events that are to be published
 	LFU          *LFU     // set while access fields hold frequencies, nil while they hold times
+	LRM          bool     // access fields hold the time of the last write: reads leave them alone
 	Packing      Packing  // limits within which collections stay packed
 	DumpForm     DumpForm // how DUMP writes values, and what RESTORE checks
 	// CompatibleWith is the version of Redis that must be able to take all data over, 702 for 7.2, or 0: clients cannot use
@@ -52,7 +53,7 @@ func (s *Settings) Read(v *config.View) {
 	s.MaxBulk = v.Int("proto-max-bulk-len")
 	s.HLLSparseMax = v.Int("hll-sparse-max-bytes")
 	s.NotifyMask = uint32(v.NotifyEvents())
-	s.LFU = nil
+	s.LFU, s.LRM = nil, strings.HasSuffix(v.Enum("maxmemory-policy"), "-lrm")
 	if strings.HasSuffix(v.Enum("maxmemory-policy"), "-lfu") {
 		s.LFU = &LFU{LogFactor: limit("lfu-log-factor"), DecayTime: limit("lfu-decay-time")}
 	}

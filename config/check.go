@@ -21,11 +21,12 @@ var (
 	shutdownWords     = []EnumValue{{"default", 0}, {"save", ShutdownSave}, {"nosave", ShutdownNoSave}, {"now", ShutdownNow}, {"force", ShutdownForce}, {"failover", ShutdownFailover}}
 	oomScoreModes     = []EnumValue{{"no", 0}, {"yes", 1}, {"relative", 1}, {"absolute", 2}}
 	evictionPolicies  = enumOf("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction")
+		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction", "volatile-lrm", "allkeys-lrm")
 	sanitizeModes     = enumOf("no", "yes", "clients")
 	fsyncModes        = enumOf("everysec", "always", "no")
-	disklessLoads     = enumOf("disabled", "on-empty-db", "swapdb", "flush-before-load")
+	disklessLoads     = enumOf("disabled", "on-empty-db", "swapdb", "flush-before-load", "flushdb")
 	propagationErrors = enumOf("ignore", "panic", "panic-on-replicas")
+	slotStats         = []EnumValue{{"no", 0}, {"yes", SlotStatsCPU | SlotStatsNet | SlotStatsMem}, {"cpu", SlotStatsCPU}, {"net", SlotStatsNet}, {"mem", SlotStatsMem}}
 	endpointTypes     = enumOf("ip", "hostname", "unknown-endpoint")
 )
 
@@ -44,6 +45,13 @@ const (
 	ShutdownNow                  // do not wait for replicas
 	ShutdownForce                // go on after errors
 	ShutdownFailover             // a master lets a replica take over first
+)
+
+// Bits of cluster-slot-stats-enabled.
+const (
+	SlotStatsCPU = 1 << iota // count the time of commands
+	SlotStatsNet             // count the bytes of requests and replies
+	SlotStatsMem             // no effect: memory is not counted by slot
 )
 
 func enumOf(names ...string) []EnumValue {

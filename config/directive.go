@@ -85,7 +85,7 @@ type Directive struct {
 	NoEffect string      // why the server does not act on the value; "" if it does
 
 	check func(text string) (problem string) // further check of KindString, on all bytes given
-	// ownWords is how many words at the end of Enum are kvorum's own. Errors do not list them,
+	// ownWords is how many words at the end of Enum Redis 7.2 lacks. Errors do not list them,
 	// because their texts are those of Redis.
 	ownWords int
 

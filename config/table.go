@@ -144,7 +144,7 @@ var generalRows = []Directive{
 // limitRows: memory policy and lazy freeing.
 var limitRows = []Directive{
 	{Name: "maxmemory", Kind: KindMemory, Flags: Unsigned, Max: maxUint, Default: "0", Unit: "bytes"},
-	{Name: "maxmemory-policy", Kind: KindEnum, Enum: evictionPolicies, Default: "noeviction"},
+	{Name: "maxmemory-policy", Kind: KindEnum, Enum: evictionPolicies, ownWords: 2, Default: "noeviction"},
 	{Name: "maxmemory-samples", Kind: KindInt, Min: 1, Max: intMax, Default: "5", Unit: "keys"},
 	{Name: "maxmemory-eviction-tenacity", Kind: KindInt, Max: 100, Default: "10"},
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: KindBool, Default: "yes"},

@@ -44,6 +44,9 @@ var newerRows = []Directive{
 	{Name: "min-string-size-avoid-copy-reply-threaded", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "65536", Unit: "bytes", NoEffect: ownLoops},
 	// Redis 8
 	{Name: "lua-enable-deprecated-api", Newer: "lua-enable-insecure-api", Kind: KindBool, Flags: Immutable | Hidden, Default: "no", NoEffect: "scripts never have getfenv, setfenv and newproxy"},
+	{Name: "slowlog-entry-max-argc", Kind: KindInt, Flags: Hidden, Min: 2, Max: intMax, Default: "32", Unit: "arguments"},
+	{Name: "slowlog-entry-max-string-len", Kind: KindMemory, Flags: Hidden, Min: 1, Max: longMax, Default: "128", Unit: "bytes"},
+	{Name: "aof-load-corrupt-tail-max-size", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "0", Unit: "bytes"},
 	{Name: "repl-rdb-channel", Kind: KindBool, Flags: Hidden, Default: "yes", NoEffect: oneConnection},
 	{Name: "key-memory-histograms", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "INFO has no histograms of key sizes; use kvorum cli --memkeys"},
 	{Name: "array-slice-size", Kind: KindInt, Flags: Hidden, Min: 256, Max: 65536, Default: "4096", NoEffect: noArrays},

@@ -36,7 +36,7 @@ func (s *Settings) Read(v *config.View) {
 	s.Limits.MaxBulk = s.MaxBulk
 	s.SlowlogUsec = v.Int("slowlog-log-slower-than")
 	s.LargeRequest, s.LargeReply = largeFrom(v.Int("commandlog-request-larger-than")), largeFrom(v.Int("commandlog-reply-larger-than"))
-	if !v.Bool("cluster-slot-stats-enabled") || !v.Bool("cluster-enabled") {
+	if v.EnumBits("cluster-slot-stats-enabled")&(config.SlotStatsCPU|config.SlotStatsNet) == 0 || !v.Bool("cluster-enabled") {
 		s.SlotLoad = nil
 	} else if s.SlotLoad == nil {
 		s.SlotLoad = new(load.Slots)

@@ -267,6 +267,7 @@ func (f *Frontend) FollowConfig() {
 	cfg.OnChange(func() error { f.Slowlog.setMax(cfg.Int("slowlog-max-len")); return nil })
 	cfg.OnChange(func() error { f.idleSec.Store(cfg.Int("timeout")); return nil })
 	cfg.OnChange(f.followLargeLogs)
+	cfg.OnChange(f.followEntryLimits)
 	cfg.OnChange(f.applyOutputLimits)
 	cfg.OnChange(f.Memory.apply)
 	cfg.OnChange(f.Sockets.renewCertificates, tlsDirectives...)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"kvorum/base/clock"
 	"kvorum/client"
@@ -13,12 +14,17 @@ import (
 	"kvorum/netloop"
 )
 
-// An entry of the slow log keeps the beginning of the request: at most slowArgsMax arguments and
-// slowBytesMax bytes of each.
-const (
-	slowArgsMax  = 32
-	slowBytesMax = 128
-)
+// entryLimits say how much of a request an entry keeps: at most args arguments, and bytes bytes of each.
+type entryLimits struct{ args, bytes int }
+
+// followEntryLimits is the hook of slowlog-entry-max-argc and slowlog-entry-max-string-len.
+func (f *Frontend) followEntryLimits() error {
+	limits := &entryLimits{int(f.Config.Int("slowlog-entry-max-argc")), int(f.Config.Memory("slowlog-entry-max-string-len"))}
+	f.Slowlog.limits.Store(limits)
+	f.LargeRequests.limits.Store(limits)
+	f.LargeReplies.limits.Store(limits)
+	return nil
+}
 
 const redacted = "(redacted)"
 
@@ -30,6 +36,7 @@ type Slowlog struct {
 	max    int
 	on     bool // the log's threshold is not negative: commands are recorded
 	nextID int64
+	limits atomic.Pointer[entryLimits]
 }
 
 // recordSlow is a hook of the engine: it adds an entry for a slow command. The session and the
@@ -48,7 +55,7 @@ func (f *Frontend) recordSlow(slow engine.Slow) {
 func (l *Slowlog) record(slow engine.Slow) {
 	s := slow.Session
 	e := command.SlowEntry{
-		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Bytes: int64(slow.Bytes), Args: clipArgs(slow.Args, secrets(slow.Spec, slow.Args)), ConnName: s.Name,
+		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Bytes: int64(slow.Bytes), Args: l.limits.Load().clip(slow.Args, secrets(slow.Spec, slow.Args)), ConnName: s.Name,
 	}
 	if s.Peer != nil {
 		e.Addr = s.Peer.RemoteAddr()
@@ -99,20 +106,20 @@ func (l *Slowlog) SetOn(on bool) {
 	l.trimLocked()
 }
 
-// clipArgs copies the arguments, shortened; hidden ones are replaced by a note.
-func clipArgs(args [][]byte, hidden map[int]bool) []string {
+// clip copies the arguments, shortened; hidden ones are replaced by a note.
+func (most *entryLimits) clip(args [][]byte, hidden map[int]bool) []string {
 	n := len(args)
 	shown := n
-	if n > slowArgsMax {
-		shown = slowArgsMax - 1
+	if n > most.args {
+		shown = most.args - 1
 	}
-	list := make([]string, 0, min(n, slowArgsMax))
+	list := make([]string, 0, min(n, most.args))
 	for i, arg := range args[:shown] {
 		switch {
 		case hidden[i]:
 			list = append(list, redacted)
-		case len(arg) > slowBytesMax:
-			list = append(list, fmt.Sprintf("%s... (%d more bytes)", arg[:slowBytesMax], len(arg)-slowBytesMax))
+		case len(arg) > most.bytes:
+			list = append(list, fmt.Sprintf("%s... (%d more bytes)", arg[:most.bytes], len(arg)-most.bytes))
 		default:
 			list = append(list, string(arg))
 		}

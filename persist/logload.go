@@ -182,6 +182,9 @@ func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
 		}
 		return s.cutAOF(name, offset, last)
 	case errors.Is(err, aof.ErrFormat):
+		if last && s.cutCorruptTail(p, name, r.Offset()) {
+			return nil
+		}
 		s.log.Warningf("Bad file format reading the append only file %s at offset %d: make a backup of your AOF file, then use %s --fix <filename.manifest>", name, r.Offset(), process.ToolCommand("check-aof"))
 	default:
 		s.log.Warningf("Unrecoverable error reading the append only file %s: %s", name, logx.Reason(err))
@@ -245,6 +248,28 @@ func (s *Store) cutAOF(name string, offset int64, last bool) error {
 		"1) Make a backup of your AOF file, then use %s --fix <filename.manifest>. "+
 		"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server.", name, process.ToolCommand("check-aof"))
 	return errAOFLoad
+}
+
+// cutCorruptTail cuts a file whose bytes from offset on are no commands, if aof-load-corrupt-tail-max-size allows the loss, and
+// reports whether it did. An open transaction is part of the tail.
+func (s *Store) cutCorruptTail(p *replay, name string, offset int64) bool {
+	path, from := s.Log.dir.Path(name), offset
+	if p.openSince >= 0 {
+		from = p.openSince
+	}
+	info, err := s.Log.dir.FS.Stat(path)
+	if err != nil || info.Size-from > s.settingInt("aof-load-corrupt-tail-max-size") {
+		return false
+	}
+	if err := s.truncate(path, from); err != nil {
+		s.log.Warningf("Error truncating the AOF file %s: %s", name, logx.Reason(err))
+		return false
+	}
+	if p.openSince >= 0 {
+		p.revert(offset)
+	}
+	s.log.Warningf("!!! Warning: discarded a corrupt tail of %d bytes at offset %d of the AOF file %s, as aof-load-corrupt-tail-max-size allows !!!", info.Size-from, from, name)
+	return true
 }
 
 func (s *Store) truncate(name string, size int64) error {

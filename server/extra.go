@@ -101,4 +101,9 @@ func (s *Server) logIneffective() {
 			s.log.Noticef("The directive %s has no effect: %s", d.Name, d.NoEffect)
 		}
 	}
+	const slotStats = "cluster-slot-stats-enabled"
+	if strings.Contains(s.cfg.Enum(slotStats), "mem") && !s.loggedIneffective[slotStats] {
+		s.loggedIneffective[slotStats] = true
+		s.log.Noticef("The value mem of the directive %s has no effect: memory is not counted by slot", slotStats)
+	}
 }

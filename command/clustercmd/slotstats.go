@@ -8,6 +8,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/command"
+	"kvorum/config"
 	"kvorum/resp"
 )
 
@@ -61,9 +62,13 @@ type slotQuery struct {
 }
 
 func slotStats(c *command.Ctx) {
-	counted, metrics := c.Host.Load.Slots(), slotMetrics[:]
-	if counted == nil {
-		metrics = metrics[:1]
+	counted, metrics := c.Host.Load.Slots(), []string{slotMetrics[0]}
+	enabled := c.Config.EnumBits("cluster-slot-stats-enabled")
+	if counted != nil && enabled&config.SlotStatsCPU != 0 {
+		metrics = append(metrics, slotMetrics[1])
+	}
+	if counted != nil && enabled&config.SlotStatsNet != 0 {
+		metrics = append(metrics, slotMetrics[2:]...)
 	}
 	q, ok := slotQuery{last: slot.Count - 1, orderBy: -1, limit: slot.Count}, false
 	switch {
@@ -112,7 +117,8 @@ func (q *slotQuery) readRange(c *command.Ctx) bool {
 // readOrder reads the arguments of ORDERBY; it returns false after the error reply.
 func (q *slotQuery) readOrder(c *command.Ctx, metrics []string) bool {
 	problem, limits, directions := "", 0, 0
-	if q.orderBy = slices.IndexFunc(metrics, func(name string) bool { return c.Is(3, name) }); q.orderBy < 0 {
+	q.orderBy = slices.IndexFunc(slotMetrics[:], func(name string) bool { return c.Is(3, name) && slices.Contains(metrics, name) })
+	if q.orderBy < 0 {
 		problem = errStatsMetric
 	}
 	for i := 4; i < len(c.Args) && problem == ""; i++ {
@@ -155,9 +161,9 @@ func (q *slotQuery) reply(w *resp.Writer, rows []slotRow, metrics []string) {
 		w.Array(2)
 		w.Int(int64(row.slot))
 		w.Map(len(metrics))
-		for i, name := range metrics {
+		for _, name := range metrics {
 			w.BulkString(name)
-			w.Int(int64(row.figures[i]))
+			w.Int(int64(row.figures[slices.Index(slotMetrics[:], name)]))
 		}
 	}
 }

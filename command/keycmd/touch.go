@@ -16,7 +16,9 @@ func touch(c *command.Ctx) {
 	n := int64(0)
 	for i := range c.Keys {
 		if e := c.ReadNoTouch(i); e.OK() {
-			c.Accessed(e)
+			if !c.LRM {
+				c.Accessed(e)
+			}
 			n++
 		}
 	}

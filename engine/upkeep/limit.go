@@ -43,6 +43,8 @@ const (
 var policyNames = map[string]Policy{
 	"noeviction": NoEviction, "allkeys-lru": AllKeysLRU, "allkeys-lfu": AllKeysLFU, "allkeys-random": AllKeysRandom,
 	"volatile-lru": VolatileLRU, "volatile-lfu": VolatileLFU, "volatile-random": VolatileRandom, "volatile-ttl": VolatileTTL,
+	// These differ from LRU in what counts as a use: see command.Settings.LRM.
+	"allkeys-lrm": AllKeysLRU, "volatile-lrm": VolatileLRU,
 }
 
 // ParsePolicy returns the policy that maxmemory-policy names.

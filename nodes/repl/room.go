@@ -22,6 +22,7 @@ const reclaimBudget = 4096
 const (
 	loadBeside = "swapdb"
 	loadAfter  = "flush-before-load"
+	loadFlush  = "flushdb" // Redis's name for loadAfter
 )
 
 // fits reports whether data that take usedMem bytes at the master are to be loaded beside the present ones.
@@ -32,7 +33,7 @@ func (f *follower) fits(usedMem int64) bool {
 	switch how {
 	case loadBeside:
 		return true
-	case loadAfter:
+	case loadAfter, loadFlush:
 		return false
 	}
 	if most := process.AvailableMemory(); most > 0 && (limit == 0 || most < limit) {
