@@ -85,6 +85,8 @@ type Ctx struct {
 	Access uint32
 	// OnEvent receives the events of NotifyMask; borrowed bytes.
 	OnEvent func(class uint32, event string, key []byte, db int)
+	// EventFields are the fields that the event under way is about; nil unless NotifyMask has one of NotifySubkeys.
+	EventFields []string
 	// Feed takes effects; nil while neither a log nor a replica needs them.
 	Feed Effects
 

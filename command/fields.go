@@ -85,13 +85,14 @@ func (c *Ctx) expireFields(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, li
 	db.Preserve(k, e)
 	h := hash.Open(e.Rec)
 	n := h.Expire(c.Now, limit, func(field []byte) {
+		c.NoteField(field)
 		if c.Feed != nil {
 			c.words = append(c.words[:0], hdelName, k.Bytes, field)
 			c.Feed.Append(db.Index(), c.words...)
 		}
 	})
 	c.St.ExpiredFields += uint64(n)
-	c.NotifyIn(db.Index(), NotifyHash, "hexpired", k.Bytes)
+	c.NotifyFields(db.Index(), "hexpired", k.Bytes)
 	if h.Stored() > 0 {
 		db.Modified(k)
 		return false

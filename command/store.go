@@ -45,6 +45,7 @@ func (c *Ctx) RemoveStored(k keyspace.Key) {
 // frequency of the old value, with one access more.
 func (c *Ctx) Store(k keyspace.Key, rec mem.Handle) {
 	old := c.find(k)
+	was := FormerOf(old)
 	if old.OK() {
 		c.touch(old)
 		if c.LFU != nil {
@@ -57,4 +58,5 @@ func (c *Ctx) Store(k keyspace.Key, rec mem.Handle) {
 	if !old.OK() {
 		c.Notify(NotifyNew, "new", k.Bytes)
 	}
+	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, object.Load(rec).Type())
 }

@@ -2,7 +2,7 @@ package config
 
 // Events is a set of classes of keyspace events and of the two kinds of
 // channel that announce them (notify-keyspace-events).
-type Events uint16
+type Events uint32
 
 // The classes, with their letters.
 const (
@@ -22,6 +22,15 @@ const (
 	EventModule                      // d
 	EventNew                         // n: a key was created; not part of A
 
+	// The letters of Redis 8.
+	EventOverwritten    // o: a key got a whole new value; not part of A
+	EventTypeChanged    // c: and that value has another type; not part of A
+	EventArray          // a: there are no arrays, and so no such events
+	EventSubkeyspace    // S: publish the fields of hash events to __subkeyspace@db__:key
+	EventSubkeyevent    // T: to __subkeyevent@db__:event
+	EventSubkeyItem     // I: to __subkeyspaceitem@db__:key\nfield
+	EventSubkeyKeyEvent // V: to __subkeyspaceevent@db__:event|key
+
 	EventAll = EventGeneric | EventString | EventList | EventSet | EventHash | EventZset |
 		EventExpired | EventEvicted | EventStream | EventModule // A
 )
@@ -35,8 +44,10 @@ var eventLetters = []struct {
 	{'g', EventGeneric, true}, {'$', EventString, true}, {'l', EventList, true},
 	{'s', EventSet, true}, {'h', EventHash, true}, {'z', EventZset, true},
 	{'x', EventExpired, true}, {'e', EventEvicted, true}, {'t', EventStream, true},
-	{'d', EventModule, true}, {'n', EventNew, true},
+	{'d', EventModule, true}, {'a', EventArray, true}, {'n', EventNew, true},
+	{'o', EventOverwritten, false}, {'c', EventTypeChanged, false},
 	{'K', EventKeyspace, false}, {'E', EventKeyevent, false}, {'m', EventMiss, false},
+	{'S', EventSubkeyspace, false}, {'T', EventSubkeyevent, false}, {'I', EventSubkeyItem, false}, {'V', EventSubkeyKeyEvent, false},
 }
 
 // ParseEvents reads the letters of classes. ok is false if one is unknown.

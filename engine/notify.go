@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"kvorum/base/num"
 	"kvorum/command"
 )
@@ -37,8 +39,43 @@ func (p *eventPublisher) publish(_ uint32, event string, key []byte, db int) {
 		p.channel = append(appendEventName(p.channel[:0], keyeventPrefix, db), event...)
 		bus.Publish(p.channel, key)
 	}
+	if len(p.ctx.EventFields) > 0 {
+		p.publishFields(event, key, db)
+	}
 	if cap(p.channel) > channelKept {
 		p.channel = nil
+	}
+}
+
+// publishFields publishes an event of a hash on the channels of Redis 8.8 that name its fields. In their messages a name is
+// LENGTH:BYTES, and names are separated by commas.
+func (p *eventPublisher) publishFields(event string, key []byte, db int) {
+	bus, mask := p.ctx.Bus, p.ctx.NotifyMask
+	var fields []byte
+	for i, f := range p.ctx.EventFields {
+		if i > 0 {
+			fields = append(fields, ',')
+		}
+		fields = append(append(num.AppendInt(fields, int64(len(f))), ':'), f...)
+	}
+	bar := []byte{'|'}
+	if mask&command.NotifySubkeyspace != 0 {
+		p.channel = append(appendEventName(p.channel[:0], "__subkeyspace@", db), key...)
+		bus.Publish(p.channel, slices.Concat(p.text, bar, fields))
+	}
+	if mask&command.NotifySubkeyevent != 0 {
+		p.channel = append(appendEventName(p.channel[:0], "__subkeyevent@", db), event...)
+		bus.Publish(p.channel, slices.Concat(append(num.AppendInt(nil, int64(len(key))), ':'), key, bar, fields))
+	}
+	if mask&command.NotifySubkeyItem != 0 && !slices.Contains(key, '\n') { // the newline separates key and field
+		for _, f := range p.ctx.EventFields {
+			p.channel = append(append(append(appendEventName(p.channel[:0], "__subkeyspaceitem@", db), key...), '\n'), f...)
+			bus.Publish(p.channel, p.text)
+		}
+	}
+	if mask&command.NotifySubkeyKeyEvent != 0 {
+		p.channel = append(append(append(appendEventName(p.channel[:0], "__subkeyspaceevent@", db), event...), '|'), key...)
+		bus.Publish(p.channel, fields)
 	}
 }
 

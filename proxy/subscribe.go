@@ -271,7 +271,7 @@ func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 	}
 	word, channel, text := string(v.Elems[0].Str), v.Elems[len(v.Elems)-2].Str, v.Elems[len(v.Elems)-1].Str
 	kind, isMessage := kindOf(word, "message")
-	event := bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@"))
+	event := bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@")) || bytes.HasPrefix(channel, []byte("__subkey"))
 	switch {
 	case word == "sunsubscribe" && stateOf(e).has[topic{shardTopic, string(channel)}]:
 		c.shardChannelsMoved(e)

@@ -120,7 +120,9 @@ func combine(c *command.Ctx, op operation, size int) {
 			combinePart(c, op, dst[at:min(at+partBytes, size)], at)
 		}
 	}
+	was := command.FormerOf(e)
 	c.DB.Publish(k, e, draft)
+	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, object.String)
 	c.Dirty++
 	if !e.OK() {
 		c.Notify(command.NotifyNew, "new", k.Bytes)

@@ -77,12 +77,19 @@ func orNew(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) {
 }
 
 // changed counts changes of the fields of the key's hash, and tells watchers and publishes the
-// event.
+// event with the fields of Ctx.NoteField.
 func changed(c *command.Ctx, event string, count int) {
 	k := c.Keys[0]
 	c.Dirty += count
 	c.DB.Modified(k)
-	c.Notify(command.NotifyHash, event, k.Bytes)
+	c.NotifyFields(c.DB.Index(), event, k.Bytes)
+}
+
+// notePairs is Ctx.NoteField for the fields of a list of fields and values.
+func notePairs(c *command.Ctx, pairs [][]byte) {
+	for i := 0; i < len(pairs) && c.NotifyMask&command.NotifySubkeys != 0; i += 2 {
+		c.NoteField(pairs[i])
+	}
 }
 
 // fieldsGone counts fields that a command has deleted, and removes the key with its last field. e and h are the

@@ -29,6 +29,7 @@ func hdel(c *command.Ctx) {
 	deleted := 0
 	for _, f := range c.Args[2:] {
 		if h.Delete(f) {
+			c.NoteField(f)
 			if deleted++; h.Stored() == 0 {
 				break
 			}

@@ -237,6 +237,7 @@ func deleteFields(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition,
 			c.W.Int(fieldUnmet)
 		default:
 			h.Delete(f)
+			c.NoteField(f)
 			deleted++
 			c.Effect(hdelName, c.Keys[0].Bytes, f)
 			c.W.Int(fieldDeleted)
@@ -268,6 +269,7 @@ func setFieldsDue(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition,
 			c.W.Int(fieldUnmet)
 		default:
 			h.SetDue(f, due, &c.Buf)
+			c.NoteField(f)
 			words = append(words, f)
 			c.W.Int(fieldChanged)
 		}

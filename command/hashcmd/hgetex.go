@@ -58,6 +58,7 @@ func takeFields(c *command.Ctx, e keyspace.Entry, h *hash.Hash, fields [][]byte)
 	for _, f := range fields {
 		replyField(c, h, f)
 		if h.Delete(f) {
+			c.NoteField(f)
 			taken++
 		}
 	}
@@ -87,6 +88,7 @@ func (o *fieldOptions) readAndChange(c *command.Ctx, e keyspace.Entry, h *hash.H
 		replyField(c, h, f)
 		if have, ok := h.Due(f); ok && (have != 0 || due != 0) {
 			h.SetDue(f, due, &c.Buf)
+			c.NoteField(f)
 			words = append(words, f)
 		}
 	}

@@ -42,6 +42,7 @@ func hincrby(c *command.Ctx) {
 	}
 	n += by
 	h.Update(c.Args[2], num.AppendInt(c.Scratch[:0], n), c.Packing.Hash, &c.Buf)
+	c.NoteField(c.Args[2])
 	changed(c, "hincrby", 1)
 	c.W.Int(n)
 }

@@ -52,6 +52,7 @@ func hincrbyfloat(c *command.Ctx) {
 	}
 	c.Buf2 = sum.AppendHuman(c.Buf2[:0])
 	h.Update(c.Args[2], c.Buf2, c.Packing.Hash, &c.Buf)
+	c.NoteField(c.Args[2])
 	changed(c, "hincrbyfloat", 1)
 	// The sum is fed, not the increment, so that rounding happens only once.
 	c.Effect(hsetName, c.Args[1], c.Args[2], c.Buf2)

@@ -36,6 +36,7 @@ func hpersist(c *command.Ctx) {
 			c.W.Int(fieldNoTTL)
 		default:
 			h.SetDue(f, 0, &c.Buf)
+			c.NoteField(f)
 			persisted = true
 			c.W.Int(fieldChanged)
 		}

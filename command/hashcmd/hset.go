@@ -69,6 +69,7 @@ func setAll(c *command.Ctx) (created int, ok bool) {
 			created++
 		}
 	}
+	notePairs(c, pairs)
 	changed(c, "hset", len(pairs)/2)
 	return created, true
 }

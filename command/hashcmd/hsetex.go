@@ -55,6 +55,7 @@ func hsetex(c *command.Ctx) {
 			h.Update(o.list[i], o.list[i+1], c.Packing.Hash, &c.Buf)
 		}
 	}
+	notePairs(c, o.list)
 	changed(c, "hset", len(o.list)/2)
 	if o.ttl == ttlSet {
 		h.MakeTimed() // Redis changes the encoding even if the fields are due already
@@ -92,7 +93,8 @@ func (o *fieldOptions) drop(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 		c.Words = append(c.Words, o.list[i])
 	}
 	c.Effect(c.Words...)
-	c.Notify(command.NotifyHash, "hdel", k.Bytes)
+	notePairs(c, o.list)
+	c.NotifyFields(c.DB.Index(), "hdel", k.Bytes)
 	if h.Stored() == 0 {
 		c.Remove(k, e)
 	}
@@ -117,7 +119,8 @@ func (o *fieldOptions) finish(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 		}
 		c.Effect(c.Words...)
 		c.DB.ScheduleFields(k, e.Rec)
-		c.Notify(command.NotifyHash, "hexpire", k.Bytes)
+		notePairs(c, o.list)
+		c.NotifyFields(c.DB.Index(), "hexpire", k.Bytes)
 	case ttlKeep:
 		for i := 0; i < len(o.list); i += 2 {
 			keptEffect(c, h, o.list[i])

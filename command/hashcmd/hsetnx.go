@@ -28,6 +28,7 @@ func hsetnx(c *command.Ctx) {
 	}
 	h.Prepare(c.Args[2:], c.Packing.Hash)
 	h.Set(c.Args[2], c.Args[3], c.Packing.Hash, &c.Buf)
+	c.NoteField(c.Args[2])
 	changed(c, "hset", 1)
 	c.W.Int(1)
 }

@@ -47,13 +47,16 @@ func copyKey(c *command.Ctx) {
 	}
 	due := e.Due()
 	rec := to.CopyOf(e, dst, c.Pause())
-	if old := to.Find(dst); old.OK() {
+	old := to.Find(dst)
+	was, kind := command.FormerOf(old), object.Load(rec).Type()
+	if old.OK() {
 		to.Delete(dst, old)
 	}
 	to.Place(dst, rec, due, c.Access)
 	c.Dirty++
 	c.NotifyIn(to.Index(), command.NotifyNew, "new", dst.Bytes)
 	c.NotifyIn(to.Index(), command.NotifyGeneric, "copy_to", dst.Bytes)
+	c.NotifyReplaced(to.Index(), dst.Bytes, was, kind)
 	c.W.Int(1)
 }
 

@@ -35,10 +35,13 @@ func rename(c *command.Ctx) {
 		return
 	}
 	if string(c.Keys[0].Bytes) != string(c.Keys[1].Bytes) {
-		if old := c.Write(1); old.OK() {
+		old := c.Write(1)
+		was := command.FormerOf(old)
+		if old.OK() {
 			c.DB.Drop(c.Keys[1], old)
 		}
 		renamed(c)
+		c.NotifyReplaced(c.DB.Index(), c.Keys[1].Bytes, was, c.DB.Find(c.Keys[1]).Type())
 	}
 	c.W.OK()
 }

@@ -102,6 +102,7 @@ func restore(c *command.Ctx) {
 		return
 	}
 	old := c.DB.Find(k)
+	was := command.FormerOf(old)
 	if old.OK() {
 		c.DB.Delete(k, old)
 	}
@@ -117,6 +118,7 @@ func restore(c *command.Ctx) {
 	c.DB.ScheduleFields(k, e.Rec)
 	c.Notify(command.NotifyNew, "new", k.Bytes)
 	c.Notify(command.NotifyGeneric, "restore", k.Bytes)
+	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, e.Type())
 	c.Dirty++
 	if ttl > 0 && !o.absolute {
 		feedAbsolute(c, due)

@@ -21,8 +21,8 @@ func getset(c *command.Ctx) {
 		return
 	}
 	replyString(c, e)
-	existed := e.OK()
+	was := command.FormerOf(e)
 	c.DB.SetString(c.Keys[0], e, c.Args[2], keyspace.NoTTL, c.Access)
-	written(c, existed, "set")
+	replaced(c, was)
 	c.Effect(setName, c.Args[1], c.Args[2])
 }

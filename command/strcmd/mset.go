@@ -3,6 +3,7 @@ package strcmd
 import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/object"
 )
 
 var msetSpec = &command.Spec{
@@ -68,9 +69,10 @@ func storePairs(c *command.Ctx) {
 func storePair(c *command.Ctx, i int, value []byte, ttl keyspace.TTL) {
 	k := c.Keys[i]
 	e := c.Write(i)
-	existed := e.OK()
+	was := command.FormerOf(e)
 	c.DB.SetString(k, e, value, ttl, c.Access)
-	if !existed {
+	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, object.String)
+	if !was.Existed() {
 		c.Notify(command.NotifyNew, "new", k.Bytes)
 	}
 	if ttl >= 0 {

@@ -252,9 +252,9 @@ func store(c *command.Ctx, value []byte, o *setOptions) setResult {
 	if !met {
 		return setUnmet
 	}
-	existed := e.OK()
+	was := command.FormerOf(e)
 	c.DB.SetString(c.Keys[0], e, value, ttl, c.Access)
-	written(c, existed, "set")
+	replaced(c, was)
 	if o.flags&setExpire != 0 {
 		c.Notify(command.NotifyGeneric, "expire", c.Keys[0].Bytes)
 	}

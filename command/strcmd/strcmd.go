@@ -66,6 +66,12 @@ func written(c *command.Ctx, existed bool, event string) {
 	c.Notify(command.NotifyString, event, c.Keys[0].Bytes)
 }
 
+// replaced is written for a command that gives key 0 a whole new string.
+func replaced(c *command.Ctx, was command.Former) {
+	c.NotifyReplaced(c.DB.Index(), c.Keys[0].Bytes, was, object.String)
+	written(c, was.Existed(), "set")
+}
+
 // replyString replies the string of an entry, null if there is none.
 func replyString(c *command.Ctx, e keyspace.Entry) {
 	if !e.OK() {

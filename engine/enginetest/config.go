@@ -66,7 +66,7 @@ func configure(s *engine.Settings, users *acl.Users, name string, value []byte) 
 		s.Limits.MaxBulk = int64(n)
 		return ok
 	case "notify-keyspace-events":
-		s.NotifyMask = ^uint32(0)
+		s.NotifyMask = classicEvents
 		if len(value) == 0 {
 			s.NotifyMask = 0
 		}

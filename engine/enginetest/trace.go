@@ -13,6 +13,9 @@ import (
 	"kvorum/command"
 )
 
+// classicEvents are all classes of keyspace events that Redis 7.2 has.
+const classicEvents = command.NotifyNew<<1 - 1
+
 // Trace runs the commands of a file and compares what each leaves behind with
 // what it left on a real server:
 //
@@ -130,7 +133,7 @@ func split(text string) []string {
 func (s *Server) trace(words []string) []string {
 	if s.Engine.Settings().NotifyMask == 0 {
 		settings := *s.Engine.Settings()
-		settings.NotifyMask = math.MaxUint32
+		settings.NotifyMask = classicEvents
 		s.Engine.Apply(settings)
 	}
 	before := s.Dirty()
