@@ -31,7 +31,7 @@ type Entry struct {
 	UpdatedMs int64 // Unix time of the latest refusal
 }
 
-var reasonNames = [reasonCount]string{DeniedCommand: "command", DeniedKey: "key", DeniedChannel: "channel", DeniedLogin: "auth"}
+var reasonNames = [reasonCount]string{DeniedCommand: "command", DeniedKey: "key", DeniedChannel: "channel", DeniedLogin: "auth", DeniedCertificate: "tls-cert"}
 
 // String returns the name that ACL LOG shows.
 func (r Reason) String() string { return reasonNames[r] }

@@ -200,7 +200,8 @@ const (
 	DeniedCommand
 	DeniedKey
 	DeniedChannel
-	DeniedLogin // wrong name or password
+	DeniedLogin       // wrong name or password
+	DeniedCertificate // the client's certificate names no user that is enabled
 	reasonCount
 )
 

@@ -136,6 +136,14 @@ func (us *Users) Login(name, password []byte) *User {
 	return u
 }
 
+// Enabled returns the user of a name if it may authenticate, else nil.
+func (us *Users) Enabled(name string) *User {
+	if u := us.Find(name); u != nil && u.Rules().on {
+		return u
+	}
+	return nil
+}
+
 // Set changes a user as the words of ACL SETUSER demand, all or none, or adds one. narrowed tells that
 // the user has lost channels: subscribers may have to go. The error has the text for the reply.
 func (us *Users) Set(name string, words []string) (u *User, narrowed bool, err error) {

@@ -53,6 +53,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	cl.Inbox = state.inbox
 	if c.Encrypted() {
 		cl.Flags |= command.OverTLS
+		cl.authenticateByCertificate()
 	}
 	state.sessions[cl.ID] = cl
 	state.roster.add(cl)

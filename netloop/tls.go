@@ -2,6 +2,7 @@ package netloop
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
 	"time"
@@ -65,6 +66,18 @@ func (t turnstile) readPreface(o *TLS, waiting net.Conn) (data any, err error) {
 	data, err = o.Preface(waiting)
 	<-t
 	return data, err
+}
+
+// PeerCertificate returns the certificate of the other side, nil if it has shown none that was verified.
+func (c *Conn) PeerCertificate() *x509.Certificate {
+	conn := c.secured()
+	if conn == nil {
+		return nil
+	}
+	if state := conn.ConnectionState(); len(state.VerifiedChains) > 0 {
+		return state.PeerCertificates[0]
+	}
+	return nil
 }
 
 // Handshakes returns how many accepted connections are in their handshake now.

@@ -228,6 +228,14 @@ func (c *Conn) encrypted() bool { return c.medium != nil && c.medium.tls != nil 
 // Encrypted reports whether the connection uses TLS.
 func (c *Conn) Encrypted() bool { return c.encrypted() }
 
+// secured returns the TLS layer of the connection, nil if it has none.
+func (c *Conn) secured() *tls.Conn {
+	if !c.encrypted() {
+		return nil
+	}
+	return c.medium.tls.conn
+}
+
 // sysSealed returns the bytes of output that are encrypted but not written yet.
 func (c *Conn) sysSealed() int {
 	if c.encrypted() {

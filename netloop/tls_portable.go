@@ -65,6 +65,12 @@ func (c *Conn) Encrypted() bool {
 	return ok
 }
 
+// secured returns the TLS layer of the connection, nil if it has none.
+func (c *Conn) secured() *tls.Conn {
+	conn, _ := c.nc.(*tls.Conn)
+	return conn
+}
+
 // sysSealed returns 0: output stays in the queue until the socket has taken it.
 func (c *Conn) sysSealed() int { return 0 }
 

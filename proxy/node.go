@@ -50,6 +50,8 @@ type NodeSettings struct {
 	Timeout    time.Duration // Timeout and the fields below mean what they mean in PoolOptions
 	SlowerThan time.Duration
 	SlowlogMax int
+	// CertUsers says that nodes take a connection without AUTH for the user that its certificate names.
+	CertUsers bool
 }
 
 // nodePool is the name of the pool of a Node.

@@ -66,8 +66,14 @@ func sessionOf(c *netloop.Conn) *session {
 func (s *session) welcomeAtNode(host Host) {
 	if s.known, s.anonymous = host.LogOut(), false; s.known {
 		s.kind.Login = nobodyLoggedIn
+		if s.loop.proxy.nodeSettings.Load().CertUsers {
+			s.kind.Login = defaultLogin
+		}
 	}
 }
+
+// defaultLogin asks for the user default, which needs no password: a client must not get the user that the node's certificate names.
+var defaultLogin = &backend.Login{Credentials: backend.Credentials{User: acl.DefaultName, Password: "nopass"}}
 
 // checkAtNode does what checkAtServer does, for a client of the plain port: the node itself decides who may use its port.
 func (s *session) checkAtNode(host Host, who backend.Credentials) (*backend.Login, []byte) {

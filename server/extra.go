@@ -101,9 +101,13 @@ func (s *Server) logIneffective() {
 			s.log.Noticef("The directive %s has no effect: %s", d.Name, d.NoEffect)
 		}
 	}
-	const slotStats = "cluster-slot-stats-enabled"
-	if strings.Contains(s.cfg.Enum(slotStats), "mem") && !s.loggedIneffective[slotStats] {
-		s.loggedIneffective[slotStats] = true
-		s.log.Noticef("The value mem of the directive %s has no effect: memory is not counted by slot", slotStats)
+	partly := func(name string, is bool, text string) {
+		if is && !s.loggedIneffective[name] {
+			s.loggedIneffective[name] = true
+			s.log.Noticef("The directive %s has no effect %s", name, text)
+		}
 	}
+	partly("cluster-slot-stats-enabled", strings.Contains(s.cfg.Enum("cluster-slot-stats-enabled"), "mem"), "for the value mem: memory is not counted by slot")
+	partly("tls-auth-clients-user", s.cfg.Enum("tls-auth-clients-user") != "off" && s.cfg.Int("cluster-plain-port") != 0,
+		"on cluster-plain-port: clients of that port select their user with AUTH")
 }

@@ -14,6 +14,7 @@ import (
 	"encoding/pem"
 	"math/big"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
@@ -99,6 +100,9 @@ func (a *Authority) pair(name string, life time.Duration, purposes ...x509.ExtKe
 	about.ExtKeyUsage = purposes
 	about.DNSNames = []string{"localhost"}
 	about.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	if uri, err := url.Parse(name); err == nil && uri.Scheme == "urn" { // such a name is also an alternative name
+		about.URIs = []*url.URL{uri}
+	}
 	issuer := *a
 	der := issuer.sign(about)
 	secret, err := x509.MarshalPKCS8PrivateKey(issuer.key)
