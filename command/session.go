@@ -7,6 +7,7 @@ import (
 	"kvorum/data/keyspace"
 	"kvorum/pubsub"
 	"kvorum/resp"
+	"kvorum/rules/cluster"
 	"kvorum/script"
 	"kvorum/tracking"
 )
@@ -54,6 +55,11 @@ const GetsPushes = Subscribed | Tracking | Pushed
 
 // Encrypted reports whether the client uses TLS.
 func (s *Session) Encrypted() bool { return s.Flags&OverTLS != 0 }
+
+// Viewer returns what decides about the addresses of nodes that the client is told.
+func (s *Session) Viewer() cluster.Viewer {
+	return cluster.Viewer{TLS: s.Encrypted(), IPv6: s.Peer != nil && strings.HasPrefix(s.Peer.RemoteAddr(), "[")}
+}
 
 // IsSentinel reports whether the client is a Sentinel. A Sentinel names its connections sentinel-ID-cmd.
 func (s *Session) IsSentinel() bool {

@@ -16,8 +16,8 @@ var newerRows = []Directive{
 	{Name: "max-new-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "10", NoEffect: acceptsBeside},
 	{Name: "max-new-tls-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "1", NoEffect: acceptsBeside},
 	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s", NoEffect: "a forgotten node is always banned for 60 seconds"},
-	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
-	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: oneAddress},
+	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset},
+	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset},
 	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports include no debug context"},
 	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "all known RDB versions are loaded, and unknown ones are rejected"},
 	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "expired keys are always removed"},
@@ -34,8 +34,8 @@ var newerRows = []Directive{
 	{Name: "tcp-keepalive-probes", Kind: KindInt, Flags: Hidden, Min: 1, Max: 127, Default: "3", NoEffect: "a connection is considered dead after three probes"},
 	{Name: "tls-auth-clients-user", Kind: KindEnum, Flags: Hidden, Enum: []EnumValue{{"off", 0}, {"cn", 1}, {"uri", 2}}, Default: "off"},
 	{Name: "tls-auto-reload-interval", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "0", Unit: "s", NoEffect: "changed certificates are always reloaded"},
-	{Name: "cluster-announce-client-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: onePort},
-	{Name: "cluster-announce-client-tls-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: onePort},
+	{Name: "cluster-announce-client-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0"},
+	{Name: "cluster-announce-client-tls-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0"},
 	{Name: "cluster-config-save-behavior", Kind: KindEnum, Flags: Hidden, Enum: enumOf("sync", "best-effort"), Default: "sync", NoEffect: "a node that cannot write nodes.conf always keeps running and retries"},
 	{Name: "hash-seed", Kind: KindString, Flags: Immutable | Hidden, NoEffect: "the hash seed is random at every startup"},
 	{Name: "slot-migration-max-failover-repl-bytes", Kind: KindMemoryOrPercent, Flags: Hidden, Min: -1, Max: longMax, Default: "0", Unit: "bytes", NoEffect: ownSlotMoves},
@@ -66,8 +66,6 @@ var newerRows = []Directive{
 // Reasons that several of newerRows share.
 const (
 	acceptsBeside = "new connections are accepted concurrently with requests"
-	oneAddress    = "a node announces the same address to nodes and clients, see cluster-announce-ip"
-	onePort       = "a node announces the same port to nodes and clients, see cluster-announce-port"
 	oneConnection = "snapshot and stream share one connection, and the master buffers the stream once for all replicas"
 	noArrays      = "arrays are not supported"
 	noRDMA        = "RDMA is not supported"

@@ -21,6 +21,7 @@ type Node struct {
 	loops   []nodeLoop // by netloop.Loop.ID
 
 	script func(name []byte) []byte // NodeOptions.Script
+	locate func(address string) string // NodeOptions.Locate
 }
 
 // nodeLoop is what one event loop has of a Node.
@@ -39,6 +40,8 @@ type NodeOptions struct {
 	OutputMax int64 // bytes of replies that may wait for earlier ones
 	// Script returns the source of a script in the node's own cache, or nil. Any event loop calls it.
 	Script func(name []byte) []byte
+	// Locate returns where the Node reaches the node that a redirection names by its address for clients. Any event loop calls it.
+	Locate func(address string) string
 }
 
 // NodeSettings are the settings of the server that a Node follows.
@@ -61,7 +64,7 @@ const nodePool = "cluster-plain-port"
 func NewNode(o NodeOptions) *Node {
 	p := newProxy(o.Log, o.Commands, o.OutputMax/int64(len(o.Net.Loops())))
 	p.useLoops(o.Net)
-	n := &Node{handler: handler{p}, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script}
+	n := &Node{handler: handler{p}, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script, locate: o.Locate}
 	p.node = n
 	return n
 }

@@ -20,6 +20,7 @@ import (
 	slotmover "kvorum/nodes/slotmove"
 	"kvorum/pubsub"
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/handover"
 	"kvorum/rules/repl"
 )
@@ -169,6 +170,15 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		Port: announced("cluster-announce-port", int(cfg.Int("port"))), TLSPort: announced("cluster-announce-tls-port", int(cfg.Int("tls-port"))),
 		BusPort: announced("cluster-announce-bus-port", busPort(cfg)),
 		TLS:     cfg.Bool("tls-cluster"), ReplicationTLS: cfg.Bool("tls-replication"),
+		Client: clientAddress(cfg).Checked(),
+	}
+}
+
+// clientAddress returns the directives cluster-announce-client-*.
+func clientAddress(cfg *config.Config) bus.ClientAddress {
+	return bus.ClientAddress{
+		IPv4: cfg.String("cluster-announce-client-ipv4"), IPv6: cfg.String("cluster-announce-client-ipv6"),
+		Port: int(cfg.Int("cluster-announce-client-port")), TLSPort: int(cfg.Int("cluster-announce-client-tls-port")),
 	}
 }
 

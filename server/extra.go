@@ -110,4 +110,7 @@ func (s *Server) logIneffective() {
 	partly("cluster-slot-stats-enabled", strings.Contains(s.cfg.Enum("cluster-slot-stats-enabled"), "mem"), "for the value mem: memory is not counted by slot")
 	partly("tls-auth-clients-user", s.cfg.Enum("tls-auth-clients-user") != "off" && s.cfg.Int("cluster-plain-port") != 0,
 		"on cluster-plain-port: clients of that port select their user with AUTH")
+	given := clientAddress(s.cfg)
+	partly("cluster-announce-client-ipv4", given.IPv4 != given.Checked().IPv4, "with this value: it is no IPv4 address")
+	partly("cluster-announce-client-ipv6", given.IPv6 != given.Checked().IPv6, "with this value: it is no IPv6 address")
 }

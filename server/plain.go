@@ -41,11 +41,11 @@ func (s *Server) newPlainPort() *plainPort {
 	if s.cfg.Int("cluster-plain-port") == 0 {
 		return nil
 	}
-	node := proxy.NewNode(proxy.NodeOptions{
-		Net: s.front.EventLoops(), Commands: s.eng.Table, Log: s.log, OutputMax: process.OutputLimit(), Script: s.scriptSource,
+	p := &plainPort{s: s, changed: make(chan struct{}, 1)}
+	p.node = proxy.NewNode(proxy.NodeOptions{
+		Net: s.front.EventLoops(), Commands: s.eng.Table, Log: s.log, OutputMax: process.OutputLimit(), Script: s.scriptSource, Locate: p.locate,
 	})
-	s.front.OpenPlainPort(proxyPort{node})
-	p := &plainPort{s: s, node: node, changed: make(chan struct{}, 1)}
+	s.front.OpenPlainPort(proxyPort{p.node})
 	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
 		if !p.begun() {
 			return nil
@@ -188,4 +188,23 @@ func (p *plainPort) addressOf(n *cluster.Place, v *cluster.View) string {
 		return ""
 	}
 	return client.Address(n.IP, n.PortFor(p.tls))
+}
+
+// locate implements proxy.NodeOptions.Locate. An address for clients may be out of the nodes' reach.
+func (p *plainPort) locate(address string) string {
+	v := p.s.eng.View()
+	if len(v.Aliased) == 0 {
+		return address
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, n := range v.Aliased {
+		for _, ipv6 := range [...]bool{false, true} {
+			told := n.For(cluster.Viewer{IPv6: ipv6})
+			if port := told.PortFor(p.tls); address == client.Address(told.IP, port) || address == client.Address(told.Hostname, port) {
+				return cmp.Or(p.addressOf(n, v), address)
+			}
+		}
+	}
+	return address
 }

@@ -5,6 +5,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 )
 
 // read calls fn with the machine. fn replies.
@@ -14,7 +15,7 @@ func read(c *command.Ctx, fn func(m *cluster.Machine, nowMs int64, s cluster.Sig
 
 func nodes(c *command.Ctx) {
 	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) {
-		c.W.Verbatim("txt", string(m.NodeLines(nowMs, s, c.Sess.Encrypted())))
+		c.W.Verbatim("txt", string(m.NodeLines(nowMs, s, c.Sess.Viewer())))
 	})
 }
 
@@ -36,7 +37,7 @@ func myshardid(c *command.Ctx) {
 
 func replicas(c *command.Ctx) {
 	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) {
-		lines, err := m.ReplicaLines(nowMs, s, c.Args[2], c.Sess.Encrypted())
+		lines, err := m.ReplicaLines(nowMs, s, c.Args[2], c.Sess.Viewer())
 		if err != nil {
 			c.Err("-ERR " + err.Error())
 			return
@@ -91,24 +92,28 @@ func links(c *command.Ctx) {
 // slots replies from the View alone, as many clients may ask at once.
 func slots(c *command.Ctx) {
 	v := c.Host.Cluster.View()
-	served := v.Served()
+	served, to := v.Served(), c.Sess.Viewer()
 	c.W.Array(len(served))
 	for i := range served {
 		part := &served[i]
 		c.W.Array(3 + len(part.Replicas))
 		c.W.Int(int64(part.First))
 		c.W.Int(int64(part.Last))
-		place(c, v, part.Master)
+		place(c, v, part.Master, to)
 		for _, r := range part.Replicas {
-			place(c, v, r)
+			place(c, v, r, to)
 		}
 	}
 }
 
 // place writes where clients find a node of v.
-func place(c *command.Ctx, v *cluster.View, p *cluster.Place) {
+func place(c *command.Ctx, v *cluster.View, p *cluster.Place, to cluster.Viewer) {
 	if p == v.Self {
 		p = c.Host.Cluster.Self()
+	}
+	if p.Client != (bus.ClientAddress{}) {
+		told := p.For(to)
+		p = &told
 	}
 	host := c.Host.Cluster.Endpoint(p)
 	c.W.Array(4)
@@ -168,6 +173,7 @@ func member(c *command.Ctx, n *cluster.Member) {
 	if n.IsReplica {
 		role = "replica"
 	}
+	n.Place = n.For(c.Sess.Viewer())
 	fields := []field{{name: "id", text: n.ID.String()}}
 	if n.Port != 0 {
 		fields = append(fields, field{name: "port", number: int64(n.Port)})

@@ -15,6 +15,7 @@ import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/slotmove"
 )
 
@@ -133,6 +134,10 @@ func (r *Router) Judge(s *command.Session, spec *command.Spec, writes, channels 
 }
 
 func redirect(host *command.Host, s *command.Session, word string, at int, to *cluster.Place) string {
+	if to.Client != (bus.ClientAddress{}) {
+		told := to.For(s.Viewer())
+		to = &told
+	}
 	return word + strconv.Itoa(at) + " " + host.Cluster.Endpoint(to) + ":" + strconv.Itoa(to.PortFor(s.Encrypted()))
 }
 

@@ -46,7 +46,7 @@ func TestFailedMasterWhoseAddressBelongsToAnotherNode(t *testing.T) {
 		t.Errorf("what the other node says counts for the failed one: %+v", gone)
 	}
 	if !m.Find([]byte(b)).is(bus.MaybeDown|bus.Down) || !accused || third.is(bus.MaybeDown|bus.Down) {
-		t.Errorf("others are told: %t\n%s", accused, m.NodeLines(5000, Sight{UnixMs: 5000}, false))
+		t.Errorf("others are told: %t\n%s", accused, m.NodeLines(5000, Sight{UnixMs: 5000}, Viewer{}))
 	}
 }
 
@@ -66,6 +66,6 @@ func TestNodeThatCallsItselfKeepsItsHostName(t *testing.T) {
 	m.Step(now, sight, Accepted{Link: inbound, Local: "10.0.0.1", Remote: "10.0.0.1"})
 	m.Step(now, sight, &Received{Link: inbound, Packet: ping})
 	if m.self.Hostname != "pod" {
-		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, sight, false))
+		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, sight, Viewer{}))
 	}
 }

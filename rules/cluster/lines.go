@@ -39,7 +39,7 @@ func (m *Machine) Lines() []byte {
 	b := make([]byte, 0, m.textLen+m.textLen/16)
 	for _, n := range m.list {
 		if !n.is(bus.Handshake) {
-			b = m.appendNode(b, n, false, true)
+			b = m.appendNode(b, n, nil)
 		}
 	}
 	b = fmt.Appendf(b, "vars currentEpoch %d lastVoteEpoch %d", m.epoch, m.voting.epoch)
@@ -60,21 +60,25 @@ func (m *Machine) Lines() []byte {
 	return b
 }
 
-// NodeLines returns the reply of CLUSTER NODES. tls says that the client uses TLS, and gets the ports
-// for that.
-func (m *Machine) NodeLines(now int64, s Sight, tls bool) []byte {
+// NodeLines returns the reply of CLUSTER NODES.
+func (m *Machine) NodeLines(now int64, s Sight, to Viewer) []byte {
 	m.look(now, s)
 	var b []byte
 	for _, n := range m.list {
-		b = m.appendNode(b, n, tls, false)
+		b = m.appendNode(b, n, &to)
 	}
 	return b
 }
 
-// appendNode adds the line of a node. saved adds the fields that only nodes.conf has.
-func (m *Machine) appendNode(b []byte, n *Node, tls, saved bool) []byte {
+// appendNode adds the line of a node for a client or, if to is nil, for nodes.conf, which has more fields.
+func (m *Machine) appendNode(b []byte, n *Node, to *Viewer) []byte {
+	saved, ip, port := to == nil, n.IP, n.Port
+	if !saved {
+		p := n.place().For(*to)
+		ip, port = p.IP, p.PortFor(to.TLS)
+	}
 	b = append(append(b, n.ID[:]...), ' ')
-	b = fmt.Appendf(b, "%s:%d@%d", n.IP, n.port(tls), n.BusPort)
+	b = fmt.Appendf(b, "%s:%d@%d", ip, port, n.BusPort)
 	if n.Hostname != "" || saved {
 		b = append(append(b, ','), n.Hostname...)
 	}
@@ -84,6 +88,7 @@ func (m *Machine) appendNode(b []byte, n *Node, tls, saved bool) []byte {
 			b = append(append(b, ",nodename="...), n.Name...)
 		}
 		b = append(append(b, ",shard-id="...), n.Shard[:]...)
+		b = appendClientFields(b, &n.Client)
 	}
 	master := "-"
 	if n.master != nil {
@@ -114,6 +119,23 @@ func (m *Machine) appendNode(b []byte, n *Node, tls, saved bool) []byte {
 		}
 	}
 	return append(b, '\n')
+}
+
+// appendClientFields adds the fields of nodes.conf that Valkey has for a bus.ClientAddress.
+func appendClientFields(b []byte, a *bus.ClientAddress) []byte {
+	if a.IPv4 != "" {
+		b = append(append(b, ",client-ipv4="...), a.IPv4...)
+	}
+	if a.IPv6 != "" {
+		b = append(append(b, ",client-ipv6="...), a.IPv6...)
+	}
+	if a.Port != 0 {
+		b = fmt.Appendf(b, ",client-tcp-port=%d", a.Port)
+	}
+	if a.TLSPort != 0 {
+		b = fmt.Appendf(b, ",client-tls-port=%d", a.TLSPort)
+	}
+	return b
 }
 
 // appendSlot is strconv.AppendUint for slots, in less than half of the time: nodes may have thousands of ranges.
@@ -308,6 +330,14 @@ func (m *Machine) loadAddress(n *Node, text string) error {
 			}
 		case name == "nodename":
 			n.Name = value
+		case name == "client-ipv4":
+			n.Client.IPv4 = value
+		case name == "client-ipv6":
+			n.Client.IPv6 = value
+		case name == "client-tcp-port":
+			n.Client.Port, err = strconv.Atoi(value)
+		case name == "client-tls-port":
+			n.Client.TLSPort, err = strconv.Atoi(value)
 		case name == "tcp-port":
 			n.Port, err = strconv.Atoi(value)
 			hasTCP = true

@@ -209,6 +209,9 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 		if l.node != nil {
 			m.bans.tell(&e, m.now, l.node.pardons)
 		}
+		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
+			e.Client = m.self.Client
+		}
 		b = bus.AppendExtensions(b, &e)
 	}
 	m.send(l, bus.Finish(b), machine.Unsaved)

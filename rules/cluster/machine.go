@@ -53,10 +53,11 @@ func (m *Machine) announce() {
 		flags |= bus.NoFailover
 	}
 	if flags == n.Flags && n.Port == s.Port && n.TLSPort == s.TLSPort && n.BusPort == s.BusPort && n.Hostname == s.Hostname &&
-		n.Name == s.Name && (s.AnnounceIP == "" || n.IP == s.AnnounceIP) {
+		n.Name == s.Name && n.Client == s.Client && (s.AnnounceIP == "" || n.IP == s.AnnounceIP) {
 		return
 	}
 	n.Flags, n.Port, n.TLSPort, n.BusPort, n.Hostname, n.Name = flags, s.Port, s.TLSPort, s.BusPort, s.Hostname, s.Name
+	n.Client = s.Client
 	if s.AnnounceIP != "" {
 		n.IP = s.AnnounceIP
 	}

@@ -78,6 +78,7 @@ func (m *Machine) senderOf(l *busLink) *Node {
 func (m *Machine) hear(n *Node) {
 	p := &m.packet
 	n.heardAt, n.rosterSum, n.pardons = m.now, p.Roster, p.Pardons
+	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
 	m.learnTimeout(n)
 	m.compareClocks(n)
 	n.resigned = n.resigned && p.Failing
@@ -334,8 +335,8 @@ func (m *Machine) readExtensions(n *Node) {
 	for _, kind := range p.Unknown {
 		m.log(logx.LevelDebug, "Received unknown extension type %d", kind)
 	}
-	if n.Hostname != p.Hostname || n.Name != p.Name {
-		n.Hostname, n.Name = p.Hostname, p.Name
+	if client := p.Client.Checked(); n.Hostname != p.Hostname || n.Name != p.Name || n.Client != client {
+		n.Hostname, n.Name, n.Client = p.Hostname, p.Name, client
 		m.changed(0)
 	}
 	shard := p.Shard

@@ -73,7 +73,8 @@ type Settings struct {
 	TLS            bool  // tls-cluster: the bus and the links to masters are encrypted
 	AnnounceIP     string
 	Hostname, Name string
-	Port, TLSPort  int // ports for clients that others are told; 0: none
+	Client         bus.ClientAddress // has passed Checked
+	Port, TLSPort  int               // ports for clients that others are told; 0: none
 	BusPort        int
 	SendBufferMax  int64 // cluster-link-sendbuf-limit, bytes; 0: no limit
 	ReplicationTLS bool  // links to masters use TLSPort
@@ -132,6 +133,7 @@ type Node struct {
 	BusPort     int
 	Hostname    string
 	Name        string
+	Client      bus.ClientAddress
 	Offset      int64  // replication offset that the node has told
 	heardUnixMs int64  // Unix time at which some node has heard this one, from others or from before the start; 0: unknown
 	rosterSum   uint64 // hash of the IDs of all nodes that the node knows; 0: it does not say, as in small clusters
@@ -156,6 +158,7 @@ type Node struct {
 	resigned  bool  // the node itself has said that it is down, and takes no writes
 
 	pardons  bool  // the node understands bus.Pardoned
+	notRedis bool  // the node is kvorum or Valkey, and may get a bus.ClientAddress
 	wanted   bool  // an operator wants the node, whose handshake is under way, in this cluster
 	dials    int   // connections to the node that were tried since it last answered
 	namedAt  int64 // time of the last connection to its host name

@@ -25,6 +25,7 @@ type View struct {
 	Migrating map[int]*Place // own slots whose keys are moving to another node
 	Importing map[int]*Place // slots whose keys are coming from another node
 	Held      *slot.Set      // own slots whose requests wait; nil: none
+	Aliased   []*Place       // nodes that have another address for clients
 
 	parts *parts // the node that serves each slot
 }
@@ -35,13 +36,27 @@ type parts [slot.Count / partSlots][]Served
 
 const partSlots = 128
 
-// Place is a node and where clients find it.
+// Place is a node and where other nodes find it. For says where clients do.
 type Place struct {
 	ID       bus.ID
 	IP       string
 	Hostname string
 	Port     int // 0: none
 	TLSPort  int // 0: none
+	Client   bus.ClientAddress
+}
+
+// Viewer says how a client is connected, which decides about the addresses that it is told.
+type Viewer struct{ TLS, IPv6 bool }
+
+// For returns the Place with the address and the ports that a client is told.
+func (p Place) For(v Viewer) Place {
+	ip := p.Client.IPv4
+	if v.IPv6 {
+		ip = p.Client.IPv6
+	}
+	p.IP, p.Port, p.TLSPort = cmp.Or(ip, p.IP), cmp.Or(p.Client.Port, p.Port), cmp.Or(p.Client.TLSPort, p.TLSPort)
+	return p
 }
 
 // PortFor returns the port for clients with or without TLS.
@@ -53,7 +68,7 @@ func (p *Place) PortFor(tls bool) int {
 }
 
 func (n *Node) place() Place {
-	return Place{ID: n.ID, IP: n.IP, Hostname: n.Hostname, Port: n.Port, TLSPort: n.TLSPort}
+	return Place{ID: n.ID, IP: n.IP, Hostname: n.Hostname, Port: n.Port, TLSPort: n.TLSPort, Client: n.Client}
 }
 
 // Served is a range of slots with the nodes that have its keys.
@@ -119,6 +134,11 @@ func (m *Machine) View() *View {
 	}
 	if m.self.master != nil {
 		v.Master = m.self.master.shown
+	}
+	for _, n := range m.list {
+		if n.Client != (bus.ClientAddress{}) {
+			v.Aliased = append(v.Aliased, n.shown)
+		}
 	}
 	for s, n := range m.slots.migrating {
 		v.Migrating[s] = n.shown
@@ -269,7 +289,7 @@ func (m *Machine) Shards(now int64, s Sight) []Shard {
 }
 
 // ReplicaLines returns the lines of CLUSTER NODES for the replicas of a master, without line ends.
-func (m *Machine) ReplicaLines(now int64, s Sight, id []byte, tls bool) ([][]byte, error) {
+func (m *Machine) ReplicaLines(now int64, s Sight, id []byte, to Viewer) ([][]byte, error) {
 	m.look(now, s)
 	n, err := m.find(id)
 	if err != nil {
@@ -280,7 +300,7 @@ func (m *Machine) ReplicaLines(now int64, s Sight, id []byte, tls bool) ([][]byt
 	}
 	lines := make([][]byte, 0, len(n.replicas))
 	for _, r := range n.replicas {
-		line := m.appendNode(nil, r, tls, false)
+		line := m.appendNode(nil, r, &to)
 		lines = append(lines, line[:len(line)-1])
 	}
 	return lines, nil

@@ -76,17 +76,18 @@ type Flags uint16
 
 // The flags of a node.
 const (
-	Master     Flags = 1 << iota
-	Replica          // "slave" on the wire
-	MaybeDown        // has not answered the node that says so for the node timeout
-	Down             // a majority of the masters says MaybeDown
-	Myself           // the node that says so
-	Handshake        // a node whose ID is not known yet
-	NoAddress        // a node whose address is not known
-	MeetAgain        // gets a Meet instead of a Ping
-	MigrateTo        // a master without replicas that may get one from another master
-	NoFailover       // a replica that does not replace its master by itself
-	Extensible       // understands extensions
+	Master       Flags = 1 << iota
+	Replica            // "slave" on the wire
+	MaybeDown          // has not answered the node that says so for the node timeout
+	Down               // a majority of the masters says MaybeDown
+	Myself             // the node that says so
+	Handshake          // a node whose ID is not known yet
+	NoAddress          // a node whose address is not known
+	MeetAgain          // gets a Meet instead of a Ping
+	MigrateTo          // a master without replicas that may get one from another master
+	NoFailover         // a replica that does not replace its master by itself
+	Extensible         // understands extensions
+	LightHeaders       // only in the header of a packet of Valkey 8 or later
 )
 
 // Marks say something about a packet.
@@ -148,10 +149,14 @@ const (
 
 // Types of extensions.
 const (
-	extHostname  = 0
-	extName      = 1
-	extForgotten = 2
-	extShard     = 3
-	extHeard     = 0x6b76 // only nodes of kvorum get it; far from the numbers that Redis and Valkey count up
-	extPardoned  = 0x6b77 // only nodes of kvorum get it, too
+	extHostname   = 0
+	extName       = 1
+	extForgotten  = 2
+	extShard      = 3
+	extClientIPv4 = 4 // Redis 8 has this number for a secret of 40 bytes: see ClientAddress
+	extClientIPv6 = 5
+	extClientPort = 6
+	extClientTLS  = 7
+	extHeard      = 0x6b76 // only nodes of kvorum get it; far from the numbers that Redis and Valkey count up
+	extPardoned   = 0x6b77 // only nodes of kvorum get it, too
 )

@@ -197,6 +197,14 @@ func (p *Packet) parseExtension(packetLen int, data []byte) (rest []byte, err er
 		p.Pardoned = append(p.Pardoned, Pardoned{ID(value), be.Uint64(value[IDLen:])})
 	case kind == extShard && len(value) >= IDLen:
 		p.Shard = ID(value)
+	case kind == extClientIPv4:
+		p.Client.IPv4 = string(text(value))
+	case kind == extClientIPv6:
+		p.Client.IPv6 = string(text(value))
+	case kind == extClientPort && len(value) >= 2:
+		p.Client.Port = int(be.Uint16(value))
+	case kind == extClientTLS && len(value) >= 2:
+		p.Client.TLSPort = int(be.Uint16(value))
 	case kind == extHeard && len(value) >= 8:
 		p.Heard = Heard{int64(be.Uint64(value)), value[8:]}
 	default:

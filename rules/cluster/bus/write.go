@@ -47,6 +47,7 @@ type Extension struct {
 	Hostname  string // "": none
 	Name      string // "": none
 	Shard     ID
+	Client    ClientAddress
 	Forgotten []Forgotten
 	Pardoned  []Pardoned // only for nodes whose packets say Header.Pardons
 }
@@ -137,7 +138,7 @@ func AppendExtensions(b []byte, e *Extension) []byte {
 	for _, x := range e.Pardoned {
 		b = appendExtension(b, extPardoned, be.AppendUint64(x.ID[:], x.Ms))
 	}
-	return appendExtension(b, extShard, e.Shard[:])
+	return appendClientAddress(appendExtension(b, extShard, e.Shard[:]), &e.Client)
 }
 
 // Heard says when every node was last heard, one byte for each. Sender and receiver know the same nodes.

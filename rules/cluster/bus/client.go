@@ -1,0 +1,37 @@
+package bus
+
+import "strings"
+
+// ClientAddress is where clients find a node, as far as that is not where other nodes do: cluster-announce-client-*. Its extensions
+// are Valkey's. Nodes of Redis must not get them: Redis 8 would read the IPv4 address as the secret of its internal connections.
+type ClientAddress struct {
+	IPv4, IPv6    string // for clients that are connected by that protocol; "": the node's own address
+	Port, TLSPort int    // 0: the node's own port
+}
+
+// Checked returns the address without the parts that cannot be what their names say.
+func (a ClientAddress) Checked() ClientAddress {
+	if len(a.IPv4) > len("255.255.255.255") || strings.Count(a.IPv4, ".") != 3 || strings.Trim(a.IPv4, "0123456789.") != "" {
+		a.IPv4 = ""
+	}
+	if len(a.IPv6) >= ipLen || strings.Count(a.IPv6, ":") < 2 || strings.Trim(a.IPv6, "0123456789abcdefABCDEF:.") != "" {
+		a.IPv6 = ""
+	}
+	return a
+}
+
+func appendClientAddress(b []byte, a *ClientAddress) []byte {
+	if a.IPv4 != "" {
+		b = appendExtension(b, extClientIPv4, append([]byte(a.IPv4), 0))
+	}
+	if a.IPv6 != "" {
+		b = appendExtension(b, extClientIPv6, append([]byte(a.IPv6), 0))
+	}
+	if a.Port != 0 {
+		b = appendExtension(b, extClientPort, be.AppendUint16(nil, uint16(a.Port)))
+	}
+	if a.TLSPort != 0 {
+		b = appendExtension(b, extClientTLS, be.AppendUint16(nil, uint16(a.TLSPort)))
+	}
+	return b
+}
