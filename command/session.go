@@ -42,8 +42,9 @@ const (
 	Suspended     // the last request runs a script that has not ended: engine.Worker.Resume
 	AskedFor      // ASKING: the next command may use a slot that is being imported
 	OverTLS       // the connection is encrypted
-	ReadsReplica  // READONLY: the client reads from replicas of a cluster
+	ReadsReplica  // READONLY: the client reads from replicas
 	LookAgain     // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
+	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"kvorum/base/ascii"
@@ -18,7 +19,7 @@ var (
 	logTimeFormats    = enumOf("legacy", "iso8601", "milliseconds")
 	syslogFacilities  = enumOf("user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7")
 	aclPubsubDefaults = enumOf("allchannels", "resetchannels")
-	shutdownWords     = []EnumValue{{"default", 0}, {"save", ShutdownSave}, {"nosave", ShutdownNoSave}, {"now", ShutdownNow}, {"force", ShutdownForce}, {"failover", ShutdownFailover}}
+	shutdownWords     = []EnumValue{{"default", 0}, {"save", ShutdownSave}, {"nosave", ShutdownNoSave}, {"now", ShutdownNow}, {"force", ShutdownForce}, {"failover", ShutdownFailover}, {"safe", ShutdownSafe}}
 	oomScoreModes     = []EnumValue{{"no", 0}, {"yes", 1}, {"relative", 1}, {"absolute", 2}}
 	evictionPolicies  = enumOf("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction", "volatile-lrm", "allkeys-lrm")
@@ -45,6 +46,7 @@ const (
 	ShutdownNow                  // do not wait for replicas
 	ShutdownForce                // go on after errors
 	ShutdownFailover             // a master lets a replica take over first
+	ShutdownSafe                 // a master of a cluster does not exit while it has slots
 )
 
 // Bits of cluster-slot-stats-enabled.
@@ -60,6 +62,15 @@ func enumOf(names ...string) []EnumValue {
 		values[i] = EnumValue{Name: name, Bits: int64(i)}
 	}
 	return values
+}
+
+// checkVersion accepts what client libraries can parse as a version: three numbers.
+func checkVersion(s string) (problem string) {
+	parts := strings.Split(s, ".")
+	if len(parts) != 3 || slices.ContainsFunc(parts, func(p string) bool { return p == "" || len(p) > 3 || strings.Trim(p, "0123456789") != "" }) {
+		return "announce-version must be three numbers with dots between them, such as 7.4.0"
+	}
+	return ""
 }
 
 func validShutdown(bits int64) (problem string) {

@@ -72,6 +72,8 @@ func ParseEvents(letters string) (events Events, ok bool) {
 
 // String lists the letters as CONFIG GET does. As in Redis, "n" is not shown
 // beside "A" although "A" does not include it.
+//
+// COMPAT: config-values: Redis hides "o" and "c" as well, so that CONFIG REWRITE loses them.
 func (e Events) String() string {
 	var b []byte
 	all := e&EventAll == EventAll

@@ -1,6 +1,10 @@
 package engine
 
-import "kvorum/command"
+import (
+	"fmt"
+
+	"kvorum/command"
+)
 
 // Errors of commands that may not run now.
 const (
@@ -51,6 +55,40 @@ func (ad *admission) denied(s *command.Session, spec *command.Spec, flags comman
 	}
 	s.LastCmd, s.Misdirected = spec, s.Misdirected || text == errReadOnly
 	ad.refuse(s, spec, text)
+	return true
+}
+
+// redirected sends a client with CLIENT CAPA redirect from a replica to its master, and reports whether it did. After READONLY only
+// writes are sent there. A write that has to wait is postponed instead: in a FAILOVER the new master may still be a replica.
+//
+// COMPAT: client-redirect: Valkey also redirects clients that are blocked when their master is demoted.
+func (ad *admission) redirected(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	all, redirected := flags, command.Write|command.ReadOnly
+	if spec.Mode == command.Transaction && s.Txn != nil {
+		all |= s.Txn.Flags
+	}
+	if s.Flags&command.ReadsReplica != 0 {
+		redirected = command.Write
+	}
+	if all&redirected == 0 || ad.route.View != nil || ad.e.hooks.Host == nil {
+		return false
+	}
+	master := ad.e.hooks.Host.Repl.Role()
+	if !master.Replica || master.Host == "" || master.Port == 0 { // a member of a group may not know its master
+		return false
+	}
+	s.LastCmd = spec
+	if ad.unusual&halted != 0 && ad.mustWait(s, spec, flags) {
+		s.Flags |= command.Postponed
+		return true
+	}
+	text := fmt.Sprintf("-REDIRECT %s:%d", master.Host, master.Port)
+	if spec.Mode == command.Transaction {
+		ad.abort(s, text)
+		ad.reply(spec, text)
+	} else {
+		ad.refuse(s, spec, text)
+	}
 	return true
 }
 

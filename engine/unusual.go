@@ -144,6 +144,8 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		return true
 	case ad.unusual&(frozen|recovering) == frozen|recovering && !deaf(s, spec) && ad.mustWait(s, spec, flags):
 		// The request is postponed below, before the role of the moment can deny it.
+	case ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.redirected(s, spec, flags):
+		return true
 	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
 		return true
 	case ad.unusual&halted == 0, deaf(s, spec), ad.unusual&pausedAll == 0 && !ad.mustWait(s, spec, flags):

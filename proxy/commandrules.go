@@ -90,7 +90,7 @@ func special() map[string]rule {
 
 		"client|setname": answered(setName), "client|getname": answered(getName), "client|setinfo": answered(setInfo),
 		"client|id": answered(clientID), "client|info": answered(clientInfo), "client|no-evict": guarded(answered(noEvict)),
-		"client|no-touch": steps((*job).noTouch), "client|reply": alone(answered(clientReply)),
+		"client|capa": answered(capabilities), "client|no-touch": steps((*job).noTouch), "client|reply": alone(answered(clientReply)),
 		"client|list": guarded(steps((*job).listClients)), "client|kill": guarded(steps((*job).killClients)),
 		"client|unblock": guarded(steps((*job).unblock)), "client|tracking": guarded(steps((*job).track)),
 		"client|caching": answered(caching), "client|getredir": answered(getRedirect), "client|trackinginfo": answered(trackingInfo),
@@ -110,7 +110,7 @@ func special() map[string]rule {
 		"flushall": allKeys(steps((*job).flushAll)), "swapdb": allKeys(all(order.First)),
 
 		"script|load": steps((*job).loadScript), "script|flush": steps((*job).flushScripts), "script|exists": steps((*job).scriptsExist),
-		"script|kill": steps((*job).killScript), "function|kill": steps((*job).killScript),
+		"script|show": steps((*job).showScript), "script|kill": steps((*job).killScript), "function|kill": steps((*job).killScript),
 		"function|load": libraries, "function|delete": libraries, "function|flush": libraries, "function|restore": libraries,
 		"function|list": anyServer, "function|dump": anyServer, "function|stats": anyServer,
 

@@ -103,6 +103,9 @@ func noEvict(s *session, args [][]byte) []byte {
 	return okReply
 }
 
+// capabilities answers CLIENT CAPA. The proxy finds the masters itself, so it never redirects.
+func capabilities(*session, [][]byte) []byte { return okReply }
+
 func (j *job) hello(_ *rule, args [][]byte) []byte {
 	o, problem := conncmd.ParseHello(args)
 	if problem != "" {
@@ -129,7 +132,7 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 	w.BulkString("server")
 	w.BulkString("redis") // client libraries check this name
 	w.BulkString("version")
-	w.BulkString(command.RedisVersion)
+	w.BulkString(j.loop.proxy.announcedVersion())
 	w.BulkString("proto")
 	w.Int(int64(j.kind.Proto))
 	w.BulkString("id")

@@ -20,7 +20,7 @@ type Node struct {
 	pool    *Pool
 	loops   []nodeLoop // by netloop.Loop.ID
 
-	script func(name []byte) []byte // NodeOptions.Script
+	script func(name []byte) []byte    // NodeOptions.Script
 	locate func(address string) string // NodeOptions.Locate
 }
 
@@ -53,6 +53,7 @@ type NodeSettings struct {
 	Timeout    time.Duration // Timeout and the fields below mean what they mean in PoolOptions
 	SlowerThan time.Duration
 	SlowlogMax int
+	Version    string // announce-version
 	// CertUsers says that nodes take a connection without AUTH for the user that its certificate names.
 	CertUsers bool
 }
@@ -100,6 +101,14 @@ func (n *Node) Configure(set NodeSettings) {
 
 // Show tells the Node who the masters are. Any goroutine.
 func (n *Node) Show(v *topology.View) { n.pool.show(v) }
+
+// announcedVersion returns the version of Redis that HELLO names.
+func (p *Proxy) announcedVersion() string {
+	if set := p.nodeSettings.Load(); set != nil && set.Version != "" {
+		return set.Version
+	}
+	return command.RedisVersion
+}
 
 // SourceFor implements backend.Owner.
 func (b *loopPool) SourceFor(address string) string {

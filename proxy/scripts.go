@@ -191,3 +191,14 @@ func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
 	}
 	return reply
 }
+
+// showScript returns the source of a script from any server that has it: EVAL leaves a script on one server only.
+func (j *job) showScript(_ *rule, args [][]byte) []byte {
+	answers := j.askAll(true, args)
+	for _, answer := range answers {
+		if bytes.HasPrefix(answer, []byte("$")) {
+			return answer
+		}
+	}
+	return failure(answers)
+}

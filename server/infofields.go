@@ -23,7 +23,7 @@ const secPerDay = 24 * 60 * 60
 
 var serverFields = []field{
 	// COMPAT: server-identity: clients look at redis_version for what they may use.
-	constant("redis_version", command.RedisVersion),
+	{"redis_version", func(r *report) any { return r.s.eng.Settings().Config.String("announce-version") }},
 	constant("server_name", "kvorum"),
 	{"kvorum_version", func(*report) any { return Version }},
 	{"redis_git_sha1", func(*report) any { return buildFigures().revision }},

@@ -108,7 +108,7 @@ func (p *plainPort) configure() error {
 		Access: access, Address: address, Source: cfg.String("bind-source-addr"), BulkMax: cfg.Int("proto-max-bulk-len"),
 		Timeout:    failoverTimeouts*time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
 		SlowerThan: time.Duration(cfg.Int("slowlog-log-slower-than")) * time.Microsecond, SlowlogMax: int(cfg.Int("slowlog-max-len")),
-		CertUsers: cfg.Enum("tls-auth-clients-user") != "off" && encryption != nil,
+		CertUsers: cfg.Enum("tls-auth-clients-user") != "off" && encryption != nil, Version: cfg.String("announce-version"),
 	})
 	if tls := access.TLS != nil; address != p.address || tls != p.tls {
 		p.address, p.tls = address, tls

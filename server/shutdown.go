@@ -97,6 +97,9 @@ func (sh *shutdown) begin() (mine, ended bool) {
 // shutDown ends the server, and returns false if the server continues instead. alone lets the
 // server end even if no replica takes over.
 func (sh *shutdown) shutDown(flags int64, alone bool) bool {
+	if flags&config.ShutdownFailover == 0 && sh.unsafe(flags) {
+		return false
+	}
 	if mine, ended := sh.begin(); !mine {
 		return ended
 	}
@@ -111,7 +114,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 		sh.s.Stop()
 		return true
 	}
-	if flags&config.ShutdownFailover != 0 && !sh.handOver(alone, deadline.Add(-timeout/catchUpShare)) {
+	if flags&config.ShutdownFailover != 0 && (!sh.handOver(alone, deadline.Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
 		sh.callOff()
 		return false
 	}
@@ -124,6 +127,19 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 		return false
 	}
 	sh.s.Stop()
+	return true
+}
+
+// unsafe reports whether SAFE forbids the shutdown, and logs why.
+func (sh *shutdown) unsafe(flags int64) bool {
+	if v := sh.s.eng.View(); flags&config.ShutdownSafe == 0 || v == nil || v.Replica || !v.HasSlots() {
+		return false
+	}
+	if flags&config.ShutdownForce != 0 {
+		sh.s.log.Warningf("This master serves slots, so the cluster may go down. Exiting anyway, because of FORCE.")
+		return false
+	}
+	sh.s.log.Warningf("This master serves slots, so a safe shutdown is refused: the cluster may go down. Fail over to a replica first, or add FORCE.")
 	return true
 }
 

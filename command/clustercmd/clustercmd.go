@@ -13,9 +13,12 @@ func Specs() []*command.Spec {
 }
 
 // inCluster returns a handler that replies an error unless the server is a node of a cluster.
-func inCluster(handler command.Handler) command.Handler {
+func inCluster(handler command.Handler) command.Handler { return inClusterOr(0, handler) }
+
+// inClusterOr is inCluster for a command that sessions with a flag may use on any server.
+func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Handler {
 	return func(c *command.Ctx) {
-		if !c.InCluster() {
+		if !c.InCluster() && c.Sess.Flags&flag == 0 {
 			c.Err(command.ErrNoCluster)
 			return
 		}
@@ -55,12 +58,12 @@ var readonlySpec = &command.Spec{
 	Name: "readonly", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 	Summary: "Lets the client read from a replica of a cluster.",
 	Arity:   1, Flags: command.Fast | command.Loading | command.Stale, Categories: command.CatConnection,
-	Handler: inCluster(readonly),
+	Handler: inClusterOr(command.TakesRedirect, readonly),
 }
 
 var readwriteSpec = &command.Spec{
 	Name: "readwrite", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 	Summary: "Ends what READONLY began.",
 	Arity:   1, Flags: command.Fast | command.Loading | command.Stale, Categories: command.CatConnection,
-	Handler: inCluster(readwrite),
+	Handler: inClusterOr(command.TakesRedirect, readwrite),
 }

@@ -27,7 +27,7 @@ var trimslotsSpec = &command.Spec{
 		}},
 	},
 	Mode:    command.Exclusive,
-	Handler: inClusterOrReplayed(trimslots),
+	Handler: inClusterOr(command.Internal, trimslots),
 }
 
 var flushslotSpec = &command.Spec{
@@ -42,23 +42,11 @@ var flushslotSpec = &command.Spec{
 		}},
 	},
 	Mode:    command.Exclusive,
-	Handler: inClusterOrReplayed(flushslot),
+	Handler: inClusterOr(command.Internal, flushslot),
 }
 
 // replayed reports whether the command comes from a master or from an AOF.
 func replayed(c *command.Ctx) bool { return c.Sess.Flags&command.Internal != 0 }
-
-// inClusterOrReplayed is inCluster for a command that any server must take from its master or its AOF.
-func inClusterOrReplayed(handler command.Handler) command.Handler {
-	ofClients := inCluster(handler)
-	return func(c *command.Ctx) {
-		if replayed(c) {
-			handler(c)
-			return
-		}
-		ofClients(c)
-	}
-}
 
 func trimslots(c *command.Ctx) {
 	if !c.Is(1, "ranges") {

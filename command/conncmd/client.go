@@ -10,6 +10,7 @@ var clientSpec = &command.Spec{
 	Arity:   -2,
 	Subs: []*command.Spec{
 		clientCachingSpec,
+		clientCapaSpec,
 		clientGetnameSpec,
 		clientGetredirSpec,
 		clientHelpSpec,

@@ -246,12 +246,12 @@ func parseKnown(c *command.Ctx, i int, name string, t *clientTest) (ok bool) {
 			have := flagLetters(s)
 			return strings.Trim(letters, have) == ""
 		}
-	case "capa": // no client has the capability r, which Valkey knows
+	case "capa":
 		if strings.Trim(string(value), "r") != "" {
 			c.Err("-ERR Unknown capa found in the " + filterForm(t) + " filter: " + command.Text(value))
 			return false
 		}
-		t.match = func(*command.Session) bool { return len(value) == 0 }
+		t.match = func(s *command.Session) bool { return len(value) == 0 || s.Flags&command.TakesRedirect != 0 }
 	case "db":
 		db, ok := num.ParseInt64(value)
 		if !ok || db < 0 || db >= int64(c.KS.DBCount()) {

@@ -30,6 +30,24 @@ var clientNoTouchSpec = &command.Spec{
 	Handler: clientNoTouch,
 }
 
+var clientCapaSpec = &command.Spec{
+	Name: "capa", Since: "8.0.0", OfValkey: true, Group: "connection", Complexity: "O(1)",
+	Summary: "Declares what the client can handle, such as redirections from a replica to its master.",
+	Arity:   -3, Flags: command.NoScript | command.Loading | command.Stale | command.AllowBusy, Categories: command.CatConnection,
+	Args:    []command.Arg{{Name: "capability", Type: "string", Multiple: true}},
+	Handler: clientCapa,
+}
+
+// clientCapa skips capabilities that it does not know: clients send the same ones to servers of all versions.
+func clientCapa(c *command.Ctx) {
+	for i := 2; i < len(c.Args); i++ {
+		if c.Is(i, "redirect") {
+			c.Sess.Flags |= command.TakesRedirect
+		}
+	}
+	c.W.OK()
+}
+
 func clientNoEvict(c *command.Ctx) { switchFlag(c, command.NoEvict) }
 
 func clientNoTouch(c *command.Ctx) { switchFlag(c, command.NoTouch) }

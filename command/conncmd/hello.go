@@ -135,7 +135,7 @@ func helloReply(c *command.Ctx) {
 	w.BulkString("server")
 	w.BulkString(serverNameHello)
 	w.BulkString("version")
-	w.BulkString(command.RedisVersion)
+	w.BulkString(c.Config.String("announce-version"))
 	w.BulkString("proto")
 	w.Int(int64(c.Sess.Proto))
 	w.BulkString("id")

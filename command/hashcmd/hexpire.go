@@ -149,23 +149,39 @@ func parseDue(c *command.Ctx, at int, base, unit int64) (due int64, ok bool) {
 	return n*unit + base, true
 }
 
-// parseConditionAndFields reads the arguments after the time. The condition stands before FIELDS or, since Redis 8.4, after the
-// last field. ok is false after the error reply.
+// parseConditionAndFields reads the arguments after the time; ok is false after the error reply. A wrong request gets the errors of Redis 7.4.
 func parseConditionAndFields(c *command.Ctx) (cond condition, fields [][]byte, ok bool) {
-	at, last := 3, len(c.Args)-1
-	cond = parseCondition(c, last)
-	if cond != always && c.Is(at, "fields") {
-		fields = c.Args[at+2 : last]
-		if n, ok := num.ParseInt64(c.Args[at+1]); ok && n > 0 && n == int64(len(fields)) {
-			return cond, fields, true
-		}
+	if cond, fields, ok := parseInAnyOrder(c); ok {
+		return cond, fields, true
 	}
+	at := 3
 	cond = parseCondition(c, at)
 	if cond != always {
 		at++
 	}
 	fields, ok = parseFields(c, at, "-ERR Parameter `numFields` should be greater than 0")
 	return cond, fields, ok
+}
+
+// parseInAnyOrder reads what Redis 8.4 accepts: the condition may follow the fields, and may be repeated. It replies nothing.
+func parseInAnyOrder(c *command.Ctx) (cond condition, fields [][]byte, ok bool) {
+	for i := 3; i < len(c.Args); i++ {
+		if fields == nil && c.Is(i, "fields") && i+1 < len(c.Args) {
+			n, ok := num.ParseInt64(c.Args[i+1])
+			if !ok || n < 1 || n > int64(len(c.Args)-i-2) {
+				return always, nil, false
+			}
+			fields = c.Args[i+2:][:n]
+			i += 1 + len(fields)
+			continue
+		}
+		next := parseCondition(c, i)
+		if next == always || cond != always && next != cond {
+			return always, nil, false
+		}
+		cond = next
+	}
+	return cond, fields, fields != nil
 }
 
 // parseCondition reads the option that argument i may be.

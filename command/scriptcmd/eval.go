@@ -113,6 +113,11 @@ var scriptSpec = &command.Spec{
 			Tips:    allNodes, Handler: scriptFlush,
 		},
 		{
+			Name: "show", Since: "8.0.0", OfValkey: true, Group: "scripting", Complexity: "O(1).", Arity: 3,
+			Summary: "Returns the source of a script in the script cache.", Flags: command.NoScript | command.Stale, Categories: command.CatScripting,
+			Args: []command.Arg{{Name: "sha1", Type: "string"}}, Handler: scriptShow,
+		},
+		{
 			Name: "kill", Since: "2.6.0", Group: "scripting", Complexity: "O(1)", Arity: 2,
 			Summary: "Kills the running script, unless it has changed data.", Flags: command.NoScript | command.AllowBusy, Categories: command.CatScripting,
 			Tips: oneShard, Handler: func(c *command.Ctx) { kill(c, false) },
@@ -139,6 +144,15 @@ func scriptLoad(c *command.Ctx) {
 		return
 	}
 	c.W.BulkString(s.SHA)
+}
+
+func scriptShow(c *command.Ctx) {
+	s := c.Scripts.Find(c.Args[2])
+	if s == nil {
+		c.Err("-NOSCRIPT No matching script.")
+		return
+	}
+	c.W.BulkString(s.Text)
 }
 
 // scriptDebug takes the name of an engine behind the mode, as valkey-cli 9 sends it.

@@ -12,15 +12,22 @@ var shutdownSpec = &command.Spec{
 	Arity:   -1, Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
 	History: []command.Change{
 		{Since: "7.0.0", Text: "Added the `NOW`, `FORCE` and `ABORT` modifiers."},
+		{Since: "9.0.0", Text: "Added the `SAFE` and `FAILOVER` modifiers."},
 	},
 	Args: []command.Arg{
-		{Name: "save-selector", Type: "oneof", Optional: true, Args: []command.Arg{
-			{Name: "nosave", Type: "pure-token", Token: "NOSAVE"},
-			{Name: "save", Type: "pure-token", Token: "SAVE"},
+		{Name: "abort-selector", Type: "oneof", Optional: true, Args: []command.Arg{
+			{Name: "save-selector-block", Type: "block", Args: []command.Arg{
+				{Name: "save-selector", Type: "oneof", Optional: true, Args: []command.Arg{
+					{Name: "nosave", Type: "pure-token", Token: "NOSAVE"},
+					{Name: "save", Type: "pure-token", Token: "SAVE"},
+				}},
+				{Name: "now", Type: "pure-token", Token: "NOW", Since: "7.0.0", Optional: true},
+				{Name: "force", Type: "pure-token", Token: "FORCE", Since: "7.0.0", Optional: true},
+				{Name: "safe", Type: "pure-token", Token: "SAFE", Since: "9.0.0", Optional: true},
+				{Name: "failover", Type: "pure-token", Token: "FAILOVER", Since: "9.0.0", Optional: true},
+			}},
+			{Name: "abort", Type: "pure-token", Token: "ABORT", Since: "7.0.0"},
 		}},
-		{Name: "now", Type: "pure-token", Token: "NOW", Since: "7.0.0", Optional: true},
-		{Name: "force", Type: "pure-token", Token: "FORCE", Since: "7.0.0", Optional: true},
-		{Name: "abort", Type: "pure-token", Token: "ABORT", Since: "7.0.0", Optional: true},
 	},
 	Handler: shutdown,
 }
@@ -31,7 +38,7 @@ const (
 )
 
 // shutdown does not reply when it succeeds: the connection closes. NOW skips the wait for replicas,
-// FORCE ends the server even if a save or a failover fails.
+// FORCE ends the server even if a save or a failover fails, or if SAFE forbids it.
 //
 // COMPAT: shutdown-failover: with FAILOVER a master lets a replica take over before it ends.
 func shutdown(c *command.Ctx) {
@@ -48,6 +55,8 @@ func shutdown(c *command.Ctx) {
 			flags |= config.ShutdownForce
 		case c.Is(i, "failover"):
 			flags |= config.ShutdownFailover
+		case c.Is(i, "safe"):
+			flags |= config.ShutdownSafe
 		case c.Is(i, "abort"):
 			abort = true
 		default:

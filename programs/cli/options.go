@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"slices"
@@ -113,7 +114,7 @@ func (o *options) check() error {
 
 // environment adds what the environment says, as far as the command line does not say it.
 func (o *options) environment() {
-	if password := os.Getenv("REDISCLI_AUTH"); password != "" && !o.target.Login {
+	if password := cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH")); password != "" && !o.target.Login {
 		o.target.Password, o.target.Login = password, true
 	}
 }

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -274,7 +275,7 @@ func parse(args []string) (command string, words []string, o *options, err error
 			o.rebalance.Weights = append(o.rebalance.Weights, args[i])
 		}
 	}
-	if auth := os.Getenv("REDISCLI_AUTH"); auth != "" && !o.Dialer.Authenticates() {
+	if auth := cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH")); auth != "" && !o.Dialer.Authenticates() {
 		o.setPassword(auth)
 	}
 	return command, words, o, o.loadTLS()

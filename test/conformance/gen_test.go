@@ -66,7 +66,7 @@ func newGenerator(oracle *peer.Server) (*generator, error) {
 			weight = n
 		}
 		if weight == 0 || len(s.Subs) > 0 || s.Flags&command.Blocking != 0 ||
-			peer.Older(g.oracle, s.Since) || unsent[s.FullName()] != "" {
+			!g.has(s) || unsent[s.FullName()] != "" {
 			continue
 		}
 		g.rows = append(g.rows, s)
@@ -74,6 +74,40 @@ func newGenerator(oracle *peer.Server) (*generator, error) {
 		g.total += weight
 	}
 	return g, nil
+}
+
+// has reports whether the other server has a command.
+func (g *generator) has(s *command.Spec) bool {
+	if s.OfValkey {
+		return g.isValkey(s.Since)
+	}
+	return !peer.Older(g.oracle, s.Since)
+}
+
+// isValkey reports whether the other server is Valkey of a version or a later one.
+func (g *generator) isValkey(version string) bool {
+	return g.srv.Name == "valkey" && !peer.Older(g.srv.Own, version)
+}
+
+// lacksOption reports whether a request has an option that the other server lacks, and whose row does not say so.
+func (g *generator) lacksOption(args []string) bool {
+	hasWord := func(words ...string) bool {
+		return slices.ContainsFunc(args[1:], func(arg string) bool { return slices.Contains(words, strings.ToLower(arg)) })
+	}
+	switch strings.ToLower(args[0]) {
+	case "bitop":
+		return peer.Older(g.oracle, "8.2.0") && hasWord("diff", "diff1", "andor", "one")
+	case "zunion", "zinter", "zunionstore", "zinterstore":
+		return peer.Older(g.oracle, "8.8.0") && hasWord("count")
+	case "hexpire", "hpexpire", "hexpireat", "hpexpireat":
+		isCondition := func(i int) bool {
+			return slices.Contains([]string{"nx", "xx", "gt", "lt"}, strings.ToLower(args[min(i, len(args)-1)]))
+		}
+		return peer.Older(g.oracle, "8.4.0") && (isCondition(4) || isCondition(len(args)))
+	case "hsetex":
+		return !g.isValkey("9.1.0") && hasWord("nx", "xx")
+	}
+	return false
 }
 
 // stream makes the stream for a seed.
@@ -124,8 +158,14 @@ func (g *generator) request(w *words) []string {
 	}
 	s := g.pick(w)
 	args := g.proper(w, s)
+	for g.lacksOption(args) {
+		args = g.proper(w, s)
+	}
 	if w.chance(10) {
 		args = w.damage(args)
+	}
+	if g.lacksOption(args) {
+		return []string{"PING"}
 	}
 	// 7.0 refuses client names with a zero byte, and 7.2 ignores everything behind it. Later
 	// replies to CLIENT GETNAME would differ.
@@ -167,6 +207,10 @@ func (g *generator) proper(w *words, s *command.Spec) []string {
 	switch s.FullName() {
 	case "command|getkeys", "command|getkeysandflags":
 		return append(args, g.proper(w, g.nested(w))...)
+	case "geosearch", "geosearchstore":
+		if g.isValkey("9.0.0") && w.chance(2) {
+			return append(args, w.polygonSearch(s)...)
+		}
 	}
 	list := s.Args
 	for i := 0; i < len(list); {
@@ -209,7 +253,8 @@ func (w *words) order(n int) []int {
 
 // argument appends an argument with its token. An optional argument is sometimes left out.
 func (g *generator) argument(w *words, s *command.Spec, a *command.Arg, args []string) []string {
-	if a.Optional && !w.chance(3) || a.Since != "" && peer.Older(g.oracle, a.Since) {
+	// Only a polygon needs no center.
+	if a.Optional && !(s.Group == "geo" && a.Name == "from") && !w.chance(3) || a.Since != "" && peer.Older(g.oracle, a.Since) {
 		return args
 	}
 	times := 1

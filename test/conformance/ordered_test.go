@@ -101,6 +101,20 @@ func (w *words) boundsOf(s *command.Spec) []string {
 	return rankPool
 }
 
+// polygonSearch returns the arguments of a GEOSEARCH or GEOSEARCHSTORE with BYPOLYGON.
+func (w *words) polygonSearch(s *command.Spec) []string {
+	args, options := []string{w.from(zsetKeyPool)}, []string{"", "WITHDIST", "ASC WITHCOORD", "DESC WITHDIST", "COUNT 2 ANY", "COUNT 3"}
+	if s.Name == "geosearchstore" {
+		args, options = append(args, w.from(zsetKeyPool)), []string{"", "COUNT 2", "DESC COUNT 3"}
+	}
+	corners := 2 + w.IntN(5)
+	args = append(args, "BYPOLYGON", strconv.Itoa(corners))
+	for range corners {
+		args = append(args, w.from(lonPool), w.from(latPool))
+	}
+	return append(args, strings.Fields(w.from(options))...)
+}
+
 // beginOrdered chooses the keys and options of the next request.
 func (w *words) beginOrdered(s *command.Spec) {
 	w.keyCount = 0

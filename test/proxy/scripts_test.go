@@ -22,8 +22,9 @@ var leftOut = map[string][]string{
 		"sentinelcmd", "aclcmd/refusals", "aclcmd/setuser", "aclcmd/wire/blocked", "conncmd/auth", "conncmd/hello", "conncmd/wire/client_pause",
 		"replcmd/replicaof", "servercmd/bgrewriteaof", "servercmd/module", "servercmd/slowlog", "servercmd/slowlog_entries", "servercmd/wire/monitor",
 		"servercmd/commandlog", "servercmd/hotkeys"},
-	"COMPAT.md, proxy-clients: the proxy has the filters of Redis 7.2":  {"conncmd/client_filters"},
-	"COMPAT.md, proxy-messages: messages come a moment after the reply": {"conncmd/wire/tracking", "pubsubcmd/wire/events_all"},
+	"COMPAT.md, proxy-clients: the proxy has the filters of Redis 7.2": {"conncmd/client_filters", "conncmd/client_capa"},
+	"COMPAT.md, proxy-messages: messages come a moment after the reply": {"conncmd/wire/tracking", "pubsubcmd/wire/events_all",
+		"pubsubcmd/wire/events_fields", "pubsubcmd/wire/events_replaced", "pubsubcmd/wire/events_which_fields"},
 }
 
 // ofOneShard are the scripts that run through a proxy with one server, by the reason.

@@ -11,6 +11,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func parse(args []string) (question string, n Note, err error) {
 	if err != nil {
 		return "", n, err
 	}
-	n = Note{Host: "127.0.0.1", Access: Access{Port: 6379, Password: os.Getenv("REDISCLI_AUTH")}}
+	n = Note{Host: "127.0.0.1", Access: Access{Port: 6379, Password: cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH"))}}
 	t := &o.target
 	if t.Host == "" && t.Port == 0 && t.Socket == "" {
 		if err := readNote(&n); err != nil {
