@@ -91,7 +91,7 @@ func TestBlockedClientsClaim(t *testing.T) {
 			t.Fatal(reply.Text())
 		}
 	}
-	blocked := func() bool { return infoField(c, "blocked_clients") == "1" }
+	blocked := func() bool { return c.Info("blocked_clients") == "1" }
 	doAll(t, c, pendingEntry)
 	block("50")
 	gets()
