@@ -1,6 +1,9 @@
 package cluster
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // CLUSTER FLUSHSLOT deletes the keys of one slot, also on a replica that does not know the command.
 func TestFlushSlot(t *testing.T) {
@@ -40,5 +43,30 @@ func TestTrimSlots(t *testing.T) {
 		TRIMSLOTS RANGES 2 0 0 1 1 => +OK`)
 	if have := sizes(n); have != "db0:3 db1:3" {
 		t.Errorf("the node has %s", have)
+	}
+}
+
+// With min-sync-replicas CLUSTER FLUSHSLOT is not acknowledged before a replica has it.
+func TestFlushSlotWaitsForReplicas(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "k", "kk", "--min-sync-replicas", "1", "--min-sync-timeout", "60000", "--min-sync-lease", "0", "--cluster-node-timeout", "600000")
+	master := c.Masters[0]
+	for _, field := range []string{"sync_members:3", "sync_members_changing:0", "sync_promise:holds"} {
+		c.Until("that INFO has "+field, func() bool { return strings.Contains(master.Ask("INFO", "replication"), field) })
+	}
+	master.Must("SET", "{06S}", "v")
+	for _, r := range c.Replicas {
+		if err := r.Pause(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	master.Must("CONFIG", "SET", "min-sync-timeout", "100")
+	if v, err := master.Do("CLUSTER", "FLUSHSLOT", "0"); err == nil && !v.IsError() {
+		t.Errorf("the reply is %s", v.Str)
+	}
+	for _, r := range c.Replicas {
+		if err := r.Resume(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
