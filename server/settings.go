@@ -146,7 +146,8 @@ func overwriteFile(path string, text []byte) error {
 }
 
 // replaceFile writes text to a temporary file, brings it to the disk and renames it to path. The
-// new file has the permissions of the old one.
+// new file has the permissions of the old one. Unlike those of vfs.Replace, the temporary file has a
+// name by which the shutdown, and the start after a crash, find and remove it.
 //
 // COMPAT: rewrite-mode: Redis makes a file that every user may read.
 func (s *Server) replaceFile(path string, text []byte) error {

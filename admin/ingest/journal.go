@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"kvorum/base/checksum"
+	"kvorum/base/vfs"
 )
 
 // The file of a journal:
@@ -29,8 +30,8 @@ import (
 //	doneMark, 8 bytes, when everything is in the cluster and the server is about to be emptied
 //	what to do if the program ends before that is done
 //
-// Only the death of the program may come between two writes: the file is not synced, so it may lack its end after a
-// crash of the machine.
+// Only the death of the program may come between two writes: the file is fsynced only up to the keys that the cluster had before, so it
+// may lack its end after a crash of the machine.
 
 const (
 	journalHead = "kvorum import 1"
@@ -94,6 +95,7 @@ func knownIn(ids string, masters []*Server) bool {
 }
 
 // newJournal begins a journal. own are the hashes of the keys that the cluster has, brought those of keys that count as sent.
+// The file stays open, which vfs.Replace does not allow.
 func newJournal(path, what string, masters []*Server, own []uint64, brought ...uint64) (*Journal, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
@@ -114,10 +116,13 @@ func newJournal(path, what string, masters []*Server, own []uint64, brought ...u
 	}
 	err = j.flush()
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = f.Sync()
+	}
+	if err == nil {
+		err = vfs.Install(f.Name(), path)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
+		return nil, errors.Join(err, f.Close(), vfs.Gone(os.Remove(f.Name())))
 	}
 	return j, nil
 }

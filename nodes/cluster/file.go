@@ -158,7 +158,8 @@ func (f *File) Sync() error {
 	return err
 }
 
-// replace writes a new file, locks it, and gives it the name of nodes.conf when the disk has it.
+// replace writes a new file, locks it, and gives it the name of nodes.conf when the disk has it. vfs.Replace would close
+// the file, and so release the lock.
 func (f *File) replace(text []byte) (err error) {
 	tmp := f.path + ".tmp" // a process that was killed may have left one
 	next, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)

@@ -233,6 +233,7 @@ func (f *stateFile) read() (rules.State, error) {
 }
 
 // write replaces the file, and returns when the disk has the new one. A state without ID removes the file.
+// Unlike vfs.Replace it works on any vfs.FS, and reuses one temporary name, so that crashes leave no pile of files.
 func (f *stateFile) write(s *rules.State) (err error) {
 	if s.ID == "" {
 		err = vfs.Gone(f.fs.Remove(f.path()))

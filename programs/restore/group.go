@@ -140,7 +140,8 @@ func (g *groupFile) wasApplied() bool {
 	return errors.Join(errRead, errNow, errBefore) == nil && now.Group.Restorer == g.id && now.Group.Restored > before.Group.Restored
 }
 
-// replace gives the file other contents in one step. The caller fsyncs the folder.
+// replace gives the file other contents in one step. Unlike vfs.Install it leaves the fsync of the directory to the caller, which
+// must first fsync the directory with the old data.
 func (g *groupFile) replace(text []byte) error {
 	temp, err := g.writeTemp(text)
 	if err != nil {
