@@ -119,10 +119,4 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 }
 
 // Call does what Do does, and returns an error reply as a *ReplyError.
-func (c *Conn) Call(words ...string) (resp.Value, error) {
-	v, err := c.Do(words...)
-	if err != nil {
-		return v, err
-	}
-	return v, ErrorOf(v)
-}
+func (c *Conn) Call(words ...string) (resp.Value, error) { return Sender(c.Do).Call(words...) }

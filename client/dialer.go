@@ -81,7 +81,7 @@ func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 
 // Greet is the second half of Dial: it authenticates, and names the connection. call sends a command as Conn.Call does, and Greet
 // returns its errors as they are.
-func (d Dialer) Greet(call func(words ...string) (resp.Value, error)) error {
+func (d Dialer) Greet(call Sender) error {
 	if d.Authenticates() {
 		_, err := call(Login(d.User, d.Password)...)
 		reply, refused := errors.AsType[*ReplyError](err)

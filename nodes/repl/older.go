@@ -72,7 +72,7 @@ func (r *Node) askVersion(rc *replicaConn, n need) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
 	info, err := r.askInfo(ctx, rc.host, rc.port, "server")
-	is := tooOld(client.ParseInfo(info), n)
+	is := tooOld(info, n)
 	found := is
 	if err != nil {
 		found = logx.Reason(err)

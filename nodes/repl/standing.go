@@ -1,10 +1,10 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/base/logx"
@@ -35,10 +35,10 @@ func (r *Node) askStanding(ctx context.Context, host string, port int) (s standi
 }
 
 // askInfo returns a section of INFO of a master or a replica. It gives up when ctx ends.
-func (r *Node) askInfo(ctx context.Context, host string, port int, section string) (info string, err error) {
+func (r *Node) askInfo(ctx context.Context, host string, port int, section string) (client.Info, error) {
 	conn, err := r.Dial(ctx, host, port, askTimeout)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -52,36 +52,24 @@ func (r *Node) askInfo(ctx context.Context, host string, port int, section strin
 		if client.IsReply(err) { // a server that wants no password refuses AUTH, and answers INFO
 			wrongPassword = err.Error() + ", "
 		} else if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	reply, err := other.Call("INFO", section)
+	info, err := client.AskInfo(other.Do, section)
 	if client.IsReply(err) {
-		return "", &client.ReplyError{Text: wrongPassword + err.Error()}
+		return nil, &client.ReplyError{Text: wrongPassword + err.Error()}
 	}
-	return string(reply.Str), err
+	return info, err
 }
 
-func parseStanding(info string) (s standing, err error) {
-	number := func(text string) int64 {
-		n, bad := strconv.ParseInt(text, 10, 64)
+func parseStanding(info client.Info) (s standing, err error) {
+	number := func(name string) int64 {
+		n, bad := strconv.ParseInt(cmp.Or(info[name], "0"), 10, 64)
 		err = errors.Join(err, bad)
 		return n
 	}
-	for line := range strings.SplitSeq(info, "\r\n") {
-		switch name, value, _ := strings.Cut(line, ":"); name {
-		case "master_replid":
-			s.id = value
-		case "master_replid2":
-			s.id2 = value
-		case "master_repl_offset":
-			s.end = number(value)
-		case "second_repl_offset":
-			s.id2To = number(value)
-		case "master_link_status":
-			s.linked = value == "up"
-		}
-	}
+	s = standing{id: info["master_replid"], id2: info["master_replid2"], linked: info["master_link_status"] == "up"}
+	s.end, s.id2To = number("master_repl_offset"), number("second_repl_offset")
 	if s.id == "" || s.id2 == "" {
 		err = errNoHistory
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/base/quote"
+	"kvorum/client"
 	"kvorum/config"
 	"kvorum/programs/cmdline/edit"
 	"kvorum/programs/cmdline/link"
@@ -299,8 +300,7 @@ func (t *typist) complain(err error) {
 	if flushErr := t.out.Flush(); flushErr != nil {
 		return // the next line of output reports it again
 	}
-	var refused *link.LoginError
-	if !isConnectError(err) && !errors.As(err, &refused) && !errors.Is(err, link.ErrPort) {
+	if !isConnectError(err) && !client.IsReply(err) && !errors.Is(err, link.ErrPort) {
 		err = fmt.Errorf("Error: %s", link.Reason(err))
 	}
 	fmt.Fprintln(t.errOut, err)

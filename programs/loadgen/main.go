@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/base/usage"
+	"kvorum/client"
 	"kvorum/command"
 	"kvorum/programs/cmdline/edit"
 	"kvorum/programs/cmdline/link"
@@ -163,11 +164,11 @@ func settings(t *link.Target) (save, aof string, ok bool) {
 	defer c.Close()
 	var values [2]string
 	for i, name := range []string{"save", "appendonly"} {
-		v, err := c.Do("CONFIG", "GET", name)
-		if err != nil || v.IsError() || len(v.Elems) < 2 {
+		value, known, _ := client.AskSetting(c.Do, name) // the report does without the settings
+		if !known {
 			return "", "", false
 		}
-		values[i] = string(v.Elems[1].Str)
+		values[i] = value
 	}
 	return values[0], values[1], true
 }

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -34,14 +35,14 @@ const (
 type Settings map[string]string
 
 // ReadSettings returns the settings of a server. It sets each one to its own value, so that a server that does not allow this says so now.
-func ReadSettings(d Do) (Settings, error) {
+func ReadSettings(d client.Sender) (Settings, error) {
 	all := Settings{}
 	for _, name := range []string{minReplicas, maxLag, readOnly, serveStale} {
 		value, err := setting(d, name)
 		if err != nil {
 			return nil, err
 		}
-		if _, err := d.must("CONFIG", "SET", name, value); err != nil {
+		if _, err := d.Call("CONFIG", "SET", name, value); err != nil {
 			return nil, err
 		}
 		all[name] = value
@@ -49,19 +50,19 @@ func ReadSettings(d Do) (Settings, error) {
 	if all[minReplicas] == tooMany {
 		return nil, fmt.Errorf("it refuses writes because of another migration: %s is %s", minReplicas, tooMany)
 	}
-	v, err := d.must("COMMAND", "INFO", "SLAVEOF")
+	v, err := d.Call("COMMAND", "INFO", "SLAVEOF")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {
 		return nil, errors.New("it has no command SLAVEOF")
 	}
 	return all, nil
 }
 
-func setting(d Do, name string) (string, error) {
-	v, err := d.must("CONFIG", "GET", name)
-	if err != nil || len(v.Elems) < 2 {
+func setting(d client.Sender, name string) (string, error) {
+	value, known, err := client.AskSetting(d, name)
+	if !known {
 		return "", errors.Join(err, fmt.Errorf("it does not tell its directive %s", name))
 	}
-	return string(v.Elems[1].Str), nil
+	return value, nil
 }
 
 // Fence makes an old server refuse clients for one attempt of an import, and can take this back without a look at the entry. Any goroutine
@@ -83,12 +84,12 @@ var ErrLifted = errors.New("the attempt is over")
 // NewFence returns the Fence of an attempt whose entry is not Closing yet. The Fence uses the connection until the caller closes it.
 func NewFence(c *client.Conn, attempt string, was Settings) (*Fence, error) {
 	f := &Fence{conn: c, name: fencePrefix + attempt, was: was}
-	_, err := do(c, "CLIENT", "SETNAME", f.name)
+	_, err := c.Call("CLIENT", "SETNAME", f.name)
 	return f, err
 }
 
 // raise does a step of the refusal, unless the Fence is lifted.
-func (f *Fence) raise(step func(d Do) error) error {
+func (f *Fence) raise(step func(d client.Sender) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.lifted {
@@ -110,16 +111,16 @@ func (f *Fence) Lift() {
 // RefuseWrites makes the server refuse writes. The entry must be at the step Closing. First the connections end on which somebody may be
 // about to reopen the server because of an earlier entry: those of other fences, and those that Reopen describes.
 func (f *Fence) RefuseWrites() error {
-	return f.raise(func(d Do) error {
+	return f.raise(func(d client.Sender) error {
 		err := Disconnect(d, func(c map[string]string) bool {
 			return c["name"] != f.name &&
 				(strings.HasPrefix(c["name"], fencePrefix) || strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof")
 		})
 		if err == nil {
-			_, err = d.must("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
+			_, err = d.Call("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
 		}
 		if err == nil {
-			_, err = d.must("CONFIG", "SET", minReplicas, tooMany)
+			_, err = d.Call("CONFIG", "SET", minReplicas, tooMany)
 		}
 		return err
 	})
@@ -128,7 +129,7 @@ func (f *Fence) RefuseWrites() error {
 // Freeze makes sure that the data of the server do not change any more, and returns an offset of its replication stream behind which no write
 // begins. The server may disconnect its replicas.
 func (f *Fence) Freeze() (offset int64, err error) {
-	err = f.raise(func(d Do) (err error) { offset, err = freeze(d); return err })
+	err = f.raise(func(d client.Sender) (err error) { offset, err = freeze(d); return err })
 	return offset, err
 }
 
@@ -136,7 +137,7 @@ func (f *Fence) Freeze() (offset int64, err error) {
 //
 // Redis before 6.2 puts the MULTI of this function into the stream, and never sends it. No write is so short, so its bytes do not count. A
 // transaction before it has the stream select the connection's database.
-func freeze(d Do) (offset int64, err error) {
+func freeze(d client.Sender) (offset int64, err error) {
 	const multiBytes = int64(len("*1\r\n$5\r\nMULTI\r\n"))
 	var v resp.Value
 	for _, words := range [][]string{
@@ -144,7 +145,7 @@ func freeze(d Do) (offset int64, err error) {
 		{"MULTI"}, {"INFO", "cluster"}, {"EXEC"},
 		{"MULTI"}, {"INFO", "replication"}, {"SLAVEOF", noMasterHost, noMasterPort}, {"EXEC"},
 	} {
-		if v, err = d.must(words...); err != nil {
+		if v, err = d.Call(words...); err != nil {
 			return 0, err
 		}
 	}
@@ -157,8 +158,8 @@ func freeze(d Do) (offset int64, err error) {
 
 // RefuseReads makes the server refuse reads, after Freeze.
 func (f *Fence) RefuseReads() error {
-	return f.raise(func(d Do) error {
-		_, err := d.must("CONFIG", "SET", serveStale, "no")
+	return f.raise(func(d client.Sender) error {
+		_, err := d.Call("CONFIG", "SET", serveStale, "no")
 		return err
 	})
 }
@@ -197,9 +198,8 @@ func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reop
 	err = c.Send(requests)
 	for ; count > 0 && err == nil; count-- {
 		var v resp.Value
-		if v, err = c.Read(); err == nil && v.IsError() {
-			err = refusal(v.Str)
-		}
+		v, err = c.Read()
+		err = cmp.Or(err, client.ErrorOf(v))
 	}
 	return err == nil, err
 }
@@ -221,15 +221,15 @@ func Unfence(c *client.Conn, was Settings) error {
 	if _, err := Reopen(c, was, false, func() bool { return true }); err != nil {
 		return err
 	}
-	if _, err := do(c, "CONFIG", "REWRITE"); err != nil && !strings.Contains(err.Error(), "without a config file") {
+	if _, err := c.Call("CONFIG", "REWRITE"); err != nil && !strings.Contains(err.Error(), "without a config file") {
 		return err
 	}
 	return nil
 }
 
 // Disconnect ends the connections of a server that match. matches gets the fields of a line of CLIENT LIST.
-func Disconnect(d Do, matches func(client map[string]string) bool) error {
-	v, err := d.must("CLIENT", "LIST")
+func Disconnect(d client.Sender, matches func(client map[string]string) bool) error {
+	v, err := d.Call("CLIENT", "LIST")
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func Disconnect(d Do, matches func(client map[string]string) bool) error {
 			fields[name] = value
 		}
 		if matches(fields) {
-			if _, err := d.must("CLIENT", "KILL", "ID", fields["id"]); err != nil {
+			if _, err := d.Call("CLIENT", "KILL", "ID", fields["id"]); err != nil {
 				return err
 			}
 		}

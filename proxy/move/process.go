@@ -51,8 +51,8 @@ func Probe(names []string, address func(name string) string, dial func(name stri
 				return
 			}
 			defer c.Close()
-			v, _ := c.Do("INFO", "all") // an error has no fields
-			all[i] = processOf(name, client.ParseInfo(string(v.Str)))
+			info, _ := client.AskInfo(c.Do, "all") // an error has no fields
+			all[i] = processOf(name, info)
 			all[i].Address = address(name)
 		})
 	}
@@ -86,6 +86,6 @@ func processOf(name string, info client.Info) Process {
 
 // ProcessAt returns what the default sections of INFO tell about a server. RunID is "" if the server does not tell it.
 func ProcessAt(c *client.Conn) Process {
-	v, _ := c.Do("INFO") // an error has no fields
-	return processOf("", client.ParseInfo(string(v.Str)))
+	info, _ := client.AskInfo(c.Do) // an error has no fields
+	return processOf("", info)
 }

@@ -98,14 +98,14 @@ func (s *Store) Close() {
 func (s *Store) Look() (Entry, error) { return s.entryBy(s.read) }
 
 func (s *Store) read(c *client.Conn) (resp.Value, error) {
-	return do(c, "HMGET", s.key, "entry", "origin", "lost", "lost-origin")
+	return c.Call("HMGET", s.key, "entry", "origin", "lost", "lost-origin")
 }
 
 // eval runs a script on the key.
 func (s *Store) eval(c *client.Conn, script string, args ...string) (resp.Value, error) {
-	v, err := do(c, append([]string{"EVAL", allowOOM + script, "1", s.key}, args...)...)
-	if errors.As(err, new(refusal)) && strings.Contains(err.Error(), "Error compiling script") { // Redis before 7.0 has no flags
-		return do(c, append([]string{"EVAL", script, "1", s.key}, args...)...)
+	v, err := c.Call(append([]string{"EVAL", allowOOM + script, "1", s.key}, args...)...)
+	if client.IsReply(err) && strings.Contains(err.Error(), "Error compiling script") { // Redis before 7.0 has no flags
+		return c.Call(append([]string{"EVAL", script, "1", s.key}, args...)...)
 	}
 	return v, err
 }
@@ -171,7 +171,7 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 			return err
 		}
 		for end := time.Now().Add(replicasMost); ; {
-			if err = AwaitReplicas(c.Do, withdrawnEvery); !errors.As(err, new(refusal)) || time.Now().After(end) {
+			if err = AwaitReplicas(c.Do, withdrawnEvery); !isAnswer(err) || time.Now().After(end) {
 				return err
 			}
 			if v, err = s.read(c); err != nil {
@@ -212,12 +212,12 @@ func (s *Store) Now() (now time.Time, err error) {
 }
 
 func timeAt(c *client.Conn) (time.Time, error) {
-	v, err := do(c, "TIME")
+	v, err := c.Call("TIME")
 	if err != nil {
 		return time.Time{}, err
 	}
 	if len(v.Elems) != 2 {
-		return time.Time{}, refusal("the reply to TIME cannot be read")
+		return time.Time{}, badAnswer("the reply to TIME cannot be read")
 	}
 	seconds, _ := strconv.ParseInt(string(v.Elems[0].Str), 10, 64) // a node sends numbers
 	micros, _ := strconv.ParseInt(string(v.Elems[1].Str), 10, 64)
@@ -242,9 +242,9 @@ func (s *Store) isEmpty() bool {
 		if err != nil {
 			return false
 		}
-		v, err := do(c, "INFO", "keyspace")
+		info, err := client.AskInfo(c.Do, "keyspace")
 		_ = c.Close() // nothing is left to send
-		if err != nil || client.ParseInfo(string(v.Str)).Keys() > 0 {
+		if err != nil || info.Keys() > 0 {
 			return false
 		}
 	}
@@ -254,7 +254,7 @@ func (s *Store) isEmpty() bool {
 // Reports returns the newest report of each proxy, by its name.
 func (s *Store) Reports() (all map[string]Report, err error) {
 	err = s.use(func(c *client.Conn) error {
-		fields, err := do(c, "HGETALL", s.key)
+		fields, err := c.Call("HGETALL", s.key)
 		if err != nil {
 			return err
 		}
@@ -292,14 +292,14 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 				return nil
 			}
 		}
+		answered := s.conn != nil && isAnswer(err) // another node may accept the password that this one has refused
 		s.Close()
 		problem = fmt.Errorf("node %s: %s", s.at, logx.Reason(err))
-		var reply refusal
-		if !errors.As(err, &reply) { // the node is asked last from now on
+		if !answered { // the node is asked last from now on
 			s.nodes = append(slices.DeleteFunc(s.nodes, func(n string) bool { return n == s.at }), s.at)
 			continue
 		}
-		words := strings.Fields(string(reply))
+		words := strings.Fields(err.Error())
 		if hops++; len(words) != 3 || words[0] != "MOVED" || hops > hopsMost {
 			break
 		}
@@ -340,27 +340,16 @@ func (s *Store) connect() (err error) {
 	return nil
 }
 
-// Do sends a request to a server and returns the reply. An error reply may be the value or the error.
-type Do func(words ...string) (resp.Value, error)
+// badAnswer is a valid reply that the store cannot use.
+type badAnswer string
 
-// refusal is an error reply, or another answer that asking the next node would not change.
-type refusal string
+func (b badAnswer) Error() string { return string(b) }
 
-func (r refusal) Error() string { return string(r) }
+// isAnswer reports whether a node has answered, so that asking the next one would change nothing.
+func isAnswer(err error) bool { return client.IsReply(err) || errors.As(err, new(badAnswer)) }
 
-func do(c *client.Conn, words ...string) (resp.Value, error) { return Do(c.Do).must(words...) }
-
-// must sends a request. An error reply becomes the error.
-func (d Do) must(words ...string) (resp.Value, error) {
-	v, err := d(words...)
-	if err == nil && v.IsError() {
-		err = refusal(v.Str)
-	}
-	return v, err
-}
-
-func nodesOf(d Do) ([]nodetable.Node, error) {
-	v, err := d.must("CLUSTER", "NODES")
+func nodesOf(d client.Sender) ([]nodetable.Node, error) {
+	v, err := d.Call("CLUSTER", "NODES")
 	if err != nil {
 		return nil, err
 	}
@@ -369,7 +358,7 @@ func nodesOf(d Do) ([]nodetable.Node, error) {
 
 // AwaitReplicas waits until all replicas of a master of a cluster have what was written on a connection, except for replicas
 // that the cluster has found failed.
-func AwaitReplicas(d Do, most time.Duration) error {
+func AwaitReplicas(d client.Sender, most time.Duration) error {
 	nodes, err := nodesOf(d)
 	if err != nil {
 		return err
@@ -386,21 +375,21 @@ func AwaitReplicas(d Do, most time.Duration) error {
 }
 
 // AwaitOldReplicas does what AwaitReplicas does for a master outside of a cluster, whose replicas count if they are online.
-func AwaitOldReplicas(d Do, most time.Duration) error {
-	v, err := d.must("INFO", "replication")
+func AwaitOldReplicas(d client.Sender, most time.Duration) error {
+	v, err := d.Call("INFO", "replication")
 	if err != nil {
 		return err
 	}
 	return await(d, strings.Count(string(v.Str), "state=online"), most)
 }
 
-func await(d Do, replicas int, most time.Duration) error {
+func await(d client.Sender, replicas int, most time.Duration) error {
 	if replicas == 0 {
 		return nil
 	}
-	v, err := d.must("WAIT", strconv.Itoa(replicas), strconv.FormatInt(max(most.Milliseconds(), 1), 10))
+	v, err := d.Call("WAIT", strconv.Itoa(replicas), strconv.FormatInt(max(most.Milliseconds(), 1), 10))
 	if err == nil && v.Int < int64(replicas) {
-		err = refusal(fmt.Sprintf("only %d of its %d replicas have the newest writes", v.Int, replicas))
+		err = badAnswer(fmt.Sprintf("only %d of its %d replicas have the newest writes", v.Int, replicas))
 	}
 	return err
 }

@@ -6,12 +6,11 @@
 package probe
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/cli/tool"
-	"kvorum/programs/cmdline/link"
 	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
 )
@@ -39,8 +38,7 @@ func (s *server) ask(words ...string) (resp.Value, error) {
 				return resp.Value{}, err
 			}
 			node, err := s.Dial()
-			var refused *link.LoginError
-			if errors.As(err, &refused) {
+			if client.IsReply(err) {
 				return resp.Value{}, err
 			}
 			if err != nil {

@@ -80,10 +80,7 @@ func (n *Node) Do(words ...string) (resp.Value, error) {
 	if err != nil {
 		return v, fmt.Errorf("Error: %s", link.Reason(err))
 	}
-	if v.IsError() {
-		return v, fmt.Errorf("%s", v.Str)
-	}
-	return v, nil
+	return v, client.ErrorOf(v)
 }
 
 // Dial connects to the server.

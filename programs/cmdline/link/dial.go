@@ -22,11 +22,14 @@ const patience = 365 * 24 * time.Hour
 // used nevertheless.
 type LoginError struct {
 	Command string // AUTH, SELECT 3 or HELLO 3
-	Reply   string
+	Reply   error  // a *client.ReplyError
 }
 
 // Error returns the message of redis-cli.
-func (e *LoginError) Error() string { return e.Command + " failed: " + e.Reply }
+func (e *LoginError) Error() string { return e.Command + " failed: " + e.Reply.Error() }
+
+// Unwrap returns the reply.
+func (e *LoginError) Unwrap() error { return e.Reply }
 
 // Connect opens a connection without logging in. Errors are *client.ConnectError.
 func (t *Target) Connect() (net.Conn, error) {
@@ -105,19 +108,18 @@ func (t *Target) login(c *client.Conn) error {
 
 // check sends a command of the login. name is the command in the error, without its password.
 func check(c *client.Conn, name string, words []string) error {
-	v, err := c.Do(words...)
-	if err != nil {
-		return err
+	_, err := c.Call(words...)
+	if client.IsReply(err) {
+		return &LoginError{name, err}
 	}
-	if v.IsError() {
-		return &LoginError{name, string(v.Str)}
-	}
-	return nil
+	return err
 }
 
 // Reason returns why a connection broke, in the words of redis-cli.
 func Reason(err error) string {
 	switch {
+	case client.IsReply(err):
+		return err.Error() // with the command of a LoginError
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "Server closed the connection"
 	case errors.Is(err, resp.ErrReply):

@@ -2,7 +2,6 @@ package drive
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,14 +64,6 @@ func (r *Result) Rate() float64 { return float64(r.Requests) / r.Elapsed.Seconds
 
 // tickEvery is the time between two calls of Tick.
 const tickEvery = 250 * time.Millisecond
-
-// ErrReply is an error reply, which ends a run: its figures would say nothing about the command.
-type ErrReply struct{ Server, Text string }
-
-// Error returns the message of redis-benchmark.
-func (e *ErrReply) Error() string {
-	return fmt.Sprintf("Error from server%s: %s", e.Server, e.Text)
-}
 
 // Do sends the load and returns when all replies have arrived. A Run can be done several times, one
 // after the other.

@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"fmt"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kvorum/base/hist"
+	"kvorum/client"
 )
 
 // readBytes is the size of a worker's buffer for replies.
@@ -224,7 +226,8 @@ func (w *worker) receive(c *conn, id int) (done int, err error) {
 		if w.Cluster {
 			server = " " + w.Servers[c.node].Address()
 		}
-		return done, &ErrReply{server, text}
+		// An error reply ends the run, whose figures would say nothing about the command. The message is that of redis-benchmark.
+		return done, fmt.Errorf("Error from server%s: %w", server, &client.ReplyError{Text: text})
 	}
 	c.replies.Errors = 0
 	if err := w.refresh(); err != nil {

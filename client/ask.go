@@ -1,0 +1,40 @@
+package client
+
+import "kvorum/resp"
+
+// Sender sends a command to one server and returns the reply, as Conn.Do does. An error reply may be the value or the error. Programs
+// differ in how they connect and how they word errors, so shared code takes a Sender.
+type Sender func(words ...string) (resp.Value, error)
+
+// Call sends a command, and returns an error reply as an error that is or wraps a *ReplyError.
+func (send Sender) Call(words ...string) (resp.Value, error) {
+	v, err := send(words...)
+	if err != nil {
+		return v, err
+	}
+	return v, ErrorOf(v)
+}
+
+// AskInfo returns the fields of INFO; nil after an error.
+func AskInfo(send Sender, sections ...string) (Info, error) {
+	return infoOf(send.Call(append([]string{"INFO"}, sections...)...))
+}
+
+// AskClusterInfo returns the fields of CLUSTER INFO; nil after an error.
+func AskClusterInfo(send Sender) (Info, error) { return infoOf(send.Call("CLUSTER", "INFO")) }
+
+func infoOf(v resp.Value, err error) (Info, error) {
+	if err != nil {
+		return nil, err
+	}
+	return ParseInfo(string(v.Str)), nil
+}
+
+// AskSetting returns the value of a directive. known is false after an error, and if the server has no such directive.
+func AskSetting(send Sender, name string) (value string, known bool, err error) {
+	v, err := send.Call("CONFIG", "GET", name)
+	if err != nil || len(v.Elems) < 2 {
+		return "", false, err
+	}
+	return string(v.Elems[1].Str), true, nil
+}
