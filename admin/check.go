@@ -137,9 +137,7 @@ func (s *session) openSlots() []int {
 func (s *session) covered() *slot.Set {
 	all := &slot.Set{}
 	for _, n := range s.nodes {
-		for i := range all {
-			all[i] |= n.Slots[i]
-		}
+		all.AddAll(&n.Slots)
 	}
 	return all
 }

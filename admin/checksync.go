@@ -16,8 +16,8 @@ func (s *session) awaitGroups() error {
 		if n.Slots.Len() == 0 || n.replicas == 0 {
 			return false
 		}
-		text, err := n.text("CLUSTER", "INFO")
-		return err == nil && client.ParseInfo(text)["sync_promise"] == "broken"
+		info, err := client.AskClusterInfo(n.do)
+		return err == nil && info["sync_promise"] == "broken"
 	}
 	for end := time.Now().Add(formMost); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
 		time.Sleep(joinLook)
@@ -31,11 +31,10 @@ func (s *session) checkGroups() (failed error) {
 	holding := 0 // masters whose promise holds
 	troubled := false
 	for _, n := range s.nodes {
-		text, err := n.text("CLUSTER", "INFO")
+		info, err := client.AskClusterInfo(n.do)
 		if err != nil {
 			continue // the user may lack the permission, and the checks before have reported nodes that do not answer
 		}
-		info := client.ParseInfo(text)
 		isMaster := n.MasterID == ""
 		broken, reason := info["sync_promise"] == "broken", info["sync_promise_reason"]
 		switch {

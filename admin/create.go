@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -26,10 +28,8 @@ func (op Create) run(s *session) error {
 		}
 		s.nodes = append(s.nodes, n)
 	}
-	for _, err := range each(s.nodes, s.admitToNew) {
-		if err != nil {
-			return err
-		}
+	if err := cmp.Or(topology.AskAll(s.nodes, s.admitToNew)...); err != nil {
+		return err
 	}
 	count := len(s.nodes) / (op.Replicas + 1)
 	if count < plan.LeastMasters {
@@ -70,7 +70,7 @@ func (s *session) joinOrUndo() error {
 	}
 	var left []error
 	for range undoTurns { // a message that is under way may introduce a node again
-		left = each(s.nodes, func(n *node) error {
+		left = topology.AskAll(s.nodes, func(n *node) error {
 			_, err := n.do("CLUSTER", "RESET", "SOFT")
 			return err
 		})
@@ -152,10 +152,8 @@ func (s *session) arrange(replicas int) {
 
 // join carries out what arrange has decided.
 func (s *session) join() error {
-	for _, err := range each(s.masters(), (*node).takeSlots) {
-		if err != nil {
-			return err
-		}
+	if err := cmp.Or(topology.AskAll(s.masters(), (*node).takeSlots)...); err != nil {
+		return err
 	}
 	s.step(">>> Nodes configuration updated\n")
 	s.step(">>> Assign a different config epoch to each node\n")

@@ -227,8 +227,8 @@ func (s *session) remove(gone *node) error {
 			return nil
 		}
 		defer gone.close()
-		id, _ := gone.text("CLUSTER", "MYID") // after an error CLUSTER RESET reports the cause
-		if id != "" && id != gone.ID {
+		id, _ := gone.do("CLUSTER", "MYID") // after an error CLUSTER RESET reports the cause
+		if len(id.Str) > 0 && string(id.Str) != gone.ID {
 			s.warn("*** Another node answers at the address of the deleted one, and is left alone.\n")
 			return nil
 		}

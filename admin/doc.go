@@ -5,7 +5,7 @@
 //	                              ├─ package plan decides what is to be done
 //	                              └─ a file per operation does it, node by node
 //
-// A session belongs to one goroutine. Work on several nodes at once goes through each, which waits for all.
+// A session belongs to one goroutine. Work on several nodes at once goes through topology.AskAll, which waits for all.
 //
 // M1: no operation changes anything before its plan has been printed and accepted. M2: every wait for a node
 // has a limit.

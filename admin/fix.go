@@ -455,9 +455,7 @@ const ownTries = 3
 
 // ownAll does what own does for many slots, in one transaction.
 func (n *node) ownAll(set *slot.Set, closeThem bool) (err error) {
-	for i := range set {
-		n.Slots[i] |= set[i]
-	}
+	n.Slots.AddAll(set)
 	for try := 0; try < ownTries && !n.dry; try++ {
 		if err = n.tryOwn(set, closeThem); err == nil {
 			return nil
@@ -497,10 +495,8 @@ func (n *node) tryOwn(set *slot.Set, closeThem bool) error {
 	if err != nil {
 		return err
 	}
-	for i := range v.Elems {
-		if v.Elems[i].IsError() {
-			return wire.Replied(n.address(), string(v.Elems[i].Str))
-		}
+	if err := client.ErrorOf(v.Elems...); err != nil {
+		return wire.Replied(n.address(), err.Error())
 	}
 	return nil
 }

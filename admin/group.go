@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"kvorum/client"
@@ -28,8 +27,8 @@ type syncMember struct {
 
 // replication returns that section of a node's INFO; it is empty after an error.
 func (n *node) replication() client.Info {
-	text, _ := n.text("INFO", "replication")
-	return client.ParseInfo(text)
+	info, _ := client.AskInfo(n.do, "replication")
+	return info
 }
 
 // group returns the group that the node leads. A node that does not answer leads none.
@@ -41,8 +40,7 @@ func (n *node) group() syncGroup {
 	}
 	g.needed = int(info.Number("sync_replicas_needed"))
 	g.changing = info["sync_members_changing"] == "1"
-	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
-		fields := client.Pairs(info["sync_member"+strconv.Itoa(i)])
+	for _, fields := range info.Numbered("sync_member") {
 		g.members = append(g.members, syncMember{fields["id"], fields["ip"] + ":" + fields["port"], fields["state"] == "away"})
 	}
 	return g

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"kvorum/base/checksum"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 // run checks the cluster, and imports from the source that op names.
@@ -226,12 +228,12 @@ func (s *session) announceServers(job *ingest.Job) error {
 		if err != nil {
 			return err
 		}
-		text, err := c.Text("INFO", "keyspace")
+		info, err := client.AskInfo(c.Do, "keyspace")
 		c.Close()
 		if err != nil {
 			return err
 		}
-		for db, keys := range client.ParseInfo(text).Databases() {
+		for db, keys := range info.Databases() {
 			sizes[db] += keys
 		}
 	}
@@ -259,14 +261,12 @@ func askSentinels(addresses []string, login client.Dialer, master string) (*node
 		}
 		c, err := wire.Dial(sentinel.Host, sentinel.Port, login)
 		if err == nil {
-			v, errReply := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", master)
+			host, port, errReply := topology.AskMaster(c.Do, master)
 			c.Close()
-			if err = errReply; err == nil && len(v.Elems) == 2 {
-				return parseAddress(string(v.Elems[0].Str) + ":" + string(v.Elems[1].Str))
+			if port != "" {
+				return parseAddress(host + ":" + port)
 			}
-			if err == nil {
-				err = fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), master)
-			}
+			err = cmp.Or(errReply, fmt.Errorf("Sentinel %s knows no master %q", sentinel.address(), master))
 		}
 		reasons = append(reasons, err.Error())
 	}
@@ -286,7 +286,6 @@ func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Diale
 	if len(missing) > 0 {
 		return fmt.Errorf("[ERR] The nodes of the source cluster have no database %s.", numbers(missing))
 	}
-	var served slot.Set
 	for _, n := range lines {
 		if n.Slots.Len() == 0 {
 			continue
@@ -297,15 +296,12 @@ func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Diale
 		if n.Is("myself") {
 			n.Host, n.Port = first.Host, first.Port
 		}
-		for number := n.Slots.Next(0); number < slot.Count; number = n.Slots.Next(number + 1) {
-			served.Add(number)
-		}
 		job.Sources = append(job.Sources, &ingest.Server{Host: n.Host, Port: n.Port, Login: login, ID: n.ID, Slots: n.Slots})
 	}
 	if len(job.Sources) == 0 {
 		return errors.New("[ERR] No node of the source cluster serves slots.")
 	}
-	if served.Len() < slot.Count {
+	if served := lines.Covered(); served.Len() < slot.Count {
 		s.warn("*** Only %d of %d slots of the source are served: the keys of the others are not imported.\n", served.Len(), slot.Count)
 	}
 	return nil

@@ -15,11 +15,8 @@ import (
 
 // setting returns a directive of the node, "" if the node does not tell it.
 func (n *node) setting(name string) string {
-	v, err := n.do("CONFIG", "GET", name)
-	if err != nil || len(v.Elems) < 2 {
-		return ""
-	}
-	return string(v.Elems[1].Str)
+	value, _, _ := client.AskSetting(n.do, name)
+	return value
 }
 
 // lacksMasterauth reports whether a replica has no password for its master. With min-sync-replicas it uses its own requirepass.
@@ -55,11 +52,10 @@ type standing struct {
 
 // standing asks a replica whether it has the data of its master.
 func (s *session) standing(n *node) (now standing, err error) {
-	text, err := n.text("INFO") // master_sync_last_error is not in the section replication
+	info, err := client.AskInfo(n.do) // master_sync_last_error is not in the section replication
 	if err != nil {
 		return now, err
 	}
-	info := client.ParseInfo(text)
 	if now.follows = info["role"] != "slave" || info["master_link_status"] == "up"; now.follows || info["master_sync_in_progress"] == "1" {
 		return now, nil
 	}

@@ -106,14 +106,14 @@ func (s *session) mayAddReplicaToOpenSlots() bool {
 
 // serving reports whether a node accepts keys.
 func (n *node) serving() bool {
-	text, err := n.text("CLUSTER", "INFO")
-	return err == nil && client.ParseInfo(text)["cluster_state"] == "ok"
+	info, err := client.AskClusterInfo(n.do)
+	return err == nil && info["cluster_state"] == "ok"
 }
 
 // copyFunctions gives a new master the functions that the cluster has. A replica gets them from its master.
 func (s *session) copyFunctions(from, to *node) error {
 	s.step(">>> Getting functions from cluster\n")
-	functions, err := from.text("FUNCTION", "DUMP")
+	functions, err := from.do("FUNCTION", "DUMP")
 	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
 		s.step(">>> Failed retrieving Functions from the cluster, skip this step as Redis version do not support function command (error = '%s')\n", reply.Text)
 		return nil
@@ -130,6 +130,6 @@ func (s *session) copyFunctions(from, to *node) error {
 		return fmt.Errorf("[ERR] New node already contains functions and can not be added to the cluster. Use FUNCTION FLUSH and try again.")
 	}
 	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
-	_, err = to.do("FUNCTION", "RESTORE", functions)
+	_, err = to.do("FUNCTION", "RESTORE", string(functions.Str))
 	return err
 }

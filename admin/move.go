@@ -11,6 +11,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/data/rdb"
 	"kvorum/resp"
@@ -210,7 +211,7 @@ func (s *session) announce(slots []int, from, to string) error {
 	others := slices.DeleteFunc(s.masters(), func(n *node) bool { return n.ID == from || n.ID == to })
 	s.telling.Lock() // the connections of the session are for one goroutine
 	defer s.telling.Unlock()
-	return errors.Join(each(others, func(n *node) error { return n.setSlots(slots, "NODE", to) })...)
+	return errors.Join(topology.AskAll(others, func(n *node) error { return n.setSlots(slots, "NODE", to) })...)
 }
 
 // empty moves the keys of a slot in the databases that held names, and returns how many there were.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 // newsMost is the longest wait for nodes to hear of a change. With the default node timeout nodes ping each other at least
@@ -48,7 +49,7 @@ func (s *session) mastersKnowEpoch() bool {
 	var mu sync.Mutex
 	var newest uint64
 	var ofMasters []uint64
-	each(s.nodes, func(n *node) error {
+	topology.AskAll(s.nodes, func(n *node) error {
 		epoch, err := n.currentEpoch()
 		if err != nil {
 			return err
@@ -65,9 +66,9 @@ func (s *session) mastersKnowEpoch() bool {
 
 // currentEpoch returns the newest epoch that the node has heard of.
 func (n *node) currentEpoch() (uint64, error) {
-	text, err := n.text("CLUSTER", "INFO")
+	info, err := client.AskClusterInfo(n.do)
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseUint(client.ParseInfo(text)["cluster_current_epoch"], 10, 64)
+	return strconv.ParseUint(info["cluster_current_epoch"], 10, 64)
 }

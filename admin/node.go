@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync"
 
 	"kvorum/admin/wire"
 	"kvorum/client"
@@ -43,22 +42,22 @@ func (n *node) do(words ...string) (resp.Value, error) { return n.conn.Do(words.
 // failed returns what is wrong with a reply.
 func (n *node) failed(v *resp.Value, err error) error { return n.conn.Failed(v, err) }
 
-// text sends a command and returns the text of its reply.
-func (n *node) text(words ...string) (string, error) { return n.conn.Text(words...) }
-
 // info returns a field of INFO, "" if there is none.
-func (n *node) info(field string) (string, error) { return n.conn.Info(field) }
+func (n *node) info(field string) (string, error) {
+	info, err := client.AskInfo(n.do)
+	return info[field], err
+}
 
 // view returns CLUSTER NODES of the node.
 func (n *node) view() (nodetable.Table, error) {
-	text, err := n.text("CLUSTER", "NODES")
+	v, err := n.do("CLUSTER", "NODES")
 	if err != nil {
 		if !client.IsReply(err) {
 			n.close() // a late reply must not be taken for that to the next question
 		}
 		return nil, err
 	}
-	return nodetable.Parse(text)
+	return nodetable.Parse(string(v.Str))
 }
 
 // load reads what the node says about itself, and returns what it says about the others.
@@ -95,11 +94,11 @@ func (n *node) checkIsEmpty() error {
 	if err != nil {
 		return err
 	}
-	known, err := n.text("CLUSTER", "INFO")
+	known, err := client.AskClusterInfo(n.do)
 	if err != nil {
 		return err
 	}
-	if len(databases) > 0 || client.ParseInfo(known)["cluster_known_nodes"] != "1" {
+	if len(databases) > 0 || known["cluster_known_nodes"] != "1" {
 		database := 0
 		if len(databases) > 0 {
 			database = databases[0]
@@ -112,8 +111,8 @@ func (n *node) checkIsEmpty() error {
 
 // databases returns the numbers of the databases in which the node has keys.
 func (n *node) databases() ([]int, error) {
-	text, err := n.text("INFO", "keyspace")
-	return slices.Sorted(maps.Keys(client.ParseInfo(text).Databases())), err
+	info, err := client.AskInfo(n.do, "keyspace")
+	return slices.Sorted(maps.Keys(info.Databases())), err
 }
 
 // inEach calls f while the connection uses the database 0, and then each of the others. It stops at an error.
@@ -190,15 +189,4 @@ func (n *node) lacks(databases []int) (missing []int, err error) {
 		}
 	}
 	return missing, nil
-}
-
-// each calls f for several nodes at once and waits. The errors are in the order of the nodes.
-func each(nodes []*node, f func(n *node) error) []error {
-	errs := make([]error, len(nodes))
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		wg.Go(func() { errs[i] = f(n) })
-	}
-	wg.Wait()
-	return errs
 }

@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 // Any node may restart or fail over while slots move. The manager's connections and its picture of the cluster are outdated then, and it
@@ -31,7 +32,7 @@ const (
 
 // disturbed reports whether a node has lost its connection to the manager, as by a restart, or a replica has been promoted.
 func (s *session) disturbed() bool {
-	return errors.Join(each(s.nodes, func(n *node) error {
+	return errors.Join(topology.AskAll(s.nodes, func(n *node) error {
 		lines, err := n.view()
 		if own := lines.Myself(); own != nil && n.IsReplica() && !own.IsReplica() { // promoted
 			return errFailed
@@ -160,11 +161,10 @@ func (s *session) whyUnsettled(list []*transfer) error {
 
 // whyUnready returns why a master cannot give or take slots now, or nil.
 func (n *node) whyUnready() error {
-	text, err := n.text("INFO")
+	info, err := client.AskInfo(n.do)
 	if err != nil {
 		return err
 	}
-	info := client.ParseInfo(text)
 	switch {
 	case info["loading"] == "1":
 		return fmt.Errorf("node %s is loading its data.", n.address())

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -94,7 +95,7 @@ func (s *session) open(first *node) error {
 	for i := range others {
 		friends[i] = &node{Node: others[i]}
 	}
-	errs := each(friends, func(n *node) error {
+	errs := topology.AskAll(friends, func(n *node) error {
 		if n.Host == "" || n.Port == 0 || n.Is("noaddr") {
 			return errFailed
 		}
@@ -164,7 +165,7 @@ func (s *session) masters() []*node {
 // tables returns CLUSTER NODES of all nodes. ok is false if one of them does not answer.
 func (s *session) tables() (tables []nodetable.Table, ok bool) {
 	tables = make([]nodetable.Table, len(s.nodes))
-	errs := each(s.nodes, func(n *node) (err error) {
+	errs := topology.AskAll(s.nodes, func(n *node) (err error) {
 		tables[slices.Index(s.nodes, n)], err = n.view()
 		return err
 	})

@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
 	"kvorum/base/slot"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
@@ -54,10 +56,8 @@ func (s *session) checkStrays() error {
 	for _, n := range s.masters() {
 		found[n] = &stray{node: n}
 	}
-	for _, err := range each(s.masters(), func(n *node) error { return found[n].look(served) }) {
-		if err != nil {
-			return err
-		}
+	if err := cmp.Or(topology.AskAll(s.masters(), func(n *node) error { return found[n].look(served) })...); err != nil {
+		return err
 	}
 	var failed error
 	for _, n := range s.masters() {

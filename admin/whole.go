@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/rules/slotmove"
 )
 
@@ -70,14 +70,9 @@ func (s *session) chooseWays(list []*transfer) {
 	}
 	slices.SortFunc(nodes, func(a, b *node) int { return strings.Compare(a.ID, b.ID) })
 	nodes = slices.Compact(nodes)
-	var movers sync.Map
-	each(nodes, func(n *node) error {
-		movers.Store(n, n.mover())
-		return nil
-	})
+	movers := topology.AskAll(nodes, (*node).mover)
 	for _, t := range list {
-		from, _ := movers.Load(t.from)
-		to, _ := movers.Load(t.to)
+		from, to := movers[slices.Index(nodes, t.from)], movers[slices.Index(nodes, t.to)]
 		t.whole = from != "" && from == to
 	}
 	slices.SortStableFunc(list, func(a, b *transfer) int {
@@ -103,10 +98,7 @@ func (n *node) jobs() ([]job, error) {
 	v, err := n.do("CLUSTER", "GETSLOTMIGRATIONS")
 	list := make([]job, len(v.Elems))
 	for i := range v.Elems {
-		list[i] = job{}
-		for fields := v.Elems[i].Elems; len(fields) >= 2; fields = fields[2:] {
-			list[i][string(fields[0].Str)] = string(fields[1].Str)
-		}
+		list[i] = job(client.Fields(v.Elems[i]))
 	}
 	return list, err
 }

@@ -46,6 +46,14 @@ func (f Info) Number(name string) int64 {
 	return n
 }
 
+// Numbered returns the Pairs of the fields PREFIX0, PREFIX1 and so on, such as slave0 or sync_member0.
+func (f Info) Numbered(prefix string) (list []Info) {
+	for i := 0; f[prefix+strconv.Itoa(i)] != ""; i++ {
+		list = append(list, Pairs(f[prefix+strconv.Itoa(i)]))
+	}
+	return list
+}
+
 // Databases returns the number of keys in each database that has some.
 func (f Info) Databases() map[int]int64 {
 	sizes := map[int]int64{}

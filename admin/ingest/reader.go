@@ -109,10 +109,7 @@ func (r *reader) Do(words ...string) (resp.Value, error) {
 }
 
 // info returns the fields of a section of INFO.
-func (r *reader) info(section string) (client.Info, error) {
-	v, err := r.Do("INFO", section)
-	return client.ParseInfo(string(v.Str)), err
-}
+func (r *reader) info(section string) (client.Info, error) { return client.AskInfo(r.Do, section) }
 
 // use selects a database.
 func (r *reader) use(db int) error {

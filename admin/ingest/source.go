@@ -12,7 +12,7 @@ import (
 
 	"kvorum/admin/wire"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
+	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/resp"
@@ -286,11 +286,7 @@ func (src *source) unmoved() error {
 	if src.server.ID == "" {
 		return nil
 	}
-	v, err := src.asks.Do("CLUSTER", "NODES")
-	if err != nil {
-		return err
-	}
-	nodes, err := nodetable.Parse(string(v.Str))
+	nodes, err := topology.AskNodes(src.asks.Do)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 // Package wire is package client with the error messages of redis-cli --cluster, which name the server.
 //
-//	Dial ─► Conn ─┬─ Do, Text, Info   one request, one reply
-//	              └─ Snapshot         all data of the server
+//	Dial ─► Conn ─┬─ Do         one request, one reply
+//	              └─ Snapshot   all data of the server
 //
 // A Conn belongs to one goroutine. Every wait has a limit, except the wait for a snapshot.
 package wire
@@ -82,18 +82,6 @@ func (c *Conn) Failed(v *resp.Value, err error) error {
 		return Replied(c.Address, string(v.Str))
 	}
 	return nil
-}
-
-// Text sends a command and returns the text of its reply.
-func (c *Conn) Text(words ...string) (string, error) {
-	v, err := c.Do(words...)
-	return string(v.Str), err
-}
-
-// Info returns a field of INFO, "" if there is none.
-func (c *Conn) Info(field string) (string, error) {
-	text, err := c.Text("INFO")
-	return client.ParseInfo(text)[field], err
 }
 
 // Snapshot asks for all data of the server by SYNC or PSYNC.

@@ -15,6 +15,13 @@ func (s *Set) Has(slot int) bool { return s[slot>>3]>>(slot&7)&1 != 0 }
 // Add adds a slot.
 func (s *Set) Add(slot int) { s[slot>>3] |= 1 << (slot & 7) }
 
+// AddAll adds the slots of another set.
+func (s *Set) AddAll(other *Set) {
+	for i := range s {
+		s[i] |= other[i]
+	}
+}
+
 // Remove removes a slot.
 func (s *Set) Remove(slot int) { s[slot>>3] &^= 1 << (slot & 7) }
 

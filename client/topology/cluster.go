@@ -296,7 +296,7 @@ func askNodes(c *client.Conn) (nodes, error) {
 		return nodes{}, err
 	}
 	lines, err := nodetable.Parse(string(v.Str))
-	lines = slices.DeleteFunc(lines, func(n nodetable.Node) bool { return n.Is("handshake") })
+	lines = lines.Known()
 	own := lines.Myself()
 	if err != nil || own == nil {
 		return nodes{}, errors.New("the reply to CLUSTER NODES cannot be read")

@@ -13,10 +13,7 @@ package topology
 import (
 	"cmp"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/client"
@@ -240,14 +237,9 @@ func askState(c *client.Conn) (state, error) {
 		s.offset = info.Number("slave_repl_offset")
 		s.follows = info["master_link_status"] == "up" && info.Number("master_sync_in_progress") == 0
 	}
-	for name, line := range info {
-		number, _ := strings.CutPrefix(name, "slave")
-		if _, err := strconv.Atoi(number); err != nil {
-			continue
-		}
-		fields := client.Pairs(line) // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
-		if fields["state"] == "online" && fields["port"] != "0" {
-			s.listed = append(s.listed, net.JoinHostPort(fields["ip"], fields["port"]))
+	for _, fields := range online(info, "slave") { // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
+		if fields["port"] != "0" {
+			s.listed = append(s.listed, addressOf(fields))
 		}
 	}
 	return s, nil

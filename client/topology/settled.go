@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kvorum/client"
@@ -14,8 +13,8 @@ import (
 
 // Process is a running server or Sentinel, and a way to ask it.
 type Process struct {
-	Name string                                    // for messages
-	Do   func(words ...string) (resp.Value, error) // an error reply may be the value or the error
+	Name string // for messages
+	Do   client.Sender
 }
 
 // Deployment lists what runs of a cluster, or of a master with its replicas and Sentinels. All other nodes count as down. Nodes are
@@ -40,7 +39,7 @@ func Settled(d Deployment) error {
 	}
 	servers := make([]surveyed, len(d.Servers))
 	for i, p := range d.Servers {
-		info, err := p.info("INFO")
+		info, err := client.AskInfo(p.call)
 		if err != nil {
 			return err
 		}
@@ -67,26 +66,18 @@ type surveyed struct {
 }
 
 func (p Process) call(words ...string) (resp.Value, error) {
-	v, err := p.Do(words...)
-	if err == nil {
-		err = client.ErrorOf(v)
-	}
+	v, err := p.Do.Call(words...)
 	if err != nil {
 		return v, fmt.Errorf("%s: %s: %w", p.Name, strings.Join(words, " "), err)
 	}
 	return v, nil
 }
 
-func (p Process) info(words ...string) (client.Info, error) {
-	v, err := p.call(words...)
-	return client.ParseInfo(string(v.Str)), err
-}
-
 // replicating checks that a master counts on its replicas, and that they have its writes.
 func replicating(master surveyed, replicas []surveyed) error {
 	members := online(master.Info, "sync_member")
 	for _, replica := range replicas {
-		now, err := replica.info("INFO") // anew, so that its offset is not older than that of the master
+		now, err := client.AskInfo(replica.call) // anew, so that its offset is not older than that of the master
 		isIt := func(member client.Info) bool { return member["id"] == now["sync_id"] }
 		switch {
 		case err != nil:
@@ -113,25 +104,18 @@ func replicating(master surveyed, replicas []surveyed) error {
 }
 
 // online returns those of the numbered INFO fields with a prefix that have state=online.
-func online(info client.Info, prefix string) (list []client.Info) {
-	for i := 0; info[prefix+strconv.Itoa(i)] != ""; i++ {
-		if pairs := client.Pairs(info[prefix+strconv.Itoa(i)]); pairs["state"] == "online" {
-			list = append(list, pairs)
-		}
-	}
-	return list
+func online(info client.Info, prefix string) []client.Info {
+	return slices.DeleteFunc(info.Numbered(prefix), func(pairs client.Info) bool { return pairs["state"] != "online" })
 }
 
 func clusterSettled(servers []surveyed) error {
 	tables := make([]nodetable.Table, len(servers))
 	for i, s := range servers {
-		v, err := s.call("CLUSTER", "NODES")
-		if err == nil {
-			tables[i], err = nodetable.Parse(string(v.Str))
-		}
+		table, err := AskNodes(s.call)
 		if err != nil {
 			return err
 		}
+		tables[i] = table
 	}
 	if err := nodetable.Agree(tables); err != nil {
 		return err
@@ -153,7 +137,7 @@ func clusterSettled(servers []surveyed) error {
 				return fmt.Errorf("%s has not noticed whether %s is up", s.Name, n.Address())
 			}
 		}
-		state, err := s.info("CLUSTER", "INFO")
+		state, err := client.AskClusterInfo(s.call)
 		if err != nil || state["cluster_state"] != "ok" {
 			return errors.Join(fmt.Errorf("%s does not report cluster_state:ok", s.Name), err)
 		}

@@ -16,6 +16,7 @@
 //  5. The log has each change of a master, and each problem once.
 //
 // Settled is the other half of the package: one look at all processes of a deployment, which says whether it has converged.
+// Programs that judge a deployment in their own way use AskAll, AskNodes and AskMaster.
 //
 // The package must not know the clients of the proxy, or how to log in: it gets its connections from Options.
 package topology

@@ -63,7 +63,7 @@ var layout = []room{
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
 	// Of the data server only package server knows the proxy: frontend has the interface ProxyPort.
-	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client"}},
+	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client", "client/topology"}},
 	{folder: "proxy/backend/multiplex", zone: shell, sees: []string{"resp"}},
 	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
 	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},

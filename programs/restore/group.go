@@ -234,8 +234,8 @@ func nextStep(info client.Info, marked bool) string {
 func saveSnapshot(cfg *config.Config, out io.Writer) {
 	err := withServer(cfg, func(c *wire.Conn) error {
 		for started := false; ; time.Sleep(lookEvery) {
-			text, err := c.Text("INFO", "persistence")
-			switch info := client.ParseInfo(text); {
+			info, err := client.AskInfo(c.Do, "persistence")
+			switch {
 			case err != nil:
 				return err
 			case info["rdb_bgsave_in_progress"] == "1":
@@ -259,11 +259,8 @@ func saveSnapshot(cfg *config.Config, out io.Writer) {
 
 // askInfo returns INFO of the server.
 func askInfo(cfg *config.Config) (info client.Info, err error) {
-	err = withServer(cfg, func(c *wire.Conn) error {
-		text, err := c.Text("INFO", "default")
-		if err == nil {
-			info = client.ParseInfo(text)
-		}
+	err = withServer(cfg, func(c *wire.Conn) (err error) {
+		info, err = client.AskInfo(c.Do, "default")
 		return err
 	})
 	return info, err

@@ -261,8 +261,8 @@ func (n *node) followAOF(f client.Info) {
 	case n.aofOff && f["aof_enabled"] == "0":
 		_ = n.noteAOF(true) // BGREWRITEAOF may have replaced the base file; the next look tries again
 	case f["aof_enabled"] == "0":
-		v, err := n.health.do(n.port, "CONFIG", "GET", "appendonly")
-		if err != nil || len(v.Elems) != 2 || string(v.Elems[1].Str) == "no" { // a full resync also stops the AOF for a while
+		value, known, _ := client.AskSetting(n.ask, "appendonly")
+		if !known || value == "no" { // a full resync also stops the AOF for a while
 			_ = n.noteAOF(true) // the next look tries again
 		}
 	case n.aofOff && f["aof_enabled"] == "1" && f["aof_rewrite_in_progress"] == "0" && f["aof_rewrite_scheduled"] == "0" &&

@@ -12,6 +12,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 	"kvorum/rules/repl"
@@ -37,13 +38,10 @@ func (l *healthConn) close() {
 	}
 }
 
-// ask returns the text of a reply. After an error the next call connects again.
-func (l *healthConn) ask(port int, words ...string) (string, error) {
-	v, err := l.do(port, words...)
-	return string(v.Str), err
-}
+// ask sends a command on the node's healthConn.
+func (n *node) ask(words ...string) (resp.Value, error) { return n.health.do(n.port, words...) }
 
-// do returns a reply that is no error.
+// do returns a reply that is no error. After a failure the next call connects again.
 func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 	if l.conn == nil {
 		c, err := client.Dialer{TLS: l.trust, Timeout: answerMost}.Dial(context.Background(), client.Address(host, port))
@@ -113,14 +111,13 @@ func (n *node) look(d *deployment) state {
 	if n.role == isProxy {
 		return n.lookAtProxy()
 	}
-	info, err := n.health.ask(n.port, "INFO")
+	f, err := client.AskInfo(n.ask)
 	if err != nil {
 		if n.cmd != nil && !n.files.loadsAOF && !n.aofOff && refusesLogin(err.Error()) {
 			_ = n.noteAOF(true) // the next look tries again
 		}
 		return unanswered(err)
 	}
-	f := client.ParseInfo(info)
 	n.followAOF(f)
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
 	switch {
@@ -159,22 +156,18 @@ func promotionStep(d *deployment) string {
 
 // lookAtCluster adds what a node says about its cluster.
 func (n *node) lookAtCluster(s *state) {
-	info, err := n.health.ask(n.port, "CLUSTER", "INFO")
+	f, err := client.AskClusterInfo(n.ask)
 	if err != nil {
 		s.trouble = unresponsive
 		return
 	}
-	f := client.ParseInfo(info)
 	if s.trouble == "" && (f["cluster_state"] != "ok" || f["cluster_slots_ok"] != strconv.Itoa(slot.Count)) {
 		s.trouble = fmt.Sprintf("reports only %s of %d slots covered", f["cluster_slots_ok"], slot.Count)
 		if f["cluster_slots_ok"] == strconv.Itoa(slot.Count) {
 			s.trouble = "cannot reach a majority of the masters yet"
 		}
 	}
-	text, err := n.health.ask(n.port, "CLUSTER", "NODES")
-	if err == nil {
-		s.cluster, err = nodetable.Parse(text)
-	}
+	s.cluster, err = topology.AskNodes(n.ask)
 	if err != nil && s.trouble == "" {
 		s.trouble = err.Error()
 	}
@@ -182,23 +175,23 @@ func (n *node) lookAtCluster(s *state) {
 
 // lookAtProxy asks the proxy a question that it answers without the servers.
 func (n *node) lookAtProxy() state {
-	text, err := n.health.ask(n.port, "INFO", "proxy")
+	info, err := client.AskInfo(n.ask, "proxy")
 	if err != nil {
 		return unanswered(err)
 	}
-	if problem := client.ParseInfo(text)["problem"]; problem != "" {
+	if problem := info["problem"]; problem != "" {
 		return state{trouble: "has not discovered all masters: " + problem}
 	}
 	return state{}
 }
 
 func (n *node) lookAtSentinel(d *deployment) state {
-	text, err := n.health.ask(n.port, "INFO", "sentinel")
+	info, err := client.AskInfo(n.ask, "sentinel")
 	if err != nil {
 		return unanswered(err)
 	}
 	// master0:name=mymaster,status=ok,address=127.0.0.1:6379,slaves=2,sentinels=3
-	f := client.Pairs(client.ParseInfo(text)["master0"])
+	f := client.Pairs(info["master0"])
 	s := state{}
 	_, port, _ := strings.Cut(f["address"], ":")
 	s.master, _ = strconv.Atoi(port) // 0 if the Sentinel has no master

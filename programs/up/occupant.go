@@ -23,10 +23,9 @@ func occupant(d *deployment, dir string, used []int) string {
 	if first < 0 {
 		return "another program " + listens
 	}
-	var conn healthConn
-	defer conn.close()
-	text, err := conn.ask(nodes[first].port, "INFO", "server")
-	info := client.ParseInfo(text)
+	occupant := node{spec: nodes[first]}
+	defer occupant.health.close()
+	info, err := client.AskInfo(occupant.ask, "server")
 	named := func(owner string) string {
 		return fmt.Sprintf("a running kvorum deployment (%s) %s", command("status", "--dir", owner), listens)
 	}

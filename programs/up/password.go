@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/vfs"
+	"kvorum/client"
 	"kvorum/config"
 )
 
@@ -153,17 +154,17 @@ func (n *node) learnPassword() {
 	if !n.hasData() || n.noConfig || silent(&n.seen) {
 		return
 	}
-	v, err := n.health.do(n.port, "CONFIG", "GET", "requirepass")
+	password, known, err := client.AskSetting(n.ask, "requirepass")
 	if err != nil {
 		n.noConfig = strings.HasPrefix(err.Error(), "ERR unknown") || strings.HasPrefix(err.Error(), "NOPERM")
 		return
 	}
-	if len(v.Elems) != 2 || string(v.Elems[1].Str) == n.health.password {
+	if !known || password == n.health.password {
 		return
 	}
 	// ACL rules override requirepass, so the password counts only if a new connection is admitted with it.
-	fresh := healthConn{trust: n.health.trust, password: string(v.Elems[1].Str)}
-	_, _ = fresh.ask(n.port, "INFO", "server") // admitted has the result
+	fresh := healthConn{trust: n.health.trust, password: password}
+	_, _ = fresh.do(n.port, "INFO", "server") // admitted has the result
 	if !fresh.admitted {
 		fresh.close()
 		return
@@ -243,7 +244,7 @@ func (r *run) requiresAuth() bool {
 		}
 		anonymous := healthConn{trust: n.health.trust}
 		defer anonymous.close()
-		_, err := anonymous.ask(n.port, "INFO", "server")
+		_, err := anonymous.do(n.port, "INFO", "server")
 		return err != nil && (n.health.password != "" || refusesLogin(err.Error())) // a slow server has the password that it should have
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/process/child"
 )
@@ -267,19 +268,17 @@ func (r *run) sayStarted(took time.Duration, trouble string) {
 
 // look asks all nodes how they are.
 func (r *run) look() {
-	var wg sync.WaitGroup
-	for _, n := range r.nodes {
-		wg.Go(func() {
-			if n.ended() {
-				n.health.close()
-				n.seen = state{trouble: notRunning}
-			} else {
-				n.learnPassword()
-				n.seen = n.look(r.d)
-			}
-		})
+	states := topology.AskAll(r.nodes, func(n *node) state {
+		if n.ended() {
+			n.health.close()
+			return state{trouble: notRunning}
+		}
+		n.learnPassword()
+		return n.look(r.d)
+	})
+	for i, n := range r.nodes {
+		n.seen = states[i]
 	}
-	wg.Wait()
 }
 
 // follow tells what happens until a signal comes, or until all servers were shut down.
@@ -367,8 +366,7 @@ func (r *run) end() {
 	}()
 	for _, n := range r.nodes {
 		if n.hasData() && !n.ended() && !silent(&n.seen) {
-			text, _ := n.health.ask(n.port, "INFO", "persistence") // without a reply the last look counts
-			info := client.ParseInfo(text)
+			info, _ := client.AskInfo(n.ask, "persistence") // without a reply the last look counts
 			n.followAOF(info)
 			if n.aofOff && info["aof_enabled"] == "0" { // a BGREWRITEAOF may replace the base file while the node stops
 				defer func() { _ = n.noteAOF(true) }()

@@ -111,7 +111,7 @@ func (r *run) keepRole(n *node) {
 	if r.d.Kind != replication {
 		return
 	}
-	if _, err := n.health.ask(n.port, "CONFIG", "REWRITE"); err != nil {
+	if _, err := n.ask("CONFIG", "REWRITE"); err != nil {
 		r.event("%d cannot save its new role: %v", n.port, err)
 	}
 }

@@ -68,11 +68,11 @@ func (n *node) lookAtGoodReplicas(d *deployment, f client.Info, s *state) {
 	if f["role"] != "master" || f["min_slaves_good_slaves"] == "" { // INFO has the field only with the setting
 		return
 	}
-	v, err := n.health.do(n.port, "CONFIG", "GET", "min-replicas-to-write")
-	if err != nil || len(v.Elems) < 2 {
+	value, known, _ := client.AskSetting(n.ask, "min-replicas-to-write")
+	if !known {
 		return // CONFIG may be disabled
 	}
-	needed, _ := strconv.Atoi(string(v.Elems[1].Str)) // always a number
+	needed, _ := strconv.Atoi(value) // always a number
 	good := int(f.Number("min_slaves_good_slaves"))
 	text := fmt.Sprintf("rejects writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
 	switch {

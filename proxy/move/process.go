@@ -1,13 +1,12 @@
 package move
 
 import (
-	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 // UptimeError is by how much Process.Uptime may fall short since Redis 6.2: a server counts its uptime in whole seconds, by a cached clock.
@@ -42,32 +41,25 @@ func (p Process) isSettled() bool { return !p.IsReplica || p.InSync }
 
 // Probe returns the process of each named server that answers. All are asked at the same time.
 func Probe(names []string, address func(name string) string, dial func(name string) (*client.Conn, error)) []Process {
-	all := make([]Process, len(names))
-	var wg sync.WaitGroup
-	for i, name := range names {
-		wg.Go(func() {
-			c, err := dial(name)
-			if err != nil {
-				return
-			}
-			defer c.Close()
-			info, _ := client.AskInfo(c.Do, "all") // an error has no fields
-			all[i] = processOf(name, info)
-			all[i].Address = address(name)
-		})
-	}
-	wg.Wait()
+	all := topology.AskAll(names, func(name string) Process {
+		c, err := dial(name)
+		if err != nil {
+			return Process{}
+		}
+		defer c.Close()
+		info, _ := client.AskInfo(c.Do, "all") // an error has no fields
+		p := processOf(name, info)
+		p.Address = address(name)
+		return p
+	})
 	return slices.DeleteFunc(all, func(p Process) bool { return p.RunID == "" })
 }
 
 func processOf(name string, info client.Info) Process {
 	p := Process{Name: name, RunID: info["run_id"], HasKeys: info.Keys() > 0}
-	for i := range info.Number("connected_slaves") {
-		var host string
-		var port int
-		line := strings.ReplaceAll(info[fmt.Sprint("slave", i)], ",", " ")
-		if _, err := fmt.Sscanf(line, "ip=%s port=%d", &host, &port); err == nil && port != 0 { // an import announces no port
-			p.Replicas = append(p.Replicas, client.Address(host, port))
+	for _, replica := range info.Numbered("slave") {
+		if port := int(replica.Number("port")); replica["ip"] != "" && port != 0 { // an import announces no port
+			p.Replicas = append(p.Replicas, client.Address(replica["ip"], port))
 		}
 	}
 	p.ReplID, p.FormerReplID = info["master_replid"], info["master_replid2"]

@@ -14,6 +14,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
 )
@@ -227,7 +228,7 @@ func timeAt(c *client.Conn) (time.Time, error) {
 // isEmpty reports whether all masters of the cluster answer and have no keys. Nodes of kvorum do not count the records.
 func (s *Store) isEmpty() bool {
 	var nodes []nodetable.Node
-	if s.use(func(c *client.Conn) (err error) { nodes, err = nodesOf(c.Do); return err }) != nil {
+	if s.use(func(c *client.Conn) (err error) { nodes, err = topology.AskNodes(c.Do); return err }) != nil {
 		return false
 	}
 	for _, n := range nodes {
@@ -328,7 +329,7 @@ func (s *Store) connect() (err error) {
 		return err
 	}
 	s.process = cmp.Or(client.ParseInfo(string(v.Str))["run_id"], rand.Text())
-	nodes, err := nodesOf(s.conn.Do)
+	nodes, err := topology.AskNodes(s.conn.Do)
 	if err != nil {
 		return err
 	}
@@ -348,25 +349,17 @@ func (b badAnswer) Error() string { return string(b) }
 // isAnswer reports whether a node has answered, so that asking the next one would change nothing.
 func isAnswer(err error) bool { return client.IsReply(err) || errors.As(err, new(badAnswer)) }
 
-func nodesOf(d client.Sender) ([]nodetable.Node, error) {
-	v, err := d.Call("CLUSTER", "NODES")
-	if err != nil {
-		return nil, err
-	}
-	return nodetable.Parse(string(v.Str))
-}
-
 // AwaitReplicas waits until all replicas of a master of a cluster have what was written on a connection, except for replicas
 // that the cluster has found failed.
 func AwaitReplicas(d client.Sender, most time.Duration) error {
-	nodes, err := nodesOf(d)
+	nodes, err := topology.AskNodes(d)
 	if err != nil {
 		return err
 	}
 	count := 0
-	if at := slices.IndexFunc(nodes, func(n nodetable.Node) bool { return n.Is("myself") }); at >= 0 {
+	if own := nodes.Myself(); own != nil {
 		for _, n := range nodes {
-			if n.MasterID == nodes[at].ID && !n.Is("fail") {
+			if n.MasterID == own.ID && !n.Is("fail") {
 				count++
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"kvorum/base/slot"
 )
 
 // Table is the reply of one node to CLUSTER NODES.
@@ -17,6 +19,19 @@ func (t Table) Myself() *Node {
 // Others returns the lines of all nodes but the one that was asked.
 func (t Table) Others() Table {
 	return slices.DeleteFunc(slices.Clone(t), func(n Node) bool { return n.Is("myself") })
+}
+
+// Known returns the lines of all nodes but those whose handshake has not ended.
+func (t Table) Known() Table {
+	return slices.DeleteFunc(slices.Clone(t), func(n Node) bool { return n.Is("handshake") })
+}
+
+// Covered returns the slots that have a master.
+func (t Table) Covered() (all slot.Set) {
+	for i := range t {
+		all.AddAll(&t[i].Slots)
+	}
+	return all
 }
 
 // ByID returns the line of a node, or nil. A node whose handshake has not ended does not count.

@@ -5,6 +5,7 @@ package nodetable
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,14 +35,7 @@ type OpenSlot struct {
 }
 
 // Is reports whether a node has a flag of CLUSTER NODES, such as "myself" or "fail".
-func (n *Node) Is(flag string) bool {
-	for _, f := range n.Flags {
-		if f == flag {
-			return true
-		}
-	}
-	return false
-}
+func (n *Node) Is(flag string) bool { return slices.Contains(n.Flags, flag) }
 
 // IsReplica reports whether the node is a replica.
 func (n *Node) IsReplica() bool { return n.Is("slave") || n.MasterID != "" }

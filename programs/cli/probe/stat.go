@@ -29,14 +29,13 @@ func Stat(t *tool.Tool) error {
 	}
 	requests := int64(0)
 	for line := 0; ; line++ {
-		v, err := s.ask("INFO")
+		f, err := client.AskInfo(s.ask)
 		if err != nil {
 			return err
 		}
 		if line%headEvery == 0 {
 			t.Printf("%s", statHead)
 		}
-		f := client.ParseInfo(string(v.Str))
 		now := f.Number("total_commands_processed")
 		if requests == 0 {
 			requests = now

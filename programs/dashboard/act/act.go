@@ -24,6 +24,7 @@ import (
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
+	"kvorum/resp"
 )
 
 // Request is an action as the form of the page describes it. Each action uses some of the fields.
@@ -280,8 +281,12 @@ func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, 
 
 // info returns INFO of a server as the person sees it.
 func (p *planner) info(ctx context.Context, address string) (client.Info, error) {
-	v, err := reach.Once(ctx, address, p.Login, "INFO")
-	return client.ParseInfo(string(v.Str)), err
+	return client.AskInfo(p.at(ctx, address))
+}
+
+// at returns a Sender that makes a connection of its own, as the person, for each command.
+func (p *planner) at(ctx context.Context, address string) client.Sender {
+	return func(words ...string) (resp.Value, error) { return reach.Once(ctx, address, p.Login, words...) }
 }
 
 // memoryOf returns the used memory and the maxmemory of a server. It asks the server, because the picture may be from before a change.

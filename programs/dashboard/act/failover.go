@@ -6,6 +6,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
@@ -301,11 +302,8 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 
 // masterNamedBy returns the address to which a Sentinel sends the clients of a group, or "".
 func (p *planner) masterNamedBy(ctx context.Context, sentinel string, g *survey.Group) (string, error) {
-	v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", watchedName(g))
-	if err != nil || len(v.Elems) < 2 {
-		return "", err
-	}
-	return reach.Join(string(v.Elems[0].Str), string(v.Elems[1].Str)), nil
+	host, port, err := topology.AskMaster(p.at(ctx, sentinel), watchedName(g))
+	return reach.Join(host, port), err
 }
 
 // currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture

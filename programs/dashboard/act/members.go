@@ -277,8 +277,8 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 func (p *planner) forgetMember(gone *survey.Node) {
 	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
 		info, _ := p.info(p.ctx, master.Address) // the master removes a member that stays away by itself, too
-		for name, value := range info {
-			if pairs := client.Pairs(value); strings.HasPrefix(name, "sync_member") && reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
+		for _, pairs := range info.Numbered("sync_member") {
+			if reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
 				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", pairs["id"]})
 			}
 		}

@@ -22,8 +22,8 @@ const (
 // backends returns the load of each backend of a proxy.
 func backends(ctx context.Context, c *reach.Conn) ([]*Table, error) {
 	sample := func() (map[string]client.Info, error) {
-		v, err := c.Do("INFO", "proxy")
-		return survey.Backends(client.ParseInfo(string(v.Str))), err
+		info, err := client.AskInfo(c.Do, "proxy")
+		return survey.Backends(info), err
 	}
 	before, err := sample()
 	if err != nil {

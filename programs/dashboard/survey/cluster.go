@@ -18,7 +18,7 @@ import (
 type clusterView struct {
 	author *member
 	epoch  int64 // cluster_current_epoch of the author
-	lines  []nodetable.Node
+	lines  nodetable.Table
 	own    ownView
 }
 
@@ -54,15 +54,9 @@ func (p *probe) askCluster(r *report) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
 	}
-	view.lines = slices.DeleteFunc(view.lines, func(n nodetable.Node) bool { return n.Is("handshake") })
-	for i := range view.lines {
-		n := &view.lines[i]
-		for at, bits := range n.Slots {
-			view.own.covered[at] |= bits
-		}
-		if !n.Is("myself") {
-			continue
-		}
+	view.lines = view.lines.Known()
+	view.own.covered = view.lines.Covered()
+	if n := view.lines.Myself(); n != nil {
 		if n.Host == "" { // a node that has met nobody does not know its address
 			n.Host, _ = reach.Split(p.address)
 		}
@@ -114,7 +108,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 		old = nil // the view before came from a node which has not joined the cluster yet
 	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
-		known := slices.ContainsFunc(old.lines, func(n nodetable.Node) bool { return n.ID == view.own.id })
+		known := old.lines.ByID(view.own.id) != nil
 		cutOff := view.author.cluster["cluster_state"] != "ok" && old.author.cluster["cluster_state"] == "ok"
 		if !known || cutOff || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
 			return

@@ -3,10 +3,8 @@ package survey
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
-	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -91,8 +89,8 @@ func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
 	n.Promises, n.syncID = info["sync_promise"] != "", info["sync_id"]
-	for i := 0; info["sync_member"+strconv.Itoa(i)] != ""; i++ {
-		n.syncMembers = append(n.syncMembers, client.Pairs(info["sync_member"+strconv.Itoa(i)])["id"])
+	for _, fields := range info.Numbered("sync_member") {
+		n.syncMembers = append(n.syncMembers, fields["id"])
 	}
 	if !isProxy(info) {
 		n.RunID, n.LastKeys = info["run_id"], info.Keys()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/client/topology"
 	"kvorum/programs/kube/gather"
 	"kvorum/programs/kube/health"
 )
@@ -76,19 +77,11 @@ func (s *Setup) follow() {
 
 // askForMaster asks a Sentinel for the address of a master.
 func askForMaster(a health.Access, sentinel, name string) (host, port string, err error) {
-	c, err := a.Dial(sentinel)
-	if err != nil {
-		return "", "", err
+	host, port, err = topology.AskMaster(a.At(sentinel), name)
+	if err == nil && port == "" {
+		err = fmt.Errorf("%s:%d knows no master called %s", sentinel, a.Port, name)
 	}
-	defer c.Close()
-	v, err := c.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
-	if err != nil {
-		return "", "", err
-	}
-	if len(v.Elems) != 2 {
-		return "", "", fmt.Errorf("%s knows no master called %s", c.Address, name)
-	}
-	return string(v.Elems[0].Str), string(v.Elems[1].Str), nil
+	return host, port, err
 }
 
 // joinCluster makes the server a node of the cluster of these hosts. The creator forms the cluster; the other nodes only find

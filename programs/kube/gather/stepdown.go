@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"kvorum/client"
 )
 
 const (
@@ -39,7 +41,7 @@ func (c *Cluster) StepDown(index int) {
 		return
 	}
 	for began := time.Now(); time.Since(began) < takeoverMax; time.Sleep(takeoverEvery) {
-		if role, _ := own.conn.Info("role"); role == "slave" { // without an answer the time runs out
+		if info, _ := client.AskInfo(own.conn.Do); info["role"] == "slave" { // without an answer the time runs out
 			time.Sleep(redirectFor)
 			return
 		}

@@ -25,7 +25,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"kvorum/admin/plan"
@@ -33,6 +32,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/programs/kube/health"
 )
@@ -70,7 +70,7 @@ type member struct {
 	nodetable.Node
 	name   string
 	conn   *wire.Conn
-	others []nodetable.Node // what the node says about the other nodes
+	others nodetable.Table // what the node says about the other nodes
 	info   client.Info
 }
 
@@ -87,20 +87,20 @@ type survey struct {
 
 // survey asks all hosts at once. The caller closes the result.
 func (c *Cluster) survey(hosts []string) *survey {
-	s := &survey{byHost: make([]*member, len(hosts)), reasons: make([]error, len(hosts))}
-	var wg sync.WaitGroup
-	for i, host := range hosts {
-		wg.Go(func() { s.byHost[i], s.reasons[i] = c.ask(host) })
+	type answer struct {
+		m   *member
+		err error
 	}
-	wg.Wait()
-	for i, m := range s.byHost {
-		if m != nil {
-			s.members = append(s.members, m)
+	s := &survey{}
+	for i, a := range topology.AskAll(hosts, func(host string) answer { m, err := c.ask(host); return answer{m, err} }) {
+		if a.m != nil {
+			s.members = append(s.members, a.m)
 		} else {
-			s.reasons[i] = fmt.Errorf("%s does not answer (%w)", hosts[i], s.reasons[i])
-			s.silent = cmp.Or(s.silent, s.reasons[i])
+			a.err = fmt.Errorf("%s does not answer (%w)", hosts[i], a.err)
 		}
+		s.byHost, s.reasons = append(s.byHost, a.m), append(s.reasons, a.err)
 	}
+	s.silent = cmp.Or(s.reasons...)
 	return s
 }
 
@@ -133,25 +133,19 @@ func (c *Cluster) ask(host string) (m *member, err error) {
 	return m, nil
 }
 
-func (m *member) read() error {
-	text, err := m.conn.Text("INFO")
+func (m *member) read() (err error) {
+	m.info, err = client.AskInfo(m.conn.Do)
 	if err != nil {
 		return err
 	}
-	if m.info = client.ParseInfo(text); m.info["loading"] == "1" {
+	if m.info["loading"] == "1" {
 		return errors.New("the node is loading its data")
 	}
-	if text, err = m.conn.Text("CLUSTER", "NODES"); err != nil {
-		return err
+	lines, err := topology.AskNodes(m.conn.Do)
+	if own := lines.Myself(); own != nil {
+		m.Node = *own
 	}
-	lines, err := nodetable.Parse(text)
-	for i := range lines {
-		if lines[i].Is("myself") {
-			m.Node = lines[i]
-		} else if !lines[i].Is("handshake") {
-			m.others = append(m.others, lines[i])
-		}
-	}
+	m.others = lines.Others().Known()
 	return err
 }
 
@@ -172,25 +166,12 @@ func (s *survey) byID(id string) *member {
 }
 
 // knows returns what the node says about another one, nil if it does not know that one.
-func (m *member) knows(id string) *nodetable.Node {
-	for i := range m.others {
-		if m.others[i].ID == id {
-			return &m.others[i]
-		}
-	}
-	return nil
-}
+func (m *member) knows(id string) *nodetable.Node { return m.others.ByID(id) }
 
 // owned returns the slots for which the node knows an owner.
 func (m *member) owned() slot.Set {
-	all := m.Slots
-	for i := range m.others {
-		for _, r := range m.others[i].Slots.Ranges() {
-			for number := r.First; number <= r.Last; number++ {
-				all.Add(number)
-			}
-		}
-	}
+	all := m.others.Covered()
+	all.AddAll(&m.Slots)
 	return all
 }
 

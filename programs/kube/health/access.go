@@ -13,6 +13,7 @@ import (
 	"kvorum/certs"
 	"kvorum/client"
 	"kvorum/config"
+	"kvorum/resp"
 )
 
 // answerMax is the longest wait for a connection, and then for each reply.
@@ -59,6 +60,18 @@ func (a Access) Dial(host string) (*wire.Conn, error) {
 		return nil, err
 	}
 	return wire.Dial(host, a.Port, d)
+}
+
+// At returns a Sender that makes a connection of its own to the server on a host for each command.
+func (a Access) At(host string) client.Sender {
+	return func(words ...string) (resp.Value, error) {
+		c, err := a.Dial(host)
+		if err != nil {
+			return resp.Value{}, err
+		}
+		defer c.Close()
+		return c.Do(words...)
+	}
 }
 
 // NoteVariable is the variable that names the file of the Note. The container image sets it.

@@ -4,12 +4,11 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"kvorum/admin/wire"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
+	"kvorum/client/topology"
 )
 
 // Readiness of a server with min-sync-replicas whose INFO says sync_promise:broken.
@@ -90,11 +89,7 @@ func masterOf(info client.Info) peer {
 // nodeServes reports whether a master of a cluster does its work although its promise is broken: it has no slots yet, and gets replicas
 // only when it is ready, or the trouble concerns only slots whose migration was interrupted.
 func nodeServes(c *wire.Conn) bool {
-	text, err := c.Text("CLUSTER", "NODES")
-	if err != nil {
-		return false
-	}
-	nodes, err := nodetable.Parse(text)
+	nodes, err := topology.AskNodes(c.Do)
 	if err != nil {
 		return false
 	}
@@ -116,8 +111,7 @@ func (p peer) address() string { return client.Address(p.host, p.port) }
 
 // otherMembers returns the members that INFO lists but for the one with an ID, and whether that one is listed.
 func otherMembers(info client.Info, id string) (others []peer, isMember bool) {
-	for i := range int(info.Number("sync_members")) {
-		fields := client.Pairs(info["sync_member"+strconv.Itoa(i)]) // sync_member0:id=ID,ip=HOST,port=PORT,...
+	for _, fields := range info.Numbered("sync_member") { // sync_member0:id=ID,ip=HOST,port=PORT,...
 		if fields["id"] == id {
 			isMember = true
 		} else {
@@ -168,7 +162,7 @@ func (n Note) awaitsElection(p peer) bool {
 	return info["sync_promise"] == "broken" && info["role"] == "slave" && info["master_link_status"] == "down"
 }
 
-// askAll returns INFO replication of each server, nil for those that do not answer in time.
+// askAll returns INFO replication of each server, nil for those that do not answer in time. topology.AskAll would wait for them.
 func (n Note) askAll(peers []peer, until time.Time) []client.Info {
 	type answer struct {
 		index int
@@ -194,14 +188,6 @@ func (n Note) askAll(peers []peer, until time.Time) []client.Info {
 func (n Note) askPeer(p peer) client.Info {
 	access := n.Access
 	access.Port = p.port
-	c, err := access.Dial(p.host)
-	if err != nil {
-		return nil
-	}
-	defer c.Close()
-	text, err := c.Text("INFO", "replication")
-	if err != nil {
-		return nil
-	}
-	return client.ParseInfo(text)
+	info, _ := client.AskInfo(access.At(p.host), "replication")
+	return info
 }

@@ -164,7 +164,7 @@ func (n Note) ready() (remark string, err error) {
 		return "", err
 	}
 	defer c.Close()
-	text, err := c.Text("INFO", "default")
+	info, err := client.AskInfo(c.Do, "default")
 	var reply *client.ReplyError
 	if errors.As(err, &reply) && client.IsReply(err, "NOAUTH", "NOPERM", "ERR unknown command") {
 		return "the server answers, and tells no more: " + reply.Text, nil
@@ -172,7 +172,6 @@ func (n Note) ready() (remark string, err error) {
 	if err != nil {
 		return "", err
 	}
-	info := client.ParseInfo(text)
 	if info["loading"] == "1" {
 		return "", errors.New("the server is loading its data")
 	}
@@ -186,11 +185,8 @@ func (n Note) ready() (remark string, err error) {
 		}
 	}
 	if info["cluster_enabled"] == "1" {
-		if text, err = c.Text("CLUSTER", "INFO"); err != nil {
-			return "", err
-		}
-		if client.ParseInfo(text)["cluster_state"] != "ok" {
-			return "", errors.New("the cluster is down")
+		if cluster, err := client.AskClusterInfo(c.Do); cluster["cluster_state"] != "ok" {
+			return "", cmp.Or(err, errors.New("the cluster is down"))
 		}
 	}
 	if reason := info["replica_diverged_reason"]; reason != "" {

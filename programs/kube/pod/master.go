@@ -8,11 +8,11 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/netloop"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
@@ -120,34 +120,15 @@ type server struct {
 	info client.Info // nil if the server does not answer
 }
 
-// askAll calls ask for all hosts at once, and returns the results in their order.
-func askAll[T any](hosts []string, ask func(host string) T) []T {
-	results := make([]T, len(hosts))
-	var wg sync.WaitGroup
-	for i, host := range hosts {
-		wg.Go(func() { results[i] = ask(host) })
-	}
-	wg.Wait()
-	return results
-}
-
 // askServer asks a data server for INFO.
 func askServer(a health.Access, host string) server {
-	c, err := a.Dial(host)
-	if err != nil {
-		return server{host: host}
-	}
-	defer c.Close()
-	text, err := c.Text("INFO")
-	if err != nil {
-		return server{host: host}
-	}
-	return server{host, client.ParseInfo(text)}
+	info, _ := client.AskInfo(a.At(host)) // nil after an error
+	return server{host, info}
 }
 
 // askServers asks data servers for INFO, all at once.
 func askServers(a health.Access, hosts []string) []server {
-	return askAll(hosts, func(host string) server { return askServer(a, host) })
+	return topology.AskAll(hosts, func(host string) server { return askServer(a, host) })
 }
 
 // findData returns the server with the newest data, or the reason for waiting longer. Both are empty if the pod may start
@@ -228,12 +209,7 @@ func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
 
 // send sends one command to the server on a host.
 func send(a health.Access, host string, words ...string) error {
-	c, err := a.Dial(host)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Do(words...)
+	_, err := a.At(host).Call(words...)
 	return err
 }
 

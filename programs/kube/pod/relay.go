@@ -108,8 +108,8 @@ func (r *relay) replication() client.Info {
 				return nil
 			}
 		}
-		if text, err := r.local.Text("INFO", "replication"); err == nil {
-			return client.ParseInfo(text)
+		if info, err := client.AskInfo(r.local.Do, "replication"); err == nil {
+			return info
 		}
 		r.local.Close()
 		r.local = nil

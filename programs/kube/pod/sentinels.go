@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 	"kvorum/resp"
@@ -33,7 +34,8 @@ type opinion struct {
 func (p *set) askSentinels(a health.Access) []opinion {
 	a.Port = p.number("KVORUM_SENTINEL_PORT")
 	name := p.text("KVORUM_MASTER_NAME")
-	all := slices.DeleteFunc(askAll(p.hosts(), func(host string) opinion { return askSentinel(a, host, name) }), func(o opinion) bool { return o.master == "" })
+	all := topology.AskAll(p.hosts(), func(host string) opinion { return askSentinel(a, host, name) })
+	all = slices.DeleteFunc(all, func(o opinion) bool { return o.master == "" })
 	slices.SortStableFunc(all, func(a, b opinion) int { return int(b.epoch - a.epoch) })
 	return all
 }

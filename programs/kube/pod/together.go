@@ -88,11 +88,10 @@ func awaitAllEnding(subscription *wire.Conn, a health.Access, master string, ske
 		if err != nil {
 			return false, err
 		}
-		text, err := c.Text("INFO", "replication")
+		info, err := client.AskInfo(c.Do, "replication")
 		if err != nil {
 			return false, err
 		}
-		info := client.ParseInfo(text)
 		if info["role"] != "master" || info.Number("connected_slaves") == 0 {
 			return false, nil
 		}
