@@ -31,6 +31,16 @@ func Pairs(value string) Info {
 	return f
 }
 
+// ClientFields returns the fields of a line of CLIENT LIST.
+func ClientFields(line string) Info {
+	fields := Info{}
+	for field := range strings.FieldsSeq(line) {
+		name, value, _ := strings.Cut(field, "=")
+		fields[name] = value
+	}
+	return fields
+}
+
 // Fields reads a reply that has names and values in turn, such as that of CONFIG GET or SENTINEL MASTER.
 func Fields(v resp.Value) Info {
 	f := Info{}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -22,11 +23,11 @@ func (p *planner) kill() error {
 	if err != nil {
 		return err
 	}
-	client := reach.ClientFields(string(v.Str))
-	if client["addr"] == "" || client["addr"] != p.Address {
+	fields := client.ClientFields(string(v.Str))
+	if fields["addr"] == "" || fields["addr"] != p.Address {
 		return text.Say("error.client")
 	}
-	if strings.ContainsAny(client["flags"], "SM") { // a replica, or this replica's master
+	if strings.ContainsAny(fields["flags"], "SM") { // a replica, or this replica's master
 		p.risk("risk.kill.replication")
 	} else {
 		p.risk("risk.kill")

@@ -151,12 +151,12 @@ func clients(c *reach.Conn) ([]*Table, error) {
 	}
 	var all []entry // the fields of a line take ten times its memory, so they are not kept
 	for line := range strings.Lines(string(v.Str)) {
-		all = append(all, entry{line, reach.ClientFields(line).Number("tot-mem")})
+		all = append(all, entry{line, client.ClientFields(line).Number("tot-mem")})
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return cmp.Compare(b.memory, a.memory) })
 	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last", "column.type", "column.id"}}
 	for _, e := range all[:min(len(all), rowsMax)] {
-		f := reach.ClientFields(e.line)
+		f := client.ClientFields(e.line)
 		if f["cmd"] == "NULL" { // the client has sent nothing yet
 			f["cmd"] = ""
 		}

@@ -215,16 +215,6 @@ func (c *Conn) read() (resp.Value, error) {
 	return v, nil
 }
 
-// ClientFields returns the fields of a line of CLIENT LIST.
-func ClientFields(line string) client.Info {
-	fields := client.Info{}
-	for field := range strings.FieldsSeq(line) {
-		name, value, _ := strings.Cut(field, "=")
-		fields[name] = value
-	}
-	return fields
-}
-
 // Each calls work with the numbers below count, several at a time, and waits for all.
 func Each(count int, work func(i int)) {
 	var wg sync.WaitGroup
