@@ -234,12 +234,7 @@ func Disconnect(d client.Sender, matches func(client map[string]string) bool) er
 		return err
 	}
 	for line := range strings.Lines(string(v.Str)) {
-		fields := map[string]string{}
-		for word := range strings.FieldsSeq(line) {
-			name, value, _ := strings.Cut(word, "=")
-			fields[name] = value
-		}
-		if matches(fields) {
+		if fields := client.ClientFields(line); matches(fields) {
 			if _, err := d.Call("CLIENT", "KILL", "ID", fields["id"]); err != nil {
 				return err
 			}
