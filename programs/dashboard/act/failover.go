@@ -3,6 +3,7 @@ package act
 import (
 	"context"
 	"slices"
+	"time"
 
 	"kvorum/base/num"
 	"kvorum/client"
@@ -12,8 +13,8 @@ import (
 	"kvorum/programs/dashboard/text"
 )
 
-// catchUpMostMs is how long a master holds its writers while the chosen replica gets the last changes.
-const catchUpMostMs = "10000"
+// catchUpMost is how long a master holds its writers while the chosen replica gets the last changes.
+const catchUpMost = 10 * time.Second
 
 func (p *planner) failover() error {
 	g, err := p.group()
@@ -51,7 +52,7 @@ func (p *planner) failover() error {
 		}
 		promoted = p.unlessAborted(old.Address, promoted)
 		host, port := reach.Split(heir.Address)
-		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, []string{"FAILOVER", "TO", host, port, "TIMEOUT", catchUpMostMs})
+		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, topology.ReplicationFailover(host, port, catchUpMost))
 	case old.HasMember(heir):
 		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 	default:
@@ -121,7 +122,7 @@ func (p *planner) unlessAborted(master string, promoted func(context.Context) (b
 			return true, err
 		}
 		info, _ := p.info(ctx, master) // a master that does not answer is asked again
-		if info["role"] == "master" && info["master_failover_state"] == "no-failover" {
+		if info["role"] == "master" && !topology.IsFailingOver(info) {
 			return true, text.Say("error.aborted", master)
 		}
 		return false, err
@@ -266,11 +267,11 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 			p.risk("risk.takeover.writes", old.Address)
 			p.risksOfLostKeys(old, heir)
 		}
-		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "TAKEOVER"})
+		p.send(text.Say("step.promote", heir.Address), heir.Address, topology.ClusterFailover(topology.Takeover))
 	case alive:
-		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER"})
+		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, topology.ClusterFailover(topology.Coordinated))
 	default:
-		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"CLUSTER", "FAILOVER", "FORCE"})
+		p.send(text.Say("step.promote", heir.Address), heir.Address, topology.ClusterFailover(topology.Force))
 	}
 }
 
@@ -292,7 +293,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 			p.withoutFile = append(p.withoutFile, address)
 		}
 	}
-	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, []string{"SENTINEL", "FAILOVER", watchedName(g)})
+	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, topology.SentinelFailover(watchedName(g)))
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {
 		now, err := p.masterNamedBy(ctx, asked, g)
 		return now != "" && now != old, err

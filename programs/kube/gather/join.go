@@ -10,6 +10,7 @@ import (
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -197,7 +198,7 @@ func (c *Cluster) inherit(s *survey, m *member, former *nodetable.Node, slots *s
 		best := slices.MaxFunc(replicas, func(a, b *member) int {
 			return cmp.Or(cmp.Compare(min(a.info.Keys(), 1), min(b.info.Keys(), 1)), cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset")))
 		})
-		return changed(c.tell(best, "takes the place of its master, whose volume is lost", "CLUSTER", "FAILOVER", "TAKEOVER"))
+		return changed(c.tell(best, "takes the place of its master, whose volume is lost", topology.ClusterFailover(topology.Takeover)...))
 	}
 	if s.silent != nil {
 		return fmt.Errorf("another node may have the keys that %s has lost, and %w", m.name, s.silent)

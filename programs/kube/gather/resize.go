@@ -12,6 +12,7 @@ import (
 	"kvorum/admin"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -222,7 +223,7 @@ func (r *resizing) keepMasters(s *survey, staying []*member) error {
 		case replicas[0].info["master_link_status"] != "up":
 			return fmt.Errorf("%s gets the data of %s", replicas[0].name, master.name)
 		default:
-			return changed(r.tell(replicas[0], "takes the place of "+master.name, "CLUSTER", "FAILOVER"))
+			return changed(r.tell(replicas[0], "takes the place of "+master.name, topology.ClusterFailover(topology.Coordinated)...))
 		}
 	}
 	return nil

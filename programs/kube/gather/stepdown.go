@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 const (
@@ -36,7 +37,7 @@ func (c *Cluster) StepDown(index int) {
 	best := slices.MaxFunc(fit, func(a, b *member) int {
 		return cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset"))
 	})
-	if err := c.tell(best, "takes the place of "+own.name+", whose pod is terminating", "CLUSTER", "FAILOVER"); err != nil {
+	if err := c.tell(best, "takes the place of "+own.name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != nil {
 		c.Log.Warningf("%s cannot be promoted: %v", best.name, err)
 		return
 	}

@@ -200,7 +200,7 @@ func (p *set) chooseRole(s *container.Setup) error {
 			if c.replaceBy != nil {
 				to := a
 				to.Port = p.number("KVORUM_SENTINEL_PORT")
-				_ = send(to, c.replaceBy.host, "SENTINEL", "FAILOVER", p.text("KVORUM_MASTER_NAME")) // the next look asks again
+				_ = send(to, c.replaceBy.host, topology.SentinelFailover(p.text("KVORUM_MASTER_NAME"))...) // the next look asks again
 			}
 			w.wait(c.wait, c.needsPods)
 		}

@@ -29,6 +29,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 )
@@ -43,8 +44,8 @@ const (
 	requestMax   = 8 * time.Second // longest wait for Kubernetes; a handover has two requests, and 25 seconds by default
 	unlabelRetry = 5 * time.Second // pause after a failed attempt to remove the stand-in's label
 	unlabelEvery = time.Minute     // pause after a successful one
-	catchUpMs    = "1000"          // longest time for which FAILOVER lets writes wait
-	lagBytesMax  = 1 << 20         // a server that lags further behind would not catch up within catchUpMs
+	catchUpMax   = time.Second     // longest time for which FAILOVER lets writes wait
+	lagBytesMax  = 1 << 20         // a server that lags further behind would not catch up within catchUpMax
 )
 
 // standIn is what the master's pod knows about itself and its first replica.
@@ -156,7 +157,7 @@ func nextMove(other, own client.Info, ownAddress string) move {
 		return moveWait
 	case other["master_failover_state"] == "failover-in-progress" && other["master_host"] != ownAddress:
 		return moveAbort
-	case other["master_failover_state"] != "no-failover":
+	case topology.IsFailingOver(other):
 		return moveWait
 	case other["role"] == "master" && own["master_link_status"] == "up" && otherOffset-ownOffset < lagBytesMax:
 		return moveSwap
@@ -185,7 +186,7 @@ func (h *standIn) takeBack(ending context.Context) bool {
 			h.log.Noticef("The master has its role back.")
 			return true
 		case moveSwap:
-			err = h.tell("FAILOVER", "TO", h.address, strconv.Itoa(h.note.Port), "TIMEOUT", catchUpMs)
+			err = h.tell(topology.ReplicationFailover(h.address, strconv.Itoa(h.note.Port), catchUpMax)...)
 		case moveAbort:
 			err = h.tell("FAILOVER", "ABORT")
 		case movePromote:
@@ -344,9 +345,9 @@ func (h *standIn) failOver() error {
 	const attempts = 3
 	var err error
 	for range attempts {
-		err = send(h.note.Access, h.note.Host, "FAILOVER", "TO", h.host(0), strconv.Itoa(h.access.Port), "TIMEOUT", catchUpMs)
+		err = send(h.note.Access, h.note.Host, topology.ReplicationFailover(h.host(0), strconv.Itoa(h.access.Port), catchUpMax)...)
 		own := h.askOwn()
-		for ; own["master_failover_state"] != "no-failover"; own = h.askOwn() { // the end of the process ends this wait
+		for ; topology.IsFailingOver(own); own = h.askOwn() { // the end of the process ends this wait
 			time.Sleep(roleEvery)
 		}
 		if own["role"] != "master" {
