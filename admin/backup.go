@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -182,15 +183,7 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 		return "", err
 	}
 	defer from.close()
-	returned := make(chan struct{})
-	defer close(returned)
-	go func() {
-		select {
-		case <-s.stop:
-			from.close() // ends the wait for the snapshot, and its transfer
-		case <-returned:
-		}
-	}()
+	defer context.AfterFunc(s.ctx, from.close)() // ends the wait for the snapshot, and its transfer
 	return vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o600, func(out *os.File) error { return s.download(from, out, path) })
 }
 

@@ -2,15 +2,12 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"kvorum/admin/plan"
@@ -61,11 +58,13 @@ func (op Create) run(s *session) error {
 // joinOrUndo does what join does. If join fails, or somebody interrupts it, the nodes become single ones again, so that the
 // command can be repeated.
 func (s *session) joinOrUndo() error {
-	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	outer := s.ctx
+	ctx, end := s.interruptible()
 	defer end()
-	s.interrupted = ctx.Err
+	s.ctx = ctx
 	err := s.join()
-	if s.interrupted = nil; err == nil {
+	s.ctx = outer
+	if err == nil {
 		return nil
 	}
 	var left []error
@@ -263,7 +262,7 @@ func (s *session) await(joined func() bool) error {
 		if time.Now().After(end) {
 			return s.whyNotJoined()
 		}
-		if s.interrupted != nil && s.interrupted() != nil {
+		if s.ctx.Err() != nil {
 			return errors.New("*** Interrupted.")
 		}
 	}

@@ -10,5 +10,5 @@
 // M1: no operation changes anything before its plan has been printed and accepted. M2: every wait for a node
 // has a limit.
 //
-// The package must not parse command lines, or take its options from the environment.
+// The package must not parse command lines, handle signals, or take its options from the environment.
 package admin

@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"kvorum/admin/ingest"
 	"kvorum/admin/wire"
@@ -67,7 +65,7 @@ func (op Import) run(s *session) error {
 		}
 		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.Dialer, ID: m.ID, Slots: m.Slots})
 	}
-	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, end := s.interruptible()
 	defer end()
 	defer context.AfterFunc(ctx, job.Interrupt)()
 	if s.source.File != "" {

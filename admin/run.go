@@ -32,15 +32,19 @@ type Options struct {
 	Pipeline         int  // keys per MIGRATE; 0 adapts their number to how long they take
 	Replace          bool // overwrite keys that the target has already
 	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
+
+	// CatchInterrupt, if set, derives the context of a phase that must stop in order: joining a new cluster, migrating slots, importing.
+	// A program catches signals in it. At other times, as at a question, it may be killed at once.
+	CatchInterrupt func(context.Context) (context.Context, context.CancelFunc)
 }
 
 // migrateTimeoutMs returns the time limit of a MIGRATE. The default is that of redis-cli.
 func (o *Options) migrateTimeoutMs() int { return cmp.Or(o.MigrateTimeoutMs, 60000) }
 
-// Run carries out an operation. It tells the console what it does, and why it fails. The end of ctx has the effect of Ctrl-C on slot
-// migrations, and ends waits for nodes. A dry run returns the changes of slots that it foresees, in their order, even with an error.
+// Run carries out an operation. It tells the console what it does, and why it fails. The end of ctx stops slot migrations and imports
+// in order, and ends waits for nodes. A dry run returns the changes of slots that it foresees, in their order, even with an error.
 func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
-	s := &session{Options: o, stop: ctx.Done(), interrupted: ctx.Err}
+	s := &session{Options: o, ctx: ctx}
 	err := op.run(s)
 	s.close()
 	if err != nil {
@@ -49,12 +53,20 @@ func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	return s.foreseen, err
 }
 
+// interruptible returns the context of a phase that must stop in order. The caller calls end after the phase.
+func (s *session) interruptible() (ctx context.Context, end context.CancelFunc) {
+	if s.CatchInterrupt == nil {
+		return context.WithCancel(s.ctx)
+	}
+	return s.CatchInterrupt(s.ctx)
+}
+
 // SaveData saves the data of any server in an RDB file, as Backup does for each master of a cluster. The end of ctx stops it.
 func SaveData(ctx context.Context, address, path string, o Options) error {
 	n, err := parseAddress(address)
 	if err != nil {
 		return err
 	}
-	s := &session{Options: o, stop: ctx.Done()}
+	s := &session{Options: o, ctx: ctx}
 	return s.fetchRDB(n, path)
 }

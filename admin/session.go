@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,8 +26,7 @@ type session struct {
 	problems    []string        // what check has found
 	foreseen    []Change        // what a dry run would have done to slots
 	epochShared bool            // shareEpoch has waited already
-	stop        <-chan struct{} // channel whose closing has the effect of Ctrl-C on moving slots; may be nil
-	interrupted func() error    // returns an error when somebody has interrupted the operation; may be nil
+	ctx         context.Context // ends when somebody interrupts the operation
 }
 
 // errFailed ends a command whose message has been printed.

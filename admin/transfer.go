@@ -3,13 +3,10 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"kvorum/admin/plan"
 )
@@ -64,25 +61,9 @@ type style struct {
 // carry carries out transfers. Different sources give their slots at the same time. Ctrl-C ends the work
 // after the slots that are under way. The work goes on after restarts and failovers (recover.go), which replace the nodes of the session.
 func (s *session) carry(list []*transfer, look style) error {
-	var interrupted atomic.Bool
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	finished := make(chan struct{})
-	defer func() {
-		signal.Stop(signals)
-		close(finished)
-	}()
-	go func() {
-		select {
-		case <-signals:
-			interrupted.Store(true)
-		case <-s.stop:
-			interrupted.Store(true)
-		case <-finished:
-		}
-	}()
-
-	return s.persevere(list, look, interrupted.Load)
+	ctx, end := s.interruptible()
+	defer end()
+	return s.persevere(list, look, func() bool { return ctx.Err() != nil })
 }
 
 // persevere makes attempts at some transfers until all slots have moved, or an error has another cause than a restart or a failover.

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"context"
 	"os"
 	"os/signal"
 	"sync/atomic"
@@ -34,6 +35,11 @@ type signalState struct {
 var fatalSignals = []os.Signal{
 	syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGFPE, syscall.SIGILL, syscall.SIGABRT,
 	syscall.SIGTRAP, syscall.SIGSYS,
+}
+
+// CatchInterrupt returns a context that also ends with SIGINT or SIGTERM. These signals do not end the process until release is called.
+func CatchInterrupt(ctx context.Context) (_ context.Context, release context.CancelFunc) {
+	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 }
 
 // QuitEnds lets SIGQUIT do what SIGTERM does in a program that has no Process: Go would write the stacks of all

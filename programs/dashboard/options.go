@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"kvorum/base/usage"
 	"kvorum/client"
@@ -155,7 +153,7 @@ func (c *commandLine) serve(out io.Writer) error {
 		defer file.Close()
 		c.Log = file
 	}
-	ctx, restore := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, restore := process.CatchInterrupt(context.Background())
 	defer restore()
 	process.LimitHeap()
 	d, err := Start(c.Options)

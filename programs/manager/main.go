@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/process"
 	"kvorum/programs/cmdline/edit"
 )
 
@@ -31,6 +32,7 @@ func Main(args []string, in io.Reader, out, errOut io.Writer) int {
 		fmt.Fprintln(out, helpText())
 		return 1 // as redis-cli
 	}
+	o.CatchInterrupt = process.CatchInterrupt
 	if _, err := admin.Run(context.Background(), op, o.Options); err != nil {
 		return 1
 	}

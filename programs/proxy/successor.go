@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/signal"
 	"syscall"
 
 	"kvorum/netloop"
@@ -50,7 +49,7 @@ func (r *running) startSuccessor() *process.Successor {
 		return nil
 	}
 	r.log.Noticef("A new process is started to take over")
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM) // r.signals gets the signal, too
+	ctx, stop := process.CatchInterrupt(context.Background()) // r.signals gets the signal, too
 	defer stop()
 	successor, err := r.lineage.Start(ctx, !r.background, r.greet)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 )
 
 // resizing is one call of Resize.
@@ -290,6 +291,7 @@ func (r *resizing) manage(name string, op admin.Operation) error {
 	// Slot migration needs longer time limits than a probe, and MIGRATE fails with a password that the nodes do not have.
 	d.Timeout, d.Auth = 0, client.AuthIfSet
 	o := admin.Options{Console: admin.Console{Out: os.Stdout, Err: os.Stdout}, Dialer: d, Yes: true, CoverSlots: true, Resume: true}
+	o.CatchInterrupt = process.CatchInterrupt
 	if _, err := admin.Run(context.Background(), op, o); err != nil {
 		time.Sleep(time.Second) // the operation prints much, and what it lacks seldom comes sooner
 		return fmt.Errorf("kvorum cluster %s has failed", name)
