@@ -115,7 +115,7 @@ func (c *cluster) allMembersFail() bool {
 func (c *cluster) askMember(m *member, hurried bool) {
 	s := m.source
 	m.disputed = false
-	ask(s, askNodes, func(answer nodes, err error) {
+	ask(s, askClusterNode, func(answer nodes, err error) {
 		if err == nil && !c.belongs(answer) {
 			err = errForeignNode
 			s.hangUp()
@@ -134,7 +134,7 @@ func (c *cluster) askSeeds(hurried bool) {
 		if !s.mayAsk(hurried) || !s.askedAt.Before(c.roundAt) {
 			continue
 		}
-		ask(s, askNodes, func(answer nodes, err error) {
+		ask(s, askClusterNode, func(answer nodes, err error) {
 			s.hangUp()
 			if err == nil && !c.belongs(answer) {
 				if c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) {
@@ -288,9 +288,9 @@ func (m *member) setSource(s *source) {
 	m.source = s
 }
 
-// askNodes asks a node what it knows. The ports in the reply are those for the kind of connection that asks, with or
-// without TLS.
-func askNodes(c *client.Conn) (nodes, error) {
+// askClusterNode asks a node what it knows. The ports in the reply are those for the kind of connection that asks, with
+// or without TLS.
+func askClusterNode(c *client.Conn) (nodes, error) {
 	v, err := c.Call("CLUSTER", "NODES")
 	if err != nil {
 		return nodes{}, err
