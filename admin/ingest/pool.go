@@ -17,6 +17,7 @@ import (
 	"kvorum/base/checksum"
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/proxy/move"
 	"kvorum/resp"
 )
@@ -209,15 +210,7 @@ func about(address, what string, err error) error {
 }
 
 // eachOf calls f for all elements of a list at the same time, and waits.
-func eachOf[T any](list []T, f func(T) error) error {
-	errs := make([]error, len(list))
-	var wg sync.WaitGroup
-	for i, element := range list {
-		wg.Go(func() { errs[i] = f(element) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
+func eachOf[T any](list []T, f func(T) error) error { return errors.Join(topology.AskAll(list, f)...) }
 
 // Settings returns what the old servers have to get back if the move is given up. An error says that a server cannot be made to refuse.
 func (p *Pool) Settings() (map[string]move.Settings, error) {

@@ -132,11 +132,10 @@ type dumped struct {
 }
 
 const (
-	bulkMost   = 1 << 32     // no string has so many bytes
-	payloadEnd = 10          // bytes of the version and the checksum at the end of a payload of DUMP
-	dumpBytes  = 16 << 20    // about so many bytes of values are dumped at once
-	dumpFirst  = 64          // keys that are dumped first, when the size of values is not known yet
-	dueSlack   = time.Second // by how much a due time may be off that was computed from the time that is left
+	bulkMost  = 1 << 32     // no string has so many bytes
+	dumpBytes = 16 << 20    // about so many bytes of values are dumped at once
+	dumpFirst = 64          // keys that are dumped first, when the size of values is not known yet
+	dueSlack  = time.Second // by how much a due time may be off that was computed from the time that is left
 )
 
 // expires reports whether a key is due just now.
