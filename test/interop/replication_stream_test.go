@@ -95,13 +95,15 @@ func (p *tap) until(mark string) string {
 }
 
 // deliveries returns a stream without what XREADGROUP feeds about its group, which differs between the versions of
-// Redis. The traces of package streamcmd compare that with the newest ones.
-func deliveries(stream string) string {
+// Redis. The traces of package streamcmd compare that with the newest ones. Only older versions add LASTID to XCLAIM.
+func deliveries(stream string, withLastID bool) string {
 	lines := slices.DeleteFunc(strings.Split(stream, "\n"), func(line string) bool {
-		return line == "MULTI" || line == "EXEC" || strings.HasPrefix(line, "XGROUP ")
+		return line == "MULTI" || line == "EXEC" || strings.HasPrefix(line, "XGROUP SETID ") || strings.HasPrefix(line, "XGROUP CREATECONSUMER ")
 	})
 	for i := range lines {
-		lines[i], _, _ = strings.Cut(lines[i], " LASTID ")
+		if !withLastID {
+			lines[i], _, _ = strings.Cut(lines[i], " LASTID ")
+		}
 	}
 	return strings.Join(lines, "\n")
 }
@@ -132,7 +134,8 @@ func TestStreamIsTheSame(t *testing.T) {
 			streams = append(streams, p.until(mark))
 		}
 		if strings.Contains(requests, "XREADGROUP") && !strings.Contains(requests, "NOACK") {
-			streams[0], streams[1] = deliveries(streams[0]), deliveries(streams[1])
+			withLastID := strings.Contains(streams[1], " LASTID ")
+			streams[0], streams[1] = deliveries(streams[0], withLastID), deliveries(streams[1], withLastID)
 		}
 		if streams[0] != streams[1] {
 			t.Errorf("%s\nour stream:\n%s\ntheirs:\n%s", requests, streams[0], streams[1])
