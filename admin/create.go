@@ -25,7 +25,7 @@ func (op Create) run(s *session) error {
 		}
 		s.nodes = append(s.nodes, n)
 	}
-	if err := cmp.Or(topology.AskAll(s.nodes, s.admitToNew)...); err != nil {
+	if err := cmp.Or(topology.AskAll(s.nodes, s.admit)...); err != nil {
 		return err
 	}
 	count := len(s.nodes) / (op.Replicas + 1)
@@ -84,15 +84,10 @@ func (s *session) joinOrUndo() error {
 // undoTurns is how often the nodes of a failed cluster are reset.
 const undoTurns = 3
 
-// admitToNew does what admit does for a node of a new cluster, which must have no slots either.
-func (s *session) admitToNew(n *node) error {
-	if err := s.admit(n); err != nil || n.Slots.Len() == 0 {
-		return err
-	}
-	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.", n.address(), nodetable.SlotText(&n.Slots))
-}
-
-// admit connects to a node that is to enter a cluster. The node must be empty.
+// admit connects to a node that is to enter a cluster. The node must have neither keys nor slots: with a higher epoch it would win its
+// slots, and their masters would delete their keys.
+//
+// COMPAT: add-node-with-slots: redis-cli adds a node that has slots.
 func (s *session) admit(n *node) error {
 	if err := n.connect(&s.Options); err != nil {
 		return err
@@ -103,7 +98,11 @@ func (s *session) admit(n *node) error {
 	if _, err := n.load(); err != nil {
 		return err
 	}
-	return n.checkIsEmpty()
+	if err := n.checkIsEmpty(); err != nil || n.Slots.Len() == 0 {
+		return err
+	}
+	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.",
+		n.address(), nodetable.SlotText(&n.Slots))
 }
 
 // arrange decides who becomes a master of which slots and who a replica, and prints that.

@@ -239,3 +239,13 @@ func TestWrongIDsAreAskedForAgain(t *testing.T) {
 		t.Errorf("the slots have not moved:\n%s", out)
 	}
 }
+
+// With its higher epoch the node would win the slot, and the master would delete its keys.
+func TestNodeWithSlotsIsNotAdded(t *testing.T) {
+	t.Parallel()
+	first, added := Start(t, "k", "").Masters[0], StartNode(t, true)
+	added.Must("CLUSTER", "SET-CONFIG-EPOCH", "10")
+	added.Must("CLUSTER", "ADDSLOTS", "0")
+	wantManager(t, 1, "has slots already", "add-node", added.address(), first.address())
+	wantManager(t, 1, "has slots already", "add-node", added.address(), first.address(), "--cluster-slave")
+}

@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/base/slot"
+)
+
+// wantManager runs the manager, and checks its exit status and a part of its output.
+func wantManager(t *testing.T, status int, text string, args ...string) {
+	t.Helper()
+	if out, got := manage(t, true, args...); got != status || !strings.Contains(out, text) {
+		t.Fatalf("%v: status %d, want %d and %q\n%s", args, got, status, text, out)
+	}
+}
+
+// The only copy of a key is on a new master, which is down.
+func TestTargetThatIsDownIsNeitherRemovedNorLeftOutOfABackup(t *testing.T) {
+	t.Parallel()
+	c, target := Start(t, "k", "", "--repl-diskless-sync-delay", "0"), StartNode(t, true)
+	source, number, complete, partial := c.Masters[0], strconv.Itoa(slot.Of([]byte("key"))), t.TempDir(), t.TempDir()
+	source.Must("SET", "key", "1")
+	mustManage(t, true, "add-node", target.address(), source.address())
+	wantManager(t, 0, "[OK] Backup created", "backup", source.address(), complete) // the new master refuses SYNC
+
+	target.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
+	source.Must("MIGRATE", target.Host, strconv.Itoa(target.Port), "key", "0", "60000")
+	must(t, target.Kill())
+	wantManager(t, 1, "may have the only copy", "del-node", source.address(), target.ID)
+	wantManager(t, 1, "is not replaced", "backup", source.address(), complete)
+	wantManager(t, 1, "is incomplete", "backup", source.address(), partial)
+
+	restored := Start(t, "k", "").Masters[0]
+	wantManager(t, 1, "nodes.json", "import", restored.address(), "--from-file", partial)
+	wantManager(t, 0, "[OK] 1 keys imported", "import", restored.address(), "--from-file", complete)
+}
+
+func TestRestoreWarnsOfEvictions(t *testing.T) {
+	t.Parallel()
+	source, small, dir := Start(t, "k", "", "--repl-diskless-sync-delay", "0").Masters[0], Start(t, "k", "").Masters[0], t.TempDir()
+	for i := range 400 {
+		source.Must("SETRANGE", "key"+strconv.Itoa(i), "100000", "x")
+	}
+	mustManage(t, true, "backup", source.address(), dir)
+	small.Must("CONFIG", "SET", "maxmemory", "30mb", "maxmemory-policy", "allkeys-lru")
+	wantManager(t, 0, "imported keys may be missing", "import", small.address(), "--from-file", dir)
+}
