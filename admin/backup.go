@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -49,17 +51,20 @@ func (op Backup) run(s *session) error {
 		}
 	}()
 	for _, n := range s.nodes {
+		if n.MasterID == "" {
+			s.step(">>> Node %s -> Saving RDB...\n", n.address())
+			path := filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))
+			temp, err := s.fetchTemp(n, path)
+			if client.IsReply(err, "NOMASTERLINK") && n.Slots.Len() == 0 && !n.mayHoldData() { // as a master does that has just been added
+				s.printf("Node %s has neither slots nor keys, and is left out.\n", n.address())
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			fetched[path] = temp
+		}
 		parts = append(parts, s.nodeJSON(n, !healthy))
-		if n.MasterID != "" {
-			continue
-		}
-		s.step(">>> Node %s -> Saving RDB...\n", n.address())
-		path := filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))
-		temp, err := s.fetchTemp(n, path)
-		if err != nil {
-			return err
-		}
-		fetched[path] = temp
 	}
 	if err := s.checkSlotsStayed(); err != nil {
 		return err
@@ -67,6 +72,11 @@ func (op Backup) run(s *session) error {
 	s.step("Saving cluster configuration to: %s\n", index)
 	if err := commitBackup(index, "[\n"+strings.Join(parts, ",\n")+"\n]", fetched); err != nil {
 		return err
+	}
+	if missing != nil && s.covered().Len() == slot.Count { // the index would pass for that of a complete backup
+		if err := os.Remove(index); err != nil {
+			return err
+		}
 	}
 	if missing != nil {
 		return fmt.Errorf("[ERR] The backup in %s is incomplete: the master %s does not answer.", dir, missing.address())
@@ -93,10 +103,10 @@ func (s *session) checkSlotsStayed() error {
 	return nil
 }
 
-// lostOwner returns a master that does not answer, and whose slots no other master serves. It returns nil if there is none.
+// lostOwner returns a master that does not answer, and whose keys no other master has. It returns nil if there is none.
 func (s *session) lostOwner() *node {
 	for _, n := range s.lost {
-		if n.refuses && n.Slots.Len() == 0 && s.isMissed(n) { // it has the migrated keys of an open slot
+		if s.isSoleTarget(n) {
 			return n
 		}
 		for number := range slot.Count {
@@ -106,6 +116,16 @@ func (s *session) lostOwner() *node {
 		}
 	}
 	return nil
+}
+
+// isSoleTarget reports whether a slot is migrating to a node that does not answer, and no master imports it in that node's place.
+func (s *session) isSoleTarget(gone *node) bool {
+	masters := s.masters()
+	return slices.ContainsFunc(masters, func(source *node) bool {
+		return slices.ContainsFunc(source.Migrating, func(open nodetable.OpenSlot) bool {
+			return open.Peer == gone.ID && !slices.ContainsFunc(masters, func(n *node) bool { return isOpen(n.Importing, open.Slot) })
+		})
+	})
 }
 
 // commitBackup gives the fetched files their final paths, and writes their index. An earlier backup stays whole until all new files

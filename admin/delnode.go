@@ -161,7 +161,7 @@ type redirection struct {
 }
 
 // findRedirections returns the slots that masters still migrate to a node, and that another master imports. It returns an error if
-// nobody has replaced a target that is down, and the source has min-sync-replicas.
+// nobody has replaced a target that is down.
 func (s *session) findRedirections(gone *node, down bool) (found []redirection, err error) {
 	for _, source := range s.masters() {
 		for _, open := range source.Migrating {
@@ -173,7 +173,7 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 				return nil, fmt.Errorf("[ERR] Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
 					gone.address(), open.Slot)
 			}
-			if len(importers) == 0 && down && source.memberID() != "" {
+			if len(importers) == 0 && down {
 				return nil, fmt.Errorf("[ERR] Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
 					"Start it again. If its data is lost, fix --fix-with-unreachable-masters closes the slot.", gone.address(), open.Slot)
 			}

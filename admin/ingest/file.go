@@ -236,11 +236,13 @@ func (j *Job) RunFile(file *File) (err error) {
 		total += keys
 	}
 	j.shown = j.Out.start("copied", total)
+	warnOfEvictions := p.watchEvictions()
 	err = p.loadFiles(file)
 	j.shown.end()
 	if err != nil {
 		return err
 	}
+	warnOfEvictions()
 	slices.Sort(p.libraries) // each master of a cluster has them all
 	for _, code := range slices.Compact(p.libraries) {
 		if err := j.function(code); err != nil {

@@ -57,3 +57,22 @@ func (m *mover) checkLosses() error {
 		return nil
 	})
 }
+
+// watchEvictions returns a function that names the masters that have evicted keys since this call. One that refuses INFO is not named.
+func (p *part) watchEvictions() (warn func()) {
+	before := map[*sink]int64{}
+	for _, k := range p.sinks {
+		if l, err := k.to.losses(); err == nil {
+			before[k] = l.evictions
+		}
+	}
+	return func() {
+		for _, k := range p.sinks {
+			was, known := before[k]
+			if now, err := k.to.losses(); known && err == nil && now.evictions > was {
+				p.Out.Warn("*** %s has evicted %d keys during the import, so imported keys may be missing. Raise its maxmemory, "+
+					"and import again with --replace.\n", k.to.Address, now.evictions-was)
+			}
+		}
+	}
+}

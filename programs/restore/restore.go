@@ -198,7 +198,8 @@ func recordWarning(records []string) string {
 // for copies from a slot migration, which a cluster node deletes by itself.
 func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte)) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb", r.backup)
+		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb. "+
+			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
 	}
 	served := int64(0)
 	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte) {
