@@ -118,6 +118,9 @@ func (n *node) look(d *deployment) state {
 		}
 		return unanswered(err)
 	}
+	if n.cmd != nil && n.cmd.Process != nil && f["process_id"] != strconv.Itoa(n.cmd.Process.Pid) {
+		return state{trouble: notRunning} // another server has its port, and what that one says is not true of the node
+	}
 	n.followAOF(f)
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
 	switch {
