@@ -146,3 +146,25 @@ func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 	wait.For(t, "the backup is loaded", func() bool { return strings.Contains(restored.ask("INFO", "persistence"), "\nloading:0") })
 	restored.want("1", "GET", "later")
 }
+
+func TestFailoverNamesWhatTheNewMasterDoesNotKeep(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	heir, other := master.startReplica(), master.startReplica()
+	for _, s := range []*server{master, heir} {
+		s.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
+	}
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), heir.address(), other.address()))
+	failover := act.Request{Action: "failover", Group: master.address(), To: heir.address()}
+	master.want("OK", "CONFIG", "SET", "save", "100000 1", "maxmemory", "1kb")
+	heir.want("OK", "CONFIG", "SET", "save", "", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")
+	p.logIn("ops", "rules")
+	var plan shownPlan
+	p.must("plan", failover, &plan)
+	for _, risk := range []string{"risk.heir.volatile", "risk.maxmemory.replica", "risk.heir.unknown"} {
+		if !strings.Contains(keysOf(plan.Risks), risk) {
+			t.Errorf("the risks %q lack %s", keysOf(plan.Risks), risk)
+		}
+	}
+}

@@ -241,5 +241,8 @@ func (p *planner) repair() error {
 		p.risk("risk.abandon", n.Address, n.SlotCount)
 		p.abandoned = append(p.abandoned, n.ID)
 	}
+	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.SlotCount == 0 && !n.Works() }) {
+		p.risk("risk.abandon.target", n.Address)
+	}
 	return p.manage(text.Say("step.repair"), admin.Fix{Node: entry})
 }

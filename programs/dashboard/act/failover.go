@@ -199,6 +199,7 @@ func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset 
 		}
 		other, err := p.info(p.ctx, address)
 		if err != nil {
+			p.risk("risk.heir.unknown", address, heir.Address)
 			continue
 		}
 		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
@@ -223,10 +224,17 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 	if !heir.Promises && p.picture.HasSyncGroup(g) {
 		p.risk("risk.heir.outsider", heir.Address, g.Master)
 	}
+	names := []string{"maxmemory-policy", "appendonly", "save"}
+	was, will := p.settings(old.Address, names...), p.settings(heir.Address, names...)
+	persists := func(s client.Info) bool { return s["appendonly"] == "yes" || s["save"] != "" }
+	if persists(was) && will["appendonly"] == "no" && !persists(will) {
+		p.risk("risk.heir.volatile", heir.Address, old.Address)
+	}
 	// A cache is always at its limit, so the master's own limit is no news.
+	startsEvicting := was["maxmemory-policy"] == "noeviction" && will["maxmemory-policy"] != "noeviction"
 	used, limit := p.memoryOf(heir)
 	_, oldLimit := p.memoryOf(old)
-	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit) {
+	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit || startsEvicting) {
 		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 	p.riskOfFewReplicas(heir.Address, p.picture.Where(func(n *survey.Node) bool { return slices.Contains(followers, n.Address) }))
