@@ -118,13 +118,20 @@ func (s *session) lostOwner() *node {
 	return nil
 }
 
-// isSoleTarget reports whether a slot is migrating to a node that does not answer, and no master imports it in that node's place.
+// isSoleTarget reports whether a slot is migrating to a node that does not answer, and no master has taken that node's place.
 func (s *session) isSoleTarget(gone *node) bool {
-	masters := s.masters()
-	return slices.ContainsFunc(masters, func(source *node) bool {
+	return slices.ContainsFunc(s.masters(), func(source *node) bool {
 		return slices.ContainsFunc(source.Migrating, func(open nodetable.OpenSlot) bool {
-			return open.Peer == gone.ID && !slices.ContainsFunc(masters, func(n *node) bool { return isOpen(n.Importing, open.Slot) })
+			return open.Peer == gone.ID && !s.hasOtherTarget(source, open.Slot)
 		})
+	})
+}
+
+// hasOtherTarget reports whether a master besides the source imports a slot or has keys of it. A promoted replica of Redis 7 has only the keys.
+func (s *session) hasOtherTarget(source *node, number int) bool {
+	return slices.ContainsFunc(s.masters(), func(n *node) bool {
+		keys, _ := n.count(number) // none after an error
+		return n != source && (keys > 0 || isOpen(n.Importing, number))
 	})
 }
 

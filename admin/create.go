@@ -101,7 +101,7 @@ func (s *session) admit(n *node) error {
 	if err := n.checkIsEmpty(); err != nil || n.Slots.Len() == 0 {
 		return err
 	}
-	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s\nCLUSTER RESET makes it forget them.",
+	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s. CLUSTER RESET makes it forget them.",
 		n.address(), nodetable.SlotText(&n.Slots))
 }
 

@@ -173,7 +173,7 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 				return nil, fmt.Errorf("[ERR] Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
 					gone.address(), open.Slot)
 			}
-			if len(importers) == 0 && down {
+			if len(importers) == 0 && down && (source.memberID() != "" || !s.hasOtherTarget(source, open.Slot)) {
 				return nil, fmt.Errorf("[ERR] Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
 					"Start it again. If its data is lost, fix --fix-with-unreachable-masters closes the slot.", gone.address(), open.Slot)
 			}
