@@ -112,7 +112,8 @@ func (n *node) commandLine() []string {
 	case isSentinel:
 		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.directives(), ring)
 	}
-	return slices.Concat([]string{"kvorum", "server"}, own, n.directives())
+	// A CONFIG REWRITE may have saved the "daemonize yes" with which kvorum restore starts a server.
+	return slices.Concat([]string{"kvorum", "server"}, own, []string{"--daemonize", "no"}, n.directives())
 }
 
 func openLog(path string) (*os.File, error) {
