@@ -162,7 +162,7 @@ func TestFailoverNamesWhatTheNewMasterDoesNotKeep(t *testing.T) {
 	p.logIn("ops", "rules")
 	var plan shownPlan
 	p.must("plan", failover, &plan)
-	for _, risk := range []string{"risk.heir.volatile", "risk.maxmemory.replica", "risk.heir.unknown"} {
+	for _, risk := range []string{"risk.persistence.weaker", "risk.maxmemory.replica", "risk.heir.unknown"} {
 		if !strings.Contains(keysOf(plan.Risks), risk) {
 			t.Errorf("the risks %q lack %s", keysOf(plan.Risks), risk)
 		}

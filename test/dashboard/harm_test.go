@@ -359,3 +359,36 @@ func TestTargetThatRefusesTheLoginKeepsItsKeys(t *testing.T) {
 		t.Errorf("a backup without the target's keys ends with %q", failure)
 	}
 }
+
+func TestSlotsThatMoveToWeakerPersistenceAreNamed(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
+	c.Masters[0].Must("CONFIG", "SET", "save", "100000 1")
+	c.Masters[1].Must("CONFIG", "SET", "save", "")
+	p := startPage(t, "--connect", address(c.Masters[0]))
+	p.await("both masters", func(picture *survey.Picture) bool {
+		return len(picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
+	})
+	for i, want := range []bool{true, false} {
+		var plan shownPlan
+		p.must("plan", act.Request{Action: "drain", Node: address(c.Masters[i])}, &plan)
+		if risks := keysOf(plan.Risks); strings.Contains(risks, "risk.persistence.weaker") != want {
+			t.Errorf("a drain of master %d has the risks %q", i, risks)
+		}
+	}
+}
+
+// The dashboard's own login has stopped working, so the picture has no memory figure.
+func TestMaxmemoryIsComparedWithTheServersOwnFigure(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	s.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
+	s.want("OK", "ACL", "SETUSER", "watcher", "on", ">blind", "+ping")
+	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "blind")
+	p.await("the refusal", func(picture *survey.Picture) bool {
+		return len(picture.Where(func(n *survey.Node) bool { return n.State == survey.Refuses })) == 1
+	})
+	p.logIn("ops", "rules")
+	p.wantRisks("risk.maxmemory", act.Request{Action: "setting", Name: "maxmemory", Value: "1kb", Node: s.address()})
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -78,7 +79,7 @@ func (p *planner) describe(changes []admin.Change) {
 		if n.SlotCount > 0 && given[n.Address] >= n.SlotCount {
 			p.risk("risk.emptied", n.Address)
 		}
-		p.riskOfFullTarget(n, changes)
+		p.risksOfTarget(n, changes)
 	}
 	p.risksOfNewOwners(changes)
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
@@ -86,25 +87,30 @@ func (p *planner) describe(changes []admin.Change) {
 	}
 }
 
-// riskOfFullTarget warns if the slots that migrate to a master may take it over its maxmemory. The sizes of slots are unknown, and one
-// slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes equal slots.
-func (p *planner) riskOfFullTarget(target *survey.Node, changes []admin.Change) {
+// risksOfTarget warns if slots migrate to a master with weaker persistence, or may take it over its maxmemory. The sizes of slots are
+// unknown, and one slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes
+// equal slots.
+func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	slotsFrom := map[*survey.Node]int{}
 	for _, c := range changes {
 		if source := p.picture.Resolve(c.From); c.Kind == admin.Migrate && source != nil && p.picture.Resolve(c.To) == target {
 			slotsFrom[source] += c.Slots.Len()
 		}
 	}
+	if len(slotsFrom) == 0 {
+		return
+	}
 	var most, likely int64
+	var sources []string
 	for source, count := range slotsFrom {
+		sources = append(sources, source.Address)
 		most += source.Memory
 		likely += source.Memory * int64(count) / int64(max(source.SlotCount, count, 1))
 	}
-	if most == 0 {
-		return
-	}
+	slices.Sort(sources) // the plan is compared with a later one
+	p.riskOfWeakerPersistence(target.Address, sources...)
 	used, limit := p.memoryOf(target)
-	if limit > 0 && used+most > limit {
+	if most > 0 && limit > 0 && used+most > limit {
 		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(used), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
 	}
 }

@@ -224,17 +224,18 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 	if !heir.Promises && p.picture.HasSyncGroup(g) {
 		p.risk("risk.heir.outsider", heir.Address, g.Master)
 	}
-	names := []string{"maxmemory-policy", "appendonly", "save"}
-	was, will := p.settings(old.Address, names...), p.settings(heir.Address, names...)
-	persists := func(s client.Info) bool { return s["appendonly"] == "yes" || s["save"] != "" }
-	if persists(was) && will["appendonly"] == "no" && !persists(will) {
-		p.risk("risk.heir.volatile", heir.Address, old.Address)
+	if old.State == survey.Silent { // its other replicas show how the group is meant to be configured
+		p.riskOfWeakerPersistence(heir.Address, followers...)
+	} else {
+		p.riskOfWeakerPersistence(heir.Address, old.Address)
 	}
 	// A cache is always at its limit, so the master's own limit is no news.
-	startsEvicting := was["maxmemory-policy"] == "noeviction" && will["maxmemory-policy"] != "noeviction"
+	neverEvicts := func(n *survey.Node) bool {
+		return n.State != survey.Silent && p.settings(n.Address, "maxmemory-policy")["maxmemory-policy"] == "noeviction"
+	}
 	used, limit := p.memoryOf(heir)
 	_, oldLimit := p.memoryOf(old)
-	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit || startsEvicting) {
+	if limit > 0 && limit <= used && (oldLimit == 0 || limit < oldLimit || neverEvicts(old) && !neverEvicts(heir)) {
 		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 	p.riskOfFewReplicas(heir.Address, p.picture.Where(func(n *survey.Node) bool { return slices.Contains(followers, n.Address) }))

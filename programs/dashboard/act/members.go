@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
@@ -105,6 +106,13 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	if before["sync_promise"] != "" && info["sync_promise"] == "" {
 		p.risk("risk.add.outsider", address)
+	}
+	used, limit := before.Number("used_memory"), info.Number("maxmemory") // Sentinels promote a replica without any plan
+	if limit > 0 && limit <= used && (limit != before.Number("maxmemory") || info["maxmemory_policy"] != before["maxmemory_policy"]) {
+		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
+	}
+	if len(g.Sentinels) > 0 {
+		p.riskOfWeakerPersistence(address, g.Master)
 	}
 	p.follow(address, g.Master)
 	p.maybeRewrite(address, info["config_file"] != "", p.Login)
@@ -231,7 +239,7 @@ func (p *planner) remove() error {
 		p.forgetMember(n)
 	}
 	if n.Role == survey.Replica && g != nil && len(g.Sentinels) > 0 {
-		if err := p.reset(g, n); err != nil {
+		if err := p.resetAllNames(n); err != nil {
 			return err
 		}
 		if len(gone) > 1 { // an older list of a Sentinel would bring the node back, and its replicas would keep it in the picture
@@ -285,6 +293,19 @@ func (p *planner) forgetMember(gone *survey.Node) {
 	}
 }
 
+// resetAllNames makes the Sentinels forget a replica. They may monitor its master under several names.
+func (p *planner) resetAllNames(gone *survey.Node) error {
+	for _, g := range p.picture.Groups {
+		if len(g.Sentinels) == 0 || !slices.Contains(g.Replicas, gone.Address) {
+			continue
+		}
+		if err := p.reset(g, gone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // reset makes the Sentinels of a master forget a node. They can only forget all nodes, and then find those again that answer.
 // One Sentinel after the other does so, so that the others can replace the master meanwhile.
 func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
@@ -305,6 +326,9 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 	for _, address := range slices.Concat(g.Replicas, g.Sentinels) {
 		if p.picture.Node(address).State == survey.Silent && !isGone(address) {
 			p.risk("risk.forgotten", address)
+			if gone.Role == survey.Replica && slices.Contains(g.Sentinels, address) {
+				p.risk("risk.sentinel.remembers", address, gone.Address)
+			}
 		}
 	}
 	if gone.Role == survey.Replica {

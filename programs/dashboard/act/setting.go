@@ -234,13 +234,7 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 	count, _ := strconv.ParseInt(p.Value, 10, 64) // 0 for the settings that are no counts
 	switch name {
 	case "maxmemory":
-		switch limit := bytesOf(p.Value); {
-		case limit == 0 || limit > n.Memory:
-		case n.Role == survey.Master:
-			p.risk("risk.maxmemory", n.Address, num.HumanBytes(n.Memory))
-		case p.Node != "": // otherwise its master gets the same limit, and a warning
-			p.risk("risk.maxmemory.replica", n.Address, num.HumanBytes(n.Memory), num.HumanBytes(limit))
-		}
+		p.riskOfMaxmemory(n, bytesOf(p.Value))
 	case "maxclients":
 		if count <= n.Clients {
 			p.risk("risk.maxclients", n.Address, n.Clients)
@@ -254,6 +248,24 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 		if n.Role == survey.Master && count > int64(len(members)) {
 			p.risk("risk.members", n.Address, len(members))
 		}
+	}
+}
+
+// riskOfMaxmemory warns of a limit below a server's memory. It asks the server: the picture has no figure of one that refuses the
+// dashboard's own login.
+func (p *planner) riskOfMaxmemory(n *survey.Node, limit int64) {
+	if limit == 0 {
+		return
+	}
+	info, err := p.info(p.ctx, n.Address)
+	switch used := info.Number("used_memory"); {
+	case err != nil || info["loading"] == "1":
+		p.risk("risk.maxmemory.unknown", n.Address)
+	case limit > used:
+	case info["role"] == "master":
+		p.risk("risk.maxmemory", n.Address, num.HumanBytes(used))
+	case p.Node != "": // otherwise its master gets the same limit, and a warning
+		p.risk("risk.maxmemory.replica", n.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 }
 
