@@ -19,7 +19,7 @@ func (r *reader) losses() (l losses, err error) {
 	}
 	l.evictions = stats.Number("evicted_keys")
 	commands, err := r.info("commandstats")
-	for _, field := range []string{"cmdstat_flushall", "cmdstat_flushdb"} {
+	for _, field := range []string{"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_cluster|flushslot"} {
 		calls, _, _ := strings.Cut(strings.TrimPrefix(commands[field], "calls="), ",")
 		n, _ := strconv.ParseInt(calls, 10, 64) // a command that was never called has no field
 		l.flushes += n

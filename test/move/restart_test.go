@@ -506,3 +506,17 @@ func TestLeftoversThatARestartBringsBackAreDeletedAgain(t *testing.T) {
 	w.connect(node.Sock()).Want("EXISTS deleted", "0")
 	w.connect(node.Sock()).Want("GET foreign", "1")
 }
+
+func TestFlushOfASlotAbortsTheMigration(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	c.Want("SET kept 1", "OK")
+	w.trap.set("DUMP", "kept")
+	p := w.startImport()
+	w.trap.await(t, p)
+	node.Must("CLUSTER", "FLUSHSLOT", "0") // the comparison cannot notice it: the slot has no key of the pool
+	w.trap.release()
+	if status := p.end(t); status != 1 || !strings.Contains(p.log.Text(), "was flushed during the migration") {
+		t.Fatalf("the import has the status %d", status)
+	}
+	c.Want("GET kept", "1")
+}
