@@ -392,3 +392,47 @@ func TestMaxmemoryIsComparedWithTheServersOwnFigure(t *testing.T) {
 	p.logIn("ops", "rules")
 	p.wantRisks("risk.maxmemory", act.Request{Action: "setting", Name: "maxmemory", Value: "1kb", Node: s.address()})
 }
+
+// Whichever side of an open slot the repair collects the keys on, that one is at its limit.
+func TestRepairNamesTheMaxmemoryOfTheNodeThatGetsTheKeys(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	const number = "3300" // of the tag b
+	source.Must("MSET", "{b}1", "1", "{b}2", "2")
+	target.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
+	source.Must("MIGRATE", target.Host, strconv.Itoa(target.Port), "{b}1", "0", "60000")
+	for _, n := range c.Masters {
+		n.Must("CONFIG", "SET", "maxmemory", "1kb")
+	}
+	p := startPage(t, "--connect", source.Host+":"+strconv.Itoa(source.Port))
+	p.await("both masters", func(now *survey.Picture) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
+	})
+	p.wantRisks("risk.maxmemory.target", act.Request{Action: "repair"})
+}
+
+func TestReplicaIsRemovedAlthoughADeadSentinelKnowsAnotherName(t *testing.T) {
+	t.Parallel()
+	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
+	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	master, leaves, dies := r.Nodes[0][0], r.Nodes[0][1], r.Sentinels[2]
+	dies.Ask("SENTINEL", "MONITOR", "old", master.Host, strconv.Itoa(master.Port), "2")
+	p := startPage(t, "--connect", address(r.Sentinels[0]))
+	p.await("both names with the replica", func(now *survey.Picture) bool {
+		lacks := func(g *survey.Group) bool { return !slices.Contains(g.Replicas, address(leaves)) }
+		return len(now.Groups) == 2 && !slices.ContainsFunc(now.Groups, lacks) && len(now.Where((*survey.Node).Works)) == 5
+	})
+	if err := dies.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	p.await("that the Sentinel is down", func(now *survey.Picture) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.State == survey.Silent })) == 1
+	})
+	var plan shownPlan
+	p.must("plan", act.Request{Action: "remove", Node: address(leaves)}, &plan)
+	if risks := keysOf(plan.Risks); !strings.Contains(risks, "risk.sentinel.remembers") {
+		t.Errorf("the plan has the risks %q", risks)
+	}
+}

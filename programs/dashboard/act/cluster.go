@@ -87,13 +87,14 @@ func (p *planner) describe(changes []admin.Change) {
 	}
 }
 
-// risksOfTarget warns if slots migrate to a master with weaker persistence, or may take it over its maxmemory. The sizes of slots are
+// risksOfTarget warns if keys move to a master with weaker persistence, or may take it over its maxmemory. The sizes of slots are
 // unknown, and one slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes
 // equal slots.
 func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	slotsFrom := map[*survey.Node]int{}
 	for _, c := range changes {
-		if source := p.picture.Resolve(c.From); c.Kind == admin.Migrate && source != nil && p.picture.Resolve(c.To) == target {
+		movesKeys := c.Kind == admin.Migrate || c.Kind == admin.Collect
+		if source := p.picture.Resolve(c.From); movesKeys && source != nil && p.picture.Resolve(c.To) == target {
 			slotsFrom[source] += c.Slots.Len()
 		}
 	}
@@ -104,8 +105,9 @@ func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	var sources []string
 	for source, count := range slotsFrom {
 		sources = append(sources, source.Address)
-		most += source.Memory
-		likely += source.Memory * int64(count) / int64(max(source.SlotCount, count, 1))
+		size, _ := p.memoryOf(source)
+		most += size
+		likely += size * int64(count) / int64(max(source.SlotCount, count, 1))
 	}
 	slices.Sort(sources) // the plan is compared with a later one
 	p.riskOfWeakerPersistence(target.Address, sources...)

@@ -295,13 +295,24 @@ func (p *planner) forgetMember(gone *survey.Node) {
 
 // resetAllNames makes the Sentinels forget a replica. They may monitor its master under several names.
 func (p *planner) resetAllNames(gone *survey.Node) error {
+	someAnswer := false
 	for _, g := range p.picture.Groups {
 		if len(g.Sentinels) == 0 || !slices.Contains(g.Replicas, gone.Address) {
+			continue
+		}
+		if len(p.answering(g.Sentinels)) == 0 { // only Sentinels that are down know this name
+			for _, address := range g.Sentinels {
+				p.risk("risk.sentinel.remembers", address, gone.Address)
+			}
 			continue
 		}
 		if err := p.reset(g, gone); err != nil {
 			return err
 		}
+		someAnswer = true
+	}
+	if !someAnswer {
+		return text.Say("error.sentinels")
 	}
 	return nil
 }
