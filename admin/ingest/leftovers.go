@@ -145,7 +145,8 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 
 // beginJournal replaces the journal. foreign are the hashes of the cluster's other keys, and brought those of keys that count as sent.
 func (p *Pool) beginJournal(j *Job, foreign, brought []uint64) (err error) {
-	if j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, foreign, brought...); err != nil {
+	j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, foreign, brought...)
+	if err != nil {
 		return err
 	}
 	j.journal.sends = len(foreign)+len(brought) > 0 // the next attempt needs the lists even if this one copies nothing

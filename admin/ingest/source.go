@@ -49,7 +49,8 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 	if src.asks, err = s.dial(); err != nil {
 		return nil, err
 	}
-	if src.link, err = s.dial(); err != nil {
+	src.link, err = s.dial()
+	if err != nil {
 		src.asks.Close()
 		return nil, err
 	}

@@ -228,7 +228,8 @@ func (f *finder) polygon(c *command.Ctx, i int) (used int, ok bool) {
 	}
 	corners := make([]geohash.Point, n)
 	for j := range corners {
-		if corners[j], ok = parsePoint(c, i+1+2*j); !ok {
+		corners[j], ok = parsePoint(c, i+1+2*j)
+		if !ok {
 			return 0, false
 		}
 	}

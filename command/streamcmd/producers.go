@@ -111,17 +111,3 @@ func producersOf(c *command.Ctx, s *stream.Stream) stream.Producers {
 func configuredRetention(c *command.Ctx) stream.Retention {
 	return stream.Retention{Seconds: c.Config.Int("stream-idmp-duration"), Most: c.Config.Int("stream-idmp-maxsize")}
 }
-
-// existing opens the stream of key 0 for writing; ok is false after the error reply, also if it is absent.
-func existing(c *command.Ctx, s *stream.Stream) (ok bool) {
-	e := c.Write(0)
-	switch {
-	case !e.OK():
-		c.Err(command.ErrNoSuchKey)
-		return false
-	case !isStream(c, e):
-		return false
-	}
-	s.Open(e.Rec, &c.Buf)
-	return true
-}

@@ -52,11 +52,30 @@ func groupOf(c *command.Ctx, name []byte, s *stream.Stream) (g stream.Group, fou
 	if !isStream(c, e) {
 		return g, false, false
 	}
-	if e.OK() {
-		s.Open(e.Rec, &c.Buf)
-		g, found = s.Group(name)
-	}
+	g, found = groupIn(c, e, name, s)
 	return g, found, true
+}
+
+// groupIn opens the stream of an entry, and finds the group name in it. found is false if the key or the group is absent.
+func groupIn(c *command.Ctx, e keyspace.Entry, name []byte, s *stream.Stream) (g stream.Group, found bool) {
+	if !e.OK() {
+		return g, false
+	}
+	s.Open(e.Rec, &c.Buf)
+	return s.Group(name)
+}
+
+// openExisting opens the stream of an entry; ok is false after the error reply, also if the key is absent.
+func openExisting(c *command.Ctx, e keyspace.Entry, s *stream.Stream) (ok bool) {
+	switch {
+	case !e.OK():
+		c.Err(command.ErrNoSuchKey)
+		return false
+	case !isStream(c, e):
+		return false
+	}
+	s.Open(e.Rec, &c.Buf)
+	return true
 }
 
 // recount must be called after a change that may have taken the last released entry from a stream.

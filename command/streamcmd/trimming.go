@@ -65,7 +65,8 @@ func (o *options) parse(c *command.Ctx, add bool) (ok bool) {
 			o.noCreate = true
 			continue
 		case add && (more > 0 && c.Is(i, "idmpauto") || more > 1 && c.Is(i, "idmp")):
-			if i, ok = o.request.parse(c, i); !ok {
+			i, ok = o.request.parse(c, i)
+			if !ok {
 				return false
 			}
 			continue

@@ -59,12 +59,7 @@ func xautoclaim(c *command.Ctx) {
 		return
 	}
 	var s stream.Stream
-	var g stream.Group
-	found := false
-	if e.OK() {
-		s.Open(e.Rec, &c.Buf)
-		g, found = s.Group(c.Args[2])
-	}
+	g, found := groupIn(c, e, c.Args[2], &s)
 	if !found {
 		noGroup(c, c.Args[1], c.Args[2])
 		return

@@ -26,7 +26,7 @@ const errNoSetting = "-ERR At least one parameter must be specified"
 
 func xcfgset(c *command.Ctx) {
 	var s stream.Stream
-	if !existing(c, &s) {
+	if !openExisting(c, c.Write(0), &s) {
 		return
 	}
 	var r stream.Retention
@@ -66,7 +66,8 @@ func readSetting(c *command.Ctx, i int, to *int64, name string, most int64, unit
 		c.Err("-ERR " + name + " specified multiple times")
 		return false
 	}
-	if *to, ok = c.Int(i); !ok {
+	*to, ok = c.Int(i)
+	if !ok {
 		return false
 	}
 	if *to < 1 || *to > most {

@@ -42,7 +42,7 @@ func xidmprecord(c *command.Ctx) {
 		return
 	}
 	var s stream.Stream
-	if !existing(c, &s) {
+	if !openExisting(c, c.Write(0), &s) {
 		return
 	}
 	// A master and an AOF are always right: the request of a trimmed entry is still a duplicate.

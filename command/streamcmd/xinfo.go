@@ -48,23 +48,9 @@ var xinfohelpSpec = &command.Spec{
 	Handler: command.HelpOfRows,
 }
 
-// xinfoKey opens the stream of the key, which must exist; ok is false after the error reply.
-func xinfoKey(c *command.Ctx, s *stream.Stream) (ok bool) {
-	e := c.Read(0)
-	switch {
-	case !e.OK():
-		c.Err(command.ErrNoSuchKey)
-		return false
-	case !isStream(c, e):
-		return false
-	}
-	s.Open(e.Rec, &c.Buf)
-	return true
-}
-
 func xinfoConsumers(c *command.Ctx) {
 	var s stream.Stream
-	if !xinfoKey(c, &s) {
+	if !openExisting(c, c.Read(0), &s) {
 		return
 	}
 	g, ok := s.Group(c.Args[3])
@@ -91,7 +77,7 @@ func xinfoConsumers(c *command.Ctx) {
 
 func xinfoGroups(c *command.Ctx) {
 	var s stream.Stream
-	if !xinfoKey(c, &s) {
+	if !openExisting(c, c.Read(0), &s) {
 		return
 	}
 	past := s.Counters()

@@ -34,7 +34,7 @@ const fullCount = 10
 
 func xinfoStream(c *command.Ctx) {
 	var s stream.Stream
-	if !xinfoKey(c, &s) {
+	if !openExisting(c, c.Read(0), &s) {
 		return
 	}
 	full, count := len(c.Args) > 3, int64(fullCount)

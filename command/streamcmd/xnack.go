@@ -51,12 +51,7 @@ func xnack(c *command.Ctx) {
 		return
 	}
 	var s stream.Stream
-	var g stream.Group
-	found := false
-	if e.OK() {
-		s.Open(e.Rec, &c.Buf)
-		g, found = s.Group(c.Args[2])
-	}
+	g, found := groupIn(c, e, c.Args[2], &s)
 	if !found {
 		noGroup(c, c.Args[1], c.Args[2])
 		return
@@ -108,7 +103,8 @@ func (r *releasing) parse(c *command.Ctx) (ok bool) {
 			i = end - 1
 		case more && c.Is(i, "retrycount"):
 			i++
-			if r.retries, ok = c.Int(i); !ok {
+			r.retries, ok = c.Int(i)
+			if !ok {
 				return false
 			}
 			if r.retries < 0 {

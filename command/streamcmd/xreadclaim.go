@@ -16,7 +16,8 @@ func (r *reading) readMinIdle(c *command.Ctx, i int) (ok bool) {
 		c.Err(errClaimOption)
 		return false
 	}
-	if r.minIdle, ok = number(c, i, errClaimNumber); !ok {
+	r.minIdle, ok = number(c, i, errClaimNumber)
+	if !ok {
 		return false
 	}
 	if r.minIdle < 0 {

@@ -41,7 +41,7 @@ func xsetid(c *command.Ctx) {
 		return
 	}
 	var s stream.Stream
-	if !existing(c, &s) {
+	if !openExisting(c, c.Write(0), &s) {
 		return
 	}
 	top := s.SeekBack(stream.MaxID)

@@ -145,7 +145,8 @@ func freeze(d client.Sender) (offset int64, err error) {
 		{"MULTI"}, {"INFO", "cluster"}, {"EXEC"},
 		{"MULTI"}, {"INFO", "replication"}, {"SLAVEOF", noMasterHost, noMasterPort}, {"EXEC"},
 	} {
-		if v, err = d.Call(words...); err != nil {
+		v, err = d.Call(words...)
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -172,7 +172,8 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 			return err
 		}
 		for end := time.Now().Add(replicasMost); ; {
-			if err = AwaitReplicas(c.Do, withdrawnEvery); !isAnswer(err) || time.Now().After(end) {
+			err = AwaitReplicas(c.Do, withdrawnEvery)
+			if !isAnswer(err) || time.Now().After(end) {
 				return err
 			}
 			if v, err = s.read(c); err != nil {

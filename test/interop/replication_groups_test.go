@@ -185,7 +185,7 @@ var smallNodes = []string{"--stream-node-max-entries", "4"}
 func startRedis88(t *testing.T) *server {
 	n := startNode(t, peer.StartOracle, smallNodes...)
 	if !n.AtLeast("8.8.0") || n.info(t, "valkey_version") != "" {
-		t.Skip("needs Redis 8.8: set REDIS_SERVER to the path of its redis-server")
+		t.Skip("only Redis 8.8 has XNACK, CLAIM and IDMP to compare with: set REDIS_SERVER to the path of its redis-server")
 	}
 	return n
 }
@@ -286,7 +286,7 @@ func TestTrimmingReachesOlderReplicas(t *testing.T) {
 	t.Parallel()
 	r := startNode(t, peer.StartOracle)
 	if r.AtLeast("8.0.0") {
-		t.Skip("the real server is not an older one")
+		t.Skip("needs a server without ACKED and XNACK: set REDIS_SERVER to a Redis before 8.0")
 	}
 	k := startNode(t, peer.StartKvorum)
 	r.follow(t, k.port)
