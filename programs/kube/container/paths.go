@@ -2,8 +2,10 @@ package container
 
 import (
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kvorum/base/quote"
@@ -31,22 +33,25 @@ type paths struct {
 	config need              // the configuration file; its path is "" without one
 	others []need            // includes, certificates, the ACL file, the log file, the socket, dir
 	dir    string            // where the server keeps its data
-	names  map[string]string // the names of the data files, by their directives
+	names  map[string]string // patterns for the names of the data files, by their directives
 	public map[string]string // the log file and the PID file, by their directives
 
-	hasState bool // a Sentinel writes a state file, and not its configuration
+	// opened has the files that the server opens when it has read all lines, by their directives: relative names begin at the last dir.
+	opened map[string]string
 }
 
 const (
 	configBytesMax  = 64 << 20
 	includeDepthMax = 8
 
+	stateFile = "sentinel state-file"
+
 	usualGroupFiles = "syncgroup-*.json" // a server also looks at those of other ports, which it may have had before
 )
 
 // pathsOf returns the paths of the arguments of a server, or of a Sentinel if watches is true.
 func pathsOf(args []string, watches bool) *paths {
-	p, line := &paths{dir: ".", public: map[string]string{}}, config.ParseArgs(args)
+	p, line := &paths{dir: ".", public: map[string]string{}, opened: map[string]string{}}, config.ParseArgs(args)
 	p.names = map[string]string{
 		"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir", "cluster-config-file": "nodes.conf",
 		"min-sync-file": usualGroupFiles,
@@ -56,10 +61,13 @@ func pathsOf(args []string, watches bool) *paths {
 		p.readFile(line.File, 0)
 	}
 	p.readLines(line.Options, 0)
+	for _, directive := range slices.Sorted(maps.Keys(p.opened)) {
+		p.others = append(p.others, needFor(directive, p.resolve(p.opened[directive])))
+	}
 	switch {
 	case !watches:
 		p.others = append(p.others, need{p.dir, mayRead | mayWrite | mayEnter})
-	case !p.hasState:
+	case p.opened[stateFile] == "": // else a Sentinel writes that file, and not its configuration
 		p.config.mode |= mayWrite
 	}
 	return p
@@ -87,13 +95,13 @@ func (p *paths) readLines(text string, depth int) {
 		value := words[len(words)-1]
 		if value == "" {
 			delete(p.public, strings.ToLower(words[0]))
+			delete(p.opened, strings.ToLower(words[0]))
 			continue
 		}
 		path := p.resolve(value)
 		switch directive := strings.ToLower(strings.Join(words[:len(words)-1], " ")); directive {
 		case "include":
-			files, _ := filepath.Glob(path) // a bad pattern has no files
-			for _, file := range files {
+			for _, file := range existing(p.dir, value) {
 				p.others = append(p.others, need{file, mayRead})
 				p.readFile(file, depth+1)
 			}
@@ -101,23 +109,29 @@ func (p *paths) readLines(text string, depth int) {
 			p.dir = path
 			p.others = append(p.others, need{path, mayEnter})
 		case "dbfilename", "appendfilename", "appenddirname", "cluster-config-file", "min-sync-file":
-			p.names[directive] = value
-		case "sentinel state-file":
-			p.hasState = true
-			p.others = append(p.others, toCreate(path))
-		case "logfile":
-			p.public[directive] = value
+			p.names[directive] = literal(value)
+		case "logfile": // is also tried when its line is read
+			p.public[directive], p.opened[directive] = value, value
 			p.others = append(p.others, toCreate(path))
 		case "pidfile": // the server starts without it
 			p.public[directive] = value
-		case "unixsocket":
-			p.others = append(p.others, need{filepath.Dir(path), mayWrite | mayEnter})
-		case "tls-ca-cert-dir":
-			p.others = append(p.others, need{path, mayRead | mayEnter})
-		case "aclfile", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-client-cert-file", "tls-client-key-file":
-			p.others = append(p.others, need{path, mayRead})
+		case stateFile, "unixsocket", "aclfile", "tls-ca-cert-dir", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-client-cert-file", "tls-client-key-file":
+			p.opened[directive] = value
 		}
 	}
+}
+
+// needFor returns what the server needs to use the path of a directive.
+func needFor(directive, path string) need {
+	switch directive {
+	case stateFile, "logfile":
+		return toCreate(path)
+	case "unixsocket":
+		return need{filepath.Dir(path), mayWrite | mayEnter}
+	case "tls-ca-cert-dir":
+		return need{path, mayRead | mayEnter}
+	}
+	return need{path, mayRead}
 }
 
 // resolve returns the path that a directive names: a relative one begins at dir.
@@ -152,7 +166,7 @@ func (p *paths) ownData() (all []need) {
 // leftovers returns what it takes to reuse the temporary files that a killed server has left beside its configuration, ACL or state file.
 func (p *paths) leftovers() (all []need) {
 	for _, n := range append([]need{p.config}, p.others...) {
-		for _, path := range existing(".", n.path+".temp-[0-9]*") {
+		for _, path := range existing(".", literal(n.path)+".temp-[0-9]*") {
 			all = append(all, need{path, mayRead | mayWrite})
 		}
 	}
@@ -164,11 +178,14 @@ func usualData(dir string) []string {
 	return existing(dir, "appendonlydir", "appendonlydir/*", "*.aof", "*.rdb", "nodes.conf*")
 }
 
+// literal returns a pattern that matches only the given path.
+var literal = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace
+
 // existing returns the paths that match patterns. Relative patterns begin at dir.
 func existing(dir string, patterns ...string) (all []string) {
 	for _, pattern := range patterns {
 		if !filepath.IsAbs(pattern) {
-			pattern = filepath.Join(dir, pattern)
+			pattern = filepath.Join(literal(dir), pattern)
 		}
 		found, _ := filepath.Glob(pattern) // a bad pattern has no files
 		all = append(all, found...)

@@ -114,7 +114,7 @@ func (a account) give(n need) error {
 
 // needOf returns the access that a server may need to a file in its volume.
 func needOf(path string) need {
-	switch info, err := os.Lstat(path); {
+	switch info, err := os.Stat(path); {
 	case err == nil && info.IsDir():
 		return need{path, mayRead | mayWrite | mayEnter}
 	case filepath.Ext(path) == ".rdb": // is replaced, never changed
@@ -154,10 +154,16 @@ func (a account) takeVolume(p *paths) error {
 // mayChange reports whether a file may get another owner: it is in the volume, or directly in the working directory even if that is the root.
 func mayChange(path string) bool { return filepath.Dir(path) == "." && path != ".." || inVolume(path) }
 
-// take gives the assumed account a file of the volume if it lacks the access, and the directories above it that it cannot enter.
+// take gives the assumed account a file of the volume if it lacks the access, and the directories above it that it cannot enter. If links
+// lead to another place in the volume, that is taken, too.
 func (a account) take(n need) error {
 	if !denied(n) || !mayChange(n.path) {
 		return nil
+	}
+	if target, err := filepath.EvalSymlinks(n.path); err == nil && target != filepath.Clean(n.path) && inVolume(target) {
+		if err := a.take(need{target, n.mode}); err != nil {
+			return err
+		}
 	}
 	if parent := filepath.Dir(n.path); parent != n.path {
 		if err := a.take(need{parent, mayEnter}); err != nil {
