@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Options are what a Config asks of its surroundings. Every field may be nil
@@ -131,6 +132,15 @@ func (v *View) String(name string) string {
 // the second one: 702 is Redis 7.2. 0 stands for the newest version.
 func (v *View) CompatibleWith() int { return int(v.EnumBits("compatible-with")) }
 
+// AnnouncedVersion returns announce-version in the form of CompatibleWith: 702 is 7.2.4.
+func (v *View) AnnouncedVersion() int {
+	first, rest, _ := strings.Cut(v.String("announce-version"), ".")
+	second, _, _ := strings.Cut(rest, ".")
+	major, _ := strconv.Atoi(first) // checkVersion has seen both numbers
+	minor, _ := strconv.Atoi(second)
+	return 100*major + min(minor, 99)
+}
+
 // RDBVersion returns the version of the RDB format in which files and payloads are written: rdb-version, or the newest one
 // that the server of compatible-with can read.
 func (v *View) RDBVersion() int {
@@ -196,6 +206,9 @@ const (
 	ClassPubSub
 	ClassCount
 )
+
+// String returns the name of the class in CONFIG GET.
+func (c OutputClass) String() string { return outputClassNames[c] }
 
 // OutputLimits returns client-output-buffer-limit.
 func (v *View) OutputLimits() (limits [ClassCount]OutputLimit) {

@@ -95,6 +95,9 @@ func (e *Engine) PauseLeftMs(nowMs int64) int64 {
 	return max(e.pauseEnd.Load()-nowMs, 0)
 }
 
+// PausesAll reports whether the last pause postpones all commands, and not only those that may write.
+func (e *Engine) PausesAll() bool { return e.unusual.Load()&pausedAll != 0 }
+
 // Watch has the commands executed from now on told to Hooks.OnCommand, or no
 // longer. To turn it on the world must stand still.
 func (e *Engine) Watch(on bool) {

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -52,11 +53,11 @@ func helpOf(field string) string { return "The field " + field + " of INFO." }
 // addField adds the metrics of one line, if it has any.
 func (p *Page) addField(info map[string]string, name string) {
 	value := info[name]
+	if m, ok := laterFields[name]; ok {
+		p.addPlain(m, name, value)
+	}
 	if m, ok := plainFields[name]; ok {
-		if m.help == "" {
-			m.help = helpOf(name)
-		}
-		p.Add(m.kind, m.name, m.help, number(value)/max(m.divisor, 1))
+		p.addPlain(m, name, value)
 	} else if strings.HasPrefix(name, "cluster_") {
 		p.Add(Gauge, "redis_"+strings.ReplaceAll(name, "-", "_"), "The field "+name+" of INFO or CLUSTER INFO.", number(value))
 	} else if command, ok := strings.CutPrefix(name, "cmdstat_"); ok {
@@ -79,6 +80,10 @@ func (p *Page) addField(info map[string]string, name string) {
 		p.Add(Gauge, "redis_sentinel_master_slaves", "Replicas that the Sentinel knows.", number(master["slaves"]), labels...)
 		p.Add(Gauge, "redis_sentinel_master_sentinels", "Sentinels that watch the master, this one included.", number(master["sentinels"]), labels...)
 	}
+}
+
+func (p *Page) addPlain(m plain, field, value string) {
+	p.Add(m.kind, m.name, cmp.Or(m.help, helpOf(field)), number(value)/max(m.divisor, 1))
 }
 
 // addKeys adds the numbers of keys of a database, unless the page has them.

@@ -1,6 +1,6 @@
 // Package metrics gives the figures of a program to Prometheus: Page is the text that Prometheus reads, Service sends
 // it over HTTP, and Page.AddInfo turns the text of INFO into the metrics of the Prometheus exporter for Redis
-// (github.com/oliver006/redis_exporter, version 1.45), with its names, types and labels.
+// (github.com/oliver006/redis_exporter, versions 1.45 to 1.88), with its names, types and labels.
 //
 // Names that begin with redis_ are the exporter's, and keep its spelling also where Prometheus advises another one. All other
 // names begin with kvorum_ and follow the advice of `promtool check metrics`.
@@ -57,8 +57,28 @@ var bounds = [...]time.Duration{
 // AddHistogram adds a histogram of durations in seconds. unit is the unit of the values in h. A value that is up to 3 % below a
 // bound may count for the next bucket.
 func (p *Page) AddHistogram(name, help string, h *hist.Histogram, unit time.Duration, labels ...string) {
-	var counts [len(bounds) + 1]uint64
-	bucket := 0
+	p.addHistogram(name, help, h, unit, bounds[:], time.Second, labels)
+}
+
+// exporterBounds are the bounds of LATENCY HISTOGRAM, in which the exporter's histograms count: 1, 2, 4 ... 66, 132 ... µs, up to a second.
+var exporterBounds = func() (all []time.Duration) {
+	for ns := time.Duration(1024); ns < 2*time.Second; ns *= 2 {
+		all = append(all, (ns + ns/128 - 1).Truncate(time.Microsecond))
+	}
+	return all
+}()
+
+// AddCommandLatency adds the histograms of a command's execution time, which h has in nanoseconds: ours and the exporter's.
+func (p *Page) AddCommandLatency(command string, h *hist.Histogram) {
+	const help = "Time that the server has taken for a call of a command."
+	labels := []string{"cmd", command}
+	p.AddHistogram("kvorum_command_duration_seconds", help, h, time.Nanosecond, labels...)
+	p.addHistogram("redis_commands_latencies_usec", help, h, time.Nanosecond, exporterBounds, time.Microsecond, labels)
+}
+
+// addHistogram adds h, whose values count in unit, as a histogram whose bounds and sum count in shown.
+func (p *Page) addHistogram(name, help string, h *hist.Histogram, unit time.Duration, bounds []time.Duration, shown time.Duration, labels []string) {
+	counts, bucket := make([]uint64, len(bounds)+1), 0
 	h.Each(func(top int64, count uint64) {
 		for bucket < len(bounds) && top > int64(bounds[bucket]/unit) {
 			bucket++
@@ -69,12 +89,12 @@ func (p *Page) AddHistogram(name, help string, h *hist.Histogram, unit time.Dura
 	for i, count := range counts {
 		bound := math.Inf(1)
 		if i < len(bounds) {
-			bound = float64(bounds[i]) / float64(time.Second)
+			bound = float64(bounds[i]) / float64(shown)
 		}
 		sum += count
 		p.line(f, name+"_bucket", float64(sum), with(labels, "le", strconv.FormatFloat(bound, 'g', -1, 64)))
 	}
-	p.line(f, name+"_sum", float64(h.Sum())*float64(unit)/float64(time.Second), labels)
+	p.line(f, name+"_sum", float64(h.Sum())*float64(unit)/float64(shown), labels)
 	p.line(f, name+"_count", float64(sum), labels)
 }
 

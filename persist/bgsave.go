@@ -101,7 +101,7 @@ func (s *Saves) endBackground(job *backgroundJob, changes uint64, err error) {
 		job.snap.Cancel(err) // the save may have failed before it read the snapshot
 		awaitRelease(job.snap, func() bool { return false })
 		s.log.Warningf("Background saving error")
-		s.failed.Store(true)
+		s.failures.Add(1)
 		s.updateSaveDenial()
 	}
 	s.lastTook.Store((s.clock.NowMs() - job.startMs) / clock.MsPerSec)
@@ -143,7 +143,7 @@ func (s *Saves) SaveCron(lastCount *time.Time) (soon bool) {
 	s.mu.Lock()
 	busy, scheduled := s.saving, s.scheduled
 	s.mu.Unlock()
-	if busy || s.aof.inProgress() || s.failed.Load() && now-s.lastTry.Load() <= saveRetrySec {
+	if busy || s.aof.inProgress() || s.failures.Load() > 0 && now-s.lastTry.Load() <= saveRetrySec {
 		return scheduled
 	}
 	if !scheduled {

@@ -15,7 +15,7 @@ type Figures struct {
 	SavingSec       int64   // seconds since it began, -1 without one
 	ChangesSaved    uint64  // changes that the last successful save contains
 	LastSaveSec     int64   // Unix time of the last successful save
-	LastSaveFailed  bool    // the last background save failed
+	SaveFailures    int64   // background saves that have failed since the last successful save
 	LastSaveTookSec int64   // duration of the last background save, -1 before the first
 	Saves           int64   // successful saves
 	LastPreserved   int64   // Preserved of the last background save
@@ -73,7 +73,7 @@ type LogFigures struct {
 func (s *Store) Figures() Figures {
 	p, now := s.Saves, s.clock.NowMs()
 	f := Figures{
-		SavingSec: -1, ChangesSaved: p.savedChanges.Load(), LastSaveSec: p.lastSave.Load(), LastSaveFailed: p.failed.Load(),
+		SavingSec: -1, ChangesSaved: p.savedChanges.Load(), LastSaveSec: p.lastSave.Load(), SaveFailures: p.failures.Load(),
 		LastSaveTookSec: p.lastTook.Load(), Saves: p.saves.Load(), LastPreserved: p.lastPreserved.Load(),
 		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), SkippedWrites: s.skippedWrites.Load(), Log: s.Log.read(now),
 	}

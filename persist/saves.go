@@ -26,7 +26,7 @@ type Saves struct {
 
 	lastSave      atomic.Int64  // Unix seconds of the last successful save, or of the start of the server
 	savedChanges  atomic.Uint64 // number of changes (Totals.Dirty) that the last successful save contains
-	failed        atomic.Bool   // the last background save failed
+	failures      atomic.Int64  // background saves that have failed since the last successful save
 	lastTry       atomic.Int64  // Unix seconds when the last background save began
 	saves         atomic.Int64  // successful saves
 	lastTook      atomic.Int64  // duration of the last background save in seconds, -1 before the first
@@ -71,7 +71,7 @@ func (s *Saves) applySaveSettings() error {
 func (s *Saves) updateSaveDenial() {
 	set := s.settings.Load()
 	refused := ""
-	if set.stopWrites && len(set.points) > 0 && s.failed.Load() {
+	if set.stopWrites && len(set.points) > 0 && s.failures.Load() > 0 {
 		refused = errMisconf
 	}
 	s.denyWrites(denySave, refused)
@@ -139,7 +139,7 @@ func (s *Saves) saveExclusive() error {
 func (s *Saves) noteSaved(changes uint64) {
 	s.savedChanges.Store(changes)
 	s.lastSave.Store(s.clock.NowMs() / clock.MsPerSec)
-	s.failed.Store(false)
+	s.failures.Store(0)
 	s.saves.Add(1)
 	s.updateSaveDenial()
 }

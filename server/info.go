@@ -295,9 +295,19 @@ func (r *report) listeners() {
 }
 
 func (r *report) keyspace() {
+	version := r.s.eng.Settings().Config.AnnouncedVersion()
 	for i, db := range r.databases() {
-		if db.keys > 0 {
-			r.printf("db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", i, db.keys, db.volatile, db.averageTTL)
+		if db.keys == 0 {
+			continue
 		}
+		r.printf("db%d:keys=%d,expires=%d,avg_ttl=%d", i, db.keys, db.volatile, db.averageTTL)
+		// Some programs take avg_ttl for the end of the line, so Redis's and Valkey's names for the next count wait for their versions.
+		if version >= 704 {
+			r.printf(",subexpiry=%d", db.timed)
+		}
+		if version >= 900 {
+			r.printf(",keys_with_volatile_items=%d", db.timed)
+		}
+		r.printf("\r\n")
 	}
 }

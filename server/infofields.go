@@ -217,7 +217,7 @@ var persistenceFields = []field{
 	{"rdb_changes_since_last_save", func(r *report) any { return r.counts().Dirty - r.files().ChangesSaved }},
 	{"rdb_bgsave_in_progress", func(r *report) any { return oneIf(r.files().Saving || r.s.repl.Snapshotting()) }},
 	{"rdb_last_save_time", func(r *report) any { return r.files().LastSaveSec }},
-	{"rdb_last_bgsave_status", func(r *report) any { return okUnless(r.files().LastSaveFailed) }},
+	{"rdb_last_bgsave_status", func(r *report) any { return okUnless(r.files().SaveFailures > 0) }},
 	{"rdb_last_bgsave_time_sec", func(r *report) any { return r.files().LastSaveTookSec }},
 	{"rdb_current_bgsave_time_sec", func(r *report) any { return r.files().SavingSec }},
 	{"rdb_saves", func(r *report) any { return r.files().Saves }},
@@ -402,10 +402,15 @@ var kvorumFields = []field{
 	{"expire_lag_ms", func(r *report) any { return r.s.eng.ExpireLagMs() }},
 	// COMPAT: info-subkeys: the sections that Redis has are those of 7.2.
 	{"expired_subkeys", func(r *report) any { return r.counts().ExpiredFields }},
+	{"expired_fields", func(r *report) any { return r.counts().ExpiredFields }},
 	// COMPAT: info-interest: figures of newer servers are here, not in their sections.
 	{"pubsub_clients", func(r *report) any { return r.s.eng.Bus.Clients() }},
 	{"watching_clients", func(r *report) any { clients, _ := r.s.ks.Watched(); return clients }},
 	{"total_watched_keys", func(r *report) any { _, keys := r.s.ks.Watched(); return keys }},
+	{"paused_actions", func(r *report) any { return r.pausedActions() }},
+	{"paused_timeout_milliseconds", func(r *report) any { return r.s.eng.PauseLeftMs(r.nowMs) }},
+	{"acl_access_denied_tls_cert", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedCertificate) }},
+	{"rdb_saves_consecutive_failures", func(r *report) any { return r.files().SaveFailures }},
 	{"used_active_time_main_thread", func(r *report) any {
 		return strconv.FormatFloat(float64(r.sums().BusyNs+r.sums().SliceNs)/clock.NsPerSec, 'f', 6, 64)
 	}},

@@ -22,6 +22,7 @@ const (
 // dbFigures are the figures of one database.
 type dbFigures struct {
 	keys, volatile, tickets int64
+	timed                   int64 // hashes with TTLs of fields
 	averageTTL              int64 // ms
 	looked, stale           int64 // volatile keys that were looked at, and how many of them had expired
 }
@@ -38,7 +39,7 @@ func (r *report) databases() []dbFigures {
 	r.exclusive(func() {
 		for i := range r.dbs {
 			db := ks.DB(i)
-			r.dbs[i] = dbFigures{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets()}
+			r.dbs[i] = dbFigures{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets(), timed: db.TimedLen()}
 		}
 	})
 	for i := range r.dbs {
@@ -86,6 +87,17 @@ func (r *report) tickets() (n int64) {
 		n += db.tickets
 	}
 	return n
+}
+
+// pausedActions returns what CLIENT PAUSE postpones, in Valkey's words.
+func (r *report) pausedActions() string {
+	switch {
+	case r.s.eng.PauseLeftMs(r.nowMs) == 0:
+		return "none"
+	case r.s.eng.PausesAll():
+		return "all"
+	}
+	return "write"
 }
 
 // blockingKeys returns the number of keys that clients wait for.

@@ -268,3 +268,27 @@ func TestInfoCountsSubscribersAndWatchers(t *testing.T) {
 	second.Close()
 	await(t, func() bool { return counts() == "0 0 0" })
 }
+
+func TestInfoTellsThePause(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	state := func() string { return c.Info("paused_actions") + " " + c.Info("paused_timeout_milliseconds") }
+	c.Want("+OK", "CLIENT", "PAUSE", "9000000", "WRITE")
+	if have := state(); !regexp.MustCompile(`^write \d{7}$`).MatchString(have) {
+		t.Errorf("during the pause: %s", have)
+	}
+	c.Want("+OK", "CLIENT", "UNPAUSE")
+	if have := state(); have != "none 0" {
+		t.Errorf("after the pause: %s", have)
+	}
+}
+
+func TestInfoCountsHashesWithFieldTTLsFromTheAnnouncedVersionOn(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	c.Do("HSETEX", "h", "EX", "9000", "FIELDS", "1", "a", "b")
+	for version, more := range map[string]string{"7.2.4": "", "7.4.0": ",subexpiry=1", "9.1.0": ",subexpiry=1,keys_with_volatile_items=1"} {
+		c.Want("+OK", "CONFIG", "SET", "announce-version", version)
+		if have, want := c.Info("db0"), "keys=1,expires=0,avg_ttl=0"+more; have != want {
+			t.Errorf("as %s: %s, want %s", version, have, want)
+		}
+	}
+}

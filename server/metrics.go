@@ -4,11 +4,13 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"kvorum/base/clock"
+	"kvorum/config"
 	"kvorum/metrics"
 	"kvorum/rules/cluster"
 	"kvorum/rules/sentinel"
@@ -123,7 +125,7 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 	p.AddInfo(text, databases)
 	for _, spec := range s.table.Specs() {
 		if h := measured[spec.ID]; h != nil && !busy {
-			p.AddHistogram("kvorum_command_duration_seconds", "Time that the server has taken for a call of a command.", h, time.Nanosecond, "cmd", spec.FullName())
+			p.AddCommandLatency(spec.FullName(), h)
 		}
 	}
 	if s.watches() {
@@ -139,9 +141,27 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 func (s *Server) addSettings(p *metrics.Page) {
 	s.cfgMu.RLock()
 	defer s.cfgMu.RUnlock()
-	p.Add(metrics.Gauge, "redis_config_io_threads", "The directive io-threads.", float64(s.cfg.Int("io-threads")))
-	p.Add(metrics.Gauge, "redis_config_maxclients", "The directive maxclients.", float64(s.cfg.Int("maxclients")))
-	p.Add(metrics.Gauge, "redis_config_maxmemory", "The directive maxmemory.", float64(s.cfg.Memory("maxmemory")))
+	for _, m := range [][2]string{
+		{"redis_config_io_threads", "io-threads"},
+		{"redis_config_maxclients", "maxclients"},
+		{"redis_config_maxmemory", "maxmemory"},
+		{"redis_config_repl_backlog_size", "repl-backlog-size"},
+		{"redis_commandlog_request_larger_than", "commandlog-request-larger-than"},
+		{"redis_commandlog_large_request_max_len", "commandlog-large-request-max-len"},
+		{"redis_commandlog_reply_larger_than", "commandlog-reply-larger-than"},
+		{"redis_commandlog_large_reply_max_len", "commandlog-large-reply-max-len"},
+	} {
+		text, _ := s.cfg.Text(m[1])
+		value, _ := strconv.ParseFloat(text, 64) // these directives are numbers
+		p.Add(metrics.Gauge, m[0], "The directive "+m[1]+".", value)
+	}
+	for class, limit := range s.cfg.OutputLimits() {
+		const inBytes, help = "redis_config_client_output_buffer_limit_bytes", "The directive client-output-buffer-limit."
+		name := config.OutputClass(class).String()
+		p.Add(metrics.Gauge, inBytes, help, float64(limit.HardBytes), "class", name, "limit", "hard")
+		p.Add(metrics.Gauge, inBytes, help, float64(limit.SoftBytes), "class", name, "limit", "soft")
+		p.Add(metrics.Gauge, "redis_config_client_output_buffer_limit_overcome_seconds", help, float64(limit.SoftSeconds), "class", name, "limit", "soft")
+	}
 }
 
 // addSlow adds the figures of the slow log and of the latency monitor.
@@ -151,6 +171,9 @@ func (s *Server) addSlow(p *metrics.Page) {
 		lastID, lastUs = e.ID, e.Usec
 	}
 	p.Add(metrics.Gauge, "redis_slowlog_length", "Entries of the slow log.", float64(s.front.Slowlog.Len()))
+	p.Add(metrics.Gauge, "redis_commandlog_slow_length", "Entries of the slow log.", float64(s.front.Slowlog.Len()))
+	p.Add(metrics.Gauge, "redis_commandlog_large_request_length", "Entries of the log of large requests.", float64(s.front.LargeRequests.Len()))
+	p.Add(metrics.Gauge, "redis_commandlog_large_reply_length", "Entries of the log of large replies.", float64(s.front.LargeReplies.Len()))
 	p.Add(metrics.Gauge, "redis_slowlog_last_id", "Number of the newest entry of the slow log.", float64(lastID))
 	p.Add(metrics.Gauge, "redis_last_slow_execution_duration_seconds", "Duration of the newest entry of the slow log.", (time.Duration(lastUs) * time.Microsecond).Seconds())
 	for _, e := range s.reports.LatencyEvents() {
@@ -158,6 +181,19 @@ func (s *Server) addSlow(p *metrics.Page) {
 		p.Add(metrics.Gauge, "redis_latency_spike_last", "Unix time of the newest event of the latency monitor.", float64(last.UnixSec), "event_name", e.Name)
 		p.Add(metrics.Gauge, "redis_latency_spike_duration_seconds", "Duration of the newest event of the latency monitor.", float64(last.Ms)/clock.MsPerSec, "event_name", e.Name)
 	}
+}
+
+// masterMetrics are the metrics that each show a field of SENTINEL MASTER.
+var masterMetrics = []struct {
+	name, field string
+	divisor     float64
+}{
+	{"redis_sentinel_master_setting_ckquorum", "quorum", 1},
+	{"redis_sentinel_master_setting_failover_timeout", "failover-timeout", 1},
+	{"redis_sentinel_master_setting_parallel_syncs", "parallel-syncs", 1},
+	{"redis_sentinel_master_setting_down_after_milliseconds", "down-after-milliseconds", 1},
+	{"redis_sentinel_master_config_epoch", "config-epoch", 1},
+	{"redis_sentinel_master_last_ok_ping_reply_seconds", "last-ok-ping-reply", clock.MsPerSec},
 }
 
 // addWatched adds what a Sentinel knows of its masters beyond INFO.
@@ -175,6 +211,10 @@ func addWatched(p *metrics.Page, m *sentinel.Machine, nowMs int64) {
 		replicas, _ := m.Replicas(nowMs, name)
 		p.Add(metrics.Gauge, "redis_sentinel_master_ok_sentinels", "Sentinels of the master that answer, this one included.", 1+countAnswering(sentinels), labels...)
 		p.Add(metrics.Gauge, "redis_sentinel_master_ok_slaves", "Replicas of the master that answer.", countAnswering(replicas), labels...)
+		for _, metric := range masterMetrics {
+			value, _ := strconv.ParseFloat(fieldOf(master, metric.field), 64) // these fields are numbers
+			p.Add(metrics.Gauge, metric.name, "The field "+metric.field+" of SENTINEL MASTER.", value/metric.divisor, labels...)
+		}
 	}
 }
 

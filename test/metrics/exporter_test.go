@@ -2,13 +2,14 @@ package metrics
 
 import (
 	"math"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// exporterVersion is the version of the exporter in Debian 12. Package metrics gives the metrics of this version.
+// exporterVersion is the version of the exporter in Debian 12.
 const exporterVersion = "1.45."
 
 // startExporter returns the address of an exporter that looks at the server that a request names.
@@ -39,7 +40,7 @@ var restless = regexp.MustCompile(`^redis_(allocator_|mem_|memory_used_|cpu_|net
 // is read between two looks of the exporter, and must have what both have.
 func TestPageHasAllThatTheExporterGives(t *testing.T) {
 	t.Parallel()
-	exporter, d := startExporter(t), startDeployment(t)
+	exporter, d, later := startExporter(t), startDeployment(t), laterMetrics(t)
 	for kind, server := range d.servers() {
 		url := "http://" + exporter + "/scrape?target=unix://" + server.sock
 		before, ours, after := readPage(t, url), server.page(t), readPage(t, url)
@@ -50,21 +51,52 @@ func TestPageHasAllThatTheExporterGives(t *testing.T) {
 			}
 		}
 		for series, want := range before.values {
-			later, lasts := after.values[series]
+			then, lasts := after.values[series]
 			if have, ok := ours.values[series]; !lasts || ofExporter.MatchString(series) {
 				continue
 			} else if !ok {
 				t.Errorf("%s: %s is missing", kind, series)
-			} else if later == want && math.Abs(have-want) > 1e-9 && !restless.MatchString(series) {
+			} else if then == want && math.Abs(have-want) > 1e-9 && !restless.MatchString(series) {
 				t.Errorf("%s: %s is %v, want %v", kind, series, have, want)
 			}
 		}
-		for name := range ours.kinds {
+		for name, have := range ours.kinds {
 			// The exporter gives the memory of the machine only if it is asked to.
-			if strings.HasPrefix(name, "redis_") && before.kinds[name]+after.kinds[name] == "" && name != "redis_total_system_memory_bytes" {
+			if strings.HasPrefix(name, "redis_") && before.kinds[name]+after.kinds[name] == "" && later[name] != have && name != "redis_total_system_memory_bytes" {
 				t.Errorf("%s: the exporter has no %s", kind, name)
 			}
 		}
 		t.Logf("%s: the exporter has %d series, the page %d", kind, len(before.values), len(ours.values))
+	}
+}
+
+// laterMetrics returns the types of the metrics of a later exporter than Debian's, by their names.
+func laterMetrics(t *testing.T) map[string]string {
+	text, err := os.ReadFile("testdata/exporter-1.88.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); words[0] != "#" {
+			kinds[words[0]] = words[1]
+		}
+	}
+	return kinds
+}
+
+func TestPagesHaveTheMetricsOfALaterExporter(t *testing.T) {
+	t.Parallel()
+	missing := laterMetrics(t)
+	missing["redis_expired_time_cap_reached_total"] = "gauge" // as in version 1.45
+	for _, server := range startDeployment(t).servers() {
+		for name, kind := range server.page(t).kinds {
+			if missing[name] == kind {
+				delete(missing, name)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		t.Errorf("no page has %v", missing)
 	}
 }

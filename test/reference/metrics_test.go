@@ -13,15 +13,19 @@ const metricsPage = "docs/reference/metrics.md"
 // The metrics in the table of package metrics each show one INFO field. Their types and help texts are taken from a real page.
 func TestFieldMetricsAreFresh(t *testing.T) {
 	var own, exporter []string
-	for _, field := range captures(`(?m)^\t"(\w+)": +\{kind:`, read(t, "metrics/fields.go")) {
+	fields := captures(`(?m)^\t"(\w+)": +\{kind:`, read(t, "metrics/fields.go"))
+	slices.Sort(fields)
+	for _, field := range slices.Compact(fields) {
 		var page metrics.Page
 		page.AddField(field, "0")
 		text := string(page.Text())
-		name, kind, help := captures(`# TYPE (\S+)`, text)[0], captures(`# TYPE \S+ (.*)`, text)[0], captures(`# HELP \S+ (.*)`, text)[0]
-		if strings.HasPrefix(name, "kvorum_") {
-			own = append(own, row(code(name), kind, code(field), help))
-		} else {
-			exporter = append(exporter, row(code(name), kind, code(field)))
+		for _, name := range captures(`# TYPE (\S+)`, text) {
+			kind, help := captures(`# TYPE `+name+` (.*)`, text)[0], captures(`# HELP `+name+` (.*)`, text)[0]
+			if strings.HasPrefix(name, "kvorum_") {
+				own = append(own, row(code(name), kind, code(field), help))
+			} else {
+				exporter = append(exporter, row(code(name), kind, code(field)))
+			}
 		}
 	}
 	slices.Sort(own)
@@ -33,7 +37,7 @@ func TestFieldMetricsAreFresh(t *testing.T) {
 func TestOtherMetricsAreDescribed(t *testing.T) {
 	const fullName = `"((?:redis|kvorum)_\w+)"`
 	info := read(t, "metrics/info.go")
-	names := captures(fullName, read(t, "metrics/program.go")+read(t, "server/metrics.go")+info)
+	names := captures(fullName, read(t, "metrics/program.go")+read(t, "metrics/page.go")+read(t, "server/metrics.go")+info)
 	// Labels of redis_instance_info that look like names of metrics.
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return name == "redis_build_id" || name == "redis_mode" || name == "redis_version"
