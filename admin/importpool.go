@@ -22,6 +22,7 @@ type PoolImport struct {
 	Dashboard   string // address of Codis's dashboard
 	Strays      string // one of StrayChoices, or ""
 	Leftovers   string // one of LeftoverChoices, or ""
+	Prefer      string // one of PreferChoices, or ""
 	HoldMs      int    // longest pause of clients in the cutover; 0 is 300
 	Back, Close bool   // roll the migration back, or finalize it
 	Same        bool   // the record with the pool's name is this pool's, whatever its servers are
@@ -32,10 +33,11 @@ const (
 	straysShown = 100
 )
 
-// The values of PoolImport.Strays and PoolImport.Leftovers.
+// The values of PoolImport.Strays, PoolImport.Leftovers and PoolImport.Prefer.
 var (
 	StrayChoices    = []string{"leave", "take"}
 	LeftoverChoices = []string{ingest.DeleteLeftovers, ingest.KeepLeftovers}
+	PreferChoices   = []string{ingest.PreferCluster, ingest.PreferOld}
 )
 
 // source returns what names the servers; "" if no pool is imported.
@@ -51,6 +53,8 @@ func (s *session) checkPoolOptions() error {
 	switch o := s.source.Pool; {
 	case o.File == "" && o.Name != "":
 		return usageError("[ERR] Option --pool needs --from-pool.")
+	case o.Prefer != "" && !o.Back:
+		return usageError("[ERR] Option --prefer needs --back.")
 	case o.source() == "" && o != PoolImport{}:
 		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
@@ -91,6 +95,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	}
 	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
+	p.Prefer = s.source.Pool.Prefer
 	e, err := p.Look()
 	if err == nil {
 		err = p.checkLoss(e)
@@ -113,7 +118,9 @@ func (s *session) importPool(job *ingest.Job) error {
 			return err
 		}
 		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
-		_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
+		if p.FindJournal(job) == nil {
+			_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
+		}
 		return nil
 	}
 	p.Leftovers = s.source.Pool.Leftovers
@@ -205,6 +212,9 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		job.Layout = ingest.Apart
 	}
 	job.Databases, job.Sources = s.source.Databases, p.Servers
+	if err := p.CheckMasters(); err != nil {
+		return err
+	}
 	settings, err := p.Settings()
 	if err != nil {
 		return err

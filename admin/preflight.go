@@ -84,11 +84,24 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	if err := s.refuseEmptied(job, p); err != nil {
 		return err
 	}
+	if err := p.CheckMasters(); err != nil {
+		return err
+	}
 	inUse, err := p.InUse()
 	if err != nil {
 		return err
 	}
-	s.warnOf("These servers accept clients again, as after a restart. Whatever was written there since the migration will be deleted:", inUse)
+	s.warnOf("These servers accept clients again, as after a restart or an aborted rollback. Whatever was written there since the migration will be deleted:", inUse)
+	left, deleted, err := p.PlanRollback(job)
+	if err != nil {
+		return err
+	}
+	if len(left) > 0 {
+		s.warn("*** The keys in DB %s of the cluster stay behind: clients no longer see them after the rollback.\n", numbers(left))
+	}
+	if len(deleted) > 0 {
+		s.warn("*** The keys in DB %s of the old servers were never migrated, and will be deleted.\n", numbers(deleted))
+	}
 	p.Origin.Shared, err = p.SharesCluster(job)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"kvorum/base/glob"
 	"kvorum/base/slot"
+	"kvorum/base/vfs"
 	"kvorum/client"
 )
 
@@ -55,7 +56,8 @@ type part struct {
 	src   *source // nil for a file
 	sinks []*sink
 	owner [slot.Count]*sink
-	large []name // keys that are too large to be copied from the snapshot
+	sent  sentKeys // empty with Job.Replace
+	large []name   // keys that are too large to be copied from the snapshot
 
 	libraries []string // functions of a file
 	value     []byte   // memory for the value of a key
@@ -90,13 +92,21 @@ func (j *Job) newPart(src *source) (*part, error) {
 }
 
 func (j *Job) close() {
+	var unwritten []uint64
 	for _, p := range j.parts {
 		for _, k := range p.sinks {
 			k.close()
+			unwritten = append(unwritten, k.unwritten...)
 		}
 		if p.src != nil {
 			p.src.close()
 		}
+	}
+	if len(unwritten) == 0 {
+		return
+	}
+	if err := vfs.Gone(disown(j.Journal, unwritten)); err != nil {
+		j.Out.Warn("*** The journal cannot be corrected, so --resume may overwrite keys that the cluster has refused: %s\n", err)
 	}
 }
 
@@ -394,9 +404,6 @@ func (p *part) wants(key []byte) bool {
 	return (p.Pattern == "" || glob.Match([]byte(p.Pattern), key)) && (p.src == nil || p.covers(string(key)))
 }
 
-// mayReplace reports whether a key of the cluster may be overwritten or deleted.
-func (j *Job) mayReplace(n name) bool { return j.Replace || !j.journal.had(n) }
-
 // restore writes a key, in the form that sink.restore takes.
 func (p *part) restore(n name, value []byte, due int64, replace bool) error {
 	p.journal.brings(n)
@@ -418,8 +425,10 @@ func (p *part) againIn(db int, keys []string) error {
 			switch n := (name{db, k}); {
 			case values[i].value != nil:
 				err = p.restore(n, values[i].value, values[i].due, p.mayReplace(n))
+				p.noteSent(n, true)
 			case p.mayReplace(n):
 				err = p.ownerOf([]byte(k)).unlink(n)
+				p.noteSent(n, false)
 			}
 			if err != nil {
 				return err

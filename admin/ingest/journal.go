@@ -35,6 +35,7 @@ import (
 
 const (
 	journalHead = "kvorum import 1"
+	headLines   = 4
 	hashBytes   = 8
 	doneMark    = ^uint64(0)
 )
@@ -42,8 +43,8 @@ const (
 // Journal remembers what an import brings into a cluster.
 type Journal struct {
 	path    string
-	what    string     // the second line of a journal that was read; for a pool, see origin
-	mu      sync.Mutex // held while hashes are written
+	of      poolJournal // what the second line of a journal that was read says about a pool
+	mu      sync.Mutex  // held while hashes are written
 	file    *os.File
 	out     *bufio.Writer
 	own     []uint64 // keys that the cluster had before, in order
@@ -163,7 +164,7 @@ func readJournal(path string, masters []*Server) *Journal {
 
 func (j *Journal) read(masters []*Server) error {
 	in := bufio.NewReader(j.file)
-	var lines [4]string
+	var lines [headLines]string
 	for i := range lines {
 		line, err := in.ReadString('\n')
 		if err != nil {
@@ -194,7 +195,7 @@ func (j *Journal) read(masters []*Server) error {
 		}
 		all = append(all, n)
 	}
-	j.what, j.own, j.brought = lines[1], all[:count:count], all[count:]
+	j.of, j.own, j.brought = parsePoolJournal(lines[1]), all[:count:count], all[count:]
 	slices.Sort(j.brought)
 	_, err = j.file.Seek(-int64(rest), io.SeekEnd)
 	return err
@@ -232,6 +233,36 @@ func (j *Journal) brings(n name) {
 	if j.stays {
 		j.fresh = append(j.fresh, h)
 	}
+}
+
+// disown takes keys out of those that a closed journal has as sent. Their hashes become zeros.
+func disown(path string, hashes []uint64) (err error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	slices.Sort(hashes)
+	in, at, line := bufio.NewReader(f), int64(0), ""
+	for range headLines {
+		if line, err = in.ReadString('\n'); err != nil {
+			return err
+		}
+		at += int64(len(line))
+	}
+	own, err := strconv.Atoi(strings.TrimSpace(line))
+	var b, zeros [hashBytes]byte
+	for ; err == nil; own, at = own-1, at+hashBytes {
+		_, err = io.ReadFull(in, b[:])
+		h := binary.LittleEndian.Uint64(b[:])
+		if err == io.EOF || err == io.ErrUnexpectedEOF || h == doneMark {
+			return nil
+		}
+		if _, found := slices.BinarySearch(hashes, h); err == nil && found && own <= 0 {
+			_, err = f.WriteAt(zeros[:], at)
+		}
+	}
+	return err
 }
 
 // remember has the journal remember the keys that are sent from now on, for recall and for a later import.

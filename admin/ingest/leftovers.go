@@ -90,12 +90,15 @@ func (c *Census) total() (keys int) {
 
 // Inspect accounts for the keys that the cluster has, and changes nothing. An error says why the pool's keys cannot be copied there.
 func (p *Pool) Inspect(j *Job) (*Census, error) {
+	if err := p.FindJournal(j); err != nil {
+		return nil, err
+	}
 	p.past = past{Origin: p.entry.Origin, attempted: p.entry.Step != "", rolledBack: p.entry.Step == move.Moved}
-	if earlier := readJournal(j.Journal, j.Masters); !p.past.attempted && earlier.path != "" { // the record has been deleted since
+	if earlier := p.earlierJournal(j); !p.past.attempted && earlier.path != "" { // the record has been deleted since
 		p.past.Shared = len(earlier.own) > 0
 		if j.Resume { // the operator says that this import continues that of the journal
 			p.past.attempted = true
-			p.past.ID, _ = earlier.origin()
+			p.past.ID = earlier.of.id
 		} else {
 			p.past.forgotten = true
 		}
@@ -130,6 +133,7 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 	if err != nil {
 		return err
 	}
+	j.Replace = false // it has done its work: a key that appears from now on is another application's
 	if len(c.deleted) > 0 {
 		// The last snapshots have the leftovers, and a node that restarts gets them back. Until there are newer ones, the journal names them.
 		if err := p.beginJournal(j, c.foreign, c.deleted); err != nil {
@@ -145,7 +149,7 @@ func (p *Pool) deleteLeftovers(j *Job) error {
 
 // beginJournal replaces the journal. foreign are the hashes of the cluster's other keys, and brought those of keys that count as sent.
 func (p *Pool) beginJournal(j *Job, foreign, brought []uint64) (err error) {
-	j.journal, err = newJournal(j.Journal, p.Origin.ID+" "+p.entry.Origin.Import, j.Masters, foreign, brought...)
+	j.journal, err = newJournal(j.Journal, p.journalTitle(), j.Masters, foreign, brought...)
 	if err != nil {
 		return err
 	}
@@ -173,7 +177,7 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 		return nil, err
 	}
 	defer old.close()
-	earlier := readJournal(j.Journal, j.Masters)
+	earlier := p.earlierJournal(j)
 	for _, m := range masters {
 		if err := m.scanAll(func(db int, keys []string) error {
 			keys = slices.DeleteFunc(keys, func(key string) bool { return db == 0 && isRecord(key) })
@@ -201,12 +205,6 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 		}
 	}
 	return c, p.objection(c)
-}
-
-// origin returns the fields ID and Import of the move.Origin of the import that has written a pool's journal.
-func (j *Journal) origin() (id, writer string) {
-	id, writer, _ = strings.Cut(j.what, " ")
-	return id, writer
 }
 
 func isRecord(key string) bool { return strings.HasPrefix(key, move.Key("")) }
@@ -259,12 +257,12 @@ func (p *Pool) has(old connections, j *Job, db int, keys []string) (map[string]b
 func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner {
 	was := p.past
 	retry := was.attempted && !was.rolledBack
-	id, writer := earlier.origin()
-	sameAttempts := retry && was.ID != "" && id == was.ID
+	sameAttempts := retry && was.ID != "" && earlier.of.id == was.ID
 	// A journal of version 4044435a knows what it has sent, but takes the leftovers of other machines for foreign keys.
 	sentByPool := earlier.hasBrought(n) && (sameAttempts || retry && was.ID == "")
 	// The newest attempt has deleted the leftovers of all others. So where others write, a key that it has not sent is theirs.
-	othersWrote := sameAttempts && writer != "" && writer == was.Import && c.shared
+	newest := sameAttempts && earlier.of.writer != "" && earlier.of.writer == was.Import
+	othersWrote := newest && c.shared
 	wasThere := othersWrote || sameAttempts && earlier.had(n) || !was.attempted && len(c.abandoned) == 0
 	switch {
 	case sentByPool:
@@ -277,7 +275,7 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 		return doubtful
 	case was.rolledBack && !c.shared && p.Leftovers != KeepLeftovers: // a rollback also copies the keys of somebody who has used the cluster meanwhile
 		return doubtful
-	case retry && !wasThere && !c.shared:
+	case retry && !wasThere && !c.shared && !newest:
 		return leftover
 	}
 	return clashing

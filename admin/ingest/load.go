@@ -23,6 +23,7 @@ func (p *part) load(data io.Reader, file io.ReaderAt, takes func(*rdb.Item) bool
 		}
 		switch it.Kind {
 		case rdb.KindEnd:
+			slices.Sort(p.sent.snapshot)
 			err := p.flush()
 			p.showKeys(nil)
 			return err
@@ -98,6 +99,9 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	p.value = rdb.AppendPayload(p.value[:0], it, value)
 	if cap(p.value) > keepBytes {
 		defer func() { p.value = nil }()
+	}
+	if p.src != nil && !p.Replace {
+		p.sent.snapshot = append(p.sent.snapshot, n.hash())
 	}
 	return p.restore(n, p.value, it.Due, record || p.Replace || p.journal.hasBrought(n))
 }

@@ -10,14 +10,17 @@ import (
 // must show that it has neither evicted nor flushed keys since the copy began. A cache evicts all the time, so the operator can accept that.
 
 // losses are the counters of a server that gets keys.
-type losses struct{ evictions, flushes int64 }
+type losses struct {
+	evictions, flushes int64
+	replica            bool // its master may have replaced all keys
+}
 
 func (r *reader) losses() (l losses, err error) {
-	stats, err := r.info("stats")
+	stats, err := r.info("default")
 	if err != nil {
 		return l, err
 	}
-	l.evictions = stats.Number("evicted_keys")
+	l.evictions, l.replica = stats.Number("evicted_keys"), stats["role"] == "slave"
 	commands, err := r.info("commandstats")
 	for _, field := range []string{"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_cluster|flushslot"} {
 		calls, _, _ := strings.Cut(strings.TrimPrefix(commands[field], "calls="), ",")
@@ -47,6 +50,8 @@ func (m *mover) checkLosses() error {
 		switch {
 		case err != nil:
 			return err
+		case now.replica:
+			return fmt.Errorf("[ERR] %s has become a replica during the migration.", k.to.Address)
 		case now.flushes > before.flushes:
 			return fmt.Errorf("[ERR] %s was flushed during the migration.", k.to.Address)
 		case evicted > 0 && !m.MayEvict:

@@ -39,6 +39,10 @@ type Pool struct {
 	Leftovers string      // DeleteLeftovers, KeepLeftovers or ""
 	Renames   bool        // the servers may have other names than in the record, as after promotions in Codis
 	MayEvict  bool        // the operator accepts that the servers which get the keys evict some
+	Prefer    string      // PreferCluster, PreferOld or ""
+
+	emptied []int // databases of the old servers that a rollback replaces; nil for all
+	left    []int // databases of the cluster that the operator leaves behind in a rollback
 
 	entry move.Entry // the entry of the move that was read or written last
 	past  past
@@ -253,15 +257,8 @@ func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
 	})
 }
 
-// databasesBack returns the databases of the cluster that a rollback copies; nil for all.
-func (p *Pool) databasesBack() []int {
-	if p.DB != 0 {
-		return []int{0}
-	}
-	return p.entry.Databases
-}
-
-// MoveBack empties the old servers, copies the keys of the cluster of a job to them, and has the proxies switch.
+// MoveBack empties the old servers, copies the keys of the cluster of a job to them, and has the proxies switch. PlanRollback must have
+// found no objection.
 func (p *Pool) MoveBack(j *Job) error {
 	j.inPool, j.Move, j.Replace, j.home = true, false, true, p.Home
 	j.Databases, j.Layout, j.Sources = p.databasesBack(), Apart, nil
@@ -298,6 +295,7 @@ func (p *Pool) MoveBack(j *Job) error {
 		})
 	}
 	first := p.entry.Adopt(p.Identity, p.Probe())
+	first.Databases = p.emptied           // if this rollback is aborted, the next one must delete what it has copied
 	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
 	return p.run(j, first, func(m *mover) []func() error {
 		return []func() error{emptyAll, j.connect, p.checkRunIDs, m.excludeOthers}
@@ -339,7 +337,7 @@ func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
 		return err
 	}
 	c.WaitForReplies() // old servers take long to free their keys
-	r, databases := &reader{Conn: c}, p.entry.Databases
+	r, databases := &reader{Conn: c}, p.emptied
 	if databases == nil {
 		if _, err := c.Do("FLUSHALL"); !refused(err) {
 			return err

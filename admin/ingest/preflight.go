@@ -10,7 +10,6 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/proxy/move"
 	"kvorum/resp"
 )
 
@@ -219,24 +218,32 @@ func (j *Job) Unprotected() (addresses []string, err error) {
 	return addresses, err
 }
 
-// InUse returns a line for each old server that has keys and serves clients, although the migration has left it refusing them. An error
+// InUse returns a line for each old server that has keys and serves clients, after a restart or an aborted rollback. An error
 // says that a rollback would empty a server that has never been a part of the pool.
 func (p *Pool) InUse() (lines []string, err error) {
-	if p.entry.Step != move.Moved { // an earlier rollback has reopened the servers, and copied keys to them
-		return nil, nil
-	}
 	err = eachInfo(p.Servers, func(s *Server, address string, info client.Info) error {
+		master := info["role"] == "master"
 		switch {
-		case info.Keys() == 0 || info["role"] != "master":
+		case info.Keys() == 0, !master && slices.Contains(p.entry.Origin.RunIDs, info["run_id"]):
 		case !p.Renames && !slices.Contains(p.entry.Names(), s.Name):
 			return fmt.Errorf("[ERR] The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
 				"Take it out of the pool, or name an empty server. If it is an old server under a new name, add --same-pool.", s.Name, address, info.Keys())
-		default:
+		case master:
 			lines = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys()))
 		}
 		return nil
 	})
 	return lines, err
+}
+
+// CheckMasters returns an error if an old server is a replica, other than by the refusal of a migration.
+func (p *Pool) CheckMasters() error {
+	for _, running := range p.Probe() {
+		if running.IsReplica && !running.Frozen {
+			return fmt.Errorf("[ERR] The server %s (%s) is a replica. Give the pool its master, or promote it. Nothing was changed.", running.Name, running.Address)
+		}
+	}
+	return nil
 }
 
 // eachInfo calls f with the INFO of each server, until an error.

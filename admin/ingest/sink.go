@@ -23,6 +23,7 @@ type batch struct {
 	db       int
 	requests []byte
 	keys     []string
+	created  []uint64 // hashes of the keys that are restored without REPLACE
 }
 
 // sink sends requests about keys to a master of the cluster while further ones are being made. One goroutine calls
@@ -41,6 +42,10 @@ type sink struct {
 	wg         sync.WaitGroup // batches that are not done
 	mu         sync.Mutex
 	err        error // the first error
+
+	// unwritten has the hashes of keys that the journal has, although a key of this name in the cluster is not the import's: the master
+	// had one already, or the request was never sent. It may be read after close.
+	unwritten []uint64
 }
 
 // newSink connects to a master.
@@ -65,11 +70,13 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 		for b := range k.queue {
 			if k.failed() == nil {
 				k.note(k.send(b))
+			} else {
+				k.unwritten = append(k.unwritten, b.created...)
 			}
 			if b.requests = b.requests[:0]; cap(b.requests) > keepBytes {
 				b.requests = nil
 			}
-			b.keys = b.keys[:0]
+			b.keys, b.created = b.keys[:0], b.created[:0]
 			k.free <- b
 			k.wg.Done()
 		}
@@ -109,6 +116,9 @@ func (k *sink) send(b *batch) error {
 		}
 		if k.shown != nil && !k.byCommands {
 			k.shown.restored(key, k.to.Address, line)
+		}
+		if bytes.HasPrefix(line, []byte("-BUSYKEY")) {
+			k.unwritten = append(k.unwritten, name{b.db, key}.hash())
 		}
 		if first == nil && bytes.HasPrefix(line, []byte("-")) {
 			first = fmt.Errorf("[ERR] Node %s has refused the key %q: %s", k.to.Address, key, line[1:])
@@ -162,6 +172,8 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	}
 	if replace {
 		b = append(b, "$7\r\nREPLACE\r\n"...)
+	} else {
+		k.next.created = append(k.next.created, n.hash())
 	}
 	return k.add(n.key, b)
 }
@@ -243,6 +255,7 @@ func (k *sink) finish() error {
 func (k *sink) close() {
 	close(k.queue)
 	k.wg.Wait()
+	k.unwritten = append(k.unwritten, k.next.created...)
 	k.recoder.Close()
 	k.to.Close()
 }

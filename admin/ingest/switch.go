@@ -233,6 +233,9 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	if err := m.job.each((*part).copyNewest); err != nil {
 		return false, err
 	}
+	if err := m.checkDatabases(); err != nil {
+		return false, err
+	}
 	if _, err := m.Look(); err != nil || !m.ownsEntry() {
 		return false, errors.Join(err, errOvertaken)
 	}

@@ -197,6 +197,14 @@ var poolRows = []option{
 	}},
 	flagOption("same-pool", "the migration record with the pool's name is this pool's, although it has other servers", func(o *options) *bool { return &o.source.Pool.Same }),
 	flagOption("back", "roll back: move the keys from the cluster to the old servers", func(o *options) *bool { return &o.source.Pool.Back }),
+	{names: "prefer", value: "SIDE", help: "with --back: the side that wins in a database that was not migrated and has keys on both", kinds: admin.PreferChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(admin.PreferChoices, v) {
+				return fmt.Errorf("%q is neither cluster nor old", v)
+			}
+			o.source.Pool.Prefer = v
+			return nil
+		}},
 	flagOption("close", "finalize the migration; rollback is no longer possible", func(o *options) *bool { return &o.source.Pool.Close }),
 }
 
