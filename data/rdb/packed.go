@@ -292,13 +292,18 @@ func skipEntries(lp []byte, p, n int) int {
 	return p
 }
 
+// distinctFew is distinct for at most pairsMax names.
 func distinctFew(lp []byte, step int) bool {
-	for p := listpack.HeaderSize; p < listpack.End(lp); {
-		v, _ := listpack.At(lp, p)
-		p = skipEntries(lp, p, step)
-		if _, found := listpack.Find(lp, p, v, step); found {
-			return false
+	var names [pairsMax][]byte
+	for p, n := listpack.HeaderSize, 0; p < listpack.End(lp); n++ {
+		next := listpack.Next(lp, p)
+		names[n] = lp[p:next]
+		for _, before := range names[:n] {
+			if string(before) == string(names[n]) {
+				return false
+			}
 		}
+		p = skipEntries(lp, next, step-1)
 	}
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,6 +39,7 @@ import (
 const (
 	loadBatchBytes = 64 << 10        // size of a batch
 	loadBatchKeys  = 256             // most keys of a batch
+	prefetchKeys   = 16              // keys whose buckets are prefetched together
 	loadQueue      = 4               // batches per worker that may wait
 	progressEvery  = 5 * time.Second // between two lines about the progress in the server's log
 	emptyLogMax    = 10              // how many keys without elements the server's log names
@@ -396,12 +398,8 @@ func (l *loader) work() {
 			continue
 		}
 		pass.Enter()
-		for i := range b.items {
-			err := l.make(&builder, &b.items[i], nil)
-			if err != nil {
-				err = l.skipKey(&b.items[i], err)
-			}
-			if err != nil {
+		for items := range slices.Chunk(b.items, prefetchKeys) {
+			if err := l.makeAll(&builder, items); err != nil {
 				l.fail(err)
 				break
 			}
@@ -416,6 +414,41 @@ func (l *loader) work() {
 	}
 }
 
+// makeAll makes the records of at most prefetchKeys keys. The bucket of a new key is hardly ever in the processor's cache, so it
+// fetches all of them at once first.
+func (l *loader) makeAll(b *rdb.Builder, items []rdb.Item) error {
+	var keys [prefetchKeys]keyspace.Key
+	var buckets [prefetchKeys]uintptr
+	for i := range items {
+		keys[i] = l.d.ks.Key(items[i].Key)
+		buckets[i] = l.database(&items[i]).Hint(keys[i].Hash).Bucket()
+	}
+	mem.Prefetch16(&buckets, len(items))
+	count := int64(0)
+	defer func() { l.loaded.Add(count) }() // once: all workers write to this counter
+	for i := range items {
+		added, err := l.make(b, keys[i], &items[i], nil)
+		if err != nil {
+			err = l.skipKey(&items[i], err)
+		}
+		if err != nil {
+			return err
+		}
+		if added {
+			count++
+		}
+	}
+	return nil
+}
+
+// database returns the database that a key is loaded into.
+func (l *loader) database(it *rdb.Item) *keyspace.DB {
+	if l.o.dbs != nil {
+		return l.o.dbs[it.DB]
+	}
+	return l.d.ks.DB(it.DB)
+}
+
 // large makes a large key from the file itself.
 func (l *loader) large(it *rdb.Item) error {
 	builder := rdb.Builder{Limits: l.limits, NowMs: l.access.NowMs}
@@ -425,7 +458,10 @@ func (l *loader) large(it *rdb.Item) error {
 	defer pass.Leave()
 	l.source.pass = pass
 	defer func() { l.source.pass = nil }()
-	err := l.make(&builder, it, l.scan)
+	added, err := l.make(&builder, l.d.ks.Key(it.Key), it, l.scan)
+	if added {
+		l.loaded.Add(1)
+	}
 	if err == nil || !l.o.skip || !unreadable(err) {
 		return err
 	}
@@ -435,14 +471,10 @@ func (l *loader) large(it *rdb.Item) error {
 	return l.skipKey(it, err)
 }
 
-// make makes the record of one key and adds it to the database. from is the scanner that a large
+// make makes the record of one key and adds it to the database, unless it is empty or has expired. from is the scanner that a large
 // value is read from, else nil.
-func (l *loader) make(b *rdb.Builder, it *rdb.Item, from *rdb.Scanner) (err error) {
-	ks, db := l.d.ks, l.d.ks.DB(it.DB)
-	if l.o.dbs != nil {
-		db = l.o.dbs[it.DB]
-	}
-	k := ks.Key(it.Key)
+func (l *loader) make(b *rdb.Builder, k keyspace.Key, it *rdb.Item, from *rdb.Scanner) (added bool, err error) {
+	ks, db := l.d.ks, l.database(it)
 	access := l.access.Of(it)
 	var rec mem.Handle
 	if from != nil {
@@ -455,16 +487,16 @@ func (l *loader) make(b *rdb.Builder, it *rdb.Item, from *rdb.Scanner) (err erro
 		if n := l.empty.Add(1); n <= emptyLogMax {
 			l.d.log.Noticef("rdbLoadObject skipping empty key: %s", quote.Printable(string(it.Key)))
 		}
-		return nil
+		return false, nil
 	case err != nil:
-		return err
+		return false, err
 	case it.Due >= 0 && it.Due < l.access.NowMs && !l.o.KeepDue:
 		ks.Discard(rec)
 		l.expired.Add(1)
 		if l.o.Expired != nil {
 			l.o.Expired(it.DB, it.Key)
 		}
-		return nil
+		return false, nil
 	}
 	if b.Mended != "" && l.mended.Add(1) <= mendedLogMax {
 		l.d.log.Noticef("Loaded key %s of database %d and corrected its counters: %s", quote.Printable(string(it.Key)), it.DB, b.Mended)
@@ -472,7 +504,8 @@ func (l *loader) make(b *rdb.Builder, it *rdb.Item, from *rdb.Scanner) (err erro
 	if l.delay > 0 {
 		time.Sleep(time.Duration(l.delay) * time.Microsecond)
 	}
-	return l.insert(db, k, rec, it)
+	err = l.insert(db, k, rec, it)
+	return err == nil, err
 }
 
 // insert adds a record to its database.
@@ -492,7 +525,6 @@ func (l *loader) insert(db *keyspace.DB, k keyspace.Key, rec mem.Handle, it *rdb
 		e = db.SetExpire(k, e, it.Due)
 	}
 	db.ScheduleFields(k, e.Rec)
-	l.loaded.Add(1)
 	return nil
 }
 
