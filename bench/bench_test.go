@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/base/hist"
+	"kvorum/bench/launch"
 	"kvorum/bench/load"
 	"kvorum/bench/proc"
 	"kvorum/programs/loadgen/drive"
@@ -60,7 +61,7 @@ func TestReportShowsFailuresAndGaps(t *testing.T) {
 		{"b", "B", "ms", []must{{kind: oursAtMost, bound: 1}}},
 		{"c", "C", "ms", nil},
 	}}
-	o := newOutcome(s)
+	o := newOutcome(s, launch.Program{Name: sidePeer})
 	o.selected = []int{0, 1, 2}
 	o.values[sideOurs] = map[string][]float64{"a": {3, 1, 2}, "c": {1}}
 	o.values[sidePeer] = map[string][]float64{"a": {1}, "b": {7}, "c": {math.Inf(1)}}
@@ -156,6 +157,25 @@ func TestRowNamesAreUniqueAndSelectable(t *testing.T) {
 					t.Errorf("%s compares with unknown %q", name, m.other)
 				}
 			}
+		}
+	}
+}
+
+func TestEachRowHasItsBestPeer(t *testing.T) {
+	s := &scenario{name: "s", rows: []row{
+		{"time", "", "s", []must{{kind: ratioAtMost, bound: 1}}},
+		{"rate", "", "req/s", nil},
+		{"rare", "", "s", nil},
+	}}
+	o := newOutcome(s, launch.Program{Variant: "a"}, launch.Program{Variant: "b"})
+	o.selected = []int{0, 1, 2}
+	o.values[sideOurs] = map[string][]float64{"time": {3}, "rate": {3}, "rare": {3}}
+	o.values["a"] = map[string][]float64{"time": {2}, "rate": {2}}
+	o.values["b"] = map[string][]float64{"time": {4}, "rate": {4}, "rare": {6}}
+	text := renderReport(&options{}, nil, []*outcome{o})
+	for _, want := range []string{"| 3 | 2 (a) | 1.50 | ≤ 1 × | **fail** |", "| 3 | 4 (b) | 0.75 |", "| 3 | 6 (b) | 0.50 |"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }

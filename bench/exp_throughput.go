@@ -46,6 +46,7 @@ func scenarios() []*scenario {
 		bgsaveScenario("50k"),
 		bgsaveScenario("big"),
 		saveScenario(),
+		restartScenario("strings", "SET", 0.6, 0.5), restartScenario("hashes", "HSET", 0.7, 0.7), restartScenario("zsets", "ZADD", 0.7, 0.7),
 		aofScenario(),
 		replScenario(), replBigScenario(),
 		manyReplicasScenario(),

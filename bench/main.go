@@ -4,7 +4,7 @@
 // and writes the ratios as a markdown table.
 //
 //	go run ./bench [-run regexp] [-rounds 3] [-quick] [-ours bin/kvorum]
-//	               [-peer redis-server] [-md FILE] [-list]
+//	               [-peer redis-server | -newer DIR] [-md FILE] [-list]
 //
 // A scenario (throughput-p16, keys10m, growth …) starts a new server of one side, sends it a
 // load, and yields figures. A row is one figure, with the value that it must reach. Rounds
@@ -44,6 +44,8 @@ import (
 // options are the settings of one execution of the program.
 type options struct {
 	ours, peer   string
+	newer        string // directory of the newer peers; "": peer is the only one
+	peers        []launch.Program
 	redisBench   string // path of redis-benchmark
 	own          bool   // use the generator of this program instead of redis-benchmark
 	benchThreads int    // redis-benchmark's --threads; 0 leaves it single-threaded
@@ -85,6 +87,7 @@ func realMain() int {
 	var bursts, depth, syncs, logged, scriptBursts, rights int
 	flag.StringVar(&o.ours, "ours", "bin/kvorum", "our `binary`; one named redis-server or valkey-server is started without a subcommand")
 	flag.StringVar(&o.peer, "peer", "redis-server", "the peer's `binary`")
+	flag.StringVar(&o.newer, "newer", "", "`directory` of make peers: compare each row with the best of Redis and Valkey there, with and without io-threads 2")
 	flag.StringVar(&o.redisBench, "redis-benchmark", "redis-benchmark", "`path` of redis-benchmark")
 	flag.BoolVar(&o.own, "own", false, "send redis-benchmark's requests by the generator of this program")
 	flag.IntVar(&o.benchThreads, "bench-threads", 0, "redis-benchmark --threads (0: its single thread)")
@@ -125,11 +128,11 @@ func realMain() int {
 		if special.bursts == 0 {
 			continue
 		}
-		if depth < 1 || md != "" || strict || special.bursts < 1 {
-			fmt.Fprintln(os.Stderr, "bench: bursts in turn are at least 1 with a -depth from 1 on, and take neither -md nor -strict")
+		if depth < 1 || md != "" || strict || o.newer != "" || special.bursts < 1 {
+			fmt.Fprintln(os.Stderr, "bench: bursts in turn are at least 1 with a -depth from 1 on, and take none of -md, -strict and -newer")
 			return 2
 		}
-		t.Bursts, t.Facts = special.bursts, launch.Facts(o.ours, o.peer, o.redisBench)
+		t.Bursts, t.Facts = special.bursts, launch.Facts(o.ours, o.redisBench, o.peers...)
 		if err := special.run(ctx); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			return 2
@@ -138,7 +141,7 @@ func realMain() int {
 	}
 	b := newRunner(o)
 	all := b.runAll(ctx, scenarios())
-	text := renderReport(o, launch.Facts(o.ours, o.peer, o.redisBench), all)
+	text := renderReport(o, launch.Facts(o.ours, o.redisBench, o.peers...), all)
 	fmt.Print(text)
 	if md != "" {
 		if err := os.WriteFile(md, []byte(text), 0o644); err != nil {
@@ -173,6 +176,12 @@ func (o *options) complete(run string) error {
 	}
 	for _, p := range []*string{&o.ours, &o.peer, &o.redisBench} {
 		if *p, err = launch.FindBinary(*p); err != nil {
+			return err
+		}
+	}
+	o.peers = []launch.Program{{Name: sidePeer, Binary: o.peer}}
+	if o.newer != "" {
+		if o.peers, err = newerPeers(o.newer); err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,7 @@ const (
 func (o *outcome) judge(opt *options, i int) string {
 	r := &o.scen.rows[i]
 	ours := drive.Median(o.values[sideOurs][r.figure])
-	peer := drive.Median(o.values[sidePeer][r.figure])
+	peer := drive.Median(o.values[o.bestPeer(r)][r.figure])
 	switch {
 	case math.IsNaN(ours) && (o.skipped != "" || o.err != nil):
 		return verdictNotRun
@@ -94,9 +94,14 @@ func renderReport(opt *options, facts []string, all []*outcome) string {
 
 func (o *outcome) renderRow(b *strings.Builder, opt *options, i int) {
 	r := &o.scen.rows[i]
-	ours, peer := o.values[sideOurs][r.figure], o.values[sidePeer][r.figure]
+	best := o.bestPeer(r)
+	ours, peer := o.values[sideOurs][r.figure], o.values[best][r.figure]
+	peerText := spreadText(peer)
+	if len(o.peers) > 1 {
+		peerText += " (" + best + ")"
+	}
 	fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", o.scen.rowName(i), r.title, r.unit,
-		spreadText(ours), spreadText(peer), ratioText(drive.Median(ours), drive.Median(peer)), mustText(r.musts),
+		spreadText(ours), peerText, ratioText(drive.Median(ours), drive.Median(peer)), mustText(r.musts),
 		o.judge(opt, i), foreignText(o.foreign))
 }
 
@@ -114,14 +119,14 @@ func (o *outcome) renderNotes(b *strings.Builder) {
 
 func (o *outcome) renderCommands(b *strings.Builder) {
 	fmt.Fprintf(b, "\n%s: %s\n```\n", o.scen.name, o.scen.doc)
-	ours, peer := o.commands[sideOurs].lines, o.commands[sidePeer].lines
-	for _, l := range ours {
-		fmt.Fprintln(b, l)
-	}
-	for _, l := range peer {
-		if !slices.Contains(ours, l) {
-			fmt.Fprintln(b, l)
+	var all commandLog
+	for _, side := range append([]string{sideOurs}, o.peers...) {
+		for _, l := range o.commands[side].lines {
+			all.add(l)
 		}
+	}
+	for _, l := range all.lines {
+		fmt.Fprintln(b, l)
 	}
 	b.WriteString("```\n")
 }

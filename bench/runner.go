@@ -26,6 +26,7 @@ const (
 type outcome struct {
 	scen     *scenario
 	selected []int                           // rows that were asked for
+	peers    []string                        // labels of the peers
 	values   map[string]map[string][]float64 // by side and figure, one value for each round
 	foreign  []float64                       // CPU time of other processes, in percent of a core, for each run that counts
 	repeats  int
@@ -41,14 +42,14 @@ type runner struct {
 }
 
 func newRunner(o *options) *runner {
-	return &runner{opt: o, began: time.Now(), sides: []launch.Program{{Name: sideOurs, Binary: o.ours}, {Name: sidePeer, Binary: o.peer}}}
+	return &runner{opt: o, began: time.Now(), sides: append([]launch.Program{{Name: sideOurs, Binary: o.ours}}, o.peers...)}
 }
 
 // runAll runs every scenario that has a selected row.
 func (b *runner) runAll(ctx context.Context, all []*scenario) []*outcome {
 	var out []*outcome
 	for _, s := range all {
-		o := newOutcome(s)
+		o := newOutcome(s, b.opt.peers...)
 		for i := range s.rows {
 			if b.opt.selected.MatchString(s.rowName(i)) {
 				o.selected = append(o.selected, i)
@@ -64,9 +65,12 @@ func (b *runner) runAll(ctx context.Context, all []*scenario) []*outcome {
 	return out
 }
 
-func newOutcome(s *scenario) *outcome {
+func newOutcome(s *scenario, peers ...launch.Program) *outcome {
 	o := &outcome{scen: s, values: map[string]map[string][]float64{}, commands: map[string]*commandLog{}}
-	for _, name := range []string{sideOurs, sidePeer} {
+	for _, p := range peers {
+		o.peers = append(o.peers, p.Label())
+	}
+	for _, name := range append([]string{sideOurs}, o.peers...) {
 		o.values[name] = map[string][]float64{}
 		o.commands[name] = &commandLog{}
 	}
@@ -91,7 +95,7 @@ func (b *runner) runScenario(ctx context.Context, o *outcome, later []*outcome) 
 		for _, s := range b.sides {
 			allowRepeat := func() bool { return b.opt.budget-time.Since(b.began) > owed+roundTime }
 			if err := b.counted(ctx, o, s, round, allowRepeat); err != nil {
-				o.err = fmt.Errorf("%s, %s: %w", o.scen.name, s.Name, err)
+				o.err = fmt.Errorf("%s, %s: %w", o.scen.name, s.Label(), err)
 				fmt.Fprintln(os.Stderr, "bench:", o.err)
 				return
 			}
@@ -100,9 +104,9 @@ func (b *runner) runScenario(ctx context.Context, o *outcome, later []*outcome) 
 	}
 }
 
-// estimate returns how long one round of both sides takes.
+// estimate returns how long one round of all sides takes.
 func (b *runner) estimate(s *scenario) time.Duration {
-	d := 2 * time.Duration(s.secs) * time.Second
+	d := time.Duration(len(b.sides)*s.secs) * time.Second
 	if b.opt.quick {
 		d /= 5
 	}
@@ -123,7 +127,7 @@ func (b *runner) counted(ctx context.Context, o *outcome, s launch.Program, roun
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stderr, "%-16s round %d %s: %.1f s, foreign CPU %.0f %%%s\n", o.scen.name, round+1, s.Name,
+		fmt.Fprintf(os.Stderr, "%-16s round %d %s: %.1f s, foreign CPU %.0f %%%s\n", o.scen.name, round+1, s.Label(),
 			time.Since(began).Seconds(), foreign, progressText(figures))
 		if best == nil || foreign < bestForeign {
 			best, bestForeign = figures, foreign
@@ -135,7 +139,7 @@ func (b *runner) counted(ctx context.Context, o *outcome, s launch.Program, roun
 		o.repeats++
 	}
 	for f, v := range best {
-		o.values[s.Name][f] = append(o.values[s.Name][f], v)
+		o.values[s.Label()][f] = append(o.values[s.Label()][f], v)
 	}
 	o.foreign = append(o.foreign, bestForeign)
 	return nil
@@ -148,7 +152,7 @@ func (b *runner) once(ctx context.Context, o *outcome, s launch.Program, attempt
 		return nil, 0, err
 	}
 	r := &run{ctx: ctx, opt: b.opt, side: s, scen: o.scen, attempt: attempt,
-		figures: map[string]float64{}, log: o.commands[s.Name]}
+		figures: map[string]float64{}, log: o.commands[s.Label()]}
 	err = o.scen.run(r)
 	if err != nil && r.srv != nil {
 		err = fmt.Errorf("%w (the server's log ends: %s)", err, r.srv.Log.Tail())

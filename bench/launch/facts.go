@@ -12,15 +12,17 @@ import (
 )
 
 // Facts returns lines of markdown that describe the machine on which figures are measured, and the programs:
-// kvorum, the peer and redis-benchmark.
-func Facts(ours, peer, redisBench string) []string {
-	return []string{
+// kvorum, the peers and redis-benchmark.
+func Facts(ours, redisBench string, peers ...Program) []string {
+	facts := []string{
 		fmt.Sprintf("machine: %d CPUs, %s, %s memory", runtime.NumCPU(), fileField("/proc/cpuinfo", "model name"), fileField("/proc/meminfo", "MemTotal")),
 		fmt.Sprintf("kernel: Linux %s, transparent huge pages %s", readLine("/proc/sys/kernel/osrelease"), chosenOption(readLine("/sys/kernel/mm/transparent_hugepage/enabled"))),
 		fmt.Sprintf("ours: `%s`, built with %s", DisplayPath(ours), goVersion(ours)),
-		fmt.Sprintf("peer: `%s`, %s", DisplayPath(peer), versionLine(peer)),
-		"generator: " + versionLine(redisBench) + ", and this program (" + runtime.Version() + ")",
 	}
+	for _, p := range peers {
+		facts = append(facts, fmt.Sprintf("%s: `%s`, %s", p.Label(), DisplayPath(p.Binary), versionLine(p.Binary)))
+	}
+	return append(facts, "generator: "+versionLine(redisBench)+", and this program ("+runtime.Version()+")")
 }
 
 // fileField returns the value of the first "name : value" line of a file.

@@ -3,12 +3,14 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,10 +23,16 @@ import (
 type Program struct {
 	Name   string // "ours" or "peer"
 	Binary string
+
+	Variant string   // tells several peers apart; "" if there is only one
+	Flags   []string // directives of this variant
 }
 
+// Label returns the name of the program in reports.
+func (p Program) Label() string { return cmp.Or(p.Variant, p.Name) }
+
 const (
-	startTimeout = 15 * time.Second
+	startTimeout = 2 * time.Minute // a server may have to load its data
 	stopTimeout  = 30 * time.Second
 	outputDelay  = 100 * time.Millisecond // a process that writes a snapshot outlives the server that was killed
 	MaxClients   = 11_000
@@ -45,7 +53,7 @@ func (p Program) CommandLine(port, dir string, extra []string) []string {
 	}
 	args = append(args, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
 		"--daemonize", "no", "--dir", dir, "--maxclients", strconv.Itoa(MaxClients))
-	return append(args, extra...)
+	return slices.Concat(args, p.Flags, extra)
 }
 
 // Server is a running process. Several goroutines may use its methods, except Stop, which belongs
