@@ -54,6 +54,19 @@ func newData(cfg *config.Config) (*data, error) {
 	return d, nil
 }
 
+// refuseSharedAOF returns an error if the folder of the AOF, which is moved aside as a whole, also has the AOF of another server.
+func (d *data) refuseSharedAOF() error {
+	folder, own := filepath.Join(d.folder, d.names[1]), d.names[2]+".manifest"
+	entries, _ := os.ReadDir(folder) // the server may have no AOF
+	for _, e := range entries {
+		if name := e.Name(); strings.HasSuffix(name, ".manifest") && name != own && name != "temp-"+own {
+			return fmt.Errorf("%s also has the AOF of another appendfilename (%s), whose server would lose it; nothing was changed. "+
+				"Give each server its own appenddirname, or move that AOF away if it is unused", folder, name)
+		}
+	}
+	return nil
+}
+
 // guard returns the path of the guard file.
 func (d *data) guard() string { return filepath.Join(d.folder, config.RestoreGuard(d.names[0])) }
 

@@ -35,3 +35,12 @@ func TestRestoreOnAClusterReplicaReportsNoSuccess(t *testing.T) {
 	}
 	b.want(backup, 1, "this node is a replica of 127.0.0.1")
 }
+
+func TestRestoreOnAClusterMasterRefusesKeysOfAnotherShard(t *testing.T) {
+	b := newBox(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d\n", reservePort(t)))
+	nodes := fmt.Sprintf("%s :0@0 myself,master - 0 0 1 connected 0-99\n%s 127.0.0.1:%d@%d master - 0 0 2 connected 100-16383\nvars currentEpoch 2 lastVoteEpoch 0\n",
+		strings.Repeat("a", 40), strings.Repeat("b", 40), reservePort(t), reservePort(t))
+	b.write("nodes.conf", nodes)
+	b.write("backup.rdb", "REDIS0009\xfe\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	b.want("backup.rdb", 1, "keys of slot 15495, which the shard of 127.0.0.1")
+}

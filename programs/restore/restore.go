@@ -5,6 +5,7 @@
 //	restore.go  the steps              data.go   the exchange of the files, and its rollback
 //	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
 //	shard.go    whether a backup belongs to the shard of a cluster node
+//	running.go  servers that run with other options than their file has
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
 // and the server starts with them. I1: the old data are never deleted. I2: files in the data folder belong to the owner
@@ -45,6 +46,7 @@ That member becomes the master, and the backup replaces the data of all members.
   --config FILE    configuration of the server (/etc/kvorum/kvorum.conf)
   --service NAME   its service in systemd (kvorum)
   --timeout N      seconds to wait for members of the group that do not answer (20)
+  --shared-dir     other servers, with files of their own, run in the same directory
 
 examples:
   sudo kvorum restore /backup/dump.rdb
@@ -55,6 +57,7 @@ examples:
 type request struct {
 	backup, config, service string
 	timeout                 time.Duration
+	sharedDir               bool
 }
 
 // Server is what the program needs of the server's code, which programs may not import.
@@ -81,6 +84,7 @@ func parse(args []string) (*request, error) {
 	set.SetOutput(io.Discard)
 	set.StringVar(&r.config, "config", "/etc/kvorum/kvorum.conf", "")
 	set.StringVar(&r.service, "service", "kvorum", "")
+	set.BoolVar(&r.sharedDir, "shared-dir", false, "")
 	seconds := set.Uint("timeout", 20, "")
 	for rest := args; ; { // options may stand anywhere
 		if err := set.Parse(rest); errors.Is(err, flag.ErrHelp) {
@@ -126,7 +130,7 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 }
 
 func (r *request) run(server Server, out io.Writer) error {
-	s := &service{name: r.service, config: r.config}
+	s := &service{name: r.service, config: r.config, sharedDir: r.sharedDir}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
@@ -136,6 +140,9 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	d, err := newData(cfg)
 	if err != nil {
+		return err
+	}
+	if err := d.refuseSharedAOF(); err != nil {
 		return err
 	}
 	d.group, err = findGroupFile(server, cfg, d.folder)
@@ -157,8 +164,6 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	if cfg.Bool("cluster-enabled") {
 		fmt.Fprintln(out, recordWarning(records))
-	}
-	if d.group != nil && cfg.Bool("cluster-enabled") {
 		if err := refuseForeignSlots(server, d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
 			return err
 		}
@@ -211,6 +216,9 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []
 		return fmt.Errorf("cannot read %s: %s", r.backup, logx.Reason(err))
 	case !right:
 		return fmt.Errorf("%s is damaged, and nothing was changed. Without the damaged keys it loads with rdb-skip-unreadable-keys yes: docs/ops/persistence.md", r.backup)
+	case endsWithCommand(r.backup):
+		return fmt.Errorf("%s is an AOF, and only its RDB preamble would be restored; nothing was changed. "+
+			"Load it in a server with appendonly yes, send SAVE, and restore that RDB file", r.backup)
 	case lacking > 0 && !cfg.Bool("rdb-skip-unreadable-keys"):
 		return fmt.Errorf("%d of %d keys have types that kvorum does not have; nothing was changed. To leave these keys out, set rdb-skip-unreadable-keys yes in %s", lacking, keys, r.config)
 	}
@@ -219,6 +227,22 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []
 		fmt.Fprintf(out, "%d of them are copies from a slot migration, which another node served.\n", keys-served)
 	}
 	return nil
+}
+
+// endsWithCommand reports whether a file that begins with a sound snapshot ends as an AOF does. An RDB file ends with 0xff and a
+// checksum of 8 bytes.
+func endsWithCommand(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false // the copy reports this
+	}
+	defer f.Close()
+	var tail [9]byte
+	_, err = f.Seek(-int64(len(tail)), io.SeekEnd)
+	if err == nil {
+		_, err = io.ReadFull(f, tail[:])
+	}
+	return err == nil && tail[0] != 0xff && string(tail[7:]) == "\r\n"
 }
 
 // replace stops the server, and starts it with the backup, or after an error with its old data.

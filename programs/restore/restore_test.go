@@ -1,6 +1,7 @@
 package restore_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -155,4 +156,28 @@ func TestOldDataComeBack(t *testing.T) {
 	}
 	b.dial().Want(`"old"`, "GET", "a")
 	b.end()
+}
+
+const emptyRDB = "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+
+// write makes a file in the server's folder.
+func (b *box) write(name, text string) {
+	b.t.Helper()
+	path := filepath.Join(b.dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func TestAOFIsNotTakenForItsPreamble(t *testing.T) {
+	b := newBox(t, "")
+	b.write("backup.aof", emptyRDB+"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
+	b.want("backup.aof", 1, "is an AOF, and only its RDB preamble")
+}
+
+func TestAOFOfAnotherServerIsNotMovedAside(t *testing.T) {
+	b := newBox(t, "appendonly yes\n")
+	b.write("empty.rdb", emptyRDB)
+	b.write("appendonlydir/other.aof.manifest", "file other.aof.1.incr.aof seq 1 type i\n")
+	b.want("empty.rdb", 1, `also has the AOF of another appendfilename \(other\.aof\.manifest\)`)
 }

@@ -50,6 +50,8 @@ type service struct {
 	config string         // path of the configuration file
 	cfg    *config.Config // directives of the configuration file
 	owner  owner          // user who runs the server if systemd does not
+
+	sharedDir bool // the user says that servers in the data folder are other ones
 }
 
 // managed reports whether systemd runs and knows the service.
@@ -81,6 +83,13 @@ func (s *service) stop() error {
 	}
 	if at := s.answers(); at != "" {
 		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: kvorum cli SHUTDOWN", at)
+	}
+	if s.sharedDir {
+		return nil
+	}
+	if pid, name := serverStayingIn(s.cfg.String("dir")); pid != 0 {
+		return fmt.Errorf("a server still runs in %s (%s, process %d), and no file was changed. Stop it first. "+
+			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", s.cfg.String("dir"), name, pid)
 	}
 	return nil
 }

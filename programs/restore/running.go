@@ -1,0 +1,69 @@
+package restore
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A server that runs with other options than its file has, such as --port, is not found at the file's address. It would go on serving
+// its old data, and save them over the backup. Every server works in its data folder, so on Linux /proc shows it.
+
+const (
+	exitMost  = 5 * time.Second // longest wait for a server that has been shut down, and whose process has not ended yet
+	exitEvery = 50 * time.Millisecond
+)
+
+// serverStayingIn returns the process ID and the title of a server that works in a folder and does not end soon, or 0.
+func serverStayingIn(folder string) (pid int, title string) {
+	for end := time.Now().Add(exitMost); ; time.Sleep(exitEvery) {
+		pid, title = serverIn(folder)
+		if pid == 0 || time.Now().After(end) {
+			return pid, title
+		}
+	}
+}
+
+// serverIn returns the process ID and the title of a server that works in a folder, or 0. Only root sees those of other users.
+func serverIn(folder string) (pid int, title string) {
+	wanted, err := os.Stat(folder)
+	if err != nil {
+		return 0, ""
+	}
+	entries, _ := os.ReadDir("/proc") // other systems have none
+	for _, e := range entries {
+		id, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		current, err := os.Stat(filepath.Join("/proc", e.Name(), "cwd"))
+		if err != nil || !os.SameFile(current, wanted) {
+			continue
+		}
+		line, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")) // empty for a process that has ended
+		if name := serverName(string(line)); name != "" {
+			return id, name
+		}
+	}
+	return 0, ""
+}
+
+// serverName returns the name of the program if a command line, or the title that has replaced it, is that of a data server; else "".
+// The other words may be passwords.
+func serverName(line string) string {
+	words := strings.Fields(strings.ReplaceAll(line, "\x00", " "))
+	if len(words) == 0 || slices.Contains(words, "[sentinel]") || slices.Contains(words, "--sentinel") {
+		return ""
+	}
+	name := filepath.Base(words[0])
+	switch {
+	case slices.Contains([]string{"redis-server", "valkey-server", "kvorum-server"}, name):
+		return name
+	case len(words) > 1 && words[1] == "server" && (strings.HasPrefix(name, "kvorum") || words[0] == os.Args[0]):
+		return name + " server"
+	}
+	return ""
+}

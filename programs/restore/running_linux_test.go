@@ -1,0 +1,31 @@
+package restore_test
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"testing"
+
+	"kvorum/server/servertest"
+)
+
+func TestServerWithAnotherAddressThanItsFileIsFound(t *testing.T) {
+	b := newBox(t, "")
+	b.write("empty.rdb", emptyRDB)
+	out, err := exec.Command(os.Args[0], "server", b.conf, "--daemonize", "yes", "--unixsocket", b.dir+"/other", "--pidfile", b.dir+"/other.pid").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	conn, err := net.Dial("unix", b.dir+"/other")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := servertest.NewConn(t, conn)
+	defer func() {
+		c.Send("SHUTDOWN", "NOSAVE")
+		c.WantClosed()
+	}()
+	b.want("empty.rdb", 1, `a server still runs in .*, process \d+\), and no file was changed`)
+	b.want("empty.rdb", 0, "The server runs", "--shared-dir")
+	b.end()
+}
