@@ -7,6 +7,8 @@
 //	           ├─ settings  whether a node's file or the directives win
 //	           ├─ aof       whether a server would load outdated data
 //	           ├─ health    what the nodes say about themselves
+//	           ├─ whole     what is wrong between nodes that find themselves healthy
+//	           ├─ stop      the order in which nodes end, and those that had to be killed
 //	           ├─ writes    whether masters that need replicas take writes
 //	           ├─ page      the dashboard, which runs in this process
 //	           ├─ master    which node is the master, where no Sentinels decide
@@ -20,5 +22,5 @@
 // U1: nodes end when the program ends, whatever ends it: on Linux the kernel sends them SIGTERM. U2: a
 // port that is in use is reported before anything has started or changed, except for the
 // plain ports of a cluster and the port that follows the master, without which it starts, and the port of the dashboard, which
-// takes another one. U3: data of a deployment are never removed.
+// takes another one. U3: data of a deployment are never removed. U4: no server is killed without a message.
 package up

@@ -93,6 +93,7 @@ type state struct {
 	readOnly bool   // min-replicas-to-write wants more replicas than the deployment has; warning says so
 	tooFew   int    // min-sync-replicas of a master whose group will never have that many replicas; else 0
 	broken   bool   // sync_promise is broken; trouble says why
+	unsaved  bool   // the last snapshot, or the last write to the AOF, has failed
 }
 
 // unanswered returns the state of a node at which a question has failed.
@@ -123,6 +124,7 @@ func (n *node) look(d *deployment) state {
 	}
 	n.followAOF(f)
 	s := state{memory: f["used_memory_human"], keys: f.Keys()}
+	s.unsaved = f["rdb_last_bgsave_status"] == "err" || f["aof_last_write_status"] == "err"
 	switch {
 	case f["loading"] == "1":
 		s.trouble, s.loading = "is loading its dataset", true

@@ -147,10 +147,10 @@ func (n *node) how() string {
 	return "was shut down"
 }
 
-// stop asks the process to end, and waits. A process that does not end in time is killed.
-func (n *node) stop(hurry <-chan struct{}) {
-	if n.cmd == nil || n.cmd.Process == nil || n.done == nil {
-		return
+// stop asks the process to end, and waits. A process that does not end in time is killed, and the result is true then.
+func (n *node) stop(hurry <-chan struct{}) (killed bool) {
+	if n.cmd == nil || n.cmd.Process == nil || n.done == nil || n.ended() {
+		return false
 	}
 	n.health.close()
 	limit := time.NewTimer(stopMost)
@@ -162,7 +162,7 @@ func (n *node) stop(hurry <-chan struct{}) {
 		_ = n.cmd.Process.Signal(syscall.SIGCONT) // a paused process does not see other signals
 		select {
 		case <-n.done:
-			return
+			return false
 		case <-again.C:
 		case <-hurry:
 			waiting = false
@@ -172,6 +172,7 @@ func (n *node) stop(hurry <-chan struct{}) {
 	}
 	_ = n.cmd.Process.Kill() // fails if the process has ended
 	<-n.done
+	return !n.cmd.ProcessState.Success()
 }
 
 // logTail returns the end of the node's log.

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/process/child"
@@ -209,9 +209,6 @@ func (r *run) nodesAgree() bool {
 
 // startTrouble returns the first reason why the deployment is not healthy yet, or an error if it never will be.
 func (r *run) startTrouble() (trouble string, err error) {
-	isMaster := func(port int) bool {
-		return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.port == port && n.seen.master == 0 })
-	}
 	unchecked := slices.ContainsFunc(r.nodes, (*node).isLocked)
 	for _, n := range r.nodes {
 		if err := n.checkProtected(); err != nil {
@@ -228,9 +225,10 @@ func (r *run) startTrouble() (trouble string, err error) {
 		case trouble != "":
 		case n.seen.trouble != "":
 			trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
-		case n.role == isSentinel && r.d.Sync && !isMaster(n.seen.master): // an election may have gone to another member
-			trouble = fmt.Sprintf("%d sends clients to %d, which is not the master", n.port, n.seen.master)
 		}
+	}
+	if trouble == "" && !unchecked {
+		trouble = r.sentinelTrouble()
 	}
 	return trouble, nil
 }
@@ -238,6 +236,7 @@ func (r *run) startTrouble() (trouble string, err error) {
 // sayStarted tells that the start is over, and what the masters warn of. trouble is "" unless the deployment stays incomplete.
 func (r *run) sayStarted(took time.Duration, trouble string) {
 	word := "Healthy"
+	trouble = cmp.Or(trouble, r.lastingTrouble())
 	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
 		word = "Running, but not accepting writes,"
 	}
@@ -349,41 +348,4 @@ func (r *run) revive() (allDown bool) {
 		r.event("%d restarted, pid %d", n.port, n.cmd.Process.Pid)
 	}
 	return allDown
-}
-
-// end ends all nodes: the proxy and Sentinels first, which must not replace anybody now, masters last, for then no
-// replica takes over. Another signal ends them at once.
-func (r *run) end() {
-	hurry := make(chan struct{})
-	finished := make(chan struct{})
-	defer close(finished)
-	go func() {
-		select {
-		case <-r.signals:
-			close(hurry)
-		case <-finished:
-		}
-	}()
-	for _, n := range r.nodes {
-		if n.hasData() && !n.ended() && !silent(&n.seen) {
-			info, _ := client.AskInfo(n.ask, "persistence") // without a reply the last look counts
-			n.followAOF(info)
-			if n.aofOff && info["aof_enabled"] == "0" { // a BGREWRITEAOF may replace the base file while the node stops
-				defer func() { _ = n.noteAOF(true) }()
-			}
-		}
-	}
-	for _, which := range []func(n *node) bool{
-		func(n *node) bool { return !n.hasData() },
-		func(n *node) bool { return n.hasData() && n.seen.master != 0 },
-		func(n *node) bool { return true },
-	} {
-		var wg sync.WaitGroup
-		for _, n := range r.nodes {
-			if which(n) {
-				wg.Go(func() { n.stop(hurry) })
-			}
-		}
-		wg.Wait()
-	}
 }

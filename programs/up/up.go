@@ -215,7 +215,8 @@ func (r *request) up(out io.Writer) (err error) {
 	}
 	run.locks = locks
 	run.say("Starting %s.", d.describe())
-	defer run.end()
+	run.sayLastKills()
+	defer func() { err = errors.Join(err, run.end()) }()
 	healthy, err := run.begin(r.args)
 	if err != nil || !healthy {
 		return err
@@ -294,7 +295,7 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 	var warnings []string
 	all := run{d: d, succession: succession{master: savedMaster(dir)}}
 	for _, s := range d.nodes() {
-		n := node{spec: s, health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
+		n := node{spec: s, dir: filepath.Join(dir, s.name()), health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
 		seen := n.look(d)
 		n.health.close()
 		n.seen = seen
@@ -334,6 +335,10 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 			warnings = append(warnings, fmt.Sprintf("  Warning: %d %s", s.port, seen.warning))
 		}
 	}
+	if trouble := all.jointTrouble(); trouble != "" {
+		warnings = append(warnings, "  Not healthy: "+trouble)
+		healthy = false
+	}
 	if warning := all.mastersWarning(); warning != "" {
 		warnings = append(warnings, "  Warning: "+warning)
 	}
@@ -350,6 +355,7 @@ func (r *request) down(out io.Writer) error {
 		return err
 	}
 	found := false
+	var kills error
 	for _, dir := range dirs {
 		pid, err := runningAs(dir)
 		if err != nil {
@@ -368,9 +374,10 @@ func (r *request) down(out io.Writer) error {
 			}
 		}
 		fmt.Fprintf(out, "Stopped. The data remains in %s.\n", dir)
+		kills = errors.Join(kills, lastKills(dir))
 	}
 	if !found {
 		fmt.Fprintln(out, "No deployment is running.")
 	}
-	return nil
+	return kills
 }

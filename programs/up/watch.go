@@ -81,6 +81,7 @@ func (w *watcher) compare(r *run) {
 	}
 	w.before = states(r)
 	w.compareSlots(r)
+	trouble = trouble || w.trouble && r.jointTrouble() != "" // a failover is no trouble by itself, but what it leaves may prolong one
 	if trouble && !w.trouble {
 		w.since = time.Now()
 	}
