@@ -122,17 +122,43 @@ func (s *session) lostOwner() *node {
 func (s *session) isSoleTarget(gone *node) bool {
 	return slices.ContainsFunc(s.masters(), func(source *node) bool {
 		return slices.ContainsFunc(source.Migrating, func(open nodetable.OpenSlot) bool {
-			return open.Peer == gone.ID && !s.hasOtherTarget(source, open.Slot)
+			return open.Peer == gone.ID && !s.hasOtherTarget(source, gone, open.Slot)
 		})
 	})
 }
 
-// hasOtherTarget reports whether a master besides the source imports a slot or has keys of it. A promoted replica of Redis 7 has only the keys.
-func (s *session) hasOtherTarget(source *node, number int) bool {
+// hasOtherTarget reports whether a master that has replaced the target of a migration imports its slot or has keys of it. A promoted
+// replica of Redis 7 has only the keys.
+func (s *session) hasOtherTarget(source, gone *node, number int) bool {
 	return slices.ContainsFunc(s.masters(), func(n *node) bool {
 		keys, _ := n.count(number) // none after an error
-		return n != source && (keys > 0 || isOpen(n.Importing, number))
+		return n != source && (keys > 0 || isOpen(n.Importing, number)) && n.mayHaveReplaced(gone)
 	})
+}
+
+// mayHaveReplaced reports whether a master comes from the shard of another one. Keys or an import of that one's slot do not prove it:
+// they may be left from an earlier attempt. Redis 7.0 has no shard IDs, and shows only that the node was promoted, in a later epoch.
+func (n *node) mayHaveReplaced(gone *node) bool {
+	_, err := n.do("CLUSTER", "MYSHARDID")
+	if err != nil {
+		return n.Epoch >= gone.Epoch && strings.Trim(n.replication()["master_replid2"], "0") != ""
+	}
+	shards, _ := n.do("CLUSTER", "SHARDS") // none after an error
+	for _, shard := range shards.Elems {
+		var ids []string
+		for i := 0; i+1 < len(shard.Elems); i += 2 {
+			if string(shard.Elems[i].Str) != "nodes" {
+				continue
+			}
+			for _, member := range shard.Elems[i+1].Elems {
+				ids = append(ids, client.Fields(member)["id"])
+			}
+		}
+		if slices.Contains(ids, n.ID) {
+			return slices.Contains(ids, gone.ID)
+		}
+	}
+	return false
 }
 
 // commitBackup gives the fetched files their final paths, and writes their index. An earlier backup stays whole until all new files

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 )
 
 // del-node makes all nodes forget one of them, and resets that one. Both steps can lose data: a reset empties a replica, and a source
@@ -112,13 +113,17 @@ func (n *node) mayHoldData() bool {
 }
 
 // checkNoImportedKeys returns an error if a master without slots, or its replicas, have keys of a slot that is migrating to it. The
-// source has deleted these keys.
+// source has deleted these keys. The slot may be open at the source only: a promoted replica of Redis 7 does not know of the migration.
 func (s *session) checkNoImportedKeys(gone *node) error {
+	var migrating []nodetable.OpenSlot
+	for _, source := range s.masters() {
+		migrating = append(migrating, source.Migrating...)
+	}
 	for _, n := range s.nodes {
 		if n.MasterID != gone.ID && (n != gone || n.IsReplica()) {
 			continue
 		}
-		for _, open := range n.Importing {
+		for _, open := range slices.Concat(n.Importing, migrating) {
 			keys, err := n.count(open.Slot)
 			if err != nil {
 				return err
@@ -168,12 +173,14 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 			if open.Peer != gone.ID {
 				continue
 			}
-			importers := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == gone || !isOpen(n.Importing, open.Slot) })
+			importers := slices.DeleteFunc(s.masters(), func(n *node) bool {
+				return n == gone || !isOpen(n.Importing, open.Slot) || down && !n.mayHaveReplaced(gone)
+			})
 			if len(importers) == 0 && slices.ContainsFunc(s.lost, func(n *node) bool { return n.ID == gone.ID && n.refuses }) {
 				return nil, fmt.Errorf("[ERR] Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
 					gone.address(), open.Slot)
 			}
-			if len(importers) == 0 && down && (source.memberID() != "" || !s.hasOtherTarget(source, open.Slot)) {
+			if len(importers) == 0 && down && (source.memberID() != "" || !s.hasOtherTarget(source, gone, open.Slot)) {
 				return nil, fmt.Errorf("[ERR] Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
 					"Start it again. If its data is lost, fix --fix-with-unreachable-masters closes the slot.", gone.address(), open.Slot)
 			}

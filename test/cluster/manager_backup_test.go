@@ -69,3 +69,40 @@ func TestBackupIsCompleteAfterAFailoverOfATargetOfRedis(t *testing.T) {
 	})
 	wantManager(t, 0, "[OK] Backup created", "backup", source.address(), t.TempDir())
 }
+
+// A third master has a key of the slot from an earlier attempt, whose import it may still have open.
+func TestStrayKeyDoesNotStandInForATargetThatIsDown(t *testing.T) {
+	t.Parallel()
+	for _, masters := range []string{"kk", "rr"} {
+		c, target := Start(t, masters, "", "--repl-diskless-sync-delay", "0"), StartNode(t, masters == "kk")
+		third, source, number := c.Masters[0], c.Masters[1], strconv.Itoa(slot.Of([]byte("a")))
+		source.Must("MSET", "{a}stray", "1", "{a}moved", "1")
+		mustManage(t, true, "add-node", target.address(), source.address())
+		for _, n := range []*Node{third, target} {
+			n.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
+		}
+		source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
+		source.Must("MIGRATE", third.Host, strconv.Itoa(third.Port), "{a}stray", "0", "60000")
+		source.Must("MIGRATE", target.Host, strconv.Itoa(target.Port), "{a}moved", "0", "60000")
+		must(t, target.Kill())
+		for range 2 {
+			wantManager(t, 1, "may have the only copy", "del-node", source.address(), target.ID)
+			wantManager(t, 1, "is incomplete", "backup", source.address(), t.TempDir())
+			wantManager(t, 1, "unreachable masters is dangerous", "fix", source.address())
+			third.Must("CLUSTER", "SETSLOT", number, "STABLE")
+		}
+	}
+}
+
+func TestTargetThatHasClosedTheSlotIsNotRemovedWithItsKeys(t *testing.T) {
+	t.Parallel()
+	c, target := Start(t, "k", ""), StartNode(t, true)
+	source, number := c.Masters[0], strconv.Itoa(slot.Of([]byte("key")))
+	source.Must("SET", "key", "1")
+	mustManage(t, true, "add-node", target.address(), source.address())
+	target.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
+	source.Must("MIGRATE", target.Host, strconv.Itoa(target.Port), "key", "0", "60000")
+	target.Must("CLUSTER", "SETSLOT", number, "STABLE")
+	wantManager(t, 1, "keys of the migrating slot", "del-node", source.address(), target.ID)
+}
