@@ -121,7 +121,7 @@ func TestAddingABackendAsAReplicaNamesItsProxy(t *testing.T) {
 // The only replica that may be promoted is empty, as after a restart without persistence.
 func TestFailoverNamesAReplicaWithMoreData(t *testing.T) {
 	t.Parallel()
-	master := startServer(t, here, true)
+	master := startServer(t, here, true, "--repl-ping-replica-period", "3600") // a ping that is lost with the master would be a lag
 	master.want("OK", "SET", "a", "1")
 	full, empty := master.startReplica("--replica-priority", "0"), startServer(t, here, true)
 	p := startPage(t, "--connect", master.address()+","+empty.address())
@@ -134,7 +134,7 @@ func TestFailoverNamesAReplicaWithMoreData(t *testing.T) {
 		return len(down) == 1 && len(working) == 2 && layout(now) == group(master.address(), full.address(), empty.address())
 	})
 	failover := act.Request{Action: "failover", Group: master.address()}
-	p.wantRisks("risk.writes risk.keys risk.heir.behind risk.users.unknown risk.two risk.leftover risk.clients", failover)
+	p.wantRisks("risk.writes risk.keys risk.heir.history risk.heir.behind risk.users.unknown risk.two risk.leftover risk.clients", failover)
 	failover.To = full.address()
 	p.wantRisks("risk.writes risk.keys risk.users.unknown risk.two risk.leftover risk.clients", failover)
 }

@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -34,7 +35,9 @@ func (p *planner) failover() error {
 		p.request.To = heir.Address // Recheck must assess this replica, even if another is the best by then
 	}
 	alive := old.State != survey.Silent && !old.Failed
-	p.risksOfFailover(g, heir, alive)
+	if err := p.risksOfFailover(g, heir, alive); err != nil {
+		return err
+	}
 	promoted := func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, heir.Address)
 		return info["role"] == "master", err
@@ -43,7 +46,9 @@ func (p *planner) failover() error {
 	case len(g.Sentinels) > 0:
 		return p.failoverBySentinel(g)
 	case p.picture.Cluster:
-		p.failoverInCluster(old, heir, alive)
+		if err := p.failoverInCluster(old, heir, alive); err != nil {
+			return err
+		}
 	case alive && p.hasLastCopy(old, heir):
 		return text.Say("error.heir.last", old.Address, heir.Address)
 	case alive:
@@ -86,6 +91,7 @@ func (p *planner) failover() error {
 	for _, address := range changed {
 		p.maybeRewrite(address, p.picture.Node(address).HasFile, p.Login)
 	}
+	p.riskOfUnknownSentinels(heir.Address, old.Address)
 	p.risk("risk.clients", heir.Address)
 	return nil
 }
@@ -103,7 +109,7 @@ func (p *planner) checkHandover(old, heir *survey.Node) error {
 	if p.Login.TLS != nil && replicatesWithTLS(old) == "no" && replicatesWithTLS(heir) == "yes" {
 		return text.Say("error.heir.tls", old.Address, heir.Address)
 	}
-	return nil
+	return p.checkCatchUp(old, heir)
 }
 
 // hasLastCopy reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
@@ -134,12 +140,18 @@ func (p *planner) follow(replica, master string) {
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
 }
 
-// risksOfFailover names what a failover can do in any kind of deployment. alive says that the master is up.
-func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool) {
+// risksOfFailover names what a failover can do in any kind of deployment. alive says that the master is up. It returns an error if
+// Sentinels have no replica to choose.
+func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool) error {
 	old := p.picture.Node(g.Master)
 	heirs := []*survey.Node{heir}
 	if len(g.Sentinels) > 0 { // they make their own choice
-		heirs = p.picture.Where(func(n *survey.Node) bool { return slices.Contains(g.Replicas, n.Address) && n.Works() && !n.Unwanted })
+		var first *survey.Node
+		heirs, first = p.sentinelHeirs(g)
+		heir = cmp.Or(first, heir)
+	}
+	if len(heirs) == 0 {
+		return text.Say("error.heir", g.Master)
 	}
 	// A member of the master's min-sync-replicas group first gets every acknowledged write.
 	outsiders := slices.DeleteFunc(slices.Clone(heirs), old.HasMember)
@@ -163,6 +175,7 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 	for _, proxy := range p.picture.PinnedTo(old) {
 		p.risk("risk.proxy.failover", proxy.Address, old.Address)
 	}
+	return nil
 }
 
 // risksOfLostKeys shows the key counts of a master, and of the replicas that may replace it without catching up first.
@@ -182,6 +195,7 @@ func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
 		} else {
 			p.risk("risk.keys.unknown", old.Address, heir.Address, has)
 		}
+		p.risksOfOtherData(old, heir)
 	}
 }
 
@@ -224,8 +238,8 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 	if !heir.Promises && p.picture.HasSyncGroup(g) {
 		p.risk("risk.heir.outsider", heir.Address, g.Master)
 	}
-	if old.State == survey.Silent { // its other replicas show how the group is meant to be configured
-		p.riskOfWeakerPersistence(heir.Address, followers...)
+	if old.State == survey.Silent {
+		p.riskOfWeakerPersistenceThanDead(old, heir.Address, followers)
 	} else {
 		p.riskOfWeakerPersistence(heir.Address, old.Address)
 	}
@@ -266,7 +280,8 @@ func (p *planner) riskOfFewReplicas(master string, replicas []*survey.Node) {
 	}
 }
 
-func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
+func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) error {
+	p.riskOfOpenSlots(old, heir)
 	voters := p.picture.Holders()
 	working := slices.DeleteFunc(slices.Clone(voters), func(g *survey.Group) bool { return !p.picture.Node(g.Master).Works() })
 	switch {
@@ -278,10 +293,14 @@ func (p *planner) failoverInCluster(old, heir *survey.Node, alive bool) {
 		}
 		p.send(text.Say("step.promote", heir.Address), heir.Address, topology.ClusterFailover(topology.Takeover))
 	case alive:
+		if err := p.checkCatchUp(old, heir); err != nil {
+			return err
+		}
 		p.send(text.Say("step.handover", old.Address, heir.Address), heir.Address, topology.ClusterFailover(topology.Coordinated))
 	default:
 		p.send(text.Say("step.promote", heir.Address), heir.Address, topology.ClusterFailover(topology.Force))
 	}
+	return nil
 }
 
 func (p *planner) failoverBySentinel(g *survey.Group) error {
@@ -302,6 +321,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 			p.withoutFile = append(p.withoutFile, address)
 		}
 	}
+	p.riskOfRefusal(asked, g)
 	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, topology.SentinelFailover(watchedName(g)))
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {
 		now, err := p.masterNamedBy(ctx, asked, g)

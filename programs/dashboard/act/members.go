@@ -49,7 +49,24 @@ func (p *planner) add() error {
 	if err != nil {
 		return err
 	}
-	return p.manage(text.Say("step.follow", address, g.Master), admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID})
+	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID}
+	if err := p.manage(text.Say("step.follow", address, g.Master), op); err != nil {
+		return err
+	}
+	info, _ := p.info(p.ctx, address) // both servers have answered the dry run
+	master, _ := p.info(p.ctx, g.Master)
+	p.riskOfSmallerReplica(address, info, master)
+	p.riskOfWeakerPersistence(address, g.Master)
+	return nil
+}
+
+// riskOfSmallerReplica warns if the master's data exceed the maxmemory of a new replica. Sentinels and a cluster promote a replica
+// without any plan.
+func (p *planner) riskOfSmallerReplica(address string, info, master client.Info) {
+	used, limit := master.Number("used_memory"), info.Number("maxmemory")
+	if limit > 0 && limit <= used && (limit != master.Number("maxmemory") || info["maxmemory_policy"] != master["maxmemory_policy"]) {
+		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
+	}
 }
 
 // mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
@@ -107,10 +124,8 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if before["sync_promise"] != "" && info["sync_promise"] == "" {
 		p.risk("risk.add.outsider", address)
 	}
-	used, limit := before.Number("used_memory"), info.Number("maxmemory") // Sentinels promote a replica without any plan
-	if limit > 0 && limit <= used && (limit != before.Number("maxmemory") || info["maxmemory_policy"] != before["maxmemory_policy"]) {
-		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
-	}
+	p.riskOfSmallerReplica(address, info, before)
+	p.riskOfUnknownSentinels(address)
 	if len(g.Sentinels) > 0 {
 		p.riskOfWeakerPersistence(address, g.Master)
 	}
@@ -199,6 +214,7 @@ func (p *planner) remove() error {
 		if err := p.manage(text.Say("step.remove", n.Address), admin.DelNode{Node: entry, ID: n.ID}); err != nil {
 			return err
 		}
+		p.riskOfOpenSlots(n, nil)
 		p.announceRemoval(gone)
 		return nil
 	case n.Role == survey.Master && g != nil && len(g.Replicas)+len(g.Sentinels) > 0:
@@ -220,6 +236,7 @@ func (p *planner) remove() error {
 	case n.Role == survey.Replica && n.State != survey.Silent:
 		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
 		p.maybeRewrite(n.Address, n.HasFile, p.Login)
+		p.riskOfUnknownSentinels(n.Address, n.Master)
 		if below := p.picture.ReplicasOf(n.Address); len(below) > 0 {
 			p.risk("risk.chain", n.Address, strings.Join(below, ", "))
 			gone = append(gone, below...)
@@ -275,6 +292,9 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	}
 	if n.ID != "" && n.Role == survey.Replica {
 		p.risk("risk.reset", n.Address)
+		if !p.picture.Node(g.Master).Works() && slices.Equal(p.answering(g.Replicas), []string{n.Address}) {
+			p.risk("risk.reset.last", n.Address, g.Master)
+		}
 	}
 	if n.ID != "" && n.Role == survey.Master && len(g.Replicas) > 0 {
 		p.risk("risk.orphans", strings.Join(g.Replicas, ", "))
@@ -289,6 +309,27 @@ func (p *planner) forgetMember(gone *survey.Node) {
 			if reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
 				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", pairs["id"]})
 			}
+		}
+	}
+}
+
+// riskOfUnknownSentinels warns if more Sentinels monitor a server whose role changes, or its master, than the picture has: it has none
+// if all refuse the dashboard's login. A Sentinel subscribes to its channel once for each name under which it monitors a server.
+func (p *planner) riskOfUnknownSentinels(addresses ...string) {
+	for _, address := range addresses {
+		if n := p.picture.Node(address); address == "" || n != nil && n.State == survey.Silent {
+			continue
+		}
+		known := 0
+		for _, g := range p.picture.Groups {
+			if g.Master == address || slices.Contains(g.Replicas, address) {
+				known += len(g.Sentinels)
+			}
+		}
+		v, _ := reach.Once(p.ctx, address, p.Login, "PUBSUB", "NUMSUB", survey.HelloChannel) // the person may lack the permission
+		if len(v.Elems) == 2 && v.Elems[1].Int > int64(known) {
+			p.risk("risk.sentinel.unknown", addresses[0])
+			return
 		}
 	}
 }
@@ -330,6 +371,12 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 	sentinels := slices.DeleteFunc(p.answering(g.Sentinels), isGone)
 	if len(sentinels) == 0 {
 		return text.Say("error.sentinels")
+	}
+	for _, address := range sentinels { // a refusal after the first step would leave a Sentinel that undoes the removal
+		_, err := reach.Once(p.ctx, address, p.Login, "SENTINEL", "RESET", "") // no name matches this pattern
+		if client.IsReply(err) {
+			return text.Say("error.sentinel.refuses", address, gone.Address, err)
+		}
 	}
 	if len(sentinels) < g.Quorum {
 		p.risk("risk.quorum", len(sentinels), g.Quorum)

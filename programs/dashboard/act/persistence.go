@@ -1,5 +1,7 @@
 package act
 
+import "kvorum/programs/dashboard/survey"
+
 // persistence is what a server has after a restart. Higher values keep more.
 type persistence int
 
@@ -33,5 +35,18 @@ func (p *planner) riskOfWeakerPersistence(master string, holders ...string) {
 			p.risk("risk.persistence.weaker", master, holder)
 			return
 		}
+	}
+}
+
+// riskOfWeakerPersistenceThanDead is riskOfWeakerPersistence for a master that is down. Its last INFO tells of an AOF, but not of save
+// points; its other replicas show how the group is meant to be configured.
+func (p *planner) riskOfWeakerPersistenceThanDead(old *survey.Node, heir string, others []string) {
+	switch own := p.persistenceOf(heir); {
+	case old.HadAOF && (own == noPersistence || own == snapshots):
+		p.risk("risk.persistence.weaker", heir, old.Address)
+	case len(others) == 0 && own == noPersistence:
+		p.risk("risk.persistence.none", heir, old.Address)
+	default:
+		p.riskOfWeakerPersistence(heir, others...)
 	}
 }

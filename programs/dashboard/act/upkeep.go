@@ -81,7 +81,7 @@ func (p *planner) backup() error {
 		})
 		return nil
 	}
-	for _, g := range p.picture.Groups {
+	for _, g := range p.picture.Holders() {
 		master := masters[g]
 		host, port := reach.Split(master.Address)
 		file := fmt.Sprintf("%s-%s.rdb", host, port)

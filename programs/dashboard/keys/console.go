@@ -179,7 +179,7 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 		address, err := s.place(append(keys, "")[0], "")
 		return []string{address}, err
 	}
-	for _, g := range s.Picture.Groups {
+	for _, g := range s.Picture.DistinctGroups() {
 		addresses = append(addresses, g.Master)
 	}
 	if addresses == nil {

@@ -65,7 +65,7 @@ func (s Store) place(key, group string) (string, error) {
 		}
 		return "", text.Say("error.node", group)
 	}
-	if len(p.Groups) == 1 {
+	if len(p.DistinctGroups()) == 1 {
 		return p.Groups[0].Master, nil
 	}
 	if proxies := p.Where(func(n *survey.Node) bool { return n.Role == survey.Proxy && n.Works() }); len(proxies) > 0 && group == "" {

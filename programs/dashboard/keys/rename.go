@@ -74,7 +74,7 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 	proxies := s.Picture.Where(func(n *survey.Node) bool {
 		return n.Role == survey.Proxy && (n.Address == e.Address || slices.ContainsFunc(n.Backends, inOwnGroup))
 	})
-	if len(proxies) == 0 || len(s.Picture.Groups) == 1 {
+	if len(proxies) == 0 || len(s.Picture.DistinctGroups()) == 1 {
 		return "", false, nil
 	}
 	answered := false

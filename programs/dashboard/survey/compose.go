@@ -40,7 +40,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 			p.Total.addLoad(&n.Figures)
 		}
 	}
-	for _, g := range p.Groups { // the data count once, and are not gone when only their master is
+	for _, g := range p.DistinctGroups() { // the data count once, and are not gone when only their master is
 		n := p.Node(g.Master)
 		if n.State != Answers {
 			n = cmp.Or(p.Successor(g), n)
@@ -94,6 +94,7 @@ func (m *member) node() *Node {
 	}
 	if !isProxy(info) {
 		n.RunID, n.LastKeys = info["run_id"], info.Keys()
+		n.ReplID, n.LastOffset, n.HadAOF = info["master_replid"], info.Number("master_repl_offset"), info["aof_enabled"] == "1"
 	}
 	switch {
 	case isProxy(info):

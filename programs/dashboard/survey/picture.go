@@ -91,6 +91,9 @@ type Node struct {
 	Backends    []string      `json:"-"`                   // addresses to which a proxy routes
 	LastKeys    int64         `json:"-"`                   // number of keys in the node's newest answer, however old that is
 	Unwanted    bool          `json:"-"`                   // replica-priority is 0
+	ReplID      string        `json:"-"`                   // replication ID in the node's newest answer, as LastKeys
+	LastOffset  int64         `json:"-"`                   // replication offset in that answer
+	HadAOF      bool          `json:"-"`                   // the AOF was on in that answer
 
 	offset int64    // how far a replica has followed its master
 	pinned []string // the masters of a proxy's fixed pool, which no failover changes
@@ -184,9 +187,22 @@ func (p *Picture) Where(fits func(*Node) bool) []*Node {
 	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool { return !fits(n) })
 }
 
-// Holders returns the groups that can have keys: in a cluster only those with slots.
+// DistinctGroups returns one group for each master. Sentinels may monitor a master under several names.
+func (p *Picture) DistinctGroups() []*Group {
+	seen := map[string]bool{}
+	var groups []*Group
+	for _, g := range p.Groups {
+		if !seen[g.Master] {
+			groups = append(groups, g)
+		}
+		seen[g.Master] = true
+	}
+	return groups
+}
+
+// Holders returns the distinct groups that can have keys: in a cluster only those with slots.
 func (p *Picture) Holders() []*Group {
-	return slices.DeleteFunc(slices.Clone(p.Groups), func(g *Group) bool { return p.Cluster && p.Node(g.Master).SlotCount == 0 })
+	return slices.DeleteFunc(p.DistinctGroups(), func(g *Group) bool { return p.Cluster && p.Node(g.Master).SlotCount == 0 })
 }
 
 // Owner returns the master of a slot, or nil.

@@ -190,7 +190,8 @@ func (p *probe) listsDue(summary string) bool {
 	return true
 }
 
-const helloChannel = "__sentinel__:hello"
+// HelloChannel is the channel of each monitored server on which Sentinels announce themselves.
+const HelloChannel = "__sentinel__:hello"
 
 // maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
 func (p *probe) maybeListen(ctx context.Context, info client.Info) {
@@ -198,7 +199,7 @@ func (p *probe) maybeListen(ctx context.Context, info client.Info) {
 		return
 	}
 	p.listenedAt = time.Now()
-	if v, err := p.conn.Do("PUBSUB", "NUMSUB", helloChannel); err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
+	if v, err := p.conn.Do("PUBSUB", "NUMSUB", HelloChannel); err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
 		return
 	}
 	p.s.running.Go(func() {
@@ -207,7 +208,7 @@ func (p *probe) maybeListen(ctx context.Context, info client.Info) {
 			return // the probe reports what is wrong with the server
 		}
 		defer c.Close()
-		if _, err := c.Do("SUBSCRIBE", helloChannel); err != nil {
+		if _, err := c.Do("SUBSCRIBE", HelloChannel); err != nil {
 			return
 		}
 		if v, err := c.Read(reach.Budget{Total: 4 << 10, Head: 1 << 10}); err == nil && len(v.Elems) == 3 {
