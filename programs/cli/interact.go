@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -125,7 +126,7 @@ func (t *typist) open() lines {
 	c := edit.Open(t.in, t.out)
 	c.Colors = os.Getenv("NO_COLOR") == "" && edit.IsTerminal(os.Stdout)
 	t.style.Colors = c.Colors
-	if path := dotFile("REDISCLI_HISTFILE", ".rediscli_history"); path != "" {
+	if path := dotFile("HISTFILE", ".rediscli_history"); path != "" {
 		history, err := edit.LoadHistory(path)
 		if err != nil {
 			fmt.Fprintf(t.errOut, "no history: %s\n", err)
@@ -136,10 +137,10 @@ func (t *typist) open() lines {
 	return c
 }
 
-// dotFile returns the path of a file of the user, "" if there is none: a variable names another path,
-// or /dev/null for none.
+// dotFile returns the path of a file of the user, "" if there is none: a variable, after REDISCLI_ or else
+// VALKEYCLI_, names another path, or /dev/null for none.
 func dotFile(variable, name string) string {
-	if path := os.Getenv(variable); path != "" {
+	if path := cmp.Or(os.Getenv("REDISCLI_"+variable), os.Getenv("VALKEYCLI_"+variable)); path != "" {
 		if path == os.DevNull {
 			return ""
 		}
@@ -363,7 +364,7 @@ func (t *typist) erase(notice bool) {
 
 // preferences reads the user's file of preferences.
 func (t *typist) preferences() {
-	path := dotFile("REDISCLI_RCFILE", ".redisclirc")
+	path := dotFile("RCFILE", ".redisclirc")
 	if path == "" {
 		return
 	}
@@ -378,8 +379,24 @@ func (t *typist) preferences() {
 	}
 }
 
+// printState answers :get, by which scripts for valkey-cli ask whether the connection is subscribed.
+func (t *typist) printState(name, place string) {
+	switch {
+	case !strings.EqualFold(name, "pubsub"):
+		t.print(fmt.Sprintf("%sunknown redis-cli get option '%s'\n", place, name))
+	case t.subscribed:
+		t.print("1\n")
+	default:
+		t.print("0\n")
+	}
+}
+
 // prefer handles a command that begins with a colon. place stands before its messages.
 func (t *typist) prefer(words []string, place string) {
+	if strings.EqualFold(words[0], ":get") && len(words) > 1 {
+		t.printState(words[1], place)
+		return
+	}
 	if !strings.EqualFold(words[0], ":set") || len(words) < 2 {
 		t.print(fmt.Sprintf("%sunknown redis-cli internal command '%s'\n", place, words[0]))
 		return

@@ -10,6 +10,7 @@ import (
 	"kvorum/programs/cli/probe"
 	"kvorum/programs/cli/tool"
 	"kvorum/programs/cli/transfer"
+	"kvorum/programs/cmdline/link"
 )
 
 // mode is what the program does instead of sending commands.
@@ -17,6 +18,9 @@ type mode func(p *program, t *tool.Tool) error
 
 // pipePatience is how long --pipe waits for a reply unless --pipe-timeout says otherwise.
 const pipePatience = 30 * time.Second
+
+// hotKeysDefault is the number of keys that --hotkeys prints.
+const hotKeysDefault = 16
 
 // special runs a mode and returns the exit status.
 func (p *program) special() int {
@@ -58,7 +62,16 @@ var keyRows = []row{
 	{Option: usage.Option{Names: []string{"--top"}, Value: "N", Help: "number of keys that --keystats prints (10)"},
 		Set: func(o *options, v string) (err error) { o.top, err = usage.Number(v); return err }},
 	{Option: usage.Option{Names: []string{"--hotkeys"}, Help: "find hot keys: by their LFU counters, or else by monitoring for -i seconds (5)"},
-		Set: start(func(p *program, t *tool.Tool) error { return keyscan.HotKeys(t, p.keys) })},
+		Set: start(func(p *program, t *tool.Tool) error { return keyscan.HotKeys(t, p.keys, hotKeysDefault) })},
+	{Option: usage.Option{Names: []string{"--hotkeys-count"}, Value: "N", Help: "the same, printing N keys (16)"},
+		Set: func(o *options, v string) error {
+			n, err := usage.Number(v)
+			if err == nil && n < 1 {
+				err = &usage.BadValue{Problem: "at least one key must be printed"}
+			}
+			o.mode = func(p *program, t *tool.Tool) error { return keyscan.HotKeys(t, p.keys, int(n)) }
+			return err
+		}},
 	{Option: usage.Option{Names: []string{"--pattern"}, Value: "PATTERN", Help: "only keys that match, such as 'user:*'"},
 		Set: func(o *options, v string) error { o.keys.Pattern = v; return nil }},
 	{Option: usage.Option{Names: []string{"--quoted-pattern"}, Value: "PATTERN", Help: `the same, with quotes and escapes: '"\x00*"'`},
@@ -131,8 +144,10 @@ var scriptRows = []row{
 		Set: usage.Flag(func(o *options) { o.debug = "sync" })},
 }
 
-// hiddenRows are options for tests of the client itself.
+// hiddenRows are options of Redis and Valkey that are refused, and options for tests of the client itself.
 var hiddenRows = []row{
+	link.Unsupported[options]("kvorum has no vector sets", "--vset-recall", "--vset-recall-count", "--vset-recall-ef", "--vset-recall-ele"),
+	link.NoMultipath[options](),
 	{Option: usage.Option{Names: []string{"--test_hint"}, Value: "LINE"}, Set: func(o *options, v string) error {
 		o.mode = func(p *program, t *tool.Tool) error {
 			t.Printf("%s\n", p.table().Hint(v))

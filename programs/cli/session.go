@@ -74,7 +74,7 @@ func (s *session) connect() error {
 	}
 	var refused *link.LoginError
 	switch {
-	case err == nil:
+	case err == nil, errors.As(err, &refused) && refused.Command == "CLIENT SETNAME":
 		s.db, s.proto3 = s.wanted, s.target.Proto == 3
 	case errors.As(err, &refused) && refused.Command == "HELLO 3":
 		s.db, s.proto3 = s.wanted, false

@@ -62,6 +62,8 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 			o.target.DB = int(n)
 			return err
 		}},
+	{Option: usage.Option{Names: []string{"--name"}, Value: "NAME", Help: "name of the connection in CLIENT LIST"},
+		Set: func(o *options, v string) error { o.target.Name = v; return nil }},
 	{Option: usage.Option{Names: []string{"-c"}, Help: "cluster mode: follow MOVED and ASK redirections", Common: true},
 		Set: usage.Flag(func(o *options) { o.cluster = true })},
 	{Option: usage.Option{Names: []string{"-t"}, Value: "SECONDS", Help: "connect timeout; 0 uses the system default"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"kvorum/programs/cmdline/edit"
 	"kvorum/programs/cmdline/link"
 	"kvorum/programs/loadgen/drive"
-	"kvorum/resp"
 )
 
 // program is a run of the benchmark.
@@ -24,7 +24,9 @@ type program struct {
 	in      io.Reader
 	out     *bufio.Writer
 	errOut  io.Writer
-	servers []link.Shard
+	masters []link.Shard   // the server, or the masters of a cluster
+	servers []link.Shard   // those that get the load
+	used    drive.Counters // of --sequential, which goes on from test to test
 	hello   [][]string
 	config  []string // lines about the server for the report
 	width   int      // characters in the newest line of progress, which the next one overwrites
@@ -33,7 +35,8 @@ type program struct {
 // Main is the program redis-benchmark: args are the words after the program's name, version is that
 // of kvorum. It returns the exit status.
 func Main(args []string, version string) int {
-	o := &options{target: link.Default(), conns: 50, requests: 100000, size: 3, depth: 1, decimals: 3, rounds: 5, seed: uint64(time.Now().UnixNano())}
+	o := &options{target: link.Default(), conns: 50, requests: 100000, size: 3, depth: 1, decimals: 3, rounds: 5,
+		replicas: "no", functions: 10, callKeys: 1, seed: uint64(time.Now().UnixNano())}
 	p := &program{options: o, in: os.Stdin, out: bufio.NewWriter(os.Stdout), errOut: os.Stderr}
 	err := p.run(args, version)
 	if flushErr := p.out.Flush(); err == nil {
@@ -56,6 +59,8 @@ func (p *program) run(args []string, version string) error {
 	case errors.As(err, &shown):
 		p.printf("redis-benchmark %s (kvorum %s)\n", command.RedisVersion, version)
 		return nil
+	case errors.As(err, &unknown) && unknown == "--":
+		words = words[1:]
 	case errors.As(err, &unknown):
 		return fmt.Errorf("Invalid option \"%s\" or option argument missing", string(unknown))
 	case err != nil:
@@ -77,6 +82,9 @@ func (p *program) run(args []string, version string) error {
 	if p.tracking {
 		p.hello = [][]string{{"CLIENT", "TRACKING", "on"}}
 	}
+	if p.replicas != "no" {
+		p.hello = append(p.hello, []string{"READONLY"})
+	}
 	if err := p.connect(); err != nil {
 		return err
 	}
@@ -92,9 +100,10 @@ func (p *program) run(args []string, version string) error {
 
 // check finds options that exclude each other.
 func (p *program) check(words []string) error {
-	switch {
-	case len(words) > 0 && p.tests != nil:
+	if len(words) > 0 && p.tests != nil {
 		fmt.Fprintln(p.errOut, "WARNING: Option -t is ignored.")
+	}
+	switch {
 	case len(words) == 0 && p.last:
 		return errors.New("-x needs a command")
 	case len(words) > 0 && p.mix != nil, p.tests != nil && p.mix != nil:
@@ -103,6 +112,12 @@ func (p *program) check(words []string) error {
 		return errors.New("--compare and --cluster exclude each other")
 	case p.rate > 0 && (p.depth > 1 || p.renew):
 		return errors.New("--rate decides when requests are sent: leave -P and -k out")
+	case p.rate > 0 && p.limit > 0:
+		return errors.New("--rate and --rps exclude each other")
+	case p.inOrder && p.skew > 0:
+		return errors.New("--sequential and --skew exclude each other")
+	case p.replicas != "no" && !p.cluster:
+		return errors.New("--rfr needs --cluster")
 	}
 	return nil
 }
@@ -111,30 +126,28 @@ func (p *program) printf(format string, args ...any) { fmt.Fprintf(p.out, format
 
 // connect finds the servers and what the report says about them.
 func (p *program) connect() error {
-	p.servers = []link.Shard{{Target: p.target}}
+	p.masters = []link.Shard{{Target: p.target}}
+	p.servers = p.masters
 	c, err := p.target.Dial()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	if p.cluster {
-		if p.servers, err = p.target.Masters(c); err != nil {
-			return fmt.Errorf("Failed to fetch cluster configuration from %s: %w", p.target.Address(), err)
-		}
-		if len(p.servers) < 2 {
-			return fmt.Errorf("Invalid cluster: %d node(s).", len(p.servers))
+		if err := p.findNodes(c); err != nil {
+			return err
 		}
 		if p.threads == 0 {
 			p.threads = int64(len(p.servers))
 		}
 		if !p.csv {
-			p.printf("Cluster has %d master nodes:\n\n", len(p.servers))
+			p.printf("Cluster has %d %s nodes:\n\n", len(p.servers), p.nodeKind())
 		}
 	}
 	for i := range p.servers {
 		s := &p.servers[i]
 		if p.cluster && !p.csv {
-			p.printf("Master %d: %s\n", i, s.Address())
+			p.printf("%s %d: %s\n", map[bool]string{false: "Master", true: "Replica"}[s.Replica], i, s.Address())
 		}
 		save, aof, ok := settings(&s.Target)
 		switch {
@@ -153,6 +166,29 @@ func (p *program) connect() error {
 		p.printf("\n")
 	}
 	return p.out.Flush()
+}
+
+// findNodes asks a node of a cluster for the masters, and for the nodes that --rfr chooses.
+func (p *program) findNodes(c *client.Conn) (err error) {
+	p.masters, err = p.target.Masters(c)
+	if err != nil {
+		return fmt.Errorf("Failed to fetch cluster configuration from %s: %w", p.target.Address(), err)
+	}
+	p.servers = slices.DeleteFunc(link.WithReplicas(p.masters), func(s link.Shard) bool {
+		return p.replicas == "no" && s.Replica || p.replicas == "yes" && !s.Replica
+	})
+	switch {
+	case p.replicas == "no" && len(p.servers) < 2:
+		return fmt.Errorf("Invalid cluster: %d node(s).", len(p.servers))
+	case len(p.servers) == 0:
+		return errors.New("--rfr yes: CLUSTER SLOTS lists no replica")
+	}
+	return nil
+}
+
+// nodeKind is what the report calls the nodes that get the load.
+func (p *program) nodeKind() string {
+	return map[string]string{"no": "master", "yes": "replica", "all": "cluster"}[p.replicas]
 }
 
 // settings asks a server for what makes writes slower.
@@ -207,41 +243,73 @@ type job struct {
 	title string
 	mix   []drive.Weighted
 	size  int // bytes that the report calls payload
+
+	commands int      // in the sequence of the command line; 0 for tests
+	setUp    []string // command for each master before the load; may be nil
+}
+
+// add makes a test a part of the job.
+func (p *program) add(j *job, t *test, weight int) {
+	j.mix = append(j.mix, drive.Weighted{Template: p.template(t), Weight: weight})
+	if words := t.setUp(); words != nil {
+		j.setUp = words
+	}
+}
+
+// prepare sends the masters what the job needs.
+func (j *job) prepare(masters []link.Shard) error {
+	if j.setUp == nil {
+		return nil
+	}
+	for _, m := range masters {
+		c, err := m.Raw([][]string{j.setUp})
+		if err != nil {
+			return err
+		}
+		_ = c.Close() // the reply has been read
+	}
+	return nil
 }
 
 // jobs returns what is to be measured.
-func (p *program) jobs(words []string) []job {
+func (p *program) jobs(words []string) ([]job, error) {
 	switch {
 	case len(words) > 0:
 		title := words
 		if p.last { // what comes from standard input may be long, or no text
 			title = words[:len(words)-1]
 		}
-		return []job{{strings.Join(title, " "), []drive.Weighted{{Template: p.words(words), Weight: 1}}, len(resp.AppendCommandStrings(nil, words...))}}
+		wire, commands, err := p.sequence(words)
+		return []job{{title: strings.Join(title, " "), mix: []drive.Weighted{{Template: p.fromWire(wire), Weight: 1}}, size: len(wire), commands: commands}}, err
 	case p.mix != nil:
 		j := job{size: int(p.size)}
 		for _, s := range p.mix {
 			t := findTest(s.test)
-			j.mix = append(j.mix, drive.Weighted{Template: p.template(t), Weight: s.weight})
+			p.add(&j, t, s.weight)
 			j.title += fmt.Sprintf(" %s:%d", t.title, s.weight)
 		}
 		j.title = j.title[1:]
-		return []job{j}
+		return []job{j}, nil
 	}
 	var list []job
 	for i := range tests {
 		if t := &tests[i]; p.chosen(t) {
-			list = append(list, job{t.title, []drive.Weighted{{Template: p.template(t), Weight: 1}}, int(p.size)})
+			j := job{title: t.title, size: int(p.size)}
+			p.add(&j, t, 1)
+			list = append(list, j)
 		}
 	}
-	return list
+	return list, nil
 }
 
 func (p *program) measure(words []string) error {
+	jobs, err := p.jobs(words)
+	if err != nil {
+		return err
+	}
 	if p.csv && p.other == nil {
 		p.printf("\"test\",\"rps\",\"avg_latency_ms\",\"min_latency_ms\",\"p50_latency_ms\",\"p95_latency_ms\",\"p99_latency_ms\",\"max_latency_ms\"\n")
 	}
-	jobs := p.jobs(words)
 	for {
 		for i := range jobs {
 			measure := p.one
@@ -268,21 +336,32 @@ func (p *program) measure(words []string) error {
 func (p *program) load(j *job, servers []link.Shard) *drive.Run {
 	return &drive.Run{
 		Servers: servers, Cluster: p.cluster, Hello: p.hello, Conns: int(p.conns), Threads: int(p.threads), Depth: int(p.depth),
-		Mix: j.mix, Keys: drive.Keys{Count: uint64(p.keys), Skew: p.skew, Seed: p.seed},
-		Requests: p.requests, Duration: p.duration, WarmUp: p.warmUp, Rate: p.rate, Renew: p.renew,
+		Mix: j.mix, Sequence: j.commands, Keys: drive.Keys{Count: uint64(p.keys), InOrder: p.inOrder, Skew: p.skew, Seed: p.seed},
+		Requests: p.requests, Duration: p.duration, WarmUp: p.warmUp, Rate: p.rate, Limit: float64(p.limit), Renew: p.renew,
 	}
 }
 
 // one measures a job and reports it.
 func (p *program) one(j *job) error {
+	if err := j.prepare(p.masters); err != nil {
+		return err
+	}
 	run := p.load(j, p.servers)
-	if !p.csv && edit.IsTerminal(os.Stdout) { // COMPAT: benchmark-progress: no progress in a pipe
-		run.Tick = func(now, whole drive.Figures) { p.progress(j.title, now, whole) }
+	run.Counters = &p.used
+	shown := !p.csv && edit.IsTerminal(os.Stdout) // COMPAT: benchmark-progress: no progress in a pipe
+	var rates []float64
+	run.Tick = func(now, whole drive.Figures) {
+		if shown {
+			p.progress(j.title, now, whole)
+		}
+		if whole.Elapsed-now.Elapsed >= p.warmUp {
+			rates = append(rates, perSecond(now))
+		}
 	}
 	r, err := run.Do()
 	if err != nil {
 		return err
 	}
-	p.report(j, r)
+	p.report(j, r, rates)
 	return nil
 }

@@ -3,6 +3,7 @@ package loadgen
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ type options struct {
 	threads  int64
 	keys     int64 // number of different random numbers
 	random   bool  // -r: __rand_int__ is a number
+	inOrder  bool  // these numbers count up
 	renew    bool
 	quiet    bool
 	csv      bool
@@ -34,12 +36,17 @@ type options struct {
 	decimals int64
 	tests    []string // names in lower case; nil means all
 	rate     float64
+	limit    int64 // requests per second; 0 for none
 	duration time.Duration
 	warmUp   time.Duration
 	skew     float64
 	mix      []share
 	other    *link.Target // the server to compare with
 	rounds   int64
+
+	replicas  string // who is read from in a cluster: one of readChoices
+	functions int64  // in the library of the test function_load
+	callKeys  int64  // keys of the test fcall
 }
 
 // share is a test with its part of a mix.
@@ -67,15 +74,20 @@ const (
 	threadsMax = 500
 	sizeMax    = 1 << 30
 	skewMax    = 0.999
+	countMax   = 1 << 20 // functions, keys and repetitions in a request
 )
+
+// readChoices are the values of --rfr: masters only, replicas only, or both.
+var readChoices = []string{"no", "yes", "all"}
 
 var page = usage.Page{
 	Name: "kvorum benchmark", Alias: "redis-benchmark",
 	Summary: "measure throughput and latency",
-	Usage:   []string{"[OPTION]... [COMMAND [ARGUMENT]...]"},
+	Usage:   []string{"[OPTION]... [--] [COMMAND [ARGUMENT]...]"},
 	About: []string{
 		"Sends requests over many connections and measures throughput and latency. Without a command it runs a list of tests, one after the other.",
-		"In a command, __rand_int__ stands for a random number, other ones in each request, if -r is given.",
+		"In a command, __rand_int__ stands for a random number, other ones in each request, if -r is given. __rand_1st__ to __rand_9th__ each stand for one number, however often they occur. __data__ stands for a value of -d bytes.",
+		"The word ';' separates the commands of a sequence, and a number before a command repeats it. -n counts commands, and -P sequences.",
 		"With --rate the requests are sent at fixed times, whether replies arrive or not, and latency is measured from the scheduled time. This avoids coordinated omission: the results show what independent clients see.",
 	},
 	Examples: []usage.Example{
@@ -93,6 +105,7 @@ var sections = []usage.Group[options]{
 	{Title: "Load", Rows: loadRows},
 	{Title: "Encryption", Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
 	{Title: "Output", Rows: outputRows},
+	{Rows: []row{link.NoMultipath[options](), link.Unsupported[options]("this benchmark has no fuzzer", "--fuzz", "--fuzz-mode", "--fuzz-loglevel")}},
 }
 
 var serverRows = append(link.ServerOptions(func(o *options) *link.Target { return &o.target }), []row{
@@ -110,6 +123,14 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 		}},
 	{Option: usage.Option{Names: []string{"--cluster"}, Help: "use all masters of a cluster; {tag} in a command becomes a hash tag"},
 		Set: usage.Flag(func(o *options) { o.cluster = true })},
+	{Option: usage.Option{Names: []string{"--rfr"}, Value: "MODE", Help: "with --cluster, read from replicas: no, yes (only from them), or all nodes", Choice: readChoices},
+		Set: func(o *options, v string) error {
+			o.replicas = strings.ToLower(v)
+			if !slices.Contains(readChoices, o.replicas) {
+				return &usage.BadValue{Problem: "'" + v + "' is none of " + strings.Join(readChoices, ", ")}
+			}
+			return nil
+		}},
 	{Option: usage.Option{Names: []string{"-3"}, Help: "use the RESP3 protocol"}, Set: usage.Flag(func(o *options) { o.target.Proto = 3 })},
 	{Option: usage.Option{Names: []string{"--enable-tracking"}, Help: "send CLIENT TRACKING on first"}, Set: usage.Flag(func(o *options) { o.tracking = true })},
 	{Option: usage.Option{Names: []string{"--compare"}, Value: "HOST:PORT", Help: "measure a second server in turn, and print how many times as fast the first one is", Common: true},
@@ -141,6 +162,7 @@ var loadRows = []row{
 			o.random = true
 			return whole(func(o *options) *int64 { return &o.keys }, 0, 1e12)(o, v)
 		}},
+	{Option: usage.Option{Names: []string{"--sequential"}, Help: "use the keys of -r in ascending order"}, Set: usage.Flag(func(o *options) { o.inOrder = true })},
 	{Option: usage.Option{Names: []string{"-d"}, Value: "BYTES", Help: "size of values (3)", Common: true},
 		Set: whole(func(o *options) *int64 { return &o.size }, 1, sizeMax)},
 	{Option: usage.Option{Names: []string{"--threads"}, Value: "N", Help: "client threads (1)"},
@@ -154,9 +176,11 @@ var loadRows = []row{
 			o.rate = n
 			return nil
 		}},
+	{Option: usage.Option{Names: []string{"--rps"}, Value: "N", Help: "at most so many requests per second; each connection waits for its replies (0: no limit)"},
+		Set: whole(func(o *options) *int64 { return &o.limit }, 0, 1e9)},
 	{Option: usage.Option{Names: []string{"--duration"}, Value: "SECONDS", Help: "length of each test, instead of -n", Common: true},
 		Set: func(o *options, v string) (err error) { o.duration, err = usage.Seconds(v); return err }},
-	{Option: usage.Option{Names: []string{"--warm-up"}, Value: "SECONDS", Help: "warm-up before each test, not measured"},
+	{Option: usage.Option{Names: []string{"--warm-up", "--warmup"}, Value: "SECONDS", Help: "warm-up before each test, not measured"},
 		Set: func(o *options, v string) (err error) { o.warmUp, err = usage.Seconds(v); return err }},
 	{Option: usage.Option{Names: []string{"--mix"}, Value: "TEST:N,...", Help: "tests at the same time, each with its share: get:9,set:1", Common: true},
 		Set: func(o *options, v string) error { return o.blend(v) }},
@@ -169,6 +193,10 @@ var loadRows = []row{
 			o.skew = s
 			return nil
 		}},
+	{Option: usage.Option{Names: []string{"--num-functions"}, Value: "N", Help: "functions in the library of the test function_load (10)"},
+		Set: whole(func(o *options) *int64 { return &o.functions }, 1, countMax)},
+	{Option: usage.Option{Names: []string{"--num-keys-in-fcall"}, Value: "N", Help: "keys of the test fcall (1)"},
+		Set: whole(func(o *options) *int64 { return &o.callKeys }, 0, countMax)},
 	{Option: usage.Option{Names: []string{"--seed"}, Value: "N", Help: "repeat the random numbers of another run"},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)

@@ -51,7 +51,8 @@ func (p *program) figures(r *drive.Result) []string {
 	return list
 }
 
-func (p *program) report(j *job, r *drive.Result) {
+// report prints the result of a job. rates are the requests per second of each Tick.
+func (p *program) report(j *job, r *drive.Result, rates []float64) {
 	switch {
 	case p.csv:
 		p.printf("\"%s\",\"%.2f\",\"%s\"\n", j.title, r.Rate(), strings.Join(p.figures(r), "\",\""))
@@ -60,11 +61,11 @@ func (p *program) report(j *job, r *drive.Result) {
 		p.printf("%s: %.2f requests per second, p50=%s msec\n", j.title, r.Rate(), p.msec(r.Hist.Percentile(50)))
 	default:
 		p.clear()
-		p.full(j, r)
+		p.full(j, r, rates)
 	}
 }
 
-func (p *program) full(j *job, r *drive.Result) {
+func (p *program) full(j *job, r *drive.Result, rates []float64) {
 	p.printf("====== %s ======\n", j.title)
 	p.printf("  %d requests completed in %.2f seconds\n", r.Requests, r.Elapsed.Seconds())
 	p.printf("  %d parallel clients\n  %d bytes payload\n  keep alive: %d\n", p.conns, j.size, map[bool]int{true: 0, false: 1}[p.renew])
@@ -72,7 +73,11 @@ func (p *program) full(j *job, r *drive.Result) {
 		p.printf("  %.0f requests per second scheduled; latency is measured from the scheduled time\n", p.rate)
 	}
 	if p.cluster {
-		p.printf("  cluster mode: yes (%d masters)\n", len(p.servers))
+		kind := p.nodeKind()
+		if p.replicas == "no" {
+			kind = "masters"
+		}
+		p.printf("  cluster mode: yes (%d %s)\n", len(p.servers), kind)
 	}
 	for _, line := range p.config {
 		p.printf("  %s\n", line)
@@ -80,6 +85,9 @@ func (p *program) full(j *job, r *drive.Result) {
 	p.printf("  multi-thread: %s\n", map[bool]string{true: "yes", false: "no"}[p.threads > 0])
 	if p.threads > 0 {
 		p.printf("  threads: %d\n", p.threads)
+	}
+	if p.limit > 0 {
+		p.rateSummary(r, rates)
 	}
 	p.printf("\nLatency by percentile distribution:\n")
 	p.percentiles(r)
@@ -92,6 +100,20 @@ func (p *program) full(j *job, r *drive.Result) {
 			p.printf(" ")
 		}
 		p.printf("%9s", f)
+	}
+	p.printf("\n")
+}
+
+// rateSummary prints how close a run came to --rps.
+func (p *program) rateSummary(r *drive.Result, rates []float64) {
+	if len(rates) == 0 { // the run was shorter than a Tick
+		rates = []float64{r.Rate()}
+	}
+	slices.Sort(rates)
+	p.printf("\nRPS Summary:\n  target RPS: %.2f\n  RPS distribution (reqs/sec):\n", float64(p.limit))
+	p.printf("    %9s %9s %9s %9s %9s %9s\n    %9.3f", "avg", "min", "p50", "p95", "p99", "max", r.Rate())
+	for _, percent := range []int{0, 50, 95, 99, 100} {
+		p.printf(" %9.3f", rates[min(len(rates)*percent/100, len(rates)-1)])
 	}
 	p.printf("\n")
 }
@@ -149,6 +171,9 @@ func (p *program) compare(j *job) error {
 	second := *p.other
 	second.User, second.Password, second.Login, second.DB, second.Proto, second.TLS = p.target.User, p.target.Password, p.target.Login, p.target.DB, p.target.Proto, p.target.TLS
 	sides := [2][]link.Shard{p.servers, {{Target: second}}}
+	if err := j.prepare(slices.Concat(sides[:]...)); err != nil {
+		return err
+	}
 	var rates, medians [2][]float64
 	var speed, delay []float64
 	for round := range p.rounds {

@@ -1,14 +1,17 @@
 package loadgen
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kvorum/programs/loadgen/drive"
+	"kvorum/resp"
 )
 
 // test is one of the standard tests. In its words VALUE stands for a value of -d bytes and SCORE for a
-// random number, or 0 without -r; @ is followed by the hash tag in a cluster.
+// random number, or 0 without -r; LIBRARY for a library of functions, KEYS for the keys of FCALL; @ is followed by the hash tag in a cluster.
 type test struct {
 	name   string   // as -t has it
 	groups []string // other names that choose it
@@ -38,8 +41,16 @@ var tests = []test{
 	{"lrange_500", []string{"lrange"}, "LRANGE_500 (first 500 elements)", "LRANGE mylist@ 0 499"},
 	{"lrange_600", []string{"lrange"}, "LRANGE_600 (first 600 elements)", "LRANGE mylist@ 0 599"},
 	{"mset", nil, "MSET (10 keys)", "MSET" + strings.Repeat(" key@:__rand_int__ VALUE", 10)},
+	{"mget", nil, "MGET (10 keys)", "MGET" + strings.Repeat(" key@:__rand_int__", 10)},
 	{"xadd", nil, "XADD", "XADD mystream@ * myfield VALUE"},
+	{"function_load", nil, "FUNCTION LOAD", "function load replace LIBRARY"},
+	{"fcall", nil, "FCALL", "fcall foo1 KEYS"},
 }
+
+// onRequest are the tests that only valkey-benchmark has. They run if they are named: proxies and older servers have no functions.
+//
+// COMPAT: benchmark-valkey-tests: valkey-benchmark runs them by default.
+var onRequest = []string{"mget", "function_load", "fcall"}
 
 func findTest(name string) *test {
 	i := slices.IndexFunc(tests, func(t test) bool { return t.name == name })
@@ -69,7 +80,10 @@ func testNames() []string {
 
 // chosen reports whether -t, or its absence, chooses a test.
 func (o *options) chosen(t *test) bool {
-	return o.tests == nil || slices.ContainsFunc(o.tests, func(n string) bool { return n == t.name || slices.Contains(t.groups, n) })
+	if o.tests == nil {
+		return !slices.Contains(onRequest, t.name)
+	}
+	return slices.ContainsFunc(o.tests, func(n string) bool { return n == t.name || slices.Contains(t.groups, n) })
 }
 
 // template returns the request of a test.
@@ -82,9 +96,38 @@ func (o *options) template(t *test) *drive.Template {
 		tag = ":" + drive.Tag
 	}
 	if o.random {
-		score = drive.Random
+		score = drive.Repeated[0] // with --sequential it takes no number away from the members
 	}
-	return o.words(t.request(tag, score, int(o.size)))
+	words := t.request(tag, score, int(o.size))
+	switch last := len(words) - 1; words[last] {
+	case "LIBRARY":
+		words[last] = library(o.functions)
+	case "KEYS":
+		words[last] = strconv.FormatInt(o.callKeys, 10)
+		for i := range o.callKeys {
+			words = append(words, fmt.Sprintf("key%d%s", i+1, tag))
+		}
+	}
+	return o.fromWire(resp.AppendCommandStrings(nil, words...))
+}
+
+// setUp returns the command that the masters need before a test, or nil.
+func (t *test) setUp() []string {
+	if t.name != "fcall" {
+		return nil
+	}
+	return []string{"FUNCTION", "LOAD", "REPLACE", library(1)}
+}
+
+// library returns the code of the functions foo1 to fooN, which do nothing. Its name is that of valkey-benchmark's library,
+// so that each replaces the other. Redis has no table "server".
+func library(n int64) string {
+	var code strings.Builder
+	code.WriteString("#!lua name=benchlib\n")
+	for i := range n {
+		fmt.Fprintf(&code, "redis.register_function('foo%d', function(keys, args) return 0 end)\n", i+1)
+	}
+	return code.String()
 }
 
 // request returns the words of the test's request.
@@ -104,9 +147,9 @@ func (t *test) request(tag, score string, size int) []string {
 // Words returns the request that a standard test sends to random keys, with values of size bytes. name is that of -t.
 func Words(name string, size int) []string { return findTest(name).request("", drive.Random, size) }
 
-// words returns the request of the given words, with random numbers if -r is given.
-func (o *options) words(words []string) *drive.Template {
-	t := drive.NewTemplate(words)
+// fromWire returns the template of encoded commands, with random numbers if -r is given.
+func (o *options) fromWire(wire []byte) *drive.Template {
+	t := drive.FromWire(wire)
 	if !o.random {
 		t.Fixed()
 	}

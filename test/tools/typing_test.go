@@ -3,6 +3,7 @@
 package tools
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -203,4 +204,20 @@ func TestCommandOfBrokenConnectionIsSentAgain(t *testing.T) {
 	if r := c.run(t); r.out != "PONG\nPONG\nPONG\n" || r.status != 0 {
 		t.Errorf("%+v", r)
 	}
+}
+
+func TestVariablesOfValkeyNameTheFiles(t *testing.T) {
+	t.Parallel()
+	s, dir := peer.StartKvorum(t), t.TempDir()
+	history, preferences := filepath.Join(dir, "history"), filepath.Join(dir, "rc")
+	if err := errors.Join(os.WriteFile(history, []byte("ECHO earlier\n"), 0o600), os.WriteFile(preferences, []byte(":set nonsense\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c := call{name: "redis-cli", ours: true, args: []string{"-s", s.Sock()}, env: []string{"TERM=xterm-256color", "HOME=" + dir,
+		"REDISCLI_HISTFILE=", "REDISCLI_RCFILE=", "VALKEYCLI_HISTFILE=" + history, "VALKEYCLI_RCFILE=" + preferences}}
+	term := c.open(t)
+	term.await("preference 'nonsense'")
+	term.await(">")
+	term.press("\x1b[A")
+	term.await("ECHO earlier")
 }

@@ -8,20 +8,17 @@ import (
 	"kvorum/resp"
 )
 
-// hotMax is the number of keys that HotKeys prints.
-const hotMax = 16
-
 // hot is a key with the counter of its accesses.
 type hot struct {
 	counter int64
 	name    string
 }
 
-// HotKeys prints the keys that are used most. With a maxmemory-policy of LFU it reads the counter of each key. Otherwise it
+// HotKeys prints the count keys that are used most. With a maxmemory-policy of LFU it reads the counter of each key. Otherwise it
 // watches the commands for a while with HOTKEYS. A server that has neither LFU nor HOTKEYS gives an error about its policy.
 //
 // COMPAT: cli-hotkeys: redis-cli always needs the policy.
-func HotKeys(t *tool.Tool, o Options) error {
+func HotKeys(t *tool.Tool, o Options, count int) error {
 	t.CatchInterrupts()
 	if nodes, err := t.Nodes(); err == nil { // if connecting fails, the walk below fails too and reports the error
 		defer func() {
@@ -30,7 +27,7 @@ func HotKeys(t *tool.Tool, o Options) error {
 			}
 		}()
 		if len(nodes) > 0 && needsWatching(nodes[0]) {
-			return watch(t, nodes, o.Pattern)
+			return watch(t, nodes, o.Pattern, count)
 		}
 	}
 	t.Printf("\n# Scanning the entire keyspace to find hot keys as well as\n")
@@ -45,7 +42,7 @@ func HotKeys(t *tool.Tool, o Options) error {
 				return errors.New("Error: " + string(v.Str))
 			}
 			w.sample()
-			if len(top) == hotMax && v.Int <= top[hotMax-1].counter || v.Int == 0 {
+			if len(top) == count && v.Int <= top[count-1].counter || v.Int == 0 {
 				return nil
 			}
 			at := slices.IndexFunc(top, func(h hot) bool { return h.counter < v.Int })
@@ -53,7 +50,7 @@ func HotKeys(t *tool.Tool, o Options) error {
 				at = len(top)
 			}
 			top = slices.Insert(top, at, hot{v.Int, quoted(keys[i])})
-			top = top[:min(len(top), hotMax)]
+			top = top[:min(len(top), count)]
 			t.Printf("[%05.2f%%] Hot key '%s' found so far with counter %d\n", percent, quoted(keys[i]), v.Int)
 			return nil
 		})

@@ -16,6 +16,9 @@ import (
 // watchDefault is how long watch counts unless the option -i says another time.
 const watchDefault = 5 * time.Second
 
+// watchedMax is the largest COUNT of HOTKEYS START.
+const watchedMax = 64
+
 // needsWatching reports whether a server keeps no count of the accesses of its keys, and has the command HOTKEYS.
 func needsWatching(n *tool.Node) bool {
 	info, err := n.Do("INFO", "memory")
@@ -36,7 +39,10 @@ type ranking struct {
 
 // watch has the servers count the load of their keys for a while, and prints the hottest keys. A server that is already counting for
 // somebody else goes on counting, and tells its results so far.
-func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
+func watch(t *tool.Tool, nodes []*tool.Node, pattern string, count int) error {
+	if count > watchedMax {
+		t.Printf("# Without an LFU policy each server reports at most %d hot keys.\n", watchedMax)
+	}
 	length := cmp.Or(t.Interval, watchDefault)
 	const slack = 10 // seconds after which a server stops by itself, should this program be killed
 	var started []*tool.Node
@@ -46,7 +52,7 @@ func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
 		}
 	}()
 	for _, n := range nodes {
-		_, err := n.Do("HOTKEYS", "START", "METRICS", "2", "CPU", "NET", "COUNT", "64", "DURATION", strconv.Itoa(int(length.Seconds())+slack))
+		_, err := n.Do("HOTKEYS", "START", "METRICS", "2", "CPU", "NET", "COUNT", strconv.Itoa(watchedMax), "DURATION", strconv.Itoa(int(length.Seconds())+slack))
 		switch {
 		case err == nil:
 			started = append(started, n)
@@ -76,7 +82,7 @@ func watch(t *tool.Tool, nodes []*tool.Node, pattern string) error {
 		}
 	}
 	for _, r := range rankings {
-		r.print(t)
+		r.print(t, count)
 	}
 	return nil
 }
@@ -97,13 +103,13 @@ func (r *ranking) add(fields []resp.Value, pattern string) {
 	}
 }
 
-func (r *ranking) print(t *tool.Tool) {
+func (r *ranking) print(t *tool.Tool, count int) {
 	t.Printf("\n-------- by %s -------\n\n", r.title)
 	if len(r.keys) == 0 {
 		t.Printf("No key was used.\n")
 	}
 	slices.SortStableFunc(r.keys, func(a, b hot) int { return cmp.Compare(b.counter, a.counter) })
-	for _, h := range r.keys[:min(len(r.keys), hotMax)] {
+	for _, h := range r.keys[:min(len(r.keys), count)] {
 		t.Printf("%6.2f%% %12d %s  %s\n", share(h.counter, r.total), h.counter, r.unit, h.name)
 	}
 }

@@ -21,7 +21,7 @@ const patience = 365 * 24 * time.Hour
 // LoginError says that a connected server has refused a part of the login. The connection can be
 // used nevertheless.
 type LoginError struct {
-	Command string // AUTH, SELECT 3 or HELLO 3
+	Command string // AUTH, SELECT 3, HELLO 3 or CLIENT SETNAME
 	Reply   error  // a *client.ReplyError
 }
 
@@ -76,7 +76,7 @@ func (t *Target) shownAddress() string {
 	return t.Host + ":" + strconv.Itoa(t.Port)
 }
 
-// Dial connects and logs in: AUTH, SELECT and HELLO as far as t asks for them. After a *LoginError
+// Dial connects and logs in: AUTH, SELECT, HELLO and CLIENT SETNAME as far as t asks for them. After a *LoginError
 // the connection is open and the rest of the login has been skipped, as redis-cli does it.
 func (t *Target) Dial() (*client.Conn, error) {
 	conn, err := t.Connect()
@@ -100,10 +100,14 @@ func (t *Target) login(c *client.Conn) error {
 			return err
 		}
 	}
-	if t.Proto != 3 {
-		return nil
+	var hello error
+	if t.Proto == 3 {
+		hello = check(c, "HELLO 3", []string{"HELLO", "3"})
 	}
-	return check(c, "HELLO 3", []string{"HELLO", "3"})
+	if t.Name == "" || hello != nil && !t.ProtoTry {
+		return hello
+	}
+	return cmp.Or(hello, check(c, "CLIENT SETNAME", []string{"CLIENT", "SETNAME", t.Name}))
 }
 
 // check sends a command of the login. name is the command in the error, without its password.

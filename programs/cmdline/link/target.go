@@ -21,8 +21,9 @@ type Target struct {
 	Password string
 	Login    bool // send AUTH
 	DB       int
-	Proto    int  // 3 sends HELLO 3; 0 and 2 keep RESP2
-	ProtoTry bool // an old server may refuse HELLO
+	Proto    int    // 3 sends HELLO 3; 0 and 2 keep RESP2
+	ProtoTry bool   // an old server may refuse HELLO
+	Name     string // for CLIENT SETNAME; "" for none
 	Timeout  time.Duration
 
 	Encrypted bool        // the connection must be encrypted, and TLS be set

@@ -1,5 +1,5 @@
-// Package drive sends requests to servers as fast as it can, or at a fixed rate, and measures how
-// long the replies take. It takes little of the processors that it may share with the server.
+// Package drive sends requests to servers as fast as it can, up to a limit, or at a fixed rate, and
+// measures how long the replies take. It takes little of the processors that it may share with the server.
 //
 //	Mix of Templates ─► Run ─► worker per thread ─┬─► link ─► server
 //	                     │                        └─► link ─► server

@@ -3,7 +3,6 @@ package drive
 import (
 	"math"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"kvorum/base/slot"
@@ -59,7 +58,7 @@ func TestExtendedTemplatesRepeatNumbersAndHaveTimes(t *testing.T) {
 	if text := string(NewTemplate(words).wire); !strings.Contains(text, Same) || !strings.Contains(text, Time) {
 		t.Errorf("%q", text)
 	}
-	keys := Keys{First: 7, Count: 3, InOrder: true, TimeFirst: 1700000000000}.prepare(0, new(atomic.Uint64))
+	keys := Keys{First: 7, Count: 3, InOrder: true, TimeFirst: 1700000000000}.prepare(0, new(Counters))
 	template := NewTemplate(words).Extended()
 	for _, want := range []string{
 		"\r\n000000000007\r\n$13\r\na000000000008\r\n$13\r\nb000000000008\r\n$13\r\n1700000000000\r\n",
@@ -78,7 +77,7 @@ func TestSkewMakesKeysPopular(t *testing.T) {
 	for skew, most := range map[float64]int{0: 11000, 0.99: draws} {
 		keys, low := Keys{Count: count, Skew: skew, Seed: 7}.prepare(0, nil), 0
 		for range draws {
-			n := keys.next()
+			n := keys.next(0)
 			if n >= count {
 				t.Fatalf("skew %v: %d", skew, n)
 			}

@@ -18,7 +18,7 @@ const (
 // has a time at which it is due. All that are due go out together, spread over the connections.
 func (w *worker) pace() error {
 	threads := min(max(w.Threads, 1), w.Conns)
-	gap := time.Duration(float64(time.Second) * float64(threads) / w.Rate)
+	gap := time.Duration(float64(time.Second) * float64(threads*w.Sequence) / w.Rate)
 	if gap <= 0 {
 		return fmt.Errorf("a rate of %.0f requests per second is too high", w.Rate)
 	}
@@ -38,7 +38,7 @@ func (w *worker) pace() error {
 				return err
 			}
 			due += gap
-			waiting++
+			waiting += w.Sequence
 			if turn++; turn-first == len(w.conns)*8 {
 				break // send these before the next ones are made
 			}
@@ -95,10 +95,14 @@ func (w *worker) issue(id int, due time.Duration) error {
 	if cap(c.rest) > cap(c.batch.buf) {
 		c.batch.buf = c.rest
 	}
-	if w.Beat == 0 {
+	if w.Beat > 0 {
+		due = w.now()
+	}
+	for range w.Sequence {
 		c.due.push(due)
+	}
+	if w.Beat == 0 {
 		return nil
 	}
-	c.due.push(w.now())
 	return w.send(c, id)
 }

@@ -1,7 +1,10 @@
 package drive
 
 import (
+	"cmp"
 	"errors"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,18 +17,23 @@ import (
 
 // Run is a load. Requests or Duration must be set.
 type Run struct {
-	Servers  []link.Shard // one server, or the masters of a cluster
-	Cluster  bool
-	Hello    [][]string // commands that each connection begins with
-	Conns    int
-	Threads  int
-	Depth    int // requests that a connection sends at once
-	Mix      []Weighted
+	Servers []link.Shard // one server, or nodes of a cluster
+	Cluster bool
+	Hello   [][]string // commands that each connection begins with
+	Conns   int
+	Threads int
+	Depth   int // requests that a connection sends at once
+	Mix     []Weighted
+	// Sequence is the number of commands in each template; 0 counts as 1. Depth counts templates. Requests, Rate, Limit and the
+	// Result count commands, and the last sequence is completed.
+	Sequence int
 	Keys     Keys
+	Counters *Counters // where Keys in order go on; nil: each Do begins with the first number
 	Requests int64
 	Duration time.Duration // instead of Requests
 	WarmUp   time.Duration // time before the beginning, whose requests do not count
 	Rate     float64       // requests per second; 0: as fast as replies arrive
+	Limit    float64       // most requests per second of a run without a Rate; 0: no limit
 	Renew    bool          // a new connection for each batch
 	// Beat is how long requests with a fixed rate may wait for others that become due: to send several at a time takes
 	// less of the processors. Their durations begin when they are written, not when they were due.
@@ -36,9 +44,10 @@ type Run struct {
 	// Tick is called with what has happened since the last call, four times a second; may be nil.
 	Tick func(now, whole Figures)
 
-	left  atomic.Int64  // requests that have not been given to a worker
-	given atomic.Uint64 // numbers that requests have got, if Keys are in order
-	ended atomic.Bool   // End was called
+	left  atomic.Int64 // templates that have not been given to a worker
+	turn  atomic.Int64 // time.Duration: the newest turn that a connection has got, with a Limit
+	given *Counters
+	ended atomic.Bool // End was called
 	tags  *tags
 	clock time.Time
 	mu    sync.Mutex // guards Servers, when the slots of the cluster have changed
@@ -68,8 +77,10 @@ const tickEvery = 250 * time.Millisecond
 // Do sends the load and returns when all replies have arrived. A Run can be done several times, one
 // after the other.
 func (r *Run) Do() (*Result, error) {
-	r.left.Store(r.Requests)
-	r.given.Store(0)
+	r.Sequence = max(r.Sequence, 1)
+	r.left.Store(r.Requests/int64(r.Sequence) + min(r.Requests%int64(r.Sequence), 1))
+	r.turn.Store(0)
+	r.given = cmp.Or(r.Counters, new(Counters))
 	if r.Duration > 0 {
 		r.left.Store(1 << 62)
 	}
@@ -167,14 +178,27 @@ func (r *Run) refresh() error {
 	}
 	for i := range r.Servers {
 		var slots []slot.Range
-		for _, s := range now {
+		for _, s := range link.WithReplicas(now) {
 			if s.Address() == r.Servers[i].Address() {
-				slots = s.Slots
+				slots, r.Servers[i].Replica = s.Slots, s.Replica
 			}
 		}
 		r.Servers[i].Slots = slots
 	}
 	return nil
+}
+
+// refusesWrite reports whether an error reply is the redirection by a replica for a slot of its own master.
+func (r *Run) refusesWrite(server int, text string) bool {
+	words := strings.Fields(text)
+	if len(words) < 2 || words[0] != "MOVED" {
+		return false
+	}
+	n, err := strconv.Atoi(words[1])
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := &r.Servers[server]
+	return err == nil && s.Replica && slices.ContainsFunc(s.Slots, func(span slot.Range) bool { return span.First <= n && n <= span.Last })
 }
 
 // isMove reports whether an error reply says that the slots of the cluster have changed.

@@ -21,10 +21,25 @@ const (
 	Time = "__unix_time__"
 )
 
+// Repeated are marks like Random. Each has one number in a request, however often it stands there.
+var Repeated = [...]string{
+	"__rand_1st__", "__rand_2nd__", "__rand_3rd__", "__rand_4th__", "__rand_5th__", "__rand_6th__", "__rand_7th__", "__rand_8th__", "__rand_9th__",
+}
+
+// Counters say how many numbers in order have been used: for Random, and then for each of Repeated.
+type Counters [1 + len(Repeated)]atomic.Uint64
+
+// repeat is a mark of Repeated in a template.
+type repeat struct {
+	counter int   // index in Counters
+	at      []int // offsets
+}
+
 // Template is a request with places for numbers and hash tags.
 type Template struct {
 	wire    []byte
 	randoms []int // offsets of random numbers
+	repeats []repeat
 	tags    []int // offsets of hash tags
 	sames   []int // offsets of repeated numbers
 	times   []int // offsets of times
@@ -39,6 +54,11 @@ func NewTemplate(words []string) *Template {
 func FromWire(wire []byte) *Template {
 	t := &Template{wire: wire}
 	t.randoms, t.tags = offsets(wire, Random), offsets(wire, Tag)
+	for i, mark := range Repeated {
+		if at := offsets(wire, mark); at != nil {
+			t.repeats = append(t.repeats, repeat{1 + i, at})
+		}
+	}
 	return t
 }
 
@@ -56,7 +76,7 @@ func offsets(wire []byte, mark string) []int {
 
 // Fixed makes the marks of random numbers plain text.
 func (t *Template) Fixed() *Template {
-	t.randoms = nil
+	t.randoms, t.repeats = nil, nil
 	return t
 }
 
@@ -67,7 +87,7 @@ func (t *Template) Extended() *Template {
 }
 
 // varies reports whether requests of the template differ from each other.
-func (t *Template) varies() bool { return len(t.randoms)+len(t.tags)+len(t.times) > 0 }
+func (t *Template) varies() bool { return len(t.randoms)+len(t.repeats)+len(t.tags)+len(t.times) > 0 }
 
 // Weighted is a template that gets a share of the requests of a Mix.
 type Weighted struct {
@@ -87,13 +107,13 @@ type Keys struct {
 	// Times are random, from TimeFirst to TimeFirst+TimeSpan, in milliseconds since 1970.
 	TimeFirst, TimeSpan uint64
 
-	state            uint64         // xorshift64, never 0
-	given            *atomic.Uint64 // how many numbers the run has used, if they are in order
+	state            uint64    // xorshift64, never 0
+	given            *Counters // how many numbers the run has used, if they are in order
 	zeta, eta, power float64
 }
 
 // prepare makes keys for one worker. given belongs to all workers of the run. Cost: O(Count) if there is a skew.
-func (k Keys) prepare(worker int, given *atomic.Uint64) Keys {
+func (k Keys) prepare(worker int, given *Counters) Keys {
 	if k.Count, k.given = max(k.Count, 1), given; k.Among != nil {
 		k.Count = uint64(len(k.Among))
 	}
@@ -120,16 +140,17 @@ func (k *Keys) random() uint64 {
 	return k.state
 }
 
-func (k *Keys) next() uint64 {
+// next returns a number for the mark that has this index in Counters.
+func (k *Keys) next(counter int) uint64 {
 	if k.Among != nil {
-		return k.Among[k.index()]
+		return k.Among[k.index(counter)]
 	}
-	return k.First + k.index()
+	return k.First + k.index(counter)
 }
 
-func (k *Keys) index() uint64 {
+func (k *Keys) index(counter int) uint64 {
 	if k.InOrder {
-		return (k.given.Add(1) - 1) % k.Count
+		return (k.given[counter].Add(1) - 1) % k.Count
 	}
 	if k.Skew == 0 {
 		n, _ := bits.Mul64(k.random(), k.Count) // as uniform as a remainder, and without a division
@@ -149,11 +170,17 @@ func (k *Keys) index() uint64 {
 func (t *Template) fill(wire []byte, keys *Keys, tag string) {
 	n := uint64(0)
 	for _, at := range t.randoms {
-		n = keys.next()
+		n = keys.next(0)
 		putTwelveDigits((*[len(Random)]byte)(wire[at:]), n)
 	}
 	for _, at := range t.sames {
 		putTwelveDigits((*[len(Same)]byte)(wire[at:]), n)
+	}
+	for _, r := range t.repeats {
+		n = keys.next(r.counter)
+		for _, at := range r.at {
+			putTwelveDigits((*[len(Random)]byte)(wire[at:]), n)
+		}
 	}
 	for _, at := range t.times {
 		putDigits(wire[at:at+len(Time)], keys.TimeFirst+keys.random()%(keys.TimeSpan+1))

@@ -23,9 +23,10 @@ type worker struct {
 	poll     *poller
 	conns    []*conn
 	in       []byte
-	weights  int  // sum of the weights of the mix
-	active   int  // connections that wait for replies
-	alone    bool // the only connection sends one request at a time: the worker waits in its socket, without the poller
+	weights  int    // sum of the weights of the mix
+	active   int    // connections that wait for replies
+	alone    bool   // the only connection sends one request at a time: the worker waits in its socket, without the poller
+	held     []held // connections that wait for their turn, the earliest first
 	hist     hist.Fine
 	last     time.Duration // when the last reply came
 	answered atomic.Int64
@@ -35,8 +36,8 @@ type worker struct {
 // worker opens the connections of part i of n. Each worker sends to all servers: one that starts late,
 // when the others have sent everything, leaves no server without load.
 func (r *Run) worker(i, n int) (*worker, error) {
-	w := &worker{Run: r, index: i, keys: r.Keys.prepare(i, &r.given), in: make([]byte, readBytes)}
-	w.alone = r.Conns == n && r.Depth == 1 && r.Rate == 0
+	w := &worker{Run: r, index: i, keys: r.Keys.prepare(i, r.given), in: make([]byte, readBytes)}
+	w.alone = r.Conns == n && r.Depth == 1 && r.Sequence == 1 && r.Rate == 0 && r.Limit == 0
 	for _, m := range r.Mix {
 		w.weights += m.Weight
 	}
@@ -83,6 +84,9 @@ func (w *worker) run() error {
 	if w.Rate > 0 {
 		return w.pace()
 	}
+	if w.Limit > 0 {
+		return w.throttle()
+	}
 	for id, c := range w.conns {
 		more, err := w.next(c, id, w.now())
 		if err != nil {
@@ -106,9 +110,14 @@ func (w *worker) run() error {
 	return nil
 }
 
-// take returns how many requests a connection may send at a time since the beginning of the run.
+// over reports whether the run was ended, or its Duration has passed at a time since its beginning.
+func (w *worker) over(at time.Duration) bool {
+	return w.ended.Load() || w.Duration > 0 && at >= w.WarmUp+w.Duration
+}
+
+// take returns how many templates a connection may send at a time since the beginning of the run.
 func (w *worker) take(most int, at time.Duration) int {
-	if w.ended.Load() || w.Duration > 0 && at >= w.WarmUp+w.Duration {
+	if w.over(at) {
 		return 0
 	}
 	if at < w.WarmUp {
@@ -125,7 +134,7 @@ func (w *worker) next(c *conn, id int, now time.Duration) (more bool, err error)
 		return false, nil
 	}
 	b := &c.batch
-	b.waiting = count
+	b.waiting = count * w.Sequence
 	c.rest = w.fill(c, count)
 	b.sent = w.now()
 	return true, w.send(c, id)
@@ -197,6 +206,11 @@ func (w *worker) handle(id int) error {
 			return err
 		}
 	}
+	if w.Limit > 0 {
+		w.active--
+		w.hold(id, now)
+		return nil
+	}
 	more, err := w.next(c, id, now)
 	if !more {
 		w.active--
@@ -232,6 +246,9 @@ func (w *worker) receive(c *conn, id int) (done int, err error) {
 	c.replies.Errors = 0
 	if err := w.refresh(); err != nil {
 		return done, err
+	}
+	if w.refusesWrite(c.node, text) {
+		return done, fmt.Errorf("Error from server %s: a replica accepts only reads: %w", w.Servers[c.node].Address(), &client.ReplyError{Text: text})
 	}
 	for _, c := range w.conns {
 		c.tag = w.tag(c.node, &w.keys)
