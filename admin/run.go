@@ -32,6 +32,7 @@ type Options struct {
 	Pipeline         int  // keys per MIGRATE; 0 adapts their number to how long they take
 	Replace          bool // overwrite keys that the target has already
 	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
+	AtomicOnly       bool // fail instead of using MIGRATE
 
 	// CatchInterrupt, if set, derives the context of a phase that must stop in order: joining a new cluster, migrating slots, importing.
 	// A program catches signals in it. At other times, as at a question, it may be killed at once.

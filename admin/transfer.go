@@ -111,6 +111,10 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 // attempt carries out transfers until one of them fails, and returns how many slots have moved.
 func (s *session) attempt(list []*transfer, look style, interrupted func() bool) (moved int, err error) {
 	s.chooseWays(list)
+	if last := len(list) - 1; s.AtomicOnly && last >= 0 && !list[last].whole { // those with MIGRATE come last
+		return 0, fmt.Errorf("*** %s and %s cannot migrate slots atomically: both must run kvorum, or both Valkey 9",
+			list[last].from.address(), list[last].to.address())
+	}
 	total := countSlots(list)
 	shown := s.newProgress(len(list), total)
 	stop := &brake{interrupted: interrupted}
@@ -193,6 +197,9 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 	t.open = p.open
 	var why refused
 	if t.whole && errors.As(err, &why) {
+		if s.AtomicOnly {
+			return fmt.Errorf("*** The nodes cannot migrate the slots atomically: %w", why)
+		}
 		t.whole, t.refused = false, true
 		shown.note(number, fmt.Sprintf("*** The nodes cannot migrate the slots atomically, so MIGRATE is used: %s\n", why))
 		return nil

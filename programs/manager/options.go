@@ -82,7 +82,7 @@ func optionSections() []optionSection {
 		}},
 		{"For add-node", []option{
 			flagOption("slave replica", "the new node becomes a replica", func(o *options) *bool { return &o.addNode.Replica }),
-			textOption("master-id primary-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.addNode.MasterID }),
+			textOption("master-id primary-id primaries-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.addNode.MasterID }),
 		}},
 		{"For reshard, rebalance and drain", moveRows},
 		{"For import", importRows},
@@ -97,6 +97,7 @@ var commonRows = []option{
 	}},
 	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.askPassword }),
 	textOption("user", "NAME", "ACL username", func(o *options) *string { return &o.Dialer.User }),
+	textOption("name", "NAME", "name of the connections in CLIENT LIST", func(o *options) *string { return &o.Dialer.Name }),
 	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.Yes }),
 	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.DryRun }),
 	flagOption("resume", "first finish what an interrupted command started", func(o *options) *bool { return &o.Resume }),
@@ -145,6 +146,7 @@ var moveRows = []option{
 	}},
 	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.Simulate }),
 	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.KeyByKey }),
+	flagOption("use-atomic-slot-migration", "fail instead of using MIGRATE if the nodes cannot migrate slots atomically", func(o *options) *bool { return &o.AtomicOnly }),
 	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.MigrateTimeoutMs }),
 	numberOption("pipeline", "COUNT", "keys per MIGRATE; by default adapted to how long one takes", func(o *options) *int { return &o.Pipeline }),
 	flagOption("replace", "overwrite keys that the target has already, also those of an import", func(o *options) *bool { return &o.Replace }),
@@ -249,7 +251,7 @@ func findOption(word string, sections []optionSection) *option {
 // --dry-run and names that begin with --cluster- are options.
 func parse(args []string) (command string, words []string, o *options, err error) {
 	o = &options{rebalance: admin.Rebalance{Threshold: admin.DefaultThreshold}, source: admin.Import{Databases: []int{0}}}
-	o.Yes = os.Getenv("REDISCLI_CLUSTER_YES") == "1"
+	o.Yes = cmp.Or(os.Getenv("REDISCLI_CLUSTER_YES"), os.Getenv("VALKEYCLI_CLUSTER_YES")) == "1"
 	sections := optionSections()
 	for i := 0; i < len(args); i++ {
 		word := args[i]
@@ -282,6 +284,9 @@ func parse(args []string) (command string, words []string, o *options, err error
 			i++
 			o.rebalance.Weights = append(o.rebalance.Weights, args[i])
 		}
+	}
+	if o.AtomicOnly && o.KeyByKey {
+		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")
 	}
 	if auth := cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH")); auth != "" && !o.Dialer.Authenticates() {
 		o.setPassword(auth)

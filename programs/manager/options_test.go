@@ -32,6 +32,18 @@ func TestSpellingsOfOptions(t *testing.T) {
 	}
 }
 
+func TestSpellingsOfValkey(t *testing.T) {
+	t.Setenv("REDISCLI_CLUSTER_YES", "")
+	t.Setenv("VALKEYCLI_CLUSTER_YES", "1")
+	_, _, o, err := parse(strings.Fields("--cluster rebalance a:1 --cluster-use-atomic-slot-migration --cluster-use-empty-primaries --cluster-primaries-id x"))
+	if err != nil || !o.Yes || !o.AtomicOnly || !o.rebalance.UseEmpty || o.addNode.MasterID != "x" {
+		t.Errorf("%+v %v", o, err)
+	}
+	if _, _, _, err := parse(strings.Fields("rebalance a:1 --use-atomic-slot-migration --key-by-key")); err == nil {
+		t.Error("options that exclude each other are accepted")
+	}
+}
+
 func TestWrongCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
 		"":                                  "Cluster Manager Commands:",

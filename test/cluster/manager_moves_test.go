@@ -62,6 +62,18 @@ func TestManagerLetsNodesMoveSlots(t *testing.T) {
 		}
 		settled(c, 3)
 	}
+	for _, step := range []struct{ to, more, says string }{
+		{real.ID, "", "cannot migrate slots atomically"},
+		{b.ID, "--user careful --pass secret", "cannot migrate the slots atomically: NOPERM"},
+	} {
+		args := []string{"reshard", a.address(), "--from", a.ID, "--to", step.to, "--slots", "50", "--yes", "--cluster-use-atomic-slot-migration"}
+		out, status := manage(t, true, append(args, strings.Fields(step.more)...)...)
+		if status != 1 || !strings.Contains(out, step.says) || strings.Contains(out, "\nMoving slot ") {
+			t.Errorf("MIGRATE is forbidden: status %d\n%s", status, out)
+		}
+	}
+	reshard(a, b, "--cluster-use-atomic-slot-migration")
+	settled(c, 3)
 	mustManage(t, true, "rebalance", a.address(), "--threshold", "1")
 	settled(c, 3)
 	check(t, r, 1000)
