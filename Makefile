@@ -5,6 +5,8 @@
 #   make test             all checks; installs the Debian packages they need
 #   make quick            format, lint, short unit tests and simulations: before each commit
 #   make lint race        parts of it; staticcheck runs on all code
+#   make peers            installs Redis 8.8 and Valkey 9.1 into PEERS, if there is micromamba
+#   make newer            tests that need them; without them they are skipped
 #   make fuzz             every fuzz target for FUZZTIME each (FUZZTIME=5m)
 #   make scripts          script tests against a real redis-server; REWRITE=1
 #                         lets it write the expected replies, PKG=./command/strcmd
@@ -78,7 +80,7 @@ CROSS         := linux/arm64 darwin/arm64
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system \
+.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer \
 	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
@@ -105,7 +107,7 @@ test: deps
 	$(MAKE) check
 
 check:
-	@tools/steps.sh fmt vet staticcheck lint package-try unit system race portable cross fuzz-short
+	@tools/steps.sh fmt vet staticcheck lint package-try unit system newer race portable cross fuzz-short
 
 # For the time between two commits. It installs nothing, and leaves out programs/up, whose tests wait for whole deployments.
 quick: fmt lint
@@ -149,6 +151,24 @@ unit:
 system: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 system: build
 	$(GOTEST) -count=1 -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) $(TESTFLAGS) $(SYSTEM_PKGS)
+
+PEERS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/peers
+peers:
+	@tools/peers.sh '$(PEERS)'
+
+# The tests with the peers that are quick, and send no random requests. The step system skips all that need the peers.
+NEWER_TESTS := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
+	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
+	TestValkeyReadsOurFieldsWithTTLs
+NEWER_PKGS  := ./test/cluster ./test/conformance ./test/rdb
+newer: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
+newer: build
+	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'
+	@cd '$(PEERS)' 2>/dev/null && { \
+		[ ! -e redis.done ] || export REDIS8_SERVER=$${REDIS8_SERVER:-$$PWD/redis/bin/redis-server}; \
+		[ ! -e valkey.done ] || export VALKEY_SERVER=$${VALKEY_SERVER:-$$PWD/valkey/bin/valkey-server}; \
+	}; cd '$(CURDIR)'; \
+	$(GOTEST) -count=1 -v -run "^($$(echo $(NEWER_TESTS) | tr ' ' '|'))\$$" $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
 
 # Builds with the race detector also have all checks of memdebug: internal/lint holds them to the same files.
 race:

@@ -182,13 +182,8 @@ func isKvorum(t *testing.T, n *server) bool { return n.info(t, "kvorum_version")
 // smallNodes makes trimming meet several nodes.
 var smallNodes = []string{"--stream-node-max-entries", "4"}
 
-func startRedis88(t *testing.T) *server {
-	n := startNode(t, peer.StartOracle, smallNodes...)
-	if !n.AtLeast("8.8.0") || n.info(t, "valkey_version") != "" {
-		t.Skip("only Redis 8.8 has XNACK, CLAIM and IDMP to compare with: set REDIS_SERVER to the path of its redis-server")
-	}
-	return n
-}
+// startRedis88 starts the only server that has XNACK, CLAIM and IDMP to compare with.
+func startRedis88(t *testing.T) *server { return startNode(t, peer.StartRedis8, smallNodes...) }
 
 func TestGroupRequestsGetTheRepliesOfRedis(t *testing.T) {
 	t.Parallel()

@@ -5,6 +5,7 @@
 //	KVORUM_BUILDFLAGS  flags for the build, such as "-race" or "-tags memdebug"
 //	REDIS_SERVER       the server to compare with (redis-server of PATH)
 //	VALKEY_SERVER      valkey-server of Valkey 9, for tests about what only this server has
+//	REDIS8_SERVER      redis-server of Redis 8.8, likewise
 //
 // Every server listens on a Unix socket in a folder of its own, so tests need no ports and can
 // run at the same time. A process ends with the test that has started it. Signals are sent only
@@ -150,6 +151,16 @@ func UseValkey(t *testing.T) {
 		t.Skip("needs Valkey 9: set VALKEY_SERVER to the path of its valkey-server")
 	}
 	t.Setenv("REDIS_SERVER", bin)
+}
+
+// StartRedis8 starts Redis 8.8. If REDIS8_SERVER does not name it, the test is skipped.
+func StartRedis8(t testing.TB, args ...string) *Server {
+	t.Helper()
+	bin := os.Getenv("REDIS8_SERVER")
+	if bin == "" {
+		t.Skip("needs Redis 8.8: set REDIS8_SERVER to the path of its redis-server")
+	}
+	return start(t, bin, nil, args, false)
 }
 
 // oracle returns the path of the server to compare with.
