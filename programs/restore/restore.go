@@ -130,7 +130,7 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 }
 
 func (r *request) run(server Server, out io.Writer) error {
-	s := &service{name: r.service, config: r.config, sharedDir: r.sharedDir}
+	s := &service{name: r.service, config: r.config, backup: r.backup, out: out, sharedDir: r.sharedDir}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}

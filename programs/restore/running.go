@@ -17,6 +17,18 @@ const (
 	exitEvery = 50 * time.Millisecond
 )
 
+// otherDump returns the name of an RDB file in a folder that has none of the known names, or "". It may be that of another server: several
+// can share a folder.
+func otherDump(folder string, known ...string) string {
+	entries, _ := os.ReadDir(folder) // the restore reports a folder that it cannot read
+	for _, e := range entries {
+		if name := e.Name(); !slices.Contains(known, name) && strings.HasSuffix(name, ".rdb") && !strings.HasPrefix(name, "temp-") && !strings.HasPrefix(name, "restore-") {
+			return name
+		}
+	}
+	return ""
+}
+
 // serverStayingIn returns the process ID and the title of a server that works in a folder and does not end soon, or 0.
 func serverStayingIn(folder string) (pid int, title string) {
 	for end := time.Now().Add(exitMost); ; time.Sleep(exitEvery) {

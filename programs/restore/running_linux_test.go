@@ -28,4 +28,7 @@ func TestServerWithAnotherAddressThanItsFileIsFound(t *testing.T) {
 	b.want("empty.rdb", 1, `a server still runs in .*, process \d+\), and no file was changed`)
 	b.want("empty.rdb", 0, "The server runs", "--shared-dir")
 	b.end()
+	b.write("dump-6380.rdb", emptyRDB)
+	b.want("empty.rdb", 0, `(?s)is taken for the owner of dump-6380.rdb.*The server runs`)
+	b.end()
 }

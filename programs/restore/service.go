@@ -3,9 +3,11 @@ package restore
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -51,7 +53,9 @@ type service struct {
 	cfg    *config.Config // directives of the configuration file
 	owner  owner          // user who runs the server if systemd does not
 
-	sharedDir bool // the user says that servers in the data folder are other ones
+	backup    string    // path of the file to restore
+	out       io.Writer // for warnings
+	sharedDir bool      // the user says that servers in the data folder are other ones
 }
 
 // managed reports whether systemd runs and knows the service.
@@ -87,9 +91,17 @@ func (s *service) stop() error {
 	if s.sharedDir {
 		return nil
 	}
-	if pid, name := serverStayingIn(s.cfg.String("dir")); pid != 0 {
+	folder := s.cfg.String("dir")
+	if other := otherDump(folder, s.cfg.String("dbfilename"), filepath.Base(s.backup)); other != "" {
+		if pid, name := serverIn(folder); pid != 0 {
+			fmt.Fprintf(s.out, "Warning: a server runs in %s (%s, process %d), and is taken for the owner of %s. "+
+				"If it uses %s instead, stop it and repeat the restore.\n", folder, name, pid, other, s.cfg.String("dbfilename"))
+		}
+		return nil
+	}
+	if pid, name := serverStayingIn(folder); pid != 0 {
 		return fmt.Errorf("a server still runs in %s (%s, process %d), and no file was changed. Stop it first. "+
-			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", s.cfg.String("dir"), name, pid)
+			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", folder, name, pid)
 	}
 	return nil
 }
