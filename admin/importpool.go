@@ -271,17 +271,9 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
 func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
 	p.Origin = p.Origin.With(p.Probe())
-	var others map[string]move.Report
-	for end := time.Now().Add(ingest.ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
-		if reports, others, err = p.Reports(); err != nil {
-			return nil, fmt.Errorf("[ERR] The reports of the proxies cannot be read: %w", err)
-		}
-		if err = p.judge(reports); err == nil {
-			break
-		}
-		if time.Now().After(end) {
-			return nil, err
-		}
+	reports, others, err := p.AwaitProxies(p.requireProxies)
+	if err != nil {
+		return nil, err
 	}
 	s.step(">>> These proxies follow the migration. Any other program that uses the old servers will be refused.\n")
 	for _, name := range slices.Sorted(maps.Keys(reports)) {
@@ -291,6 +283,8 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
 			if len(r.Addresses) == 0 {
 				s.warn("        It is of an older version, which follows any pool of this name. Make sure that it serves these servers.\n")
+			} else if r.Backends == nil && !slices.Equal(r.Addresses, p.Identity.Addresses) {
+				s.warn("        It is of an older version, and has other addresses: %s. Make sure that these are the same servers.\n", strings.Join(r.Addresses, ", "))
 			}
 		}
 	}
@@ -304,10 +298,8 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 	return reports, nil
 }
 
-// judge returns an error if the reports of the proxies do not allow a move.
-func (p *oldPool) judge(reports map[string]move.Report) error {
-	alive := maps.Clone(reports)
-	maps.DeleteFunc(alive, func(_ string, r move.Report) bool { return r.Age >= ingest.ReportMost })
+// requireProxies returns an error if a proxy is missing among those that are running.
+func (p *oldPool) requireProxies(alive map[string]move.Report) error {
 	if p.checkProxies != nil {
 		if err := p.checkProxies(alive); err != nil {
 			return err
@@ -316,11 +308,6 @@ func (p *oldPool) judge(reports map[string]move.Report) error {
 	if len(alive) == 0 {
 		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1. "+
 			"If that is done, the log of the proxy says what it lacks.", p.Name)
-	}
-	for name, r := range alive {
-		if r.Placement != p.Placement {
-			return fmt.Errorf("[ERR] The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
-		}
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"kvorum/admin/ingest"
 )
 
-// The checks before the migration of a pool and before its rollback. --dry-run makes the same ones.
+// The checks before the migration of a pool and before its rollback. --dry-run makes them, too.
 
 var errMemory = errors.New("[ERR] The keys may not fit into the memory. Raise maxmemory, add masters, or try it with --yes. Nothing was changed.")
 
@@ -46,6 +46,14 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 	census, err := p.Inspect(job)
 	if err != nil {
 		return r, err
+	}
+	if err := p.CheckLibraries(job, census); err != nil {
+		return r, err
+	}
+	if s.DryRun { // it takes a pass over all keys, and the copy finds the same
+		if err := p.CheckTypes(job); err != nil {
+			return r, err
+		}
 	}
 	if n := census.Leftovers(); n > 0 {
 		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers != ""; !asked && !s.DryRun {

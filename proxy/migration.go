@@ -60,6 +60,17 @@ func (pool *Pool) watchMove() {
 	const patience = time.Second
 	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
 	began := time.Now()
+	dialOld := func(name string) (*client.Conn, error) {
+		address := pool.masterCalled(name)
+		for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
+			time.Sleep(patience / 100)
+			address = pool.masterCalled(name)
+		}
+		if address == "" {
+			return nil, errors.New("the pool has no such server")
+		}
+		return o.Access.Connect(ctx, address, patience)
+	}
 	pool.refused.begin()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
@@ -72,18 +83,31 @@ func (pool *Pool) watchMove() {
 		Report:    pool.moveReport,
 		Identity:  pool.identity,
 		AddressOf: pool.masterCalled,
-		DialOld: func(name string) (*client.Conn, error) {
-			address := pool.masterCalled(name)
-			for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
-				time.Sleep(patience / 100)
-				address = pool.masterCalled(name)
+		DialOld:   dialOld,
+		Backends:  o.backendAddresses(),
+		DialBackend: func(name string) (*client.Conn, error) {
+			if o.Kind != Fixed {
+				return dialOld(name)
 			}
-			if address == "" {
-				return nil, errors.New("the pool has no such server")
-			}
-			return o.Access.Connect(ctx, address, patience)
+			at := slices.IndexFunc(o.Place.Servers, func(s place.Server) bool { return s.Name == name })
+			return o.Access.Connect(ctx, addressOf(o.Place.Servers[at]), patience)
 		},
 	}))
+}
+
+// backendAddresses returns move.Proxy.Backends.
+func (o *PoolOptions) backendAddresses() map[string]string {
+	if o.Kind == Codis {
+		return nil
+	}
+	all := map[string]string{}
+	for _, s := range o.Place.Servers {
+		all[s.Name] = ""
+		if o.Kind == Fixed {
+			all[s.Name] = client.Address(s.Host, s.Port)
+		}
+	}
+	return all
 }
 
 // followEntry brings the pool in line with a new entry, unless ctx has ended.

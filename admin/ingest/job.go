@@ -32,7 +32,6 @@ type Job struct {
 
 	home    func(key []byte) int // index in Masters of the old server that gets a key; nil unless a pool moves back
 	inPool  bool                 // the keys of a pool move, to the cluster or back
-	retry   bool                 // the libraries in the cluster are those of an earlier migration of the pool
 	journal *Journal
 	shown   *progress
 	copied  atomic.Int64 // keys that were copied from a snapshot or a file
@@ -474,7 +473,7 @@ func (j *Job) functions() error {
 // function gives a library of functions to all masters. A library that they have already stays, unless it is to be replaced.
 func (j *Job) function(code string) error {
 	words := []string{"FUNCTION", "LOAD", code}
-	if j.Replace || j.Resume || j.retry {
+	if j.Replace || j.Resume {
 		words = []string{"FUNCTION", "LOAD", "REPLACE", code}
 	}
 	for _, k := range j.parts[0].sinks {

@@ -44,6 +44,11 @@ type Pool struct {
 	emptied []int // databases of the old servers that a rollback replaces; nil for all
 	left    []int // databases of the cluster that the operator leaves behind in a rollback
 
+	running []move.Process      // the old servers at the last call of AwaitProxies
+	proxies map[string][]string // move.Report.Addresses of each proxy that was found to use these servers
+
+	replacesLibraries bool // a library of the targets gives way to a conflicting one of the sources, whoever has loaded it
+
 	entry move.Entry // the entry of the move that was read or written last
 	past  past
 }
@@ -56,6 +61,8 @@ func patiently(f func() error) error {
 	for end := time.Now().Add(storeMost); ; time.Sleep(20 * time.Millisecond) {
 		if err := f(); err == nil {
 			return nil
+		} else if strings.Contains(err.Error(), "MISCONF") { // no failover ends that
+			return fmt.Errorf("[ERR] The migration record cannot be used: %w\n%s", err, saveAdvice)
 		} else if time.Now().After(end) {
 			return fmt.Errorf("[ERR] The migration record cannot be used: %w", err)
 		}
@@ -112,6 +119,11 @@ func (p *Pool) Reports() (own, others map[string]move.Report, err error) {
 func (p *Pool) serves(r move.Report) bool {
 	if p.Origin.Has(r.RunID, r.MasterID) {
 		return true
+	}
+	for _, b := range r.Backends {
+		if p.Origin.Has(b.RunID, b.MasterID) {
+			return true
+		}
 	}
 	return r.Apart == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
 }
@@ -245,13 +257,12 @@ func (p *Pool) sources() (all []*Server) {
 }
 
 // Move copies the keys of the old servers into the cluster of a job, and has the proxies switch. settings is the result of Settings.
-// Inspect must have found no objection.
+// Inspect and CheckLibraries must have found no objection.
 func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
 	if err := p.trySnapshots(j); err != nil {
 		return err
 	}
 	j.inPool, j.Move, j.Sources = true, false, p.sources()
-	j.retry = p.past.attempted && !p.Origin.Shared
 	return p.run(j, move.Entry{Databases: j.Databases, Servers: settings, Origin: p.Origin}, func(m *mover) []func() error {
 		return []func() error{j.connect, p.checkRunIDs, m.excludeOthers, func() error { return p.deleteLeftovers(j) }}
 	})
@@ -295,6 +306,7 @@ func (p *Pool) MoveBack(j *Job) error {
 		})
 	}
 	first := p.entry.Adopt(p.Identity, p.Probe())
+	p.Origin.Libraries, p.replacesLibraries = first.Origin.Libraries, true
 	first.Databases = p.emptied           // if this rollback is aborted, the next one must delete what it has copied
 	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
 	return p.run(j, first, func(m *mover) []func() error {

@@ -23,8 +23,9 @@ var (
 	nodeNeeds   = []string{"restore k 0 v", "unlink k"}
 	// A rollback rebuilds the values by ordinary commands.
 	rebuildNeeds = []string{"del k", "set k v", "rpush k v", "sadd k v", "zadd k 0 v", "hmset k f v", "pexpireat k 0"}
-	// Values whose encodings differ between the two sides are compared by their contents, and WAIT is for servers with replicas.
-	sometimesNeeds = []string{"replconf a b", "wait 0 0", "get k", "lrange k 0 0", "smembers k", "hgetall k", "zrange k 0 0"}
+	// Values whose encodings differ between the two sides are compared by their contents, WAIT is for servers with replicas, and
+	// a rollback restores streams.
+	sometimesNeeds = []string{"replconf a b", "wait 0 0", "restore k 0 v", "get k", "lrange k 0 0", "smembers k", "hgetall k", "zrange k 0 0"}
 )
 
 // MissingCommands returns a line for each server that lacks commands. toMove is about the migration to the cluster of a job, and toRollBack
@@ -100,6 +101,52 @@ func (s *Server) refuses(requests []string) (address string, missing map[string]
 		}
 	}
 	return c.Address, missing, nil
+}
+
+// CheckTypes returns an error if a key that would be copied has a type that its master in the cluster lacks. Only kvorum's types are known.
+func (p *Pool) CheckTypes(j *Job) error {
+	var ours slot.Set
+	if err := eachInfo(j.Masters, func(m *Server, _ string, info client.Info) error {
+		for n := m.Slots.Next(0); n < slot.Count && info["kvorum_version"] != ""; n = m.Slots.Next(n + 1) {
+			ours.Add(n)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	old, err := dialAll(p.sources())
+	if err != nil {
+		return err
+	}
+	defer old.close()
+	count, examples := 0, ""
+	for s, r := range old {
+		if err := r.scanAll(func(db int, keys []string) error {
+			if j.Databases != nil && !slices.Contains(j.Databases, db) {
+				return nil
+			}
+			keys = slices.DeleteFunc(keys, func(key string) bool { return !s.has([]byte(key)) || !ours.Has(slot.Of([]byte(key))) })
+			r.requests = r.requests[:0]
+			for _, key := range keys {
+				r.requests = resp.AppendCommandStrings(r.requests, "TYPE", key)
+			}
+			return r.exchange(len(keys), func(i int, v *resp.Value) {
+				if _, known := client.KeyTypeOf(string(v.Str)); known || string(v.Str) == "none" {
+					return
+				}
+				count++
+				if count <= examplesShown {
+					examples += fmt.Sprintf("    %q: %s\n", name{db, keys[i]}, v.Str)
+				}
+			})
+		}); err != nil {
+			return err
+		}
+	}
+	if count > 0 {
+		return fmt.Errorf("[ERR] %d keys have types that the cluster cannot load, such as:\n%sDelete them, or move them out of the pool.", count, examples)
+	}
+	return nil
 }
 
 // MemoryShortage returns a line for each master of the cluster that seems to have too little memory for the pool's keys.

@@ -381,9 +381,25 @@ func (r *reader) contents(keys []string) ([]string, error) {
 	}
 	err := r.exchange(len(of), func(i int, v *resp.Value) {
 		text := &texts[of[i]]
+		if strings.HasPrefix(*text, "stream\n") { // the reply after the entries
+			dropEstimates(v)
+		}
 		*text += "\n" + valueText(*text, v)
 	})
 	return texts, err
+}
+
+// dropEstimates takes the fields out of a reply to XINFO GROUPS that Redis lacks before 7.0, and that later versions estimate in different ways.
+func dropEstimates(groups *resp.Value) {
+	for i := range groups.Elems {
+		var kept []resp.Value
+		for pair := range slices.Chunk(groups.Elems[i].Elems, 2) {
+			if field := string(pair[0].Str); field != "entries-read" && field != "lag" {
+				kept = append(kept, pair...)
+			}
+		}
+		groups.Elems[i].Elems = kept
+	}
 }
 
 // valueText returns the elements of a value of a type, in an order that does not depend on the encoding.

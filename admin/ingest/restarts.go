@@ -153,7 +153,7 @@ func (s *Server) save(runID string, announce func()) error {
 func (r *reader) failedSnapshot() error {
 	stops, _ := r.Do("CONFIG", "GET", "stop-writes-on-bgsave-error") // without a reply the default counts
 	if len(stops.Elems) == 2 && string(stops.Elems[1].Str) == "no" {
-		return volatile(errSnapshot.Error())
+		return volatile(errSnapshot.Error() + ". Until one succeeds, a restart loads the last snapshot, whose older migration record can send proxies to the wrong side")
 	}
 	return errSnapshot
 }

@@ -32,7 +32,8 @@ type sink struct {
 	to         *reader
 	kvorum     bool // the master is a kvorum server, which reads payloads of all servers
 	valkey     bool // the master is a server of Valkey 9 or later
-	byCommands bool // the server may be too old for the payloads, so keys are written by ordinary commands
+	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
+	release    int  // the server's redis_version as 100 times major plus minor
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
@@ -61,7 +62,9 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 	}
 	major, _, _ := strings.Cut(info["valkey_version"], ".")
 	number, _ := strconv.Atoi(major) // 0 for other servers
-	k := &sink{to: to, kvorum: info["kvorum_version"] != "", valkey: number >= 9, journal: j,
+	var release [2]int
+	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &release[0], &release[1]) // a server without a version counts as old
+	k := &sink{to: to, release: 100*release[0] + release[1], kvorum: info["kvorum_version"] != "", valkey: number >= 9, journal: j,
 		next: &batch{}, queue: make(chan *batch, batchQueue), free: make(chan *batch, batchQueue+2)}
 	for range cap(k.free) {
 		k.free <- &batch{}
@@ -149,9 +152,16 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		return err
 	}
 	if k.byCommands {
-		return k.rebuild(n.key, value, due)
-	}
-	if !k.kvorum {
+		// Commands cannot make pending entries whose messages are deleted, or the times of consumers, and those for the counters need Redis 7.0.
+		stream, err := k.recoder.Stream(value, k.rdbVersion(), k.kvorum || k.release >= 808)
+		if err != nil {
+			return fmt.Errorf("[ERR] The value of the key %q cannot be read: %w", n.key, err)
+		}
+		if stream == nil {
+			return k.rebuild(n.key, value, due)
+		}
+		value = stream
+	} else if !k.kvorum {
 		value = k.recoder.For(k.valkey, value)
 	}
 	words := 4
@@ -176,6 +186,17 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		k.next.created = append(k.next.created, n.hash())
 	}
 	return k.add(n.key, b)
+}
+
+// rdbVersion returns the newest version of payloads that the server reads, among those that can be written.
+func (k *sink) rdbVersion() int {
+	switch {
+	case k.release >= 702:
+		return rdb.VersionMax
+	case k.release >= 700:
+		return rdb.VersionDefault
+	}
+	return rdb.VersionMin
 }
 
 // rebuild does what restore does, by commands that make the value anew.

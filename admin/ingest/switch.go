@@ -19,6 +19,7 @@ import (
 //	entry    Closing                                          Closing
 //	stop     the old servers refuse writes                    the nodes end the connections of the proxies
 //	copy     the newest writes                                the newest writes
+//	check    the proxies' servers; function libraries         the same
 //	freeze   the old servers cannot change any more
 //	compare  the last keys                                    the last keys
 //	secure   replicas have everything; reads are refused      replicas have everything
@@ -72,14 +73,14 @@ func (m *mover) switchOver() error {
 		now := m.Origin.With(m.Probe())
 		m.Origin.Replicas, m.Origin.ReplIDs = now.Replicas, now.ReplIDs
 	}
-	err := m.job.functions()
-	if err == nil {
-		m.runIDs, err = runIDsOf(m.job.Masters)
-	}
-	if err != nil {
+	var err error
+	if m.runIDs, err = runIDsOf(m.job.Masters); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
+		if err := settled(func() error { return m.copyLibraries(attempt == 1) }); err != nil {
+			return err
+		}
 		if err := m.prepareEnd(); err != nil {
 			return err
 		}
@@ -126,6 +127,9 @@ func (m *mover) prepareEnd() error {
 		return err
 	}
 	m.awaitProxies(ReportMost, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
+	if _, _, err := m.AwaitProxies(func(map[string]move.Report) error { return nil }); err != nil {
+		return err
+	}
 	if !m.back { // so that the uptime of every server that is older than the import shows that it is older than the cutover
 		time.Sleep(move.UptimeError - time.Since(m.began))
 	}
@@ -233,7 +237,13 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	if err := m.job.each((*part).copyNewest); err != nil {
 		return false, err
 	}
-	if err := m.checkDatabases(); err != nil {
+	if err := errors.Join(m.checkProxiesNow(), m.checkDatabases()); err != nil {
+		return false, err
+	}
+	// A client may have been stopped between two servers, and completes its change before the next attempt. A proxy may have given up.
+	if err := m.copyLibraries(false); errors.Is(err, errUnequal) || errors.Is(err, errOvertaken) && m.ownsEntry() {
+		return false, fmt.Errorf("%w\n%w", errTooSlow, err)
+	} else if err != nil {
 		return false, err
 	}
 	if _, err := m.Look(); err != nil || !m.ownsEntry() {
@@ -343,6 +353,10 @@ func (src *source) freeze(fence *move.Fence) error {
 
 // giveUp ends a move after an error, and returns the error with what the operator has to know.
 func (m *mover) giveUp(cause error) error {
+	slow := time.AfterFunc(wire.DialMost, func() {
+		m.job.Out.Warn("*** The import has failed, and waits for up to %s to note that in the migration record. The cause: %s\n", storeMost, cause)
+	})
+	defer slow.Stop()
 	_, err := m.Look()
 	if step := m.entry.Step; err == nil && m.ownsEntry() && (step == move.Copying || step == move.Closing) {
 		if err = m.change(m.entry.With(move.GivenUp)); errors.Is(err, errOvertaken) { // a proxy was faster

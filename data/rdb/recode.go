@@ -1,6 +1,8 @@
 package rdb
 
 import (
+	"slices"
+
 	"kvorum/data/mem"
 	"kvorum/data/object"
 )
@@ -36,6 +38,21 @@ func (r *Recoder) For(valkey bool, payload []byte) []byte {
 	r.out, r.frames = r.finisher.AppendDump(r.out[:0], r.frames, rec, &form, Options{Compress: true})
 	object.Free(rec)
 	return r.out
+}
+
+// Stream returns the payload of a stream in a version from VersionMin to VersionMax, and nil for a payload of another type. With newer,
+// a stream that needs VersionStreams gets that version. The result is good until the next call.
+func (r *Recoder) Stream(payload []byte, version int, newer bool) ([]byte, error) {
+	if len(payload) <= footerSize || !slices.Contains([]byte{typeStream1, typeStream2, typeStream3, typeStream4, typeStream5}, payload[0]) {
+		return nil, nil
+	}
+	rec, err := r.build([]byte("value"), payload)
+	if err != nil {
+		return nil, err
+	}
+	defer object.Free(rec)
+	r.out, r.frames = r.finisher.AppendDump(r.out[:0], r.frames, rec, &Form{Version: version, OlderStreams: !newer}, Options{Compress: true})
+	return r.out, nil
 }
 
 // AppendCommands appends the commands that give a key that does not exist the value in a payload, for servers that cannot read the payload.

@@ -70,6 +70,9 @@ type Origin struct {
 	ReplIDs   []string `json:"repl_ids,omitempty"`   // their replication IDs, which their replicas have, too
 	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
 	Shared    bool     `json:"shared,omitempty"`     // the cluster had keys that are not the pool's
+
+	// Libraries are the names of the function libraries that the pool's imports have copied; nil in records of older versions.
+	Libraries []string `json:"libraries"`
 }
 
 // With returns the origin with some running servers, and their replicas, among those that it is about.

@@ -52,6 +52,10 @@ type Proxy struct {
 	AddressOf func(name string) string
 	// DialOld returns a connection to the old server with a name. The connection is logged in and has a time limit.
 	DialOld func(name string) (*client.Conn, error)
+	// Backends has Backend.Address of each old server by its name; nil for Codis.
+	Backends map[string]string
+	// DialBackend is DialOld, but also reaches a server with a fixed address while the keys are in the cluster.
+	DialBackend func(name string) (*client.Conn, error)
 }
 
 // Watcher follows the entry of a pool for a proxy. It gives a move up that is not decided in time, and reopens the old servers then.
@@ -64,6 +68,7 @@ type Watcher struct {
 	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
+	backends  backends
 
 	mu      sync.Mutex
 	askers  []chan Entry // callers of Decided who wait for the next look
@@ -95,6 +100,7 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 	w.Previous = nil // or all earlier ones would stay in memory
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
+	w.trackBackends()
 	go func() {
 		defer end()
 		defer p.Store.Close()
@@ -255,12 +261,13 @@ func (w *Watcher) look() error {
 		go w.reopen(e)
 	}
 	// A proxy without slots would replace its report from before a restart, by which it has to go when the slots come.
-	if e.Step == Final || verdict == Pending || !isNew && time.Since(w.toldAt) < idleEvery {
+	if e.Step == Final || verdict == Pending || !isNew && !w.backends.untold.Load() && time.Since(w.toldAt) < idleEvery {
 		return nil
 	}
 	r := w.Report()
 	id := w.Identity()
 	r.Seen, r.Names, r.Addresses, r.Apart, r.Unsure = e.Attempt, id.Names, id.Addresses, apart, verdict == Unsure
+	r.Backends = w.backends.report()
 	if server := w.server.Load(); server != nil {
 		r.RunID, r.MasterID = server.RunID, server.masterID()
 	}
