@@ -156,11 +156,11 @@ PEERS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/peers
 peers:
 	@tools/peers.sh '$(PEERS)'
 
-# The tests with the peers that are quick, and send no random requests. The step system skips all that need the peers.
+# The tests with the peers that are quick. The step system skips all that need the peers.
 NEWER_TESTS := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
-	TestValkeyReadsOurFieldsWithTTLs
-NEWER_PKGS  := ./test/cluster ./test/conformance ./test/rdb
+	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis
+NEWER_PKGS  := ./test/cluster ./test/conformance ./test/interop ./test/rdb
 newer: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'

@@ -105,6 +105,9 @@ func (c *groupClient) random(count int) {
 					words[i] = f()
 				}
 			}
+			if words[0] == "XDELEX" && words[2] == "DELREF" && c.send("XRANGE", key, words[5], words[5]) == "[]" && len(c.to) == 1 && !isKvorum(c.t, c.to[0]) {
+				continue // Redis 8.8 drops the pending entries of an entry that is gone, and does not tell its replicas
+			}
 			if seq, ok := strings.CutPrefix(c.send(words...), farMs+"-"); ok {
 				n, _ := strconv.Atoi(seq)
 				c.last[key] = max(c.last[key], n)
