@@ -1,6 +1,8 @@
 package acl_test
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -46,7 +48,7 @@ func TestPassesOnlyWhatCheckAllows(t *testing.T) {
 		for _, key := range []string{"", "a", "b", "abc", "x1", "r", "bb"} {
 			args := [][]byte{[]byte("get"), []byte(key)}
 			passes := u.Rules().Passes(get.ID, []keyspace.Key{{Bytes: []byte(key)}})
-			why, _ := u.Rules().Check(view.Request(get, args))
+			why, _ := u.Rules().Check(view.Request(get, args, 0, 16))
 			if passes && why != acl.Allowed {
 				t.Errorf("%s: GET %q passes, but %s", words, key, why)
 			}
@@ -57,9 +59,49 @@ func TestPassesOnlyWhatCheckAllows(t *testing.T) {
 	}
 }
 
+// A user needs every database that a request reads or changes, also where Valkey 9.1.0 looks at only one of them.
+func TestRequestsNeedAllTheirDatabases(t *testing.T) {
+	u := rules(t, "+@all", "~*", "db=1,2")
+	var view command.Rights
+	for _, test := range []struct {
+		db      int
+		request string
+		want    acl.Reason
+	}{
+		{1, "move k 2", acl.Allowed}, {0, "move k 2", acl.DeniedDatabase},
+		{1, "copy a b replace db 2", acl.Allowed}, {0, "copy a b db 2", acl.DeniedDatabase},
+		{1, "copy a b replace db 3", acl.DeniedDatabase}, {1, "copy a b db 2 db 3", acl.DeniedDatabase},
+		{1, "cluster flushslot 7", acl.DeniedDatabase}, {1, "trimslots ranges 1 7 7", acl.DeniedDatabase},
+		{0, "clusterscan 0", acl.DeniedDatabase},
+	} {
+		args := bytes.Fields([]byte(test.request))
+		if why, _ := u.Rules().Check(view.Request(table().Find(args), args, test.db, 16)); why != test.want {
+			t.Errorf("%s in database %d: have %q, want %q", test.request, test.db, why, test.want)
+		}
+	}
+}
+
+// Redis cannot read rules by database, so only selectors that restrict databases print one.
+func TestOnlyRestrictedSelectorsPrintDatabases(t *testing.T) {
+	const want = "user u off sanitize-payload resetchannels db=1,3 -@all (resetchannels -@all) (resetchannels resetdbs -@all)"
+	if have := rules(t, "db=3,1,3", "(db=1 alldbs)", "(resetdbs)").Line(); have != want {
+		t.Fatalf("have %s\nwant %s", have, want)
+	}
+	us := users()
+	if _, err := us.Load("F", []byte(want), ""); err != nil || us.Find("u").Line() != want {
+		t.Fatalf("the line does not load as it was: %v", err)
+	}
+	if _, _, err := us.SetForRedis("v", []string{"on", "(db=1)"}); !errors.Is(err, acl.ErrDatabases) || us.Find("v") != nil {
+		t.Errorf("a first rule by database for Redis: %v", err)
+	}
+	if _, _, err := us.SetForRedis("u", []string{"on"}); err != nil {
+		t.Errorf("a user that has such rules already: %v", err)
+	}
+}
+
 // Checking a request allocates nothing, whichever way the decision takes.
 func TestChecksDoNotAllocate(t *testing.T) {
-	u := rules(t, "+get", "+select|0", "%R~r*", "~a*", "~[b]*", "&c*", "+publish", "(~x* +set)")
+	u := rules(t, "+get", "+select|0", "%R~r*", "~a*", "~[b]*", "&c*", "+publish", "(~x* +set db=0,3)")
 	var view command.Rights
 	for _, request := range []string{"get a1", "get r1", "get b1", "get no", "set x1 1", "select 0", "publish c1 x", "del a1"} {
 		var args [][]byte
@@ -70,7 +112,7 @@ func TestChecksDoNotAllocate(t *testing.T) {
 		keys := []keyspace.Key{{Bytes: args[1]}}
 		if n := testing.AllocsPerRun(100, func() {
 			if !u.Rules().Passes(spec.ID, keys) {
-				u.Rules().Check(view.Request(spec, args))
+				u.Rules().Check(view.Request(spec, args, 0, 16))
 			}
 		}); n != 0 {
 			t.Errorf("%s: %v allocations", request, n)
@@ -157,8 +199,8 @@ func TestDamagedFileChangesNothing(t *testing.T) {
 		"user a +nosuch -@bad what ~x on ~* ~y ~z": "F:1: Error in applying operation '+nosuch': Unknown command or category name in ACL. F:1: Error in applying operation '-@bad': Unknown command or category name in ACL. F:1: Syntax error. ",
 		"USER a on":                  "F:1 should start with user keyword followed by the username. ",
 		"#comment\nuser a on # none": "F:2: The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters. ",
-		"user a on alldbs (alldbs)\nuser b on (+get DB=3)\nuser c resetdbs": "F:2: Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=. F:3: Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=. ",
-		"user a on (+get ~x\nuser b":                                        "F:1: Unmatched parenthesis in selector definition. ",
+		"user a on alldbs (alldbs)\nuser b on (+get DB=3,)\nuser c db=-1": "F:2: Syntax error. F:3: The provided database ID is out of range. ",
+		"user a on (+get ~x\nuser b":                                      "F:1: Unmatched parenthesis in selector definition. ",
 	} {
 		_, err := us.Load("F", []byte(text), "")
 		if want += "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"; err == nil || err.Error() != want {

@@ -19,7 +19,7 @@ const (
 type Entry struct {
 	Reason  Reason
 	Context string // toplevel, multi, lua
-	Object  string // name of the command, key or channel
+	Object  string // name of the command, key or channel, or number of the database
 	User    string
 	Client  string // line of CLIENT LIST for the latest client
 
@@ -31,7 +31,7 @@ type Entry struct {
 	UpdatedMs int64 // Unix time of the latest refusal
 }
 
-var reasonNames = [reasonCount]string{DeniedCommand: "command", DeniedKey: "key", DeniedChannel: "channel", DeniedLogin: "auth", DeniedCertificate: "tls-cert"}
+var reasonNames = [reasonCount]string{DeniedDatabase: "database", DeniedCommand: "command", DeniedKey: "key", DeniedChannel: "channel", DeniedLogin: "auth", DeniedCertificate: "tls-cert"}
 
 // String returns the name that ACL LOG shows.
 func (r Reason) String() string { return reasonNames[r] }
@@ -39,6 +39,8 @@ func (r Reason) String() string { return reasonNames[r] }
 // Text returns what a user is told who may not run a command.
 func (r Reason) Text(user, command string) string {
 	switch r {
+	case DeniedDatabase:
+		return "No permissions to access database"
 	case DeniedKey:
 		return "No permissions to access a key"
 	case DeniedChannel:
@@ -47,8 +49,11 @@ func (r Reason) Text(user, command string) string {
 	return "User " + user + " has no permissions to run the '" + command + "' command"
 }
 
-// Explain does what Text does, and names the key or channel: ACL DRYRUN.
+// Explain does what Text does, and names the database, key or channel: ACL DRYRUN.
 func (r Reason) Explain(user, command, object string) string {
+	if r == DeniedDatabase {
+		return "User " + user + " has no permissions to access database " + object
+	}
 	if r == DeniedKey || r == DeniedChannel {
 		return "User " + user + " has no permissions to access the '" + object + "' " + r.String()
 	}

@@ -21,7 +21,6 @@ var (
 	errAfterAllChannels = errors.New("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 	errNoSuchPassword   = errors.New("The password you are trying to remove from the user does not exist")
 	errHash             = errors.New("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
-	errDatabases        = errors.New("Users have access to all databases here. Only Valkey 9.1 restricts them, with resetdbs and db=")
 	errFirstArgOfSub    = errors.New("Allowing first-arg of a subcommand is not supported")
 )
 
@@ -197,6 +196,7 @@ type Reason uint8
 // The reasons. If no selector allows a request, the largest one is told.
 const (
 	Allowed Reason = iota
+	DeniedDatabase
 	DeniedCommand
 	DeniedKey
 	DeniedChannel
@@ -218,6 +218,9 @@ type Channel struct {
 	Literal bool
 }
 
+// Database is a database that a request uses. Index is the argument that names it, 0 for the selected database.
+type Database struct{ Index, Number int }
+
 // Request is a command with its arguments.
 type Request struct {
 	Command  int  // number of the row
@@ -225,19 +228,22 @@ type Request struct {
 	Args     [][]byte
 	Keys     []Key
 	Channels []Channel
+
+	Databases    []Database
+	AllDatabases int // for a command that uses every database, how many there are; else 0
 }
 
 // Passes reports whether the rules outside of parentheses allow a command and every access to its
-// keys. If they do not, or if the command uses channels, Check decides. This is the way of most
+// keys, in any database. If they do not, or if the command uses channels, Check decides. This is the way of most
 // requests: it allocates nothing.
 func (r *Rules) Passes(command int, keys []keyspace.Key) bool {
 	return r.selectors[0].passes(command, keys)
 }
 
-// Check returns why no selector allows a request, and the number of the argument that names the key or
+// Check returns why no selector allows a request, and the number of the argument that names the database, key or
 // channel.
 func (r *Rules) Check(q *Request) (why Reason, arg int) {
-	why = DeniedCommand
+	why = DeniedDatabase
 	for _, s := range r.selectors {
 		reason, at := s.check(q)
 		if reason == Allowed {
@@ -288,14 +294,14 @@ func (r *Rules) Passwords() []string {
 }
 
 // SelectorText is a selector as ACL GETUSER shows it.
-type SelectorText struct{ Commands, Keys, Channels string }
+type SelectorText struct{ Commands, Keys, Channels, Databases string }
 
 // Selectors returns the selectors as ACL GETUSER shows them. The first one has the rules outside of
 // parentheses.
 func (r *Rules) Selectors() []SelectorText {
 	list := make([]SelectorText, len(r.selectors))
 	for i, s := range r.selectors {
-		list[i] = SelectorText{Commands: s.commandRules(), Keys: s.keyRules(), Channels: s.channelRules()}
+		list[i] = SelectorText{Commands: s.commandRules(), Keys: s.keyRules(), Channels: s.channelRules(), Databases: s.databases.rule()}
 	}
 	return list
 }

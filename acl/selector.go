@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ func (p *pattern) matches(key []byte) bool {
 	return bytes.Equal(key, p.prefix)
 }
 
-// selector is a set of rules for commands, keys and channels. A request is allowed if one selector
+// selector is a set of rules for commands, databases, keys and channels. A request is allowed if one selector
 // of the user allows all of it. Published selectors never change.
 type selector struct {
 	commands    bitset
@@ -61,6 +62,7 @@ type selector struct {
 	rules       []string         // rules for commands behind +@all or -@all, with their signs
 	keys        []pattern        // empty if allKeys is set
 	channels    []pattern        // empty if allChannels is set
+	databases   databases
 	allKeys     bool
 	allChannels bool
 	first       [256]uint8 // by first byte of a key: number of the first pattern that could match
@@ -109,7 +111,7 @@ func (s *selector) clone() *selector {
 // everything reports whether the selector allows any request.
 func (s *selector) everything() bool {
 	lacks := slices.ContainsFunc(s.commands, func(word uint64) bool { return word != ^uint64(0) })
-	return s.future && !lacks && s.allKeys && s.allChannels
+	return s.future && !lacks && s.allKeys && s.allChannels && !s.databases.restricted
 }
 
 // apply changes the selector as one word of a rule demands.
@@ -127,9 +129,10 @@ func (s *selector) apply(cs *Commands, word string) error {
 		s.allCommands(true)
 	case "nocommands", "-@all":
 		s.allCommands(false)
-	case "alldbs": // a rule of Valkey 9.1, which always holds here
+	case "alldbs":
+		s.databases = databases{}
 	case "resetdbs":
-		return errDatabases
+		s.databases = databases{restricted: true}
 	default:
 		return s.applyOther(cs, word)
 	}
@@ -160,10 +163,13 @@ func (s *selector) applyOther(cs *Commands, word string) error {
 	case '+', '-':
 		return s.applyCommand(cs, word[1:], word[0] == '+')
 	}
-	if strings.HasPrefix(ascii.Lower(word), "db=") {
-		return errDatabases
+	list, found := strings.CutPrefix(ascii.Lower(word), "db=")
+	if !found {
+		return errSyntax
 	}
-	return errSyntax
+	var err error
+	s.databases, err = readDatabases(list)
+	return err
 }
 
 // readAccess reads the letters in front of the pattern in a word such as %R~pattern.
@@ -352,9 +358,9 @@ func (s *selector) allowsChannel(name []byte, literal bool) bool {
 	return false
 }
 
-// passes reports whether the selector allows a command and every access to its keys.
+// passes reports whether the selector allows a command and every access to its keys, in any database.
 func (s *selector) passes(command int, keys []keyspace.Key) bool {
-	if !s.commands.has(command) {
+	if !s.commands.has(command) || s.databases.restricted {
 		return false
 	}
 	if !s.allKeys {
@@ -369,6 +375,9 @@ func (s *selector) passes(command int, keys []keyspace.Key) bool {
 
 // check returns why the selector forbids a request, and the number of the argument.
 func (s *selector) check(r *Request) (why Reason, arg int) {
+	if ok, at := s.databases.check(r); !ok {
+		return DeniedDatabase, at
+	}
 	if !r.Free && !s.commands.has(r.Command) && !s.allowsFirstArg(r) {
 		return DeniedCommand, 0
 	}
@@ -439,6 +448,9 @@ func (s *selector) words() string {
 	}
 	if channels := s.channelRules(); channels != "" {
 		words = append(words, channels)
+	}
+	if s.databases.restricted {
+		words = append(words, cmp.Or(s.databases.rule(), "resetdbs"))
 	}
 	return strings.Join(append(words, s.commandRules()), " ")
 }

@@ -147,6 +147,15 @@ func (us *Users) Enabled(name string) *User {
 // Set changes a user as the words of ACL SETUSER demand, all or none, or adds one. narrowed tells that
 // the user has lost channels: subscribers may have to go. The error has the text for the reply.
 func (us *Users) Set(name string, words []string) (u *User, narrowed bool, err error) {
+	return us.set(name, words, true)
+}
+
+// SetForRedis does what Set does, but returns ErrDatabases instead of giving a user a first rule that Redis cannot read.
+func (us *Users) SetForRedis(name string, words []string) (u *User, narrowed bool, err error) {
+	return us.set(name, words, false)
+}
+
+func (us *Users) set(name string, words []string, mayRestrict bool) (u *User, narrowed bool, err error) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	all := us.allChannels.Load()
@@ -156,8 +165,12 @@ func (us *Users) Set(name string, words []string) (u *User, narrowed bool, err e
 	} else {
 		r = newRules(us.Commands, all)
 	}
+	mayRestrict = mayRestrict || r.RestrictsDatabases()
 	if err := r.applyAll(us.Commands, words, all); err != nil {
 		return nil, false, err
+	}
+	if !mayRestrict && r.RestrictsDatabases() {
+		return nil, false, ErrDatabases
 	}
 	if u == nil {
 		u = &User{name: name}

@@ -8,45 +8,50 @@ import (
 // ErrClusterSelect is the reply to SELECT of a node of a cluster that has only database 0.
 const ErrClusterSelect = "-ERR SELECT is not allowed in cluster mode"
 
-// DBArgs returns the HighestDB of a command whose arguments from first to last are numbers of databases.
-func DBArgs(first, last int) func(args [][]byte) int64 {
-	return func(args [][]byte) int64 {
-		highest := int64(-1)
-		for i := first; i <= last && i < len(args); i++ {
-			if n, ok := num.ParseInt64(args[i]); ok {
-				highest = max(highest, n)
-			}
+// DBArgs finds the arguments that name databases. It returns the number of the next one after its previous result, or
+// after 0 at first; 0 if there is none.
+type DBArgs func(args [][]byte, previous int) int
+
+// DBsAt returns the DBArgs of a command whose arguments from first to last are numbers of databases.
+func DBsAt(first, last int) DBArgs {
+	return func(args [][]byte, previous int) int {
+		if i := max(previous+1, first); i <= last && i < len(args) {
+			return i
 		}
-		return highest
+		return 0
 	}
 }
 
-// DBOption is the HighestDB of a command with the option DB behind two keys.
-func DBOption(args [][]byte) int64 {
-	highest, _ := dbOptions(args)
-	return highest
+// DBOption is the DBArgs of a command with the option DB behind two keys.
+func DBOption(args [][]byte, previous int) int {
+	const firstOption = 3
+	for i := max(previous+1, firstOption); i+1 < len(args); i++ {
+		if ascii.EqualFold(args[i], "db") {
+			return i + 1
+		}
+	}
+	return 0
 }
 
-// LastDBOption is the TargetDB of a command with the option DB behind two keys: the last option counts.
-func LastDBOption(args [][]byte) int64 {
-	_, last := dbOptions(args)
+// Last returns the last number of a database that the arguments name, -1 if they name none.
+func (next DBArgs) Last(args [][]byte) int64 {
+	last := int64(-1)
+	for i := next(args, 0); i != 0; i = next(args, i) {
+		if n, ok := num.ParseInt64(args[i]); ok {
+			last = n
+		}
+	}
 	return last
 }
 
-// dbOptions returns the highest and the last number of the options DB behind two keys, -1 if there are none.
-func dbOptions(args [][]byte) (highest, last int64) {
-	const firstOption = 3
-	highest, last = -1, -1
-	for i := firstOption; i+1 < len(args); i++ {
-		if !ascii.EqualFold(args[i], "db") {
-			continue
-		}
-		i++
+func (next DBArgs) highest(args [][]byte) int64 {
+	highest := int64(-1)
+	for i := next(args, 0); i != 0; i = next(args, i) {
 		if n, ok := num.ParseInt64(args[i]); ok {
-			highest, last = max(highest, n), n
+			highest = max(highest, n)
 		}
 	}
-	return highest, last
+	return highest
 }
 
 // Selects reports whether the row is that of SELECT. Its HighestDB is the database that the command selects.

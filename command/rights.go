@@ -2,6 +2,7 @@ package command
 
 import (
 	"kvorum/acl"
+	"kvorum/base/num"
 )
 
 // ChannelUse says which arguments of a command name channels that the client wants to hear or to use.
@@ -45,16 +46,17 @@ type Rights struct {
 	request acl.Request
 }
 
-// Request returns what rules look at in a request. The result is valid until the
+// Request returns what rules look at in a request that runs in database db, one of dbCount. The result is valid until the
 // next call, and as long as args are. If the keys cannot be found, the result has none: the command then
 // replies an error.
-func (r *Rights) Request(spec *Spec, args [][]byte) *acl.Request {
+func (r *Rights) Request(spec *Spec, args [][]byte, db, dbCount int) *acl.Request {
 	q := &r.request
 	q.Command, q.Free, q.Args = spec.ID, spec.Flags&NoAuth != 0, args
-	q.Keys, q.Channels = q.Keys[:0], q.Channels[:0]
+	q.Keys, q.Channels, q.Databases, q.AllDatabases = q.Keys[:0], q.Channels[:0], q.Databases[:0], 0
 	if !spec.ArityOK(len(args)) {
 		return q
 	}
+	r.findDatabases(spec, args, db, dbCount)
 	if refs, ok := spec.AppendKeys(args, r.refs[:0]); ok {
 		if r.refs = refs; spec.VaryFlags != nil {
 			spec.VaryFlags(args, refs)
@@ -76,6 +78,36 @@ func (r *Rights) Request(spec *Spec, args [][]byte) *acl.Request {
 	return q
 }
 
+// findDatabases adds the databases that a request uses. A number that names no database is left to the command, which fails.
+//
+// COMPAT: acl-databases: Valkey does not check the source of MOVE and COPY, nor every form of the option DB.
+func (r *Rights) findDatabases(spec *Spec, args [][]byte, db, dbCount int) {
+	q := &r.request
+	if spec.AllDBs {
+		q.AllDatabases = dbCount
+		return
+	}
+	if spec.usesDB {
+		q.Databases = append(q.Databases, acl.Database{Number: db})
+	}
+	if spec.DBArgs == nil {
+		return
+	}
+	for i := spec.DBArgs(args, 0); i != 0; i = spec.DBArgs(args, i) {
+		if n, ok := num.ParseInt64(args[i]); ok && n >= 0 && n < int64(dbCount) {
+			q.Databases = append(q.Databases, acl.Database{Index: i, Number: int(n)})
+		}
+	}
+}
+
+// usesSelectedDB reports whether a user needs the selected database for a command.
+func (s *Spec) usesSelectedDB() bool {
+	if len(s.Keys) > 0 && !s.NamesChannels() {
+		return true
+	}
+	return s.DBArgs == nil && s.AllCategories()&(CatKeyspace|CatRead|CatWrite) != 0
+}
+
 // accessOf returns the rights that a command needs for a key.
 func accessOf(flags KeyFlags) (access acl.Access) {
 	if flags&Access != 0 {
@@ -91,5 +123,5 @@ func accessOf(flags KeyFlags) (access acl.Access) {
 // finds in the data names keys.
 func MayReadAll(c *Ctx) bool {
 	limits := c.Sess.User.Limits()
-	return limits == nil || limits.ReadsAll(c.Rights.Request(c.Spec, c.Args))
+	return limits == nil || limits.ReadsAll(c.Rights.Request(c.Spec, c.Args, c.DB.Index(), c.KS.DBCount()))
 }

@@ -242,6 +242,7 @@ type Spec struct {
 	WaitsGone       bool       // a request that waits for keys also ends when one of them is deleted
 	FromServers     bool       // only a master's stream and a log may have it: for clients the command does not exist
 	Channels        ChannelUse // channels that the command publishes or subscribes to
+	AllDBs          bool       // the command changes every database, so a user needs them all
 	RunsScripts     bool       // the command runs a script, which may take for ever
 	Script          ScriptBy
 	Heartbeat       bool // replicas, Sentinels or dashboards send the command all the time, also while nothing happens: it gives the server no background work
@@ -261,9 +262,8 @@ type Spec struct {
 	// GetKeys finds the keys of commands whose key specs cannot: it appends the
 	// argument numbers and flags.
 	GetKeys func(args [][]byte, dst []KeyRef) ([]KeyRef, bool)
-	// HighestDB returns the highest number of a database that the arguments name, -1 if they name none.
-	// Rows of commands that name databases have it.
-	HighestDB func(args [][]byte) int64
+	// DBArgs is set in the rows of commands that name databases.
+	DBArgs DBArgs
 	// TargetDB returns the number of the database in which the command writes its last key, -1 if the arguments name
 	// none. Rows of commands that carry a value from the selected database to another one have it.
 	TargetDB func(args [][]byte) int64
@@ -277,8 +277,12 @@ type Spec struct {
 	Parent *Spec  // container of a subcommand
 	full   string // "container|sub" or name
 
+	// HighestDB returns the highest number of a database that the arguments name, -1 if they name none. It is nil without DBArgs.
+	HighestDB func(args [][]byte) int64
+
 	first, last, step int  // first key, last key and step: they describe the keys of most commands
 	simple            bool // first, last and step describe all keys
+	usesDB            bool // see usesSelectedDB
 }
 
 // ScriptBy says how a command names the script that it runs: in its second argument.

@@ -99,6 +99,10 @@ func (t *Table) register(s, parent *Spec) {
 		s.Came = versionNumber(s.Since)
 	}
 	s.MayBlock = s.MayBlock || s.Flags&Blocking != 0
+	if s.DBArgs != nil {
+		s.HighestDB = s.DBArgs.highest
+	}
+	s.usesDB = s.usesSelectedDB()
 	s.link()
 	t.specs = append(t.specs, s)
 }

@@ -8,6 +8,7 @@ type Txn struct {
 	Failed  bool  // a command was refused: EXEC will not run any
 	Scripts bool  // a queued command runs a script
 	Selects bool  // a queued command is SELECT
+	DB      int   // database that the next queued command will run in
 	Bytes   int   // memory of the queued arguments
 }
 

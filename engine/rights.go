@@ -26,7 +26,11 @@ func (ad *admission) lacksRight(s *command.Session, spec *command.Spec, args [][
 		s.Flags |= command.CloseAfterReply
 		return true
 	}
-	q := ad.ctx.Rights.Request(spec, args)
+	db := s.DB.Index()
+	if s.Txn != nil {
+		db = s.Txn.DB
+	}
+	q := ad.ctx.Rights.Request(spec, args, db, ad.e.KS.DBCount())
 	why, at := s.User.Rules().Check(q)
 	if why == acl.Allowed || ad.guarded(s, spec) {
 		return why != acl.Allowed
@@ -52,7 +56,7 @@ func (ad *admission) refusal(s *command.Session, spec *command.Spec, args [][]by
 	if limits == nil || spec.Channels == command.NoChannels && limits.Passes(spec.ID, keys) {
 		return "", acl.Allowed
 	}
-	why, at := limits.Check(ad.ctx.Rights.Request(spec, args))
+	why, at := limits.Check(ad.ctx.Rights.Request(spec, args, s.DB.Index(), ad.e.KS.DBCount()))
 	if why == acl.Allowed {
 		return "", why
 	}
@@ -63,7 +67,7 @@ func (ad *admission) refusal(s *command.Session, spec *command.Spec, args [][]by
 // logRefusal adds a refusal to the log and returns the text for the client.
 func (ad *admission) logRefusal(s *command.Session, spec *command.Spec, args [][]byte, why acl.Reason, at int, context string) string {
 	object := spec.FullName()
-	if why != acl.DeniedCommand {
+	if at != 0 {
 		object = string(args[at])
 	}
 	client := ""
@@ -80,6 +84,8 @@ func (tx *transaction) rulesChanged(s *command.Session, q *command.Queued, keys 
 	switch _, why := tx.w.admission.refusal(s, q.Spec, q.Args, keys, tx.row, inTransaction); why {
 	case acl.Allowed:
 		return ""
+	case acl.DeniedDatabase:
+		return errRulesChanged + "no permission"
 	case acl.DeniedKey:
 		return errRulesChanged + "no permission to touch the specified keys"
 	case acl.DeniedChannel:

@@ -35,6 +35,11 @@ func (w *Worker) queue(s *command.Session, spec *command.Spec, flags command.Fla
 	if w.admission.guarded(s, spec) {
 		return true
 	}
+	if spec.Selects() {
+		if db := spec.HighestDB(args); db >= 0 && db < int64(w.e.KS.DBCount()) {
+			s.Txn.DB = int(db)
+		}
+	}
 	s.Txn.Add(spec, flags, args)
 	s.LastCmd = spec
 	w.out.Simple("QUEUED")

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -102,15 +103,26 @@ func (s *session) refuse(r *rule, text string) {
 	s.say(text)
 }
 
+// errSelectInTxn is needed because a queued SELECT may fail at the server, so the database of the next commands is not known.
+const errSelectInTxn = "-ERR SELECT inside MULTI is not supported for a proxy user that is restricted to databases"
+
 // lacksRight refuses a request that the ACL file forbids to the client's user, and reports whether it did.
 func (s *session) lacksRight(r *rule, args [][]byte) bool {
 	limits := s.user.Limits()
 	if limits == nil {
 		return false
 	}
+	if s.txn != nil && r.spec.Selects() && limits.RestrictsDatabases() {
+		s.refuse(r, errSelectInTxn)
+		return true
+	}
 	why := acl.DeniedCommand // rules cannot name a command that only the servers know
 	if int(r.id) < len(s.loop.proxy.rules) {
-		request := s.loop.rights.Request(r.spec, args)
+		databases := math.MaxInt32 // only the servers know
+		if s.loopPool.layout.options.DB != 0 {
+			databases = 1
+		}
+		request := s.loop.rights.Request(r.spec, args, int(s.kind.DB), databases)
 		if why, _ = limits.Check(request); why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
 			if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
 				s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")

@@ -300,3 +300,12 @@ func TestLargeRequestsInParts(t *testing.T) {
 		}
 	}
 }
+
+// The proxy keeps a user of its ACL file to its databases.
+func TestUserKeepsToItsDatabases(t *testing.T) {
+	users := []byte("user default on nopass ~* +@all\nuser shop on >s ~* +@all db=1\n")
+	c := startRig(t, proxy.PoolOptions{Place: placesOf(servertest.Start(t)), Clients: proxy.ClientOptions{Users: users}}).client()
+	const denied = "NOPERM No permissions to access database"
+	c.want("SET k secret", "OK", "AUTH shop s", "OK", "GET k", denied, "SELECT 2", denied, "SELECT 1", "OK", "SET k 1", "OK")
+	c.want("MOVE k 0", denied, "FLUSHALL", denied, "MULTI", "OK", "SELECT 1", "ERR SELECT inside MULTI", "DISCARD", "OK", "GET k", "1")
+}

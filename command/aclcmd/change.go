@@ -1,6 +1,7 @@
 package aclcmd
 
 import (
+	"errors"
 	"slices"
 
 	"kvorum/acl"
@@ -45,8 +46,15 @@ func setuser(c *command.Ctx) {
 		c.Err(errUserName)
 		return
 	}
-	_, narrowed, err := c.Users.Set(name, words(c.Args[3:]))
+	set := c.Users.Set
+	if c.CompatibleWith != 0 {
+		set = c.Users.SetForRedis
+	}
+	_, narrowed, err := set(name, words(c.Args[3:]))
 	switch {
+	case errors.Is(err, acl.ErrDatabases):
+		const came = 901
+		c.Err(command.ErrNewer("A rule by database", "Valkey", came, c.CompatibleWith))
 	case err != nil:
 		c.Err("-ERR " + err.Error())
 	case narrowed && c.Bus.Count(pubsub.Channel)+c.Bus.Count(pubsub.Pattern)+c.Bus.Count(pubsub.Shard) > 0:

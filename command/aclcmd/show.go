@@ -57,7 +57,11 @@ func getuser(c *command.Ctx) {
 	}
 	w, rules := c.W, u.Rules()
 	selectors := rules.Selectors()
-	w.Map(6)
+	extra := 0
+	if rules.RestrictsDatabases() { // COMPAT: acl-databases: Valkey always has the field, Redis never
+		extra = 1
+	}
+	w.Map(6 + extra)
 	w.BulkString("flags")
 	flags := rules.Flags()
 	w.Set(len(flags))
@@ -66,17 +70,20 @@ func getuser(c *command.Ctx) {
 	passwords := rules.Passwords()
 	w.Array(len(passwords))
 	bulks(w, passwords)
-	showSelector(w, selectors[0])
+	showSelector(w, selectors[0], extra > 0)
 	w.BulkString("selectors")
 	w.Array(len(selectors) - 1)
 	for _, s := range selectors[1:] {
-		w.Map(3)
-		showSelector(w, s)
+		w.Map(3 + extra)
+		showSelector(w, s, extra > 0)
 	}
 }
 
-func showSelector(w *resp.Writer, s acl.SelectorText) {
+func showSelector(w *resp.Writer, s acl.SelectorText, withDatabases bool) {
 	bulks(w, []string{"commands", s.Commands, "keys", s.Keys, "channels", s.Channels})
+	if withDatabases {
+		bulks(w, []string{"databases", s.Databases})
+	}
 }
 
 func listUsers(c *command.Ctx, show func(*acl.User) string) {

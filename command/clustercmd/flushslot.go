@@ -16,7 +16,7 @@ import (
 var trimslotsSpec = &command.Spec{
 	Name: "trimslots", Since: "8.4.0", Group: "server", Complexity: "O(N) where N is the total number of keys in all databases",
 	Summary: "Deletes the keys of hash slots that this node does not serve.",
-	Arity:   -5, Flags: command.Write, Categories: command.CatKeyspace | command.CatDangerous,
+	Arity:   -5, Flags: command.Write, Categories: command.CatKeyspace | command.CatDangerous, AllDBs: true,
 	Args: []command.Arg{
 		{Name: "ranges", Type: "block", Token: "RANGES", Args: []command.Arg{
 			{Name: "numranges", Type: "integer"},
@@ -33,7 +33,7 @@ var trimslotsSpec = &command.Spec{
 var flushslotSpec = &command.Spec{
 	Name: "flushslot", Since: "9.0.0", OfValkey: true, Group: "cluster", Complexity: "O(N) where N is the number of keys in the target slot",
 	Summary: "Deletes the keys of a hash slot in all databases.",
-	Arity:   -3, Flags: command.Write | command.NoAsyncLoading | command.Admin, Categories: command.CatKeyspace,
+	Arity:   -3, Flags: command.Write | command.NoAsyncLoading | command.Admin, Categories: command.CatKeyspace, AllDBs: true,
 	Args: []command.Arg{
 		{Name: "slot", Type: "integer"},
 		{Name: "flush-type", Type: "oneof", Optional: true, Args: []command.Arg{

@@ -40,7 +40,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "cancelslotmigrations", Since: "7.2.0", Group: "cluster", Complexity: "O(N), where N is the number of slot migration operations being cancelled.",
 		Summary: "Cancels all slot migrations from this node.",
-		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
+		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale, AllDBs: true,
 		Handler: inCluster(cancelslotmigrations),
 	},
 	{
@@ -182,7 +182,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "migrateslots", Since: "7.2.0", Group: "cluster", Complexity: "O(N) where N is the total number of the slots between all start slot and end slot arguments.",
 		Summary: "Migrates slots of this node to other nodes, online.",
-		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
+		Arity:   -4, Flags: command.NoAsyncLoading | command.Admin | command.Stale, AllDBs: true,
 		Args: []command.Arg{
 			{Name: "migration-group", Type: "block", Multiple: true, Args: []command.Arg{
 				{Name: "slotsrange-token", Type: "pure-token", Token: "SLOTSRANGE"},
@@ -314,7 +314,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "syncslots", Since: "7.2.0", Group: "cluster", Complexity: "Depends on subcommand.",
 		Summary: "Carries a slot migration from one server to another; internal.",
-		Arity:   -3, Flags: command.NoAsyncLoading | command.Admin | command.Stale | command.NoScript | command.NoMulti,
+		Arity:   -3, Flags: command.NoAsyncLoading | command.Admin | command.Stale | command.NoScript | command.NoMulti, AllDBs: true,
 		Handler: inCluster(syncslots),
 	},
 }

@@ -13,8 +13,8 @@ var selectSpec = &command.Spec{
 	Args: []command.Arg{
 		{Name: "index", Type: "integer"},
 	},
-	HighestDB: command.DBArgs(1, 1),
-	Handler:   selectDB,
+	DBArgs:  command.DBsAt(1, 1),
+	Handler: selectDB,
 }
 
 func selectDB(c *command.Ctx) {

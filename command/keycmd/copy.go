@@ -22,9 +22,9 @@ var copySpec = &command.Spec{
 		{Name: "destination-db", Type: "integer", Token: "DB", Optional: true},
 		{Name: "replace", Type: "pure-token", Token: "REPLACE", Optional: true},
 	},
-	HighestDB: command.DBOption,
-	TargetDB:  command.LastDBOption,
-	Handler:   copyKey,
+	DBArgs:   command.DBOption,
+	TargetDB: command.DBArgs(command.DBOption).Last,
+	Handler:  copyKey,
 }
 
 func copyKey(c *command.Ctx) {

@@ -11,11 +11,11 @@ var moveSpec = &command.Spec{
 	Name: "move", Since: "1.0.0", Group: "generic", Complexity: "O(1)",
 	Summary: "Moves a key to another database.",
 	Arity:   3, Flags: command.Write | command.Fast, Categories: command.CatKeyspace,
-	Keys:      []command.KeySpec{{Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1}},
-	Args:      []command.Arg{argKey, {Name: "db", Type: "integer"}},
-	HighestDB: command.DBArgs(2, 2),
-	TargetDB:  command.DBArgs(2, 2),
-	Handler:   move,
+	Keys:     []command.KeySpec{{Flags: command.RW | command.Access | command.Update, Index: 1, Step: 1}},
+	Args:     []command.Arg{argKey, {Name: "db", Type: "integer"}},
+	DBArgs:   command.DBsAt(2, 2),
+	TargetDB: command.DBsAt(2, 2).Last,
+	Handler:  move,
 }
 
 func move(c *command.Ctx) {

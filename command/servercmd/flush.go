@@ -18,7 +18,7 @@ func flushRow(name, complexity, summary string, handler command.Handler) *comman
 	return &command.Spec{
 		Name: name, Since: "1.0.0", Group: "server", Complexity: complexity,
 		Summary: summary,
-		Arity:   -1, Flags: command.Write, Categories: command.CatKeyspace | command.CatDangerous,
+		Arity:   -1, Flags: command.Write, Categories: command.CatKeyspace | command.CatDangerous, AllDBs: name == "flushall",
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		History: []command.Change{
 			{Since: "4.0.0", Text: "Added the `ASYNC` flushing mode modifier."},

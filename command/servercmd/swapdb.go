@@ -13,9 +13,9 @@ var swapdbSpec = &command.Spec{
 		{Name: "index1", Type: "integer"},
 		{Name: "index2", Type: "integer"},
 	},
-	Mode:      command.Exclusive,
-	HighestDB: command.DBArgs(1, 2),
-	Handler:   swapdb,
+	Mode:    command.Exclusive,
+	DBArgs:  command.DBsAt(1, 2),
+	Handler: swapdb,
 }
 
 const (

@@ -57,7 +57,7 @@ func multi(c *command.Ctx) {
 		c.Err("-ERR MULTI calls can not be nested")
 		return
 	}
-	c.Sess.Txn = new(command.Txn)
+	c.Sess.Txn = &command.Txn{DB: c.DB.Index()}
 	c.W.OK()
 }
 

@@ -19,7 +19,7 @@ import (
 // leftOut are the scripts and families that are not run through the proxy, by the reason.
 var leftOut = map[string][]string{
 	"they administer one server, and look at what that has changed": {
-		"sentinelcmd", "aclcmd/refusals", "aclcmd/setuser", "aclcmd/wire/blocked", "conncmd/auth", "conncmd/hello", "conncmd/wire/client_pause",
+		"sentinelcmd", "aclcmd/databases", "aclcmd/refusals", "aclcmd/setuser", "aclcmd/wire/blocked", "conncmd/auth", "conncmd/hello", "conncmd/wire/client_pause",
 		"replcmd/replicaof", "servercmd/bgrewriteaof", "servercmd/module", "servercmd/slowlog", "servercmd/slowlog_entries", "servercmd/wire/monitor",
 		"servercmd/commandlog", "servercmd/hotkeys"},
 	"COMPAT.md, proxy-clients: the proxy has the filters of Redis 7.2": {"conncmd/client_filters", "conncmd/client_capa"},
