@@ -213,7 +213,22 @@ func forget(c *command.Ctx) {
 	changeOK(c, func(m *cluster.Machine) error { return m.Forget(id) })
 }
 
+// namesMaster checks the two forms of CLUSTER REPLICATE: an ID, or Valkey's NO ONE. Other forms have too many arguments, as in Redis.
+func namesMaster(next command.Handler) command.Handler {
+	return func(c *command.Ctx) {
+		if len(c.Args) > 3 && !(c.Is(2, "no") && c.Is(3, "one")) {
+			c.Err(c.Spec.ErrArity())
+			return
+		}
+		next(c)
+	}
+}
+
 func replicate(c *command.Ctx) {
+	if len(c.Args) > 3 {
+		changeOK(c, (*cluster.Machine).Detach)
+		return
+	}
 	id, hasKeys := append([]byte(nil), c.Args[2]...), hasUserKeys(c)
 	changeOK(c, func(m *cluster.Machine) error { return m.Replicate(id, hasKeys) })
 }

@@ -228,12 +228,12 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "replicate", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
-		Summary: "Makes this node the replica of a master.",
-		Arity:   3, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
+		Summary: "Makes this node the replica of a master, or with NO ONE an empty master.",
+		Arity:   3, More: 1, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
 		Args: []command.Arg{
 			{Name: "node-id", Type: "string"},
 		},
-		Handler: inCluster(replicate),
+		Handler: namesMaster(inCluster(replicate)),
 	},
 	{
 		Name: "reset", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect.",

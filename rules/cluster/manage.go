@@ -253,6 +253,26 @@ func (m *Machine) Replicate(id []byte, hasKeys bool) error {
 	return nil
 }
 
+// Detach makes this replica an empty master without slots in a shard of its own: CLUSTER REPLICATE NO ONE. A master stays as it is.
+func (m *Machine) Detach() error {
+	switch {
+	case m.self.is(bus.Master):
+		return nil
+	case m.sight.Group.On: // the other members would go on counting it as a voter
+		return errors.New("A replica cannot leave its shard this way with min-sync-replicas. Run CLUSTER RESET here, and CLUSTER FORGET on its master")
+	}
+	m.log(logx.LevelNotice, "Leaving the shard to become an empty master (CLUSTER REPLICATE NO ONE).")
+	m.setMaster(m.self)
+	m.self.Shard = m.newID()
+	m.slots.endMoves()
+	m.endManual()
+	m.election = election{}
+	m.act(DataAction{Kind: BecomeMaster})
+	m.act(DataAction{Kind: Flush})
+	m.pong(false, machine.Synced)
+	return nil
+}
+
 // Failover makes this replica the master. force does not wait for the master's last writes, and
 // takeover does not even ask the other masters.
 func (m *Machine) Failover(force, takeover bool) error {
