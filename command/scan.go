@@ -14,8 +14,8 @@ type ElementScan struct {
 	Cursor uint64
 	Found  resp.Writer // the elements found so far, encoded, in the buffer of the context
 
-	Fields   bool // the elements are fields of a hash: the command has the option NOVALUES
-	NoValues bool // NOVALUES was given
+	OnlyNames string // the command's option for names without values, "novalues" or "noscores"; "": it has none
+	NoValues  bool   // this option was given
 
 	ctx     *Ctx
 	pattern []byte // nil: all
@@ -65,7 +65,7 @@ func (s *ElementScan) Options() (ok bool) {
 	for i := 3; i < len(c.Args); i += 2 {
 		more := i+1 < len(c.Args)
 		switch {
-		case s.Fields && c.Is(i, "novalues"):
+		case s.OnlyNames != "" && c.Is(i, s.OnlyNames):
 			s.NoValues = true
 			i-- // nothing follows the word
 		case more && c.Is(i, "count"):

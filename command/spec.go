@@ -242,6 +242,7 @@ type Spec struct {
 	WaitsGone       bool       // a request that waits for keys also ends when one of them is deleted
 	FromServers     bool       // only a master's stream and a log may have it: for clients the command does not exist
 	Channels        ChannelUse // channels that the command publishes or subscribes to
+	InScripts       bool       // scripts may call it, as in newer servers, although COMMAND INFO reports the NoScript of Redis 7.2
 	AllDBs          bool       // the command changes every database, so a user needs them all
 	RunsScripts     bool       // the command runs a script, which may take for ever
 	Script          ScriptBy

@@ -259,7 +259,7 @@ func (sc *scripting) find(args [][]byte) (spec *command.Spec, text string) {
 		return nil, errScriptUnknown
 	case !spec.ArityOK(len(args)):
 		return spec, errScriptArity
-	case spec.Flags&command.NoScript != 0 && !sc.e.slow.all, spec.Mode == command.Transaction, spec.FromServers, spec.RunsScripts:
+	case spec.Flags&command.NoScript != 0 && !spec.InScripts && !sc.e.slow.all, spec.Mode == command.Transaction, spec.FromServers, spec.RunsScripts:
 		return spec, errScriptRefused
 	}
 	return spec, ""

@@ -19,7 +19,7 @@ var hscanSpec = &command.Spec{
 }
 
 func hscan(c *command.Ctx) {
-	s := command.ElementScan{Fields: true}
+	s := command.ElementScan{OnlyNames: "novalues"}
 	if !s.Begin(c) {
 		return
 	}

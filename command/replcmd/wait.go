@@ -23,7 +23,7 @@ var waitSpec = &command.Spec{
 var waitaofSpec = &command.Spec{
 	Name: "waitaof", Since: "7.2.0", Group: "generic", Complexity: "O(1)",
 	Summary: "Blocks until the client's earlier writes are fsynced to the AOF, locally or on replicas.",
-	Arity:   4, Flags: command.NoScript, Categories: command.CatConnection, MayBlock: true,
+	Arity:   4, Flags: command.NoScript, InScripts: true, Categories: command.CatConnection, MayBlock: true,
 	Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 	Args: []command.Arg{
 		{Name: "numlocal", Type: "integer"},

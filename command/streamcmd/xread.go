@@ -101,9 +101,6 @@ func (r *reading) parse(c *command.Ctx) (ok bool) {
 	for i := 1; i < len(c.Args) && r.from == 0; i++ {
 		more := len(c.Args) - 1 - i
 		switch {
-		case more > 0 && c.Is(i, "block") && c.Sess.Flags&command.InScript != 0:
-			c.Err("-ERR " + string(c.Args[0]) + " command is not allowed with BLOCK option from scripts")
-			return false
 		case more > 0 && c.Is(i, "block"):
 			i++
 			if !r.readTimeout(c, i) {

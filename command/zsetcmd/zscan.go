@@ -17,7 +17,7 @@ var zscanSpec = &command.Spec{
 }
 
 func zscan(c *command.Ctx) {
-	var s command.ElementScan
+	s := command.ElementScan{OnlyNames: "noscores"}
 	if !s.Begin(c) {
 		return
 	}
@@ -47,12 +47,21 @@ func zscan(c *command.Ctx) {
 // scoreDigits is the size in bytes of a buffer for the text of a score.
 const scoreDigits = 40
 
+// scanMember visits a member for Valkey's NOSCORES.
+func scanMember(s *command.ElementScan, member []byte) {
+	if s.Wants(member, 1) {
+		s.Found.Bulk(member)
+	}
+}
+
 // scanPacked visits all members of a packed set.
 func scanPacked(s *command.ElementScan, set *zset.Set) {
 	var digits [scoreDigits]byte
 	var at zset.Cursor
 	for set.At(0, &at); at.Valid(); at.Next() {
-		if s.Wants(at.Member(), 2) {
+		if s.NoValues {
+			scanMember(s, at.Member())
+		} else if s.Wants(at.Member(), 2) {
 			s.Found.Bulk(at.Member())
 			s.Found.Bulk(num.AppendFloat(digits[:0], at.Score()))
 		}
@@ -66,7 +75,9 @@ func scanTable(s *command.ElementScan, set *zset.Set) {
 	var digits [scoreDigits]byte
 	for more := true; more; more = s.More() {
 		s.Cursor = set.Scan(s.Cursor, func(member []byte, score float64) {
-			if s.Wants(member, 2) {
+			if s.NoValues {
+				scanMember(s, member)
+			} else if s.Wants(member, 2) {
 				s.Found.Bulk(member)
 				s.Found.Bulk(num.AppendFloat17(digits[:0], score))
 			}
