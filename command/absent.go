@@ -20,7 +20,7 @@ var absentFeatures = []absentFeature{
 }
 
 // absentOthers are single commands, by their full names.
-var absentOthers = strings.Fields("cluster|migration client|import-source")
+var absentOthers = strings.Fields("cluster|migration")
 
 // A BundledModule is a module that the official images of Redis or Valkey load.
 type BundledModule struct {

@@ -96,7 +96,7 @@ type Ctx struct {
 	effects int
 	words   [][]byte // arguments of the effect being fed, kept here so that they need not escape to the heap
 
-	// KeepExpired tells that CLIENT PAUSE is in force: expired keys count as absent, but are not
+	// KeepExpired tells that CLIENT PAUSE or import-mode is in force: expired keys count as absent, but are not
 	// removed until a command that writes finds them.
 	KeepExpired bool
 
@@ -301,8 +301,25 @@ func (c *Ctx) FindIn(db *keyspace.DB, k keyspace.Key) keyspace.Entry {
 
 // mayExpire reports whether this session may decide that a key has expired. A log or a master says
 // itself when a key is gone: until then its commands mean the key, which was alive when they were
-// written.
-func (c *Ctx) mayExpire() bool { return c.Sess.Flags&Internal == 0 }
+// written. The same holds for the source of an import.
+func (c *Ctx) mayExpire() bool { return c.Sess.Flags&Internal == 0 && !c.imports() }
+
+func (c *Ctx) imports() bool { return c.Sess.Flags&ImportSource != 0 && c.ImportMode }
+
+// KeysNow returns the time for walks over keys: those that expired before it count as absent.
+func (c *Ctx) KeysNow() int64 {
+	if c.imports() {
+		return 0
+	}
+	return c.Now
+}
+
+// DeletesAtOnce reports whether an expiry time that a command sets has passed, so that the key or field is to be deleted
+// instead. A log, a master or the source of an import deletes it with a command of its own: until then it stays, since a later
+// command may take the TTL away again.
+func (c *Ctx) DeletesAtOnce(due int64) bool {
+	return due <= c.Now && c.Sess.Flags&Internal == 0 && !c.ImportMode
+}
 
 // Expire removes a key that is past its due time. While writes are paused, or while a long command
 // reads the key, the key stays in the database, and clients see it as absent.

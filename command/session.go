@@ -45,6 +45,7 @@ const (
 	ReadsReplica  // READONLY: the client reads from replicas
 	LookAgain     // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
 	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
+	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

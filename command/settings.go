@@ -30,6 +30,8 @@ type Settings struct {
 	// CompatibleWith is the version of Redis that must be able to take all data over, 702 for 7.2, or 0: clients cannot use
 	// commands that came later.
 	CompatibleWith int
+	// ImportMode is import-mode: no key is evicted, or removed because of its TTL unless a client writes to it.
+	ImportMode bool
 	// LazyExpire tells that the removal of expired keys is fed as UNLINK, else as DEL. LazyRemove
 	// tells the same for keys that a command has left without elements.
 	LazyExpire, LazyRemove bool
@@ -58,7 +60,7 @@ func (s *Settings) Read(v *config.View) {
 		s.LFU = &LFU{LogFactor: limit("lfu-log-factor"), DecayTime: limit("lfu-decay-time")}
 	}
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
-	s.CompatibleWith = v.CompatibleWith()
+	s.CompatibleWith, s.ImportMode = v.CompatibleWith(), v.Bool("import-mode")
 	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 

@@ -20,7 +20,7 @@ var newerRows = []Directive{
 	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset},
 	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports include no debug context"},
 	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "all known RDB versions are loaded, and unknown ones are rejected"},
-	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: "expired keys are always removed"},
+	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no"},
 	// Valkey 8.1
 	{Name: "active-defrag-cycle-us", Kind: KindInt, Flags: Hidden, Max: 100000, Default: "500", Unit: "us", NoEffect: ownAllocator},
 	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms", NoEffect: "CLUSTER FAILOVER always times out after 5 seconds"},

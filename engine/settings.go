@@ -76,11 +76,19 @@ func (e *Engine) Apply(s Settings) {
 	if s.LongFrom == 0 {
 		s.LongFrom = command.LongSteps
 	}
+	if s.ImportMode { // the source of the import decides which keys go
+		s.Memory.Policy = upkeep.NoEviction
+	}
 	e.settings.Store(&s)
-	if s.CompatibleWith != 0 {
-		e.unusual.Or(older)
+	e.switchUnusual(older, s.CompatibleWith != 0)
+	e.switchUnusual(importing, s.ImportMode)
+}
+
+func (e *Engine) switchUnusual(bit uint32, on bool) {
+	if on {
+		e.unusual.Or(bit)
 	} else {
-		e.unusual.And(^older)
+		e.unusual.And(^bit)
 	}
 }
 

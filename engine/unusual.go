@@ -25,6 +25,7 @@ const (
 	tracked                         // changes are told to clients that cache
 	slowScript                      // a script runs for long: commands without the flag AllowBusy are refused
 	older                           // commands that write are refused if they are newer than compatible-with
+	importing                       // import-mode: expired keys stay
 	undecided                       // commands with data are postponed: see Standby
 	unconfirmed                     // commands with data are refused
 	deserted                        // the PING of a Sentinel is refused
@@ -123,7 +124,7 @@ func (w *Worker) look() {
 		w.e.Unpause()
 		w.unusual &^= paused
 	}
-	w.ctx.KeepExpired = w.unusual&(halted|replica|loading|slowScript) != 0
+	w.ctx.KeepExpired = w.unusual&(halted|replica|loading|slowScript|importing) != 0
 	w.keeper.SetIdle(w.unusual&(halted|loading|keepsAll|slowScript) != 0)
 	w.tracker.observeLater(w.unusual&tracked != 0)
 }

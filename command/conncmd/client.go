@@ -18,6 +18,7 @@ var clientSpec = &command.Spec{
 		clientInfoSpec,
 		clientKillSpec,
 		clientListSpec,
+		clientImportSourceSpec,
 		clientNoEvictSpec,
 		clientNoTouchSpec,
 		clientPauseSpec,

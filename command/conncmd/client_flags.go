@@ -38,6 +38,27 @@ var clientCapaSpec = &command.Spec{
 	Handler: clientCapa,
 }
 
+var clientImportSourceSpec = &command.Spec{
+	Name: "import-source", Since: "8.1.0", OfValkey: true, Group: "connection", Complexity: "O(1)",
+	Summary: "Marks the connection as the source of an import, for which expired keys exist.",
+	Arity:   3, Flags: command.NoScript | command.Loading | command.Stale, Categories: command.CatConnection,
+	Args: []command.Arg{
+		{Name: "enabled", Type: "oneof", Args: []command.Arg{
+			{Name: "on", Type: "pure-token", Token: "ON"},
+			{Name: "off", Type: "pure-token", Token: "OFF"},
+		}},
+	},
+	Handler: clientImportSource,
+}
+
+func clientImportSource(c *command.Ctx) {
+	if !c.ImportMode && !c.Is(2, "off") {
+		c.Err("-ERR Server is not in import mode")
+		return
+	}
+	switchFlag(c, command.ImportSource)
+}
+
 // clientCapa skips capabilities that it does not know: clients send the same ones to servers of all versions.
 func clientCapa(c *command.Ctx) {
 	for i := 2; i < len(c.Args); i++ {

@@ -210,6 +210,9 @@ func flagLetters(s *command.Session) string {
 	if s.Flags&command.NoTouch != 0 {
 		letters += "T"
 	}
+	if s.Flags&command.ImportSource != 0 {
+		letters += "I"
+	}
 	if letters == "" {
 		return "N"
 	}

@@ -28,7 +28,7 @@ func reset(c *command.Ctx) {
 	speak(c, 2)
 	s.Name = "" // CLIENT SETINFO described the library, which stays the same
 	s.SetUser(c.Users.Default())
-	s.Flags &^= command.NoEvict | command.NoTouch | command.Authenticated | command.ReplyOff | command.ReplySkipNext
+	s.Flags &^= command.NoEvict | command.NoTouch | command.ImportSource | command.Authenticated | command.ReplyOff | command.ReplySkipNext
 	if c.Users.Open() {
 		s.Flags |= command.Authenticated
 	}

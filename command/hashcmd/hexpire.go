@@ -116,8 +116,7 @@ func expireFields(c *command.Ctx, base, unit int64) {
 		return
 	}
 	h.MakeTimed() // Redis changes the encoding even if no field gets a TTL
-	// A log or a master removes the field with a command of its own: until then the field stays.
-	if due <= c.Now && c.Sess.Flags&command.Internal == 0 {
+	if c.DeletesAtOnce(due) {
 		deleted := deleteFields(c, &h, fields, cond, due)
 		fieldsGone(c, e, &h, deleted)
 		return

@@ -45,7 +45,7 @@ func hgetex(c *command.Ctx) {
 		for _, f := range o.list {
 			replyField(c, &h, f)
 		}
-	case o.ttl == ttlSet && o.due <= c.Now && c.Sess.Flags&command.Internal == 0:
+	case o.ttl == ttlSet && c.DeletesAtOnce(o.due):
 		takeFields(c, e, &h, o.list) // the fields are due already
 	default:
 		o.readAndChange(c, e, &h)

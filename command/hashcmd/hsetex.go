@@ -61,7 +61,7 @@ func hsetex(c *command.Ctx) {
 		h.MakeTimed() // Redis changes the encoding even if the fields are due already
 	}
 	// A log or a master removes expired fields with a command of its own: until then they stay.
-	if o.ttl == ttlSet && o.due <= c.Now && c.Sess.Flags&command.Internal == 0 {
+	if o.ttl == ttlSet && c.DeletesAtOnce(o.due) {
 		o.drop(c, e, &h)
 	} else {
 		o.finish(c, e, &h)

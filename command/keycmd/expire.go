@@ -75,9 +75,7 @@ func expireFrom(c *command.Ctx, base, unit int64) {
 	k := c.Keys[0]
 	c.Dirty++
 	c.W.Int(1)
-	// A log or a master removes the key with a command of its own: until then the key stays, since
-	// a later command of the same stream may take the TTL away again.
-	if due <= c.Now && c.Sess.Flags&command.Internal == 0 {
+	if c.DeletesAtOnce(due) {
 		c.DB.Delete(k, e)
 		c.Effect(command.Removal(c.LazyExpire), k.Bytes)
 		c.Notify(command.NotifyGeneric, "del", k.Bytes)

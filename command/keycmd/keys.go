@@ -29,7 +29,7 @@ type lister struct {
 }
 
 func keys(c *command.Ctx) {
-	l := lister{ks: c.KS, db: c.DB, now: c.Now, pattern: patternOf(c.Args[1])}
+	l := lister{ks: c.KS, db: c.DB, now: c.KeysNow(), pattern: patternOf(c.Args[1])}
 	if c.DB.Len() < longWalk {
 		l.w = c.W
 		l.list(command.NoPass{})

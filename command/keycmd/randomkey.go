@@ -32,7 +32,7 @@ func randomkey(c *command.Ctx) {
 			return
 		}
 	}
-	s := survivor{ks: c.KS, db: c.DB, now: c.Now, rng: *rng.New(c.Rng.Uint64())}
+	s := survivor{ks: c.KS, db: c.DB, now: c.KeysNow(), rng: *rng.New(c.Rng.Uint64())}
 	pass := c.World.Pass()
 	c.Sess.Task = func(w *resp.Writer) {
 		defer pass.Close()
@@ -53,7 +53,7 @@ func draw(c *command.Ctx, shard int) bool {
 		}
 		switch k := c.KS.Key(object.Key(e.Rec)); {
 		case c.KS.Hides(k.Hash), c.DB.IsReserved(k.Bytes):
-		case e.Expired(c.Now):
+		case e.Expired(c.KeysNow()):
 			c.Expire(c.DB, k, e)
 		default:
 			live = true

@@ -106,7 +106,7 @@ func restore(c *command.Ctx) {
 	if old.OK() {
 		c.DB.Delete(k, old)
 	}
-	if ttl > 0 && due <= c.Now && c.Sess.Flags&command.Internal == 0 { // a log or a master removes it itself
+	if ttl > 0 && c.DeletesAtOnce(due) {
 		c.KS.Discard(rec)
 		restoredDead(c, k, old.OK())
 		return

@@ -53,7 +53,7 @@ type scanner struct {
 }
 
 func scan(c *command.Ctx) {
-	s := scanner{db: c.DB, now: c.Now, count: scanCount}
+	s := scanner{db: c.DB, now: c.KeysNow(), count: scanCount}
 	var ok bool
 	if s.cursor, ok = num.ParseCursor(c.Args[1]); !ok {
 		c.Err("-ERR invalid cursor")

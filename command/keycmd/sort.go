@@ -106,7 +106,7 @@ func sortFinds(args [][]byte) bool {
 const longSort = longWalk
 
 func sortCommand(c *command.Ctx, mayStore bool) {
-	s := sorter{db: c.DB, ks: c.KS, now: c.Now}
+	s := sorter{db: c.DB, ks: c.KS, now: c.KeysNow()}
 	if !s.parse(c, mayStore) {
 		return
 	}

@@ -50,7 +50,7 @@ func getex(c *command.Ctx) {
 func (o *setOptions) apply(c *command.Ctx, e keyspace.Entry, due int64) {
 	k := c.Keys[0]
 	switch {
-	case o.flags&setExpire != 0 && o.unit.absolute() && due <= c.Now:
+	case o.flags&setExpire != 0 && o.unit.absolute() && c.DeletesAtOnce(due):
 		c.DB.Delete(k, e)
 		c.Dirty++
 		c.Effect(command.Removal(c.LazyExpire), k.Bytes)

@@ -272,7 +272,7 @@ func (o *increxOptions) store(c *command.Ctx, e keyspace.Entry, sum []byte, even
 	case o.due != 0 && !(o.onlyNew && hadTTL):
 		ttl = keyspace.TTL(o.due)
 	}
-	if ttl >= 0 && o.due <= c.Now && c.Sess.Flags&command.Internal == 0 {
+	if ttl >= 0 && c.DeletesAtOnce(o.due) {
 		if e.OK() {
 			c.Remove(k, e)
 			c.Dirty++
