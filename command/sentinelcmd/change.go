@@ -49,8 +49,15 @@ func reset(c *command.Ctx) {
 }
 
 func failover(c *command.Ctx) {
-	name := string(c.Args[2])
-	change(c, func(m *sentinel.Machine, nowMs int64) error { return m.Failover(nowMs, name) }, (*resp.Writer).OK)
+	name, begin := string(c.Args[2]), (*sentinel.Machine).Failover
+	if len(c.Args) > 3 {
+		if !c.Is(3, "coordinated") {
+			c.Err(c.Spec.ErrArity())
+			return
+		}
+		begin = (*sentinel.Machine).CoordinatedFailover
+	}
+	change(c, func(m *sentinel.Machine, nowMs int64) error { return begin(m, nowMs, name) }, (*resp.Writer).OK)
 }
 
 // isMasterDown answers another Sentinel. A vote is on disk before the other learns of it.

@@ -37,7 +37,11 @@ var subcommands = []*command.Spec{
 			{Name: "value", Type: "string"},
 		}}),
 	row("explain", 3, "7.2.0", "O(N) where N is the number of replicas and Sentinels", "Says in plain words how the master is, and what will happen next.", explain, masterName),
-	row("failover", 3, "2.8.4", "", "Forces a failover of a master to one of its replicas.", failover, masterName),
+	{
+		Name: "failover", Since: "2.8.4", Group: "sentinel",
+		Summary: "Forces a failover of a master to one of its replicas, or with COORDINATED asks for one that loses no write.",
+		Arity:   3, More: 1, Flags: command.Admin, Args: []command.Arg{masterName}, Handler: failover,
+	},
 	row("flushconfig", 2, "2.8.4", "O(1)", "Rewrites the configuration file with the state of this Sentinel.", flushconfig),
 	row("get-master-addr-by-name", 3, "2.8.4", "O(1)", "Tells the address of a master.", getAddress, masterName),
 	row("get-primary-addr-by-name", 3, "8.0.0", "O(1)", "Is GET-MASTER-ADDR-BY-NAME.", getAddress, masterName),

@@ -17,11 +17,15 @@ const (
 	reviseMs    = 1000 // ms between two looks at what prevents a failover
 )
 
+// abortNoHandover is the event of a coordinated failover in which the master has not swapped roles.
+const abortNoHandover = "-failover-abort-no-handover"
+
 // Errors of SENTINEL FAILOVER.
 var (
-	errNoMaster    = errors.New("ERR No such master with that name")
-	errInProgress  = errors.New("INPROG Failover already in progress")
-	errNoGoodSlave = errors.New("NOGOODSLAVE No suitable replica to promote")
+	errNoMaster     = errors.New("ERR No such master with that name")
+	errInProgress   = errors.New("INPROG Failover already in progress")
+	errNoGoodSlave  = errors.New("NOGOODSLAVE No suitable replica to promote")
+	errNoGoodMaster = errors.New("NOGOODPRIMARY A coordinated failover needs a master that is reachable")
 )
 
 // Failover begins to replace a master that works, without asking other Sentinels.
@@ -39,6 +43,32 @@ func (m *Machine) Failover(nowMs int64, name string) error {
 	w.beginFailover(true)
 	m.settle()
 	return nil
+}
+
+// CoordinatedFailover begins to replace a master without losing a write: the other Sentinels must elect this one, and the master
+// must hand over by itself. Otherwise nothing changes.
+func (m *Machine) CoordinatedFailover(nowMs int64, name string) error {
+	m.now = max(nowMs, m.now)
+	w := m.watch(name)
+	switch {
+	case w == nil:
+		return errNoMaster
+	case w.failover.state != failoverNone:
+		return errInProgress
+	case !w.canHandOver():
+		return errNoGoodMaster
+	case w.choose(false) == nil:
+		return errNoGoodSlave
+	}
+	w.beginFailover(false)
+	w.failover.coordinated = true
+	m.settle()
+	return nil
+}
+
+// canHandOver reports whether the master can be asked to swap roles with a replica.
+func (w *Watch) canHandOver() bool {
+	return w.master.commands.open && w.master.health.downSince == 0 && !w.master.saysReplica
 }
 
 // run does what is due for a master as a whole.
@@ -274,7 +304,11 @@ func (w *Watch) promote() {
 		w.abort("-failover-abort-no-good-slave")
 		return
 	}
-	if f.forced && old.commands.open && old.health.downSince == 0 && !old.saysReplica {
+	if f.coordinated && !w.canHandOver() {
+		w.abort(abortNoHandover)
+		return
+	}
+	if (f.forced || f.coordinated) && w.canHandOver() {
 		f.handover = true
 		a := f.promoted.Addr
 		old.commands.sendSaved(request{kind: askHandover},
@@ -291,18 +325,23 @@ func (w *Watch) promote() {
 // handoverFails reports whether the master has not handed over in time, or hangs: then people call SENTINEL FAILOVER.
 func (w *Watch) handoverFails(p *plan) bool {
 	f, silent := &w.failover, w.master.health.silentSince
+	if f.coordinated { // there is no hurry, and a master that has paused writes may be silent
+		return p.due(f.since+handoverMs+2*tickMs) || w.master.health.downSince != 0
+	}
 	if !f.agreed && (silent == 0 || silent > f.since) {
 		silent = f.since
 	}
 	return p.due(f.since+handoverMs+2*tickMs) || silent != 0 && p.due(max(silent+silenceMs, f.since+tickMs))
 }
 
-// promoteAnyway promotes the chosen replica after the master has not handed over to it.
+// promoteAnyway promotes the chosen replica after the master has not handed over to it, unless the failover is coordinated.
 func (w *Watch) promoteAnyway() {
 	m := w.machine
 	f := &w.failover
 	f.handover, f.since = false, m.now
 	switch {
+	case f.coordinated: // if the master hands over later all the same, maybeAdopt follows it
+		w.abort(abortNoHandover)
 	case !f.promoted.commands.open:
 		f.state = failoverSendPromotion
 	case !f.promoted.isFit(f.forced): // the chosen replica is still synchronizing, and the master has the data

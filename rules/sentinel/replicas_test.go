@@ -320,6 +320,29 @@ func TestHangingMasterIsReplacedByHandAtOnce(t *testing.T) {
 	}
 }
 
+// A coordinated failover promotes nobody without the votes of the others, or without the master.
+func TestCoordinatedFailoverDoesNotForce(t *testing.T) {
+	for quorum, want := range map[int]string{2: "-failover-abort-not-elected", 1: abortNoHandover} {
+		s := watchServers(t, map[string]*puppetServer{"10.0.0.1": {runID: "a", replicas: []string{"10.0.0.2"}}, "10.0.0.2": {runID: "b"}})
+		s.m.watch("m1").Quorum = quorum
+		s.run(10_000)
+		if err := s.m.CoordinatedFailover(s.now, "m1"); err != nil {
+			t.Fatal(err)
+		}
+		s.run(2 * handoverMs)                         // the puppet never hands over
+		promoted := s.asks["SLAVEOF"] > s.asks["GET"] // each check of permissions has both words
+		if log := strings.Join(s.seen, "\n"); promoted || s.asks["FAILOVER"] != 2-quorum || !strings.Contains(log, want) {
+			t.Errorf("quorum %d: requests %v\n%s", quorum, s.asks, log)
+		}
+		s.up["10.0.0.1"].mute = true
+		s.m.watch("m1").Quorum = 2
+		s.run(10_000)
+		if err := s.m.CoordinatedFailover(s.now, "m1"); err != errNoGoodMaster {
+			t.Errorf("quorum %d, the master is down: %v", quorum, err)
+		}
+	}
+}
+
 // A master with data fails while its only replica has none, as a former master that came back without its disk. The
 // failed one may return with the data, so nobody takes its place by itself for twice the failover-timeout. The fields are
 // those of redis-server 7.0.15.

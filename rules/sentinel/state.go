@@ -278,15 +278,16 @@ func (s failoverState) String() string {
 
 // failover is the replacement of a master that is under way.
 type failover struct {
-	state     failoverState
-	forced    bool   // SENTINEL FAILOVER: needs no votes
-	handover  bool   // the master itself was asked to hand over to promoted
-	agreed    bool   // the master has answered that it hands over
-	epoch     uint64 // epoch of this attempt
-	startedAt int64  // time at which the attempt began
-	since     int64  // time at which the present state began
-	promoted  *Node
-	successor *Node // replica to which the master has handed over by itself, if this is the reason for the attempt
+	state       failoverState
+	forced      bool   // SENTINEL FAILOVER: needs no votes
+	coordinated bool   // SENTINEL FAILOVER COORDINATED: needs votes, and only the master may promote
+	handover    bool   // the master itself was asked to hand over to promoted
+	agreed      bool   // the master has answered that it hands over
+	epoch       uint64 // epoch of this attempt
+	startedAt   int64  // time at which the attempt began
+	since       int64  // time at which the present state began
+	promoted    *Node
+	successor   *Node // replica to which the master has handed over by itself, if this is the reason for the attempt
 }
 
 // election is what a Watch remembers of attempts to replace its master.
