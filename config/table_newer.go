@@ -15,7 +15,7 @@ var newerRows = []Directive{
 	{Name: "prefetch-batch-max-size", Kind: KindInt, Flags: Hidden, Max: 128, Default: "16", Unit: "keys", NoEffect: "every event loop prefetches the keys of a pipeline in batches"},
 	{Name: "max-new-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "10", NoEffect: acceptsBeside},
 	{Name: "max-new-tls-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "1", NoEffect: acceptsBeside},
-	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s", NoEffect: "a forgotten node is always banned for 60 seconds"},
+	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s"},
 	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset},
 	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset},
 	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports include no debug context"},
@@ -23,7 +23,7 @@ var newerRows = []Directive{
 	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no"},
 	// Valkey 8.1
 	{Name: "active-defrag-cycle-us", Kind: KindInt, Flags: Hidden, Max: 100000, Default: "500", Unit: "us", NoEffect: ownAllocator},
-	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms", NoEffect: "CLUSTER FAILOVER always times out after 5 seconds"},
+	{Name: "cluster-manual-failover-timeout", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "5000", Unit: "ms"},
 	{Name: "rdma-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0", NoEffect: noRDMA},
 	{Name: "rdma-bind", Kind: KindString, Flags: Hidden | EmptyIsUnset, NoEffect: noRDMA},
 	{Name: "rdma-rx-size", Kind: KindMemory, Flags: Hidden, Min: 1 << 16, Max: 1 << 24, Default: "1mb", Unit: "bytes", NoEffect: noRDMA},

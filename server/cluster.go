@@ -163,7 +163,8 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 	return cluster.Settings{
 		Timeout: cfg.Int("cluster-node-timeout"), PingInterval: cfg.Int("cluster-ping-interval"),
 		ValidityFactor: cfg.Int("cluster-replica-validity-factor"), ReplicaPing: cfg.Int("repl-ping-replica-period") * clock.MsPerSec,
-		ManualTimeout: manualFailoverMs, Barrier: int(cfg.Int("cluster-migration-barrier")),
+		ManualTimeout: cfg.Int("cluster-manual-failover-timeout"), BanMs: min(cfg.Int("cluster-blacklist-ttl"), banSecMax) * clock.MsPerSec,
+		Barrier:    int(cfg.Int("cluster-migration-barrier")),
 		NoFailover: cfg.Bool("cluster-replica-no-failover"), MovesReplicas: cfg.Bool("cluster-allow-replica-migration"),
 		NeedsAllSlots: cfg.Bool("cluster-require-full-coverage"), AnnounceIP: cfg.String("cluster-announce-ip"),
 		Hostname: cfg.String("cluster-announce-hostname"), Name: cfg.String("cluster-announce-human-nodename"),
@@ -182,7 +183,7 @@ func clientAddress(cfg *config.Config) bus.ClientAddress {
 	}
 }
 
-const manualFailoverMs = 5000 // how long a manual failover may take
+const banSecMax = 1 << 32 // a longer cluster-blacklist-ttl counts as this one
 
 // listen opens the sockets of the bus.
 func (c *clustering) listen() (err error) {

@@ -12,14 +12,15 @@ import "kvorum/rules/cluster/bus"
 //
 // COMPAT: cluster-pardon: in Redis a node that was removed can come back only after a minute.
 
-// banMs is how long a node that CLUSTER FORGET removed cannot come back.
-const banMs = 60_000
-
 // bans are the removed nodes that must not come back yet, and those that were taken back.
 type bans struct {
-	until    map[bus.ID]int64 // time until which others cannot introduce the node again
+	banned   map[bus.ID]ban
 	pardoned map[bus.ID]pardon
 }
+
+// ban is the time in which others cannot introduce a node again. Packets tell only its end, so the beginning of another node's
+// ban is right only if both have the same cluster-blacklist-ttl.
+type ban struct{ from, until int64 }
 
 // pardon says that a node was taken back although it was banned.
 type pardon struct {
@@ -27,45 +28,45 @@ type pardon struct {
 	wanted bool  // an operator wants the node back, so all others are told
 }
 
-func newBans() bans { return bans{until: make(map[bus.ID]int64), pardoned: make(map[bus.ID]pardon)} }
+func newBans() bans { return bans{banned: make(map[bus.ID]ban), pardoned: make(map[bus.ID]pardon)} }
 
 // add keeps a node from coming back through what others say about it.
-func (b *bans) add(id bus.ID, until int64) {
-	b.until[id] = until
+func (b *bans) add(id bus.ID, span ban) {
+	b.banned[id] = span
 	delete(b.pardoned, id)
 }
 
 // has reports whether a forgotten node must not come back yet.
 func (b *bans) has(id bus.ID, now int64) bool {
-	until, ok := b.until[id]
-	if ok && until <= now {
-		delete(b.until, id)
+	span, ok := b.banned[id]
+	if ok && span.until <= now {
+		delete(b.banned, id)
 		return false
 	}
 	return ok
 }
 
 // pardon ends a ban that began before a pardon, on this node and, if an operator wants it, on all that it tells.
-func (b *bans) pardon(id bus.ID, p pardon, now int64) {
-	until, ok := b.until[id]
-	if ok && until-banMs > p.at || p.at <= b.pardoned[id].at || now-p.at >= banMs {
+func (b *bans) pardon(id bus.ID, p pardon, now, banMs int64) {
+	span, ok := b.banned[id]
+	if ok && span.from > p.at || p.at <= b.pardoned[id].at || now-p.at >= banMs {
 		return
 	}
-	delete(b.until, id)
+	delete(b.banned, id)
 	b.pardoned[id] = p
 }
 
-// isPardoned reports whether a node was taken back after a ban had begun that ends at the given time.
-func (b *bans) isPardoned(id bus.ID, until int64) bool {
+// isPardoned reports whether a node was taken back after a ban had begun.
+func (b *bans) isPardoned(id bus.ID, span ban) bool {
 	p, ok := b.pardoned[id]
-	return ok && until-banMs <= p.at
+	return ok && span.from <= p.at
 }
 
 // tell adds to a packet which nodes are banned, and for nodes that understand it, which ones are so no longer.
-func (b *bans) tell(e *bus.Extension, now int64, pardons bool) {
-	for id, until := range b.until {
-		if until > now {
-			e.Forgotten = append(e.Forgotten, bus.Forgotten{ID: id, Sec: uint64((until - now + 999) / 1000)})
+func (b *bans) tell(e *bus.Extension, now, banMs int64, pardons bool) {
+	for id, span := range b.banned {
+		if span.until > now {
+			e.Forgotten = append(e.Forgotten, bus.Forgotten{ID: id, Sec: uint64((span.until - now + 999) / 1000)})
 		}
 	}
 	for id, p := range b.pardoned {
@@ -78,34 +79,34 @@ func (b *bans) tell(e *bus.Extension, now int64, pardons bool) {
 }
 
 func (b *bans) clear() {
-	clear(b.until)
+	clear(b.banned)
 	clear(b.pardoned)
 }
 
 // readBans takes over the bans of the sender, and before them its pardons.
 func (m *Machine) readBans(sender *Node) {
-	p := &m.packet
+	p, banMs := &m.packet, m.settings.BanMs
 	for _, x := range p.Pardoned {
 		if x.Ms < uint64(banMs) {
-			m.bans.pardon(x.ID, pardon{m.now - int64(x.Ms), true}, m.now)
+			m.bans.pardon(x.ID, pardon{m.now - int64(x.Ms), true}, m.now, banMs)
 		}
 	}
 	for _, f := range p.Forgotten {
 		// The seconds are rounded up. A ban must not become longer each time that somebody passes it on.
 		left := min(int64(min(f.Sec, 1<<32))*1000-1000, banMs)
-		gone := m.nodes[f.ID]
-		if left <= 0 || gone == nil || gone == m.self || gone == m.self.master || gone == sender || m.bans.isPardoned(f.ID, m.now+left) {
+		gone, span := m.nodes[f.ID], ban{m.now + left - banMs, m.now + left}
+		if left <= 0 || gone == nil || gone == m.self || gone == m.self.master || gone == sender || m.bans.isPardoned(f.ID, span) {
 			continue
 		}
-		m.banish(gone, left)
+		m.banish(gone, span)
 	}
 }
 
-// banish removes a node from the cluster and from this node's group, and keeps it from coming back for some milliseconds.
-func (m *Machine) banish(n *Node, ms int64) {
+// banish removes a node from the cluster and from this node's group, and keeps it from coming back for a while.
+func (m *Machine) banish(n *Node, span ban) {
 	if m.sight.Group.On {
 		m.act(DataAction{Kind: DismissNode, Node: n.ID})
 	}
-	m.bans.add(n.ID, m.now+ms)
+	m.bans.add(n.ID, span)
 	m.remove(n)
 }

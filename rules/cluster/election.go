@@ -249,7 +249,7 @@ func (m *Machine) endMutual(master *Node) {
 	if m.manual.until == 0 {
 		m.log(logx.LevelWarning, "Master %s replicates this replica: starting a failover.", master.describe())
 		m.election = election{}
-		m.manual.until, m.manual.ready = m.now+m.settings.ManualTimeout, true
+		m.manual.until, m.manual.ready = m.now+unaskedMs, true
 		m.todo |= doElection
 	}
 	if m.election.asked {

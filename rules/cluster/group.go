@@ -136,7 +136,7 @@ func (m *Machine) followGroup() {
 	if master := m.self.master; master != nil && m.canReplace(master) && m.leadsGroup() && !m.manual.isReady() {
 		m.log(logx.LevelNotice, "This replica is the master of its group now, and asks for the slots.")
 		m.election = election{}
-		m.manual.until, m.manual.ready = m.now+m.settings.ManualTimeout, true
+		m.manual.until, m.manual.ready = m.now+unaskedMs, true
 	}
 }
 

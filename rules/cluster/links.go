@@ -207,7 +207,7 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 	if extensible || l.node != nil && l.node.is(bus.Extensible) {
 		e := bus.Extension{Hostname: m.self.Hostname, Name: m.self.Name, Shard: m.self.Shard}
 		if l.node != nil {
-			m.bans.tell(&e, m.now, l.node.pardons)
+			m.bans.tell(&e, m.now, m.settings.BanMs, l.node.pardons)
 		}
 		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
 			e.Client = m.self.Client

@@ -232,7 +232,7 @@ func (m *Machine) Forget(id []byte) error {
 	case m.self.master == n:
 		return errors.New("Can't forget my master!")
 	}
-	m.banish(n, banMs)
+	m.banish(n, ban{m.now, m.now + m.settings.BanMs})
 	return nil
 }
 

@@ -16,8 +16,9 @@ import (
 // won, and the news may be lost. The master goes on when most masters have answered it once more.
 
 const (
-	pauseFactor = 2  // a master pauses writes for twice the time of a manual failover at most
-	marginShare = 50 // a master waits a 50th of this time longer than its replica, as clocks run at slightly different rates
+	pauseFactor = 2    // a master pauses writes for twice the time of a manual failover at most
+	unaskedMs   = 5000 // time for a failover that begins by itself and goes the way of a forced one
+	marginShare = 50   // a master waits a 50th of this time longer than its replica, as clocks run at slightly different rates
 )
 
 // manual is a failover that somebody has asked for. A master and its replica both have one.

@@ -203,7 +203,7 @@ func (m *Machine) identify(l *busLink, sender *Node) bool {
 		m.log(logx.LevelDebug, "Handshake with node %s completed.", p.Sender)
 		m.newcomers = append(m.newcomers, n)
 		m.rename(n, p.Sender)
-		m.bans.pardon(n.ID, pardon{m.now, n.wanted}, m.now)
+		m.bans.pardon(n.ID, pardon{m.now, n.wanted}, m.now, m.settings.BanMs)
 		n.Flags = n.Flags&^bus.Handshake | p.Flags&(bus.Master|bus.Replica)
 		n.heardAt = m.now
 		if p.Marks&bus.Extensions != 0 {

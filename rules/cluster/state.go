@@ -65,7 +65,8 @@ type Settings struct {
 	PingInterval   int64 // cluster-ping-interval, ms; 0: half of Timeout
 	ValidityFactor int64 // cluster-replica-validity-factor; 0: data of any age will do
 	ReplicaPing    int64 // repl-ping-replica-period, ms
-	ManualTimeout  int64 // how long a manual failover may take, ms
+	ManualTimeout  int64 // cluster-manual-failover-timeout, ms
+	BanMs          int64 // cluster-blacklist-ttl: how long a node that CLUSTER FORGET removed cannot come back
 	Barrier        int   // cluster-migration-barrier
 	NoFailover     bool  // cluster-replica-no-failover
 	MovesReplicas  bool  // cluster-allow-replica-migration

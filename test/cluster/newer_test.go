@@ -32,3 +32,11 @@ func TestReplicaLeavesItsShard(t *testing.T) {
 	replica.Must("CLUSTER", "REPLICATE", master.ID)
 	c.Until("that the replica has the key again", func() bool { return sizes(replica) == "db0:1" })
 }
+
+// A forgotten node comes back by gossip when cluster-blacklist-ttl is over.
+func TestBanEndsWithItsDirective(t *testing.T) {
+	c := Start(t, "kkk", "", "--cluster-blacklist-ttl", "0")
+	n, other := c.Masters[0], c.Masters[1]
+	n.Must("CLUSTER", "FORGET", other.ID)
+	c.Until("that the node is back", func() bool { return strings.Contains(n.Ask("CLUSTER", "NODES"), other.ID) })
+}

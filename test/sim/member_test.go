@@ -82,7 +82,7 @@ func (n *member) changeMachine(fn func(), done func(error)) {
 
 func (n *member) settings() cluster.Settings {
 	return cluster.Settings{
-		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, Barrier: 1, MovesReplicas: true,
+		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, BanMs: 60_000, Barrier: 1, MovesReplicas: true,
 		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name,
 	}
 }
