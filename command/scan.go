@@ -47,10 +47,19 @@ const (
 // Begin reads the cursor in argument 2; ok is false after the error reply.
 func (s *ElementScan) Begin(c *Ctx) (ok bool) {
 	s.ctx = c
-	if s.Cursor, ok = num.ParseCursor(c.Args[2]); !ok {
-		c.Err("-ERR invalid cursor")
-	}
+	s.Cursor, ok = c.Cursor(2)
 	return ok
+}
+
+// Cursor returns argument i as a cursor of the SCAN family; ok is false after the error reply.
+func (c *Ctx) Cursor(i int) (cursor uint64, ok bool) {
+	text := c.Args[i]
+	cursor, ok = num.ParseCursor(text)
+	if !ok || c.AsRedis8 && (len(text) == 0 || text[0] == '-' && cursor != 0) {
+		c.Err("-ERR invalid cursor")
+		return 0, false
+	}
+	return cursor, true
 }
 
 // Absent replies to a scan of a key that does not exist.

@@ -30,6 +30,10 @@ type Settings struct {
 	// CompatibleWith is the version of Redis that must be able to take all data over, 702 for 7.2, or 0: clients cannot use
 	// commands that came later.
 	CompatibleWith int
+	// AsRedis8 tells that announce-version is 8.0.0 or more: where Redis 7.2 and 8 differ, commands follow the newer one.
+	//
+	// COMPAT: announce-version: only some differences follow it.
+	AsRedis8 bool
 	// ImportMode is import-mode: no key is evicted, or removed because of its TTL unless a client writes to it.
 	ImportMode bool
 	// LazyExpire tells that the removal of expired keys is fed as UNLINK, else as DEL. LazyRemove
@@ -44,6 +48,9 @@ type Settings struct {
 	// small integers then.
 	Unshared bool
 }
+
+// versionRedis8 is the announce-version from which on AsRedis8 is set.
+const versionRedis8 = 800
 
 // versionNewerStreams is the first version of Redis that reads rdb.VersionStreams.
 const versionNewerStreams = 808
@@ -61,6 +68,7 @@ func (s *Settings) Read(v *config.View) {
 	}
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
 	s.CompatibleWith, s.ImportMode = v.CompatibleWith(), v.Bool("import-mode")
+	s.AsRedis8 = v.AnnouncedVersion() >= versionRedis8
 	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 

@@ -18,8 +18,11 @@ var bitcountSpec = &command.Spec{
 }
 
 // bitcount looks at the key before its arguments: if the key is absent, wrong arguments are no
-// error.
+// error. Redis 8 checks them first.
 func bitcount(c *command.Ctx) {
+	if c.AsRedis8 && !checkCountRange(c) {
+		return
+	}
 	e := c.Read(0)
 	if !isString(c, e) {
 		return
@@ -58,6 +61,22 @@ func bitcount(c *command.Ctx) {
 	}
 	from, to := within(len(b), start, end, unit)
 	c.W.Int(bitmap.CountRange(b, from, to))
+}
+
+// checkCountRange checks the arguments of BITCOUNT behind the key; ok is false after the error reply.
+func checkCountRange(c *command.Ctx) (ok bool) {
+	if len(c.Args) == 3 || len(c.Args) > 5 {
+		c.Err(command.ErrSyntax)
+		return false
+	}
+	ok = true
+	for i := 2; ok && i < min(len(c.Args), 4); i++ {
+		_, ok = c.Int(i)
+	}
+	if ok && len(c.Args) == 5 {
+		_, ok = unitOf(c, 4)
+	}
+	return ok
 }
 
 // unitOf returns how many bits the unit has that argument i names, BIT or BYTE; ok is false after

@@ -28,6 +28,11 @@ func bitpos(c *command.Ctx) {
 		c.Err("-ERR The bit argument must be 1 or 0.")
 		return
 	}
+	if c.AsRedis8 && len(c.Args) > 3 { // Redis 8 checks the arguments before it looks at the key
+		if _, _, ok = bitposRange(c, 0); !ok {
+			return
+		}
+	}
 	e := c.Read(0)
 	if !isString(c, e) {
 		return

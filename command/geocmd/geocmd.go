@@ -135,6 +135,10 @@ func point(c *command.Ctx, p geohash.Point) {
 }
 
 func coordinate(c *command.Ctx, degrees float64) {
+	if c.AsRedis8 {
+		c.W.Double(degrees)
+		return
+	}
 	var room [64]byte
 	c.W.DoubleText(num.LongDoubleOf(degrees).AppendHuman(room[:0]))
 }

@@ -55,8 +55,7 @@ type scanner struct {
 func scan(c *command.Ctx) {
 	s := scanner{db: c.DB, now: c.KeysNow(), count: scanCount}
 	var ok bool
-	if s.cursor, ok = num.ParseCursor(c.Args[1]); !ok {
-		c.Err("-ERR invalid cursor")
+	if s.cursor, ok = c.Cursor(1); !ok {
 		return
 	}
 	if s.parse(c) {

@@ -23,7 +23,11 @@ var lremSpec = &command.Spec{
 }
 
 func lrem(c *command.Ctx) {
-	limit, ok := c.Int(2)
+	parse := c.Int
+	if c.AsRedis8 {
+		parse = c.Count
+	}
+	limit, ok := parse(2)
 	if !ok {
 		return
 	}

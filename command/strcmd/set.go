@@ -252,6 +252,14 @@ func store(c *command.Ctx, value []byte, o *setOptions) setResult {
 	if !met {
 		return setUnmet
 	}
+	if c.AsRedis8 && o.flags&setExpire != 0 && c.DeletesAtOnce(int64(ttl)) {
+		if e.OK() {
+			c.Remove(c.Keys[0], e)
+			c.Dirty++
+			c.Effect(command.Removal(c.LazyExpire), c.Keys[0].Bytes)
+		}
+		return setDone
+	}
 	was := command.FormerOf(e)
 	c.DB.SetString(c.Keys[0], e, value, ttl, c.Access)
 	replaced(c, was)
