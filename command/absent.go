@@ -19,9 +19,6 @@ var absentFeatures = []absentFeature{
 	{"vector sets", strings.Fields("vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim")},
 }
 
-// absentOthers are single commands, by their full names.
-var absentOthers = strings.Fields("cluster|migration")
-
 // A BundledModule is a module that the official images of Redis or Valkey load.
 type BundledModule struct {
 	Files      []string // names of the library, without a directory
@@ -49,7 +46,7 @@ func absentFeatureOf(name string) string {
 	return ""
 }
 
-// IsAbsent reports whether name is a command, a "container|sub" or an "@category" that only the newer servers or their bundled modules have.
+// IsAbsent reports whether name is a command or an "@category" that only the newer servers or their bundled modules have.
 //
 // COMPAT: absent-commands: ACL rules and rename-command may name them.
 func IsAbsent(name string) bool {
@@ -64,5 +61,5 @@ func IsAbsent(name string) bool {
 			}
 		}
 	}
-	return absentFeatureOf(name) != "" || slices.Contains(absentOthers, name)
+	return absentFeatureOf(name) != ""
 }

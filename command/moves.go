@@ -2,6 +2,7 @@ package command
 
 import (
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/slotmove"
 )
 
@@ -12,6 +13,17 @@ type MoveHost interface {
 	Begin(orders []slotmove.Order) error
 	// Cancel ends all moves from this node, and returns why there is nothing to end. Anywhere.
 	Cancel() error
+	// CancelNamed ends the move of a name, and CancelAll every move to or from this node, unless the slots are about to change their
+	// owner. Both return how many have ended. Anywhere.
+	CancelNamed(name string) int
+	CancelAll() int
+	// Import asks another node to move slots to this one, and returns the name of the move when it has begun. In a Task only.
+	Import(r slotmove.Request) (name bus.ID, err error)
+	// Export begins a move that its target has asked for. await, in a Task only, returns when the target has accepted it, or why
+	// the move has ended before.
+	Export(name bus.ID, o slotmove.Order) (await func() error)
+	// AwaitReplicas reports whether the replicas that follow this master get all changes so far within a time; 0: any. In a Task only.
+	AwaitReplicas(timeoutMs int64) bool
 	// Exports reports whether a slot is being moved to another node. Anywhere.
 	Exports(s int) bool
 	// Jobs returns the moves that are under way or have ended lately, the newest first. Anywhere.

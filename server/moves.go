@@ -18,7 +18,7 @@ func (c *clustering) newMover() *slotmover.Mover {
 	return slotmover.New(slotmover.Options{
 		Engine: s.eng, Table: s.table, Clock: &s.clock, Log: s.log, Node: settling{c.Driver}, Stop: s.stop, Group: ledgerGroup{s.group, s},
 		Guard: func(run func()) { s.guard(nil, run) },
-		View:  c.View, Hold: c.hold, Dial: s.repl.Dial, Secure: c.secure,
+		View:  c.View, Hold: c.hold, Dial: s.repl.Dial, Secure: c.secure, Replicated: c.awaitReplicas,
 		Record:    func(on bool) { s.files.Record(persist.ForMoves, on) },
 		Login:     func() (user, password string) { set := c.settings.Load(); return set.user, set.password },
 		TimeoutMs: func() int64 { return c.settings.Load().timeoutMs },
@@ -33,7 +33,7 @@ func (c *clustering) secure(all bool) {
 		c.s.files.FlushLog()
 	}
 	if all {
-		c.awaitReplicas()
+		c.awaitReplicas(replicasMost)
 	}
 }
 
@@ -42,19 +42,19 @@ const (
 	replicasLook = 2 * time.Millisecond // time between two looks at what the replicas have
 )
 
-// awaitReplicas returns when the replicas that follow this master have all changes so far.
-func (c *clustering) awaitReplicas() {
+// awaitReplicas returns true when the replicas that follow this master have all changes so far, or false after a timeout.
+func (c *clustering) awaitReplicas(timeout time.Duration) bool {
 	end := c.s.eng.Feed.Settle()
-	for began, asked := time.Now(), false; time.Since(began) < replicasMost; time.Sleep(replicasLook) {
+	for began, asked := time.Now(), false; ; time.Sleep(replicasLook) {
 		behind := false
 		c.s.repl.Ask(func(m *repl.Machine) { behind = m.Behind(end) })
 		select {
 		case <-c.s.stop:
-			return
+			return false
 		default:
 		}
-		if !behind {
-			return
+		if !behind || time.Since(began) >= timeout {
+			return !behind
 		}
 		if !asked {
 			asked = true

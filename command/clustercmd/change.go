@@ -156,7 +156,59 @@ func setslot(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	withNode := len(c.Args) == 5
+	count, timeoutMs, ok := slotTimeout(c)
+	if !ok {
+		return
+	}
+	changeSlot(c, s, count)
+	if count < len(c.Args) && c.Sess.Task != nil && c.Sess.Flags&command.InExec == 0 {
+		awaitReplicas(c, timeoutMs)
+	}
+}
+
+// slotTimeout reads Valkey's option TIMEOUT at the end of CLUSTER SETSLOT. count is the number of arguments in front of it, or of
+// all without it; ok is false after the error reply.
+func slotTimeout(c *command.Ctx) (count int, timeoutMs int64, ok bool) {
+	count = 5
+	if c.Is(3, "stable") {
+		count = 4
+	}
+	if len(c.Args) <= count || len(c.Args) > count+2 || !c.Is(count, "timeout") {
+		return len(c.Args), 0, true
+	}
+	if len(c.Args) == count+1 {
+		c.Err("-ERR Missing timeout value")
+		return 0, 0, false
+	}
+	timeoutMs, ok = num.ParseInt64(c.Args[count+1])
+	switch {
+	case !ok:
+		c.Err("-ERR timeout is not an integer or out of range")
+	case timeoutMs < 0:
+		c.Err("-ERR timeout is negative")
+	}
+	return count, timeoutMs, ok && timeoutMs >= 0
+}
+
+// awaitReplicas has the OK of the session's Task wait until the replicas know of the change.
+//
+// COMPAT: setslot-timeout: Valkey waits before it changes the slot, and also without the option.
+func awaitReplicas(c *command.Ctx, timeoutMs int64) {
+	first, moves := c.Sess.Task, c.Host.Cluster.Moves()
+	offLoop(c, func(w *resp.Writer) {
+		reply := resp.Writer{Proto: w.Proto}
+		first(&reply)
+		if reply.B[0] == '+' && !moves.AwaitReplicas(timeoutMs) {
+			w.Err("-NOREPLICAS The slot has changed, but not all replicas have acknowledged it within the timeout")
+			return
+		}
+		w.Raw(reply.B)
+	})
+}
+
+// changeSlot does what the first count arguments of CLUSTER SETSLOT say.
+func changeSlot(c *command.Ctx, s, count int) {
+	withNode := count == 5
 	var id []byte
 	if withNode {
 		id = append(id, c.Args[4]...)
@@ -173,7 +225,7 @@ func setslot(c *command.Ctx) {
 		if !refusesSlots(c) {
 			changeNoted(c, func(m *cluster.Machine) error { return m.Import(s, id) })
 		}
-	case len(c.Args) == 4 && c.Is(3, "stable"):
+	case count == 4 && c.Is(3, "stable"):
 		warnOfReturn(c, s)
 		changeNoted(c, func(m *cluster.Machine) error { return m.Settle(s) })
 	case withNode && c.Is(3, "node"):

@@ -74,6 +74,10 @@ func syncslots(c *command.Ctx) {
 		c.W.OK()
 		return
 	}
+	if c.Is(2, "export") {
+		exportSlots(c)
+		return
+	}
 	moves := c.Host.Cluster.Moves()
 	if len(c.Args) > 2 && c.Is(2, "establish") {
 		if refusesSlots(c) {

@@ -196,6 +196,7 @@ var subcommands = []*command.Spec{
 		},
 		Handler: inCluster(migrateslots),
 	},
+	migrationSpec,
 	{
 		Name: "myid", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Tells the ID of this node.",

@@ -70,6 +70,8 @@ type Options struct {
 	// Secure returns when the log has all changes so far on disk, or there is none, and replicas have them, too. Without
 	// all it does only what clients wait for, too (appendfsync always).
 	Secure func(all bool)
+	// Replicated returns true when the replicas that follow this master have all changes so far, or false after a timeout.
+	Replicated func(timeout time.Duration) bool
 	// Dial connects to another server.
 	Dial func(ctx context.Context, host string, port int, timeout time.Duration) (net.Conn, error)
 	// Login returns the name and the password for other servers, "" without one.

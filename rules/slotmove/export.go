@@ -106,17 +106,12 @@ func (m *Machine) startQueued() {
 
 // Cancel ends all moves from this node that can still be given up. It returns why there is nothing to end.
 func (m *Machine) Cancel() error {
-	err := errNoMoves
-	for _, j := range m.jobs {
-		if j.exported == nil || j.State.Ended() {
-			continue
-		}
-		if err = nil; j.exported.stage < granted {
-			j.State, j.UpdatedSec = Cancelled, m.nowSec()
-			m.end(j.exported, "")
-		}
+	leaves := func(j *Job) bool { return !j.Import && !j.State.Ended() }
+	if !slices.ContainsFunc(m.jobs, leaves) {
+		return errNoMoves
 	}
-	return err
+	m.CancelJobs(leaves)
+	return nil
 }
 
 // stepExport handles what has happened to a move from this node.
@@ -323,6 +318,9 @@ func (m *Machine) lookedExport(x *exportJob, e *Looked) {
 // release lets requests for the slots go on.
 func (m *Machine) release(x *exportJob) {
 	m.hold(x.link, nil)
+	if x.heldAt != 0 {
+		x.PausedMs += m.now - x.heldAt
+	}
 	x.heldAt = 0
 }
 

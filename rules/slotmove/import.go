@@ -78,6 +78,7 @@ const (
 	reasonSourceLost = "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information."
 	reasonGives      = "The target is migrating slots away itself"
 	reasonAsked      = "The source has asked for the outcome"
+	reasonCancelled  = "Cancelled on the target"
 	reasonTaken      = "the slots belong to this node now"
 )
 
@@ -168,6 +169,14 @@ func (m *Machine) giveUp(i *importJob, reason string) {
 	m.answer(i, "-ERR "+reason)
 }
 
+// badEnd returns the last state of a move that was given up.
+func (i *importJob) badEnd() State {
+	if i.why == reasonCancelled {
+		return Cancelled
+	}
+	return Failed
+}
+
 // settled deals with the keys of a move that was given up, now that no command of the source runs any more.
 func (m *Machine) settled(i *importJob) {
 	if i.occupied { // the keys are not from the source
@@ -184,7 +193,7 @@ func (m *Machine) cleaned(links []LinkID) {
 		if i := j.imported; i != nil && j.State == CleaningUp {
 			for _, link := range links {
 				if link == i.link {
-					m.enter(j, Failed, "")
+					m.enter(j, i.badEnd(), "")
 					m.forget(i)
 				}
 			}
@@ -300,7 +309,7 @@ func (m *Machine) claimed(i *importJob, e *Claimed) {
 // shown ends a move: clients see the keys that belong to this node.
 func (m *Machine) shown(i *importJob) {
 	if i.stage != showing {
-		m.enter(i.Job, Failed, i.why)
+		m.enter(i.Job, i.badEnd(), i.why)
 		m.forget(i)
 		return
 	}

@@ -13,15 +13,17 @@ type Slots = slot.Set
 
 // Job is what operators see of a move on one of the two nodes.
 type Job struct {
-	Name           bus.ID // name of the move, by which both nodes know it
-	Import         bool   // the slots come to this node
-	Slots          []slot.Range
-	Source, Target bus.ID
-	CreatedSec     int64 // Unix time
-	UpdatedSec     int64 // when State changed
-	HeardSec       int64 // when the other node last said something
-	State          State
-	Message        string
+	Name               bus.ID // name of the move, by which both nodes know it
+	Import             bool   // the slots come to this node
+	Slots              []slot.Range
+	Source, Target     bus.ID
+	CreatedSec         int64 // Unix time
+	UpdatedSec         int64 // when State changed
+	HeardSec           int64 // when the other node last said something
+	CreatedMs, EndedMs int64 // Unix time; EndedMs is 0 while the move is under way
+	PausedMs           int64 // how long requests for the slots have waited on the source
+	State              State
+	Message            string
 
 	set      *Slots     // Slots
 	imported *importJob // nil unless Import is true

@@ -153,7 +153,7 @@ func (m *Machine) Jobs() []*Job { return m.jobs }
 
 // add remembers a new move.
 func (m *Machine) add(j *Job) {
-	j.CreatedSec = m.nowSec()
+	j.CreatedSec, j.CreatedMs = m.nowSec(), m.sight.UnixMs
 	j.UpdatedSec, j.HeardSec = j.CreatedSec, j.CreatedSec
 	j.set = Set(j.Slots)
 	m.jobs = append([]*Job{j}, m.jobs...)
@@ -191,6 +191,9 @@ func (m *Machine) enter(j *Job, s State, message string) {
 	}
 	if was != s {
 		j.State, j.UpdatedSec = s, m.nowSec()
+	}
+	if s.Ended() {
+		j.EndedMs = m.sight.UnixMs
 	}
 	if message != "" {
 		j.Message = message
@@ -270,6 +273,23 @@ func (m *Machine) interrupt(reason string) {
 			m.end(j.exported, reason)
 		}
 	}
+}
+
+// CancelJobs ends the moves to and from this node that match and can still be given up, and returns their number.
+func (m *Machine) CancelJobs(match func(*Job) bool) (count int) {
+	for _, j := range m.jobs {
+		switch i, x := j.imported, j.exported; {
+		case j.State.Ended() || !match(j):
+		case i != nil && i.why == "" && i.stage < claiming:
+			m.giveUp(i, reasonCancelled)
+			count++
+		case x != nil && x.stage < granted:
+			j.State, j.UpdatedSec, j.EndedMs = Cancelled, m.nowSec(), m.sight.UnixMs
+			m.end(x, "")
+			count++
+		}
+	}
+	return count
 }
 
 // Overlap reports whether two sets have a slot in common.

@@ -15,6 +15,7 @@ import (
 // Errors of requests. Texts and the order of the checks are those of Valkey 9.
 var (
 	errSyntax   = errors.New("syntax error")
+	errBadSlot  = errors.New("Invalid or out of range slot")
 	errReplica  = errors.New("Slot migration can only be used on primary nodes.")
 	errManualIn = errors.New("Slots are being manually imported")
 	errManual   = errors.New("Slots are being manually migrated")
@@ -123,7 +124,7 @@ func parseRanges(m *cluster.Machine, args [][]byte) (ranges []slot.Range, owner 
 			}
 		}
 		if first < 0 || first >= slot.Count || last < 0 || last >= slot.Count {
-			return nil, nil, nil, errors.New("Invalid or out of range slot")
+			return nil, nil, nil, errBadSlot
 		}
 		r := slot.Range{First: int(first), Last: int(last)}
 		if r.First > r.Last {

@@ -40,3 +40,75 @@ func TestBanEndsWithItsDirective(t *testing.T) {
 	n.Must("CLUSTER", "FORGET", other.ID)
 	c.Until("that the node is back", func() bool { return strings.Contains(n.Ask("CLUSTER", "NODES"), other.ID) })
 }
+
+// awaitTask waits until CLUSTER MIGRATION STATUS shows a migration in a state.
+func awaitTask(c *Cluster, n *Node, id, state string) {
+	c.Until("that the migration is "+state, func() bool {
+		const stateAt = 11
+		v, err := n.Do("CLUSTER", "MIGRATION", "STATUS", "ID", id)
+		return err == nil && len(v.Elems) == 1 && string(v.Elems[0].Elems[stateAt].Str) == state
+	})
+}
+
+// The target of a migration can begin and cancel it. The texts of the errors are those of Redis 8.8.
+func TestTargetImportsSlots(t *testing.T) {
+	c := Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	put(t, source, []int{0}, "06S", "", 200) // slot 0
+	for request, want := range map[string]string{
+		"IMPORT 1 2 3":       "wrong number of arguments for 'cluster|migration' command",
+		"IMPORT 1 99999":     "Invalid or out of range slot",
+		"IMPORT 5 2":         "start slot number 5 is greater than end slot number 2",
+		"IMPORT 1 5 3 7":     "Slot 3 specified multiple times",
+		"IMPORT 16000 16001": "this node is already the owner of the slot range",
+		"IMPORT 0 16000":     "slots belong to different source nodes",
+		"STATUS x":           "unknown argument",
+		"CANCEL ID":          "wrong number of arguments",
+	} {
+		says(t, target, want, strings.Fields("CLUSTER MIGRATION "+request)...)
+	}
+
+	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	id := string(target.Must("CLUSTER", "MIGRATION", "IMPORT", "0", "9").Str)
+	says(t, target, "already migrating slot 5", "CLUSTER", "MIGRATION", "IMPORT", "5", "20")
+	if n := target.Must("CLUSTER", "MIGRATION", "CANCEL", "ID", id).Int; n != 1 {
+		t.Fatalf("%d migrations are cancelled", n)
+	}
+	awaitTask(c, target, id, "canceled")
+	awaitTask(c, source, id, "failed")
+	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "0")
+
+	c.Until("that the slots have moved", func() bool { // on a busy machine a migration may time out
+		if state, _ := newestMove(t, source); state == "failed" {
+			id = target.Ask("CLUSTER", "MIGRATION", "IMPORT", "5", "9", "0", "4")
+		}
+		state, _ := newestMove(t, target)
+		return state == "success"
+	})
+	awaitTask(c, target, id, "completed")
+	awaitTask(c, source, id, "completed")
+	if have := sizes(target); have != "db0:200" {
+		t.Errorf("the target has %q", have)
+	}
+}
+
+// A source that is not kvorum keeps its slots, and the error says what to do instead.
+func TestImportFromAnotherServerIsRefused(t *testing.T) {
+	c := Start(t, "rk", "")
+	says(t, c.Masters[1], "key by key", "CLUSTER", "MIGRATION", "IMPORT", "0", "9")
+}
+
+// With TIMEOUT, CLUSTER SETSLOT waits until the replicas know of the change.
+func TestSetSlotWaitsForReplicas(t *testing.T) {
+	c := Start(t, "kk", "k")
+	master, other, replica := c.Masters[0], c.Masters[1], c.Replicas[0]
+	c.Until("that the replica follows", func() bool { return strings.Contains(master.Ask("INFO", "replication"), "state=online") })
+	says(t, master, "Missing timeout value", "CLUSTER", "SETSLOT", "0", "STABLE", "TIMEOUT")
+	says(t, master, "timeout is negative", "CLUSTER", "SETSLOT", "0", "STABLE", "TIMEOUT", "-1")
+	says(t, master, "OK", "CLUSTER", "SETSLOT", "0", "MIGRATING", other.ID, "TIMEOUT", "0")
+	if err := replica.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = replica.Resume() }() // the node is ended in any case
+	says(t, master, "NOREPLICAS", "CLUSTER", "SETSLOT", "0", "STABLE", "TIMEOUT", "20")
+}
