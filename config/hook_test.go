@@ -39,7 +39,7 @@ func readBy(t *testing.T, c *Config, method, directive string) (told string, ok 
 func otherValue(row int) value {
 	v := defaults[row]
 	v.num ^= 1
-	v.str += "x"
+	v.str = "1" + v.str + "x" // a version changes, too
 	if len(v.words) == 0 {
 		v.words = []string{"1", "1"}
 	} else {
