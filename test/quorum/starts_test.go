@@ -127,7 +127,9 @@ func startWithEmptyFounder(t *testing.T) group {
 	g[2].want("SYNCGROUP FORGET nobody", "-ERR") // the group's machine has looked at the link since
 	g[0].must(g[0].Kill())
 	g[0].must(g[0].StartAgainWith(patient...))
-	g[2].awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
+	for _, m := range g[1:] { // a REPLICAOF accepts the empty data only after the replica has refused them
+		m.awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
+	}
 	return g
 }
 

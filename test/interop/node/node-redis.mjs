@@ -201,7 +201,8 @@ async function pipelines(r, c) {
 }
 
 async function pool(r, c) {
-  const shared = createClientPool({ socket: address(r.where) }, { minimum: 2, maximum: 10 });
+  // By default a request fails if it waits three seconds for a connection, as it may on a busy machine.
+  const shared = createClientPool({ socket: address(r.where) }, { minimum: 2, maximum: 10, acquireTimeout: 0 });
   shared.on('error', () => {});
   await shared.connect();
   const work = async (name) => {
