@@ -181,14 +181,24 @@ func (sc *scripting) Pause() error {
 	}
 	switch end := Ending(sc.e.slow.end.Load()); {
 	case end == EndAll:
-		// The changes stand in no stream: half of a script's work must not reach the log or replicas.
-		sc.w.recorder.Drop()
-		sc.w.ctx.Feed, sc.chosen = nil, chosenFeed{}
+		sc.cutOff()
 	case !sc.killed && (end == EndNone || sc.wrote || sc.w.relays):
 		return nil
 	}
 	sc.w.master.noteKilled()
 	return script.ErrKilled
+}
+
+// cutOff drops the effects of the running script and of its transaction: half of their work must not reach the AOF or replicas. Nor
+// must what later requests make of it, so these get BUSY.
+func (sc *scripting) cutOff() {
+	if hook := sc.e.hooks.OnScriptCut; hook != nil {
+		hook()
+	}
+	sc.w.recorder.Drop()
+	sc.w.ctx.Feed, sc.chosen = nil, chosenFeed{}
+	sc.e.unusual.Or(slowScript)
+	sc.w.unusual |= slowScript
 }
 
 // rest lets event loops serve their clients.

@@ -80,6 +80,9 @@ type Hooks struct {
 	// Disown has the connection of a client end at once, without the replies that Serve, Finish or Resume is about to
 	// return. Its loop calls it.
 	Disown func(*command.Session)
+	// OnScriptCut is told that EndAll cuts a script off, before its effects are dropped. No reply may leave from then on: it could
+	// acknowledge a dropped write of the same transaction, or show the half-done work. Called by executing goroutines.
+	OnScriptCut func()
 	// Deliver takes the reply to a request that had to wait, on any goroutine and
 	// under locks, for the loop of its session, which then calls Released.
 	Deliver func(b *command.Waiter, reply []byte)

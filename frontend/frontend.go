@@ -198,6 +198,7 @@ func (f *Frontend) Hook(h *engine.Hooks) {
 	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.tell
 	h.OnLargeRequest, h.OnLargeReply = f.LargeRequests.record, f.LargeReplies.record
 	h.Deliver, h.Push, h.Wake, h.Hasten, h.Disown = f.Deliver, f.pushTracked, f.wake, f.hasten, f.CloseClient
+	h.OnScriptCut = f.Silence
 }
 
 // Attach makes the event loops, each with a worker of the engine. processors is the number of
@@ -222,6 +223,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 		FileReserve: f.fileReserve,
 		Refused:     func() { f.stats.rejected.Add(1) },
 		RingFailed:  f.ringFailed,
+		Unshared:    true,
 		Guard:       f.Guard,
 	}, handler{f})
 	if err != nil {
@@ -292,6 +294,9 @@ func (f *Frontend) Shutdown(ctx context.Context) error {
 	}
 	return f.net.Shutdown(ctx)
 }
+
+// Silence lets no more output reach any client or replica. Any goroutine.
+func (f *Frontend) Silence() { f.net.Silence() }
 
 // Close releases the workers of the loops, after Shutdown. It waits for the loops, which Shutdown may
 // have left behind, and for the goroutines of long commands, so nothing may pause them any more.

@@ -249,7 +249,7 @@ func (s *Sockets) ListenAt(addresses []string, port int, kind string) (list []ne
 			}
 			var ln net.Listener
 			if ln, err = net.Listen(network, netip.AddrPortFrom(ip, uint16(port)).String()); err == nil {
-				list = append(list, netloop.KeepReserve(ln, filesKeptFree/2))
+				list = append(list, netloop.KeepReserve(netloop.Unshared(ln), filesKeptFree/2))
 				continue
 			}
 		}

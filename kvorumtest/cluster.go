@@ -26,7 +26,7 @@ func Cluster(t testing.TB, masters, replicas int, directives ...string) *Deploym
 	d := newDeployment(t, directives)
 	d.sharded, d.servers = true, d.newNodes(masters*(1+replicas))
 	for _, n := range d.servers {
-		n.busPort = d.reservePort()
+		n.busPort = d.reservePort(n)
 		d.check(n.configure(defaults, clusterDefaults, passwordFor("masterauth", directives), directives))
 	}
 	for _, n := range d.servers {

@@ -12,6 +12,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/slot"
+	"kvorum/internal/child"
 	"kvorum/server"
 )
 
@@ -22,8 +23,8 @@ type Deployment struct {
 	servers   []*node // data servers, first the masters of the start
 	sentinels []*node
 	sharded   bool
-	ports     []func() error // each releases a port
-	closed    atomic.Bool    // the test has ended; set while mu is held
+	ports     []child.Port // of all nodes
+	closed    atomic.Bool  // the test has ended; set while mu is held
 
 	mu    sync.Mutex    // guards ahead, and is held while a node is killed or restarted
 	ahead time.Duration // sum of all FastForward calls
@@ -131,7 +132,8 @@ func (d *Deployment) shardOf(key string) shard {
 }
 
 // Kill stops the data server or Sentinel at an address abruptly: it saves no snapshot, does not wait for its replicas and hands over to
-// none. When Kill returns, the node's connections are closed and its port refuses new ones. A node that is down stays down.
+// none. No reply leaves it any more, not even that of a running command. When Kill returns, the node's connections are closed and its
+// port refuses new ones. A node that is down stays down.
 func (d *Deployment) Kill(addr string) {
 	d.t.Helper()
 	n := d.nodeAt(addr)
@@ -192,8 +194,8 @@ func (d *Deployment) close() {
 	for _, n := range d.nodes() {
 		errs = append(errs, n.stop())
 	}
-	for _, release := range d.ports {
-		errs = append(errs, release())
+	for _, p := range d.ports {
+		errs = append(errs, p.Release())
 	}
 	if err := errors.Join(errs...); err != nil {
 		d.t.Errorf("kvorumtest: %v", err)

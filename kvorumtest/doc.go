@@ -18,5 +18,5 @@
 //
 //	I1  After its test a deployment has no goroutine, file descriptor or file, and the memory of its data is free.
 //	I2  No setting of the process changes: working directory, garbage collector, GOMAXPROCS, limits, priority, signals.
-//	I3  A node keeps its ports until the test ends, also while it is down.
+//	I3  A node keeps its ports until the test ends, also while it is down: on Linux no other server can listen there.
 package kvorumtest

@@ -2,12 +2,14 @@ package kvorumtest_test
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -178,4 +180,37 @@ func TestSimulatedFailureEndsOnlyTheSentinel(t *testing.T) {
 	if reply, err := c.TryRead(); err == nil || os.IsTimeout(err) {
 		t.Fatalf("the Sentinel still runs: %s, %v", reply.Text(), err)
 	}
+}
+
+// Between fork and exec a child process has copies of all descriptors. Here the test keeps such copies.
+func TestKillWhileAChildHasTheDescriptors(t *testing.T) {
+	d := kvorumtest.Cluster(t, 1, 0, "appendonly yes")
+	c := dial(t, d.Addr())
+	c.Want("+OK", "SET", "k", "v")
+	for _, file := range openFiles() {
+		fd, _ := strconv.Atoi(strings.Fields(file)[0])
+		if copied, err := syscall.Dup(fd); err == nil {
+			defer syscall.Close(copied)
+		}
+	}
+	d.Kill(d.Addr())
+	if conn, err := net.Dial("tcp", d.Addr()); err == nil {
+		conn.Close()
+		t.Fatal("the port of the killed node takes connections")
+	}
+	c.WantClosed()
+	d.Restart(d.Addr())
+	onMaster(t, d, `"v"`, "GET", "k")
+}
+
+// The replicas of a dead master would follow a server that listens at its address.
+func TestNobodyGetsThePortOfANodeThatIsDown(t *testing.T) {
+	s := kvorumtest.Server(t)
+	s.Kill(s.Addr())
+	if stranger, err := net.Listen("tcp", s.Addr()); err == nil {
+		stranger.Close()
+		t.Fatal("another server can listen at the node's address")
+	}
+	s.Restart(s.Addr())
+	dial(t, s.Addr()).Want("+PONG", "PING")
 }

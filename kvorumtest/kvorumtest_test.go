@@ -282,6 +282,34 @@ func TestKillSavesNothing(t *testing.T) {
 	dial(t, s.Addr()).Want("$-1", "GET", "k")
 }
 
+// The end of a server cuts a script off and drops the writes of its transaction. So the client must not see the reply to EXEC, and the
+// request after it must not reach the AOF.
+func TestNoReplyAfterAScriptIsCutOff(t *testing.T) {
+	t.Parallel()
+	for _, end := range []string{"Kill", "SHUTDOWN NOSAVE"} {
+		t.Run(end, func(t *testing.T) {
+			t.Parallel()
+			s := kvorumtest.Server(t, "appendonly yes", "busy-reply-threshold 1")
+			c, other := dial(t, s.Addr()), dial(t, s.Addr())
+			c.Want("+OK", "MULTI")
+			c.Want("+QUEUED", "SET", "k", "v")
+			c.Want("+QUEUED", "EVAL", "while true do end", "0")
+			c.Write([]byte("EXEC\r\nCOPY k copy\r\n"))
+			wait.For(t, "a running script", func() bool { return strings.HasPrefix(other.Do("PING"), "-BUSY") })
+			if end == "Kill" {
+				s.Kill(s.Addr())
+			} else {
+				other.Send(strings.Fields(end)...)
+			}
+			if reply, err := c.TryRead(); err == nil {
+				t.Errorf("EXEC returns %s", reply.Text())
+			}
+			s.Restart(s.Addr())
+			dial(t, s.Addr()).Want(":0", "DBSIZE")
+		})
+	}
+}
+
 // A snapshot that begins while the node stops has no event loop left to complete it. Kill must not wait for it.
 func TestKillWhileSnapshotsBegin(t *testing.T) {
 	t.Parallel()

@@ -36,6 +36,7 @@ type node struct {
 	busPort  int    // 0 outside of a cluster
 	id       string // node ID in a cluster, run ID of a Sentinel
 	dir      string
+	ports    []child.Port // port and busPort
 	sentinel bool
 	log      logBuffer
 
@@ -55,20 +56,31 @@ func (d *Deployment) newNodes(count int) []*node {
 	for i := range nodes {
 		var id [20]byte
 		_, _ = rand.Read(id[:]) // never fails
-		port := d.reservePort()
-		nodes[i] = &node{addr: client.Address(host, port), port: port, id: hex.EncodeToString(id[:]), dir: filepath.Join(d.dir, strconv.Itoa(port))}
-		d.check(os.Mkdir(nodes[i].dir, 0o700))
+		n := &node{id: hex.EncodeToString(id[:])}
+		n.port = d.reservePort(n)
+		n.addr, n.dir = client.Address(host, n.port), filepath.Join(d.dir, strconv.Itoa(n.port))
+		d.check(os.Mkdir(n.dir, 0o700))
+		nodes[i] = n
 	}
 	return nodes
 }
 
-// reservePort returns a port that nobody else gets until the deployment has stopped.
-func (d *Deployment) reservePort() int {
+// reservePort gives a node a port that nobody else gets until the deployment has stopped.
+func (d *Deployment) reservePort(n *node) int {
 	d.t.Helper()
-	port, release, err := child.ReservePort()
+	p, err := child.Reserve()
 	d.check(err)
-	d.ports = append(d.ports, release)
-	return port
+	d.ports, n.ports = append(d.ports, p), append(n.ports, p)
+	return p.Number
+}
+
+// lendPorts says whether a server can begin to listen on the node's ports. While the node is down none must: the other nodes would
+// take it for this one, and a replica would replace its data with those of the stranger.
+func (n *node) lendPorts(yes bool) (err error) {
+	for _, p := range n.ports {
+		err = errors.Join(err, p.Lend(yes))
+	}
+	return err
 }
 
 func addrsOf(nodes []*node) (addrs []string) {
@@ -121,9 +133,12 @@ func (n *node) start(ahead time.Duration) error {
 	n.setServer(s)
 	go func() {
 		defer close(done)
-		err := s.Run() // also ends with SHUTDOWN
+		err := n.lendPorts(true)
+		if err == nil {
+			err = s.Run() // also ends with SHUTDOWN
+		}
 		n.setServer(nil)
-		n.err = errors.Join(err, s.Close())
+		n.err = errors.Join(err, n.lendPorts(false), s.Close())
 		mem.Purge(math.MaxInt64) // no other server may be left to return the pages
 	}()
 	select {
@@ -161,11 +176,13 @@ func (n *node) stop() error {
 	if n.done == nil {
 		return nil
 	}
-	n.ifRunning((*server.Server).Stop)
+	err := n.lendPorts(false)
+	n.ifRunning((*server.Server).Kill)
 	<-n.done
 	n.done = nil
-	if n.err != nil {
-		return fmt.Errorf("%s stopped with an error: %w", n.addr, n.err)
+	err = errors.Join(err, n.err)
+	if err != nil {
+		return fmt.Errorf("%s stopped with an error: %w", n.addr, err)
 	}
 	return nil
 }

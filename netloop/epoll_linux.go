@@ -644,6 +644,9 @@ func (c *Conn) sysAwaitWritable() { c.arm(c.armed | evOut) }
 // sysWrite writes b and returns the bytes written: 0 if the socket is full, -1 if the connection
 // is broken.
 func (c *Conn) sysWrite(b []byte) int {
+	if c.silenced() {
+		return -1
+	}
 	if c.encrypted() {
 		return c.writeTLS(b)
 	}
@@ -664,6 +667,9 @@ func (c *Conn) sysWrite(b []byte) int {
 // sysFlush writes queued output until all is written, the socket is full, or flushMax bytes are
 // written.
 func (c *Conn) sysFlush() {
+	if c.silenced() {
+		return
+	}
 	if c.encrypted() {
 		c.flushTLS()
 		return
@@ -726,6 +732,9 @@ func (c *Conn) emptied() {
 
 // sysSendFile is SendFile for a connection without queued output.
 func (c *Conn) sysSendFile(f *os.File, from int64, n int) (sent int, ok bool) {
+	if c.silenced() {
+		return 0, true
+	}
 	if c.encrypted() {
 		return 0, false
 	}
@@ -761,6 +770,9 @@ func (l *Loop) sysLastFlush() {
 func (c *Conn) sysClose() {
 	if c.encrypted() {
 		c.medium.tls.end()
+	}
+	if c.loop.server.silent.Load() {
+		shutDown(int(c.fd))
 	}
 	closeFd(int(c.fd))
 	c.fd = -1

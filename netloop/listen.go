@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"syscall"
 )
 
 // ListenOptions say where and how Server.ListenWith listens.
@@ -156,3 +157,28 @@ func (f *socketFile) remove() error {
 // OwnsPath reports whether ln listens on a Unix socket and its file is still there, not replaced
 // by another process. Only then does Close remove the file.
 func (ln *Listener) OwnsPath() bool { return ln.file.path != "" && ln.file.ours() }
+
+// shutDown ends a socket for all processes that have a descriptor of it. Closing ends it only with the last descriptor.
+func shutDown(fd int) {
+	_ = syscall.Shutdown(fd, syscall.SHUT_RDWR) // fails if the peer is gone, and for listeners on some systems
+}
+
+// Unshared returns a listener whose Close does what Config.Unshared describes, for a port that no event loop serves.
+func Unshared(ln net.Listener) net.Listener { return unsharedListener{ln} }
+
+type unsharedListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (u unsharedListener) Accept() (net.Conn, error) {
+	conn, err := u.Listener.Accept()
+	if errors.Is(err, syscall.EINVAL) { // between the two steps of Close
+		err = net.ErrClosed
+	}
+	return conn, err
+}
+
+// Close implements net.Listener.
+func (u unsharedListener) Close() error {
+	shutDown(descriptorOf(u.Listener))
+	return u.Listener.Close()
+}

@@ -90,6 +90,9 @@ func (ln *Listener) closeSocket() error {
 	}
 	err := ln.file.remove()
 	ln.unregister() // another process may have the socket, too
+	if ln.server.cfg.Unshared {
+		shutDown(ln.fd)
+	}
 	closeFd(ln.fd)
 	ln.fd = -1
 	return err

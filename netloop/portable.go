@@ -284,7 +284,7 @@ func (c *Conn) writeLoop() {
 	defer l.writers.Done()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for c.out != nil && c.flags&flagClosing == 0 {
+	for c.out != nil && c.flags&flagClosing == 0 && !c.silenced() {
 		pieces := net.Buffers(c.out.gather(nil))
 		for _, piece := range pieces {
 			c.inWrite += len(piece)
@@ -335,6 +335,9 @@ func (l *Loop) sysLastFlush() {
 // sysClose closes the socket, which ends the goroutines of c; an error would tell nothing new.
 func (c *Conn) sysClose() {
 	c.endTLS()
+	if c.loop.server.silent.Load() {
+		shutDown(descriptorOf(c.socket))
+	}
 	_ = c.socket.Close()
 	c.moved.Broadcast()
 }
@@ -397,6 +400,9 @@ func (ln *Listener) bind(o *ListenOptions) error {
 		return err
 	}
 	ln.nl = nl
+	if ln.server.cfg.Unshared {
+		ln.nl = Unshared(nl)
+	}
 	ln.addr = nl.Addr().String()
 	if unix, ok := nl.(*net.UnixListener); ok {
 		unix.SetUnlinkOnClose(false)

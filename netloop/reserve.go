@@ -63,10 +63,10 @@ func (o *ListenOptions) refusal() []byte {
 	return []byte(o.Refusal)
 }
 
-// descriptorOf returns the file descriptor of a connection; -1 if it has none.
-func descriptorOf(conn net.Conn) int {
+// descriptorOf returns the file descriptor of a connection or a listener; -1 if it has none.
+func descriptorOf(socket any) int {
 	fd := -1
-	if c, ok := conn.(syscall.Conn); ok {
+	if c, ok := socket.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			_ = raw.Control(func(n uintptr) { fd = int(n) }) // fails for a closed connection
 		}

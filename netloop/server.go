@@ -109,6 +109,10 @@ type Config struct {
 	// a loop, which then goes on with one system call for each connection.
 	RingFailed func(err error)
 
+	// Unshared says that no listening socket comes from another process or goes to one. Closing a listener then ends it also in a child
+	// process that has a copy of the descriptor, as each child has between fork and exec.
+	Unshared bool
+
 	// Guard, if not nil, runs the goroutines of loops, and those of TLS handshakes with l = nil: it
 	// must call run once and return after run has returned. It can recover from a panic of a
 	// callback.
@@ -148,6 +152,7 @@ type Server struct {
 	running  sync.WaitGroup // goroutines of loops and handshakes
 	files    fileLimit
 	rings    atomic.Int32 // loops that use io_uring
+	silent   atomic.Bool  // see Silence
 
 	turns            turnstile     // limits how many TLS handshakes compute at a time
 	handshakes       atomic.Int32  // TLS handshakes in progress
@@ -257,6 +262,19 @@ func (s *Server) CloseListeners() {
 		// an error of Close leaves nothing to do: the listener is closed
 		_ = ln.Close()
 	}
+}
+
+// Silence ends all output for good: a connection that has something to write is closed instead. It is for a server that ends as if
+// its process had been killed. Only a write that a loop has already begun may complete.
+func (s *Server) Silence() { s.silent.Store(true) }
+
+// silenced closes c and returns true if nothing may be written to it any more.
+func (c *Conn) silenced() bool {
+	if !c.loop.server.silent.Load() {
+		return false
+	}
+	c.Close()
+	return true
 }
 
 // Shutdown closes the listeners and all connections and ends the loops. Functions that were

@@ -140,7 +140,7 @@ func (l *Loop) serveReceived(c *Conn, input []byte) {
 // sendDelayed writes the delayed replies and notes in each how much the socket took.
 func (l *Loop) sendDelayed() {
 	begin := 0
-	for all := l.delayed; l.ring != nil && len(all) >= l.togetherMin; {
+	for all := l.delayed; l.ring != nil && len(all) >= l.togetherMin && !l.server.silent.Load(); {
 		batch := all[:min(len(all), uring.Size)]
 		all = all[len(batch):]
 		r := l.ring
@@ -160,7 +160,7 @@ func (l *Loop) sendDelayed() {
 
 // sendDirty writes the short output queues that wait for the end of the round.
 func (l *Loop) sendDirty() {
-	if l.ring == nil || len(l.dirty) < l.togetherMin {
+	if l.ring == nil || len(l.dirty) < l.togetherMin || l.server.silent.Load() {
 		return
 	}
 	r, batch := l.ring, l.dirty[:min(len(l.dirty), uring.Size)]

@@ -225,6 +225,9 @@ func (c *logClaim) release() {
 }
 
 func (c *logClaim) releaseLocked() {
+	if f, ok := c.file.(interface{ Fd() uintptr }); ok {
+		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // closing is enough, unless a child process has a copy of the descriptor
+	}
 	if c.file != nil {
 		_ = c.file.Close() // nothing was written to the file
 	}

@@ -78,6 +78,13 @@ func ownDirectory(dir string) func(path string) (string, error) {
 	}
 }
 
+// Kill does what Stop does, and from now on no reply leaves the server, as if its process had been killed. Any goroutine may call it,
+// before Close.
+func (s *Server) Kill() {
+	s.front.Silence()
+	s.Stop()
+}
+
 // SetAhead sets the wall clock of a running server ahead of the machine's, by ten years at most. Commands that arrive afterwards see
 // the new time. The monotonic clock, by which servers detect failures, does not change. Any goroutine may call it, before Close.
 func (s *Server) SetAhead(by time.Duration) {

@@ -87,7 +87,10 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // Close gives the lock back. It is for processes that continue after the server, such as tests.
-func (f *File) Close() error { return errors.Join(f.newest.close(), f.file.Close()) }
+func (f *File) Close() error {
+	_ = syscall.Flock(int(f.file.Fd()), syscall.LOCK_UN) // closing is enough, unless a child process has a copy of the descriptor
+	return errors.Join(f.newest.close(), f.file.Close())
+}
 
 // Write replaces the text. If the process is killed at any moment, OpenFile returns either the old text or the new one.
 // Write does not wait for the disk.
