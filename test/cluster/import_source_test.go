@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -24,9 +24,7 @@ func TestImportAsksSentinels(t *testing.T) {
 	c := Start(t, "kk", "")
 	from, _ := standalone(t, false)
 	names := writeValues(t, from)
-	sentinel := &Node{Port: peer.ReservePort(t), t: t}
-	sentinel.Server = peer.StartSentinel(t, nil, true, "port "+strconv.Itoa(sentinel.Port), "bind 127.0.0.1",
-		fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 1", from.Port))
+	sentinel := &Node{Node: deploy.Spec{Ours: true}.Sentinel(t, deploy.Monitor("mymaster", from.Host, from.Port, 1)...)}
 	silent := "127.0.0.1:" + strconv.Itoa(peer.ReservePort(t))
 	args := []string{"import", c.Masters[0].address(), "--from-sentinels", silent + "," + sentinel.address(), "--copy", "--from-master"}
 	if out, status := manage(t, true, append(args, "nobody")...); status != 1 || !strings.Contains(out, "No Sentinel tells the address") {

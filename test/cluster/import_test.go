@@ -2,19 +2,17 @@ package cluster
 
 import (
 	"context"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
-	"kvorum/test/peer"
+	"kvorum/test/deploy"
 )
 
 // standalone starts a server that is no node of a cluster.
 func standalone(t *testing.T, ours bool, args ...string) (*Node, *redis.Client) {
-	n := &Node{Ours: ours, Port: peer.ReservePort(t), t: t}
-	n.Server = peer.StartUnder(t, nil, ours, append([]string{"--bind", "127.0.0.1", "--port", strconv.Itoa(n.Port), "--repl-diskless-sync-delay", "0"}, args...)...)
+	n := &Node{Node: deploy.Spec{Ours: ours}.Server(t, args...)}
 	r := redis.NewClient(&redis.Options{Addr: n.address()})
 	t.Cleanup(func() { _ = r.Close() })
 	return n, r

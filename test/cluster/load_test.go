@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -34,7 +35,7 @@ CLUSTER SLOT-STATS ORDERBY network-bytes-out LIMIT 2`
 func startWithSlots(t *testing.T, ours bool, args ...string) *Node {
 	n := StartNode(t, ours, append([]string{"--cluster-require-full-coverage", "no"}, args...)...)
 	n.Must("CLUSTER", "ADDSLOTSRANGE", "0", "3", "15495", "15495")
-	(&Cluster{T: t, Masters: []*Node{n}}).Until("the node serves its slots", func() bool { return strings.Contains(n.Ask("CLUSTER", "INFO"), "cluster_state:ok") })
+	deploy.AwaitSettled(t, n)
 	return n
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/certs/certstest"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -191,7 +192,7 @@ func TestManagerWithTLS(t *testing.T) {
 	}
 	port := peer.ReservePort(t)
 	source := peer.StartUnder(t, nil, true, append(peer.SecureArgs(a, port), "--bind", "127.0.0.1")...)
-	if v, err := (&Node{Server: source, t: t}).Do("SET", "imported", "1"); err != nil || v.IsError() {
+	if v, err := (deploy.Node{Server: source}).Do("SET", "imported", "1"); err != nil || v.IsError() {
 		t.Fatal(v, err)
 	}
 	mustManage(t, true, append([]string{"import", to.address(), "--from", "127.0.0.1:" + strconv.Itoa(port), "--from-tls", "--copy"}, secure...)...)

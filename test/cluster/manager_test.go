@@ -51,7 +51,10 @@ func (n *Node) address() string { return "127.0.0.1:" + strconv.Itoa(n.Port) }
 func settled(c *Cluster, count int) {
 	c.T.Helper()
 	c.Until("that all nodes agree", func() bool {
-		tables := c.tables()
+		var tables []nodetable.Table
+		for _, n := range c.Nodes() {
+			tables = append(tables, n.Table())
+		}
 		differs := func(n nodetable.Node) bool { // also a node that c does not list
 			first := tables[0].ByID(n.ID)
 			return first == nil || first.MasterID != n.MasterID

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"kvorum/test/deploy"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
 )
@@ -64,7 +65,7 @@ func TestOnlyUnreplicatedWritesAreLost(t *testing.T) {
 				if replica {
 					i = (i + 1) % 3
 				}
-				return startAt(t, place{n.Enter(i), n.Host(i)}, ours)
+				return startAs(t, deploy.Spec{Ours: ours, Under: n.Enter(i), Host: n.Host(i)})
 			})
 			old, now := c.Masters[0], c.Replicas[0]
 			peer.CheckFailover(c.write(n, 0), c.write(n, 3), old.Server, []*peer.Server{now.Server}, func() *peer.Server {
@@ -112,7 +113,7 @@ func TestNodeTimeoutOfRedisNodesDiffers(t *testing.T) {
 				if replica {
 					i = (i + 1) % 3
 				}
-				return startAt(t, place{n.Enter(i), n.Host(i)}, ours, "--cluster-node-timeout", change.from)
+				return startAs(t, deploy.Spec{Ours: ours, Under: n.Enter(i), Host: n.Host(i)}, "--cluster-node-timeout", change.from)
 			})
 			for _, node := range c.Nodes() {
 				if node.Ours == change.ours {

@@ -15,6 +15,7 @@ import (
 	"kvorum/certs/certstest"
 	connection "kvorum/client"
 	"kvorum/resp"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -270,8 +271,7 @@ func TestPlainPortWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certstest.New(t)
 	c := start(t, "kk", "", func(bool, int, bool) *Node {
-		port := peer.ReservePort(t)
-		return startNode(t, here, true, port, append(peer.SecureArgs(a, port), "--cluster-plain-port", strconv.Itoa(peer.ReservePort(t)))...)
+		return startAs(t, deploy.Spec{Ours: true, Authority: a}, "--cluster-plain-port", strconv.Itoa(peer.ReservePort(t)))
 	})
 	dialPlain(t, c.Masters[0]).want("GET {b}k => no reply")
 	raw, err := tls.Dial("tcp", plainAddress(c.Masters[0]), &tls.Config{RootCAs: a.Pool, Certificates: []tls.Certificate{a.Client("client").TLS}})

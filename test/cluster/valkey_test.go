@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -103,7 +104,7 @@ func TestSlotsOfValkeyMoveWithAllDatabases(t *testing.T) {
 
 	// A field with a TTL has another form in Valkey.
 	port := strconv.Itoa(peer.ReservePort(t))
-	alone := &Node{Server: peer.StartKvorum(t, "--port", port), t: t}
+	alone := deploy.Node{Server: peer.StartKvorum(t, "--port", port), T: t}
 	alone.Must("HSET", "{bar}timed", "f", "v")
 	alone.Must("HPEXPIREAT", "{bar}timed", "33177117420000", "FIELDS", "1", "f")
 	mustManage(t, true, "import", a.address(), "--from", "127.0.0.1:"+port, "--copy")

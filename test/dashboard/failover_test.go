@@ -13,7 +13,7 @@ import (
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
 	"kvorum/test/cluster"
-	"kvorum/test/peer"
+	"kvorum/test/deploy"
 )
 
 func TestFailoverIsRefusedIfTheMasterCannotAuthenticate(t *testing.T) {
@@ -44,13 +44,8 @@ func TestFailoverIsRefusedIfTheReplicaRefusesTheLogin(t *testing.T) {
 	p.refuses("WRONGPASS", "plan", act.Request{Action: "failover", Group: master.address()})
 }
 
-// awaitOnlineAt waits until FAILOVER accepts the only replica of a master. The replica reports its link a moment earlier.
-func (s *server) awaitOnlineAt(master *server) {
-	s.t.Helper()
-	wait.For(s.t, "the replica is online", func() bool {
-		return strings.Contains(master.ask("INFO", "replication"), "port="+s.port+",state=online")
-	})
-}
+// awaitOnlineAt waits until FAILOVER accepts a replica, which reports its link a moment earlier.
+func (s *server) awaitOnlineAt(master *server) { deploy.AwaitSettled(s.t, master, s) }
 
 // The master authenticates at the replica, but may not send PSYNC there.
 func TestFailoverEndsWhenTheMasterAbortsIt(t *testing.T) {
@@ -95,10 +90,8 @@ func TestTakeoverNamesTheWritesOfALiveMaster(t *testing.T) {
 // startSentinel starts the only Sentinel of a master: kvorum (ours) or Redis.
 func (s *server) startSentinel(ours bool, lines ...string) *server {
 	s.t.Helper()
-	sentinel := &server{t: s.t, host: here, port: strconv.Itoa(peer.ReservePort(s.t))}
-	first := []string{"bind " + here, "port " + sentinel.port, fmt.Sprintf("sentinel monitor %s %s %s 1", masterName, here, s.port)}
-	sentinel.Server = peer.StartSentinel(s.t, nil, ours, append(first, lines...)...)
-	return sentinel
+	lines = append([]string{fmt.Sprintf("sentinel monitor %s %s %s 1", masterName, here, s.port)}, lines...)
+	return asServer(deploy.Spec{Ours: ours}.Sentinel(s.t, lines...))
 }
 
 // One replica refuses to follow, so the failover lingers: the Sentinel sends clients to the new master, and still lists the old one.

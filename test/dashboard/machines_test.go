@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -40,19 +41,18 @@ func startSite(t *testing.T, clustered, ours bool) *site {
 		if out, err := exec.Command(peer.Binary(t), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
+		deploy.AwaitSettled(t, s.servers...)
 		return s
 	}
 	master := s.newServer(1)
 	s.newServer(2).want("OK", "REPLICAOF", master.host, master.port)
 	s.newServer(3).want("OK", "REPLICAOF", master.host, master.port)
-	wait.For(t, "the replicas follow", func() bool { return s.servers[1].follows(master) && s.servers[2].follows(master) })
+	deploy.AwaitSettled(t, s.servers...)
 	for i := range 3 {
 		s.newSentinel(1+i, fmt.Sprintf("sentinel monitor %s %s %s 2", masterName, master.host, master.port),
 			"sentinel down-after-milliseconds "+masterName+" 3000", "sentinel failover-timeout "+masterName+" 10000")
 	}
-	wait.For(t, "the Sentinels know each other", func() bool {
-		return !slices.ContainsFunc(s.sentinels, func(n *server) bool { return !strings.Contains(n.ask("INFO", "sentinel"), "slaves=2,sentinels=3") })
-	})
+	deploy.AwaitSentinels(t, masterName, s.sentinels, s.servers...)
 	return s
 }
 
@@ -61,8 +61,7 @@ func (s *site) newServer(on int) *server {
 	s.t.Helper()
 	args := []string{"--repl-ping-replica-period", "1"}
 	if s.clustered {
-		args = append(args, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(peer.ReservePort(s.t)), "--cluster-node-timeout", "3000",
-			"--cluster-announce-ip", machine(on), "--cluster-allow-replica-migration", "no")
+		args = slices.Concat(args, deploy.InCluster(s.t, 3000), []string{"--cluster-announce-ip", machine(on), "--cluster-allow-replica-migration", "no"})
 	}
 	s.servers = append(s.servers, startServer(s.t, machine(on), s.ours, args...))
 	return s.servers[len(s.servers)-1]
@@ -70,8 +69,7 @@ func (s *site) newServer(on int) *server {
 
 func (s *site) newSentinel(on int, lines ...string) *server {
 	s.t.Helper()
-	n := &server{t: s.t, host: machine(on), port: strconv.Itoa(peer.ReservePort(s.t))}
-	n.Server = peer.StartSentinel(s.t, nil, s.ours, append(lines, "bind "+n.host, "port "+n.port, "protected-mode no", "sentinel announce-ip "+n.host)...)
+	n := asServer(deploy.Spec{Ours: s.ours, Host: machine(on)}.Sentinel(s.t, append(lines, "sentinel announce-ip "+machine(on))...))
 	s.sentinels = append(s.sentinels, n)
 	return n
 }

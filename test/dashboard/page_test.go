@@ -20,6 +20,7 @@ import (
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/programs/dashboard/text"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -40,21 +41,14 @@ func (s *server) address() string { return s.host + ":" + s.port }
 // startServer starts kvorum (ours) or Redis on an address of loopback.
 func startServer(t testing.TB, host string, ours bool, args ...string) *server {
 	t.Helper()
-	s := &server{t: t, host: host, port: strconv.Itoa(peer.ReservePort(t))}
-	s.Server = peer.StartUnder(t, nil, ours, append([]string{
-		"--bind", host, "--port", s.port, "--replica-announce-ip", host, "--protected-mode", "no", "--repl-diskless-sync-delay", "0",
-	}, args...)...)
-	return s
+	return asServer(deploy.Spec{Ours: ours, Host: host}.Server(t, append([]string{"--replica-announce-ip", host}, args...)...))
 }
+
+func asServer(n deploy.Node) *server { return &server{n.Server, n.T, n.Host, strconv.Itoa(n.Port)} }
 
 // ask returns the reply to a command as text, or "" if the server does not answer.
 func (s *server) ask(words ...string) string {
-	c, err := s.Dial()
-	if err != nil {
-		return ""
-	}
-	defer c.Close()
-	v, _ := c.Do(words...)
+	v, _ := deploy.Node{Server: s.Server}.Do(words...)
 	switch {
 	case v.Type == ':':
 		return strconv.FormatInt(v.Int, 10)

@@ -10,27 +10,23 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
-// watchPair starts Sentinels for a master with one replica, and waits until they know the replica and each other.
-func watchPair(t *testing.T, m *server, count int, ours bool) (sentinels []*redis.SentinelClient) {
+// watchPair starts Sentinels for a master with one replica, and waits until all have settled.
+func watchPair(t *testing.T, m, r *server, count int, ours bool) (clients []*redis.SentinelClient) {
 	t.Helper()
+	var sentinels []deploy.Node
+	lines := deploy.Monitor("m", "127.0.0.1", m.port, 2, "down-after-milliseconds 30000", "failover-timeout 10000")
 	for range count {
-		port := strconv.Itoa(peer.ReservePort(t))
-		peer.StartSentinel(t, nil, ours, "port "+port, "bind 127.0.0.1", "sentinel monitor m 127.0.0.1 "+strconv.Itoa(m.port)+" 2",
-			"sentinel down-after-milliseconds m 30000", "sentinel failover-timeout m 10000")
-		s := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + port})
-		t.Cleanup(func() { _ = s.Close() })
-		sentinels = append(sentinels, s)
+		n := deploy.Spec{Ours: ours}.Sentinel(t, lines...)
+		c := redis.NewSentinelClient(&redis.Options{Addr: n.Host + ":" + strconv.Itoa(n.Port)})
+		t.Cleanup(func() { _ = c.Close() })
+		sentinels, clients = append(sentinels, n), append(clients, c)
 	}
-	for _, s := range sentinels {
-		wait.For(t, "that the Sentinels know all", func() bool {
-			state, err := s.Master(t.Context(), "m").Result()
-			return err == nil && state["num-slaves"] == "1" && state["num-other-sentinels"] == strconv.Itoa(count-1)
-		})
-	}
-	return sentinels
+	deploy.AwaitSentinels(t, "m", sentinels, m, r)
+	return clients
 }
 
 // SHUTDOWN FAILOVER gives the role of the master to a replica before the server ends. Every write
@@ -43,8 +39,7 @@ func TestShutdownHandsOver(t *testing.T) {
 			t.Parallel()
 			m, r := startNode(t, peer.StartKvorum), startNode(t, peer.StartKvorum)
 			r.follow(t, m.port)
-			awaitOnline(t, m, 1)
-			asked := watchPair(t, m, sentinels, false)
+			asked := watchPair(t, m, r, sentinels, false)
 			writer, err := m.Dial()
 			if err != nil {
 				t.Fatal(err)
@@ -90,8 +85,7 @@ func TestNewMasterHandsOver(t *testing.T) {
 	old := startNode(t, peer.StartKvorum)
 	now := startNode(t, peer.StartKvorum, "--shutdown-on-sigterm", "failover", "--shutdown-timeout", "60")
 	now.follow(t, old.port)
-	awaitOnline(t, old, 1)
-	leader := watchPair(t, old, 3, true)[0]
+	leader := watchPair(t, old, now, 3, true)[0]
 	wait.For(t, "that a Sentinel begins a failover", func() bool { return leader.Failover(t.Context(), "m").Err() == nil })
 	wait.For(t, "that the replica takes over", func() bool { return strings.Contains(now.ask("INFO", "replication"), "role:master") })
 	if err := errors.Join(now.Terminate(), now.AwaitEnd(2*time.Minute)); err != nil {

@@ -13,6 +13,7 @@ import (
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
 	"kvorum/test/talk"
@@ -140,11 +141,9 @@ func addNodeWithPlainPort(t *testing.T, c *cluster.Cluster) (port int) {
 	port = peer.ReservePort(t)
 	n := cluster.StartNode(t, true, "--cluster-node-timeout", "600000", "--cluster-plain-port", strconv.Itoa(port))
 	for _, other := range c.Nodes() {
-		n.Must("CLUSTER", "MEET", other.Host, strconv.Itoa(other.Port), string(other.Must("CONFIG", "GET", "cluster-port").Elems[1].Str))
+		n.Join(other.Node)
 	}
-	c.Until("that the node has joined the cluster", func() bool {
-		return strings.Contains(n.Ask("CLUSTER", "INFO"), "cluster_state:ok") && strings.Contains(c.Replicas[0].Ask("CLUSTER", "NODES"), n.ID)
-	})
+	deploy.AwaitSettled(t, append(c.Nodes(), n)...)
 	return port
 }
 

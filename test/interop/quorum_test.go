@@ -14,6 +14,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -24,9 +25,7 @@ func startSafeSite(t *testing.T) (master, replica *site, admin *redis.Client) {
 	replica = start(t, peer.StartKvorum, append(args, "--replicaof", "127.0.0.1", strconv.Itoa(master.port))...)
 	admin = redis.NewClient(&redis.Options{Network: "unix", Addr: master.srv.Sock()})
 	t.Cleanup(func() { admin.Close() })
-	wait.For(t, "the promise holds", func() bool {
-		return strings.Contains(admin.Info(t.Context(), "replication").Val(), "sync_promise:holds")
-	})
+	deploy.AwaitSettled(t, master.srv, replica.srv)
 	return master, replica, admin
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
@@ -63,7 +64,7 @@ func TestRedisCliShowsTheStream(t *testing.T) {
 			_ = cli.Process.Kill() // fails if the process has ended
 			_ = cli.Wait()
 		})
-		awaitOnline(t, m, 1)
+		wait.For(t, "that the cli gets the stream", func() bool { return strings.Contains(m.info(t, "slave0"), "state=online") })
 		m.do(t, "SET", "k", "v")
 		late := time.AfterFunc(syncTimeout, func() { _ = cli.Process.Kill() })
 		shown := ""

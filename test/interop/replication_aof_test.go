@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -364,13 +365,12 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 	}
 }
 
-// watch starts a real Sentinel for a master that wants the password secret, and waits until it knows a replica.
+// watch starts a real Sentinel for a master that wants the password secret, and waits until it knows a replica. They never settle:
+// the replica follows a relay.
 func watch(t *testing.T, m *server) *redis.SentinelClient {
 	t.Helper()
-	port := strconv.Itoa(peer.ReservePort(t))
-	peer.StartSentinel(t, nil, false, "port "+port, "bind 127.0.0.1", "sentinel monitor m 127.0.0.1 "+strconv.Itoa(m.port)+" 1",
-		"sentinel auth-pass m secret", "sentinel down-after-milliseconds m 30000")
-	s := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + port})
+	n := deploy.Spec{}.Sentinel(t, deploy.Monitor("m", "127.0.0.1", m.port, 1, "auth-pass secret", "down-after-milliseconds 30000")...)
+	s := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(n.Port)})
 	t.Cleanup(func() { _ = s.Close() })
 	wait.For(t, "that the Sentinel knows the replica", func() bool {
 		state, err := s.Master(t.Context(), "m").Result()

@@ -1,12 +1,12 @@
 package interop
 
 import (
-	"fmt"
 	"strconv"
 	"testing"
 	"time"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -38,7 +38,7 @@ func TestFailover(t *testing.T) {
 				}
 			}()
 			wait.For(t, "that the counter runs", func() bool { n, _ := strconv.Atoi(a.do(t, "GET", "n")); return n > 100 })
-			awaitOnline(t, a, 2)
+			deploy.AwaitSettled(t, a, b, c)
 			if have := a.do(t, "FAILOVER", "TO", "127.0.0.1", strconv.Itoa(b.port), "TIMEOUT", "20000"); have != "OK" {
 				t.Fatal(have)
 			}
@@ -57,7 +57,7 @@ func TestFailover(t *testing.T) {
 				t.Errorf("%s full and %s partial synchronizations\n%s\n%s", full, partial, a.Log(), b.Log())
 			}
 			// And back, to the replica that is ready first.
-			awaitOnline(t, b, 2)
+			deploy.AwaitSettled(t, a, b, c)
 			if have := b.do(t, "FAILOVER"); have != "OK" {
 				t.Fatal(have)
 			}
@@ -68,22 +68,13 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// awaitOnline waits until the given number of replicas get the stream.
-func awaitOnline(t *testing.T, n *server, replicas int) {
-	t.Helper()
-	wait.For(t, fmt.Sprintf("%d replicas of %s", replicas, n), func() bool {
-		v, err := n.admin.Do("ROLE")
-		return err == nil && len(v.Elems) == 3 && len(v.Elems[2].Elems) == replicas
-	}, func() { t.Log(n.do(t, "ROLE")) })
-}
-
 // If no replica has the whole stream in time, or if the target refuses, the master stays the
 // master and serves the waiting clients.
 func TestFailoverIsGivenUp(t *testing.T) {
 	t.Parallel()
 	m, r := startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)
 	r.follow(t, m.port)
-	awaitOnline(t, m, 1)
+	deploy.AwaitSettled(t, m, r)
 	if err := r.Pause(); err != nil {
 		t.Fatal(err)
 	}

@@ -14,21 +14,14 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 
+	"kvorum/test/deploy"
 	"kvorum/test/ring"
 )
 
 // ask does what do does on a new connection, because Sentinels close the connections of clients
 // when they change a server's role. It returns "" if the server does not answer now.
 func (n *server) ask(words ...string) string {
-	c, err := n.Dial()
-	if err != nil {
-		return ""
-	}
-	defer c.Close()
-	v, err := c.Do(words...)
-	if err != nil {
-		return ""
-	}
+	v, _ := deploy.Node{Server: n.Server}.Do(words...) // empty after an error
 	return string(v.Str)
 }
 

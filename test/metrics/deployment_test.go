@@ -14,6 +14,7 @@ import (
 
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -44,23 +45,21 @@ func startServer(t *testing.T, port string, args ...string) *program {
 	return &program{s, s.Sock(), "127.0.0.1:" + metrics}
 }
 
-// startDeployment returns when each server has something to tell in every section of INFO. extra are arguments of the master.
-func startDeployment(t *testing.T, extra ...string) *deployment {
+// startDeployment returns when each server has something to tell in every section of INFO.
+func startDeployment(t *testing.T) *deployment {
 	port, metrics := freePort(t), freePort(t)
-	d := &deployment{master: startServer(t, port, append([]string{"--appendonly", "yes", "--maxmemory", "500mb", "--repl-diskless-sync-delay", "0",
-		"--latency-monitor-threshold", "1", "--enable-debug-command", "yes"}, extra...)...)}
+	d := &deployment{master: startServer(t, port, "--appendonly", "yes", "--maxmemory", "500mb", "--repl-diskless-sync-delay", "0",
+		"--latency-monitor-threshold", "1", "--enable-debug-command", "yes")}
 	d.replica = startServer(t, freePort(t), "--replicaof", "127.0.0.1", port)
-	d.node = startServer(t, freePort(t), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+	d.node = startServer(t, freePort(t), deploy.InCluster(t, 15000)...)
 	d.node.ask(t, "CLUSTER ADDSLOTSRANGE 0 16383")
-	d.master.await(t, "INFO replication", "state=online")
-	s := peer.StartSentinel(t, nil, true, "bind 127.0.0.1", "port "+freePort(t), "metrics-port "+metrics,
+	deploy.AwaitSettled(t, d.master, d.replica)
+	s := deploy.Spec{Ours: true}.Sentinel(t, "metrics-port "+metrics,
 		"sentinel monitor shop 127.0.0.1 "+port+" 1", "sentinel down-after-milliseconds shop 600000")
-	d.sentinel = &program{s, s.Sock(), "127.0.0.1:" + metrics}
+	d.sentinel = &program{s.Server, s.Sock(), "127.0.0.1:" + metrics}
 	d.work(t)
 	d.master.ask(t, "DEBUG SLEEP 0.02")
-	d.replica.await(t, "INFO keyspace", "expires=1")
-	d.replica.await(t, "INFO replication", "master_link_status:up")
-	d.sentinel.await(t, "INFO sentinel", "slaves=1")
+	deploy.AwaitSentinels(t, "shop", []*program{d.sentinel}, d.master, d.replica)
 	return d
 }
 

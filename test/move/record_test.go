@@ -98,7 +98,7 @@ func TestRecordIsNeitherListedNorFlushedNorEvicted(t *testing.T) {
 	for _, request := range []string{"CLUSTER ADDSLOTSRANGE 0 16383", "SET " + record + "-former 1", "FLUSHALL", "CLUSTER DELSLOTSRANGE 0 16383"} {
 		l.AwaitIs(request, "OK") // the node counts as empty, and can become a replica
 	}
-	l.Want(fmt.Sprintf("CLUSTER MEET %s %d %s", master.Host, master.Port, strings.Trim(strings.Fields(m.Ask("CONFIG GET cluster-port"))[1], "]")), "OK")
+	late.Join(master.Node)
 	l.AwaitIs("CLUSTER REPLICATE "+master.ID, "OK")
 	l.Await("INFO replication", "master_link_status:up")
 	l.AwaitIs("DBSIZE", "1")

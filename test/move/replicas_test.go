@@ -8,6 +8,7 @@ import (
 
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -19,9 +20,8 @@ type tcpServer struct {
 }
 
 func (w *world) startTCPServer() tcpServer {
-	port := fmt.Sprint(peer.ReservePort(w.t))
-	s := peer.StartOracle(w.t, append([]string{"--port", port}, oldArgs...)...)
-	return tcpServer{s, w.connect(s.Sock()), port}
+	n := deploy.Spec{}.Server(w.t)
+	return tcpServer{n.Server, w.connect(n.Sock()), fmt.Sprint(n.Port)}
 }
 
 func (w *world) startReplicaOf(master tcpServer) tcpServer {

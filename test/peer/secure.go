@@ -18,8 +18,11 @@ func SecureLines(a *certstest.Authority, port int) []string {
 }
 
 // SecureArgs returns SecureLines as arguments of the command line.
-func SecureArgs(a *certstest.Authority, port int) (args []string) {
-	for _, line := range SecureLines(a, port) {
+func SecureArgs(a *certstest.Authority, port int) []string { return AsArgs(SecureLines(a, port)) }
+
+// AsArgs returns directives with one value each as arguments of the command line.
+func AsArgs(lines []string) (args []string) {
+	for _, line := range lines {
 		name, value, _ := strings.Cut(line, " ")
 		args = append(args, "--"+name, value)
 	}

@@ -29,7 +29,7 @@ func TestLoadedScriptsReachAllNodesOfACluster(t *testing.T) {
 	name := loader.Ask("SCRIPT LOAD return(7)")
 	awaitScript(t, c.Replicas[0].Server, name, 1)
 	late := cluster.StartNode(t, false)
-	late.Must("CLUSTER", "MEET", c.Masters[1].Host, fmt.Sprint(c.Masters[1].Port), string(c.Masters[1].Must("CONFIG", "GET", "cluster-port").Elems[1].Str))
+	late.Join(c.Masters[1].Node)
 	c.Until("that the new node is a replica", func() bool { return late.Ask("CLUSTER", "REPLICATE", c.Masters[1].ID) == "OK" })
 	awaitScript(t, late.Server, name, 1)
 

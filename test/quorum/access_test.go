@@ -275,7 +275,7 @@ func TestKeylessCommandsNeedReplicasOnceThereAreSlotsOrMembers(t *testing.T) {
 	alone.send("FLUSHALL", "CLUSTER ADDSLOTS 0", "FLUSHALL").want("OK", "OK", "-NOREPLICAS")
 
 	g := startNodes(t, 2)
-	g[1].want("CLUSTER MEET 127.0.0.1 "+strconv.Itoa(g[0].port)+" "+g[0].Args[slices.Index(g[0].Args, "--cluster-port")+1], "OK")
+	g[1].meet(g[0])
 	g[1].await("CLUSTER REPLICATE "+g[0].id(), "OK")
 	master := g.awaitWhole()
 	master.must(g[1].Kill())

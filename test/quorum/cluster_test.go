@@ -12,6 +12,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -19,49 +20,30 @@ const shards = 3
 
 // asNode returns the arguments of a node of a cluster.
 func asNode(t testing.TB, timeoutMs int) []string {
-	return []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(peer.ReservePort(t)), "--cluster-node-timeout", strconv.Itoa(timeoutMs),
-		"--cluster-require-full-coverage", "no", "--cluster-allow-replica-migration", "no"}
+	return append(deploy.InCluster(t, timeoutMs), "--cluster-require-full-coverage", "no", "--cluster-allow-replica-migration", "no")
 }
 
 func (m *member) id() string { return m.ask("CLUSTER MYID") }
 
-func (m *member) meet(other *member) {
-	m.ask(fmt.Sprint("CLUSTER MEET ", other.host, " ", other.port, " ", other.Args[slices.Index(other.Args, "--cluster-port")+1]))
-}
+func (m *member) meet(other *member) { m.node().Meet(other.node()) }
 
 // formCluster makes one cluster of groups of new nodes. The first node of each group is the master of an equal part of the slots.
 func formCluster(groups ...group) { formClusterWith(groups) }
 
 // formClusterWith is formCluster with further shards that get no slots.
 func formClusterWith(serving []group, empty ...group) {
-	groups := slices.Concat(serving, empty)
-	all, first := slices.Concat(groups...), groups[0][0]
-	for n, g := range serving {
-		g[0].await(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", n*slot.Count/len(serving), " ", (n+1)*slot.Count/len(serving)-1), "OK")
-		g[0].want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", n+1), "OK")
-	}
-	wait.For(first.t, "all nodes know each other", func() bool {
-		known := true
-		for i, m := range all {
-			nodes := m.ask("CLUSTER NODES")
-			for _, other := range all[:i] {
-				if !strings.Contains(nodes, other.address()+"@") {
-					m.meet(other)
-				}
-			}
-			known = known && strings.Count(nodes, " connected") == len(all) && !strings.Contains(nodes, "handshake")
-		}
-		return known
-	}, all.explain)
-	for _, g := range groups {
-		for _, m := range g[1:] {
-			m.await("CLUSTER REPLICATE "+g[0].id(), "OK")
+	var all [][]deploy.Node
+	for i, g := range slices.Concat(serving, empty) {
+		all = append(all, nil)
+		for _, m := range g {
+			all[i] = append(all[i], m.node())
 		}
 	}
-	all.awaitAgreement()
+	deploy.Form(all[:len(serving)], all[len(serving):]...)
 }
 
-// awaitAgreement waits until all nodes work and tell the same of all slots, their masters and their replicas.
+// awaitAgreement waits until all nodes work and tell the same of all slots, their masters and their replicas. Unlike deploy.AwaitSettled
+// it does not wait until they miss the other nodes, which takes the node timeout.
 func (g group) awaitAgreement() {
 	g[0].t.Helper()
 	wait.For(g[0].t, "all nodes agree", func() bool {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -147,9 +148,8 @@ func TestMemberRefusesAnotherGroup(t *testing.T) {
 
 // startSentinel starts a Sentinel that watches a master.
 func startSentinel(t testing.TB, under []string, host string, ours bool, master *member, quorum, downAfterMs int) *peer.Server {
-	return peer.StartSentinel(t, under, ours, fmt.Sprint("port ", peer.ReservePort(t)), "bind "+host, "protected-mode no",
-		fmt.Sprintf("sentinel monitor main %s %d %d", master.host, master.port, quorum),
-		fmt.Sprint("sentinel down-after-milliseconds main ", downAfterMs), "sentinel failover-timeout main 5000")
+	lines := deploy.Monitor("main", master.host, master.port, quorum, fmt.Sprint("down-after-milliseconds ", downAfterMs), "failover-timeout 5000")
+	return deploy.Spec{Ours: ours, Under: under, Host: host}.Sentinel(t, lines...).Server
 }
 
 // A Sentinel prefers the replica that is behind. The group gives it the writes.

@@ -12,6 +12,7 @@ import (
 	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/resp"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -31,11 +32,15 @@ type member struct {
 
 // startMember starts a server at a host. under are the words that run it there.
 func startMember(t testing.TB, under []string, host string, ours bool, args ...string) *member {
-	m := &member{t: t, host: host, port: peer.ReservePort(t)}
-	m.Server = peer.StartUnder(t, under, ours, slices.Concat([]string{
-		"--port", strconv.Itoa(m.port), "--bind", host, "--protected-mode", "no", "--repl-diskless-sync-delay", "0"}, args)...)
-	m.dir = filepath.Dir(m.Sock())
-	return m
+	return asMember(deploy.Spec{Ours: ours, Under: under, Host: host}.Server(t, args...))
+}
+
+func asMember(n deploy.Node) *member {
+	return &member{n.Server, n.T, n.Host, n.Port, filepath.Dir(n.Sock())}
+}
+
+func (m *member) node() deploy.Node {
+	return deploy.Node{Server: m.Server, T: m.t, Host: m.host, Port: m.port}
 }
 
 func (m *member) address() string { return m.host + ":" + strconv.Itoa(m.port) }
@@ -62,12 +67,7 @@ func text(v resp.Value) string {
 
 // ask sends a request on a new connection, and returns the reply as text.
 func ask(s *peer.Server, words ...string) string {
-	c, err := s.Dial()
-	if err != nil {
-		return "-" + err.Error()
-	}
-	defer c.Close()
-	v, err := c.Do(words...)
+	v, err := deploy.Node{Server: s}.Do(words...)
 	if err != nil {
 		return "-" + err.Error()
 	}
@@ -158,10 +158,8 @@ type group []*member
 
 // startGroup starts a master and replicas, and waits until all of them count.
 func startGroup(t testing.TB, size int, args ...string) (g group) {
-	args = slices.Concat(patient, args)
-	g = append(g, startMember(t, nil, "127.0.0.1", true, args...))
-	for len(g) < size {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(args, g[0].asMaster())...))
+	for _, n := range deploy.Group(t, strings.Repeat("k", size), slices.Concat(patient, args)...) {
+		g = append(g, asMember(n))
 	}
 	g.awaitWhole()
 	return g

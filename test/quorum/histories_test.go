@@ -98,7 +98,8 @@ func (d *deployment) master(g group) *member {
 	return masters[0]
 }
 
-// awaitWhole waits until all servers count, and all Sentinels or nodes know the masters.
+// awaitWhole waits until all servers count, and all Sentinels or nodes know the masters. It does not wait until they have settled:
+// the history would grow for the ten seconds between two looks of a Sentinel at a replica.
 func (d *deployment) awaitWhole() {
 	d.t.Helper()
 	wait.For(d.t, "the deployment is whole", func() bool {

@@ -16,6 +16,7 @@ import (
 
 	"kvorum/client"
 	"kvorum/internal/child"
+	"kvorum/test/deploy"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
 )
@@ -238,15 +239,12 @@ func (s *site) build() {
 	if s.topology == manual {
 		return
 	}
+	// After a split vote Sentinels wait for twice the failover-timeout.
+	lines := deploy.Monitor("main", first.host, first.port, 2, fmt.Sprint("down-after-milliseconds ", downAfterMs), "failover-timeout 2000")
 	var addresses []string
 	for machine := range 3 {
-		port := peer.ReservePort(s.t)
-		s.sentinels = append(s.sentinels, peer.StartSentinel(s.t, s.net.Enter(machine), true,
-			fmt.Sprint("port ", port), "bind "+s.net.Host(machine), "protected-mode no",
-			fmt.Sprintf("sentinel monitor main %s %d 2", first.host, first.port),
-			fmt.Sprint("sentinel down-after-milliseconds main ", downAfterMs),
-			"sentinel failover-timeout main 2000")) // after a split vote Sentinels wait for twice as long
-		addresses = append(addresses, fmt.Sprint(s.net.Host(machine), ":", port))
+		n := deploy.Spec{Ours: true, Under: s.net.Enter(machine), Host: s.net.Host(machine)}.Sentinel(s.t, lines...)
+		s.sentinels, addresses = append(s.sentinels, n.Server), append(addresses, fmt.Sprint(n.Host, ":", n.Port))
 	}
 	s.startProxy("redis: true", `hash_tag: "{}"`, "sentinels: "+strings.Join(addresses, " "), "servers:", " - "+first.address()+":1 main")
 }

@@ -7,33 +7,14 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/client"
 	"kvorum/resp"
 	"kvorum/test/peer"
 )
 
-// do sends a command on a new connection, because Sentinels close the connections of clients when
-// they change a server's role.
-func (s *Server) do(words ...string) (resp.Value, error) {
-	c, err := s.Dial()
-	if err != nil {
-		return resp.Value{}, err
-	}
-	defer c.Close()
-	return c.Do(words...)
-}
-
-// Ask returns the reply to a command as text, or "" if the server does not answer now.
-func (s *Server) Ask(words ...string) string {
-	v, err := s.do(words...)
-	if err != nil {
-		return ""
-	}
-	return string(v.Str)
-}
-
 // List returns a reply that is a list of texts; nil if the server does not answer now.
 func (s *Server) List(words ...string) []string {
-	v, err := s.do(words...)
+	v, err := s.Do(words...)
 	if err != nil {
 		return nil
 	}
@@ -51,7 +32,7 @@ func texts(v resp.Value) []string {
 // Fields returns a reply that describes instances, such as that of SENTINEL REPLICAS: one map for
 // each. It returns nil if the server does not answer now.
 func (s *Server) Fields(words ...string) []map[string]string {
-	v, err := s.do(words...)
+	v, err := s.Do(words...)
 	if err != nil || len(v.Elems) == 0 {
 		return nil
 	}
@@ -61,23 +42,13 @@ func (s *Server) Fields(words ...string) []map[string]string {
 	}
 	out := make([]map[string]string, len(list))
 	for i, e := range list {
-		out[i] = map[string]string{}
-		for words := texts(e); len(words) > 1; words = words[2:] {
-			out[i][words[0]] = words[1]
-		}
+		out[i] = client.Fields(e)
 	}
 	return out
 }
 
 // Info returns a field of INFO, or "".
-func (s *Server) Info(field string) string {
-	for line := range strings.SplitSeq(s.Ask("INFO"), "\r\n") {
-		if v, ok := strings.CutPrefix(line, field+":"); ok {
-			return v
-		}
-	}
-	return ""
-}
+func (s *Server) Info(field string) string { return client.ParseInfo(s.Ask("INFO"))[field] }
 
 // Events are the messages of a Sentinel since Listen was called.
 type Events struct {

@@ -131,7 +131,6 @@ func TestWaitsOfAShutdownShareOneTimeout(t *testing.T) {
 	const timeoutMs = 3000
 	r := Start(t, Plan{Masters: []string{"kk"}, NodeLines: []string{"shutdown-on-sigterm failover", "shutdown-timeout " + strconv.Itoa(timeoutMs/1000)}})
 	master, replica := r.Nodes[0][0], r.Nodes[0][1]
-	r.Until("that the replica is online", func() bool { return strings.Contains(master.Info("slave0"), "state=online") })
 	if err := replica.Pause(); err != nil {
 		t.Fatal(err)
 	}

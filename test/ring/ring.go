@@ -16,20 +16,17 @@
 package ring
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"kvorum/certs/certstest"
-	"kvorum/client/topology"
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -70,12 +67,7 @@ type Plan struct {
 }
 
 // Server is a process of a ring.
-type Server struct {
-	*peer.Server
-	Ours bool // kvorum
-	Host string
-	Port int
-}
+type Server struct{ deploy.Node }
 
 // Ring is a running ring.
 type Ring struct {
@@ -92,9 +84,6 @@ func Name(master int) string { return "m" + strconv.Itoa(master) }
 func Start(t testing.TB, p Plan) *Ring {
 	t.Helper()
 	r := &Ring{Plan: p, T: t}
-	if p.Place == nil {
-		r.Place = func(int) ([]string, string) { return nil, "127.0.0.1" }
-	}
 	for _, kinds := range p.Masters {
 		var group []*Server
 		for i := range kinds {
@@ -112,44 +101,32 @@ func Start(t testing.TB, p Plan) *Ring {
 // startNode starts a data server, which follows the first one of its group.
 func (r *Ring) startNode(i int, ours bool, group []*Server) *Server {
 	r.T.Helper()
-	under, host := r.Place(i)
-	s := &Server{Ours: ours, Host: host, Port: r.Port}
-	if s.Port == 0 {
-		s.Port = peer.ReservePort(r.T)
-	}
-	lines := slices.Concat([]string{
-		"bind " + host, "port " + strconv.Itoa(s.Port), "protected-mode no", "repl-diskless-sync-delay 0", "repl-ping-replica-period 1",
-	}, r.NodeLines)
+	spec := r.spec(i, ours)
+	spec.Port, spec.File = r.Port, append([]string{"repl-ping-replica-period 1"}, r.NodeLines...)
 	if len(group) > 0 {
-		lines = append(lines, fmt.Sprintf("replicaof %s %d", group[0].Host, group[0].Port))
+		spec.File = append(spec.File, "replicaof "+group[0].Address())
 	}
-	args := []string{filepath.Join(r.T.TempDir(), "server.conf")}
-	if r.Authority == nil {
-		args = append(args, "--port", strconv.Itoa(s.Port))
-	} else {
-		args = append(args, peer.SecureArgs(r.Authority, s.Port)...)
-	}
+	var args []string
 	if r.Password != "" {
 		args = append(args, "--requirepass", r.Password, "--masterauth", r.Password)
 	}
 	if r.Save {
 		args = append(args, "--save", "3600", "1")
 	}
-	if err := os.WriteFile(args[0], []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
-		r.T.Fatal(err)
+	return &Server{spec.Server(r.T, args...)}
+}
+
+func (r *Ring) spec(i int, ours bool) deploy.Spec {
+	spec := deploy.Spec{Ours: ours, Authority: r.Authority}
+	if r.Place != nil {
+		spec.Under, spec.Host = r.Place(i)
 	}
-	s.Server = peer.StartUnder(r.T, under, ours, args...)
-	return s
+	return spec
 }
 
 func (r *Ring) startSentinel(i int) *Server {
 	r.T.Helper()
-	under, host := r.Place(i)
-	s := &Server{Ours: r.Plan.Sentinels[i] == 'k', Host: host, Port: peer.ReservePort(r.T)}
-	lines := slices.Concat([]string{"bind " + host, "port " + strconv.Itoa(s.Port)}, r.SentinelLines)
-	if r.Authority != nil {
-		lines = append(lines, peer.SecureLines(r.Authority, s.Port)...)
-	}
+	lines := slices.Clone(r.SentinelLines)
 	settings := slices.Concat([]string{"down-after-milliseconds " + strconv.Itoa(downAfter), "failover-timeout 10000"}, r.MasterLines)
 	if r.Password != "" {
 		lines = append(lines, "requirepass "+r.Password)
@@ -160,17 +137,9 @@ func (r *Ring) startSentinel(i int) *Server {
 		quorum = 100 // never reached: the Sentinel votes, but starts nothing
 	}
 	for m, group := range r.Nodes {
-		address := group[0].Host
-		if r.Plan.Host != "" {
-			address = r.Plan.Host
-		}
-		lines = append(lines, fmt.Sprintf("sentinel monitor %s %s %d %d", Name(m), address, group[0].Port, quorum))
-		for _, l := range settings {
-			what, value, _ := strings.Cut(l, " ")
-			lines = append(lines, "sentinel "+what+" "+Name(m)+" "+value)
-		}
+		lines = append(lines, deploy.Monitor(Name(m), cmp.Or(r.Plan.Host, group[0].Host), group[0].Port, quorum, settings...)...)
 	}
-	s.Server = peer.StartSentinel(r.T, under, s.Ours, lines...)
+	s := &Server{r.spec(i, r.Plan.Sentinels[i] == 'k').Sentinel(r.T, lines...)}
 	if !r.DefaultPeriods {
 		s.Hasten(r.T)
 	}
@@ -190,16 +159,8 @@ func (s *Server) Hasten(t testing.TB) {
 func (r *Ring) AwaitHealthy() {
 	r.T.Helper()
 	for m, nodes := range r.Nodes {
-		d := topology.Deployment{Servers: processes(nodes), Sentinels: processes(r.Sentinels), MasterName: Name(m)}
-		r.Until("that "+Name(m)+" settles", func() bool { return topology.Settled(d) == nil })
+		deploy.AwaitSentinels(r.T, Name(m), r.Sentinels, nodes...)
 	}
-}
-
-func processes(servers []*Server) (list []topology.Process) {
-	for _, s := range servers {
-		list = append(list, topology.Process{Name: s.String(), Do: s.do})
-	}
-	return list
 }
 
 // Master returns the data server that a Sentinel names as the master, or nil.
