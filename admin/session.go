@@ -172,7 +172,8 @@ func (s *session) tables() (tables []nodetable.Table, ok bool) {
 	return tables, errors.Join(errs...) == nil
 }
 
-// agree reports whether all nodes say the same about who serves which slots.
+// agree reports whether all nodes say the same about who serves which slots. The manager waits for less than topology.Settled on purpose:
+// it also works on a cluster with unassigned slots, and does not wait for a replica's full resync, which may take hours.
 func (s *session) agree() bool {
 	tables, ok := s.tables()
 	return ok && nodetable.AgreeOnSlots(tables) == nil

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"kvorum/client/topology"
-	"kvorum/client/topology/nodetable"
 	"kvorum/process/child"
 )
 
@@ -173,8 +172,8 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 		}
 		// A group that is just forming takes writes a moment before it could fail over.
 		forming := r.d.Sync && time.Since(troubleAt) < patience && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
-		// A node that an operator has taken out of the cluster never agrees, so this wait has an end, too.
-		forming = forming || trouble == "" && time.Since(troubleAt) < patience && !r.nodesAgree()
+		// After an operator's changes the nodes may never settle, so this wait has an end, too.
+		forming = forming || trouble == "" && time.Since(troubleAt) < patience && !r.settled()
 		if trouble == "" && !forming {
 			r.forgetRemovals()
 			r.sayStarted(time.Since(began), "")
@@ -196,15 +195,22 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 	}
 }
 
-// nodesAgree reports whether the nodes of a cluster that have answered agree on roles and slots. Other deployments always do.
-func (r *run) nodesAgree() bool {
-	var tables []nodetable.Table
+// settled reports whether the servers and Sentinels have settled, as far as this program can ask them.
+func (r *run) settled() bool {
+	if r.d.Kind == single || slices.ContainsFunc(r.nodes, (*node).isLocked) {
+		return true
+	}
+	d := topology.Deployment{MasterName: masterName}
 	for _, n := range r.nodes {
-		if len(n.seen.cluster) > 0 {
-			tables = append(tables, n.seen.cluster)
+		p := topology.Process{Name: strconv.Itoa(n.port), Do: n.ask}
+		switch {
+		case n.role == isSentinel:
+			d.Sentinels = append(d.Sentinels, p)
+		case n.hasData() && !(r.d.Kind == replication && n.isRemoved()): // a removed replica is a master of its own
+			d.Servers = append(d.Servers, p)
 		}
 	}
-	return nodetable.Agree(tables) == nil
+	return topology.Settled(d) == nil
 }
 
 // startTrouble returns the first reason why the deployment is not healthy yet, or an error if it never will be.

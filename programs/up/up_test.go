@@ -187,6 +187,17 @@ func ask(t *testing.T, port int, words ...string) string {
 	return string(v.Str)
 }
 
+// awaitStatus waits until kvorum up status finds all nodes healthy and prints a text. It gives a node half a second for a TLS handshake
+// or a reply, so on a busy machine it truthfully reports a node that is not responding.
+func awaitStatus(t *testing.T, dir, want string) {
+	t.Helper()
+	text, status := "", 0
+	wait.For(t, "a healthy status", func() bool {
+		text, status = run(t, "status", "--dir", dir)
+		return status == 0 && strings.Contains(text, want)
+	}, func() { t.Log(text) })
+}
+
 // shutDown ends a node. A node that writes its first log refuses, and is asked again.
 func shutDown(t *testing.T, port int) {
 	t.Helper()
@@ -240,9 +251,7 @@ func TestClusterSurvives(t *testing.T) {
 	p.await(fmt.Sprintf("%d now serves 5461 slots, previously on %d: 5461-10921", port+4, port+1))
 	p.await(fmt.Sprintf("%d is now a replica of %d", port+1, port+4))
 	p.await("all nodes are healthy again")
-	if text, status := run(t, "status", "--dir", dir); status != 0 || !strings.Contains(text, fmt.Sprintf("replica of %d", port+4)) {
-		t.Errorf("status %d:\n%s", status, text)
-	}
+	awaitStatus(t, dir, fmt.Sprintf("replica of %d", port+4))
 	p.stop()
 	if nodesRun(t, dir) {
 		t.Error("a node is left")
@@ -300,9 +309,7 @@ func TestOtherKinds(t *testing.T) {
 			if v := ask(t, port, "INFO", "memory"); !strings.Contains(v, "maxmemory:104857600") {
 				t.Errorf("the directive has no effect:\n%s", v)
 			}
-			if text, status := run(t, "status", "--dir", dir); status != 0 {
-				t.Errorf("status %d:\n%s", status, text)
-			}
+			awaitStatus(t, dir, "")
 			if text, status := run(t, kind, "--dir", dir); status != 1 || !strings.Contains(text, "is already running") {
 				t.Errorf("a second start: status %d:\n%s", status, text)
 			}
@@ -336,16 +343,14 @@ func TestEncryptedDeployments(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if v, err := client.New(conn, 10*time.Second).Do("DBSIZE"); err != nil || v.IsError() {
+				if v, err := client.New(conn, patience).Do("DBSIZE"); err != nil || v.IsError() {
 					t.Errorf("DBSIZE: %q, %v", v.Str, err)
 				}
 				_ = conn.Close() // nobody uses the connection any more
 				if v := ask(t, port, "PING"); v == "PONG" {
 					t.Error("the port is not encrypted")
 				}
-				if text, status := run(t, "status", "--dir", dir); status != 0 {
-					t.Errorf("status %d:\n%s", status, text)
-				}
+				awaitStatus(t, dir, "")
 				if text, status := run(t, "down", "--dir", dir); status != 0 {
 					t.Errorf("status %d:\n%s", status, text)
 				}

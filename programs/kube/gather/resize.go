@@ -145,6 +145,7 @@ func (r *resizing) agree(s *survey, _ []*member) error {
 		}
 		tables = append(tables, m.table())
 	}
+	// Less than topology.Settled on purpose: a replica's full resync may take longer than Helm waits for the job.
 	if nodetable.Agree(tables) != nil {
 		return errChanged
 	}
