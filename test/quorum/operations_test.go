@@ -229,7 +229,11 @@ func TestSalvageKeepsTheDataOfReplicasThatAreNoMembers(t *testing.T) {
 	g[1].must(g[1].Kill())
 	g[2].must(g[2].Kill())
 	first := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
-	first.awaitInfo("sync_members_changing", "1") // this change cannot end, so no other one begins
+	// A change that has begun cannot end, so no other one begins. If the master misses both replicas first, none begins at all.
+	wait.For(t, "the master can admit nobody", func() bool {
+		reason := g[0].info()["sync_promise_reason"]
+		return first.info()["sync_members_changing"] == "1" || strings.Contains(reason, g[1].address()) && strings.Contains(reason, g[2].address())
+	}, g[0].explain)
 	first.must(first.Kill())
 	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
 	next.awaitInfo("sync_promise_reason", "not a member")
