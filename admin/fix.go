@@ -297,11 +297,11 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 	return best, nil
 }
 
-// candidates returns the masters that may get an open slot. A sole owner with min-sync-replicas keeps a slot that it does not
+// candidates returns the masters that may get an open slot. A sole owner keeps a slot that it does not
 // migrate: it has the acknowledged writes, however many outdated keys another node has.
 func (s *session) candidates(number int) []*node {
 	owners := slices.DeleteFunc(s.masters(), func(n *node) bool { return !n.Slots.Has(number) })
-	if len(owners) == 1 && owners[0].memberID() != "" && !isOpen(owners[0].Migrating, number) {
+	if len(owners) == 1 && !isOpen(owners[0].Migrating, number) {
 		return owners
 	}
 	return s.masters()

@@ -73,3 +73,27 @@ func TestFixOfKeysThatBothNodesHave(t *testing.T) {
 		settled(c, 2) // the slot is with the first node, which had more keys of it
 	}
 }
+
+// A node that restarts from a snapshot from before a resharding imports the slot, and may have more keys of it than the owner.
+func TestFixLeavesASlotWithItsOnlyOwner(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	owner, stale := c.Masters[0], c.Masters[1]
+	key := "{" + slot.TagOf(7) + "}"
+	owner.Must("SET", key, "newer")
+	stale.Must("CLUSTER", "SETSLOT", "7", "IMPORTING", owner.ID)
+	conn, err := stale.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, words := range [][]string{{"ASKING"}, {"SET", key, "old"}, {"ASKING"}, {"SET", key + "2", "old"}} {
+		if _, err := conn.Must(words...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, _ := manage(t, true, "fix", owner.address())
+	if have := owner.Ask("GET", key); !strings.Contains(have, "newer") {
+		t.Errorf("the owner has %s\n%s", have, out)
+	}
+}
