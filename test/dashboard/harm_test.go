@@ -410,7 +410,7 @@ func TestRepairNamesTheMaxmemoryOfTheNodeThatGetsTheKeys(t *testing.T) {
 	p.await("both masters", func(now *survey.Picture) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
 	})
-	p.wantRisks("risk.maxmemory.target", act.Request{Action: "repair"})
+	p.wantRisks("risk.collect risk.maxmemory.target", act.Request{Action: "repair"})
 }
 
 func TestReplicaIsRemovedAlthoughADeadSentinelKnowsAnotherName(t *testing.T) {
@@ -435,4 +435,25 @@ func TestReplicaIsRemovedAlthoughADeadSentinelKnowsAnotherName(t *testing.T) {
 	if risks := keysOf(plan.Risks); !strings.Contains(risks, "risk.sentinel.remembers") {
 		t.Errorf("the plan has the risks %q", risks)
 	}
+}
+
+func TestSettingThatNeedsEveryReplicaIsARisk(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, here, true)
+	replica := startServer(t, here, true, "--replicaof", master.host, master.port)
+	p := startPage(t, "--connect", master.address())
+	p.awaitWell(group(master.address(), replica.address()))
+	for _, name := range []string{"min-replicas-to-write", "min-sync-replicas"} {
+		p.awaitRisk(act.Request{Action: "setting", Name: name, Value: "1"}, "risk.no.spare", master.address(), "1")
+	}
+}
+
+func TestFailoverToAReplicaThatIsTooOldIsARisk(t *testing.T) {
+	t.Parallel()
+	p, master, replica := startPair(t)
+	if !strings.Contains(replica.ask("HPERSIST"), "unknown command") {
+		t.Skip("needs a Redis before 7.4")
+	}
+	master.ask("HSETEX", "h", "EX", "9000", "FIELDS", "1", "a", "b")
+	p.awaitRisk(act.Request{Action: "failover", Group: master.address(), To: replica.address()}, "risk.heir.old", replica.address(), master.address())
 }

@@ -109,7 +109,7 @@ func TestPlansNameTheirRisks(t *testing.T) {
 		setting("maxmemory-policy", "allkeys-lru", ""): "risk.policy",
 		setting("maxclients", "1", replica.address()):  "risk.maxclients",
 		setting("min-replicas-to-write", "2", ""):      "risk.replicas",
-		setting("min-replicas-to-write", "1", ""):      "",
+		setting("min-replicas-to-write", "1", ""):      "risk.no.spare",
 		setting("appendfsync", "no", ""):               "risk.persistence",
 		setting("appendonly", "yes", ""):               "risk.aof.on",
 		setting("maxmemory", "1kb", replica.address()): "risk.maxmemory.replica",

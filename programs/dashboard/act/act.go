@@ -181,7 +181,8 @@ func (p *Plan) Recheck(ctx context.Context) error {
 		}
 		named = slices.Delete(named, at, at+1) // the same risk at a second node is a further one
 	}
-	if !slices.EqualFunc(p.Steps, now.Steps, sameStep) {
+	// The step of a repair does not say what it does.
+	if !slices.EqualFunc(p.Steps, now.Steps, sameStep) || p.request.Action == "repair" && !slices.EqualFunc(p.Changes, now.Changes, sameStep) {
 		return text.Say("error.outdated")
 	}
 	for owner, count := range now.counts {

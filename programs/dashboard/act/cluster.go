@@ -69,6 +69,7 @@ func (p *planner) describe(changes []admin.Change) {
 			p.Changes = append(p.Changes, text.Say("change.migrate", count, ranges, c.From, c.To))
 		case admin.Collect:
 			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
+			p.risk("risk.collect", ranges, c.From)
 		case admin.Assign:
 			p.Changes = append(p.Changes, text.Say("change.assign", count, ranges, c.To))
 		case admin.Close:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/base/num"
@@ -242,6 +243,7 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 		p.riskOfWeakerPersistenceThanDead(old, heir.Address, followers)
 	} else {
 		p.riskOfWeakerPersistence(heir.Address, old.Address)
+		p.riskOfOldVersion(old, heir)
 	}
 	// A cache is always at its limit, so the master's own limit is no news.
 	neverEvicts := func(n *survey.Node) bool {
@@ -253,6 +255,17 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 		p.risk("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 	p.riskOfFewReplicas(heir.Address, p.picture.Where(func(n *survey.Node) bool { return slices.Contains(followers, n.Address) }))
+}
+
+// riskOfOldVersion warns if the master has sent writes that the replica's version cannot apply. Its offset does not show that.
+func (p *planner) riskOfOldVersion(master, heir *survey.Node) {
+	info, _ := p.info(p.ctx, master.Address) // nothing is known about a master that does not answer
+	for entry := range strings.SplitSeq(info["slaves_too_old"], ",") {
+		address, _, _ := strings.Cut(entry, " ") // the version follows
+		if address != "" && p.picture.Resolve(address) == heir {
+			p.risk("risk.heir.old", heir.Address, master.Address)
+		}
+	}
 }
 
 // lockedOut reports whether a master rejects the credentials with which a server would replicate from it. They are tried, because the

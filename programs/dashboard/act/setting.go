@@ -242,11 +242,15 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 	case "min-replicas-to-write", "min-slaves-to-write":
 		if have := len(p.linkedTo(n)); n.Role == survey.Master && count > int64(have) {
 			p.risk("risk.replicas", n.Address, have)
+		} else if n.Role == survey.Master && count > 0 && count == int64(have) {
+			p.risk("risk.no.spare", n.Address, have)
 		}
 	case "min-sync-replicas": // a replica counts only if it has the setting too, or gets it now
 		members := slices.DeleteFunc(p.linkedTo(n), func(r *survey.Node) bool { return !r.Promises && p.Node != "" })
 		if n.Role == survey.Master && count > int64(len(members)) {
 			p.risk("risk.members", n.Address, len(members))
+		} else if n.Role == survey.Master && count > 0 && count == int64(len(members)) {
+			p.risk("risk.no.spare", n.Address, len(members))
 		}
 	}
 }
