@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -68,19 +70,26 @@ func readState(dir string) (*deployment, error) {
 
 // makeNodes writes the files of all nodes, and at last the file that says that they are complete.
 func makeNodes(dir string, d *deployment) error {
+	all := d.newNodes()
+	for i := range all {
+		if path := d.endangered(filepath.Join(dir, all[i].name()), &all[i]); path != "" {
+			return fmt.Errorf("%s exists, and %s does not: kvorum up cannot take over existing nodes, and would destroy their data or configuration. "+
+				"Choose an empty --dir, or start these nodes with kvorum server", path, filepath.Join(dir, stateFile))
+		}
+	}
 	if d.TLS {
 		if err := certs.Create(filepath.Join(dir, tlsFolder)); err != nil {
 			return err
 		}
 	}
-	all := d.newNodes()
 	for i := range all {
 		folder := filepath.Join(dir, all[i].name())
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			return err
 		}
-		for name, content := range d.files(&all[i], all) {
-			if err := os.WriteFile(filepath.Join(folder, name), []byte(content), secretMode); err != nil {
+		files := d.files(&all[i], all)
+		for _, name := range slices.Sorted(maps.Keys(files)) { // the configuration first: it shows who has written nodes.conf
+			if err := os.WriteFile(filepath.Join(folder, name), []byte(files[name]), secretMode); err != nil {
 				return err
 			}
 		}
@@ -90,6 +99,25 @@ func makeNodes(dir string, d *deployment) error {
 		return err
 	}
 	return vfs.ReplaceText(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
+}
+
+// endangered returns a file in a node's folder that a new node would overwrite or whose keys it would lose; "" if there is none. What an
+// interrupted makeNodes has left may be overwritten, and a master outside of a cluster keeps the data that it finds.
+func (d *deployment) endangered(folder string, s *spec) string {
+	var names []string
+	config, _ := os.ReadFile(filepath.Join(folder, configFile)) // usually there is none
+	if !strings.HasPrefix(string(config), writtenOnce) {
+		names = append(names, configFile, "nodes.conf")
+	}
+	if d.isCluster() || s.role == isReplica {
+		names = append(names, "dump.rdb", "appendonlydir", "appendonly.aof")
+	}
+	for _, name := range names {
+		if info, err := os.Stat(filepath.Join(folder, name)); err == nil && (info.IsDir() || info.Size() > 0) {
+			return filepath.Join(folder, name)
+		}
+	}
+	return ""
 }
 
 // tryLock opens a file and locks it. It returns nil if another process has the lock.

@@ -177,7 +177,7 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	return map[string]string{configFile: text(lines), "nodes.conf": d.clusterView(s, all)}
 }
 
-// writtenOnce is the first line of the configuration of a server or a proxy.
+// writtenOnce is the first line of the configuration of a node.
 const writtenOnce = "# Generated when kvorum up created this node. Your changes are kept."
 
 // proxyConfig returns the configuration of the proxy. Its requests wait for longer than a replica needs to take over.
@@ -202,6 +202,7 @@ func text(lines []string) string { return strings.Join(lines, "\n") + "\n" }
 
 func (d *deployment) sentinelConfig(s *spec, all []spec) string {
 	lines := []string{
+		writtenOnce,
 		"bind " + host, "port " + s.name(), "sentinel myid " + s.id,
 		fmt.Sprintf("sentinel monitor %s %s %d %d", masterName, host, d.Port, sentinelCount/2+1),
 		"sentinel down-after-milliseconds " + masterName + " 5000",
