@@ -16,6 +16,7 @@
 package restore
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -76,14 +77,16 @@ type Server struct {
 	ReadNodes func(path string) ([]byte, error)
 }
 
+const defaultConfig = "/etc/kvorum/kvorum.conf"
+
 var errHelp = errors.New("help")
 
 func parse(args []string) (*request, error) {
 	r := &request{}
 	set := flag.NewFlagSet("restore", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	set.StringVar(&r.config, "config", "/etc/kvorum/kvorum.conf", "")
-	set.StringVar(&r.service, "service", "kvorum", "")
+	set.StringVar(&r.config, "config", defaultConfig, "")
+	set.StringVar(&r.service, "service", "", "")
 	set.BoolVar(&r.sharedDir, "shared-dir", false, "")
 	seconds := set.Uint("timeout", 20, "")
 	for rest := args; ; { // options may stand anywhere
@@ -130,7 +133,7 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 }
 
 func (r *request) run(server Server, out io.Writer) error {
-	s := &service{name: r.service, config: r.config, backup: r.backup, out: out, sharedDir: r.sharedDir}
+	s := &service{name: cmp.Or(r.service, "kvorum"), named: r.service != "", config: r.config, backup: r.backup, out: out, sharedDir: r.sharedDir}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
@@ -247,7 +250,9 @@ func endsWithCommand(path string) bool {
 
 // replace stops the server, and starts it with the backup, or after an error with its old data.
 func replace(s *service, d *data, out io.Writer) error {
-	if err := s.stop(); err != nil {
+	if err := s.stop(); err != nil && s.managed() {
+		return fmt.Errorf("%w. The service %s has been told to stop: systemctl start %[2]s", err, s.name)
+	} else if err != nil {
 		return err
 	}
 	if err := d.exchange(time.Now()); err != nil {

@@ -55,6 +55,7 @@ type service struct {
 
 	backup    string    // path of the file to restore
 	out       io.Writer // for warnings
+	named     bool      // the user has named the service
 	sharedDir bool      // the user says that servers in the data folder are other ones
 }
 
@@ -63,7 +64,15 @@ func (s *service) managed() bool {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return false
 	}
-	return exec.Command("systemctl", "cat", s.name+".service").Run() == nil
+	unit, err := exec.Command("systemctl", "cat", s.name+".service").Output()
+	return err == nil && (s.named || !servesOther(string(unit), s.config))
+}
+
+// servesOther reports whether the text of a unit starts a server with the default configuration, and config is another file.
+func servesOther(unit, config string) bool {
+	usual, _ := os.Stat(defaultConfig) // nil is no file
+	given, _ := os.Stat(config)
+	return strings.Contains(unit, defaultConfig) && !strings.Contains(unit, config) && !os.SameFile(usual, given)
 }
 
 // workingFolder returns the folder in which the server starts.
