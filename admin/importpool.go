@@ -117,6 +117,9 @@ func (s *session) importPool(job *ingest.Job) error {
 		if err := s.savePool(job, p); err != nil {
 			return err
 		}
+		if err := s.checkMigrated(p, e); err != nil {
+			return err
+		}
 		s.good("[OK] The keys of the pool %s have moved to the cluster already.\n", p.Name)
 		if p.FindJournal(job) == nil {
 			_ = os.Remove(job.Journal) // a journal is left if the import was killed after its decision
@@ -125,6 +128,44 @@ func (s *session) importPool(job *ingest.Job) error {
 	}
 	p.Leftovers = s.source.Pool.Leftovers
 	return s.movePool(job, p)
+}
+
+// checkMigrated returns an error if the command asks for databases that the finished migration of an entry has left out.
+func (s *session) checkMigrated(p *oldPool, e move.Entry) error {
+	var asked []int // nil for all
+	if p.DB != 0 {
+		asked = []int{p.DB}
+	} else if s.source.DatabasesGiven {
+		asked = s.source.Databases
+	}
+	if e.Databases == nil || asked != nil && !slices.ContainsFunc(asked, func(db int) bool { return !slices.Contains(e.Databases, db) }) {
+		return nil
+	}
+	advice := "To move them, roll back with --back, and migrate again."
+	if e.Step == move.Final {
+		advice = "The migration is closed, so they cannot be added to it."
+	}
+	return fmt.Errorf("[ERR] Only DB %s of the pool %s has moved to the cluster. The keys of other databases are only on the old servers. %s",
+		numbers(e.Databases), p.Name, advice)
+}
+
+// warnOfUnmigrated warns of databases that the migration of an entry has left out, and reports whether the old servers may have keys there.
+func (s *session) warnOfUnmigrated(p *oldPool, e move.Entry) bool {
+	if e.Databases == nil {
+		return false
+	}
+	defer func() { p.Servers = nil }()
+	var left []int
+	err := p.findServers(true)
+	if err == nil {
+		left, err = p.Unmigrated()
+	}
+	if err != nil {
+		s.warn("*** Only DB %s was migrated, and not all old servers tell whether they have keys in other databases.\n", numbers(e.Databases))
+	} else if len(left) > 0 {
+		s.warn("*** DB %s was not migrated: the old servers have the only copy of its keys.\n", numbers(left))
+	}
+	return err != nil || len(left) > 0
 }
 
 // checkRecord returns an error if the record that has the pool's name is in use for other servers.
@@ -227,7 +268,11 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	p.Recognize(reports)
-	refuses := s.tellRefused(reports)
+	missing, err := s.missingDatabases(p)
+	if err != nil {
+		return err
+	}
+	refuses := s.tellRefused(reports, missing)
 	if err := s.announceServers(job); err != nil {
 		return err
 	}
@@ -252,6 +297,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		return errors.New("*** Nothing was imported.")
 	case risk.outdated && !s.Yes && !s.confirm("Move the keys although they may be outdated?"),
 		risk.restarted && !s.Yes && !s.confirm("Delete the cluster's copies, and move the keys that the servers have now?"),
+		risk.live && !s.Yes && !s.confirm("Delete these keys although others may use them?"),
 		risk.revival && !s.Yes && !s.confirm("Keep these keys although deleted ones may return?"):
 		return errors.New("*** Nothing was imported.")
 	case risk.memory && !s.Yes && !s.confirm("Move the keys although the memory may run out?"):
@@ -312,8 +358,12 @@ func (p *oldPool) requireProxies(alive map[string]move.Report) error {
 	return nil
 }
 
-// tellRefused lists the commands in use that a cluster refuses, and reports whether there are any.
-func (s *session) tellRefused(reports map[string]move.Report) bool {
+// tellRefused lists the commands in use that a cluster refuses, and reports whether there are any. missing is the result of missingDatabases.
+func (s *session) tellRefused(reports map[string]move.Report, missing []int) bool {
+	if len(missing) > 0 {
+		s.warn("*** Clients have selected DB %s, which the cluster lacks, so their commands will fail. Start all nodes with 'cluster-databases %d' or more.\n",
+			numbers(missing), slices.Max(missing)+1)
+	}
 	counts := map[string]int64{}
 	for _, r := range reports {
 		for command, n := range r.Refused {
@@ -321,8 +371,10 @@ func (s *session) tellRefused(reports map[string]move.Report) bool {
 		}
 	}
 	if len(counts) == 0 {
-		s.good("[OK] The proxies have seen no command that a cluster refuses.\n")
-		return false
+		if len(missing) == 0 {
+			s.good("[OK] The proxies have seen no command that a cluster refuses.\n")
+		}
+		return len(missing) > 0
 	}
 	s.warn("*** A cluster refuses these commands, because their keys are in several slots or are not named. Keys with the same {hash tag} are in one slot.\n")
 	for _, command := range slices.Sorted(maps.Keys(counts)) {
@@ -400,6 +452,10 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if err := s.confirmEmptied(job, p); err != nil {
 		return err
 	}
+	oldServers := "the old servers can be stopped"
+	if s.warnOfUnmigrated(p, e) {
+		oldServers = "the old servers are needed only for the databases that were not migrated"
+	}
 	if s.DryRun {
 		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil
@@ -410,7 +466,7 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if err := s.savePool(job, p); err != nil {
 		return err
 	}
-	s.good("[OK] The migration is closed: rollback is no longer possible, and the old servers can be stopped.\n")
+	s.good("[OK] The migration is closed: rollback is no longer possible, and %s.\n", oldServers)
 	s.printf("When the file of each proxy has a pool with cluster: true instead, delete the key %s. "+
 		"Keep it while other pools migrate to this cluster: it tells their imports that the cluster is shared.\n", move.Key(p.Name))
 	return nil

@@ -30,7 +30,27 @@ func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
 	}
 	s.warnOf("The migration fails if it needs one of these commands:", sometimes)
 	s.warnOf("A rollback with --back would fail without these commands:", toRollBack)
-	return nil
+	writers, err := p.DumpWriters()
+	s.warnOf("These servers persist nothing, but the copy makes them write a snapshot, whose outdated keys they would load at a restart. "+
+		"Run CONFIG SET repl-diskless-sync yes on them first, or delete their dump.rdb afterwards:", writers)
+	return err
+}
+
+// missingDatabases returns the databases that clients of a pool have selected, and that a master of the cluster lacks.
+func (s *session) missingDatabases(p *oldPool) ([]int, error) {
+	if p.DB != 0 { // it becomes database 0
+		return nil, nil
+	}
+	selected, err := p.SelectedDatabases()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range s.masters() {
+		if missing, err := m.lacks(selected); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+	}
+	return nil, nil
 }
 
 // risks are what the operator has to accept before the keys of a pool move to the cluster.
@@ -39,6 +59,7 @@ type risks struct {
 	revival   bool // keys that stay in the cluster may be deleted keys of the pool
 	outdated  bool // the servers may have moved to the cluster before, as another pool
 	restarted bool // the cluster may have the only copy of keys that an old server has lost
+	live      bool // others may have written the keys that are deleted as leftovers
 }
 
 // checkCluster returns an error if the keys that the cluster has stand in the way, and warns of the risks.
@@ -59,7 +80,11 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers != ""; !asked && !s.DryRun {
 			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
-		s.warn("*** %d outdated keys are deleted from the cluster before the copy.\n", n)
+		s.warn("*** %d outdated keys are deleted from the cluster before the copy. Such as:\n%s", n, census.LeftoverExamples())
+		if census.MayDeleteLive(s.Replace) {
+			s.warn("*** Others have used the cluster since the earlier attempt. If they use keys with the same names, these are their live data.\n")
+			r.live = len(census.Tenants) > 0 || s.source.Pool.Leftovers != ingest.DeleteLeftovers
+		}
 		restarted := p.RestartedServers()
 		s.warnOf("These servers have restarted or were replaced since the earlier attempt. If they have lost keys, the cluster may have the only "+
 			"copy; if they have loaded an older snapshot, deleted keys are back:", restarted)

@@ -1,11 +1,14 @@
 package admin
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
 	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/certs"
@@ -78,9 +81,9 @@ func (s *session) readPool() (*pools.Pool, error) {
 	case len(moving) > 1:
 		return nil, fmt.Errorf("[ERR] The pools %s and %s both have the directive moves_to: choose one with --pool.", moving[0].Name, moving[1].Name)
 	}
-	p := &moving[0]
+	p, known := &moving[0], hostAddresses{}
 	for i, server := range p.Servers {
-		same := func(other place.Server) bool { return other.Host == server.Host && other.Port == server.Port }
+		same := func(other place.Server) bool { return known.same(server, other) }
 		if slices.ContainsFunc(p.Servers[:i], same) {
 			return nil, fmt.Errorf("[ERR] The pool %s has the server of %s twice. Such a pool cannot be moved.", p.Name, server.Name)
 		}
@@ -92,6 +95,24 @@ func (s *session) readPool() (*pools.Pool, error) {
 		}
 	}
 	return p, nil
+}
+
+// hostAddresses are the IP addresses of the hosts that have been looked up.
+type hostAddresses map[string][]string
+
+// same reports whether two lines of a file name one server, perhaps by different names of its host.
+func (known hostAddresses) same(a, b place.Server) bool {
+	isSocket := a.Port == 0
+	return a.Port == b.Port && (a.Host == b.Host || !isSocket && move.Overlap(known.of(a.Host), known.of(b.Host)))
+}
+
+func (known hostAddresses) of(host string) []string {
+	if _, asked := known[host]; !asked {
+		ctx, cancel := context.WithTimeout(context.Background(), wire.DialMost)
+		defer cancel()
+		known[host], _ = net.DefaultResolver.LookupHost(ctx, strings.Trim(host, "[]")) // a name without addresses equals only itself
+	}
+	return known[host]
 }
 
 // mastersOf returns the masters that a pool has now, in the order of its file.

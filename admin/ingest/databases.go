@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"kvorum/client"
+	"kvorum/proxy/move"
 )
 
 // After a migration of some databases, clients can write to the cluster's other databases, too, and the old servers still have the only
@@ -88,6 +89,38 @@ func (p *Pool) oldDatabases() (used map[int]bool, count int, err error) {
 		}
 	}
 	return used, count, nil
+}
+
+// Unmigrated returns the databases that have keys on some old server, apart from those that the record names as migrated.
+func (p *Pool) Unmigrated() ([]int, error) {
+	used := map[int]int64{}
+	err := eachInfo(p.Servers, func(_ *Server, _ string, info client.Info) error {
+		maps.Copy(used, info.Databases())
+		return nil
+	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(used)), func(db int) bool {
+		return p.entry.Databases == nil || slices.Contains(p.entry.Databases, db)
+	}), err
+}
+
+// SelectedDatabases returns the databases that connections to the old servers have selected. Clients use them, even if they are empty now.
+func (p *Pool) SelectedDatabases() ([]int, error) {
+	old, err := p.connect()
+	if err != nil {
+		return nil, err
+	}
+	defer old.close()
+	selected := map[int]bool{}
+	for _, r := range old {
+		if err := move.Disconnect(r.Do, func(c map[string]string) bool {
+			db, _ := strconv.Atoi(c["db"]) // a server tells a number
+			selected[db] = true
+			return false
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return slices.Sorted(maps.Keys(selected)), nil
 }
 
 // databasesBack returns the databases of the cluster that a rollback copies; nil for all.

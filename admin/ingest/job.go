@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -452,8 +451,8 @@ func (j *Job) functions() error {
 	v, err := j.parts[0].src.asks.Do("FUNCTION", "LIST", "WITHCODE")
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
-		if !strings.Contains(reply.Text, "unknown command") { // Redis before 7.0 has no functions
-			j.Out.Warn("*** Function libraries are not copied: %s\n", reply.Text)
+		if err := j.parts[0].src.asks.explainRefusal(errors.New(reply.Text)); !errors.Is(err, errNoFunctions) {
+			j.Out.Warn("*** Function libraries are not copied: %s\n", err)
 		}
 		return nil
 	}

@@ -16,6 +16,9 @@ import (
 // Before a pool's keys are copied, every key that the cluster already has must be accounted for. A leftover of an earlier attempt or of a
 // rollback would bring back a key that clients have deleted since, so it is deleted. A key of another application is live data, so it is
 // never deleted. Where neither the journal nor the record tells the two apart, the operator has to.
+//
+// The journal has only names. Once others use the cluster, a key with such a name may be theirs: they may have overwritten it, or created it
+// after a FLUSHALL.
 
 // owner says what a key of the cluster is.
 type owner uint8
@@ -25,6 +28,7 @@ const (
 	leftover              // an outdated copy of a key of the pool: it is deleted
 	clashing              // foreign, and the pool has a key of the same name
 	doubtful              // foreign or leftover
+	disputed              // an attempt has sent a key of this name, and another pool may have written it since
 	owners
 )
 
@@ -52,6 +56,9 @@ type Census struct {
 	deleted  []uint64 // hashes of the leftovers that have been deleted
 	replaced int      // clashing keys that Job.Replace has made leftovers
 	shared   bool     // it is known that somebody else has keys in the cluster
+	sent     int      // leftovers that the journal names
+	gone     int      // those of them that the pool no longer has
+	newer    int      // keys that somebody else has created since the last attempt began
 
 	// Other pools, by their names.
 	Tenants    []string // their clients use the cluster, or may do so at any moment
@@ -73,6 +80,17 @@ func (c *Census) ForeignExamples() string { return c.list(foreign) }
 
 // MayRevive reports whether the keys that stay may be deleted keys of the pool: the cluster has others of its keys, and no record says why.
 func (c *Census) MayRevive() bool { return c.replaced > 0 && c.Foreign() > 0 }
+
+// MayDeleteLive reports whether the leftovers may be live data by now: others have used the cluster since the journal was written. replace
+// says that the operator has given up an application's keys whose names the pool has, too.
+func (c *Census) MayDeleteLive(replace bool) bool {
+	if replace && len(c.Tenants) == 0 {
+		return c.gone > 0 && c.usedSince()
+	}
+	return c.sent > 0 && c.usedSince()
+}
+
+func (c *Census) usedSince() bool { return len(c.Tenants) > 0 || c.newer > 0 }
 
 func (c *Census) list(o owner) (text string) {
 	for _, n := range c.examples[o] {
@@ -264,9 +282,22 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 	newest := sameAttempts && earlier.of.writer != "" && earlier.of.writer == was.Import
 	othersWrote := newest && c.shared
 	wasThere := othersWrote || sameAttempts && earlier.had(n) || !was.attempted && len(c.abandoned) == 0
+	if newest && !sentByPool && !earlier.had(n) {
+		c.newer++
+	}
 	switch {
-	case sentByPool:
+	case sentByPool && (len(c.Tenants) == 0 || p.Leftovers == DeleteLeftovers):
+		c.sent++
+		if !inPool {
+			c.gone++
+		}
 		return leftover
+	case sentByPool && p.Leftovers == "":
+		return disputed
+	case sentByPool && inPool:
+		return clashing
+	case sentByPool:
+		return foreign
 	case was.forgotten && !inPool && earlier.hasBrought(n):
 		return doubtful
 	case wasThere && !inPool:
@@ -304,6 +335,11 @@ func (p *Pool) objection(c *Census) error {
 	const keep = "--leftovers keep leaves them all, and clients of the pool will see them."
 	doubts, clashes := c.count[doubtful], c.count[clashing]
 	switch {
+	case c.count[disputed] > 0:
+		return fmt.Errorf("[ERR] The cluster has %d keys with names that an earlier attempt has copied, such as:\n%sThey may be live data of the pool %s by now, "+
+			"whose import or clients may have written them since. --leftovers delete deletes them, and is right only if no other pool uses any of these names. "+
+			"Otherwise use a cluster of its own for this pool, or delete this pool's keys by name; then %s",
+			c.count[disputed], c.list(disputed), strings.Join(c.Tenants, ", "), keep)
 	case doubts+clashes == 0:
 		return nil
 	case p.past.rolledBack && (c.shared || p.Leftovers == KeepLeftovers):
@@ -323,6 +359,9 @@ func (p *Pool) objection(c *Census) error {
 	case doubts > 0 && p.past.forgotten:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt, whose record has been deleted, may have left "+
 			"them, or they are live data. --leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), keep)
+	case doubts > 0 && c.newer > 0:
+		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThe journal of the last attempt does not name them, so they are "+
+			"probably live data of another application. --leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), keep)
 	case doubts > 0:
 		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
 			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+

@@ -32,9 +32,13 @@ func listLibraries(servers []*reader) (all map[*reader]libraries, refusals map[*
 	all, refusals = map[*reader]libraries{}, map[*reader]error{}
 	return all, refusals, eachOf(servers, func(r *reader) error {
 		v, err := r.Do("FUNCTION", "LIST", "WITHCODE")
+		isRefusal := refused(err)
+		if isRefusal {
+			err = r.explainRefusal(err)
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		if refused(err) {
+		if isRefusal {
 			refusals[r] = err
 			return nil
 		}
@@ -51,6 +55,24 @@ func listLibraries(servers []*reader) (all map[*reader]libraries, refusals map[*
 		}
 		return err
 	})
+}
+
+// errNoFunctions says that a server has no libraries to copy, and takes none.
+var errNoFunctions = errors.New("has no command FUNCTION")
+
+// explainRefusal returns what it means that a server has refused FUNCTION LIST. The reply does not tell a renamed command from Redis before 7.0.
+func (r *reader) explainRefusal(reply error) error {
+	if !strings.Contains(reply.Error(), "unknown command") {
+		return reply
+	}
+	info, err := r.info("memory")
+	if err != nil {
+		return err
+	}
+	if n := info.Number("number_of_libraries"); n > 0 {
+		return fmt.Errorf("%s has %d, but has renamed FUNCTION", r.Address, n)
+	}
+	return fmt.Errorf("%s %w", r.Address, errNoFunctions)
 }
 
 // rivals returns the names of the libraries that a server cannot have together with another one.
@@ -81,7 +103,7 @@ func (p *Pool) planLibraries(sources, targets []*reader) (*libraryPlan, error) {
 	}
 	plan := &libraryPlan{wanted: libraries{}, deletes: map[*reader][]string{}, load: map[*reader][]string{}}
 	for _, r := range sources {
-		if err := refusals[r]; err != nil && !strings.Contains(err.Error(), "unknown command") { // Redis before 7.0 has no functions
+		if err := refusals[r]; err != nil && !errors.Is(err, errNoFunctions) {
 			plan.skipped = append(plan.skipped, err.Error())
 		}
 		for name, l := range has[r] {
@@ -134,7 +156,8 @@ func settled(f func() error) error {
 // CheckLibraries returns an error if the pool's libraries cannot be copied to the cluster. It changes nothing. c is the result of Inspect.
 func (p *Pool) CheckLibraries(j *Job, c *Census) error {
 	p.Origin.Libraries = []string{}
-	if !p.past.rolledBack || !p.Origin.Shared { // a rollback also records the libraries of others
+	// A rollback also records the libraries of others, and whoever has used the cluster since an attempt may depend on those that it has left.
+	if !p.Origin.Shared || !p.past.rolledBack && !c.usedSince() {
 		p.Origin.Libraries = append(p.Origin.Libraries, p.past.Libraries...)
 	}
 	unrecorded := p.past.attempted && p.past.Libraries == nil && !p.Origin.Shared
@@ -153,9 +176,19 @@ func (p *Pool) CheckLibraries(j *Job, c *Census) error {
 		plan, err := p.planLibraries(slices.Collect(maps.Values(old)), slices.Collect(maps.Values(masters)))
 		if err == nil {
 			plan.warn(j.Out)
+			p.warnOfKeptLibraries(j.Out, plan)
 		}
 		return err
 	})
+}
+
+// warnOfKeptLibraries names the libraries of earlier attempts that the pool has deleted since, and that the import does not delete.
+func (p *Pool) warnOfKeptLibraries(out Messages, plan *libraryPlan) {
+	for _, name := range p.past.Libraries {
+		if _, wanted := plan.wanted[name]; !wanted && !slices.Contains(p.Origin.Libraries, name) {
+			out.Warn("*** The pool no longer has the function library %s. It is not deleted from the cluster, where others may use it.\n", name)
+		}
+	}
 }
 
 func (plan *libraryPlan) warn(out Messages) {

@@ -283,6 +283,29 @@ func (p *Pool) InUse() (lines []string, err error) {
 	return lines, err
 }
 
+// DumpWriters returns the addresses of the old servers that persist nothing, but write a snapshot to their disk for a new replica.
+func (p *Pool) DumpWriters() (addresses []string, err error) {
+	old, err := p.connect()
+	if err != nil {
+		return nil, err
+	}
+	defer old.close()
+	for _, s := range p.Servers {
+		writes := true
+		for setting, off := range map[string]string{"save": "", "appendonly": "no", "repl-diskless-sync": "no"} {
+			value, _, err := client.AskSetting(old[s].Do, setting)
+			if err != nil {
+				return nil, err
+			}
+			writes = writes && value == off
+		}
+		if writes {
+			addresses = append(addresses, old[s].Address)
+		}
+	}
+	return addresses, nil
+}
+
 // CheckMasters returns an error if an old server is a replica, other than by the refusal of a migration.
 func (p *Pool) CheckMasters() error {
 	for _, running := range p.Probe() {

@@ -299,8 +299,7 @@ func (src *source) unmoved() error {
 
 // snapshot begins replication and returns the data as an RDB file.
 func (src *source) snapshot() (io.Reader, error) {
-	// With this the server sends its data without writing them to its disk, where they would replace its own
-	// file.
+	// With this a server that has repl-diskless-sync sends its data without writing them to its disk, where they would replace its own file.
 	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !client.IsReply(err) {
 		return nil, err
 	}

@@ -322,7 +322,11 @@ func (m *mover) finishPart(p *part) error {
 	}
 	slices.SortFunc(p.suspects, compareNames)
 	differ, err := p.compareKeys(p.readers(), slices.Compact(p.suspects))
-	if p.suspects = nil; err != nil {
+	p.suspects = nil
+	if err == nil && len(differ) > 0 && m.back {
+		differ, err = m.withoutWritesOfOthers(p, differ)
+	}
+	if err != nil {
 		return err
 	}
 	if len(differ) > 0 {
@@ -334,6 +338,23 @@ func (m *mover) finishPart(p *part) error {
 		return err
 	}
 	return about(asks.Address, "does not refuse reads", fence.RefuseReads())
+}
+
+// withoutWritesOfOthers returns the differences of a rollback whose keys nobody has written since their last copy. The pool's proxies have
+// been stopped, so the writers are others, who stay on the cluster. That is an error unless the cluster is known to be shared.
+func (m *mover) withoutWritesOfOthers(p *part, differ []difference) ([]difference, error) {
+	if err := p.copyNewest(); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(p.suspects, compareNames)
+	written := func(d difference) bool {
+		_, found := slices.BinarySearchFunc(p.suspects, d.key, compareNames)
+		return found
+	}
+	if at := slices.IndexFunc(differ, written); at >= 0 && !m.Origin.Shared {
+		return nil, fmt.Errorf("[ERR] The key %q was written while the pool's proxies were paused. Stop the cluster's other clients during the rollback.", differ[at].key)
+	}
+	return slices.DeleteFunc(differ, written), nil
 }
 
 // freeze makes sure that an old server changes no more, and reads its stream to the end.

@@ -174,7 +174,8 @@ func TestRetryKeepsTheKeysOfALaterPool(t *testing.T) {
 	w.importsFor(p)
 	w.imports("", 0, "The cluster has all keys")
 	w.from = own
-	w.imports("--resume", 0, "The cluster has all keys")
+	w.imports("--resume", 1, "live data of the pool carts")
+	w.imports("--resume --leftovers delete --yes", 0, "The cluster has all keys")
 	shop.Want("MGET kept deleted key", "[1 nil carts]")
 }
 
