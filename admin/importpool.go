@@ -98,7 +98,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Prefer = s.source.Pool.Prefer
 	e, err := p.Look()
 	if err == nil {
-		err = p.checkLoss(e)
+		err = p.checkLoss(e, s.source.Pool.Same)
 	}
 	if err == nil && e.Step != "" {
 		err = s.checkRecord(p, e)

@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"kvorum/admin/ingest"
 	"kvorum/proxy/move"
@@ -18,18 +19,21 @@ func (s *session) savePool(job *ingest.Job, p *oldPool) error {
 	return p.Save(job.Out, job.Masters)
 }
 
-// checkLoss returns an error if the entry that the cluster has is not the latest one.
-func (p *oldPool) checkLoss(e move.Entry) error {
+// checkLoss returns an error if the entry that the cluster has is not the latest one, or the old servers contradict it.
+// same says that the operator has declared their keys outdated.
+func (p *oldPool) checkLoss(e move.Entry, same bool) error {
 	if e.Lost != nil {
 		return fmt.Errorf("[ERR] The cluster has lost the latest migration record of the pool %s, and perhaps keys. It has %s, but a proxy has followed %s. "+
 			"Nothing was changed. %s", p.Name, e, e.Lost, p.Store.LossAdvice())
 	}
-	if !e.PrecedesFreeze() {
-		return nil
-	}
 	_ = p.findServers(true) // whatever needs the servers reports the error
 	defer func() { p.Servers = nil }()
-	if move.AnyFrozen(p.Probe()) {
+	running := p.Probe()
+	if names := e.Reopened(running); len(names) > 0 && !same {
+		return fmt.Errorf("[ERR] The migration record says that the keys of the pool %s are in the cluster, but these old servers have been "+
+			"reopened by hand, and may have newer keys: %s. Nothing was changed. %s", p.Name, strings.Join(names, ", "), p.Store.ReopenedAdvice())
+	}
+	if e.AnyForeign(running) {
 		return fmt.Errorf("[ERR] The servers of the pool %s refuse clients because of another migration, of which this cluster has no record. "+
 			"Nothing was changed. Check the names of the cluster and the pool. If the cluster has lost the record: %s", p.Name, p.Store.LossAdvice())
 	}

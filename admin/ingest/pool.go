@@ -230,13 +230,13 @@ func eachOf[T any](list []T, f func(T) error) error { return errors.Join(topolog
 
 // Settings returns what the old servers have to get back if the move is given up. An error says that a server cannot be made to refuse.
 func (p *Pool) Settings() (map[string]move.Settings, error) {
-	all := map[string]move.Settings{}
+	all, mark := map[string]move.Settings{}, move.NewMark()
 	for _, s := range p.Servers {
 		c, err := wire.Dial(s.Host, s.Port, s.Login)
 		if err != nil {
 			return nil, err
 		}
-		if all[s.Name], err = move.ReadSettings(c.Do); err == nil {
+		if all[s.Name], err = move.ReadSettings(c.Do, mark); err == nil {
 			err = move.Disconnect(c.Do, func(map[string]string) bool { return false })
 		}
 		if c.Close(); err != nil {
@@ -299,7 +299,7 @@ func (p *Pool) MoveBack(j *Job) error {
 	emptyAll := func() error {
 		if err := eachOf(p.Servers, func(s *Server) error { return p.unfence(s, conns[s]) }); err != nil {
 			j.Out.Warn("*** If one of these servers was a master at the cutover and has had a failover since, restore its "+
-				"min-slaves-to-write and slave-serve-stale-data, also in its configuration file:\n%s\n", err)
+				"min-slaves-to-write, min-slaves-max-lag and slave-serve-stale-data, also in its configuration file:\n%s\n", err)
 		}
 		return eachOf(p.Servers, func(s *Server) error {
 			return about(conns[s].Address, "cannot take the keys back", p.empty(conns[s], p.entry.Servers[s.Name]))
@@ -348,6 +348,7 @@ func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
 	if _, err := move.Reopen(c.Conn, was, true, func() bool { return true }); err != nil {
 		return err
 	}
+	move.AwaitWritable(c.Do, was, securedMost)
 	c.WaitForReplies() // old servers take long to free their keys
 	r, databases := &reader{Conn: c}, p.emptied
 	if databases == nil {

@@ -16,7 +16,8 @@
 //	    command on keys, and the nodes of the cluster have ended these connections.
 //	 4. A proxy uses a new connection only after a look at the entry that began later than the connection, or after a reply of the
 //	    same process of an old server on an older connection. So a server that has forgotten its refusal in a restart gets no request.
-//	 5. Reopen and Fence.Lift cannot undo the refusal of a later move, however long their process hangs.
+//	 5. Reopen and Fence.Lift cannot undo the refusal of a later move, however long their process hangs, nor that of another
+//	    record: see owner.go.
 //	 6. Nobody follows an entry that is known to be about another pool of the same name, and no proxy's guess about this
 //	    sends another proxy to the old servers: see identity.go.
 //	 7. No proxy changes sides because the cluster has lost the entry, or has an older one again: see loss.go.

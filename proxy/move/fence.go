@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"kvorum/client"
 	"kvorum/resp"
@@ -26,17 +27,25 @@ const (
 	readOnly    = "slave-read-only"
 	serveStale  = "slave-serve-stale-data"
 
+	goodReplicas = "min_slaves_good_slaves" // in INFO while minReplicas is in force
+	defaultLag   = "10"
+
 	tooMany = "1000000" // value of minReplicas, by which a server that refuses is known
 	// Nobody can listen on port 0.
 	noMasterHost, noMasterPort = "127.0.0.1", "0"
 )
 
-// Settings are the values that an old server had before it was made to refuse, by the names of their directives.
+// Settings are the values that an old server had before it was made to refuse, by the names of their directives, and the notes of owner.go.
 type Settings map[string]string
 
 // ReadSettings returns the settings of a server. It sets each one to its own value, so that a server that does not allow this says so now.
-func ReadSettings(d client.Sender) (Settings, error) {
-	all := Settings{}
+// mark is the import's result of NewMark.
+func ReadSettings(d client.Sender, mark string) (Settings, error) {
+	info, err := client.AskInfo(d, "server")
+	if err != nil {
+		return nil, err
+	}
+	all := Settings{markNote: mark, processNote: info["run_id"]}
 	for _, name := range []string{minReplicas, maxLag, readOnly, serveStale} {
 		value, err := setting(d, name)
 		if err != nil {
@@ -48,7 +57,11 @@ func ReadSettings(d client.Sender) (Settings, error) {
 		all[name] = value
 	}
 	if all[minReplicas] == tooMany {
-		return nil, fmt.Errorf("it refuses writes because of another migration: %s is %s", minReplicas, tooMany)
+		return nil, fmt.Errorf("it refuses writes since a cutover: %s is %s. If that was aborted, run its import with --resume and without --dry-run",
+			minReplicas, tooMany)
+	}
+	if isMark(all[maxLag]) { // left by a return by hand
+		all[maxLag] = defaultLag
 	}
 	v, err := d.Call("COMMAND", "INFO", "SLAVEOF")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {
@@ -84,7 +97,13 @@ var ErrLifted = errors.New("the attempt is over")
 // NewFence returns the Fence of an attempt whose entry is not Closing yet. The Fence uses the connection until the caller closes it.
 func NewFence(c *client.Conn, attempt string, was Settings) (*Fence, error) {
 	f := &Fence{conn: c, name: fencePrefix + attempt, was: was}
-	_, err := c.Call("CLIENT", "SETNAME", f.name)
+	if _, err := c.Call("CLIENT", "SETNAME", f.name); err != nil {
+		return f, err
+	}
+	found, err := refusalAt(c.Do) // an import that raises its fence later ends this connection
+	if err == nil && found.isForeign(was[markNote]) {
+		err = errForeign
+	}
 	return f, err
 }
 
@@ -117,7 +136,7 @@ func (f *Fence) RefuseWrites() error {
 				(strings.HasPrefix(c["name"], fencePrefix) || strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof")
 		})
 		if err == nil {
-			_, err = d.Call("CONFIG", "SET", maxLag, "10") // 0 would turn minReplicas off
+			_, err = d.Call("CONFIG", "SET", maxLag, f.was[markNote]) // also because 0 would turn minReplicas off
 		}
 		if err == nil {
 			_, err = d.Call("CONFIG", "SET", minReplicas, tooMany)
@@ -167,20 +186,26 @@ func (f *Fence) RefuseReads() error {
 
 // Reopen makes a server serve clients again if it refuses them, and reports whether it did. allowed has to look at the entry. It is called
 // when RefuseWrites can know the connection by its last command, so a later move ends the connection before its own refusal begins.
-// With alone, all other clients of the server are disconnected in the same moment, whether it refuses them or not.
+// The refusal of another migration is an error. With alone, any refusal ends, and all other clients of the server are disconnected in the
+// same moment, whether it refuses them or not.
 func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reopened bool, err error) {
-	wants, err := setting(c.Do, minReplicas)
+	found, err := refusalAt(c.Do)
 	if err != nil {
 		return false, err
 	}
-	master, err := setting(c.Do, "slaveof")
-	if err != nil {
-		return false, err
-	}
-	frozen := master == noMasterHost+" "+noMasterPort
-	if wants != tooMany && !frozen && !alone || !allowed() {
+	begun := found.mark != "" && found.mark == was[markNote] // RefuseWrites may have got no further
+	if !found.stands() && !begun && !alone || !allowed() {
 		return false, nil
 	}
+	if !alone && found.isForeign(was[markNote]) {
+		return false, errForeign
+	}
+	err = restore(c, was, found.frozen, alone)
+	return err == nil, err
+}
+
+// restore ends the refusal of a server.
+func restore(c *client.Conn, was Settings, frozen, alone bool) error {
 	var requests []byte
 	count := 0
 	add := func(words ...string) { requests, count = resp.AppendCommandStrings(requests, words...), count+1 }
@@ -191,41 +216,49 @@ func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reop
 	if frozen {
 		add("SLAVEOF", "NO", "ONE")
 	}
-	for _, name := range []string{serveStale, readOnly, maxLag, minReplicas} {
+	for _, name := range []string{serveStale, readOnly, minReplicas, maxLag} { // the mark goes last
 		if value, known := was[name]; known {
 			add("CONFIG", "SET", name, value)
 		}
 	}
-	err = c.Send(requests)
+	err := c.Send(requests)
 	for ; count > 0 && err == nil; count-- {
 		var v resp.Value
 		v, err = c.Read()
 		err = cmp.Or(err, client.ErrorOf(v))
 	}
-	return err == nil, err
+	return err
 }
 
 // Unfence restores the settings of a server that refuses writes although somebody has changed its role since Freeze, and rewrites its
 // file, as that somebody has done with the refusal in it. It changes no other server. The entry must say that the keys are in the cluster.
 func Unfence(c *client.Conn, was Settings) error {
-	wants, err := setting(c.Do, minReplicas)
-	if err != nil || wants != tooMany {
-		return err
-	}
-	master, err := setting(c.Do, "slaveof")
-	if err != nil || master == noMasterHost+" "+noMasterPort {
+	found, err := refusalAt(c.Do)
+	if err != nil || !found.writes || found.frozen {
 		return err
 	}
 	if was == nil {
 		return errors.New("the record does not have its former settings")
 	}
-	if _, err := Reopen(c, was, false, func() bool { return true }); err != nil {
+	if err := restore(c, was, false, false); err != nil {
 		return err
 	}
 	if _, err := c.Call("CONFIG", "REWRITE"); err != nil && !strings.Contains(err.Error(), "without a config file") {
 		return err
 	}
 	return nil
+}
+
+// AwaitWritable waits until a server that has been reopened has the replicas that its own settings ask for, but no longer than most.
+// Freeze has disconnected them.
+func AwaitWritable(d client.Sender, was Settings, most time.Duration) {
+	wants, _ := strconv.ParseInt(was[minReplicas], 10, 64) // without settings it wants none
+	for end := time.Now().Add(most); wants > 0 && time.Now().Before(end); time.Sleep(copyingEvery) {
+		info, _ := client.AskInfo(d, "replication") // an error has no fields, and the first write tells what is wrong
+		if info[goodReplicas] == "" || info.Number(goodReplicas) >= wants {
+			return
+		}
+	}
 }
 
 // Disconnect ends the connections of a server that match. matches gets the fields of a line of CLIENT LIST.

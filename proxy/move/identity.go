@@ -20,7 +20,10 @@ import (
 // difference in these proves nothing by itself, and a standby copy of an old server looks like the server of another pool. In doubt a proxy
 // follows the record, as version 4044435a always does: outdated servers would lose its writes unnoticed. The evidence counts in this order:
 //
-//	the proxy uses the cluster, or did so with these addresses before its restart      Same
+//	the proxy uses the cluster                                                         Same
+//	a server was reopened by hand (Entry.Reopened), and the proxy has served keys      Unsure
+//	a server was reopened by hand                                                      Disputed
+//	the proxy used the cluster with these addresses before its restart                 Same
 //	a server has a recorded run_id, or is a replica with a recorded replication ID     Same
 //	the cutover is still to come, and all names differ or a server is foreign          Other
 //	the servers are in use, and all their configured names and addresses differ        Other
@@ -270,11 +273,11 @@ func (o Origin) predates(p Process, now time.Time) bool {
 // replica, and not an empty replacement. now is Store.Now.
 func (o Origin) Excludes(p Process, now time.Time) bool { return !p.WasReplica && o.predates(p, now) }
 
-// Adopt returns the entry with the present servers of a pool among those that it is about.
+// Adopt returns the entry with the present servers of a pool among those that it is about. They count as outdated even if they are open.
 func (e Entry) Adopt(id Identity, running []Process) Entry {
 	o := e.Origin.With(running)
 	o.Names, o.Addresses = Union(o.Names, id.Names), Union(o.Addresses, id.Addresses)
-	e.Origin = o
+	e.Origin, e.Servers = o, withoutProcesses(e.Servers)
 	return e
 }
 

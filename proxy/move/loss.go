@@ -21,7 +21,7 @@ const LossManual = `"If the cluster loses the record" in docs/ops/proxy.md`
 func (s *Store) LossAdvice() string {
 	return "To keep the cluster as it is, give each proxy a pool with cluster: true. To return to the keys that the old servers have, " +
 		"stop all proxies, run DEL " + s.key + " in the cluster and then SAVE on each node that has save points, run SLAVEOF NO ONE on each old server and restore its " +
-		minReplicas + " and " + serveStale + ", and start the proxies. See " + LossManual + "."
+		minReplicas + ", " + maxLag + " and " + serveStale + ", and start the proxies. See " + LossManual + "."
 }
 
 // loss is the problem of a proxy whose cluster does not have the latest decision.
@@ -43,13 +43,13 @@ func (e Entry) newest() Entry {
 	return e
 }
 
-// PrecedesFreeze reports whether no old server can be frozen while the entry is the latest one.
-func (e Entry) PrecedesFreeze() bool {
+// precedesFreeze reports whether no old server can be frozen while the entry is the latest one.
+func (e Entry) precedesFreeze() bool {
 	return e.Step == "" || e.Step == Copying && !e.InCluster && !e.Withdrawn
 }
 
-// AnyFrozen reports whether one of some old servers is frozen.
-func AnyFrozen(running []Process) bool {
+// anyFrozen reports whether one of some old servers is frozen.
+func anyFrozen(running []Process) bool {
 	return slices.ContainsFunc(running, func(p Process) bool { return p.Frozen })
 }
 
@@ -74,7 +74,7 @@ func (w *Watcher) contradictsServers(found Entry) bool {
 		return true
 	}
 	// All servers are asked only at the first look that finds the entry, because one that hangs delays the look until its time limit.
-	return found.PrecedesFreeze() && !(w.known && found.Is(w.entry)) && AnyFrozen(Probe(w.Identity().Names, w.AddressOf, w.DialOld))
+	return found.precedesFreeze() && !(w.known && found.Is(w.entry)) && anyFrozen(Probe(w.Identity().Names, w.AddressOf, w.DialOld))
 }
 
 // refuse holds the requests because the entry that the cluster has is not the latest one, and returns the reason.

@@ -26,6 +26,8 @@ type Process struct {
 	IsReplica            bool
 	InSync               bool // it is a replica whose link is up
 	WasReplica           bool // it is or has been a replica, and so may have the keys of any server
+
+	refusal refusal // only from Probe
 }
 
 // masterID returns the replication ID of the master of a replica, "" for a master.
@@ -50,6 +52,9 @@ func Probe(names []string, address func(name string) string, dial func(name stri
 		info, _ := client.AskInfo(c.Do, "all") // an error has no fields
 		p := processOf(name, info)
 		p.Address = address(name)
+		if p.Frozen || info[goodReplicas] != "" {
+			p.refusal, _ = refusalAt(c.Do) // without CONFIG, only Frozen tells of a refusal
+		}
 		return p
 	})
 	return slices.DeleteFunc(all, func(p Process) bool { return p.RunID == "" })

@@ -65,6 +65,7 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
+	foreign   atomic.Bool             // the log has the warning about the refusal of another migration
 	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
@@ -87,6 +88,7 @@ type Watcher struct {
 	judged   Entry   // the newest entry that was identified
 	verdict  Verdict // about that entry
 	blind    bool    // no settled server answered then, so the entry is identified again when one does
+	byHand   bool    // the reason for the verdict is a server that was reopened by hand
 	warned   bool    // the log has the warning about the verdict
 }
 
@@ -229,6 +231,9 @@ func (w *Watcher) look() error {
 	case err != nil:
 	case verdict == Disputed: // the proxy writes no report, which might replace the one that it goes by
 		w.known, err = false, errDisputed
+		if w.byHand {
+			err = loss(w.reopenedProblem("requests are refused"))
+		}
 		w.Hold()
 	case !verdict.follows(): // for this pool, no migration has begun
 		apart = e.newest().apartMark()
@@ -255,6 +260,7 @@ func (w *Watcher) look() error {
 	if isNew {
 		w.entry, w.known, w.seenAt = e, true, time.Now()
 		w.inCluster.Store(e.InCluster)
+		w.foreign.Store(false)
 		w.Changed(e)
 	}
 	if (isNew || refused && len(e.Servers) > 0) && !e.InCluster && e.Step != Closing && !w.reopening.Swap(true) {
@@ -288,8 +294,22 @@ func (w *Watcher) tell(r Report) {
 
 // identify returns the proxy's verdict about an entry.
 func (w *Watcher) identify(e Entry) (Verdict, error) {
+	if !w.verdictHolds(e) || w.byHand && !e.Is(w.judged) {
+		byHand, err := w.findsReopened(e)
+		if err != nil {
+			return Other, err
+		}
+		if byHand || w.byHand { // the former verdict does not hold
+			w.judged, w.warned = Entry{}, false
+		}
+		w.byHand = byHand
+	}
 	server := w.server.Load()
 	switch {
+	case w.byHand && w.Identity().Served:
+		w.verdict = Unsure
+	case w.byHand:
+		w.verdict = Disputed
 	case server != nil && e.Origin.Has(server.RunID, server.masterID()): // also corrects an earlier verdict
 		w.verdict, w.blind = Same, false
 	case !w.verdictHolds(e) || w.blind && server != nil && server.isSettled():
@@ -317,6 +337,10 @@ func (w *Watcher) identify(e Entry) (Verdict, error) {
 
 // warn logs what the operator has to know about the verdict.
 func (w *Watcher) warn(e Entry) {
+	if w.byHand && w.verdict == Unsure {
+		w.Log.Warningf("%s: %s", w.Title, w.reopenedProblem("this proxy stays on the old servers"))
+		return
+	}
 	switch w.verdict {
 	case Pending:
 		w.Log.Warningf("%s: the migration record may be that of another product with this name, so the proxy waits for its slots.", w.Title)
@@ -393,11 +417,16 @@ func (w *Watcher) reopen(seen Entry) {
 			defer c.Close()
 			reopened, err := Reopen(c, settings, false, func() bool {
 				e, err := w.Decided(patience)
-				return err == nil && !e.InCluster
+				return err == nil && !e.InCluster && e.mark() == seen.mark() && !e.precludesRefusal()
 			})
-			if err != nil {
+			switch {
+			case errors.Is(err, errForeign):
+				if !w.foreign.Swap(true) {
+					w.Log.Warningf("%s: server %s is not reopened: %s", w.Title, name, err)
+				}
+			case err != nil:
 				w.Log.Warningf("%s: server %s may still refuse clients because of a migration: %s", w.Title, name, logx.Reason(err))
-			} else if reopened {
+			case reopened:
 				w.Log.Noticef("%s: server %s serves clients again", w.Title, name)
 			}
 		})
