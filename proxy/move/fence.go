@@ -135,13 +135,11 @@ func (f *Fence) RefuseWrites() error {
 			return c["name"] != f.name &&
 				(strings.HasPrefix(c["name"], fencePrefix) || strings.HasPrefix(c["cmd"], "config") || c["cmd"] == "slaveof" || c["cmd"] == "replicaof")
 		})
-		if err == nil {
-			_, err = d.Call("CONFIG", "SET", maxLag, f.was[markNote]) // also because 0 would turn minReplicas off
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = d.Call("CONFIG", "SET", minReplicas, tooMany)
-		}
-		return err
+		// The mark also replaces a maxLag of 0, which would turn minReplicas off.
+		return together(f.conn, [][]string{{"CONFIG", "SET", maxLag, f.was[markNote]}, {"CONFIG", "SET", minReplicas, tooMany}})
 	})
 }
 
@@ -193,8 +191,7 @@ func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reop
 	if err != nil {
 		return false, err
 	}
-	begun := found.mark != "" && found.mark == was[markNote] // RefuseWrites may have got no further
-	if !found.stands() && !begun && !alone || !allowed() {
+	if !found.stands() && !alone || !allowed() {
 		return false, nil
 	}
 	if !alone && found.isForeign(was[markNote]) {
@@ -206,9 +203,8 @@ func Reopen(c *client.Conn, was Settings, alone bool, allowed func() bool) (reop
 
 // restore ends the refusal of a server.
 func restore(c *client.Conn, was Settings, frozen, alone bool) error {
-	var requests []byte
-	count := 0
-	add := func(words ...string) { requests, count = resp.AppendCommandStrings(requests, words...), count+1 }
+	var requests [][]string
+	add := func(words ...string) { requests = append(requests, words) }
 	if alone {
 		add("CONFIG", "SET", serveStale, "yes") // otherwise Redis before 6.0 refuses CLIENT
 		add("CLIENT", "KILL", "TYPE", "normal")
@@ -221,8 +217,17 @@ func restore(c *client.Conn, was Settings, frozen, alone bool) error {
 			add("CONFIG", "SET", name, value)
 		}
 	}
-	err := c.Send(requests)
-	for ; count > 0 && err == nil; count-- {
+	return together(c, requests)
+}
+
+// together sends requests in one piece, so that a process which hangs or ends does not leave half of them done.
+func together(c *client.Conn, requests [][]string) error {
+	var all []byte
+	for _, words := range requests {
+		all = resp.AppendCommandStrings(all, words...)
+	}
+	err := c.Send(all)
+	for count := len(requests); count > 0 && err == nil; count-- {
 		var v resp.Value
 		v, err = c.Read()
 		err = cmp.Or(err, client.ErrorOf(v))

@@ -59,8 +59,11 @@ func refusalAt(d client.Sender) (refusal, error) {
 
 func (r refusal) stands() bool { return r.writes || r.frozen }
 
-// isForeign reports whether the server refuses clients for another import than the one with a mark.
-func (r refusal) isForeign(mark string) bool { return r.stands() && r.mark != mark }
+// isForeign reports whether the server refuses clients for another import than the one with a mark. A server that is only
+// frozen, without a mark, is nobody's: an import that was too slow has frozen it after a proxy had reopened it.
+func (r refusal) isForeign(mark string) bool {
+	return r.mark != mark && (r.writes || r.frozen && r.mark != "")
+}
 
 // mark returns the mark of the newest import to the cluster; "" if it has none.
 func (e Entry) mark() string {

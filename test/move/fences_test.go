@@ -104,6 +104,14 @@ func TestFenceOfAnOlderVersionIsLiftedByItsRecord(t *testing.T) {
 	w.connect(w.proxies[0].sock).AwaitIs("SET key 1", "OK")
 }
 
+// An import that was too slow goes on with its cutover after a proxy has reopened the server, and so removed the mark.
+func TestLateFreezeIsLifted(t *testing.T) {
+	w, _, _ := newSmallWorld(t)
+	w.abort()
+	w.connect(w.old[0].Sock()).Want("SLAVEOF 127.0.0.1 0", "OK")
+	w.connect(w.proxies[0].sock).AwaitIs("SET key 1", "OK")
+}
+
 // The record has outlasted a return by hand, as when the cluster was down.
 func TestReopenedServerTakesNoProxyToTheCluster(t *testing.T) {
 	for _, choice := range []string{"old servers", "cluster"} {
