@@ -196,7 +196,7 @@ func TestCluster(t *testing.T) {
 	if want := move.Node + " → " + move.To + ": slots 0–9 (10 in total)"; sentences(plan.Changes) != want {
 		t.Errorf("the plan has the changes %q, want %q", sentences(plan.Changes), want)
 	}
-	if p.must("plan", act.Request{Action: "drain", Node: move.Node}, &plan); len(plan.Changes) != 2 || keysOf(plan.Risks) != "risk.emptied" {
+	if p.must("plan", act.Request{Action: "drain", Node: move.Node}, &plan); len(plan.Changes) != 2 || keysOf(plan.Risks) != "risk.emptied risk.few.masters" {
 		t.Errorf("draining has the changes %v and the risks %v", plan.Changes, plan.Risks)
 	}
 	p.act(move)

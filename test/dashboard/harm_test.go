@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -456,4 +457,36 @@ func TestFailoverToAReplicaThatIsTooOldIsARisk(t *testing.T) {
 	}
 	master.ask("HSETEX", "h", "EX", "9000", "FIELDS", "1", "a", "b")
 	p.awaitRisk(act.Request{Action: "failover", Group: master.address(), To: replica.address()}, "risk.heir.old", replica.address(), master.address())
+}
+
+func TestPlansCountReplicasAndMastersThatAClusterNeeds(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kkk", "")
+	address := func(i int) string { return c.Masters[i].Host + ":" + strconv.Itoa(c.Masters[i].Port) }
+	p := startPage(t, "--connect", address(0))
+	p.await("all masters", func(now *survey.Picture) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 3
+	})
+	p.awaitRisk(act.Request{Action: "drain", Node: address(0)}, "risk.few.masters", "2")
+	p.awaitRiskOfKind(act.Request{Action: "setting", Name: "maxclients", Value: "5"}, "risk.maxclients") // four links of the bus
+	c.Masters[1].Must("CONFIG", "SET", "min-replicas-to-write", "1")
+	p.awaitRisk(act.Request{Action: "move", Node: address(0), To: address(1), Slots: "1"}, "risk.replicas", address(1), "0")
+}
+
+func TestFailoverToAReplicaThatCannotSaveIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, ours := range []bool{true, false} {
+		dir := t.TempDir()
+		master := startServer(t, here, true)
+		replica := startServer(t, here, ours, "--replicaof", master.host, master.port, "--dir", dir, "--save", "9000 1")
+		p := startPage(t, "--connect", master.address())
+		p.awaitWell(group(master.address(), replica.address()))
+		dump := filepath.Join(dir, "dump.rdb")
+		if err := errors.Join(os.RemoveAll(dump), os.Mkdir(dump, 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		replica.ask("BGSAVE")
+		p.awaitRefusal(act.Request{Action: "failover", Group: master.address(), To: replica.address()}, "error.disk")
+		replica.want("OK", "CONFIG", "SET", "save", "") // else it refuses to shut down
+	}
 }

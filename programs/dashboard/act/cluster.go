@@ -58,6 +58,9 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	return nil
 }
 
+// votersMin is the least number of masters with slots of which a majority survives the failure of one.
+const votersMin = 3
+
 // describe puts the changes of slots into words.
 func (p *planner) describe(changes []admin.Change) {
 	given := map[string]int{} // slots that each master loses
@@ -76,11 +79,19 @@ func (p *planner) describe(changes []admin.Change) {
 			p.Changes = append(p.Changes, text.Say("change.close", ranges))
 		}
 	}
+	voters, emptied := 0, false
 	for _, n := range p.picture.Nodes {
+		gets := slices.ContainsFunc(changes, func(c admin.Change) bool { return c.To == n.Address })
 		if n.SlotCount > 0 && given[n.Address] >= n.SlotCount {
 			p.risk("risk.emptied", n.Address)
+			emptied = true
+		} else if n.SlotCount > 0 || gets {
+			voters++
 		}
 		p.risksOfTarget(n, changes)
+	}
+	if emptied && voters < votersMin {
+		p.risk("risk.few.masters", voters)
 	}
 	p.risksOfNewOwners(changes)
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
@@ -88,7 +99,7 @@ func (p *planner) describe(changes []admin.Change) {
 	}
 }
 
-// risksOfTarget warns if keys move to a master with weaker persistence, or may take it over its maxmemory. The sizes of slots are
+// risksOfTarget warns if keys move to a master with weaker persistence or one that rejects writes, or may take it over its maxmemory. The sizes of slots are
 // unknown, and one slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes
 // equal slots.
 func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
@@ -112,6 +123,10 @@ func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	}
 	slices.Sort(sources) // the plan is compared with a later one
 	p.riskOfWeakerPersistence(target.Address, sources...)
+	p.riskOfFewReplicas(target.Address, p.linkedTo(target))
+	if p.failsToSave(target) {
+		p.risk("risk.disk", target.Address)
+	}
 	used, limit := p.memoryOf(target)
 	if most > 0 && limit > 0 && used+most > limit {
 		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(used), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))

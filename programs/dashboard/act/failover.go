@@ -142,7 +142,7 @@ func (p *planner) follow(replica, master string) {
 }
 
 // risksOfFailover names what a failover can do in any kind of deployment. alive says that the master is up. It returns an error if
-// Sentinels have no replica to choose.
+// Sentinels have no replica to choose, or if the chosen replica would stop the writes of a master that is up.
 func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool) error {
 	old := p.picture.Node(g.Master)
 	heirs := []*survey.Node{heir}
@@ -153,6 +153,15 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 	}
 	if len(heirs) == 0 {
 		return text.Say("error.heir", g.Master)
+	}
+	for _, n := range heirs {
+		if !p.failsToSave(n) {
+			continue
+		}
+		if alive && len(g.Sentinels) == 0 { // outside of a cluster the old master would wait for it as a replica, too
+			return text.Say("error.disk", n.Address)
+		}
+		p.risk("risk.disk", n.Address)
 	}
 	// A member of the master's min-sync-replicas group first gets every acknowledged write.
 	outsiders := slices.DeleteFunc(slices.Clone(heirs), old.HasMember)
@@ -177,6 +186,12 @@ func (p *planner) risksOfFailover(g *survey.Group, heir *survey.Node, alive bool
 		p.risk("risk.proxy.failover", proxy.Address, old.Address)
 	}
 	return nil
+}
+
+// failsToSave reports whether a server rejects writes because of an error of its disk. It then rejects PING, too, also as a replica.
+func (p *planner) failsToSave(n *survey.Node) bool {
+	_, err := p.at(p.ctx, n.Address).Call("PING")
+	return client.IsReply(err, "MISCONF")
 }
 
 // risksOfLostKeys shows the key counts of a master, and of the replicas that may replace it without catching up first.
@@ -290,6 +305,18 @@ func (p *planner) riskOfFewReplicas(master string, replicas []*survey.Node) {
 		p.risk("risk.replicas", master, len(members))
 	case s.Number("min-replicas-max-lag") > 0 && int64(len(replicas)) < s.Number("min-replicas-to-write"): // a lag of 0 turns it off
 		p.risk("risk.replicas", master, len(replicas))
+	}
+}
+
+// riskOfNoSpare warns if a master needs all the replicas that it is about to have.
+func (p *planner) riskOfNoSpare(master string, replicas []*survey.Node) {
+	s := p.settings(master, "min-replicas-to-write", "min-replicas-max-lag", "min-sync-replicas")
+	members := slices.DeleteFunc(slices.Clone(replicas), func(n *survey.Node) bool { return !n.Promises })
+	switch {
+	case len(members) > 0 && int64(len(members)) == s.Number("min-sync-replicas"):
+		p.risk("risk.no.spare", master, len(members))
+	case len(replicas) > 0 && s.Number("min-replicas-max-lag") > 0 && int64(len(replicas)) == s.Number("min-replicas-to-write"):
+		p.risk("risk.no.spare", master, len(replicas))
 	}
 }
 

@@ -289,6 +289,7 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	if n.Role == survey.Replica && n.Master == g.Master && p.picture.Node(g.Master).Works() {
 		others := slices.DeleteFunc(p.linkedTo(p.picture.Node(g.Master)), func(o *survey.Node) bool { return o == n })
 		p.riskOfFewReplicas(g.Master, others)
+		p.riskOfNoSpare(g.Master, others)
 	}
 	if n.ID != "" && n.Role == survey.Replica {
 		p.risk("risk.reset", n.Address)

@@ -236,14 +236,18 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 	case "maxmemory":
 		p.riskOfMaxmemory(n, bytesOf(p.Value))
 	case "maxclients":
-		if count <= n.Clients {
-			p.risk("risk.maxclients", n.Address, n.Clients)
+		// Redis also counts its replicas and the links of the cluster bus. The action needs a connection of its own to save the value.
+		info, _ := p.info(p.ctx, n.Address) // the picture has the clients of a server that does not answer now
+		if have := n.Clients + info.Number("connected_slaves") + info.Number("cluster_connections"); count <= have+1 {
+			p.risk("risk.maxclients", n.Address, have)
 		}
 	case "min-replicas-to-write", "min-slaves-to-write":
 		if have := len(p.linkedTo(n)); n.Role == survey.Master && count > int64(have) {
 			p.risk("risk.replicas", n.Address, have)
 		} else if n.Role == survey.Master && count > 0 && count == int64(have) {
 			p.risk("risk.no.spare", n.Address, have)
+		} else if master := p.picture.Node(n.Master); master != nil && p.Node != "" && count > 0 && count >= int64(len(p.linkedTo(master))) {
+			p.risk("risk.replicas.promoted", n.Address)
 		}
 	case "min-sync-replicas": // a replica counts only if it has the setting too, or gets it now
 		members := slices.DeleteFunc(p.linkedTo(n), func(r *survey.Node) bool { return !r.Promises && p.Node != "" })
