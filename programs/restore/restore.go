@@ -141,6 +141,9 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkUnit(cfg); err != nil {
+		return err
+	}
 	d, err := newData(cfg)
 	if err != nil {
 		return err

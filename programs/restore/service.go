@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"io"
@@ -70,9 +71,54 @@ func (s *service) managed() bool {
 
 // servesOther reports whether the text of a unit starts a server with the default configuration, and config is another file.
 func servesOther(unit, config string) bool {
-	usual, _ := os.Stat(defaultConfig) // nil is no file
-	given, _ := os.Stat(config)
-	return strings.Contains(unit, defaultConfig) && !strings.Contains(unit, config) && !os.SameFile(usual, given)
+	return strings.Contains(unit, defaultConfig) && !strings.Contains(unit, config) && !sameFile(defaultConfig, config)
+}
+
+// checkUnit returns an error if the service is evidently not one that would start with the backup.
+func (s *service) checkUnit(cfg *config.Config) error {
+	if !s.managed() {
+		return nil
+	}
+	unit, _ := exec.Command("systemctl", "cat", s.name+".service").Output() // managed has just read it
+	return checkCommand(s.name, commandOf(string(unit)), s.config, cfg.Bool("appendonly"))
+}
+
+// commandOf returns the words of the last ExecStart of a unit and its drop-ins.
+func commandOf(unit string) (words []string) {
+	for line := range strings.Lines(unit) {
+		if command, found := strings.CutPrefix(strings.TrimSpace(line), "ExecStart="); found {
+			words = strings.Fields(strings.TrimLeft(command, "-+!:"))
+		}
+	}
+	return words
+}
+
+// checkCommand does the work of checkUnit for the command of the service name. file is the configuration of the restore.
+func checkCommand(name string, command []string, file string, appendOnly bool) error {
+	if len(command) == 0 {
+		return nil
+	}
+	for _, word := range command[1:] {
+		if file == defaultConfig && strings.HasSuffix(word, ".conf") && !strings.ContainsAny(word, "%$") && word != file && !sameFile(word, file) {
+			return fmt.Errorf("the service %s uses %s, not %s; nothing was changed. Add --config %[2]s", name, word, file)
+		}
+	}
+	program := filepath.Base(command[0])
+	if !appendOnly || program != "redis-server" && program != "valkey-server" {
+		return nil
+	}
+	path, _ := exec.LookPath(command[0]) // a program that is missing is not kvorum
+	if built, err := buildinfo.ReadFile(path); err == nil && strings.HasPrefix(built.Path, "kvorum/") {
+		return nil
+	}
+	return fmt.Errorf("the service %s runs %s, which with appendonly yes ignores the backup and starts empty; nothing was changed. "+
+		"Switch the service to kvorum first, or set appendonly no for the restore", name, command[0])
+}
+
+func sameFile(a, b string) bool {
+	first, _ := os.Stat(a) // nil is no file
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second)
 }
 
 // workingFolder returns the folder in which the server starts.
