@@ -39,6 +39,9 @@ func (op Backup) run(s *session) error {
 	if covered := s.covered(); covered.Len() < slot.Count && ingest.IsCompleteBackup(dir) {
 		return fmt.Errorf("[ERR] Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
 	}
+	if len(s.nodes) == 1 && missing == nil && s.covered().Len() == 0 && !s.nodes[0].mayHoldData() {
+		return fmt.Errorf("[ERR] The node %s has neither slots nor keys, and knows no other node. Nothing was saved; name a node of the cluster.", s.nodes[0].address())
+	}
 	if s.DryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
 		return nil

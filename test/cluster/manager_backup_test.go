@@ -106,3 +106,11 @@ func TestTargetThatHasClosedTheSlotIsNotRemovedWithItsKeys(t *testing.T) {
 	target.Must("CLUSTER", "SETSLOT", number, "STABLE")
 	wantManager(t, 1, "keys of the migrating slot", "del-node", source.address(), target.ID)
 }
+
+// A nightly job may still name a node that has been removed from the cluster.
+func TestBackupOfALoneEmptyNodeFails(t *testing.T) {
+	t.Parallel()
+	n := Start(t, "k", "").Masters[0]
+	n.Must("CLUSTER", "FLUSHSLOTS")
+	wantManager(t, 1, "name a node of the cluster", "backup", n.address(), t.TempDir())
+}
