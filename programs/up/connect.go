@@ -3,6 +3,7 @@ package up
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -38,11 +39,18 @@ func (r *run) endpoints(auth string) string {
 	case r.proxy != nil:
 		master := &deployment{Kind: single, Port: r.succession.master, TLS: r.d.TLS}
 		return fmt.Sprintf(following+"\nOr directly to the current master, which is faster:\n%s", plain.Port, lines(plain), lines(master))
-	case !r.plain:
-		return "Connect:\n" + lines(r.d)
 	}
+	entry := *r.d
+	if at := slices.IndexFunc(r.nodes, func(n *node) bool { return !n.isRemoved() }); at > 0 && r.d.Kind == clustered {
+		entry.Port = r.nodes[at].port
+	}
+	if !r.plain {
+		return "Connect:\n" + lines(&entry)
+	}
+	first := plain.Port
+	plain.Port = entry.Port + plainOffset
 	return fmt.Sprintf("Connect with any client (proxy ports %d to %d):\n%s\nOr with a cluster-aware client, which is faster:\n%s",
-		plain.Port, plain.Port+len(r.nodes)-1, lines(plain), lines(r.d))
+		first, first+len(r.nodes)-1, lines(plain), lines(&entry))
 }
 
 // connect says how programs reach the deployment.

@@ -71,7 +71,9 @@ func (r *run) startPage(port string) error {
 	}
 	o.Survey.Name = fmt.Sprintf("%s :%d", r.d.Kind, r.d.Port)
 	for _, n := range r.nodes {
-		o.Survey.Seeds = append(o.Survey.Seeds, client.Address(host, n.port))
+		if !r.d.isCluster() || !n.isRemoved() { // it would count as a master of the cluster, and could not be added again
+			o.Survey.Seeds = append(o.Survey.Seeds, client.Address(host, n.port))
+		}
 		o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = n.health.trust, n.health.trust
 	}
 	password, agreed := r.commonPassword()

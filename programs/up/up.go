@@ -228,7 +228,7 @@ func (r *request) up(out io.Writer) (err error) {
 	defer run.closePage()
 	run.say("Data directory: %s (kept after shutdown)", dir)
 	if inBackground {
-		run.say("%s shows the nodes, %s stops them.", r.command("status"), r.command("down"))
+		run.say("%s shows the nodes, %s stops them.", r.command("status"), command("down", "--dir", dir))
 	} else {
 		run.say("Ctrl-C stops all nodes.")
 	}
