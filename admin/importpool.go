@@ -311,6 +311,10 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	s.printf("The old servers refuse clients now. The same command with --back rolls back to them; with --close it finalizes the migration.\n")
+	if p.Unsettled != nil { // the pool has Sentinels
+		s.warn("*** Stop the Sentinels now, or send them SENTINEL REMOVE for these masters. Otherwise they promote replicas, which accept clients: " +
+			"the writes of a client that was missed would be lost.\n")
+	}
 	return nil
 }
 
@@ -456,6 +460,8 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if s.warnOfUnmigrated(p, e) {
 		oldServers = "the old servers are needed only for the databases that were not migrated"
 	}
+	inUse, _ := p.InUse() // the old servers may have been stopped
+	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:", inUse)
 	if s.DryRun {
 		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil

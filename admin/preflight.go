@@ -135,12 +135,15 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	if len(deleted) > 0 {
 		s.warn("*** The keys in DB %s of the old servers were never migrated, and will be deleted.\n", numbers(deleted))
 	}
-	p.Origin.Shared, err = p.SharesCluster(job)
+	var outdated bool
+	p.Origin.Shared, outdated, err = p.SharesCluster(job)
 	if err != nil {
 		return err
 	}
 	if p.Origin.Shared {
 		s.warn("*** The cluster has keys of others, too. The old servers get copies of them.\n")
+	} else if outdated {
+		s.warn("*** Another pool has begun a migration to the cluster, or was rolled back. The old servers get copies of the keys that it has left.\n")
 	}
 	_, missing, sometimes, err := p.MissingCommands(job)
 	if err != nil {

@@ -43,6 +43,9 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 	}
 	p := &oldPool{Pool: ingest.Pool{Name: given.Name, DB: given.RedisDB, Home: places.Find, Placement: move.Placement(options, given.RedisDB)}}
 	p.Identity = move.IdentityOf(given.Servers, given.Sentinels)
+	if given.Sentinels != nil {
+		p.Unsettled = func() error { return askDoubts(given, login) }
+	}
 	p.findServers = func(bool) (err error) {
 		p.Servers, err = mastersOf(given, login)
 		return err
@@ -113,6 +116,30 @@ func (known hostAddresses) of(host string) []string {
 		known[host], _ = net.DefaultResolver.LookupHost(ctx, strings.Trim(host, "[]")) // a name without addresses equals only itself
 	}
 	return known[host]
+}
+
+// askDoubts returns an error if a Sentinel of a pool takes one of its masters for a replica or for down, or is replacing it.
+func askDoubts(p *pools.Pool, login client.Dialer) error {
+	for _, address := range p.Sentinels {
+		sentinel, err := parseAddress(strings.TrimSpace(address))
+		if err != nil {
+			return err
+		}
+		c, err := wire.Dial(sentinel.Host, sentinel.Port, client.Dialer{User: p.SentinelUser, Password: p.SentinelAuth, TLS: login.TLS})
+		if err != nil {
+			continue // it may be down for good
+		}
+		at := slices.IndexFunc(p.Servers, func(s place.Server) bool {
+			v, _ := c.Do("SENTINEL", "MASTER", s.Name) // no fields if it does not monitor this master
+			state := client.Fields(v)
+			return state["role-reported"] == "slave" || strings.Contains(state["flags"], "_down") || strings.Contains(state["flags"], "failover_in_progress")
+		})
+		c.Close()
+		if at >= 0 {
+			return fmt.Errorf("[ERR] The Sentinel %s may be about to fail over the master %s. Try again when it has settled.", address, p.Servers[at].Name)
+		}
+	}
+	return nil
 }
 
 // mastersOf returns the masters that a pool has now, in the order of its file.

@@ -306,7 +306,7 @@ func (p *Pool) classify(n name, inPool bool, earlier *Journal, c *Census) owner 
 		return doubtful
 	case was.rolledBack && !c.shared && p.Leftovers != KeepLeftovers: // a rollback also copies the keys of somebody who has used the cluster meanwhile
 		return doubtful
-	case retry && !wasThere && !c.shared && !newest:
+	case retry && !wasThere && !c.shared && !newest && p.Leftovers != KeepLeftovers: // with that choice, somebody else uses the cluster
 		return leftover
 	}
 	return clashing
@@ -325,6 +325,7 @@ func (p *Pool) decide(o owner, j *Job, c *Census) owner {
 	case o == doubtful && p.Leftovers == DeleteLeftovers && !c.shared:
 		return leftover
 	case o == doubtful && p.Leftovers == KeepLeftovers:
+		c.newer++ // the operator takes it for somebody else's, who may use names of the journal, too
 		return foreign
 	}
 	return o
@@ -374,16 +375,16 @@ func (p *Pool) objection(c *Census) error {
 	return fmt.Errorf("[ERR] The cluster already has %d of the pool's keys, such as:\n%s%s", clashes, c.list(clashing), advice)
 }
 
-// SharesCluster reports whether it is known that the cluster has keys of others.
-func (p *Pool) SharesCluster(j *Job) (bool, error) {
+// SharesCluster reports whether it is known that the cluster has live keys of others, and whether it may have outdated ones of other pools.
+func (p *Pool) SharesCluster(j *Job) (live, outdated bool, err error) {
 	masters, err := dialAll(j.Masters)
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	defer masters.close()
 	others, err := p.otherPools(slices.Collect(maps.Values(masters)))
 	tenant := slices.ContainsFunc(slices.Collect(maps.Values(others)), func(e move.Entry) bool { return e.InCluster })
-	return p.entry.Origin.Shared || tenant, err
+	return p.entry.Origin.Shared || tenant, len(others) > 0, err
 }
 
 // otherPools returns the entries of the other pools that have begun a migration to the cluster, by the pools' names.

@@ -31,6 +31,7 @@ type Pool struct {
 	Placement string               // checksum that each proxy must report as move.Report.Placement
 	DB        int                  // the only database that the pool's clients use; 0: they see all
 	Unchanged func() error         // returns an error if the pool has other masters now, or a proxy that cannot follow
+	Unsettled func() error         // returns an error while a Sentinel may be about to replace an old server; nil without Sentinels
 	Nodes     []*Server            // all nodes of the cluster
 	Store     *move.Store
 	Hold      time.Duration // longest time for which requests wait at the end

@@ -120,6 +120,9 @@ func (m *mover) conclude(paused time.Duration) error {
 // prepareEnd does all that need not be done while requests wait. It returns when all proxies have seen the step Copying, at which they
 // look at the entry often.
 func (m *mover) prepareEnd() error {
+	if err := m.awaitSentinels(); err != nil {
+		return err
+	}
 	if err := m.Unchanged(); err != nil {
 		return err
 	}
@@ -142,6 +145,26 @@ func (m *mover) prepareEnd() error {
 		}
 		return p.catchUp()
 	})
+}
+
+// sentinelsMost is the longest wait for Sentinels, which ask a master for its role every 10 seconds.
+const sentinelsMost = 30 * time.Second
+
+// awaitSentinels waits in a rollback until the Sentinels have seen that the fence is gone. They fail over a master that has long reported
+// the role of a replica, and could do so when it serves clients again.
+func (m *mover) awaitSentinels() error {
+	if !m.back || m.Unsettled == nil {
+		return nil
+	}
+	for end := time.Now().Add(sentinelsMost); ; time.Sleep(100 * time.Millisecond) {
+		err := m.Unsettled()
+		if err == nil || time.Now().After(end) {
+			return err
+		}
+		if err := m.job.interrupted(); err != nil {
+			return err
+		}
+	}
 }
 
 // awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than most. Nothing is lost if a proxy is

@@ -55,6 +55,16 @@ func (bs *backends) note(name string, p Process) bool {
 	return true
 }
 
+// forgetIDs drops what is known about a server that Sentinels name, when they name another one or are no longer asked.
+func (bs *backends) forgetIDs(name string) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if b := bs.known[name]; b.Address == "" && b != (Backend{}) {
+		bs.known[name] = Backend{}
+		bs.untold.Store(true)
+	}
+}
+
 // trackBackends keeps Report.Backends up to date, also while the keys are in the cluster: a rollback needs it.
 func (w *Watcher) trackBackends() {
 	w.backends.known = map[string]Backend{}
@@ -63,7 +73,11 @@ func (w *Watcher) trackBackends() {
 	}
 	for name := range w.Backends {
 		go func() {
-			for ; w.ctx.Err() == nil; w.pause() {
+			for last := ""; w.ctx.Err() == nil; w.pause() {
+				if address := w.AddressOf(name); address != last {
+					w.backends.forgetIDs(name)
+					last = address
+				}
 				if c, err := w.DialBackend(name); err == nil { // otherwise the requests for this server tell what is wrong
 					w.trackBackend(name, c)
 				}

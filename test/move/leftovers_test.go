@@ -66,7 +66,9 @@ func TestRetryOnAnotherMachineAsksAboutUnknownKeys(t *testing.T) {
 	w.imports("--resume", 1, `"later"`)
 	node.Must("DEL", "later")
 	node.Must("SET", "foreign", "1")
-	w.imports("--leftovers keep", 0, "The cluster has all keys")
+	node.Must("SET", "kept", "live") // the other application may use a name of the pool
+	w.imports("--leftovers keep", 1, `"kept"`)
+	w.imports("--leftovers keep --replace", 0, "The cluster has all keys")
 	c.Want("MGET kept deleted later foreign", "[1 nil nil 1]")
 }
 

@@ -251,6 +251,11 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	w.awaitReport("shop", `"in_cluster":true`)
 	c.writeSamples()
 	w.imports("--back --yes", 0, "The old servers have all keys")
+	for i := range r.Nodes {
+		if state := r.Sentinels[0].Ask("SENTINEL", "MASTER", ring.Name(i)); strings.Contains(state, "role-reported slave") {
+			t.Errorf("the rollback has ended although the Sentinel may fail over: %s", state)
+		}
+	}
 	c.wantSamples()
 	c.Await("INFO proxy", "pool_kind:sentinels")
 }
