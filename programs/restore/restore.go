@@ -187,6 +187,7 @@ func (r *request) run(server Server, out io.Writer) error {
 		return r.awaitGroup(cfg, d.group, out)
 	}
 	if cfg.Bool("cluster-enabled") {
+		awaitCluster(cfg)
 		if info, _ := askInfo(cfg); info["role"] == "slave" { // a server that does not tell is taken for a master
 			return fmt.Errorf("this node is a replica of %s:%s, whose data replace those of the backup as soon as it answers: restore there", info["master_host"], info["master_port"])
 		}
