@@ -121,6 +121,9 @@ func (p *planner) purge() error {
 	}
 	for _, g := range p.picture.Holders() {
 		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {
+			if p.currentMaster(ctx, g).Address != g.Master { // a former master accepts the deletions, and then gets the keys again
+				return text.Say("error.outdated")
+			}
 			deleted, err := store.Purge(ctx, g.Master, prefix)
 			progress.Step(text.Say("step.purged", deleted))
 			return err
