@@ -190,6 +190,8 @@ func (r *run) checkRestart(n *node) error {
 				"Promote a replica that was in sync: send it REPLICAOF NO ONE (in a cluster, CLUSTER FAILOVER TAKEOVER), and point the other replicas to it.\n"+
 				"Or lose the writes that only the replicas have:\n%w",
 				n.port, other.port, err)
+		} else if !f.loadsAOF {
+			r.say("Warning: %d has no AOF. The writes since its last snapshot are lost, and may be on its replica %d, too.", n.port, other.port)
 		}
 	}
 	if warning != "" {
