@@ -168,6 +168,16 @@ func (s *session) warnOfUnmigrated(p *oldPool, e move.Entry) bool {
 	return err != nil || len(left) > 0
 }
 
+// warnOfOpenServers names the old servers that accept clients. It says nothing if they have been stopped.
+func (s *session) warnOfOpenServers(p *oldPool) {
+	defer func() { p.Servers = nil }()
+	if p.findServers(true) != nil {
+		return
+	}
+	open, _ := p.InUse()
+	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:", open)
+}
+
 // checkRecord returns an error if the record that has the pool's name is in use for other servers.
 func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 	underWay := e.Step == move.Copying || e.Step == move.Closing
@@ -310,12 +320,16 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	if err := p.Move(job, settings); err != nil {
 		return err
 	}
+	s.adviseAfterMove(p)
+	return nil
+}
+
+func (s *session) adviseAfterMove(p *oldPool) {
 	s.printf("The old servers refuse clients now. The same command with --back rolls back to them; with --close it finalizes the migration.\n")
 	if p.Unsettled != nil { // the pool has Sentinels
 		s.warn("*** Stop the Sentinels now, or send them SENTINEL REMOVE for these masters. Otherwise they promote replicas, which accept clients: " +
 			"the writes of a client that was missed would be lost.\n")
 	}
-	return nil
 }
 
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
@@ -460,8 +474,7 @@ func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error 
 	if s.warnOfUnmigrated(p, e) {
 		oldServers = "the old servers are needed only for the databases that were not migrated"
 	}
-	inUse, _ := p.InUse() // the old servers may have been stopped
-	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:", inUse)
+	s.warnOfOpenServers(p)
 	if s.DryRun {
 		s.wouldDo("the migration would be closed, and rollback would no longer be possible")
 		return nil

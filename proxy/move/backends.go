@@ -74,12 +74,12 @@ func (w *Watcher) trackBackends() {
 	for name := range w.Backends {
 		go func() {
 			for last := ""; w.ctx.Err() == nil; w.pause() {
-				if address := w.AddressOf(name); address != last {
+				if w.AddressOf(name) != last {
 					w.backends.forgetIDs(name)
-					last = address
 				}
 				if c, err := w.DialBackend(name); err == nil { // otherwise the requests for this server tell what is wrong
-					w.trackBackend(name, c)
+					last = w.AddressOf(name)
+					w.trackBackend(name, last, c)
 				}
 			}
 		}()
@@ -87,9 +87,9 @@ func (w *Watcher) trackBackends() {
 }
 
 // trackBackend asks a server for its IDs for as long as it answers and has its name.
-func (w *Watcher) trackBackend(name string, c *client.Conn) {
+func (w *Watcher) trackBackend(name, address string, c *client.Conn) {
 	defer c.Close()
-	for address := w.AddressOf(name); w.ctx.Err() == nil && w.AddressOf(name) == address; w.pause() {
+	for ; w.ctx.Err() == nil && w.AddressOf(name) == address; w.pause() {
 		info, err := client.AskInfo(c.Do)
 		if w.backends.note(name, processOf(name, info)) {
 			w.lookSoon()

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/resp"
 	"kvorum/test/peer"
 	"kvorum/test/ring"
 	"kvorum/test/talk"
@@ -252,8 +254,10 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	c.writeSamples()
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	for i := range r.Nodes {
-		if state := r.Sentinels[0].Ask("SENTINEL", "MASTER", ring.Name(i)); strings.Contains(state, "role-reported slave") {
-			t.Errorf("the rollback has ended although the Sentinel may fail over: %s", state)
+		state := r.Sentinels[0].Must("SENTINEL", "MASTER", ring.Name(i)).Elems
+		at := slices.IndexFunc(state, func(v resp.Value) bool { return string(v.Str) == "role-reported" })
+		if role := string(state[at+1].Str); role != "master" {
+			t.Errorf("the rollback has ended although the Sentinel sees the role %s, and may fail over", role)
 		}
 	}
 	c.wantSamples()
