@@ -18,6 +18,7 @@ func TestRestoreOfANodeWarnsOfTheMigrationRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.want(backup, 0, want+".*If the cluster loses the record")
+			b.end()
 		})
 	}
 }
@@ -34,6 +35,7 @@ func TestRestoreOnAClusterReplicaReportsNoSuccess(t *testing.T) {
 		}
 	}
 	b.want(backup, 1, "this node is a replica of 127.0.0.1")
+	b.end()
 }
 
 func TestRestoreOnAClusterMasterRefusesKeysOfAnotherShard(t *testing.T) {
