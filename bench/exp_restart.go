@@ -78,7 +78,8 @@ func (r *run) timeStart(figure string, keys int, flags ...string) (err error) {
 		return err
 	}
 	began := time.Now()
-	if r.srv, err = launch.StartServer(r.ctx, r.side, flags); err != nil {
+	r.srv, err = launch.StartServer(r.ctx, r.side, flags)
+	if err != nil {
 		return err
 	}
 	r.set(figure, time.Since(began).Seconds())

@@ -181,7 +181,8 @@ func (o *options) complete(run string) error {
 	}
 	o.peers = []launch.Program{{Name: sidePeer, Binary: o.peer}}
 	if o.newer != "" {
-		if o.peers, err = newerPeers(o.newer); err != nil {
+		o.peers, err = newerPeers(o.newer)
+		if err != nil {
 			return err
 		}
 	}

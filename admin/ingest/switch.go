@@ -74,7 +74,8 @@ func (m *mover) switchOver() error {
 		m.Origin.Replicas, m.Origin.ReplIDs = now.Replicas, now.ReplIDs
 	}
 	var err error
-	if m.runIDs, err = runIDsOf(m.job.Masters); err != nil {
+	m.runIDs, err = runIDsOf(m.job.Masters)
+	if err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {

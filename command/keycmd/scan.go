@@ -55,7 +55,8 @@ type scanner struct {
 func scan(c *command.Ctx) {
 	s := scanner{db: c.DB, now: c.KeysNow(), count: scanCount}
 	var ok bool
-	if s.cursor, ok = c.Cursor(1); !ok {
+	s.cursor, ok = c.Cursor(1)
+	if !ok {
 		return
 	}
 	if s.parse(c) {
