@@ -28,7 +28,7 @@ type Deployment struct {
 // Settled returns nil if the deployment has settled, else the first reason why it has not. Settled means:
 //
 //  1. Every key has one running master.
-//  2. All running nodes know each other, are connected, and agree on the roles, the slots and who is down.
+//  2. All running nodes know each other, are connected, and agree on the roles, the slots, their epochs and who is down.
 //  3. Every running replica has the writes that its master had when it was asked.
 //  4. With min-sync-replicas and enough replicas, each master acknowledges writes.
 //
@@ -118,6 +118,9 @@ func clusterSettled(servers []surveyed) error {
 		tables[i] = table
 	}
 	if err := nodetable.Agree(tables); err != nil {
+		return err
+	}
+	if err := nodetable.AgreeOnEpochs(tables); err != nil {
 		return err
 	}
 	running := map[string]bool{}

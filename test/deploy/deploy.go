@@ -144,7 +144,15 @@ func Form(serving [][]Node, empty ...[]Node) {
 	t.Helper()
 	for i, shard := range serving {
 		shard[0].awaitOK("CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(i*slot.Count/len(serving)), strconv.Itoa((i+1)*slot.Count/len(serving)-1))
+	}
+	// Future replicas need epochs of their own, too: they meet as masters, and each collision would raise some node's epoch.
+	next := len(shards)
+	for i, shard := range shards {
 		shard[0].Must("CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1))
+		for _, n := range shard[1:] {
+			next++
+			n.Must("CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(next))
+		}
 	}
 	for i, n := range all {
 		n.Join(all[:i]...)

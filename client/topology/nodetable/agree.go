@@ -81,6 +81,21 @@ func Agree(tables []Table) error {
 	return AgreeOnSlots(tables)
 }
 
+// AgreeOnEpochs checks that each node knows the config epoch of each master with slots, and that no other master has the same one.
+// Until then such a master may yet raise its epoch, and so win back the slots that a CLUSTER FAILOVER TAKEOVER has taken from it.
+func AgreeOnEpochs(tables []Table) error {
+	return eachPair(tables, func(observer, own, seen *Node) error {
+		switch {
+		case own.Slots.Len() == 0:
+		case seen.Epoch != own.Epoch:
+			return fmt.Errorf("%s does not know the config epoch of %s", observer.Address(), own.Address())
+		case observer.ID != own.ID && !observer.IsReplica() && observer.Epoch == own.Epoch:
+			return fmt.Errorf("%s and %s have the same config epoch", observer.Address(), own.Address())
+		}
+		return nil
+	})
+}
+
 // eachPair calls check with what a node says about itself, and what an observer says about it.
 func eachPair(tables []Table, check func(observer, own, seen *Node) error) error {
 	selves := make([]*Node, len(tables))

@@ -58,3 +58,25 @@ func TestNodesAgreeOnlyWhenAllHaveHeardEverything(t *testing.T) {
 		}
 	}
 }
+
+func TestEpochsHaveConvergedOnlyWhenKnownAndDistinct(t *testing.T) {
+	const ofA = "a h:1 myself,master - 0 0 5 connected 0-16383\nb h:2 master - 0 0 4 connected\n"
+	for _, c := range []struct {
+		name, ofB string
+		agree     bool
+	}{
+		{"old epoch", "b h:2 myself,slave a 0 0 2 connected\na h:1 master - 0 0 2 connected 0-16383\n", false},
+		{"collision", "b h:2 myself,master - 0 0 5 connected\na h:1 master - 0 0 5 connected 0-16383\n", false},
+		{"replica", "b h:2 myself,slave a 0 0 5 connected\na h:1 master - 0 0 5 connected 0-16383\n", true},
+		{"master without slots", "b h:2 myself,master - 0 0 6 connected\na h:1 master - 0 0 5 connected 0-16383\n", true},
+	} {
+		a, errA := Parse(ofA)
+		b, errB := Parse(c.ofB)
+		if errA != nil || errB != nil {
+			t.Fatal(errA, errB)
+		}
+		if err := AgreeOnEpochs([]Table{a, b}); err == nil != c.agree {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
