@@ -146,6 +146,7 @@ func (n *node) checkFiles() (warning string, err error) {
 // checkFiles checks the files of all servers before a start, and prints the warnings. An outdated AOF does not stop the start if only
 // replicas have one, because they get the data of their masters.
 func (r *run) checkFiles(nodes []*node) error {
+	r.warnOfSharedSnapshot(nodes)
 	var errs []error
 	var outdated []*node
 	for _, n := range nodes {
@@ -167,6 +168,23 @@ func (r *run) checkFiles(nodes []*node) error {
 		r.keepSnapshot(n)
 	}
 	return nil
+}
+
+// warnOfSharedSnapshot tells if two servers have the same RDB file. A server refuses an AOF that is in use, but nothing guards a snapshot.
+func (r *run) warnOfSharedSnapshot(nodes []*node) {
+	owners := map[string]int{}
+	for _, n := range nodes {
+		if !n.hasData() {
+			continue
+		}
+		path := n.nextFiles().rdb
+		if other, taken := owners[path]; taken {
+			r.say("Warning: %d and %d overwrite each other's snapshot %s. Put --dir before the --: then each node gets a directory of its own in it.",
+				other, n.port, path)
+			return
+		}
+		owners[path] = n.port
+	}
 }
 
 // checkRestart checks the files of a node that has crashed, and prints the warnings. The running nodes decide what an outdated AOF means:

@@ -160,6 +160,16 @@ func TestOutdatedMasterDoesNotRollBackItsReplica(t *testing.T) {
 	wantReply(t, ask(t, port+1, "GET", "a"), "later")
 }
 
+func TestRisksOfServersWithoutAnAOFAreNamed(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 2)
+	p := started(t, "replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir(),
+		"--", "--appendonly", "no", "--dir", t.TempDir())
+	p.await("overwrite each other's snapshot")
+	crash(t, p, port, "")
+	p.await(strconv.Itoa(port) + " has no AOF")
+}
+
 func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 2), t.TempDir()
