@@ -266,23 +266,6 @@ func askInfo(cfg *config.Config) (info client.Info, err error) {
 	return info, err
 }
 
-// clusterMost is how long awaitCluster waits: other nodes may be stopped, too.
-const clusterMost = 5 * time.Second
-
-// awaitCluster waits until a node that has started has heard from the others. Only then does it know whether it was replaced.
-func awaitCluster(cfg *config.Config) {
-	for end := time.Now().Add(clusterMost); time.Now().Before(end); time.Sleep(exitEvery) {
-		var info client.Info
-		err := withServer(cfg, func(c *wire.Conn) (err error) {
-			info, err = client.AskClusterInfo(c.Do)
-			return err
-		})
-		if err != nil || info["cluster_state"] == "ok" || info.Number("cluster_known_nodes") == 1 {
-			return
-		}
-	}
-}
-
 // withServer calls use with a connection to the server. While the server refuses, it tries the password of clients, that with which members
 // reach each other, and REDISCLI_AUTH.
 func withServer(cfg *config.Config, use func(*wire.Conn) error) (err error) {

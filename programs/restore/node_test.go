@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kvorum/programs/restore"
 )
 
 func TestRestoreOfANodeWarnsOfTheMigrationRecord(t *testing.T) {
@@ -45,4 +47,33 @@ func TestRestoreOnAClusterMasterRefusesKeysOfAnotherShard(t *testing.T) {
 	b.write("nodes.conf", nodes)
 	b.write("backup.rdb", "REDIS0009\xfe\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00")
 	b.want("backup.rdb", 1, "keys of slot 15495, which the shard of 127.0.0.1")
+}
+
+func TestRestoreOnAClusterMasterThatMayBeReplaced(t *testing.T) {
+	b := newBox(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d\n", reservePort(t)))
+	own := strings.Repeat("a", 40)
+	b.write("nodes.conf", fmt.Sprintf("%s :0@0 myself,master - 0 0 1 connected 0-16383\n%s 127.0.0.1:%d@%d slave %[1]s 0 0 1 connected\n"+
+		"vars currentEpoch 1 lastVoteEpoch 0\n", own, strings.Repeat("b", 40), reservePort(t), reservePort(t)))
+	b.write("empty.rdb", "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	b.want("empty.rdb", 1, "Send it FLUSHALL instead")
+
+	b = newBox(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d\nuser default on nopass +@all -info\n", reservePort(t)))
+	b.write("empty.rdb", "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	b.want("empty.rdb", 0, "cannot tell whether this node is still a master")
+	b.end()
+}
+
+func TestStopForARestoreIsNoFailover(t *testing.T) {
+	b := newBox(t, "shutdown-on-sigterm nosave failover\n")
+	b.write("empty.rdb", "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	b.want("empty.rdb", 0, "The server runs")
+	cfg, err := parts.ReadConfig([]string{b.conf})
+	if err == nil {
+		err = restore.KeepRoleAtStop(cfg)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	b.dial().Want("*2\n  \"shutdown-on-sigterm\"\n  \"nosave\"", "CONFIG", "GET", "shutdown-on-sigterm")
+	b.end()
 }

@@ -5,6 +5,7 @@
 //	restore.go  the steps              data.go   the exchange of the files, and its rollback
 //	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
 //	shard.go    whether a backup belongs to the shard of a cluster node
+//	role.go     that the server stays the master
 //	running.go  servers that run with other options than their file has
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
@@ -38,8 +39,8 @@ import (
 const Help = `usage: kvorum restore FILE [--config CONFIGURATION] [--service NAME]
 
 Gives a server the data of a backup: checks the RDB file, stops the server, puts
-the file in place and starts the server. The data that the server had are kept
-in a directory next to the new ones.
+the file in place and starts the server. The server's previous files are kept in
+a directory next to the new ones; without save points or an AOF, send SAVE first.
 
 With min-sync-replicas, run it on one member of the group, master or replica.
 That member becomes the master, and the backup replaces the data of all members.
@@ -170,7 +171,7 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	if cfg.Bool("cluster-enabled") {
 		fmt.Fprintln(out, recordWarning(records))
-		if err := refuseForeignSlots(server, d.folder, cfg.String("cluster-config-file"), &slots); err != nil {
+		if err := refuseMisfit(server, d, cfg.String("cluster-config-file"), &slots); err != nil {
 			return err
 		}
 	}
@@ -180,6 +181,11 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	defer d.dropCopy()
 	s.cfg, s.owner = cfg, d.owner
+	if d.group == nil && s.managed() && s.answers() != "" { // in a group the backup wins anyway
+		if err := keepRoleAtStop(cfg); err != nil {
+			return err
+		}
+	}
 	if err := replace(s, d, out); err != nil {
 		return err
 	}
@@ -187,9 +193,8 @@ func (r *request) run(server Server, out io.Writer) error {
 		return r.awaitGroup(cfg, d.group, out)
 	}
 	if cfg.Bool("cluster-enabled") {
-		awaitCluster(cfg)
-		if info, _ := askInfo(cfg); info["role"] == "slave" { // a server that does not tell is taken for a master
-			return fmt.Errorf("this node is a replica of %s:%s, whose data replace those of the backup as soon as it answers: restore there", info["master_host"], info["master_port"])
+		if err := checkRole(cfg, out); err != nil {
+			return err
 		}
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")

@@ -1,0 +1,4 @@
+package restore
+
+// KeepRoleAtStop is otherwise reached only under systemd.
+var KeepRoleAtStop = keepRoleAtStop

@@ -1,0 +1,71 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/config"
+)
+
+// Without a group the backup lasts only if its server stays the master.
+
+// clusterMost is how long awaitCluster waits: other nodes may be stopped, too.
+const clusterMost = 5 * time.Second
+
+// awaitCluster waits until a node that has started has heard from the others. Only then does it know whether it was replaced. The error
+// says why it may not know.
+func awaitCluster(cfg *config.Config) error {
+	for end := time.Now().Add(clusterMost); time.Now().Before(end); time.Sleep(exitEvery) {
+		var info client.Info
+		err := withServer(cfg, func(c *wire.Conn) (err error) {
+			info, err = client.AskClusterInfo(c.Do)
+			return err
+		})
+		if err != nil || info["cluster_state"] == "ok" || info.Number("cluster_known_nodes") == 1 {
+			return err
+		}
+	}
+	return errors.New("it does not report cluster_state:ok")
+}
+
+// checkRole returns an error if a cluster node that has started with the backup is a replica, and warns if that cannot be told.
+func checkRole(cfg *config.Config, out io.Writer) error {
+	doubt := awaitCluster(cfg)
+	info, err := askInfo(cfg)
+	if info["role"] == "slave" {
+		return fmt.Errorf("this node is a replica of %s:%s, whose data replace those of the backup as soon as it answers: restore there",
+			info["master_host"], info["master_port"])
+	}
+	if doubt = cmp.Or(doubt, err); doubt != nil {
+		fmt.Fprintf(out, "Warning: cannot tell whether this node is still a master (%v). Check ROLE: a replica discards the backup.\n", doubt)
+	}
+	return nil
+}
+
+// keepRoleAtStop takes failover out of shutdown-on-sigterm of a running server: a replica would take over, and keep the old data.
+func keepRoleAtStop(cfg *config.Config) error {
+	const name = "shutdown-on-sigterm"
+	value, _ := cfg.Text(name) // the directive exists
+	err := withServer(cfg, func(c *wire.Conn) error {
+		now, known, err := client.AskSetting(c.Do, name)
+		if known {
+			value = now
+		}
+		if err != nil || !strings.Contains(value, "failover") {
+			return err
+		}
+		_, err = client.Sender(c.Do).Call("CONFIG", "SET", name, cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(value, "failover", "")), " "), "default"))
+		return err
+	})
+	if err != nil && strings.Contains(value, "failover") {
+		return fmt.Errorf("with %s failover a replica would take over and keep the old data, and the setting cannot be changed (%w); "+
+			"nothing was changed. Stop the server with SHUTDOWN first", name, err)
+	}
+	return nil
+}
