@@ -147,6 +147,7 @@ func (n *node) checkFiles() (warning string, err error) {
 // replicas have one, because they get the data of their masters.
 func (r *run) checkFiles(nodes []*node) error {
 	r.warnOfSharedSnapshot(nodes)
+	r.warnOfSavedSettings(nodes)
 	var errs []error
 	var outdated []*node
 	for _, n := range nodes {
@@ -209,7 +210,7 @@ func (r *run) checkRestart(n *node) error {
 				"Or lose the writes that only the replicas have:\n%w",
 				n.port, other.port, err)
 		} else if !f.loadsAOF {
-			r.say("Warning: %d has no AOF. The writes since its last snapshot are lost, and may be on its replica %d, too.", n.port, other.port)
+			r.say("Warning: %d has no AOF. It loses the writes since its last snapshot, and its replica %d rolls back with it.", n.port, other.port)
 		}
 	}
 	if warning != "" {
@@ -220,6 +221,16 @@ func (r *run) checkRestart(n *node) error {
 	}
 	r.keepSnapshot(n)
 	return nil
+}
+
+// warnOfRollback tells, right after a master has crashed, that only a promotion saves its newest writes. The other kinds fail over by
+// themselves.
+func (r *run) warnOfRollback(n *node) {
+	if r.d.Kind != replication || r.d.Sync || r.d.Replicas == 0 || n.seen.master != 0 || n.isRemoved() || !n.hasData() || n.nextFiles().loadsAOF {
+		return
+	}
+	r.say("Warning: %d has no AOF, so any restart rolls it and its replicas back to its last snapshot. "+
+		"To keep the newer writes, send a replica REPLICAOF NO ONE now, and point the others to it.", n.port)
 }
 
 // keepSnapshot gives a second name to the snapshot of a server if that is about to load an outdated AOF, so that the next save leaves it.

@@ -167,7 +167,19 @@ func TestRisksOfServersWithoutAnAOFAreNamed(t *testing.T) {
 		"--", "--appendonly", "no", "--dir", t.TempDir())
 	p.await("overwrite each other's snapshot")
 	crash(t, p, port, "")
-	p.await(strconv.Itoa(port) + " has no AOF")
+	p.await("send a replica REPLICAOF NO ONE now")
+}
+
+func TestSavedDirectivesThatDiscardDataAreNamed(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 1)
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
+	p := started(t, append(args, "--", "--appendonly", "no", "--maxmemory", "1gb")...)
+	wantReply(t, ask(t, port, "CONFIG", "REWRITE"), "OK")
+	p.stop()
+	p = started(t, args...)
+	p.await("has appendonly no, perhaps from an earlier start")
+	p.await("has maxmemory 1gb, perhaps from an earlier start")
 }
 
 func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {

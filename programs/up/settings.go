@@ -92,6 +92,29 @@ func (n *node) directives() []string {
 	return kept
 }
 
+// warnOfSavedSettings tells which servers start with a setting that discards data, although the user has not given it this time. A failover
+// rewrites the files, and so keeps the directives of one start for all later ones.
+func (r *run) warnOfSavedSettings(nodes []*node) {
+	for _, risky := range []struct{ name, safe, effect string }{
+		{"appendonly", "yes", "writes that no snapshot has are lost at a stop"},
+		{"maxmemory", "0", "above that, keys are evicted or writes are rejected"},
+	} {
+		var ports []string
+		var shown string
+		for _, n := range nodes {
+			_, given := directiveOf(risky.name, "", n.args)
+			saved, _ := directiveOf(risky.name, n.configPath(), nil)
+			if n.hasData() && !given && saved != "" && !strings.EqualFold(saved, risky.safe) {
+				ports, shown = append(ports, n.name()), saved
+			}
+		}
+		if len(ports) > 0 {
+			r.say("Warning: the %s of %s has %s %s, perhaps from an earlier start: %s. Edit that file, or add -- --%[3]s %[6]s.",
+				configFile, strings.Join(ports, ", "), risky.name, shown, risky.effect, risky.safe)
+		}
+	}
+}
+
 // prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them.
 func (n *node) prepareConfig() error {
 	if n.rewritten() {

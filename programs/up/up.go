@@ -26,9 +26,10 @@ cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
 With sentinel and replication, the master endpoint (first port + 250) follows
 the master through failovers. The directive --requirepass also configures
 replicas, Sentinels and the proxy, and makes the dashboard require a login.
-Directives override the nodes' configuration files. A crashed node is restarted
-with the settings that CONFIG REWRITE has saved since, except those in a file
-given with --include.
+Directives override the nodes' configuration files. CONFIG REWRITE saves them
+there for all later starts, and so can a failover or a dashboard action. A
+crashed node is restarted with the settings that were saved since the start,
+except those in a file given with --include.
 
   --masters N    number of masters in a cluster (3)
   --replicas N   replicas per master (2; 1 in a cluster without --sync)
