@@ -93,6 +93,9 @@ func TestWritesThatSurvive(t *testing.T) {
 	wait.For(t, "the page refuses to detach a member", func() bool {
 		return p.try("plan", act.Request{Action: "remove", Node: third.address()}, nil).Key == "error.promises"
 	})
+	stranger := startServer(t, here, true)
+	add := act.Request{Action: "add", Role: "replica", Group: stranger.address(), Address: old.address()}
+	startPage(t, "--connect", stranger.address()).awaitRisk(add, "risk.add.group", old.address())
 
 	old.kill()
 	p.awaitProblem("Master " + old.address() + " is unreachable")

@@ -140,6 +140,7 @@ func TestPlansNameAnOpenSlot(t *testing.T) {
 	if !strings.Contains(heir.Ask("INFO", "server"), "valkey_version") { // Valkey does replicate it
 		p.awaitRisk(failover, "risk.slots.open", addressOfNode(source), number)
 	}
+	p.awaitRiskOfKind(act.Request{Action: "purge", Prefix: "{b}"}, "risk.purge.open")
 	p.awaitRefusal(act.Request{Action: "drain", Node: addressOfNode(source)}, "error.manager")
 	if err := source.Kill(); err != nil {
 		t.Fatal(err)

@@ -99,12 +99,8 @@ func (p *planner) riskOfRefusal(sentinel string, g *survey.Group) {
 	}
 }
 
-// riskOfOpenSlots warns if a cluster node is the source or the target of a key-by-key migration, which its heir does not know of: Redis 7
-// does not replicate this state. heir is nil if the node is removed. The other side is asked, too, because the node may be down.
-func (p *planner) riskOfOpenSlots(n, heir *survey.Node) {
-	asked := p.picture.Where(func(o *survey.Node) bool {
-		return o.ID != "" && o.State != survey.Silent && (o.Role == survey.Master || o == heir)
-	})
+// openSlots returns the slots that each of some cluster nodes migrates or imports key by key.
+func (p *planner) openSlots(asked []*survey.Node) [][]nodetable.OpenSlot {
 	open := make([][]nodetable.OpenSlot, len(asked))
 	reach.Each(len(asked), func(i int) {
 		lines, _ := topology.AskNodes(p.at(p.ctx, asked[i].Address)) // none after an error; the other side may tell
@@ -112,6 +108,16 @@ func (p *planner) riskOfOpenSlots(n, heir *survey.Node) {
 			open[i] = slices.Concat(own.Migrating, own.Importing)
 		}
 	})
+	return open
+}
+
+// riskOfOpenSlots warns if a cluster node is the source or the target of a key-by-key migration, which its heir does not know of: Redis 7
+// does not replicate this state. heir is nil if the node is removed. The other side is asked, too, because the node may be down.
+func (p *planner) riskOfOpenSlots(n, heir *survey.Node) {
+	asked := p.picture.Where(func(o *survey.Node) bool {
+		return o.ID != "" && o.State != survey.Silent && (o.Role == survey.Master || o == heir)
+	})
+	open := p.openSlots(asked)
 	var involved, known slot.Set
 	for i, o := range asked {
 		for _, s := range open[i] {

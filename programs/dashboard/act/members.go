@@ -124,6 +124,9 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if before["sync_promise"] != "" && info["sync_promise"] == "" {
 		p.risk("risk.add.outsider", address)
 	}
+	if info.Number("sync_members") > 1 && info["sync_group"] != before["sync_group"] {
+		p.risk("risk.add.group", address)
+	}
 	p.riskOfSmallerReplica(address, info, before)
 	p.riskOfUnknownSentinels(address)
 	if len(g.Sentinels) > 0 {

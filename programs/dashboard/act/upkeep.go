@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"kvorum/admin"
@@ -118,6 +119,10 @@ func (p *planner) purge() error {
 		return err
 	default:
 		p.risk("risk.purge", p.counted(prefix, count))
+	}
+	masters := p.picture.Where(func(n *survey.Node) bool { return n.ID != "" && n.State != survey.Silent && n.Role == survey.Master })
+	if len(slices.Concat(p.openSlots(masters)...)) > 0 {
+		p.risk("risk.purge.open")
 	}
 	for _, g := range p.picture.Holders() {
 		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {

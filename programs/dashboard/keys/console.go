@@ -59,7 +59,7 @@ var (
 		"cluster|set-config-epoch", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|syncslots", "cluster|flushslot", "trimslots",
 		"acl|setuser", "acl|deluser", "acl|load", "script|flush", "function|restore", "function|delete", "module|load", "module|loadex", "module|unload",
 		"syncgroup|forget", "syncgroup|leave", "syncgroup|salvage",
-		"sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
+		"sentinel|monitor", "sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
 	}
 	// once lists commands without keys that go to one master, not to each.
 	once = []string{"publish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
@@ -79,6 +79,8 @@ func isGrave(words []string) bool {
 		return false
 	case "sentinel|config":
 		return word(2) == "set"
+	case "cluster|migration":
+		return word(2) != "status"
 	default:
 		return slices.Contains(grave, word(0)) || slices.Contains(grave, name)
 	}

@@ -18,6 +18,14 @@ func TestLogOfALineHasNamesAndNoValues(t *testing.T) {
 	}
 }
 
+func TestChangesOfTheTopologyNeedAConfirmation(t *testing.T) {
+	for line, want := range map[string]bool{"CLUSTER MIGRATION IMPORT 0 5": true, "cluster migration status all": false, "SENTINEL MONITOR m h 1 1": true} {
+		if isGrave(strings.Fields(line)) != want {
+			t.Errorf("%s: want %v", line, want)
+		}
+	}
+}
+
 func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"":            "",
