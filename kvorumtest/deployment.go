@@ -2,6 +2,7 @@ package kvorumtest
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,8 +60,18 @@ func newDeployment(t testing.TB, directives []string) *Deployment {
 	d := &Deployment{t: t, dir: dir}
 	d.check(err)
 	t.Cleanup(d.close) // runs before the directory is removed
+	if _, ok := t.(*testing.F); ok {
+		d.t = fuzzTest{t}
+	}
 	return d
 }
+
+// fuzzTest is a testing.F whose methods can be called inside the fuzz target, too. Those of F panic there without telling the error.
+type fuzzTest struct{ testing.TB }
+
+func (fuzzTest) Helper() {}
+
+func (fuzzTest) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
 // valuesOf returns what follows the name in each directive with that name.
 func valuesOf(directives []string, name string) (values []string) {

@@ -149,7 +149,8 @@ func TestIncludedFileCannotMoveANode(t *testing.T) {
 	t.Parallel()
 	theirs := t.TempDir()
 	file := filepath.Join(theirs, "redis.conf")
-	text := "port 0\nbind 127.0.0.2\ncluster-config-file other.conf\nmaxmemory 8mb\ndir " + theirs + "\n"
+	text := "port 0\nbind 127.0.0.2\ncluster-config-file other.conf\nmaxmemory 8mb\nreplicaof 127.0.0.2 0\ndir " + theirs +
+		"\nunixsocket " + theirs + "/s\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -161,6 +162,10 @@ func TestIncludedFileCannotMoveANode(t *testing.T) {
 		c := dial(t, master)
 		c.Want("+OK", "SAVE")
 		c.Want("*2\n  \"maxmemory\"\n  \"8388608\"", "CONFIG", "GET", "maxmemory")
+		c.Want("*2\n  \"unixsocket\"\n  \"\"", "CONFIG", "GET", "unixsocket")
+		if strings.Contains(c.Do("ROLE"), "127.0.0.2") {
+			t.Error("the node follows the master of the included file")
+		}
 	}
 	if files, err := os.ReadDir(theirs); len(files) != 1 {
 		t.Errorf("the directory of the included file has %v, %v", files, err)
@@ -460,10 +465,25 @@ func TestClientsConnectWithAPassword(t *testing.T) {
 
 func TestDefaultUserCanBeDisabled(t *testing.T) {
 	t.Parallel()
-	c := kvorumtest.Cluster(t, 1, 1, "user default off", "user ops on >secret ~* &* +@all", "masteruser ops", "masterauth secret")
-	conn := dial(t, c.MasterOf("k"))
-	conn.Want("+OK", "AUTH", "ops", "secret")
-	conn.Want("+OK", "SET", "k", "v")
+	users := append([]string{"user default off", "user ops on >secret ~* &* +@all", "masteruser ops", "masterauth secret"}, patient...)
+	for _, d := range []*kvorumtest.Deployment{
+		kvorumtest.Cluster(t, 1, 1, users...), kvorumtest.Sentinel(t, 1, append(users, "sentinel down-after-milliseconds mymaster 600000")...),
+	} {
+		conn := dial(t, d.MasterOf("k"))
+		conn.Want("+OK", "AUTH", "ops", "secret")
+		conn.Want("+OK", "SET", "k", "v")
+	}
+}
+
+func FuzzOneServerForAllInputs(f *testing.F) {
+	s := kvorumtest.Server(f)
+	f.Add("key")
+	f.Fuzz(func(t *testing.T, key string) {
+		s.FastForward(0)
+		if master := s.MasterOf(key); master != s.Addr() {
+			t.Errorf("the master is %s", master)
+		}
+	})
 }
 
 func TestDataOfOneServerDoesNotCountForAnother(t *testing.T) {

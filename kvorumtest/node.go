@@ -101,8 +101,40 @@ func (n *node) configure(directives ...[]string) error {
 	} else if !n.sentinel {
 		own = append(own, "cluster-enabled no")
 	}
-	lines := slices.Concat([]string{"io-threads 1", "io-uring no"}, slices.Concat(directives...), own)
-	return os.WriteFile(n.file(), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+	given, err := n.detach(slices.Concat(directives...))
+	return errors.Join(err, writeLines(n.file(), slices.Concat([]string{"io-threads 1", "io-uring no"}, given, own)))
+}
+
+// unconnected has the directives by which a node would listen in a real server's place, or follow one, with the values that do not.
+var unconnected = []string{
+	`unixsocket ""`, "tls-port 0", "tls-replication no", "tls-cluster no", "metrics-port 0", "cluster-plain-port 0", "replicaof no one",
+	`replica-announce-ip ""`, "replica-announce-port 0", `cluster-announce-ip ""`, "cluster-announce-port 0", "cluster-announce-bus-port 0",
+}
+
+// detach returns the lines of some directives, and after each include another one that resets the directives of unconnected, except those
+// that the test has set before. They need a file of their own, because CONFIG REWRITE drops lines such as "replicaof no one".
+func (n *node) detach(directives []string) (lines []string, err error) {
+	for line := range strings.Lines(strings.Join(directives, "\n")) {
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+		if valuesOf([]string{line}, "include") == nil {
+			continue
+		}
+		resets := slices.DeleteFunc(slices.Clone(unconnected), func(reset string) bool {
+			name, _, _ := strings.Cut(reset, " ")
+			return valuesOf(lines, name) != nil || valuesOf(lines, strings.Replace(name, "replica", "slave", 1)) != nil
+		})
+		file := filepath.Join(n.dir, fmt.Sprintf("detached-%d.conf", len(lines)))
+		err = errors.Join(err, writeLines(file, resets))
+		lines = append(lines, string(quote.Append([]byte("include "), patternChars.Replace(file))))
+	}
+	return lines, err
+}
+
+// patternChars makes a path the pattern that matches only itself.
+var patternChars = strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]")
+
+func writeLines(file string, lines []string) error {
+	return os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
 // startAll starts nodes for the first time, side by side.

@@ -48,11 +48,11 @@ func Sentinel(t testing.TB, replicas int, directives ...string) *Deployment {
 		if i > 0 {
 			role = []string{fmt.Sprintf("replicaof %s %d", host, d.servers[0].port)}
 		}
-		d.check(n.configure(defaults, role, passwordFor("masterauth", directives), forServers))
+		d.check(n.configure(defaults, passwordFor("masterauth", directives), forServers, role))
 	}
 	for _, n := range d.sentinels {
 		n.sentinel = true
-		d.check(n.configure(d.knownTo(n), sentinelDefaults, passwordFor("sentinel auth-pass "+MasterName, directives), forSentinels))
+		d.check(n.configure(d.knownTo(n), sentinelDefaults, sentinelLogin(directives), forSentinels))
 	}
 	d.check(startAll(d.servers[:1])) // a replica that finds no master waits before it tries again
 	d.check(startAll(d.servers[1:]))
@@ -60,6 +60,15 @@ func Sentinel(t testing.TB, replicas int, directives ...string) *Deployment {
 	d.check(startAll(d.sentinels))
 	d.AwaitSettled()
 	return d
+}
+
+// sentinelLogin returns the directives by which Sentinels authenticate as replicas do.
+func sentinelLogin(directives []string) []string {
+	users, passwords := valuesOf(directives, "masteruser"), valuesOf(directives, "masterauth")
+	if users == nil || passwords == nil {
+		return passwordFor("sentinel auth-pass "+MasterName, directives)
+	}
+	return []string{"sentinel auth-user " + MasterName + " " + users[len(users)-1], "sentinel auth-pass " + MasterName + " " + passwords[len(passwords)-1]}
 }
 
 // knownTo returns the directives that tell a Sentinel all other nodes, so that it need not discover them.
