@@ -97,7 +97,7 @@ func (m *ClientMemory) apply() error {
 	bytes, percent := m.f.Config.MemoryOrPercent("maxmemory-clients")
 	limit := int64(min(bytes, 1<<62))
 	if percent > 0 {
-		limit = int64(float64(m.f.Config.Memory("maxmemory")) * float64(percent) / 100)
+		limit = int64(min(float64(m.f.Config.Memory("maxmemory"))*float64(percent)/100, 1<<62))
 	}
 	if limit > 0 {
 		limit = max(limit, clientLimitMin)

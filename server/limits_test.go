@@ -203,6 +203,13 @@ func TestClientsAreEvictedLargestFirst(t *testing.T) {
 	}
 }
 
+func TestShareOfHugeMaxmemoryEvictsNoClient(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	c.Want("+OK", "CONFIG", "SET", "maxmemory", "9223372036854775808")
+	c.Want("+OK", "CONFIG", "SET", "maxmemory-clients", "100%")
+	c.Want("+PONG", "PING")
+}
+
 // lineOf returns the line of a client's name in CLIENT LIST.
 func lineOf(list, name string) string {
 	for _, line := range strings.Split(list, "\n") {

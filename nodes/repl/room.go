@@ -28,7 +28,7 @@ const (
 // fits reports whether data that take usedMem bytes at the master are to be loaded beside the present ones.
 func (f *follower) fits(usedMem int64) bool {
 	f.node.cfgMu.RLock()
-	how, limit := f.node.cfg.Enum("repl-diskless-load"), int64(f.node.cfg.Memory("maxmemory"))
+	how, limit := f.node.cfg.Enum("repl-diskless-load"), int64(min(f.node.cfg.Memory("maxmemory"), 1<<62))
 	f.node.cfgMu.RUnlock()
 	switch how {
 	case loadBeside:
