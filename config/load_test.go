@@ -168,6 +168,15 @@ func TestFileOfTestSuiteLoads(t *testing.T) {
 	}
 }
 
+func TestSizeMayBeNegativeIfItsRowSaysSo(t *testing.T) {
+	const name = "slot-migration-max-failover-repl-bytes"
+	for text, want := range map[string]string{"-1": "-1", "1kb": "1024"} {
+		if got := mustLoad(t, name+" "+text).Get(name); len(got) != 1 || got[0].Text != want {
+			t.Errorf("%s became %v", text, got)
+		}
+	}
+}
+
 // The parser must survive any text, and whatever it accepts must come back
 // the same through CONFIG REWRITE.
 func FuzzLoad(f *testing.F) {

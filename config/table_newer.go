@@ -38,7 +38,7 @@ var newerRows = []Directive{
 	{Name: "cluster-announce-client-tls-port", Kind: KindInt, Flags: Hidden, Max: portMax, Default: "0"},
 	{Name: "cluster-config-save-behavior", Kind: KindEnum, Flags: Hidden, Enum: enumOf("sync", "best-effort"), Default: "sync", NoEffect: "a node that cannot write nodes.conf always keeps running and retries"},
 	{Name: "hash-seed", Kind: KindString, Flags: Immutable | Hidden, NoEffect: "the hash seed is random at every startup"},
-	{Name: "slot-migration-max-failover-repl-bytes", Kind: KindMemoryOrPercent, Flags: Hidden, Min: -1, Max: longMax, Default: "0", Unit: "bytes", NoEffect: ownSlotMoves},
+	{Name: "slot-migration-max-failover-repl-bytes", Kind: KindMemory, Flags: Hidden, Min: -1, Max: longMax, Default: "0", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "min-io-threads-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "7", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "16384", Unit: "bytes", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply-threaded", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "65536", Unit: "bytes", NoEffect: ownLoops},

@@ -57,6 +57,9 @@ func text(d *Directive, v value) string {
 		}
 		return strconv.FormatInt(v.num, 10)
 	case KindMemory:
+		if d.Min < 0 {
+			return strconv.FormatInt(v.num, 10)
+		}
 		return strconv.FormatUint(uint64(v.num), 10)
 	case KindEnum, KindEnumSet:
 		return enumText(d, v.num)
@@ -117,7 +120,7 @@ func parseString(d *Directive, word string) (value, string) {
 // parseNumber reads the four numeric kinds. A percentage is kept as a
 // negative number, an unsigned number above the signed range by its bits.
 func parseNumber(d *Directive, word string) (value, string) {
-	n, problem := scanNumber(d.Kind, word)
+	n, problem := scanNumber(d, word)
 	if problem == "" {
 		problem = checkRange(d, n)
 	}
@@ -133,8 +136,8 @@ func parseNumber(d *Directive, word string) (value, string) {
 	return value{num: n}, ""
 }
 
-func scanNumber(k Kind, word string) (n int64, problem string) {
-	switch k {
+func scanNumber(d *Directive, word string) (n int64, problem string) {
+	switch d.Kind {
 	case KindInt:
 		if n, ok := parseInt(word); ok {
 			return n, ""
@@ -146,6 +149,9 @@ func scanNumber(k Kind, word string) (n int64, problem string) {
 		}
 		return 0, "argument couldn't be parsed as an octal number"
 	case KindMemory:
+		if n, ok := parseInt(word); ok && d.Min < 0 {
+			return n, ""
+		}
 		if bytes, ok := num.ParseMemory([]byte(word)); ok {
 			return int64(bytes), ""
 		}
