@@ -118,3 +118,17 @@ func TestRestingReplicaExpiresItsOwnKeysInTime(t *testing.T) {
 		t.Errorf("the key is still there %d ms after its time", lateMs)
 	}
 }
+
+func TestPromotedReplicaForgetsWhichKeysWereItsOwn(t *testing.T) {
+	l := newIdleLoop(t)
+	l.e.Exclusive(func() { l.e.SetRole(engine.Role{Replica: true}) })
+	do(l.w, l.e.NewSession(nil), "SET own v EX 9000")
+	if n := l.e.OwnExpiring(); n != 1 {
+		t.Fatalf("the replica tracks %d keys", n)
+	}
+	l.e.Exclusive(func() { l.e.SetRole(engine.Role{}) })
+	l.sleep(2, func() {})
+	if n := l.e.OwnExpiring(); n != 0 {
+		t.Errorf("the master tracks %d keys", n)
+	}
+}

@@ -29,6 +29,17 @@ type ownKey struct {
 	key string
 }
 
+// forget empties the set after a promotion: a master deletes all keys that are due.
+func (o *ownKeys) forget() {
+	if o.count.Load() == 0 {
+		return
+	}
+	o.mu.Lock()
+	o.keys = nil
+	o.count.Store(0)
+	o.mu.Unlock()
+}
+
 // OwnExpiring returns how many keys a writable replica will delete by itself.
 // COMPAT: repl-own-keys: each such key is counted.
 func (s *Shared) OwnExpiring() int64 { return s.own.count.Load() }

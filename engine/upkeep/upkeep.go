@@ -144,6 +144,8 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	lag := x.expire(nowNs, end)
 	if own {
 		x.expireOwn()
+	} else if x.expires() {
+		k.s.own.forget()
 	}
 	switch {
 	case lag >= lagBusyMs || busy && k.evictor.tight():
