@@ -254,7 +254,7 @@ func (r *Runner) describe(err error) string {
 			if s, ok := t.GetText("err").Str(); ok {
 				text = s
 			} else {
-				text = "ERR the script has raised a table without an error text"
+				text = "ERR unknown error"
 			}
 		}
 	}
