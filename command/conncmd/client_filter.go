@@ -70,8 +70,9 @@ var (
 // clientFilter says which connections CLIENT LIST shows or CLIENT KILL closes: those that pass all tests.
 type clientFilter struct {
 	tests  []clientTest
-	ids    []uint64 // what ID lists; nil without this option
-	lists  bool     // the command is CLIENT LIST: a repeated option is an error; CLIENT KILL takes the last one
+	ids    []uint64 // what ID of CLIENT LIST lists; nil without this option
+	notIDs []uint64 // what NOT-ID lists
+	lists  bool     // the command is CLIENT LIST
 	skipMe bool
 }
 
@@ -95,13 +96,14 @@ func (f *clientFilter) passes(s, me *command.Session) bool {
 	return true
 }
 
-// set adds a test; it replaces the one that the same option gave before. ok is false after the error reply.
+// set adds a test; it replaces the one that the same option gave before, except that CLIENT LIST takes
+// one TYPE only, as in Redis. ok is false after the error reply.
 func (f *clientFilter) set(c *command.Ctx, t clientTest) (ok bool) {
 	same := slices.IndexFunc(f.tests, func(old clientTest) bool { return old.option == t.option })
 	switch {
 	case same < 0:
 		f.tests = append(f.tests, t)
-	case f.lists:
+	case f.lists && t.option == "type":
 		c.Err(command.ErrSyntax)
 		return false
 	default:
@@ -126,7 +128,8 @@ func (f *clientFilter) parseAll(c *command.Ctx) (ok bool) {
 	return true
 }
 
-// parseIDs reads the list behind ID or NOT-ID at argument i. next is the argument behind the list.
+// parseIDs reads the list behind ID or NOT-ID at argument i. next is the argument behind the list. The lists of a
+// repeated option add up, except for ID of CLIENT KILL, where the last one counts, as in Redis.
 func (f *clientFilter) parseIDs(c *command.Ctx, i int) (next int, ok bool) {
 	t := clientTest{option: "id", refuse: c.Is(i, "not-id")}
 	errBad := "-ERR client-id should be greater than 0"
@@ -151,9 +154,12 @@ func (f *clientFilter) parseIDs(c *command.Ctx, i int) (next int, ok bool) {
 		c.Err(command.ErrSyntax)
 		return next, false
 	}
-	if t.refuse {
-		t.option = "not-id"
-	} else {
+	switch {
+	case t.refuse:
+		t.option, ids = "not-id", append(f.notIDs, ids...)
+		f.notIDs = ids
+	case f.lists:
+		ids = append(f.ids, ids...)
 		f.ids = ids
 	}
 	t.match = func(s *command.Session) bool { return slices.Contains(ids, s.ID) }
