@@ -36,7 +36,9 @@ func (c *Ctx) DueFields(k keyspace.Key, e *keyspace.Entry) {
 	}
 	if c.expireFields(c.DB, k, *e, dueFieldsMax) {
 		*e = keyspace.Entry{}
+		return
 	}
+	c.DB.FieldsPersisted(k, e.Rec)
 }
 
 // DueField is DueFields for a command that looks at one field of a key of any type, and that is fed
