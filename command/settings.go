@@ -34,6 +34,8 @@ type Settings struct {
 	//
 	// COMPAT: announce-version: only some differences follow it.
 	AsRedis8 bool
+	// AsValkey9 tells that announce-version is 9.0.0 or more: commands take forms that only Valkey has, and Redis rejects.
+	AsValkey9 bool
 	// ImportMode is import-mode: no key is evicted, or removed because of its TTL unless a client writes to it.
 	ImportMode bool
 	// LazyExpire tells that the removal of expired keys is fed as UNLINK, else as DEL. LazyRemove
@@ -49,8 +51,11 @@ type Settings struct {
 	Unshared bool
 }
 
-// versionRedis8 is the announce-version from which on AsRedis8 is set.
-const versionRedis8 = 800
+// The values of announce-version from which on AsRedis8 and AsValkey9 are set.
+const (
+	versionRedis8  = 800
+	versionValkey9 = 900
+)
 
 // versionNewerStreams is the first version of Redis that reads rdb.VersionStreams.
 const versionNewerStreams = 808
@@ -68,7 +73,7 @@ func (s *Settings) Read(v *config.View) {
 	}
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
 	s.CompatibleWith, s.ImportMode = v.CompatibleWith(), v.Bool("import-mode")
-	s.AsRedis8 = v.AnnouncedVersion() >= versionRedis8
+	s.AsRedis8, s.AsValkey9 = v.AnnouncedVersion() >= versionRedis8, v.AnnouncedVersion() >= versionValkey9
 	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 

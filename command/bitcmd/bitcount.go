@@ -36,6 +36,11 @@ func bitcount(c *command.Ctx) {
 	case 2:
 		c.W.Int(bitmap.Count(b))
 		return
+	case 3:
+		if !c.AsValkey9 {
+			c.Err(command.ErrSyntax)
+			return
+		}
 	case 4, 5:
 	default:
 		c.Err(command.ErrSyntax)
@@ -45,9 +50,11 @@ func bitcount(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	end, ok := c.Int(3)
-	if !ok {
-		return
+	end := int64(-1)
+	if len(c.Args) > 3 {
+		if end, ok = c.Int(3); !ok {
+			return
+		}
 	}
 	if start < 0 && end < 0 && start > end {
 		c.W.Int(0)
@@ -65,7 +72,7 @@ func bitcount(c *command.Ctx) {
 
 // checkCountRange checks the arguments of BITCOUNT behind the key; ok is false after the error reply.
 func checkCountRange(c *command.Ctx) (ok bool) {
-	if len(c.Args) == 3 || len(c.Args) > 5 {
+	if len(c.Args) == 3 && !c.AsValkey9 || len(c.Args) > 5 {
 		c.Err(command.ErrSyntax)
 		return false
 	}

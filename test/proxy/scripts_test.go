@@ -22,7 +22,7 @@ var leftOut = map[string][]string{
 		"sentinelcmd", "aclcmd/databases", "aclcmd/refusals", "aclcmd/setuser", "aclcmd/wire/blocked", "conncmd/auth", "conncmd/hello", "conncmd/wire/client_pause",
 		"replcmd/replicaof", "servercmd/bgrewriteaof", "servercmd/module", "servercmd/slowlog", "servercmd/slowlog_entries", "servercmd/wire/monitor",
 		"conncmd/import_source",
-		"servercmd/wire/announce_version",
+		"servercmd/wire/announce_valkey", "servercmd/wire/announce_version",
 		"servercmd/commandlog", "servercmd/hotkeys"},
 	"COMPAT.md, proxy-clients: the proxy has the filters of Redis 7.2": {"conncmd/client_filters", "conncmd/client_capa"},
 	"COMPAT.md, proxy-messages: messages come a moment after the reply": {"conncmd/wire/tracking", "pubsubcmd/wire/events_all",
