@@ -119,7 +119,7 @@ func (s *session) lacksRight(r *rule, args [][]byte) bool {
 	why := acl.DeniedCommand // rules cannot name a command that only the servers know
 	if int(r.id) < len(s.loop.proxy.rules) {
 		databases := math.MaxInt32 // only the servers know
-		if s.loopPool.layout.options.DB != 0 {
+		if s.loopPool.layout.options.hasOneDatabase() {
 			databases = 1
 		}
 		request := s.loop.rights.Request(r.spec, args, int(s.kind.DB), databases)

@@ -107,7 +107,7 @@ func (j *job) askAllFor(e *subrequest) [][]byte {
 
 // everywhere serves a command that all masters execute.
 func (j *job) everywhere(r *rule, args [][]byte) []byte {
-	if r.spec.Name == "swapdb" && j.loopPool.layout.options.DB != 0 {
+	if r.spec.Name == "swapdb" && j.loopPool.layout.options.hasOneDatabase() {
 		return wire.Line(errOneDatabase)
 	}
 	return r.merge(nil, j.askAll(r.reads, args), nil)
@@ -115,7 +115,7 @@ func (j *job) everywhere(r *rule, args [][]byte) []byte {
 
 // flushAll serves FLUSHALL. In a pool whose clients have one database, the other databases belong to somebody else.
 func (j *job) flushAll(_ *rule, args [][]byte) []byte {
-	if j.loopPool.layout.options.DB != 0 {
+	if j.loopPool.layout.options.hasOneDatabase() {
 		args[0] = []byte("FLUSHDB")
 	}
 	return order.First(nil, j.askAll(false, args), nil)

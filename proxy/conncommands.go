@@ -67,7 +67,7 @@ func (j *job) selectDB(_ *rule, args [][]byte) []byte {
 	b := j.loopPool
 	n, isNumber := num.ParseInt64(args[1])
 	switch {
-	case n != 0 && b.layout.options.DB != 0:
+	case n != 0 && b.layout.options.hasOneDatabase():
 		return wire.Line(errOneDatabase)
 	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
 		if reply := j.runAlone(newSubrequest(j.anyLiveKey(), true, args...)); wire.IsError(reply) {

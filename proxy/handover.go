@@ -112,6 +112,28 @@ func (p *Proxy) Bequest() (sockets []int, lastID uint64) {
 	return p.net.ListeningSockets(), p.clientIDs.Load() + idsReserved
 }
 
+// MovedPools returns the names of the pools whose keys have moved to the cluster of moves_to.
+func (p *Proxy) MovedPools() (names []string) {
+	for _, pool := range p.allPools() {
+		pool.mu.Lock()
+		if pool.entry.InCluster {
+			names = append(names, pool.name)
+		}
+		pool.mu.Unlock()
+	}
+	return names
+}
+
+// CheckMoved returns an error if a proxy that has not started would use the old servers of one of the MovedPools of another process.
+func (p *Proxy) CheckMoved(names []string) error {
+	for _, pool := range p.allPools() {
+		if err := pool.given.options.checkMoved(); err != nil && slices.Contains(names, pool.name) {
+			return err
+		}
+	}
+	return nil
+}
+
 // Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.
 func (p *Proxy) Inherit(sockets []int, lastID uint64) {
 	p.net.Inherit(sockets)

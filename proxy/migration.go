@@ -27,6 +27,7 @@ import (
 // clusterSetup returns the setup that a pool has when its keys are in the cluster.
 func (s *setup) clusterSetup() *setup {
 	o := *s.options
+	o.movedDB = o.DB != 0
 	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
 	return &setup{options: &o, settings: o.backendSettings(), users: s.users}
 }

@@ -103,7 +103,12 @@ type PoolOptions struct {
 
 	SlowerThan time.Duration // requests that take at least so long enter the slow log; negative: none
 	SlowlogMax int           // entries of the slow log
+
+	movedDB bool // DB has moved to database 0 of a cluster, which stays the only one for the clients
 }
+
+// hasOneDatabase reports whether the other databases of the servers belong to somebody else.
+func (o *PoolOptions) hasOneDatabase() bool { return o.DB != 0 || o.movedDB }
 
 // CodisOptions are the limits for the clients of a proxy for Codis.
 type CodisOptions struct {

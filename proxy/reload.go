@@ -66,7 +66,15 @@ func (pool *Pool) canBecome(o *PoolOptions) error {
 	if old := pool.setup.options; old.Listen.Addr == o.Listen.Addr && (old.Clients.TLS == nil) != (o.Clients.TLS == nil) {
 		return fmt.Errorf("pool %s: turning TLS on or off at the same address needs a restart", o.Name)
 	}
-	if pool.entry.InCluster && o.Move == nil && o.Kind != Cluster {
+	if pool.entry.InCluster {
+		return o.checkMoved()
+	}
+	return nil
+}
+
+// checkMoved returns an error if the options would send the clients of a pool whose keys are in the cluster to its old servers.
+func (o *PoolOptions) checkMoved() error {
+	if o.Move == nil && o.Kind != Cluster {
 		return fmt.Errorf("pool %s: its keys have moved to the cluster of moves_to: keep this line, or make the pool one with cluster: true", o.Name)
 	}
 	return nil
@@ -205,7 +213,7 @@ func (b *loopPool) reloaded(before *PoolOptions) {
 	}
 	b.eachClient(func(s *session) {
 		switch {
-		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.DB != 0 && s.kind.DB != 0, !b.layout.mayHaveUser(s.userName):
+		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.hasOneDatabase() && s.kind.DB != 0, !b.layout.mayHaveUser(s.userName):
 			s.conn.Close()
 		case !s.known:
 			s.welcome()

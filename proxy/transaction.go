@@ -101,7 +101,7 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return "-ERR Command not allowed inside a transaction"
 	case r.way == refused:
 		return r.why
-	case l.options.DB != 0 && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
+	case l.options.hasOneDatabase() && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
 	case r.txn == oneServer && len(s.loopPool.group.Masters) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"

@@ -39,6 +39,7 @@ type message struct {
 	Kind    string         `json:"kind"`
 	Version int            `json:"version,omitempty"` // in the greeting: formatVersion
 	LastID  uint64         `json:"last_id,omitempty"` // in the greeting: no client of the old process has a higher number
+	Moved   []string       `json:"moved,omitempty"`   // in the greeting: proxy.Proxy.MovedPools
 	Client  *proxy.Carried `json:"client,omitempty"`
 }
 
@@ -67,7 +68,7 @@ func (r *running) startSuccessor() *process.Successor {
 // greet sends what a new process needs to begin.
 func (r *running) greet(line *process.Line) error {
 	sockets, lastID := r.proxy.Bequest()
-	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID}, process.NoSocket)
+	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Moved: r.proxy.MovedPools()}, process.NoSocket)
 	for i := 0; i < len(sockets) && err == nil; i++ {
 		err = line.Send(message{Kind: kindListener}, sockets[i])
 	}
@@ -119,7 +120,7 @@ func (r *running) inherit(line *process.Line) error {
 		case err != nil:
 		case m.Kind == kindBegin:
 			r.proxy.Inherit(sockets, greeting.LastID)
-			return nil
+			return r.proxy.CheckMoved(greeting.Moved)
 		case m.Kind != kindListener && m.Kind != kindStats && m.Kind != kindMetrics:
 			closeSocket(fd)
 		case fd == process.NoSocket:
