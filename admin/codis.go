@@ -30,7 +30,7 @@ func (s *session) codisPool() (*oldPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &oldPool{Pool: ingest.Pool{Name: o.Model.Product, Renames: true}}
+	p := &oldPool{Pool: ingest.Pool{Name: o.Model.Product, Renames: true, Login: login}}
 	p.Identity = move.Identity{Names: codis.Masters(o.Slots), Addresses: codis.Masters(o.Slots)}
 	for _, proxy := range o.Stats.Proxy.Models {
 		p.Identity.Proxies = append(p.Identity.Proxies, proxy.Admin)

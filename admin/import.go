@@ -149,7 +149,9 @@ func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
 		}
 	}
 	s.warn("*** Importing %d keys from DB %s\n", total, numbers(chosen))
-	if len(rest) > 0 {
+	if len(rest) > 0 && s.source.Pool.source() != "" && job.Layout == ingest.Merged {
+		s.warn("*** DB %s has keys, too. They are not imported: the pool has only the database of its redis_db.\n", numbers(rest))
+	} else if len(rest) > 0 {
 		s.warn("*** DB %s has keys, too. They are not imported without --databases all.\n", numbers(rest))
 	}
 	if job.Layout == ingest.Merged {

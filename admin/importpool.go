@@ -75,6 +75,8 @@ type oldPool struct {
 	ingest.Pool
 	// findServers sets Servers, Home, Placement and Unchanged. With onlyLook it changes nothing.
 	findServers func(onlyLook bool) error
+	// silentSentinels returns those of the Sentinels in the pool's file that cannot be reached; nil if the file names none.
+	silentSentinels func() []string
 	// checkProxies returns an error if a proxy that is known otherwise is not among those that have a report; nil if none is known.
 	checkProxies func(reports map[string]move.Report) error
 }
@@ -172,10 +174,10 @@ func (s *session) warnOfUnmigrated(p *oldPool, e move.Entry) bool {
 func (s *session) warnOfOpenServers(p *oldPool) {
 	defer func() { p.Servers = nil }()
 	if p.findServers(true) != nil {
-		return
+		s.warn("*** The pool's present masters cannot be found, so only the servers in the migration record are checked.\n")
 	}
-	open, _ := p.InUse()
-	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:", open)
+	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:",
+		p.OpenServers())
 }
 
 // checkRecord returns an error if the record that has the pool's name is in use for other servers.
@@ -326,7 +328,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 
 func (s *session) adviseAfterMove(p *oldPool) {
 	s.printf("The old servers refuse clients now. The same command with --back rolls back to them; with --close it finalizes the migration.\n")
-	if p.Unsettled != nil { // the pool has Sentinels
+	if p.Origin.Sentinels {
 		s.warn("*** Stop the Sentinels now, or send them SENTINEL REMOVE for these masters. Otherwise they promote replicas, which accept clients: " +
 			"the writes of a client that was missed would be lost.\n")
 	}

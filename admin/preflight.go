@@ -77,12 +77,12 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 		}
 	}
 	if n := census.Leftovers(); n > 0 {
-		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers != ""; !asked && !s.DryRun {
+		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers == ingest.DeleteLeftovers; !asked && !s.DryRun {
 			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
 		s.warn("*** %d outdated keys are deleted from the cluster before the copy. Such as:\n%s", n, census.LeftoverExamples())
-		if census.MayDeleteLive(s.Replace) {
-			s.warn("*** Others have used the cluster since the earlier attempt. If they use keys with the same names, these are their live data.\n")
+		if census.MayDeleteLive(s.Replace) || s.source.Pool.Leftovers == ingest.KeepLeftovers {
+			s.warn("*** Others seem to use the cluster. If they use keys with the same names, these are their live data.\n")
 			r.live = len(census.Tenants) > 0 || s.source.Pool.Leftovers != ingest.DeleteLeftovers
 		}
 		restarted := p.RestartedServers()
@@ -124,6 +124,9 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkFailovers(p); err != nil {
+		return err
+	}
 	s.warnOf("These servers accept clients again, as after a restart or an aborted rollback. Whatever was written there since the migration will be deleted:", inUse)
 	left, deleted, err := p.PlanRollback(job)
 	if err != nil {
@@ -159,5 +162,44 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	if s.DryRun && len(missing)+len(short) > 0 {
 		return errors.New("[ERR] The rollback would probably fail.")
 	}
+	return nil
+}
+
+// checkFailovers returns an error if Sentinels may replace the keys of a rollback with those of another server, and warns of what cannot
+// be checked.
+func (s *session) checkFailovers(p *oldPool) error {
+	connected := p.SeesSentinels()
+	p.Origin.Sentinels = connected || p.Unsettled != nil || p.HadSentinels()
+	relatives, silent := p.Relatives()
+	s.warnOf("These former masters or replicas do not answer. If a Sentinel takes one of them for the master, its return undoes the rollback:", silent)
+	if p.silentSentinels != nil {
+		s.warnOf("These Sentinels do not answer. If they know of a later failover than the others, their return undoes the rollback:", p.silentSentinels())
+	}
+	if p.Origin.Sentinels && !connected {
+		s.warn("*** Sentinels have monitored the old servers, and none is connected now. If they have failed over, their return may undo the rollback.\n")
+	}
+	var masters, fenced []string
+	for _, r := range relatives {
+		if r.Frozen {
+			fenced = append(fenced, r.Address)
+		} else if !r.IsReplica {
+			masters = append(masters, r.Address)
+		}
+	}
+	const outdated = "These former masters are not in the pool, and keep their outdated keys. Stop them, or make each a replica of its successor with REPLICAOF"
+	if len(fenced) > 0 && p.Origin.Sentinels {
+		return fmt.Errorf("[ERR] %s: the Sentinels could promote them. Nothing was changed.\n    %s", outdated, strings.Join(fenced, "\n    "))
+	}
+	s.warnOf(outdated+":", fenced)
+	if len(masters) == 0 {
+		return nil
+	}
+	s.warnOf("These servers were masters or replicas of the pool, and are masters outside of it now, as after a failover. "+
+		"Sentinels that take one of them for the master would undo the rollback, and delete all later writes:", masters)
+	if s.Yes || s.DryRun || !s.confirm("Are you sure that no Sentinel, running or stopped, monitors these servers?") {
+		return errors.New("[ERR] Start all Sentinels, and give the pool the masters that they name. If no Sentinel monitors these servers, " +
+			"stop them, or run the command without --yes and confirm that. Nothing was changed.")
+	}
+	p.Unrelated = masters
 	return nil
 }

@@ -41,10 +41,11 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 			return nil, err
 		}
 	}
-	p := &oldPool{Pool: ingest.Pool{Name: given.Name, DB: given.RedisDB, Home: places.Find, Placement: move.Placement(options, given.RedisDB)}}
+	p := &oldPool{Pool: ingest.Pool{Name: given.Name, DB: given.RedisDB, Login: login, Home: places.Find, Placement: move.Placement(options, given.RedisDB)}}
 	p.Identity = move.IdentityOf(given.Servers, given.Sentinels)
 	if given.Sentinels != nil {
 		p.Unsettled = func() error { return askDoubts(given, login) }
+		p.silentSentinels = func() []string { return silentSentinels(given, login) }
 	}
 	p.findServers = func(bool) (err error) {
 		p.Servers, err = mastersOf(given, login)
@@ -118,16 +119,32 @@ func (known hostAddresses) of(host string) []string {
 	return known[host]
 }
 
+// dialSentinel connects to a Sentinel of a pool. login is that of the pool's servers.
+func dialSentinel(p *pools.Pool, address string, login client.Dialer) (*wire.Conn, error) {
+	sentinel, err := parseAddress(strings.TrimSpace(address))
+	if err != nil {
+		return nil, err
+	}
+	return wire.Dial(sentinel.Host, sentinel.Port, client.Dialer{User: p.SentinelUser, Password: p.SentinelAuth, TLS: login.TLS})
+}
+
+// silentSentinels returns the addresses of the Sentinels of a pool that cannot be reached.
+func silentSentinels(p *pools.Pool, login client.Dialer) []string {
+	return slices.DeleteFunc(slices.Clone(p.Sentinels), func(address string) bool {
+		c, err := dialSentinel(p, address, login)
+		if err == nil {
+			c.Close()
+		}
+		return err == nil
+	})
+}
+
 // askDoubts returns an error if a Sentinel of a pool takes one of its masters for a replica or for down, or is replacing it.
 func askDoubts(p *pools.Pool, login client.Dialer) error {
 	for _, address := range p.Sentinels {
-		sentinel, err := parseAddress(strings.TrimSpace(address))
+		c, err := dialSentinel(p, address, login)
 		if err != nil {
-			return err
-		}
-		c, err := wire.Dial(sentinel.Host, sentinel.Port, client.Dialer{User: p.SentinelUser, Password: p.SentinelAuth, TLS: login.TLS})
-		if err != nil {
-			continue // it may be down for good
+			continue // it may be down for good; the operator has been told
 		}
 		at := slices.IndexFunc(p.Servers, func(s place.Server) bool {
 			v, _ := c.Do("SENTINEL", "MASTER", s.Name) // no fields if it does not monitor this master

@@ -53,7 +53,7 @@ type Census struct {
 	count    [owners]int
 	examples [owners][]name
 	foreign  []uint64 // hashes of the foreign keys
-	deleted  []uint64 // hashes of the leftovers that have been deleted
+	deleted  []uint64 // hashes of the leftovers
 	replaced int      // clashing keys that Job.Replace has made leftovers
 	shared   bool     // it is known that somebody else has keys in the cluster
 	sent     int      // leftovers that the journal names
@@ -81,8 +81,8 @@ func (c *Census) ForeignExamples() string { return c.list(foreign) }
 // MayRevive reports whether the keys that stay may be deleted keys of the pool: the cluster has others of its keys, and no record says why.
 func (c *Census) MayRevive() bool { return c.replaced > 0 && c.Foreign() > 0 }
 
-// MayDeleteLive reports whether the leftovers may be live data by now: others have used the cluster since the journal was written. replace
-// says that the operator has given up an application's keys whose names the pool has, too.
+// MayDeleteLive reports whether the leftovers may be live data by now: others use the cluster, or have since the journal was written.
+// replace says that the operator has given up an application's keys whose names the pool has, too.
 func (c *Census) MayDeleteLive(replace bool) bool {
 	if replace && len(c.Tenants) == 0 {
 		return c.gone > 0 && c.usedSince()
@@ -90,7 +90,7 @@ func (c *Census) MayDeleteLive(replace bool) bool {
 	return c.sent > 0 && c.usedSince()
 }
 
-func (c *Census) usedSince() bool { return len(c.Tenants) > 0 || c.newer > 0 }
+func (c *Census) usedSince() bool { return len(c.Tenants) > 0 || c.newer > 0 || c.Foreign() > 0 }
 
 func (c *Census) list(o owner) (text string) {
 	for _, n := range c.examples[o] {
@@ -137,6 +137,7 @@ func (p *Pool) Inspect(j *Job) (*Census, error) {
 		p.Origin.ID = rand.Text() // older journals say nothing about the keys from now on
 	}
 	p.Origin.Shared = c.shared || c.Foreign() > 0
+	p.announced = slices.Sorted(slices.Values(c.deleted))
 	return c, nil
 }
 
@@ -208,9 +209,11 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 			for _, key := range keys {
 				n := name{db, key}
 				o := p.decide(p.classify(n, inPool[key], earlier, c), j, c)
+				if o == leftover && sweep && !p.mayDelete(n) {
+					o = clashing
+				}
 				if c.add(n, o); o == leftover && sweep {
 					m.requests = resp.AppendCommandStrings(m.requests, "UNLINK", key)
-					c.deleted = append(c.deleted, n.hash())
 					unlinks++
 				}
 			}
@@ -232,9 +235,18 @@ func (c *Census) add(n name, o owner) {
 	if len(c.examples[o]) < examplesShown {
 		c.examples[o] = append(c.examples[o], n)
 	}
-	if o == foreign {
+	switch o {
+	case foreign:
 		c.foreign = append(c.foreign, n.hash())
+	case leftover:
+		c.deleted = append(c.deleted, n.hash())
 	}
+}
+
+// mayDelete reports whether a leftover may be deleted. With KeepLeftovers, one that has appeared since the operator was asked is live data.
+func (p *Pool) mayDelete(n name) bool {
+	_, found := slices.BinarySearch(p.announced, n.hash())
+	return found || p.Leftovers != KeepLeftovers
 }
 
 // has returns which keys of a database of the cluster the import would copy from the old servers.
@@ -402,7 +414,7 @@ func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
 				}
 				store := p.Store.OfPool(pool)
 				e, err := store.Look()
-				if store.Close(); err != nil {
+				if store.Close(); err != nil && !strings.Contains(err.Error(), "WRONGTYPE") { // a key that is no hash is a client's
 					return fmt.Errorf("[ERR] The migration record of the pool %s cannot be read: %w", pool, err)
 				}
 				if e.Step != "" {

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -31,7 +29,8 @@ type Pool struct {
 	Placement string               // checksum that each proxy must report as move.Report.Placement
 	DB        int                  // the only database that the pool's clients use; 0: they see all
 	Unchanged func() error         // returns an error if the pool has other masters now, or a proxy that cannot follow
-	Unsettled func() error         // returns an error while a Sentinel may be about to replace an old server; nil without Sentinels
+	Unsettled func() error         // returns an error while a Sentinel may be about to replace an old server; nil if the file names none
+	Login     client.Dialer        // for the old servers and their replicas
 	Nodes     []*Server            // all nodes of the cluster
 	Store     *move.Store
 	Hold      time.Duration // longest time for which requests wait at the end
@@ -41,12 +40,15 @@ type Pool struct {
 	Renames   bool        // the servers may have other names than in the record, as after promotions in Codis
 	MayEvict  bool        // the operator accepts that the servers which get the keys evict some
 	Prefer    string      // PreferCluster, PreferOld or ""
+	Unrelated []string    // addresses of Relatives that no Sentinel monitors, as the operator says
 
 	emptied []int // databases of the old servers that a rollback replaces; nil for all
 	left    []int // databases of the cluster that the operator leaves behind in a rollback
 
 	running []move.Process      // the old servers at the last call of AwaitProxies
 	proxies map[string][]string // move.Report.Addresses of each proxy that was found to use these servers
+
+	announced []uint64 // sorted hashes of the leftovers that Inspect has found
 
 	replacesLibraries bool // a library of the targets gives way to a conflicting one of the sources, whoever has loaded it
 
@@ -129,8 +131,9 @@ func (p *Pool) serves(r move.Report) bool {
 	return r.Apart == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
 }
 
-// Recognize adds to Origin the addresses under which the running proxies know the old servers.
+// Recognize adds to Origin the addresses under which the running proxies know the old servers, and whether Sentinels monitor them.
 func (p *Pool) Recognize(reports map[string]move.Report) {
+	p.Origin.Sentinels = p.Unsettled != nil || p.SeesSentinels()
 	p.Origin.Addresses = p.Identity.Addresses
 	for _, r := range reports {
 		if r.Age < ReportMost && p.serves(r) {
@@ -212,7 +215,7 @@ func (p *Pool) reopen() error {
 			mu.Lock()
 			defer mu.Unlock()
 			e, err := p.Store.Look()
-			return err == nil && !e.InCluster && e.Step != move.Closing
+			return err == nil && e.AllowsReopening()
 		})
 		return about(c.Address, "may still refuse clients", err)
 	})
@@ -310,8 +313,10 @@ func (p *Pool) MoveBack(j *Job) error {
 	p.Origin.Libraries, p.replacesLibraries = first.Origin.Libraries, true
 	first.Databases = p.emptied           // if this rollback is aborted, the next one must delete what it has copied
 	first.Origin.Shared = p.Origin.Shared // the next migration must know it even if the other pool's record is gone by then
+	first.Origin.Sentinels = p.Origin.Sentinels
 	return p.run(j, first, func(m *mover) []func() error {
-		return []func() error{emptyAll, j.connect, p.checkRunIDs, m.excludeOthers}
+		noteTime := func() error { m.unfenced = time.Now(); return nil }
+		return []func() error{emptyAll, noteTime, j.connect, p.checkRunIDs, m.excludeOthers}
 	})
 }
 
@@ -324,12 +329,10 @@ func (p *Pool) unfence(s *Server, master *wire.Conn) error {
 		if was == nil {
 			was = p.entry.Servers[s.Name]
 		}
-		host, port, _ := net.SplitHostPort(address) // package move has joined them
-		number, _ := strconv.Atoi(port)
-		c, err := wire.Dial(host, number, s.Login)
+		c, err := p.dialAddress(address)
 		if err == nil {
 			defer c.Close()
-			err = move.Unfence(c.Conn, was)
+			err = move.Unfence(c, was)
 		}
 		return listed(address, err)
 	})

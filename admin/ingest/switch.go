@@ -45,6 +45,8 @@ type mover struct {
 	began time.Time
 	all   []*reader // for the way back: connections to all nodes
 
+	unfenced time.Time // for the way back: when the old servers were masters again
+
 	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
 	lost   map[*sink]losses       // the counters of each server that gets keys, before the copy
 
@@ -146,26 +148,6 @@ func (m *mover) prepareEnd() error {
 		}
 		return p.catchUp()
 	})
-}
-
-// sentinelsMost is the longest wait for Sentinels, which ask a master for its role every 10 seconds.
-const sentinelsMost = 30 * time.Second
-
-// awaitSentinels waits in a rollback until the Sentinels have seen that the fence is gone. They fail over a master that has long reported
-// the role of a replica, and could do so when it serves clients again.
-func (m *mover) awaitSentinels() error {
-	if !m.back || m.Unsettled == nil {
-		return nil
-	}
-	for end := time.Now().Add(sentinelsMost); ; time.Sleep(100 * time.Millisecond) {
-		err := m.Unsettled()
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-		if err := m.job.interrupted(); err != nil {
-			return err
-		}
-	}
 }
 
 // awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than most. Nothing is lost if a proxy is

@@ -32,6 +32,7 @@ import (
 //	the proxy has served keys; the servers have keys and do not fit, or the next line  Unsure
 //	a proxy with these addresses reports Unsure                                        Disputed
 //	the servers do not fit: all names differ, or Origin.Excludes one                   Doubtful
+//	a server is a promoted replica of a recorded one                                   Same
 //	anything else                                                                      Assumed
 //
 // The empty cluster is what a rehearsal and FLUSHALL leave. It does not count once a proxy with these addresses has followed the record.
@@ -69,6 +70,8 @@ type Origin struct {
 	Names     []string `json:"names,omitempty"`      // names of servers besides those in Entry.Servers
 	Addresses []string `json:"addresses"`            // Identity.Addresses of the import and of the proxies
 	Replicas  []string `json:"replicas,omitempty"`   // addresses; after a promotion they are the names of servers that have no other
+	Masters   []string `json:"masters,omitempty"`    // addresses of the old servers, as the import has reached them
+	Sentinels bool     `json:"sentinels,omitempty"`  // Sentinels are known to have monitored the old servers
 	RunIDs    []string `json:"run_ids"`              // of the old servers
 	ReplIDs   []string `json:"repl_ids,omitempty"`   // their replication IDs, which their replicas have, too
 	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
@@ -82,6 +85,7 @@ type Origin struct {
 func (o Origin) With(running []Process) Origin {
 	for _, p := range running {
 		o.RunIDs, o.Replicas = Union(o.RunIDs, []string{p.RunID}), Union(o.Replicas, p.Replicas)
+		o.Masters = Union(o.Masters, []string{p.Address})
 		if p.ReplID != "" {
 			o.ReplIDs = Union(o.ReplIDs, []string{p.ReplID})
 		}
@@ -237,6 +241,8 @@ func (h history) verdict(e Entry, id Identity, running []Process, now time.Time,
 		return Doubtful
 	case len(running) == 0 || len(e.Origin.RunIDs) == 0: // nothing speaks against the names
 		return Same
+	case slices.ContainsFunc(running, func(p Process) bool { return slices.Contains(e.Origin.ReplIDs, p.FormerReplID) }):
+		return Same // only here: the server of another pool may have begun as a copy of an old server, too
 	}
 	return Assumed
 }

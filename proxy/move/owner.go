@@ -35,6 +35,9 @@ func isMark(lag string) bool {
 // errForeign says that a server is left as it is, because the entry is not the one of its refusal.
 var errForeign = errors.New("it refuses clients because of another migration. Check the name of the pool, and the cluster of moves_to")
 
+// errOutdated says that a server is left as it is, because a rollback has reopened all servers that it has filled.
+var errOutdated = errors.New("it has refused clients since before the rollback, so its keys may be outdated. Check the servers of the pool")
+
 // refusal is what the settings of a server tell about a Fence.
 type refusal struct {
 	writes, frozen bool   // the results of RefuseWrites and Freeze
@@ -72,6 +75,10 @@ func (e Entry) mark() string {
 	}
 	return ""
 }
+
+// AllowsReopening reports whether the entry is that of a move to the cluster which is not being decided, and has left the keys on the old
+// servers. After a rollback no server is reopened: see errOutdated.
+func (e Entry) AllowsReopening() bool { return !e.InCluster && e.Step != Closing && e.Step != Moved }
 
 // precludesRefusal reports whether a rollback has ended the refusals of an import without a mark. Any that is found now is a later one.
 func (e Entry) precludesRefusal() bool { return e.Step == Moved && !e.InCluster && e.mark() == "" }
@@ -135,4 +142,16 @@ func (w *Watcher) findsReopened(e Entry) (bool, error) {
 func (w *Watcher) reopenedProblem(effect string) string {
 	return "the migration record says that the keys are in the cluster of moves_to, but an old server has been reopened by hand, so " +
 		effect + ". " + w.Store.ReopenedAdvice()
+}
+
+// whyRefusing returns the reason for which a server refuses clients after the rollback of an entry.
+func whyRefusing(c *client.Conn, e Entry) error {
+	found, err := refusalAt(c.Do)
+	switch {
+	case err != nil, !found.stands():
+		return err
+	case found.isForeign(e.mark()):
+		return errForeign
+	}
+	return errOutdated
 }

@@ -23,6 +23,8 @@ type Process struct {
 	Replicas []string      // their addresses
 
 	ReplID, FormerReplID string // the replication IDs; Redis before 4.0 has none
+	Master               string // address of the master of a replica
+	IsNode               bool   // it is a node of a cluster
 	IsReplica            bool
 	InSync               bool // it is a replica whose link is up
 	WasReplica           bool // it is or has been a replica, and so may have the keys of any server
@@ -69,6 +71,7 @@ func processOf(name string, info client.Info) Process {
 	}
 	p.ReplID, p.FormerReplID = info["master_replid"], info["master_replid2"]
 	p.IsReplica, p.InSync = info["role"] != "master", info["master_link_status"] == "up"
+	p.Master, p.IsNode = client.Address(info["master_host"], int(info.Number("master_port"))), info["cluster_enabled"] == "1"
 	p.Frozen = info["master_host"] == noMasterHost && info["master_port"] == noMasterPort
 	// A server forgets its former replication ID with its backlog, and the calls of a command with CONFIG RESETSTAT.
 	p.WasReplica = p.IsReplica || strings.Trim(p.FormerReplID, "0") != "" || info["cmdstat_slaveof"] != "" || info["cmdstat_replicaof"] != ""

@@ -65,7 +65,7 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
-	foreign   atomic.Bool             // the log has the warning about the refusal of another migration
+	foreign   atomic.Bool             // the log has the warning about a refusal that stays
 	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
@@ -415,12 +415,17 @@ func (w *Watcher) reopen(seen Entry) {
 				return // the requests for this server tell what is wrong
 			}
 			defer c.Close()
+			rolledBack := false
 			reopened, err := Reopen(c, settings, false, func() bool {
 				e, err := w.Decided(patience)
-				return err == nil && !e.InCluster && e.mark() == seen.mark() && !e.precludesRefusal()
+				rolledBack = err == nil && e.Step == Moved && e.Is(seen)
+				return err == nil && e.AllowsReopening() && e.mark() == seen.mark()
 			})
+			if rolledBack {
+				err = whyRefusing(c, seen)
+			}
 			switch {
-			case errors.Is(err, errForeign):
+			case errors.Is(err, errForeign), errors.Is(err, errOutdated):
 				if !w.foreign.Swap(true) {
 					w.Log.Warningf("%s: server %s is not reopened: %s", w.Title, name, err)
 				}

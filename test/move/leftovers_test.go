@@ -43,7 +43,10 @@ func TestRetryBringsNoDeletedKeyBack(t *testing.T) {
 			c.Want("DEL deleted", "1")
 			c.Want("SET kept 2", "OK")
 			w.imports("", 1, "--resume")
-			w.imports(option, 0, "The cluster has all keys")
+			if option == "--resume" {
+				w.imports(option, 1, "although others may use them")
+			}
+			w.imports(option+" --yes", 0, "The cluster has all keys")
 			c.Want("MGET kept deleted foreign", "[2 nil 1]")
 		})
 	}
@@ -68,7 +71,8 @@ func TestRetryOnAnotherMachineAsksAboutUnknownKeys(t *testing.T) {
 	node.Must("SET", "foreign", "1")
 	node.Must("SET", "kept", "live") // the other application may use a name of the pool
 	w.imports("--leftovers keep", 1, `"kept"`)
-	w.imports("--leftovers keep --replace", 0, "The cluster has all keys")
+	w.imports("--leftovers keep --replace", 1, `"kept"`, "although others may use them")
+	w.imports("--leftovers keep --replace --yes", 0, "The cluster has all keys")
 	c.Want("MGET kept deleted later foreign", "[1 nil nil 1]")
 }
 
@@ -140,7 +144,7 @@ func TestRetryWithoutTheRecord(t *testing.T) {
 	w.interrupt()
 	c.Want("DEL deleted", "1")
 	node.Must("DEL", record)
-	w.imports("--resume", 0, "The cluster has all keys")
+	w.imports("--resume --yes", 0, "The cluster has all keys")
 	c.Want("MGET kept deleted foreign", "[1 nil 1]")
 }
 

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
 
@@ -143,4 +144,47 @@ func TestRollbackWhileAnotherPoolWrites(t *testing.T) {
 		t.Fatal("the rollback has failed")
 	}
 	w.connect(w.old[0].Sock()).Want("GET kept", "1")
+}
+
+// An application may have only keys with names of the journal, and may create them at any moment.
+func TestKeepDeletesNoKeyWithoutAPrompt(t *testing.T) {
+	w, node, shop := newSmallWorld(t)
+	shop.Want("SET kept shop", "OK")
+	w.interrupt()
+	direct := w.connect(node.Sock())
+	direct.Want("SET kept theirs", "OK")
+	w.imports("--leftovers keep", 1, "--resume")
+	for _, option := range []string{"--resume", "--replace"} {
+		w.imports("--leftovers keep "+option, 1, "although others may use them")
+	}
+	direct.Want("GETDEL kept", "theirs")
+	direct.Want("SET other theirs", "OK")
+	w.trap.when = func() bool { return strings.Contains(node.Ask("HGET", record, "origin"), `"shared":true`) } // the checks are over
+	p := w.holdUp("--leftovers keep", "INFO")
+	direct.Want("SET kept theirs", "OK")
+	w.finishes(p, 1, `"kept"`)
+	direct.Want("GET kept", "theirs")
+}
+
+func TestPoolKeepsItsOneDatabaseInTheCluster(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "k", "", "--repl-diskless-sync-delay", "0", "--cluster-databases", "2")
+	w.old = []*peer.Server{w.oldServerWith("other")}
+	w.addPool(1, "redis_db: 2")
+	other, c := w.connect(w.cluster.Masters[0].Sock()), w.connect(w.proxies[0].sock)
+	other.Want("SELECT 1", "OK")
+	other.Want("SET key theirs", "OK")
+	w.imports("", 0, "the pool has only the database of its redis_db")
+	c.Await("INFO proxy", "keys=cluster")
+	c.Want("FLUSHALL", "OK")
+	other.Want("GET key", "theirs")
+	c.Want("SELECT 1", "-ERR DB index is out of range")
+}
+
+func TestKeyWithTheNameOfARecordStopsNoRollback(t *testing.T) {
+	w, node, _ := newSmallWorld(t)
+	w.imports("", 0)
+	node.Must("SET", "__kvorum_move__:mine", "1")
+	w.imports("--back --yes", 0, "The old servers have all keys")
 }

@@ -491,7 +491,7 @@ func TestLeftoversThatARestartBringsBackAreDeletedAgain(t *testing.T) {
 	w.must(os.Remove(snapshot))
 	w.trap.when = func() bool { _, err := os.Stat(snapshot); return err == nil } // after the trial
 	w.trap.set("EXISTS")
-	p := w.startImport("--resume")
+	p := w.startImport("--resume", "--yes")
 	w.trap.await(t, p)
 	undo := w.blockSnapshots(node)
 	w.trap.release()
@@ -502,7 +502,7 @@ func TestLeftoversThatARestartBringsBackAreDeletedAgain(t *testing.T) {
 	w.crashNode()
 	w.connect(node.Sock()).Want("EXISTS deleted", "1")
 
-	w.imports("--resume", 0, "The cluster has all keys")
+	w.imports("--resume --yes", 0, "The cluster has all keys")
 	w.connect(node.Sock()).Want("EXISTS deleted", "0")
 	w.connect(node.Sock()).Want("GET foreign", "1")
 }
