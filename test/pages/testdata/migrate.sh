@@ -22,7 +22,7 @@ sed -i 's/^bind .*/bind 10.0.0.1/; s/^protected-mode .*/protected-mode no/' /etc
 sed -i 's/^bind .*/bind 10.0.0.2 127.0.0.1\nprotected-mode no\nbind-source-addr 10.0.0.2/' /etc/kvorum/kvorum.conf
 echo 'repl-diskless-sync-delay 0' >>/etc/redis/redis.conf
 systemctl start redis-server kvorum
-#replace redis-cli -h 10.0.0.2 INFO replication => shows link_status:up redis-cli -h 10.0.0.2 INFO replication; redis-cli -h 10.0.0.2 INFO replication
+#replace redis-cli -h 10.0.0.2 INFO replication => shows link_status:up redis-cli -h 10.0.0.2 INFO replication; shows state=online redis-cli -h 10.0.0.1 INFO replication; redis-cli -h 10.0.0.2 INFO replication
 #replace redis-cli -h 10.0.0.2 CONFIG => shows role:master redis-cli -h 10.0.0.2 INFO replication; redis-cli -h 10.0.0.2 CONFIG
 
 ## A deployment with Sentinels
