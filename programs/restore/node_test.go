@@ -64,7 +64,7 @@ func TestRestoreOnAClusterMasterThatMayBeReplaced(t *testing.T) {
 }
 
 func TestStopForARestoreIsNoFailover(t *testing.T) {
-	b := newBox(t, "shutdown-on-sigterm nosave failover\n")
+	b := newBox(t, "shutdown-on-sigterm nosave safe failover\n")
 	b.write("empty.rdb", "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00")
 	b.want("empty.rdb", 0, "The server runs")
 	cfg, err := parts.ReadConfig([]string{b.conf})

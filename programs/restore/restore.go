@@ -198,6 +198,9 @@ func (r *request) run(server Server, out io.Writer) error {
 		}
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
+	if slots.Len() == 0 && !cfg.Bool("cluster-enabled") {
+		fmt.Fprintln(out, "The backup has no keys, so replicas keep their own until you repeat REPLICAOF on them.")
+	}
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,24 +49,27 @@ func checkRole(cfg *config.Config, out io.Writer) error {
 	return nil
 }
 
-// keepRoleAtStop takes failover out of shutdown-on-sigterm of a running server: a replica would take over, and keep the old data.
+// keepRoleAtStop takes two words out of shutdown-on-sigterm of a running server. With failover a replica would take over, and keep the old
+// data; with safe a master with slots would not stop at all.
 func keepRoleAtStop(cfg *config.Config) error {
 	const name = "shutdown-on-sigterm"
 	value, _ := cfg.Text(name) // the directive exists
+	hinders := func(word string) bool { return word == "failover" || word == "safe" }
 	err := withServer(cfg, func(c *wire.Conn) error {
 		now, known, err := client.AskSetting(c.Do, name)
 		if known {
 			value = now
 		}
-		if err != nil || !strings.Contains(value, "failover") {
+		if err != nil || !slices.ContainsFunc(strings.Fields(value), hinders) {
 			return err
 		}
-		_, err = client.Sender(c.Do).Call("CONFIG", "SET", name, cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(value, "failover", "")), " "), "default"))
+		rest := strings.Join(slices.DeleteFunc(strings.Fields(value), hinders), " ")
+		_, err = client.Sender(c.Do).Call("CONFIG", "SET", name, cmp.Or(rest, "default"))
 		return err
 	})
-	if err != nil && strings.Contains(value, "failover") {
-		return fmt.Errorf("with %s failover a replica would take over and keep the old data, and the setting cannot be changed (%w); "+
-			"nothing was changed. Stop the server with SHUTDOWN first", name, err)
+	if err != nil && slices.ContainsFunc(strings.Fields(value), hinders) {
+		return fmt.Errorf("with %s %s the server would not stop as a master, and the setting cannot be changed (%w); "+
+			"nothing was changed. Stop the server with SHUTDOWN first", name, value, err)
 	}
 	return nil
 }

@@ -98,6 +98,7 @@ func (r *run) warnOfSavedSettings(nodes []*node) {
 	for _, risky := range []struct{ name, safe, effect string }{
 		{"appendonly", "yes", "writes that no snapshot has are lost at a stop"},
 		{"maxmemory", "0", "above that, keys are evicted or writes are rejected"},
+		{"maxmemory-policy", "noeviction", "keys are evicted at maxmemory"},
 	} {
 		var ports []string
 		var shown string

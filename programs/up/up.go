@@ -283,7 +283,7 @@ func (r *request) status(out io.Writer) (int, error) {
 	}
 	if !found {
 		if r.dir == "" && r.kind == "" {
-			fmt.Fprintln(out, "No deployment is running.")
+			fmt.Fprintln(out, noneRuns+"\n"+otherDirs)
 		}
 		return 1, nil
 	}
@@ -349,6 +349,12 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 	return healthy
 }
 
+// What status and down say if they find nothing.
+const (
+	noneRuns  = "No deployment is running."
+	otherDirs = "One that was started with --dir is found only with the same --dir."
+)
+
 // down ends deployments and waits until their nodes have ended.
 func (r *request) down(out io.Writer) error {
 	dirs, err := r.folders()
@@ -378,7 +384,10 @@ func (r *request) down(out io.Writer) error {
 		kills = errors.Join(kills, lastKills(dir))
 	}
 	if !found {
-		fmt.Fprintln(out, "No deployment is running.")
+		fmt.Fprintln(out, noneRuns)
+		if r.dir == "" {
+			fmt.Fprintln(out, otherDirs)
+		}
 	}
 	return kills
 }

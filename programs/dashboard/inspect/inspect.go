@@ -6,6 +6,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -155,6 +156,9 @@ func clients(c *reach.Conn) ([]*Table, error) {
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return cmp.Compare(b.memory, a.memory) })
 	t := &Table{Columns: []string{"column.address", "column.name", "column.user", "column.age", "column.idle", "column.memory", "column.last", "column.type", "column.id"}}
+	if len(all) > rowsMax {
+		t.Title = fmt.Sprintf("CLIENT LIST: %d / %d", rowsMax, len(all))
+	}
 	for _, e := range all[:min(len(all), rowsMax)] {
 		f := client.ClientFields(e.line)
 		if f["cmd"] == "NULL" { // the client has sent nothing yet

@@ -62,7 +62,7 @@ var (
 		"sentinel|monitor", "sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
 	}
 	// once lists commands without keys that go to one master, not to each.
-	once = []string{"publish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
+	once = []string{"publish", "spublish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 )
 
 // isGrave reports whether a command needs a confirmation. It goes by the words, because the table of commands lacks those of Sentinels
