@@ -656,3 +656,14 @@ func TestClientThatSpeaksHTTPIsClosed(t *testing.T) {
 		}
 	}
 }
+
+func TestShutdownWithoutTimeoutSaves(t *testing.T) {
+	s := servertest.Start(t, "shutdown-timeout 0")
+	c := s.Dial()
+	c.Want("+OK", "SET", "k", "v")
+	c.Send("SHUTDOWN", "SAVE")
+	s.AwaitEnd()
+	if log := s.Log.String(); !strings.Contains(log, "DB saved on disk") {
+		t.Error(log)
+	}
+}

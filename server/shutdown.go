@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -43,6 +44,10 @@ func (sh *shutdown) tellSynchronized(full bool) {
 
 // shutdownLook is the time between two checks whether the replicas have the stream, or the log its first base file.
 const shutdownLook = 20 * time.Millisecond
+
+// scriptPatience is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas:
+// without any wait the server would give the final save up even if no script runs.
+const scriptPatience = 10 * time.Second
 
 // catchUpShare says that a handover leaves the last tenth of shutdown-timeout unused. Clients write during a handover that fails,
 // and the replicas need time to get these writes.
@@ -110,7 +115,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	sh.s.cfgMu.RUnlock()
 	deadline := time.Now().Add(timeout) // of all waits together
 	// There is nothing to save while data are loaded, and nothing whole if a script has to be cut off.
-	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, timeout) {
+	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, cmp.Or(timeout, scriptPatience)) {
 		sh.s.Stop()
 		return true
 	}
