@@ -53,8 +53,9 @@ type Settings struct {
 
 // The values of announce-version from which on AsRedis8 and AsValkey9 are set.
 const (
-	versionRedis8  = 800
-	versionValkey9 = 900
+	versionRedis8 = 800
+	// VersionValkey9 is 9.0.0 in the form of config.View.AnnouncedVersion.
+	VersionValkey9 = 900
 )
 
 // versionNewerStreams is the first version of Redis that reads rdb.VersionStreams.
@@ -73,7 +74,7 @@ func (s *Settings) Read(v *config.View) {
 	}
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
 	s.CompatibleWith, s.ImportMode = v.CompatibleWith(), v.Bool("import-mode")
-	s.AsRedis8, s.AsValkey9 = v.AnnouncedVersion() >= versionRedis8, v.AnnouncedVersion() >= versionValkey9
+	s.AsRedis8, s.AsValkey9 = v.AnnouncedVersion() >= versionRedis8, v.AnnouncedVersion() >= VersionValkey9
 	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 

@@ -175,9 +175,16 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 	}
 }
 
-// clientAddress returns the directives cluster-announce-client-*.
+// clientAddress returns the directives cluster-announce-client-*, and the zone.
+//
+// COMPAT: cluster-zone: the zone is told only from announce-version 9.0.0 on, as Redis does not load a nodes.conf that has one.
 func clientAddress(cfg *config.Config) bus.ClientAddress {
+	zone := ""
+	if cfg.AnnouncedVersion() >= command.VersionValkey9 {
+		zone = cfg.String("availability-zone")
+	}
 	return bus.ClientAddress{
+		Zone: zone,
 		IPv4: cfg.String("cluster-announce-client-ipv4"), IPv6: cfg.String("cluster-announce-client-ipv6"),
 		Port: int(cfg.Int("cluster-announce-client-port")), TLSPort: int(cfg.Int("cluster-announce-client-tls-port")),
 	}

@@ -113,4 +113,6 @@ func (s *Server) logIneffective() {
 	given := clientAddress(s.cfg)
 	partly("cluster-announce-client-ipv4", given.IPv4 != given.Checked().IPv4, "with this value: it is no IPv4 address")
 	partly("cluster-announce-client-ipv6", given.IPv6 != given.Checked().IPv6, "with this value: it is no IPv6 address")
+	partly("availability-zone", s.cfg.Bool("cluster-enabled") && given.Zone != given.Checked().Zone,
+		"on CLUSTER SLOTS and SHARDS with this value: use at most 255 letters, digits and -_.:/")
 }

@@ -132,6 +132,10 @@ func place(c *command.Ctx, v *cluster.View, p *cluster.Place, to cluster.Viewer)
 	if withName {
 		count++
 	}
+	withZone := c.AsValkey9 && p.Client.Zone != "" // some older clients reject fields that they do not know
+	if withZone {
+		count++
+	}
 	c.W.Map(count)
 	if withIP {
 		c.W.BulkString("ip")
@@ -140,6 +144,10 @@ func place(c *command.Ctx, v *cluster.View, p *cluster.Place, to cluster.Viewer)
 	if withName {
 		c.W.BulkString("hostname")
 		c.W.BulkString(p.Hostname)
+	}
+	if withZone {
+		c.W.BulkString("availability-zone")
+		c.W.BulkString(p.Client.Zone)
 	}
 }
 
@@ -186,6 +194,9 @@ func member(c *command.Ctx, n *cluster.Member) {
 		fields = append(fields, field{name: "hostname", text: n.Hostname})
 	}
 	fields = append(fields, field{name: "role", text: role}, field{name: "replication-offset", number: n.Offset}, field{name: "health", text: n.Health})
+	if c.AsValkey9 && n.Client.Zone != "" {
+		fields = append(fields, field{name: "availability-zone", text: n.Client.Zone})
+	}
 	c.W.Map(len(fields))
 	for _, f := range fields {
 		c.W.BulkString(f.name)

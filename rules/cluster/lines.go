@@ -135,6 +135,9 @@ func appendClientFields(b []byte, a *bus.ClientAddress) []byte {
 	if a.TLSPort != 0 {
 		b = fmt.Appendf(b, ",client-tls-port=%d", a.TLSPort)
 	}
+	if a.Zone != "" {
+		b = append(append(b, ",availability-zone="...), a.Zone...)
+	}
 	return b
 }
 
@@ -334,6 +337,8 @@ func (m *Machine) loadAddress(n *Node, text string) error {
 			n.Client.IPv4 = value
 		case name == "client-ipv6":
 			n.Client.IPv6 = value
+		case name == "availability-zone":
+			n.Client.Zone = value
 		case name == "client-tcp-port":
 			n.Client.Port, err = strconv.Atoi(value)
 		case name == "client-tls-port":

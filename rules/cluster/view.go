@@ -136,7 +136,7 @@ func (m *Machine) View() *View {
 		v.Master = m.self.master.shown
 	}
 	for _, n := range m.list {
-		if n.Client != (bus.ClientAddress{}) {
+		if n.Client != (bus.ClientAddress{Zone: n.Client.Zone}) {
 			v.Aliased = append(v.Aliased, n.shown)
 		}
 	}

@@ -59,3 +59,36 @@ func TestAddressForClientsWithValkey(t *testing.T) {
 	announceToClients(c, c.Masters[0], c.Masters[1], "127.0.0.9", "7777")
 	announceToClients(c, c.Masters[1], c.Masters[0], "127.0.0.8", "8888")
 }
+
+// showsZone reports whether both CLUSTER SLOTS and CLUSTER SHARDS of a node name a zone.
+func showsZone(n *Node, zone string) bool {
+	for _, sub := range []string{"SLOTS", "SHARDS"} {
+		v := n.Must("CLUSTER", sub)
+		if !strings.Contains(string(v.AppendWire(nil)), "availability-zone\r\n$"+strconv.Itoa(len(zone))+"\r\n"+zone+"\r\n") {
+			return false
+		}
+	}
+	return true
+}
+
+func TestZonesAreShownFromTheAnnouncedVersionOn(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	a, b := c.Masters[0], c.Masters[1]
+	a.Must("CONFIG", "SET", "availability-zone", "east-1a", "announce-version", "9.1.0")
+	b.Must("CONFIG", "SET", "announce-version", "9.1.0")
+	c.Until("that both nodes show the zone", func() bool { return showsZone(a, "east-1a") && showsZone(b, "east-1a") })
+	b.Must("CONFIG", "SET", "announce-version", "7.2.4")
+	if showsZone(b, "east-1a") {
+		t.Error("a node that announces 7.2 shows the zone")
+	}
+}
+
+func TestZonesWithValkey(t *testing.T) {
+	peer.UseValkey(t)
+	c := Start(t, "kr", "")
+	ours, theirs := c.Masters[0], c.Masters[1]
+	ours.Must("CONFIG", "SET", "availability-zone", "east", "announce-version", "9.1.0")
+	theirs.Must("CONFIG", "SET", "availability-zone", "west")
+	c.Until("that each node shows the other's zone", func() bool { return showsZone(ours, "west") && showsZone(theirs, "east") })
+}

@@ -157,6 +157,7 @@ const (
 	extClientIPv6 = 5
 	extClientPort = 6
 	extClientTLS  = 7
+	extZone       = 8
 	extHeard      = 0x6b76 // only nodes of kvorum get it; far from the numbers that Redis and Valkey count up
 	extPardoned   = 0x6b77 // only nodes of kvorum get it, too
 )

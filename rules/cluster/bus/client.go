@@ -7,7 +7,10 @@ import "strings"
 type ClientAddress struct {
 	IPv4, IPv6    string // for clients that are connected by that protocol; "": the node's own address
 	Port, TLSPort int    // 0: the node's own port
+	Zone          string // availability-zone, by which clients choose a node near them
 }
+
+const zoneMax = 255 // bytes of a zone's name
 
 // Checked returns the address without the parts that cannot be what their names say.
 func (a ClientAddress) Checked() ClientAddress {
@@ -17,7 +20,15 @@ func (a ClientAddress) Checked() ClientAddress {
 	if len(a.IPv6) >= ipLen || strings.Count(a.IPv6, ":") < 2 || strings.Trim(a.IPv6, "0123456789abcdefABCDEF:.") != "" {
 		a.IPv6 = ""
 	}
+	if len(a.Zone) > zoneMax || strings.ContainsFunc(a.Zone, notOfZone) {
+		a.Zone = ""
+	}
 	return a
+}
+
+// notOfZone keeps out what has a meaning in nodes.conf, or what Valkey rejects there.
+func notOfZone(r rune) bool {
+	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.:/", r)
 }
 
 func appendClientAddress(b []byte, a *ClientAddress) []byte {
@@ -32,6 +43,9 @@ func appendClientAddress(b []byte, a *ClientAddress) []byte {
 	}
 	if a.TLSPort != 0 {
 		b = appendExtension(b, extClientTLS, be.AppendUint16(nil, uint16(a.TLSPort)))
+	}
+	if a.Zone != "" {
+		b = appendExtension(b, extZone, append([]byte(a.Zone), 0))
 	}
 	return b
 }

@@ -205,6 +205,8 @@ func (p *Packet) parseExtension(packetLen int, data []byte) (rest []byte, err er
 		p.Client.Port = int(be.Uint16(value))
 	case kind == extClientTLS && len(value) >= 2:
 		p.Client.TLSPort = int(be.Uint16(value))
+	case kind == extZone:
+		p.Client.Zone = string(text(value))
 	case kind == extHeard && len(value) >= 8:
 		p.Heard = Heard{int64(be.Uint64(value)), value[8:]}
 	default:
