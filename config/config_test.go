@@ -250,6 +250,16 @@ func TestRowsAreSound(t *testing.T) {
 	}
 }
 
+func TestHugeAndNegativeSizesSurviveARewrite(t *testing.T) {
+	c := mustLoad(t, "maxmemory 9223372036854775808\nslot-migration-max-failover-repl-bytes -1")
+	again := mustLoad(t, string(c.Rewrite(nil, RewriteOptions{})))
+	for _, name := range []string{"maxmemory", "slot-migration-max-failover-repl-bytes"} {
+		if have, want := again.Get(name), c.Get(name); !slices.Equal(have, want) {
+			t.Errorf("%v, want %v", have, want)
+		}
+	}
+}
+
 // I4: what CONFIG GET shows, CONFIG SET accepts and keeps; the same through a
 // rewritten file.
 func TestTextsGoBackIn(t *testing.T) {

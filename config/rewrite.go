@@ -79,7 +79,7 @@ func (c *Config) rewriteLines(d *Directive, v, def value) (lines []string, force
 	case KindDir:
 		return []string{string(quote.Append([]byte(line), v.str))}, nil
 	case KindMemory, KindMemoryOrPercent:
-		if v.num < 0 && d.Min < 0 {
+		if v.num < 0 { // a percentage, a negative size, or one of 2^63 and more
 			break
 		}
 		return []string{string(AppendMemory([]byte(line), v.num))}, []bool{!v.equal(def)}
