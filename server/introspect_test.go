@@ -295,6 +295,17 @@ func TestHashWhoseLastFieldTTLEndedOnAccessIsNotCounted(t *testing.T) {
 	}
 }
 
+func TestHashWhoseLastFieldWithTTLIsDeletedIsNotCounted(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	c.Want("+OK", "CONFIG", "SET", "announce-version", "7.4.0")
+	c.Do("HSET", "h", "stays", "1")
+	c.Do("HSETEX", "h", "EX", "9000", "FIELDS", "1", "goes", "1")
+	c.Want(":1", "HDEL", "h", "goes")
+	if have := c.Info("db0"); !strings.HasSuffix(have, ",subexpiry=0") {
+		t.Error(have)
+	}
+}
+
 func TestInfoCountsHashesWithFieldTTLsFromTheAnnouncedVersionOn(t *testing.T) {
 	c := servertest.Start(t).Dial()
 	c.Do("HSETEX", "h", "EX", "9000", "FIELDS", "1", "a", "b")
