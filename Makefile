@@ -271,7 +271,7 @@ suite: suite-src build
 	$(GO) run ./test/suite -src $(SRC) $(SUITEFLAGS)
 
 suite-src:
-	@if [ -z "$(SRC)" ]; then echo "usage: make suite SRC=DIR   (a checkout of Valkey 8.0.1)"; exit 2; fi
+	@if [ -z "$(SRC)" ]; then echo "usage: make suite SRC=DIR   (a checkout of Valkey 9.1)"; exit 2; fi
 
 REDIS_LINKS := redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof
 

@@ -6,17 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
 
-// Some tests of the checkout have runners of their own, which start all their instances before the
-// first test: ./runtest-sentinel starts five servers and five Sentinels, ./runtest-cluster twenty
-// nodes. Here the unit tests/FOLDER/tests/NAME.tcl is called FOLDER/NAME, such as sentinel/00-base.
-// In the temporary tree:
+// The Sentinel tests have a runner of their own, ./runtest-sentinel, which starts five servers and
+// five Sentinels before the first test. Here the unit tests/FOLDER/tests/NAME.tcl is called
+// FOLDER/NAME, such as sentinel/00-base. In the temporary tree:
 //
-//	tests/instances.tcl    a copy, with our ports and without a directive that 7.2 does not know
+//	tests/instances.tcl    a copy, with our ports
 //	tests/FOLDER/          real directory
 //	  tmp/                 real, empty: the runner puts the processes' directories here
 //	  tests/               copies, with directives in the words of 7.2 (oldWords); the unit's own
@@ -28,14 +26,11 @@ import (
 // Results are lines "TIME> NAME: OK" and "TIME> NAME: FAILED: text". Errors outside of a test are
 // lines "FAILED: text". The line "GOOD! No errors." or "WARNING N test(s) failed." ends the run.
 
-// runnerFolders are the folders below tests whose runner is ./runtest-FOLDER.
-var runnerFolders = []string{"sentinel", "cluster"}
-
 // ownRunner splits the name of a unit with a runner of its own into folder and name. For other units
 // ok is false.
 func ownRunner(unit string) (folder, name string, ok bool) {
 	folder, name, _ = strings.Cut(unit, "/")
-	return folder, name, slices.Contains(runnerFolders, folder)
+	return folder, name, folder == "sentinel"
 }
 
 // unitFile returns the path of a unit below the folder tests.
@@ -144,7 +139,7 @@ func copyTests(to, from, folder, unit string, skips []skipLine) error {
 		if err != nil {
 			return fmt.Errorf("suite: checkout: %w", err)
 		}
-		text := oldWords.Replace(lateParent.Replace(string(b)))
+		text := oldWords.Replace(local.Replace(lateParent.Replace(string(b))))
 		if name == unitFile(unit) {
 			if text, err = withoutCode(text, skips); err != nil {
 				return err
@@ -176,9 +171,6 @@ func adaptInstances(text string, basePort int) string {
 		}
 		return strings.Join(f, " ")
 	})
-	for _, d := range newDirectives {
-		text = strings.ReplaceAll(text, `puts $cfg "`+d+` yes"`, "")
-	}
 	return text
 }
 
@@ -187,7 +179,7 @@ var (
 	instanceEnd     = regexp.MustCompile(`^(GOOD! No errors\.|WARNING \d+ test\(s\) failed\.)$`)
 )
 
-// instanceLine does what line does, for the output of these runners.
+// instanceLine does what line does, for the output of this runner.
 func (p *outputParser) instanceLine(s string) bool {
 	if m := instanceVerdict.FindStringSubmatch(s); m != nil {
 		p.open = m[2] != "OK"

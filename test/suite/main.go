@@ -1,10 +1,9 @@
-// Command suite runs the Tcl test suite of a Valkey 8.0 checkout with our
+// Command suite runs the Tcl test suite of a Valkey 9.1 checkout with our
 // binary as the server.
 //
 //	go run ./test/suite -src CHECKOUT [-bin bin/kvorum] [-unit unit/expire]... [-v]
 //	go run ./test/suite -src CHECKOUT -tls ...
 //	go run ./test/suite -src CHECKOUT -unit sentinel/00-base [-sentinels mixed] [-servers mixed] [-peer redis-server]
-//	go run ./test/suite -src CHECKOUT -unit cluster/04-resharding [-servers mixed] [-peer redis-server]
 //
 // It may be called from the Makefile and by hand; nothing imports it.
 //
@@ -59,7 +58,7 @@ type options struct {
 	skipPath  string        // skip file
 	peer      string        // another server, for mixed instances; it also runs as a Sentinel
 	sentinels kinds         // who runs as Sentinels in the Sentinel tests
-	servers   kinds         // who runs as data servers in the Sentinel and Cluster tests
+	servers   kinds         // who runs as data servers in the Sentinel tests
 	units     []string      // units to run, in order; if empty, those with a section in the skip file
 	basePort  int           // first port of the range given to the servers of a unit
 	idle      time.Duration // longest time without any result, after which a unit is ended
@@ -96,12 +95,12 @@ func parseOptions(args []string, w io.Writer) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("suite", flag.ContinueOnError)
 	fs.SetOutput(w)
-	fs.StringVar(&o.src, "src", os.Getenv("SRC"), "checkout of Valkey 8.0 (default $SRC)")
+	fs.StringVar(&o.src, "src", os.Getenv("SRC"), "checkout of Valkey 9.1 (default $SRC)")
 	fs.StringVar(&o.server, "bin", "bin/kvorum", "server binary")
 	o.sentinels, o.servers = kindsOurs, kindsOurs
-	fs.StringVar(&o.peer, "peer", "redis-server", "the other `binary` of Sentinel and Cluster tests: redis-server or valkey-server")
+	fs.StringVar(&o.peer, "peer", "redis-server", "the other `binary` of Sentinel tests: redis-server or valkey-server")
 	fs.Var(&o.sentinels, "sentinels", "who runs as Sentinels in Sentinel tests: ours, peer or mixed")
-	fs.Var(&o.servers, "servers", "who runs as data servers in Sentinel and Cluster tests: ours, peer or mixed")
+	fs.Var(&o.servers, "servers", "who runs as data servers in Sentinel tests: ours, peer or mixed")
 	fs.StringVar(&o.skipPath, "skip", "test/suite/skip.txt", "skip file")
 	fs.Func("unit", "unit to run, may be repeated (default: the sections of the skip file)", func(s string) error {
 		o.units = append(o.units, strings.TrimSuffix(strings.TrimPrefix(s, "tests/"), ".tcl"))
@@ -118,7 +117,7 @@ func parseOptions(args []string, w io.Writer) (options, error) {
 	}
 	o.extra = fs.Args()
 	if o.src == "" {
-		return o, errors.New("-src must name a checkout of Valkey 8.0")
+		return o, errors.New("-src must name a checkout of Valkey 9.1")
 	}
 	if o.idle < time.Second {
 		return o, fmt.Errorf("-idle %v is under a second", o.idle)
@@ -194,7 +193,7 @@ func checkSetup(o options) error {
 		return fmt.Errorf("server binary %s is not executable", o.server)
 	}
 	// ./runtest looks for these names.
-	if !slices.ContainsFunc([]string{"tclsh8.5", "tclsh8.6", "tclsh8.7"}, onPath) {
+	if !slices.ContainsFunc([]string{"tclsh8.5", "tclsh8.6", "tclsh9.0"}, onPath) {
 		return errors.New("no tclsh8.6 found: install Tcl (Debian: apt-get install tcl)")
 	}
 	return nil

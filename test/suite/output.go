@@ -70,7 +70,7 @@ var (
 	fileTail = regexp.MustCompile(`^(.*) in tests/[^ ]+\.tcl$`)
 	tagCause = regexp.MustCompile(`^(?:(.*): )?Tag: (.*) denied$`)
 	// Reasons for which the suite itself skips a test.
-	ownCause = regexp.MustCompile(`^(?:(.*): )?(large memory flag not provided|Not supported .*|TCL version .*|Tag: none .*)$`)
+	ownCause = regexp.MustCompile(`^(?:(.*): )?(large memory flag not provided|Not supported .*|TCL version .*|.* not available on this system|Other server path not provided|Tag: none .*)$`)
 )
 
 // outputParser collects the verdicts from runtest's output, line by line.
@@ -148,7 +148,7 @@ func (r *result) reasonOf(o *outcome) string {
 func (r *result) unused() []skipLine {
 	var out []skipLine
 	for _, s := range r.skips {
-		used := s.kind == skipCode // missing code is an error before the unit runs
+		used := s.kind == skipCode || s.kind == skipText // missing code is an error before the unit runs
 		for i := range r.outcomes {
 			o := &r.outcomes[i]
 			if o.verdict != skipped {

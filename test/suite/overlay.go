@@ -19,8 +19,7 @@ import (
 //	tests/       real directory
 //	  *          links to the checkout's entries
 //	  assets/    real directory
-//	    *.conf   copies, without the directives that 7.2 does not know, and with those that
-//	             have another default there
+//	    *.conf   copies, with newDefaults
 //	    *        links to the checkout's entries
 //	  UNIT.tcl   the unit's own file: a copy in the words of 7.2 (adapt). The folders above it are
 //	             real directories with links to all other entries
@@ -29,17 +28,17 @@ import (
 // roles are the names under which our binary is started.
 var roles = []string{"server", "sentinel", "cli", "benchmark", "check-rdb", "check-aof"}
 
-// prefixes of program names. The suite of 8.0 starts valkey-*; a checkout also has these programs
+// prefixes of program names. The suite starts valkey-*; a checkout also has these programs
 // under the old names.
 var prefixes = []string{"valkey-", "redis-"}
 
-// newDirectives are directives of Valkey 8.0 in the suite's configuration files. 7.2 refuses to
-// start with them, and so does kvorum. They only change what crash reports and DEBUG ASSERT do.
-var newDirectives = []string{"enable-debug-assert", "hide-user-data-from-log"}
+// newDefaults are added to the suite's configuration files: the defaults that Valkey has changed since
+// 7.2, and the version, on which some replies depend. The newline ends a last line that has none.
+const newDefaults = "\nlazyfree-lazy-eviction yes\nlazyfree-lazy-expire yes\nlazyfree-lazy-server-del yes\nannounce-version 9.1.0\n"
 
-// newDefaults are directives whose default has changed in Valkey 8.0; its tests expect the new
-// default.
-const newDefaults = "lazyfree-lazy-eviction yes\nlazyfree-lazy-expire yes\nlazyfree-lazy-server-del yes\n"
+// local keeps the suite's servers away from what is not theirs: a directory of the system, and an
+// address that may be somebody's in a private network.
+var local = strings.NewReplacer("pidfile /var/run/", "pidfile ", " 10.0.0.1 ", " 127.0.0.2 ")
 
 // buildOverlay fills the empty directory dir with the temporary tree for the checkout src, with
 // server as the server. unit and skips say which test file must be changed.
@@ -96,7 +95,7 @@ func linkEntries(to, from string, want func(name string) bool) error {
 }
 
 // copyAssets makes the directory to with the entries of from. Configuration files are copied
-// without the lines of newDirectives and with newDefaults.
+// with local paths and with newDefaults.
 func copyAssets(to, from string) error {
 	if err := os.Mkdir(to, 0o755); err != nil {
 		return fmt.Errorf("suite: scratch tree: %w", err)
@@ -117,24 +116,14 @@ func copyAssets(to, from string) error {
 		if err != nil {
 			return fmt.Errorf("suite: checkout: %w", err)
 		}
-		if err := os.WriteFile(filepath.Join(to, e.Name()), []byte(withoutNewDirectives(string(b))+newDefaults), 0o644); err != nil {
+		if text := string(b); strings.Contains(text, "pidfile ") { // the others are a cluster's nodes.conf
+			b = []byte(local.Replace(text) + newDefaults)
+		}
+		if err := os.WriteFile(filepath.Join(to, e.Name()), b, 0o644); err != nil {
 			return fmt.Errorf("suite: scratch tree: %w", err)
 		}
 	}
 	return nil
-}
-
-// withoutNewDirectives returns the text of a configuration file without the
-// lines of newDirectives.
-func withoutNewDirectives(conf string) string {
-	var kept []string
-	for _, line := range strings.Split(conf, "\n") {
-		if f := strings.Fields(line); len(f) > 0 && slices.Contains(newDirectives, f[0]) {
-			continue
-		}
-		kept = append(kept, line)
-	}
-	return strings.Join(kept, "\n")
 }
 
 // firstFolder returns the folder below tests that a unit is in.
@@ -175,14 +164,14 @@ func copyUnit(to, from, unit string, skips []skipLine) error {
 	return nil
 }
 
-// adapt returns the text of a unit in the words of 7.2, without a directive of 8.0, and changed as
+// adapt returns the text of a unit in the words of 7.2, without a directive of Valkey, and changed as
 // the skip file says.
 func adapt(text string, skips []skipLine) (string, error) {
 	return withoutCode(oldWords.Replace(withoutDualChannel(text)), skips)
 }
 
 // oldWords replaces names of directives and texts of errors and of the log that differ between 7.2
-// and 8.0.
+// and Valkey.
 var oldWords = strings.NewReplacer(
 	"config set primaryauth", "config set masterauth", "config set primaryuser", "config set masteruser",
 	"CONFIG SET primaryauth", "CONFIG SET masterauth", "CONFIG SET primaryuser", "CONFIG SET masteruser",
@@ -204,7 +193,7 @@ const dualChannel = "dual-channel-replication-enabled"
 
 var dualChannelLoop = regexp.MustCompile(`foreach dualchannel \{["a-z ]*\}`)
 
-// withoutDualChannel returns a test file without the lines that set a directive of 8.0. A loop
+// withoutDualChannel returns a test file without the lines that set a directive without effect. A loop
 // over the values of this directive runs only once.
 func withoutDualChannel(text string) string {
 	if !strings.Contains(text, "config set "+dualChannel) {
@@ -217,11 +206,18 @@ func withoutDualChannel(text string) string {
 }
 
 // withoutCode returns a test file without the commands that entries of kind skipCode name, or
-// with their replacement. It is an error if an entry matches no command, or if a command's braces
-// are never closed.
+// with their replacement, and with the replacements of kind skipText. It is an error if an entry
+// matches nothing, or if a command's braces are never closed.
 func withoutCode(text string, skips []skipLine) (string, error) {
 	lines := strings.Split(text, "\n")
 	for _, s := range skips {
+		if s.kind == skipText {
+			whole := strings.Join(lines, "\n")
+			if !strings.Contains(whole, s.text) {
+				return "", fmt.Errorf("suite: skip file, line %d: the unit has no text %q", s.line, s.text)
+			}
+			lines = strings.Split(strings.ReplaceAll(whole, s.text, s.with), "\n")
+		}
 		if s.kind != skipCode {
 			continue
 		}

@@ -35,7 +35,7 @@ func defaultBasePort(pid int) int { return portFirst + portCount*(pid%portSlots)
 // runUnit runs one unit in a new temporary tree. The error says why the unit could not start;
 // later errors are in the result.
 func runUnit(ctx context.Context, o options, unit string, skips []skipLine, w io.Writer) (res *result, err error) {
-	dir, err := os.MkdirTemp("", "kvorum-suite-")
+	dir, err := os.MkdirTemp("", "suite") // short: the servers have Unix sockets deep below it
 	if err != nil {
 		return nil, err
 	}

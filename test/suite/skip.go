@@ -20,6 +20,7 @@ import (
 //	code:$m FUNCTION load # reason         removes from the copy of the unit each command whose
 //	                                       first line begins so, up to the closing brace
 //	code:r eval X => r flushdb # reason    replaces such commands
+//	text:info stats => info # reason       replaces this text wherever the unit has it
 //	[*]                                    the following lines are for every unit
 //
 // The reason follows the last " # " of the line, because a test's name may contain a '#'. There
@@ -29,10 +30,11 @@ import (
 // everyUnit is the name of the section for all units.
 const everyUnit = "*"
 
-// Beginnings of lines that skip a tag, and that remove code from a unit.
+// Beginnings of lines that skip a tag, that remove code from a unit, and that replace text in it.
 const (
 	tagPrefix  = "tag:"
 	codePrefix = "code:"
+	textPrefix = "text:"
 )
 
 // skipKind says what a line of the skip file is compared with.
@@ -43,6 +45,7 @@ const (
 	skipRegexp                 // a test's name, by expression
 	skipTag                    // a tag of a test or of a block
 	skipCode                   // the beginning of a line of the unit
+	skipText                   // any text of the unit
 )
 
 // skipLine is one line of the skip file.
@@ -50,7 +53,7 @@ type skipLine struct {
 	unit   string // section, or everyUnit
 	kind   skipKind
 	text   string         // name, expression without slashes, tag or code
-	with   string         // for skipCode: the replacement, or ""
+	with   string         // for skipCode and skipText: the replacement, or ""
 	re     *regexp.Regexp // for skipRegexp
 	reason string
 	line   int // line number from 1, for messages
@@ -139,6 +142,12 @@ func parseSkipLine(s string) (skipLine, error) {
 		l.text, l.with, _ = strings.Cut(l.text, " => ")
 		if l.text == "" {
 			return l, errors.New("no code to take out")
+		}
+	case strings.HasPrefix(l.text, textPrefix):
+		l.kind = skipText
+		l.text, l.with, _ = strings.Cut(strings.TrimPrefix(l.text, textPrefix), " => ")
+		if l.text == "" || l.with == "" {
+			return l, errors.New("no text to replace, or none to replace it with")
 		}
 	case len(l.text) > 2 && l.text[0] == '/' && strings.HasSuffix(l.text, "/"):
 		l.kind, l.text = skipRegexp, l.text[1:len(l.text)-1]

@@ -55,6 +55,7 @@ func TestSkipFileRefusesUnclearLines(t *testing.T) {
 		"[u]\n/(/ # no expression",
 		"[u]\ntag:a b # two words",
 		"[u]\n[u]",
+		"[u]\ntext:a # no replacement",
 		"[integration/u]\ncode: # nothing",
 	} {
 		if _, err := parseSkips(text); err == nil {
@@ -108,5 +109,20 @@ func TestWithoutCode(t *testing.T) {
 		if got, err := withoutCode(text, l.lines); err == nil {
 			t.Errorf("%q became %q", text, got)
 		}
+	}
+}
+
+// A text is replaced wherever it stands. A line that replaces nothing is an error.
+func TestTextIsReplaced(t *testing.T) {
+	l, err := parseSkips("[u]\ntext:info stats => info # x\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := withoutCode("a [r info stats]\nr info stats", l.lines)
+	if want := "a [r info]\nr info"; err != nil || got != want {
+		t.Errorf("%q, %v, want %q", got, err, want)
+	}
+	if got, err := withoutCode("r info", l.lines); err == nil {
+		t.Errorf("no error, and %q", got)
 	}
 }

@@ -118,7 +118,7 @@ func fakeCheckout(t *testing.T, script string) options {
 	writeFiles(t, dir, map[string]string{
 		"src/runtest":                   "#!/bin/sh\n" + script,
 		"src/tests/test_helper.tcl":     "",
-		"src/tests/assets/default.conf": "port 1\nenable-debug-assert yes\n",
+		"src/tests/assets/default.conf": "pidfile /var/run/x.pid\nport 1",
 		"src/tests/assets/other":        "",
 		"src/tests/unit/u.tcl":          "",
 		"src/tests/unit/type/other.tcl": "",
@@ -147,7 +147,7 @@ func TestRunAgainstFakeSuite(t *testing.T) {
 [ "$(cat src/valkey-cli)" = ours ] || echo "[err]: cli"
 [ -e src/server.c ] || echo "[err]: sources"
 conf=tests/assets/default.conf
-[ "$(head -1 $conf), $(wc -l < $conf), $(grep -c ^lazyfree-lazy- $conf)" = "port 1, 4, 3" ] || echo "[err]: configuration"
+[ "$(head -1 $conf), $(grep -c '^port 1$' $conf), $(grep -c ^lazyfree-lazy- $conf)" = "pidfile x.pid, 1, 3" ] || echo "[err]: configuration"
 [ -e tests/assets/other ] || echo "[err]: assets"
 [ -z "$(ls tests/tmp)" ] || echo "[err]: tmp"
 [ "$1 $2" = "--single unit/u" ] || echo "[err]: arguments $*"
@@ -240,28 +240,6 @@ func TestSetupErrors(t *testing.T) {
 				t.Error("no error")
 			}
 		})
-	}
-}
-
-// A Cluster test has a runner of its own, too.
-func TestClusterUnit(t *testing.T) {
-	o := fakeCheckout(t, "exit 1")
-	o.units, o.peer = []string{"cluster/03-loop"}, o.server
-	writeFiles(t, o.src, map[string]string{
-		"runtest-cluster": `#!/bin/sh
-cd tests/cluster/tmp
-echo "12:00:01> a: OK"
-grep -q loop ../tests/03-loop.tcl && [ -e ../run.tcl ] && echo "12:00:01> b: OK"
-echo "GOOD! No errors."
-`,
-		"tests/instances.tcl":             "",
-		"tests/cluster/tests/03-loop.tcl": "loop",
-		"tests/cluster/run.tcl":           "",
-	})
-	var out strings.Builder
-	ok, err := runAll(t.Context(), o, &out)
-	if want := "PASS cluster/03-loop: 2 passed, 0 failed, 0 skipped"; err != nil || !ok || !strings.Contains(out.String(), want) {
-		t.Errorf("ok %v, error %v, output lacks %q:\n%s", ok, err, want, out.String())
 	}
 }
 
