@@ -6,7 +6,8 @@
 #   make quick            format, lint, short unit tests and simulations: before each commit
 #   make lint race        parts of it; staticcheck runs on all code
 #   make peers            installs Redis 8.8 and Valkey 9.1 into PEERS, if there is micromamba
-#   make newer            tests that need them; without them they are skipped
+#   make newer            quick tests with them; without them they are skipped
+#   make newer-all        also the long and the random tests, with each of them as the reference server
 #   make fuzz             every fuzz target for FUZZTIME each (FUZZTIME=5m)
 #   make scripts          script tests against a real redis-server; REWRITE=1
 #                         lets it write the expected replies, PKG=./command/strcmd
@@ -80,7 +81,7 @@ CROSS         := linux/arm64 darwin/arm64
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer \
+.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer newer-all \
 	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
@@ -156,19 +157,37 @@ PEERS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/peers
 peers:
 	@tools/peers.sh '$(PEERS)'
 
-# The tests with the peers that are quick. The step system skips all that need the peers.
-NEWER_TESTS := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
+# only NAMES gives the pattern of exactly these tests.
+only = "^($$(echo $(1) | tr ' ' '|'))\$$"
+
+# The tests with the peers that are quick, and do not depend on the speed of the machine. The step system skips NEWER_TESTS, which
+# need the peers, and runs the others with Debian's server.
+NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis
-NEWER_PKGS  := ./test/cluster ./test/conformance ./test/interop ./test/rdb
-newer: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
+NEWER_PKGS   := ./test/cluster ./test/conformance ./test/interop ./test/rdb
+ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
+EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
+newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'
-	@cd '$(PEERS)' 2>/dev/null && { \
-		[ ! -e redis.done ] || export REDIS8_SERVER=$${REDIS8_SERVER:-$$PWD/redis/bin/redis-server}; \
-		[ ! -e valkey.done ] || export VALKEY_SERVER=$${VALKEY_SERVER:-$$PWD/valkey/bin/valkey-server}; \
-	}; cd '$(CURDIR)'; \
-	$(GOTEST) -count=1 -v -run "^($$(echo $(NEWER_TESTS) | tr ' ' '|'))\$$" $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
+	@tools/with-peers.sh '$(PEERS)' $(GOTEST) -count=1 -v -run $(call only,$(NEWER_TESTS)) $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
+	@$(EACH_PEER) 'the scripts' $(GOTEST) -count=1 ./command/all ./config -run Script -oracle @SERVER@
+	@$(EACH_PEER) 'the random commands' $(GOTEST) -count=1 ./test/conformance -run $(call only,TestStreamsOnOneLoop) -streams 10
+	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster
+
+# What else passes with each peer, but takes long, is random or depends on timing.
+LONG_RING_TESTS    := TestCoordinatedFailover TestDeploymentIsExchangedNodeByNode TestMasterIsReplaced TestManualFailover \
+	TestSeveralMasters TestPasswords TestScripts TestFailoverWithTLS
+LONG_CLUSTER_TESTS := TestReplicasTakeOver TestMovesDoNoHarmToRealReplicas TestRedisCliManagesTheRing TestNodesComeBack \
+	TestClusterIsExchangedNodeByNode TestClientsFollowASlot TestShutdownPromotesAReplica TestSlotsAreChangedAsByARealNode \
+	TestNoReplicaFollowsAReplica TestRingWithTLS TestImportKeepsValues TestImportOfACluster TestImportAsksSentinels
+newer-all: newer
+	@$(EACH_PEER) 'the traces' $(GOTEST) -count=1 ./command/all -run Trace -oracle @SERVER@
+	@$(EACH_PEER) 'more random commands' $(GOTEST) -count=1 ./test/conformance -skip 'Protocol|ConfigRewriteSameBytes'
+	@$(EACH_PEER) 'replication' $(GOTEST) -count=1 -skip 'Libraries|BullMQ|JobQueues|Rueidis|Chaos' $(TESTFLAGS) ./test/interop
+	@$(EACH_PEER) 'Sentinel' $(GOTEST) -count=1 -run $(call only,$(LONG_RING_TESTS)) $(TESTFLAGS) ./test/ring
+	@$(EACH_PEER) 'Cluster' $(GOTEST) -count=1 -run $(call only,$(LONG_CLUSTER_TESTS)) $(TESTFLAGS) ./test/cluster
 
 # Builds with the race detector also have all checks of memdebug: internal/lint holds them to the same files.
 race:
@@ -201,17 +220,12 @@ fuzz:
 fuzz-short:
 	@tools/fuzz.sh --unguided 1s ./...
 
-# Each family of commands has scripts, and config has some. A server runs one after the other, as each flushes it.
-SCRIPTS := $(or $(notdir $(PKG)),$(notdir $(wildcard command/*cmd)) config)
-ORACLE   = -oracle @ORACLE@ $(if $(REWRITE),-rewrite)
+# Each family of commands has scripts, and config has some.
+ORACLE = -oracle "$${REDIS_SERVER:-redis-server}" $(if $(REWRITE),-rewrite)
+FAMILY = $(notdir $(PKG))
 scripts: deps
-	@status=0; for name in $(SCRIPTS); do \
-		case $$name in \
-		config) tools/with-redis.sh $(GO) test -count=1 ./config -run 'Script/$(RUN)' $(ORACLE) ;; \
-		sentinelcmd) tools/with-redis.sh --sentinel $(GO) test -count=1 ./command/all -run 'Script/sentinelcmd/$(RUN)' $(ORACLE) ;; \
-		*) tools/with-redis.sh $(GO) test -count=1 ./command/all -run "Script/^$$name/$(RUN)" $(ORACLE) ;; \
-		esac || status=1; \
-	done; exit $$status
+	$(if $(filter config,$(FAMILY)),,$(GO) test -count=1 ./command/all -run 'Script/^$(FAMILY)/$(RUN)' $(ORACLE))
+	$(if $(filter-out config,$(FAMILY)),,$(GO) test -count=1 ./config -run 'Script/$(RUN)' $(ORACLE))
 
 reference:
 	$(GO) test -count=1 ./test/reference -update

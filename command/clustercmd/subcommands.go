@@ -231,8 +231,15 @@ var subcommands = []*command.Spec{
 		Name: "replicate", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Makes this node the replica of a master, or with NO ONE an empty master.",
 		Arity:   3, More: 1, Flags: command.NoAsyncLoading | command.Admin | command.Stale,
+		History: []command.Change{{Since: "9.0.0", Text: "Added NO ONE."}},
 		Args: []command.Arg{
-			{Name: "node-id", Type: "string"},
+			{Name: "args", Type: "oneof", Args: []command.Arg{
+				{Name: "node-id", Type: "string"},
+				{Name: "no-one", Type: "block", Since: "9.0.0", Args: []command.Arg{
+					{Name: "no", Type: "pure-token", Token: "NO"},
+					{Name: "one", Type: "pure-token", Token: "ONE"},
+				}},
+			}},
 		},
 		Handler: namesMaster(inCluster(replicate)),
 	},
@@ -276,7 +283,9 @@ var subcommands = []*command.Spec{
 				{Name: "node", Type: "string", Display: "node-id", Token: "NODE"},
 				{Name: "stable", Type: "pure-token", Token: "STABLE"},
 			}},
+			{Name: "timeout", Type: "integer", Token: "TIMEOUT", Since: "8.0.0", Optional: true},
 		},
+		History:   []command.Change{{Since: "8.0.0", Text: "Added the `TIMEOUT` option."}},
 		Mode:      command.Exclusive,
 		BriefTask: true,
 		Handler:   inCluster(setslot),

@@ -40,7 +40,9 @@ var subcommands = []*command.Spec{
 	{
 		Name: "failover", Since: "2.8.4", Group: "sentinel",
 		Summary: "Forces a failover of a master to one of its replicas, or with COORDINATED asks for one that loses no write.",
-		Arity:   3, More: 1, Flags: command.Admin, Args: []command.Arg{masterName}, Handler: failover,
+		Arity:   3, More: 1, Flags: command.Admin, Handler: failover,
+		History: []command.Change{{Since: "9.0.0", Text: "Added the `COORDINATED` option."}},
+		Args:    []command.Arg{masterName, {Name: "coordinated", Type: "pure-token", Token: "COORDINATED", Since: "9.0.0", Optional: true}},
 	},
 	row("flushconfig", 2, "2.8.4", "O(1)", "Rewrites the configuration file with the state of this Sentinel.", flushconfig),
 	row("get-master-addr-by-name", 3, "2.8.4", "O(1)", "Tells the address of a master.", getAddress, masterName),

@@ -1,6 +1,8 @@
 package zsetcmd
 
 import (
+	"slices"
+
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/object/zset"
@@ -12,7 +14,8 @@ var zscanSpec = &command.Spec{
 	Arity:   -3, Flags: command.ReadOnly, Categories: command.CatSortedSet,
 	Tips:    []string{"nondeterministic_output"},
 	Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1}},
-	Args:    command.ElementScanArgs,
+	History: []command.Change{{Since: "8.0.0", Text: "Added the `NOSCORES` option."}},
+	Args:    append(slices.Clone(command.ElementScanArgs), command.Arg{Name: "noscores", Type: "pure-token", Token: "NOSCORES", Optional: true}),
 	Handler: zscan,
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/datadriven"
 	"kvorum/resp"
 )
 
@@ -43,7 +44,7 @@ func dialOracle(t testing.TB, addr string) *oracle {
 		o.version = "valkey " + v
 	}
 	o.call("FLUSHALL")
-	o.call("CONFIG", "SET", "repl-diskless-sync", "no", "notify-keyspace-events", "EAmn")
+	o.call("CONFIG", "SET", "repl-diskless-sync", "no", "notify-keyspace-events", "EAmn", "lazyfree-lazy-expire", "no")
 	o.call("DEBUG", "SET-ACTIVE-EXPIRE", "0")
 	o.events.send(t, "PSUBSCRIBE", "__keyevent@*")
 	o.events.read(t)
@@ -53,7 +54,7 @@ func dialOracle(t testing.TB, addr string) *oracle {
 
 func dialPeer(t testing.TB, addr string) *peer {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := net.Dial(datadriven.Network(addr), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func (o *oracle) trace(words []string) []string {
 		if len(effect) > 1 && effect[1] == mark {
 			break
 		}
-		switch effect[0] {
+		switch strings.ToUpper(effect[0]) {
 		case "SELECT", "MULTI", "EXEC", "PING":
 			continue
 		}

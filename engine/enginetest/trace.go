@@ -11,6 +11,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/internal/datadriven"
 )
 
 // classicEvents are all classes of keyspace events that Redis 7.2 has.
@@ -29,10 +30,11 @@ const classicEvents = command.NotifyNew<<1 - 1
 //	+ 1                          growth of rdb_changes_since_last_save
 //
 // Words have no quotes. Due times are shown relative to the present, rounded to
-// seconds. SELECT, MULTI, EXEC and PING of the stream are left out. The flags
+// seconds. SELECT, MULTI, EXEC and PING of the stream are left out. A line
+// "# not for redis 8.8.0: reason" skips the file for this oracle. The flags
 // of package datadriven work here as they do there:
 //
-//	go test ./command/all -run Trace/strcmd -oracle HOST:PORT -rewrite
+//	go test ./command/all -run Trace/strcmd -oracle redis-server -rewrite
 func Trace(t *testing.T, path string, families ...[]*command.Spec) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -43,8 +45,11 @@ func Trace(t *testing.T, path string, families ...[]*command.Spec) {
 	var writer string
 	oracleAddr := flagValue("oracle")
 	if oracleAddr != "" {
-		o := dialOracle(t, oracleAddr)
+		o := dialOracle(t, datadriven.OracleAddr(t))
 		left, writer = o.trace, o.version
+		if _, reason, ok := strings.Cut(string(text), "\n# not for "+writer+": "); ok {
+			t.Skip(strings.Split(reason, "\n")[0])
+		}
 	} else {
 		left = New(t, families...).trace
 	}

@@ -36,12 +36,15 @@
 // the file if the oracle is an older server. Without this line the oracle must have at least the
 // version of the writer (Valkey counts as Redis 7.2). Only Valkey checks what Valkey 9 has written.
 //
-//	go test ./command/all -run Script/setcmd/sintercard -oracle HOST:PORT            check a server
-//	go test ./command/all -run Script/setcmd/sintercard -oracle HOST:PORT -rewrite   write the replies
+//	go test ./command/all -run Script/setcmd/sintercard -oracle redis-server            check a server
+//	go test ./command/all -run Script/setcmd/sintercard -oracle redis-server -rewrite   write the replies
 //
-// HOST:PORT may also be the path of a Unix socket. For each file the server is empty, the
-// connections are new, and the configuration is the one that the server had at first. An oracle
-// can serve only one test process at a time: use go test -p 1 for several packages.
+// -oracle names a program, of which each file gets a new process, or a running server as HOST:PORT or the path of its Unix
+// socket. A running server is emptied for each file, and gets its configuration back afterwards. It can serve only one test
+// process at a time: use go test -p 1 for several packages.
+//
+// Redis 8.8 and Valkey 9.1 answer some commands differently than the server that wrote a file. differences.go names these
+// commands; all others are compared.
 //
 // I1: expected replies always come from another server: -rewrite is refused without -oracle and
 // with kvorum as the oracle. I2: no test sleeps for a fixed time.
@@ -60,7 +63,7 @@ import (
 )
 
 var (
-	flagOracle  = flag.String("oracle", "", "run scripts against the real server at HOST:PORT or a socket path")
+	flagOracle  = flag.String("oracle", "", "run scripts against a real server: its program, HOST:PORT or a socket path")
 	flagRewrite = flag.Bool("rewrite", false, "replace the replies in scripts by those of -oracle")
 )
 
@@ -123,7 +126,7 @@ func Run(t *testing.T, path string, exec Exec) {
 	default:
 		s := mustParse(t, path)
 		if s.writer == "" {
-			t.Fatalf("%s: no line \"# written by …\": have a real server write the replies with -oracle HOST:PORT -rewrite", path)
+			t.Fatalf("%s: no line \"# written by …\": have a real server write the replies with -oracle PROGRAM -rewrite", path)
 		}
 		report(t, s, s.run(execTarget{exec}))
 	}
@@ -163,48 +166,6 @@ func RunHelped(t *testing.T, path, addr string, help Helper) error {
 	}
 	srv.config = nil
 	return errors.Join(append(all, srv.close())...)
-}
-
-func runOracle(t *testing.T, path, addr string, rewrite bool) {
-	t.Helper()
-	s := mustParse(t, path)
-	if s.byHand {
-		t.Skipf("%s is written by hand: no oracle has these replies", path)
-	}
-	srv, err := dialServer(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := srv.close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	if srv.name == "kvorum" {
-		t.Fatalf("datadriven: the oracle at %s is kvorum itself", addr)
-	}
-	if need := s.least(); older(srv.redisVersion, need) {
-		t.Skipf("%s needs an oracle of version %s, this is %s", path, need, srv.version())
-	}
-	if version, ok := strings.CutPrefix(s.writer, "valkey "); ok && !older(version, "9") && srv.name != "valkey" {
-		t.Skipf("%s has what only Valkey has, this is %s", path, srv.version())
-	}
-	if !rewrite {
-		if s.writer != srv.version() {
-			t.Logf("%s was written by %s, checked with %s", path, s.writer, srv.version())
-		}
-		report(t, s, s.run(srv))
-		return
-	}
-	faults := s.rewrite(srv)
-	report(t, s, faults)
-	if len(faults) > 0 {
-		return // keep the old file: a partly new one would be worse
-	}
-	s.setWriter(srv.version())
-	if err := os.WriteFile(path, []byte(s.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func mustParse(t *testing.T, path string) *script {

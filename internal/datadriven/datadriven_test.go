@@ -363,3 +363,24 @@ func FuzzDecodeNeverPanics(f *testing.F) {
 		n.sortKids(true)
 	})
 }
+
+// A known difference excuses the reply to its own command, and no other one in the block.
+func TestKnownDifferencesHideNothingElse(t *testing.T) {
+	s, err := parse("x.txt", "run\nA\nB\nC\n----\n*2\n$1\na\n%1\n:1\n$-1\n-ERR old text\n:3\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := []difference{{commands: "A$"}, {commands: "B$", was: "old", is: "new"}}
+	for replies, want := range map[[3]string]int{
+		{":9", "-ERR new text", ":3"}:  0,
+		{":9", "-ERR old text", ":3"}:  0,
+		{":9", "-ERR new words", ":3"}: 1,
+		{":9", "-ERR new text", ":4"}:  1,
+		{":9", "+OK", "+OK"}:           2,
+	} {
+		server := execTarget{func(_ string, _ int, args [][]byte) []byte { return []byte(replies[args[0][0]-'A'] + "\r\n") }}
+		if faults := s.runExcept(server, known); len(faults) != want {
+			t.Errorf("%q: %v, want %d faults", replies, faults, want)
+		}
+	}
+}

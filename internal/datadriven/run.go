@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -58,6 +59,57 @@ func (s *script) run(tg target) []fault {
 		}
 		return nil
 	})
+}
+
+// runExcept is run for a server with known differences. It compares command by command, so that a reply which may differ
+// hides no other one.
+func (s *script) runExcept(tg target, known []difference) []fault {
+	return s.each(tg, func(b *block, g got) (faults []fault) {
+		at, end := 0, 0 // in b.want and in g.lines
+		for i := range b.cmds {
+			c, begin := &b.cmds[i], end
+			for end < len(g.from) && g.from[end] == c {
+				end++
+			}
+			one := *b
+			one.cmds, one.wantLine = b.cmds[i:i+1], b.wantLine+at
+			one.want = b.want[at:]
+			if i < len(b.cmds)-1 {
+				one.want = one.want[:linesOf(one.want, b.replies)]
+			}
+			at += len(one.want)
+			have := got{g.lines[begin:end], g.from[begin:end]}
+			if d := one.diff(have); d != nil && !one.excused(have, known) {
+				faults = append(faults, *d)
+			}
+		}
+		return faults
+	})
+}
+
+// linesOf returns how many of the expected lines belong to the first replies. A regexp must begin with the type of its reply.
+func linesOf(want []string, replies int) int {
+	at := 0
+	for ; replies > 0 && at < len(want); replies-- {
+		head := want[at]
+		if isRegexp(head) {
+			head = strings.TrimPrefix(head[1:len(head)-1], `\`)
+		}
+		at++
+		count, _ := strconv.Atoi(head[min(1, len(head)):]) // 0 if it is a regexp
+		switch {
+		case head == "" || count < 0:
+		case strings.ContainsAny(head[:1], "$=!"):
+			at++
+		case strings.ContainsAny(head[:1], "*~>"):
+			replies += count
+		case head[0] == '%':
+			replies += 2 * count
+		case head[0] == '|':
+			replies += 2*count + 1
+		}
+	}
+	return min(at, len(want))
 }
 
 // rewrite replaces the expected lines by the replies. A regexp of a match block stays if it

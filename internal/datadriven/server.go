@@ -34,10 +34,7 @@ type scriptConn struct {
 // dialServer connects to a server and prepares it: without data, scripts and other clients of
 // this test.
 func dialServer(addr string) (*server, error) {
-	s := &server{network: "tcp", addr: addr, links: map[string]*scriptConn{}}
-	if strings.HasPrefix(addr, "/") {
-		s.network = "unix"
-	}
+	s := &server{network: Network(addr), addr: addr, links: map[string]*scriptConn{}}
 	var err error
 	if s.admin, err = s.dial(); err != nil {
 		return nil, fmt.Errorf("datadriven: no server at %s: %w", addr, err)
@@ -106,7 +103,7 @@ func (s *server) identify(info string) {
 		}
 		return ""
 	}
-	s.redisVersion, s.watches = field("redis_version"), field("redis_mode") == "sentinel"
+	s.redisVersion, s.watches = field("redis_version"), field("redis_mode") == "sentinel" || field("server_mode") == "sentinel"
 	s.name, s.own = "redis", s.redisVersion
 	for _, name := range []string{"valkey", "kvorum"} {
 		if v := field(name + "_version"); v != "" {

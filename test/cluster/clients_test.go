@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,6 +22,18 @@ var beforeTheMove = []string{
 	"CLUSTER SET-CONFIG-EPOCH -3", "CLUSTER COUNT-FAILURE-REPORTS ID", "CLUSTER REPLICAS ID", "CLUSTER SLAVES abc", "CLUSTER BUMPEPOCH x", "CLUSTER SAVECONFIG",
 	"MULTI", "SET {06S}a 2", "GET foo", "EXEC", "MULTI", "SET {06S}a 2", "GET {06S}a", "EXEC", "SORT {06S}a BY x*", "SORT {06S}a GET x*",
 	"EVAL return(redis.call('get',KEYS[1])) 1 {06S}a", "EVAL return(redis.call('get','foo')) 0", "EVAL return(1) 2 {06S}a x", "DEL {06S}a",
+}
+
+// beforeTheMoveWith returns beforeTheMove without the requests that fail with other texts if oracle is Redis 8 or Valkey 9.
+func beforeTheMoveWith(oracle *Node) []string {
+	var reworded []string
+	if oracle.IsNewer() {
+		reworded = append(reworded, "COPY {06S}a {06S}c DB 1", "SORT {06S}a BY x*", "SORT {06S}a GET x*")
+	}
+	if oracle.IsValkey9() {
+		reworded = append(reworded, "SELECT 1", "EVAL return(redis.call('get','foo')) 0")
+	}
+	return slices.DeleteFunc(slices.Clone(beforeTheMove), func(line string) bool { return slices.Contains(reworded, line) })
 }
 
 // Clients learn of a slot that moves in the same words from kvorum and from a real node: those that send
@@ -64,7 +77,7 @@ func TestClientsFollowASlot(t *testing.T) {
 			say(v)
 		}
 		asks, waits, listens := dial(), dial(), dial()
-		for _, line := range beforeTheMove {
+		for _, line := range beforeTheMoveWith(to) {
 			words := strings.Fields(strings.ReplaceAll(line, "ID", from.ID))
 			text.WriteString("> " + line + "\n")
 			do(asks, words...)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // says fails unless the reply to a request contains a text.
@@ -39,6 +40,29 @@ func TestBanEndsWithItsDirective(t *testing.T) {
 	n, other := c.Masters[0], c.Masters[1]
 	n.Must("CLUSTER", "FORGET", other.ID)
 	c.Until("that the node is back", func() bool { return strings.Contains(n.Ask("CLUSTER", "NODES"), other.ID) })
+}
+
+// A replica gives up a manual failover when cluster-manual-failover-timeout is over, and not after the default of 5 seconds.
+func TestManualFailoverEndsWithItsDirective(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "k", "k")
+	master, replica := c.Masters[0], c.Replicas[0]
+	replica.Must("CONFIG", "SET", "cluster-manual-failover-timeout", "7000", "cluster-node-timeout", "3600000")
+	if err := master.Pause(); err != nil { // it never tells its offset
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := master.Resume(); err != nil {
+			t.Error(err)
+		}
+	}()
+	began := time.Now()
+	c.Until("that the replica begins", func() bool { return replica.Ask("CLUSTER", "FAILOVER") == "OK" })
+	c.Until("that the replica gives up", func() bool { return strings.Contains(replica.Log(), "Manual failover timed out.") })
+	if took := time.Since(began); took < 6*time.Second { // a slow machine only takes longer
+		t.Errorf("the replica has given up after %v", took)
+	}
+	says(t, replica, "role:slave", "INFO", "replication")
 }
 
 // awaitTask waits until CLUSTER MIGRATION STATUS shows a migration in a state.
@@ -111,4 +135,25 @@ func TestSetSlotWaitsForReplicas(t *testing.T) {
 	}
 	defer func() { _ = replica.Resume() }() // the node is ended in any case
 	says(t, master, "NOREPLICAS", "CLUSTER", "SETSLOT", "0", "STABLE", "TIMEOUT", "20")
+}
+
+// In a mixed cluster either kind of node redirects to the other one, is its replica, and takes over from it with its vote. One of two
+// masters is no majority, so no replica takes over by itself, however slow the machine is. So `make newer` runs this with each
+// newer server.
+func TestEachKindTakesOverFromTheOther(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kr", "rk")
+	for i, key := range []string{"b", "a"} { // in the slots 3300 and 15495
+		old, now := c.Masters[i], c.Replicas[i]
+		c.Until("that the master takes a write", func() bool { return old.Ask("SET", key, "before") == "OK" })
+		c.Promote(now, old)
+		for _, n := range c.Nodes() {
+			c.Until("that every node serves the key or names its new master", func() bool {
+				reply := n.Ask("GET", key)
+				return n == now && reply == "before" || strings.HasSuffix(reply, " "+now.address())
+			})
+		}
+		c.Until("that the new master takes a write", func() bool { return now.Ask("SET", "{"+key+"}2", "after") == "OK" })
+		c.Until("that the old master has both keys", func() bool { return old.Ask("DBSIZE") == "2" })
+	}
 }

@@ -48,7 +48,11 @@ CLUSTER FAILOVER FORCE X
 // the same slots.
 func TestSlotsAreChangedAsByARealNode(t *testing.T) {
 	t.Parallel()
-	compareNodes(t, StartNode(t, true), StartNode(t, false), slotChanges)
+	requests, theirs := slotChanges, StartNode(t, false)
+	if theirs.IsValkey9() { // it has more options, and another error for a wrong one
+		requests = strings.Replace(requests, "CLUSTER FAILOVER FORCE X\n", "", 1)
+	}
+	compareNodes(t, StartNode(t, true), theirs, requests)
 }
 
 // slotUses are requests that use slots, or look at them, in the transaction or the script that changes them.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ var (
 	flagSeconds  = flag.Float64("seconds", 0, "how long to send streams in all; 0: CONFORMANCE_SECONDS, or a short run")
 	flagTime     = flag.Duration("time", 0, "as -seconds, with a unit: 10m, 3h")
 	flagFailures = flag.Int("failures", 1, "mismatches of different commands after which to stop")
+	flagStreams  = flag.Int("streams", 0, "send exactly so many streams in each TestStreams..., however long it takes")
 	flagSize     = flag.Int("size", 400, "requests in a stream")
 	flagOnly     = flag.String("only", "", "send only these commands, such as set,get; for a server that replies to others differently")
 )
@@ -92,7 +94,7 @@ func testStreams(t *testing.T, limit time.Duration, longFrom string, args ...str
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := peer.StartKvorum(t, args...)
+	srv := peer.StartKvorum(t, argsFor(theirs.srv, args)...)
 	ours, err := newSide(srv)
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +109,7 @@ func testStreams(t *testing.T, limit time.Duration, longFrom string, args ...str
 	}
 	seed, streams, sent := firstSeed(t), 0, 0
 	reported := map[string]bool{}
-	for end := time.Now().Add(limit); streams == 0 || time.Now().Before(end); streams++ {
+	for end := time.Now().Add(limit); streams < max(*flagStreams, 1) || *flagStreams == 0 && time.Now().Before(end); streams++ {
 		ops := g.stream(seed, *flagSize)
 		m, err := p.run(ops)
 		if err != nil {
@@ -234,7 +236,11 @@ func TestShrinkFindsTheTwoCommands(t *testing.T) {
 			ops[i].args = []string{"PING"}
 		}
 	}
-	ops = append(ops[:50:50], append([]op{{conn: 2, batch: 1 << 20, args: []string{"SELECT", "16"}}}, ops[50:]...)...)
+	at := 50
+	for ops[at].batch == ops[at-1].batch { // a transaction might be discarded
+		at--
+	}
+	ops = slices.Insert(ops, at, op{conn: 2, batch: 1 << 20, args: []string{"SELECT", "16"}})
 	m, err := p.run(ops)
 	if err != nil {
 		t.Fatal(err)

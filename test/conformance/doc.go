@@ -23,6 +23,7 @@
 //	go test ./test/conformance                    a short run, always with the same streams
 //	go test ./test/conformance -seed 7            begin with stream 7
 //	go test ./test/conformance -seconds 600       a longer run, with new seeds
+//	go test ./test/conformance -streams 20        the same streams on a machine of any speed
 //	go test ./test/conformance -failures 20       do not stop at the first mismatch
 //	go test ./test/conformance -only set,get      only these commands, for a server that replies to others differently
 //	CONFORMANCE_SECONDS=600, REDIS_SERVER=...     the same by environment; another server
@@ -30,7 +31,7 @@
 // I1: nothing in a stream depends on the time at which it runs: keys have expired long ago or
 // will expire far in the future, and no two do so at the same time. I2: rules_test.go lists, with
 // reasons, what two correct servers may reply differently; all other replies are compared byte
-// for byte.
+// for byte. newer_test.go adds what only Redis 8 and Valkey 9 do differently.
 //
 // Only tests; no package of the program may import it.
 package conformance

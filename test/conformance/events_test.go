@@ -73,6 +73,9 @@ func (p *pair) compareEvents(ops []op) (*mismatch, error) {
 	if slices.ContainsFunc(ops, func(o op) bool { return known(p.theirs.srv, o.args) }) {
 		return nil, nil
 	}
+	if isValkey9(p.theirs.srv) {
+		theirs, ours = expiredAsDeleted(theirs), expiredAsDeleted(ours)
+	}
 	if p.hadWaiters || slices.ContainsFunc(ops, func(o op) bool { return slices.Contains(disordered, fullName(o.args)) }) {
 		slices.Sort(theirs)
 		slices.Sort(ours)

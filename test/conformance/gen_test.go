@@ -78,7 +78,7 @@ func newGenerator(oracle *peer.Server) (*generator, error) {
 
 // has reports whether the other server has a command.
 func (g *generator) has(s *command.Spec) bool {
-	if s.OfValkey {
+	if s.OfValkey || strings.HasPrefix(s.FullName(), "commandlog") {
 		return g.isValkey(s.Since)
 	}
 	return !peer.Older(g.oracle, s.Since)
@@ -183,7 +183,10 @@ func (g *generator) request(w *words) []string {
 			return []string{"PING"}
 		}
 	}
-	return w.safe(args)
+	if args = w.safe(args); hasChanged(g.srv, args) {
+		return []string{"PING"}
+	}
+	return args
 }
 
 func (g *generator) pick(w *words) *command.Spec {
@@ -213,6 +216,9 @@ func (g *generator) proper(w *words, s *command.Spec) []string {
 		}
 	}
 	list := s.Args
+	if s.Name == "zscan" && !g.isValkey("8.0.0") {
+		list = list[:len(list)-1] // without NOSCORES
+	}
 	for i := 0; i < len(list); {
 		run := 1
 		if list[i].Optional {

@@ -233,7 +233,7 @@ func (p *pair) wholeScan(a, b *peer.Conn, args []string, replies *[][]byte) (*mi
 func iterate(c *peer.Conn, args []string) (found string, first []byte, err error) {
 	args = slices.Clone(args)
 	at, width := cursorOf(args), 1
-	if strings.EqualFold(args[0], "hscan") {
+	if strings.EqualFold(args[0], "hscan") && !noValues(args) {
 		width = 2 // fields with their values
 	}
 	var elems []string
@@ -272,6 +272,16 @@ func iterate(c *peer.Conn, args []string) (found string, first []byte, err error
 	}
 }
 
+// noValues reports whether an HSCAN has the option NOVALUES. All other options have an argument.
+func noValues(args []string) bool {
+	for i := 3; i < len(args); i += 2 {
+		if strings.EqualFold(args[i], "novalues") {
+			return true
+		}
+	}
+	return false
+}
+
 // compareData returns descriptions of the data that differ between the servers.
 func (p *pair) compareData() (ours, theirs string, err error) {
 	a, err := p.ours.digest()
@@ -304,9 +314,9 @@ func (p *pair) compareData() (ours, theirs string, err error) {
 			line[0].hideEncoding()
 			line[1].hideEncoding()
 		}
-		if !peer.Older(p.theirs.srv.Version, "8.0.0") {
-			line[0].joinStrings()
-			line[1].joinStrings()
+		if isNewer(p.theirs.srv) {
+			line[0].joinStrings(p.theirs.srv)
+			line[1].joinStrings(p.theirs.srv)
 		}
 		if !line[0].same(line[1]) {
 			return line[0].String(), line[1].String(), nil
@@ -344,10 +354,10 @@ func (e *entry) unpackSet() {
 	}
 }
 
-// joinStrings hides whether a string is in one piece with its object: since Redis 8 that depends on the length
-// of the key.
-func (e *entry) joinStrings() {
-	if e.typ == "string" && e.encoding == "raw" {
+// joinStrings hides whether a string is in one piece with its object: in Redis 8 and Valkey 9 that depends on the
+// length of the key. Valkey also keeps some numbers as text.
+func (e *entry) joinStrings(oracle *peer.Server) {
+	if e.typ == "string" && (e.encoding == "raw" || isValkey9(oracle)) {
 		e.encoding = "embstr"
 	}
 }

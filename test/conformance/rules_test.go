@@ -55,7 +55,17 @@ var unsent = map[string]string{
 	"latency|reset":       "speaks about time",
 	"slowlog|get":         "speaks about time",
 	"slowlog|len":         "speaks about time",
+	"commandlog|get":      "speaks about time",
+	"commandlog|len":      "speaks about time",
+	"hotkeys|get":         "speaks about time",
+	"hotkeys|start":       "as hotkeys|get",
+	"hotkeys|stop":        "as hotkeys|get",
+	"hotkeys|reset":       "as hotkeys|get",
 	"slowlog|wait":        "is kvorum's own",
+	"syncgroup|forget":    "is kvorum's own",
+	"syncgroup|help":      "is kvorum's own",
+	"syncgroup|leave":     "is kvorum's own",
+	"syncgroup|salvage":   "is kvorum's own",
 	"command":             "the tables differ while commands are missing; command/*/rows_test.go compares row by row",
 	"command|count":       "as command",
 	"command|list":        "as command",
@@ -129,6 +139,8 @@ var loose = map[string]func(ours, theirs resp.Value) bool{
 	"latency|help":    helpText,
 	"pubsub|help":     helpText,
 	"module|help":     helpText,
+	"hotkeys|help":    helpText,
+	"commandlog|help": helpText,
 }
 
 // difference is a known difference between our reply and that of some servers.
@@ -156,7 +168,7 @@ var differences = []difference{
 func fullName(args []string) string {
 	name := strings.ToLower(args[0])
 	switch name {
-	case "object", "client", "config", "command", "memory", "slowlog", "latency", "pubsub", "module", "cluster":
+	case "object", "client", "config", "command", "memory", "slowlog", "latency", "pubsub", "module", "cluster", "commandlog", "hotkeys":
 		if len(args) > 1 {
 			return name + "|" + strings.ToLower(args[1])
 		}
@@ -185,6 +197,9 @@ func same(oracle *peer.Server, args []string, ours, theirs []byte) bool {
 		return true
 	}
 	name := fullName(args)
+	if isNewer(oracle) && sameAsNewer(oracle, args, ours, theirs) {
+		return true
+	}
 	rule := loose[name]
 	switch {
 	case isSort(args):

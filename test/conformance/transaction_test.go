@@ -16,7 +16,7 @@ func (g *generator) transaction(w *words, conn, batch int) (ops []op) {
 	add("MULTI")
 	for range w.IntN(8) {
 		// A request that only one of the servers accepts would end the transaction there.
-		if args := g.request(w); !standsAlone(args) && !known(g.srv, args) {
+		if args := g.request(w); !standsAlone(args) && !known(g.srv, args) && !abortsTransaction(g.srv, args) {
 			add(args...)
 		}
 	}

@@ -21,7 +21,7 @@ func TestUsers(t *testing.T) {
 	if peer.Older(theirs.srv.Version, "7.2.0") {
 		t.Skip("needs a server of 7.2 (REDIS_SERVER): 7.0 has other texts, and other entries in ACL LOG")
 	}
-	ours, err := newSide(peer.StartKvorum(t, "--io-threads", "3"))
+	ours, err := newSide(peer.StartKvorum(t, argsFor(theirs.srv, []string{"--io-threads", "3"})...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,9 @@ func (r *rights) stream(size int) string {
 		case 0, 1:
 			text = r.asAdmin(append([]string{"ACL", "SETUSER", userName(user)}, r.rules()...)...)
 		case 2:
-			text = r.asAdmin("ACL", "GETUSER", userName(user))
+			if !isValkey9(r.theirs.srv) { // it adds databases, and keeps patterns that ~* includes
+				text = r.asAdmin("ACL", "GETUSER", userName(user))
+			}
 		case 3:
 			text = r.asAdmin(append([]string{"ACL", "DRYRUN", userName(user)}, r.g.request(r.words)...)...)
 		case 4:
@@ -132,7 +134,7 @@ func (r *rights) transaction(user int) string {
 			o.args = append(o.args, "x")
 		}
 		text = r.asUser(user, o)
-		if text == "" && r.chance(4) {
+		if text == "" && r.chance(4) && !isRedis8(r.theirs.srv) { // EXEC of Redis 8.8 misses that a key has been revoked
 			text = r.asAdmin(append([]string{"ACL", "SETUSER", userName(user)}, r.rules()...)...)
 		}
 	}

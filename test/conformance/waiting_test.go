@@ -3,6 +3,7 @@ package conformance
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,13 @@ func (g *generator) waitingRequest(w *words) []string {
 	a, b, to, z, y := w.from(listKeyPool), w.from(listKeyPool), w.from(listKeyPool), w.from(zsetKeyPool), w.from(zsetKeyPool)
 	if peer.Older(g.oracle, "7.2.0") { // Redis 7.0 serves from the key that was written first, later servers from the first key of the request
 		b, y = a, z
+	}
+	// Other commands write these keys, too. See COMPAT.md, waits-type.
+	if slices.Contains(keyPool, a) || slices.Contains(keyPool, b) {
+		b = a
+	}
+	if slices.Contains(keyPool, z) || slices.Contains(keyPool, y) {
+		y = z
 	}
 	all := [][]string{
 		{"BLPOP", a, "0"}, {"BLPOP", a, b, "0"}, {"BRPOP", a, b, "0"}, {"BLMOVE", a, to, "LEFT", "RIGHT", "0"}, {"BRPOPLPUSH", a, to, "0"},

@@ -74,6 +74,9 @@ func TestRedisCliDebugsScripts(t *testing.T) {
 		t.Skipf("needs redis-cli: %v", err)
 	}
 	theirs, ours := startNode(t, peer.StartOracle), startNode(t, peer.StartKvorum)
+	if theirs.IsValkey9() {
+		t.Skip("the debugger of Valkey 9 prints other texts")
+	}
 	for _, mode := range []string{"--ldb", "--ldb-sync-mode"} {
 		var shown [2]string
 		for i, n := range []*server{theirs, ours} {

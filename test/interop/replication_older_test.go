@@ -13,7 +13,7 @@ import (
 func TestReplicaTooOldForFieldTTLs(t *testing.T) {
 	t.Parallel()
 	r := startNode(t, peer.StartOracle)
-	if r.AtLeast("7.4.0") {
+	if r.AtLeast("7.4.0") || r.IsValkey9() {
 		t.Skip("the real server knows TTLs on fields")
 	}
 	k := startNode(t, peer.StartKvorum, "--compatible-with", "7.0")
@@ -41,7 +41,7 @@ func TestReplicaTooOldForFieldTTLs(t *testing.T) {
 func TestVersionOfReplicaIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	r := startNode(t, peer.StartOracle)
-	if r.AtLeast("7.4.0") {
+	if r.AtLeast("7.4.0") || r.IsValkey9() {
 		t.Skip("the real server knows TTLs on fields")
 	}
 	k := startNode(t, peer.StartKvorum)

@@ -108,6 +108,15 @@ func deliveries(stream string, withLastID bool) string {
 	return strings.Join(lines, "\n")
 }
 
+var (
+	// pastSet matches a SET with an expiry time in the past: newer servers delete the key at once.
+	pastSet = regexp.MustCompile(`SET a v [EP]XAT 1\b`)
+	// changedInRedis8 matches requests that Redis 8 propagates as other commands.
+	changedInRedis8 = regexp.MustCompile(`HINCRBYFLOAT|XREADGROUP .*>`)
+	// valkeySpelling hides that Valkey 9 deletes by UNLINK, and writes the ZADD of a GEOADD in upper case.
+	valkeySpelling = strings.NewReplacer("UNLINK ", "DEL ", "zadd ", "ZADD ")
+)
+
 // The requests of testdata/stream.txt, one case per line, are sent to a kvorum and to a real
 // master. Both must send the same commands to their replicas, because otherwise the replicas
 // would differ.
@@ -136,6 +145,12 @@ func TestStreamIsTheSame(t *testing.T) {
 		if strings.Contains(requests, "XREADGROUP") && !strings.Contains(requests, "NOACK") {
 			withLastID := strings.Contains(streams[1], " LASTID ")
 			streams[0], streams[1] = deliveries(streams[0], withLastID), deliveries(streams[1], withLastID)
+		}
+		if theirs.IsValkey9() {
+			streams[0], streams[1] = valkeySpelling.Replace(streams[0]), valkeySpelling.Replace(streams[1])
+		}
+		if theirs.IsNewer() && pastSet.MatchString(requests) || theirs.IsRedis8() && changedInRedis8.MatchString(requests) {
+			continue
 		}
 		if streams[0] != streams[1] {
 			t.Errorf("%s\nour stream:\n%s\ntheirs:\n%s", requests, streams[0], streams[1])

@@ -380,6 +380,15 @@ func (s *Server) Alive() bool { return s.proc.Alive() }
 // one.
 func (s *Server) AtLeast(version string) bool { return !Older(s.Version, version) }
 
+// IsRedis8 reports whether the server is Redis 8 or a later Redis.
+func (s *Server) IsRedis8() bool { return s.Name == "redis" && s.AtLeast("8.0.0") }
+
+// IsValkey9 reports whether the server is Valkey 9 or a later Valkey. AtLeast takes it for Redis 7.2.
+func (s *Server) IsValkey9() bool { return s.Name == "valkey" && !Older(s.Own, "9.0.0") }
+
+// IsNewer reports whether the server is one of these two.
+func (s *Server) IsNewer() bool { return s.IsRedis8() || s.IsValkey9() }
+
 // Older reports whether the version have is lower than want.
 func Older(have, want string) bool {
 	var h, w [3]int

@@ -201,3 +201,30 @@ func TestSettingsSurviveACrash(t *testing.T) {
 	}
 	r.AwaitHealthy()
 }
+
+// Either kind of Sentinel leads a failover to either kind of server, and the other one agrees. The test only awaits the outcome,
+// however many attempts it takes, so `make newer` runs it with each newer server.
+func TestEachKindLeadsAFailover(t *testing.T) {
+	t.Parallel()
+	for _, kinds := range []string{"kr", "rk"} {
+		t.Run(kinds, func(t *testing.T) {
+			t.Parallel()
+			r := Start(t, Plan{Sentinels: kinds, Masters: []string{kinds}})
+			leader := r.Sentinels[0]
+			r.Until("that a replica is promoted", func() bool {
+				fields := leader.List("SENTINEL", "MASTER", "m0")
+				if at := slices.Index(fields, "config-epoch"); at >= 0 && fields[at+1] != "0" {
+					return true
+				}
+				leader.Ask("SENTINEL", "FAILOVER", "m0") // refused while one is under way, or the replica seems silent
+				return false
+			})
+			r.AwaitHealthy()
+			r.Until("that a write to the master of both Sentinels reaches both servers", func() bool {
+				now := r.Master(leader, 0)
+				return now != nil && now == r.Master(r.Sentinels[1], 0) && now.Ask("SET", "k", "v") == "OK" &&
+					r.Nodes[0][0].Ask("GET", "k") == "v" && r.Nodes[0][1].Ask("GET", "k") == "v"
+			})
+		})
+	}
+}
