@@ -16,6 +16,9 @@ type DumpForm struct {
 	TrustSum     bool // RESTORE does not check checksums
 }
 
+// FedVersion returns the version of the payloads that replicas and the AOF get. Redis does not read rdb-version 80.
+func (f DumpForm) FedVersion() int { return min(f.Version, rdb.VersionMax) }
+
 // DefaultDump is the form of a server without a configuration.
 func DefaultDump() DumpForm { return DumpForm{Version: rdb.VersionDefault, Compress: true} }
 
@@ -60,11 +63,18 @@ func (p *Payloads) Reply(e keyspace.Entry) {
 	c.W.Bulk(p.out)
 }
 
-// Dump returns the value of an entry as an uncompressed payload, in memory of its own.
+// Dump returns the value of an entry as an uncompressed payload for replicas and the AOF, in memory of its own.
 func (p *Payloads) Dump(e keyspace.Entry) (payload []byte) {
-	form := p.form(p.c.DumpForm.Version)
+	form := p.form(p.c.DumpForm.FedVersion())
 	payload, p.frames = p.finisher.AppendDump(nil, p.frames, e.Rec, &form, rdb.Options{})
 	return payload
+}
+
+// Portable returns what replicas and the AOF get in place of the payload from which rec was built, nil if they can load the payload
+// itself. The result has no TTLs of hash fields. It takes steps.
+func (p *Payloads) Portable(payload []byte, rec mem.Handle) []byte {
+	form := p.c.DumpForm
+	return p.finisher.Portable(payload, rec, p.form(form.FedVersion()), rdb.Options{Compress: form.Compress}, p.c.Pause())
 }
 
 const (

@@ -4,7 +4,9 @@ import (
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/data/object/hash"
 	"kvorum/data/rdb"
 )
 
@@ -50,6 +52,7 @@ const (
 	errDataFormat = "-ERR Bad data format"
 
 	errTimedFields = "-ERR the hash has fields with TTLs, which the version of compatible-with does not know"
+	errNewerStream = "-ERR the stream has state of XNACK, XADD IDMP or XCFGSET, which the version of compatible-with does not know"
 
 	freqMax = 255
 )
@@ -96,10 +99,14 @@ func restore(c *command.Ctx) {
 		c.Err(errDataFormat)
 		return
 	}
-	if c.CompatibleWith != 0 && c.Sess.Flags&command.Internal == 0 && object.Load(rec).Timed() {
+	if text := incompatible(c, rec); text != "" {
 		c.KS.Discard(rec)
-		c.Err(errTimedFields)
+		c.Err(text)
 		return
+	}
+	var portable []byte
+	if c.Feed != nil { // else no step follows in which a feed could begin
+		portable = c.Payloads().Portable(c.Args[3], rec)
 	}
 	old := c.DB.Find(k)
 	was := command.FormerOf(old)
@@ -120,10 +127,23 @@ func restore(c *command.Ctx) {
 	c.Notify(command.NotifyGeneric, "restore", k.Bytes)
 	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, e.Type())
 	c.Dirty++
-	if ttl > 0 && !o.absolute {
-		feedAbsolute(c, due)
+	if relative := ttl > 0 && !o.absolute; relative || portable != nil {
+		feedRestore(c, relative, due, portable)
+		feedFieldTTLs(c, k, e.Rec)
 	}
 	c.W.OK()
+}
+
+// incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
+func incompatible(c *command.Ctx, rec mem.Handle) string {
+	switch {
+	case c.CompatibleWith == 0 || c.Sess.Flags&command.Internal != 0:
+	case object.Load(rec).Timed():
+		return errTimedFields
+	case object.NewerStream(rec):
+		return errNewerStream
+	}
+	return ""
 }
 
 // readRestore reads the options; ok is false after the error reply.
@@ -173,11 +193,56 @@ func restoredDead(c *command.Ctx, k keyspace.Key, deleted bool) {
 	c.W.OK()
 }
 
-var absttlName = []byte("ABSTTL")
+var absttlName, hpexpireatName, fieldsName = []byte("ABSTTL"), []byte("HPEXPIREAT"), []byte("FIELDS")
 
-// feedAbsolute feeds the request with a due time in place of the TTL.
-func feedAbsolute(c *command.Ctx, due int64) {
+// feedRestore feeds the request: with the expiry time due in place of a relative TTL, and with another payload unless that is nil.
+//
+// COMPAT: restore-effect: Redis and Valkey propagate the payload as it came.
+func feedRestore(c *command.Ctx, relative bool, due int64, payload []byte) {
 	args := append(make([][]byte, 0, len(c.Args)+1), c.Args...)
-	args[2] = num.AppendInt(nil, due)
-	c.Effect(append(args, absttlName)...)
+	if payload != nil {
+		args[3] = payload
+	}
+	if relative {
+		args[2] = num.AppendInt(nil, due)
+		args = append(args, absttlName)
+	}
+	c.Effect(args...)
+}
+
+// fedFieldsMax is the most fields of one HPEXPIREAT in the feed.
+const fedFieldsMax = 512
+
+// feedFieldTTLs feeds the TTLs of a hash's fields as commands, because Redis and Valkey have no common payload for them. Neighbors with
+// the same expiry time share a command. Cost: O(N) while the key's shard stays locked.
+func feedFieldTTLs(c *command.Ctx, k keyspace.Key, rec mem.Handle) {
+	if c.Feed == nil || !object.Load(rec).Timed() {
+		return
+	}
+	const head = 5 // HPEXPIREAT key time FIELDS count
+	words, text, due := append(c.Words[:0], hpexpireatName, k.Bytes, nil, fieldsName, nil), c.Buf[:0], int64(0)
+	flush := func() {
+		if len(words) > head {
+			words[2] = num.AppendInt(c.Scratch[:0], due)
+			words[4] = num.AppendInt(words[2][len(words[2]):], int64(len(words)-head))
+			c.Effect(words...)
+		}
+		words, text = words[:head], text[:0]
+	}
+	h := hash.Open(rec)
+	var it hash.Iter
+	for it.Start(&h); it.Next(); {
+		if it.Due() == 0 {
+			continue
+		}
+		if it.Due() != due || len(words) == head+fedFieldsMax {
+			flush()
+			due = it.Due()
+		}
+		from := len(text)
+		text = append(text, it.Field()...) // a word stays valid if text grows: it keeps the former array
+		words = append(words, text[from:])
+	}
+	flush()
+	c.Words, c.Buf = words, text
 }

@@ -188,9 +188,14 @@ func restore(c *command.Ctx) {
 	if err == nil && !empty {
 		restored, err = c.Host.Libraries.List().Join(restored, replace)
 	}
-	if put(c, restored, err) {
-		c.W.OK()
+	if !put(c, restored, err) {
+		return
 	}
+	// Libraries have the same form in all versions, and a server rejects a version that it does not know.
+	if older := rdb.Restamp(c.Args[2], c.DumpForm.FedVersion(), func() {}); older != nil {
+		c.Effect(append([][]byte{c.Args[0], c.Args[1], older}, c.Args[3:]...)...)
+	}
+	c.W.OK()
 }
 
 // dump is FUNCTION DUMP.

@@ -76,7 +76,7 @@ func (r *streamReader) nodes() {
 			r.corrupt("Listpack re-added with existing key")
 			return
 		}
-		if lp = r.recount(lp, n, found); lp != nil {
+		if lp = r.recount(lp, n, found); lp != nil && (found.Live > 0 || !begun) { // I2 of package stream
 			r.s.AddNode(base, lp)
 			last, begun = found.Last, true
 		}

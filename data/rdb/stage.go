@@ -26,6 +26,7 @@ type Form struct {
 	DecayMinutes int // lfu-decay-time, for TrackFreq
 	// OlderStreams has streams written without what needs VersionStreams, as it is in Valkey's versions.
 	OlderStreams bool
+	noFieldTTLs  bool // hashes are written without the TTLs of their fields
 
 	// Part is called between two elements or nodes of a large value, if it is not nil. It takes the
 	// whole frames that are staged so far, and returns those that are left, to continue behind
@@ -66,7 +67,9 @@ func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	switch {
 	case t == typeHashDue:
 		dst = appendWordFrame(dst, baseParted)
-	case d.Type() == object.Stream, t == typeQuicklist2:
+	case d.Type() == object.Stream:
+		items = nodes - emptiedNodes(rec)
+	case t == typeQuicklist2:
 		items = nodes
 	}
 	return appendLenFrame(dst, items)

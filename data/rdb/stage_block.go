@@ -7,6 +7,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/list"
+	"kvorum/data/object/stream"
 	"kvorum/internal/invariants"
 )
 
@@ -30,6 +31,9 @@ func (f *Form) StageNode(dst []byte, t object.Type, node mem.Handle, from int) (
 	lp := listpack.Open(block[at:])
 	if from == 0 {
 		if t == object.Stream {
+			if stream.Emptied(lp) {
+				return dst, 0
+			}
 			dst = append(binary.LittleEndian.AppendUint32(dst, frameString|idSize), block[:at]...)
 		} else {
 			dst = append(dst, 1, 0, 0, 0, nodePacked)

@@ -59,16 +59,29 @@ func (streamCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	var buf []byte
 	s.Open(rec, &buf)
 	f = f.ofStream(rec)
-	dst = appendLenFrame(dst, s.NodeCount())
+	dst = appendLenFrame(dst, s.NodeCount()-emptiedNodes(rec))
 	for c := s.Nodes(stream.ID{}); c.Valid(); c.Next() {
 		dst = f.part(f.StageStreamNode(dst, c))
 	}
 	return f.stageTail(dst, &s)
 }
 
-// StageStreamNode appends the frames of the node of a stream that the cursor is on.
+// emptiedNodes returns how many nodes of a value have only deleted stream entries: at most the first one (I2 of package stream).
+//
+// COMPAT: emptied-node: such a node is not written, because Redis 8.8 rejects it.
+func emptiedNodes(rec mem.Handle) int {
+	if object.Load(rec).Type() == object.Stream && stream.BeginsEmptied(rec) {
+		return 1
+	}
+	return 0
+}
+
+// StageStreamNode appends the frames of the node of a stream that the cursor is on, unless all its entries are deleted.
 func (f *Form) StageStreamNode(dst []byte, c stream.NodeCursor) []byte {
 	base, lp := c.Node()
+	if stream.Emptied(lp) {
+		return dst
+	}
 	dst = binary.LittleEndian.AppendUint32(dst, frameString|idSize)
 	dst = appendID(dst, base)
 	return appendString(dst, lp)

@@ -28,6 +28,8 @@ const baseParted = 1
 func (f *Form) typeOfTimed(rec mem.Handle) byte {
 	packed, due := object.Load(rec).Encoding() == object.EncListpackEx, object.NextFieldDue(rec) >= 0
 	switch {
+	case f.noFieldTTLs:
+		return typeHash
 	case f.dueLast() && due:
 		return typeHashDueLast
 	case f.dueLast():

@@ -65,6 +65,20 @@ func nodeOf(base ID, lp []byte) (n node) {
 	return n
 }
 
+// Emptied reports whether all entries in the listpack of a node are deleted.
+func Emptied(lp []byte) bool {
+	live, _ := intAt(lp, listpack.HeaderSize)
+	return live == 0
+}
+
+// BeginsEmptied reports whether all entries in the first node of the stream in a record are deleted.
+func BeginsEmptied(rec mem.Handle) bool {
+	var s Stream
+	s.Open(rec, nil)
+	c := s.nodes.First()
+	return c.Valid() && nodeAt(c.Entry()).live == 0
+}
+
 // findFirst sets n.first.
 func (n *node) findFirst() {
 	n.first = listpack.Next(n.lp, skip(n.lp, n.fieldsAt, n.fields))
