@@ -1,6 +1,9 @@
 package frontend
 
 import (
+	"crypto/x509"
+	"encoding/asn1"
+
 	"kvorum/acl"
 	"kvorum/command"
 )
@@ -19,13 +22,9 @@ func (cl *Client) authenticateByCertificate() {
 	if cert == nil {
 		return
 	}
-	var names []string
+	names := firstCommonName(cert)
 	if field == "uri" {
-		for _, uri := range cert.URIs {
-			names = append(names, uri.String())
-		}
-	} else if cert.Subject.CommonName != "" {
-		names = append(names, cert.Subject.CommonName)
+		names = alternativeURIs(cert)
 	}
 	for _, name := range names {
 		if u := f.eng.Users.Enabled(name); u != nil {
@@ -37,4 +36,46 @@ func (cl *Client) authenticateByCertificate() {
 	if len(names) > 0 {
 		f.eng.Users.Log.Add(acl.Entry{Reason: acl.DeniedCertificate, Context: "toplevel", User: names[len(names)-1], Client: cl.Describe()}, f.Clock.NowMs())
 	}
+}
+
+var (
+	oidCommonName     = asn1.ObjectIdentifier{2, 5, 4, 3}
+	oidSubjectAltName = asn1.ObjectIdentifier{2, 5, 29, 17}
+)
+
+// firstCommonName returns the first common name of the subject, unless it is empty. Redis and Valkey take this one, while
+// Subject.CommonName is the last one.
+func firstCommonName(cert *x509.Certificate) []string {
+	for _, part := range cert.Subject.Names {
+		if !part.Type.Equal(oidCommonName) {
+			continue
+		}
+		if name, _ := part.Value.(string); name != "" {
+			return []string{name}
+		}
+		break
+	}
+	return nil
+}
+
+// alternativeURIs returns the URIs among the subject alternative names, byte for byte: those of cert.URIs are normalized, and so could
+// name another user.
+func alternativeURIs(cert *x509.Certificate) (uris []string) {
+	const tagURI = 6 // RFC 5280, GeneralName
+	for _, extension := range cert.Extensions {
+		if !extension.Id.Equal(oidSubjectAltName) {
+			continue
+		}
+		var names []asn1.RawValue
+		_, err := asn1.Unmarshal(extension.Value, &names)
+		if err != nil {
+			return nil
+		}
+		for _, name := range names {
+			if name.Class == asn1.ClassContextSpecific && name.Tag == tagURI && !name.IsCompound {
+				uris = append(uris, string(name.Bytes))
+			}
+		}
+	}
+	return uris
 }

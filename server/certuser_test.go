@@ -2,6 +2,10 @@ package server_test
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -40,4 +44,23 @@ func TestCertificateNamesTheUser(t *testing.T) {
 
 	admin.Want("+OK", "CONFIG", "SET", "tls-auth-clients-user", "CN", "tls-auth-clients", "no")
 	with(app).Want(nobody, "ACL", "WHOAMI")
+}
+
+// As in Redis and Valkey, the first of several common names counts, and a URI counts as it is spelled.
+func TestCertificateNamesAreTakenLiterally(t *testing.T) {
+	a := certstest.New(t)
+	admin := startTLS(t, a, "tls-auth-clients yes").Dial()
+	port := tlsPort(t, admin)
+	for _, user := range []string{"alice", "admin", "spiffe://a/b", "SPIFFE://a/b"} {
+		admin.Want("+OK", "ACL", "SETUSER", user, "on", ">secret", "+acl|whoami")
+	}
+	cert := a.ClientWith(func(about *x509.Certificate) {
+		commonName := asn1.ObjectIdentifier{2, 5, 4, 3}
+		about.Subject.ExtraNames = []pkix.AttributeTypeAndValue{{Type: commonName, Value: "alice"}, {Type: commonName, Value: "admin"}}
+		about.DNSNames, about.URIs = []string{"admin"}, []*url.URL{{Scheme: "SPIFFE", Host: "a", Path: "/b"}}
+	})
+	for field, user := range map[string]string{"CN": `"alice"`, "URI": `"SPIFFE://a/b"`} {
+		admin.Want("+OK", "CONFIG", "SET", "tls-auth-clients-user", field)
+		mustDialTLS(t, port, &tls.Config{RootCAs: a.Pool, Certificates: []tls.Certificate{cert}}).Want(user, "ACL", "WHOAMI")
+	}
 }

@@ -72,6 +72,16 @@ func (a *Authority) Client(name string) Pair {
 	return a.pair(name, time.Hour, x509.ExtKeyUsageClientAuth)
 }
 
+// ClientWith makes a certificate for a client, in memory only, after change has changed what it says.
+func (a *Authority) ClientWith(change func(about *x509.Certificate)) tls.Certificate {
+	a.t.Helper()
+	about, issuer := template(""), *a
+	about.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	change(about)
+	der := issuer.sign(about)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: issuer.key}
+}
+
 // Both makes a certificate for a server that is also a client of other servers.
 func (a *Authority) Both(name string) Pair {
 	return a.pair(name, time.Hour, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
