@@ -63,13 +63,13 @@ func reset(s *session, _ [][]byte) []byte {
 // errOneDatabase is the reply to a command that names a database in a pool whose clients have only one.
 const errOneDatabase = "-ERR DB index is out of range: clients of this pool have only database 0"
 
-func (j *job) selectDB(_ *rule, args [][]byte) []byte {
+func (j *job) selectDB(r *rule, args [][]byte) []byte {
 	b := j.loopPool
 	n, isNumber := num.ParseInt64(args[1])
 	switch {
 	case n != 0 && b.layout.options.hasOneDatabase():
 		return wire.Line(errOneDatabase)
-	case !isNumber || n < 0 || n >= int64(b.databases): // a server says whether there is such a database, or what is wrong
+	case !isNumber || n < 0 || n >= int64(b.databases) || j.deniedAtNode(r, args): // a server says whether there is such a database, or what is wrong
 		if reply := j.runAlone(newSubrequest(j.anyLiveKey(), true, args...)); wire.IsError(reply) {
 			return inPlainWords(reply)
 		}

@@ -83,6 +83,21 @@ func (s *session) checkAtNode(host Host, who backend.Credentials) (*backend.Logi
 	return s.loopPool.remember(who), nil
 }
 
+// deniedAtNode reports whether the node's permissions forbid a request to a client of the plain port. It is for requests that the proxy
+// would answer itself.
+func (s *session) deniedAtNode(r *rule, args [][]byte) bool {
+	host, atNode := s.conn.Data.(Host)
+	if !atNode {
+		return false
+	}
+	rules := host.Permissions()
+	if rules == nil {
+		return false
+	}
+	why, _ := rules.Check(s.loop.rights.Request(r.spec, args, int(s.kind.DB), s.loopPool.databases))
+	return why != acl.Allowed
+}
+
 // Serve does what netloop.Handler.Serve does: the session gets the requests.
 func (g *Guest) Serve(in []byte) (consumed, need int) { return g.session.serve(in) }
 

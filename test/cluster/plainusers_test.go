@@ -92,3 +92,20 @@ func TestPlainPortAfterAChannelIsRevoked(t *testing.T) {
 		t.Errorf("the subscriber of a channel that is still allowed gets %s", have)
 	}
 }
+
+// The proxy port checks each SELECT, also of a database that it knows to exist.
+func TestPlainPortChecksEachSelect(t *testing.T) {
+	t.Parallel()
+	c := startPlain(t, "k", "", "--cluster-databases", "4", "--io-threads", "1")
+	c.onAll("ACL SETUSER one on >p ~* +@all db=1")
+	c.onAll("ACL SETUSER zero on >p ~* +@all db=0")
+	dialPlain(t, c.Masters[0]).want(`
+		AUTH one p => +OK
+		SELECT 1 => +OK
+		SELECT 0 => -NOPERM
+		SET k 1 => +OK`)
+	dialPlain(t, c.Masters[0]).want(`
+		AUTH zero p => +OK
+		SELECT 1 => -NOPERM
+		GET k => $-1`)
+}
