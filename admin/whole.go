@@ -71,9 +71,13 @@ func (s *session) chooseWays(list []*transfer) {
 	slices.SortFunc(nodes, func(a, b *node) int { return strings.Compare(a.ID, b.ID) })
 	nodes = slices.Compact(nodes)
 	movers := topology.AskAll(nodes, (*node).mover)
+	risky := make(map[*node]bool)
 	for _, t := range list {
 		from, to := movers[slices.Index(nodes, t.from)], movers[slices.Index(nodes, t.to)]
 		t.whole = from != "" && from == to
+		if t.whole && to == "kvorum" && !s.AtomicOnly {
+			t.whole = !s.hasOlderReplica(t.to, risky)
+		}
 	}
 	slices.SortStableFunc(list, func(a, b *transfer) int {
 		switch {
@@ -84,6 +88,28 @@ func (s *session) chooseWays(list []*transfer) {
 		}
 		return 1
 	})
+}
+
+// hasOlderReplica reports whether a replica of a target is neither kvorum nor Valkey 9. If such a replica is promoted during an atomic
+// migration, it keeps the keys that have arrived, and they come back to life when it gets the slots later. known has earlier results.
+func (s *session) hasOlderReplica(target *node, known map[*node]bool) bool {
+	if has, asked := known[target]; asked {
+		return has
+	}
+	at := slices.IndexFunc(s.nodes, func(n *node) bool { return n.MasterID == target.ID && n.lacksMigrateSlots() })
+	known[target] = at >= 0
+	if at >= 0 {
+		s.warn("*** Slots move to %s with MIGRATE, because its replica %s would keep stale keys after a failover during an atomic migration.\n",
+			target.address(), s.nodes[at].address())
+	}
+	return at >= 0
+}
+
+// lacksMigrateSlots reports whether a node says that it does not know the commands of Valkey 9 for atomic migrations.
+func (n *node) lacksMigrateSlots() bool {
+	_, err := n.do("CLUSTER", "GETSLOTMIGRATIONS")
+	var reply *client.ReplyError
+	return errors.As(err, &reply) && strings.Contains(strings.ToLower(reply.Text), "unknown subcommand")
 }
 
 // job is a line of CLUSTER GETSLOTMIGRATIONS.

@@ -98,6 +98,8 @@ type ClusterHost interface {
 	// Promise calls line with the rows that say whether the promise of min-sync-replicas holds, if the node has the setting.
 	// Anywhere.
 	Promise(line func(name string, value any))
+	// NotePeerImport is told that a slot migration to a Valkey master has begun or ended, according to its stream or its AOF. Anywhere.
+	NotePeerImport(name string, running bool)
 	// Read calls fn, which must neither change the machine nor wait, with what the machine's methods
 	// need. Anywhere.
 	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.Sight))

@@ -47,6 +47,8 @@ type clustering struct {
 	relay  safeRelay
 	held   atomic.Pointer[holding] // slots whose requests wait
 	holdMu sync.Mutex              // guards changes of held
+
+	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
 }
 
 // busSettings are settings that must be readable while another goroutine holds the lock of the
@@ -213,13 +215,16 @@ func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
 
 // begin makes the configuration fit the data that loadedSlots has found, and begins to talk to the other nodes.
 func (c *clustering) begin(loaded bool, filled *slot.Set) {
+	var stale slot.Set
 	_ = c.Change(func(m *cluster.Machine) error {
+		stale = takeLeftovers(m.View(), filled, c.s.files.Dumps().MadeBy.Load())
 		m.Adopt(loaded, filled.Has)
 		if !c.s.files.LogWanted() { // a log has all changes until the end of the server
 			m.LoadedFrom(c.s.files.DumpedAt())
 		}
 		return nil
 	}, false) // the function returns no error
+	c.deleteLeftovers(&stale)
 	c.moves.Start()
 	c.s.done.Add(1)
 	go c.s.guard(nil, func() {
@@ -325,11 +330,13 @@ func (c *clustering) publish(m cluster.Message) {
 	}
 }
 
+const reasonFailover = "A failover occurred during slot migration"
+
 // act changes the data, or who may change them.
 func (c *clustering) act(a cluster.DataAction) {
 	switch a.Kind {
 	case cluster.FollowMaster:
-		c.moves.Interrupt("A failover occurred during slot migration")
+		c.moves.Interrupt(reasonFailover)
 		c.moves.SetReplica(true)
 		c.s.repl.ChangeMaster(a.IP, a.Port, a.Same)
 	case cluster.BecomeMaster:

@@ -4,6 +4,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+
+	"kvorum/server/servertest"
 )
 
 // With compatible-with nobody can make data that the older server does not understand, and no newer format is written.
@@ -65,4 +67,12 @@ func TestFilesAreReadableForOlderServersAgain(t *testing.T) {
 	if now := version(); now != before {
 		t.Errorf("the file is %s, before it was %s", now, before)
 	}
+}
+
+// The stream of a newer master passes through a replica unchanged, whatever compatible-with says.
+func TestReplicaWarnsThatCompatibleWithDoesNotBindItsMaster(t *testing.T) {
+	m := newScripted(t)
+	s := servertest.Start(t, "compatible-with 7.0", "replicaof 127.0.0.1 "+m.port())
+	m.resync(payloadWith("\xfa\x09redis-ver\x058.8.0"))
+	awaitLog(t, s.Log.String, "compatible-with does not apply to the writes of the master, which runs version 8.8")
 }

@@ -77,6 +77,7 @@ func (c *clustering) tellSlot(s int, words ...string) {
 // streamBegins is called when a replica begins to get the stream.
 func (s *Server) streamBegins() {
 	if s.cluster != nil {
+		s.cluster.endPeerImports()
 		s.cluster.tellMoves(true)
 	}
 }
@@ -84,8 +85,24 @@ func (s *Server) streamBegins() {
 // synchronized is called when the stream of a master begins. full says whether all data were transferred.
 func (s *Server) synchronized(full bool) {
 	s.shutdown.tellSynchronized(full)
+	if full {
+		s.warnOfNewerMaster()
+	}
 	if s.cluster != nil && full {
 		_ = s.cluster.Change(func(m *cluster.Machine) error { m.ForgetMoves(); return nil }, false) // no error
 		s.cluster.SettleSoon()
+	}
+}
+
+// newerWritesSince is the first version of Redis, in the form of Dumps.MadeBy, that propagates commands which 7.0 lacks.
+const newerWritesSince = 704
+
+// warnOfNewerMaster logs, after a full resync, that compatible-with has no power over what the master writes: its stream goes to the
+// replicas of this server and to the AOF byte for byte, because offsets count these bytes.
+func (s *Server) warnOfNewerMaster() {
+	if version := s.files.Dumps().MadeBy.Load(); version >= newerWritesSince && s.eng.Settings().CompatibleWith != 0 {
+		s.log.Warningf("compatible-with does not apply to the writes of the master, which runs version %d.%d: they reach this server's "+
+			"replicas and its AOF unchanged, and an older server skips those that it does not know. Before a rollback from the AOF, "+
+			"run BGREWRITEAOF.", version/100, version%100)
 	}
 }

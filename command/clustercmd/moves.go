@@ -71,6 +71,7 @@ func syncslots(c *command.Ctx) {
 	if c.Sess.Flags&command.Internal != 0 && c.Sess.Import == nil {
 		// Valkey 9 tells its replicas and its log which slots are on their way to it. If this replica takes its place
 		// meanwhile, the keys that have come go like those of other slots that this node does not serve.
+		notePeerImport(c)
 		c.W.OK()
 		return
 	}
@@ -100,6 +101,15 @@ func syncslots(c *command.Ctx) {
 		return
 	}
 	c.Sess.Task = moves.Message(c.Sess, msg)
+}
+
+// notePeerImport reads Valkey's ESTABLISH SOURCE id NAME name ... and FINISH STATE state NAME name ...
+func notePeerImport(c *command.Ctx) {
+	const nameAt = 6
+	begins := c.Is(2, "establish")
+	if len(c.Args) > nameAt && c.Is(nameAt-1, "name") && (begins || c.Is(2, "finish")) {
+		c.Host.Cluster.NotePeerImport(string(c.Args[nameAt]), begins)
+	}
 }
 
 // slotsSpec tells a log and replicas which slots are hidden: keys that come to this node, or that it still

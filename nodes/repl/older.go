@@ -136,3 +136,19 @@ func (r *Node) TooOld() (list []string) {
 	slices.Sort(list)
 	return list
 }
+
+// WarnOfImport logs the replicas for which an atomic slot migration to this server is a risk.
+func (r *Node) WarnOfImport() {
+	var names []string
+	r.mu.Lock()
+	for _, rc := range r.peers {
+		if rc.keepsCopies {
+			names = append(names, rc.name)
+		}
+	}
+	r.mu.Unlock()
+	for _, name := range names {
+		r.log.Warningf("Replica %s is neither kvorum nor Valkey 9: if it is promoted during this atomic slot migration, it keeps the keys "+
+			"that have arrived, and serves these stale copies if it gets the slots later. Migrating key by key avoids this.", name)
+	}
+}

@@ -41,6 +41,7 @@ type replicaConn struct {
 	newEnough    bool   // the replica understands all that this server sends, or wants no stream
 	snapshotOnly bool   // the replica wants a snapshot without the stream behind it
 	keepsMoves   bool   // the replica understands CLUSTER SETSLOT in the stream
+	keepsCopies  bool   // if promoted, the replica keeps the keys of an unfinished atomic slot migration
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
 
 	// The mutex of the Node guards the following four.
@@ -94,7 +95,8 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		name: peer.Name(), host: host, port: port,
 		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old,
 		snapshotOnly: sess.Replica.RDBOnly, acked: req.Old,
-		keepsMoves: sess.Replica.KeepsMoves(),
+		keepsMoves:  sess.Replica.KeepsMoves(),
+		keepsCopies: !sess.Replica.Kvorum && !sess.Replica.IsValkey9() && !sess.Replica.RDBOnly && port != 0,
 	}
 	if sess.Replica.IsValkey9() {
 		rc.checked = needsFieldTTLs

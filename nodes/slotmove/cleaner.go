@@ -68,6 +68,9 @@ func (cl *cleaner) kick() {
 // DeleteLost deletes the keys of slots that other nodes have claimed, if these have the keys.
 func (m *Mover) DeleteLost(slots *slot.Set) { m.cleaner.lose(slots, false) }
 
+// DeleteCopies deletes the keys of slots that other nodes serve, whether these have the keys or not. It may be called before Start.
+func (m *Mover) DeleteCopies(slots *slot.Set) { m.cleaner.lose(slots, true) }
+
 // lose has the cleaner deal with the keys of slots that belong to other nodes. given says that their new owner
 // has got all keys by a move.
 func (cl *cleaner) lose(slots *slot.Set, given bool) {

@@ -231,6 +231,7 @@ func (d *Dumps) newLoader(src io.Reader, name string, o LoadOptions, progress *P
 	e, set := d.eng.Settings(), d.Settings.Load()
 	now := d.clock.NowMs()
 	l := &loader{d: d, name: name, o: o, progress: progress, delay: set.LoadDelay, limits: e.Packing.Load()}
+	d.MadeBy.Store(0)
 	l.source = loadSource{from: src, l: l}
 	l.scan = rdb.NewScanner(&l.source, set.Checksum && !d.TrustSums.Load())
 	l.access = rdb.Access{Fresh: command.AccessTime(now), LFU: e.LFU != nil, NowMs: now}
@@ -547,12 +548,23 @@ func (l *loader) otherItem(it *rdb.Item) error {
 	return nil
 }
 
+// releaseOf returns a version such as 8.8.0 in the form of Dumps.MadeBy. Development builds of any age say 255.255.255.
+func releaseOf(text string) int64 {
+	var major, minor int64
+	_, err := fmt.Sscanf(text, "%d.%d", &major, &minor)
+	if err != nil || major >= 255 {
+		return 0
+	}
+	return 100*major + min(minor, 99)
+}
+
 func (l *loader) aux(name, text string) {
 	log := l.d.log
 	number, _ := strconv.ParseInt(text, 10, 64) // a text that is not a number counts as 0
 	switch name {
 	case "redis-ver", "valkey-ver":
 		log.Noticef("Loading RDB produced by version %s", text)
+		l.d.MadeBy.Store(releaseOf(text))
 	case "ctime":
 		l.d.MadeAt.Store(number)
 		log.Noticef("RDB age %d seconds", max(l.access.NowMs/clock.MsPerSec-number, 0))

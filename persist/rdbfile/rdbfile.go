@@ -75,6 +75,7 @@ type Dumps struct {
 	Loading     atomic.Pointer[Progress] // nil unless a file is being loaded
 	KeysWritten atomic.Int64             // keys written to files; whoever reads the figure also resets it
 	MadeAt      atomic.Int64             // Unix time in seconds at which the file that was read last was begun; 0: none was read
+	MadeBy      atomic.Int64             // version of Redis or Valkey that has written this file, 808 for 8.8; kvorum says 7.2; 0: unknown
 	KeysLoaded  atomic.Int64             // keys that the last load has added
 	KeysExpired atomic.Int64             // keys that the last load has left out because they had expired
 }

@@ -210,3 +210,21 @@ func TestManagerWithTLS(t *testing.T) {
 		}
 	}
 }
+
+// A Redis replica that is promoted during an atomic migration keeps stale keys. So the manager avoids one, and the target warns of one.
+func TestTargetWithARedisReplicaGetsKeysOneByOne(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "r")
+	to, from := c.Masters[0], c.Masters[1]
+	help := c.Replicas[0].Must("CLUSTER", "HELP")
+	if strings.Contains(help.Text(), "GETSLOTMIGRATIONS") {
+		t.Skip("the other server deletes the keys of an unfinished migration")
+	}
+	reshard := []string{"reshard", to.address(), "--from", from.ID, "--to", to.ID, "--slots", "2", "--yes"}
+	if out := mustManage(t, true, reshard...); exports(from) != 0 || !strings.Contains(out, "would keep stale keys") {
+		t.Errorf("%d atomic migrations\n%s", exports(from), out)
+	}
+	settled(c, 3)
+	mustManage(t, true, append(reshard, "--use-atomic-slot-migration")...)
+	c.Until("that the target warns", func() bool { return strings.Contains(to.Log(), "is neither kvorum nor Valkey 9") })
+}

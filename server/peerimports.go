@@ -1,0 +1,65 @@
+package server
+
+import (
+	"kvorum/base/slot"
+	"kvorum/rules/cluster"
+	"kvorum/rules/slotmove"
+)
+
+// What is left of an atomic slot migration to Redis or Valkey when this server takes the place of its target.
+
+// atomicMigrationsSince is the first version that has atomic slot migrations, in the form of Dumps.MadeBy: Redis 8.4, and so Valkey 9.
+const atomicMigrationsSince = 804
+
+// takeLeftovers takes from filled, and returns, the slots whose keys an unfinished atomic migration may have left in the files of a master.
+// They are stale copies, and kvorum cluster fix would move them to the owner, even those that were deleted there. The AOF of Redis does not
+// say which slots were being imported. So this follows the server that has written the snapshot: at its start it deletes the keys of all
+// slots that another node serves and that it does not import key by key.
+//
+// COMPAT: peer-imports: with other files the keys stay, and their slots count as importing, as in Redis 7.2.
+func takeLeftovers(v *cluster.View, filled *slot.Set, madeBy int64) (stale slot.Set) {
+	if v.Replica || madeBy < atomicMigrationsSince {
+		return stale
+	}
+	for s := filled.Next(0); s < slot.Count; s = filled.Next(s + 1) {
+		if owner := v.Owner(s); owner != nil && owner != v.Self && v.Importing[s] == nil {
+			stale.Add(s)
+		}
+	}
+	for i := range stale {
+		filled[i] &^= stale[i]
+	}
+	return stale
+}
+
+// deleteLeftovers has the keys of the slots deleted that takeLeftovers has returned.
+func (c *clustering) deleteLeftovers(stale *slot.Set) {
+	if *stale != (slot.Set{}) {
+		c.s.log.Warningf("Deleting the keys of slots %s: other nodes serve these slots, and the data files come from a version of Redis "+
+			"or Valkey that leaves stale copies after an unfinished atomic slot migration", slotmove.Text(stale.Ranges()))
+		c.moves.DeleteCopies(stale)
+	}
+}
+
+// NotePeerImport implements command.ClusterHost.
+func (c *clustering) NotePeerImport(name string, running bool) {
+	if running {
+		c.peerImports.Store(name, nil)
+	} else {
+		c.peerImports.Delete(name)
+	}
+}
+
+// endPeerImports tells the replicas that the imports of a former Valkey master have ended. Until then a Valkey replica hides their slots,
+// even if they come to this node in another way.
+func (c *clustering) endPeerImports() {
+	if c.s.eng.IsReplica() || !c.s.repl.KeepMoves() { // a Redis replica rejects the command
+		return
+	}
+	c.peerImports.Range(func(name, _ any) bool {
+		if _, first := c.peerImports.LoadAndDelete(name); first {
+			c.s.repl.Control([]string{"CLUSTER", "SYNCSLOTS", "FINISH", "STATE", "FAILED", "NAME", name.(string), "MESSAGE", reasonFailover})
+		}
+		return true
+	})
+}

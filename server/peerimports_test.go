@@ -1,0 +1,75 @@
+package server_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvorum/server/servertest"
+)
+
+var ownID, otherID = strings.Repeat("a", 40), strings.Repeat("b", 40)
+
+// startNodeIn starts a cluster node in a directory, with its own line of nodes.conf from the flags on, and that of another master from
+// the port on.
+func startNodeIn(t *testing.T, dir, own, other string, lines ...string) *servertest.Instance {
+	t.Helper()
+	writeFiles(t, dir, map[string]string{"nodes.conf": ownID + " 127.0.0.1:1@2 " + own + "\n" + otherID + " 127.0.0.1:" + other + "\n"})
+	return servertest.Start(t, append(lines, "dir "+dir, "cluster-enabled yes", "bind 127.0.0.1",
+		fmt.Sprint("port ", freePort(t)), fmt.Sprint("cluster-port ", freePort(t)))...)
+}
+
+// Keys of another node's slot in the files of Redis 8.4 or Valkey 9 are left from an atomic migration. Those of a key-by-key import stay.
+func TestStaleCopiesInFilesOfNewerServersAreDeleted(t *testing.T) {
+	for aux, stale := range map[string]bool{"\x09redis-ver\x058.8.0": true, "\x0avalkey-ver\x059.1.0": true, "\x09redis-ver\x057.2.4": false} {
+		dir, silent := t.TempDir(), newScripted(t).port()
+		writeLog(t, dir, "file base.rdb seq 1 type b\nfile incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET {b} copy\nSET {c} moved\nSET {06S} own"})
+		writeFiles(t, dir, map[string]string{"appendonlydir/base.rdb": payloadWith("\xfa" + aux)})
+		c := startNodeIn(t, dir, "myself,master - 0 0 1 connected 0 [7365-<-"+otherID+"]", silent+"@"+silent+" master - 0 0 2 connected 1-16383", "appendonly yes").Dial()
+		if stale {
+			await(t, func() bool { return c.Do("DBSIZE") == ":2" })
+		} else {
+			await(t, func() bool { return strings.Contains(c.Do("CLUSTER", "NODES"), "[3300-<-") })
+		}
+		if nodes := c.Do("CLUSTER", "NODES"); strings.Contains(nodes, "[3300-<-") == stale {
+			t.Errorf("%q: %s", aux, nodes)
+		}
+		c.Want(":1", "CLUSTER", "COUNTKEYSINSLOT", "7365")
+		c.Want(":1", "CLUSTER", "COUNTKEYSINSLOT", "0")
+	}
+}
+
+// A Valkey replica hides the slots of its master's import until it is told of the end.
+func TestPromotedReplicaEndsTheImportsOfItsValkeyMaster(t *testing.T) {
+	m, silent := newScripted(t), newScripted(t).port()
+	s := startNodeIn(t, t.TempDir(), "myself,slave "+otherID+" 0 0 1 connected", m.port()+"@"+silent+" master - 0 0 1 connected 0-16383")
+	c := s.Dial()
+	m.giveAll(0)
+	ended, open := strings.Repeat("c", 40), strings.Repeat("d", 40)
+	var sent string
+	for _, words := range []string{
+		"ESTABLISH SOURCE " + otherID + " NAME " + ended + " SLOTSRANGE 0 0", "FINISH STATE SUCCESS NAME " + ended + " MESSAGE none",
+		"ESTABLISH SOURCE " + otherID + " NAME " + open + " SLOTSRANGE 1 1",
+	} {
+		sent += command(strings.Fields("CLUSTER SYNCSLOTS " + words)...)
+	}
+	fmt.Fprint(m.conn, sent)
+	await(t, func() bool { return c.Info("slave_repl_offset") == fmt.Sprint(len(sent)) })
+	c.Want("+OK", "CLUSTER", "FAILOVER", "TAKEOVER")
+	await(t, func() bool { return c.Do("SET", "k", "v") == "+OK" })
+
+	r := dialReplica(t, s, "capa psync2")
+	fmt.Fprint(r.conn, "REPLCONF version 9.1.0\r\n")
+	r.expect("-ERR") // the server notes the version, and answers as Redis does
+	fmt.Fprintf(r.conn, "PSYNC %s %d\r\n", historyID, len(sent)+1)
+	r.expect("+CONTINUE")
+	stream := servertest.NewConn(t, &buffered{r.conn, r.in})
+	for {
+		if words := stream.Read().Elems; len(words) > 6 && string(words[2].Str) == "FINISH" {
+			if string(words[4].Str) != "FAILED" || string(words[6].Str) != open {
+				t.Errorf("the migration %s ends with %s", words[6].Str, words[4].Str)
+			}
+			return
+		}
+	}
+}
