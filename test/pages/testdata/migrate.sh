@@ -16,7 +16,12 @@ redis-cli CONFIG REWRITE >/run/output
 shows redis_version:7.0 redis-cli INFO server
 /usr/share/kvorum/take-over redis-server >/run/output
 shows 7.0 redis-cli CONFIG GET compatible-with
+# A member of a group stays with kvorum, and a value that only kvorum has does not keep Redis from starting either.
+printf 'min-sync-replicas 1\nshutdown-on-sigterm failover\n' >>/etc/redis/redis.conf
+shows 'Nothing was changed' sh -c '/usr/share/kvorum/take-over --back redis-server 2>&1 || true'
+echo 'min-sync-replicas 0' >>/etc/redis/redis.conf
 /usr/share/kvorum/take-over --back redis-server >/run/output
+sed -i '/min-sync-replicas\|shutdown-on-sigterm failover/d' /etc/redis/redis.conf
 systemctl stop redis-server
 sed -i 's/^bind .*/bind 10.0.0.1/; s/^protected-mode .*/protected-mode no/' /etc/redis/redis.conf
 sed -i 's/^bind .*/bind 10.0.0.2 127.0.0.1\nprotected-mode no\nbind-source-addr 10.0.0.2/' /etc/kvorum/kvorum.conf
