@@ -77,6 +77,7 @@ func (s *Server) ConfigRewrite(all bool) error {
 	case s.file == "":
 		return errors.New("ERR The server is running without a config file")
 	}
+	s.repl.NoteRole()
 	s.rewriteMu.Lock()
 	defer s.rewriteMu.Unlock()
 	err := s.rewriteFile(config.RewriteOptions{All: all})

@@ -91,6 +91,7 @@ type Node struct {
 	group  Group
 
 	confirmer confirmer
+	noteMu    sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
 
 	mu        sync.Mutex // guards the fields from here to role
 	peers     map[rules.PeerID]*replicaConn
@@ -402,9 +403,7 @@ func (r *Node) RoleChanged(isReplica bool) {
 		role = logx.RoleReplica
 	}
 	r.log.SetRole(role)
-	if !r.group.On() { // else the group says which master the configuration names
-		r.noteMaster()
-	}
+	r.NoteRole()
 	if isReplica {
 		r.front.UnblockAll()
 	} else {
@@ -545,8 +544,16 @@ func (r *Node) mayAcceptEmpty() (may bool) {
 	return may
 }
 
-// noteMaster writes the present master into the configuration.
+// NoteRole writes the present master into the configuration. CONFIG REWRITE calls it, too: INFO shows a new role before RoleChanged runs.
+func (r *Node) NoteRole() {
+	if !r.group.On() { // else the group says which master the configuration names
+		r.noteMaster()
+	}
+}
+
 func (r *Node) noteMaster() {
+	r.noteMu.Lock()
+	defer r.noteMu.Unlock()
 	var link rules.MasterLink
 	r.driver.Ask(func(m *rules.Machine) {
 		if !m.Recovering() { // else the server remains a master
