@@ -44,7 +44,7 @@ var changedRequests = []change{
 	{isRedis8, request(`client list .*(user|addr|skipme|maxage|name|idle|flags|lib-|db|capa|ip|not-| id .* type|type \S* )`), "the filters are Valkey's"},
 	{isValkey9, request(`client list .*id `), "one parser for the filters of LIST and KILL"},
 	{isValkey9, request(`bitfield.* u8\x00`), "a zero byte does not end the type"},
-	{isValkey9, request(`scan .* type (nosuch|$| )`), "an unknown type is an error"},
+	{isValkey9, request(`scan .* type (nosuch|type|$| )`), "an unknown type is an error"},
 	{isValkey9, request(`z\w*range\w* .* limit -`), "a negative offset selects members"},
 	{isValkey9, request(`(z|geo|bz)\w* .*(0x| {2}1)`), "no hexadecimal numbers, and no blank before a number"},
 	{isValkey9, request(`getex .* (ex|px|exat|pxat) ([^1-9]|$|\d*[^\d ]|\d{16})`), "a wrong time is an error before the key is looked at"},
@@ -54,12 +54,13 @@ var changedRequests = []change{
 	{isNewer, request(`(scan|[hsz]scan .*) [ +]\d`), "a cursor may begin with a blank"},
 	{isRedis8, request(`set .* (if\w+ .*[nx]x|[nx]x .*if)`), "see COMPAT.md, newer-commands"},
 	{isRedis8, request(`(command getkeys\w* )?pfmerge (sp ace|[^ ]*)$`), "the key counts for ACL rules also without a source"},
-	{isRedis8, request(`set\x00`), "a zero byte may end the name of a command"},
+	{isNewer, request(`(scan|[hsz]scan .*) -\d{19}`), "a cursor below -2^63 is accepted"},
 }
 
 // changedErrors must fail on both servers or on neither, but the errors may differ.
 var changedErrors = []change{
 	{isNewer, request(`hp?expire(at)? `), "options may come in any order"},
+	{isRedis8, request(`set\x00`), "a zero byte may end the name of a command"},
 	{isRedis8, request(`msetex \d+[^\d ]`), "a wrong number of keys is found before the permissions are checked"},
 	{isValkey9, request(`geosearch.* bypolygon -?\d{10}`), "another error for a huge number of vertices"},
 }
@@ -110,6 +111,8 @@ func sameAsNewer(oracle *peer.Server, args []string, ours, theirs []byte) bool {
 	case name == "object|encoding":
 		whole := func(v resp.Value) bool { return string(v.Str) == "embstr" || string(v.Str) == "raw" }
 		return whole(b) && (whole(a) || string(a.Str) == "int" && isValkey9(oracle)) // see joinStrings
+	case name == "lcs" && isValkey9(oracle) && has(args, "idx"):
+		return samePairs(a, b) // in a script the reply is a table, and Valkey's Lua has another order
 	case name == "zscan" && has(args, "noscores") && len(a.Elems) == 2 && len(b.Elems) == 2:
 		return sameSet(a.Elems[1], b.Elems[1])
 	case strings.HasPrefix(name, "geo") && isValkey9(oracle):
