@@ -52,6 +52,7 @@ type slowScripts struct {
 	refusal atomic.Pointer[string] // BUSY error that clients got last
 	all     bool                   // scripts may use all commands
 	end     atomic.Int32           // an Ending: says which scripts have to end
+	spared  atomic.Int64           // see ScriptsSpared
 
 	heapGrowthMax int64 // by how many bytes Go's heap may grow while a script runs; constant except in tests
 }
@@ -69,6 +70,9 @@ const (
 // EndScripts ends the running script, and others that begin later, as soon as they look: after some ten
 // thousand steps. Any goroutine.
 func (e *Engine) EndScripts(which Ending) { e.slow.end.Store(int32(which)) }
+
+// ScriptsSpared returns a number that grows as long as a script runs which EndReaders does not end. Any goroutine.
+func (e *Engine) ScriptsSpared() int64 { return e.slow.spared.Load() }
 
 // SlowScript implements command.World.
 func (e *Engine) SlowScript() (refusal string) {
@@ -182,7 +186,10 @@ func (sc *scripting) Pause() error {
 	switch end := Ending(sc.e.slow.end.Load()); {
 	case end == EndAll:
 		sc.cutOff()
-	case !sc.killed && (end == EndNone || sc.wrote || sc.w.relays):
+	case !sc.killed && end == EndNone:
+		return nil
+	case !sc.killed && (sc.wrote || sc.w.relays):
+		sc.e.slow.spared.Add(1)
 		return nil
 	}
 	sc.w.master.noteKilled()

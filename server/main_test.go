@@ -205,3 +205,22 @@ func TestProcessReadsStandardInput(t *testing.T) {
 		t.Errorf("exit status %d", code)
 	}
 }
+
+// Only a script makes a shutdown give the final save up.
+func TestSignalDuringALongCommandSaves(t *testing.T) {
+	t.Parallel()
+	dir := shortDir(t)
+	p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--shutdown-timeout", "1", "--enable-debug-command", "yes")
+	await(t, func() bool { return strings.Contains(p.stdout.Text(), "Ready to accept connections unix\n") })
+	conn, err := net.Dial("unix", filepath.Join(dir, "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := servertest.NewConn(t, conn)
+	c.Want("+OK", "SET", "k", "v")
+	c.Send("DEBUG", "SLEEP", "2.5")
+	p.signal(t, syscall.SIGTERM)
+	if code := p.exit(t); code != 0 || !strings.Contains(p.stdout.Text(), "DB saved on disk") {
+		t.Errorf("exit status %d:\n%s", code, p.stdout.Text())
+	}
+}

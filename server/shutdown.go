@@ -45,8 +45,7 @@ func (sh *shutdown) tellSynchronized(full bool) {
 // shutdownLook is the time between two checks whether the replicas have the stream, or the log its first base file.
 const shutdownLook = 20 * time.Millisecond
 
-// scriptPatience is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas:
-// without any wait the server would give the final save up even if no script runs.
+// scriptPatience is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas.
 const scriptPatience = 10 * time.Second
 
 // catchUpShare says that a handover leaves the last tenth of shutdown-timeout unused. Clients write during a handover that fails,
@@ -174,7 +173,7 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 	return false
 }
 
-// awaitScript waits until no script runs, at most for patience. Scripts that have changed no data
+// awaitScript waits until no command runs; for a script, at most for patience. Scripts that have changed no data
 // are ended. It returns false if a script still runs.
 //
 // COMPAT: script-shutdown: Redis waits for a script for ever.
@@ -192,9 +191,19 @@ func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
 	case <-over:
 		return true
 	case <-time.After(patience):
-		sh.s.log.Warningf("A script that has changed data is still running. Exiting without saving.")
-		return false
 	}
+	// Another command, or a slow disk, is no reason to lose the final save.
+	look := time.NewTicker(shutdownLook)
+	defer look.Stop()
+	for spared := sh.s.eng.ScriptsSpared(); !sh.s.eng.ScriptIsSlow() && sh.s.eng.ScriptsSpared() == spared; {
+		select {
+		case <-over:
+			return true
+		case <-look.C:
+		}
+	}
+	sh.s.log.Warningf("A script that has changed data is still running. Exiting without saving.")
+	return false
 }
 
 // callOff cancels the shutdown: the server continues.
