@@ -176,8 +176,10 @@ func (s *session) warnOfOpenServers(p *oldPool) {
 	if p.findServers(true) != nil {
 		s.warn("*** The pool's present masters cannot be found, so only the servers in the migration record are checked.\n")
 	}
+	open, unchecked := p.OpenServers()
 	s.warnOf("These old servers accept clients again, as after a restart or a failover. What was written there since the migration is not in the cluster:",
-		p.OpenServers())
+		open)
+	s.warnOf("These former masters or replicas cannot be checked. If one of them accepts clients, what was written there is not in the cluster:", unchecked)
 }
 
 // checkRecord returns an error if the record that has the pool's name is in use for other servers.

@@ -91,7 +91,7 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 		r.restarted = len(restarted) > 0 && !s.Replace && s.source.Pool.Leftovers != ingest.DeleteLeftovers
 	}
 	if n := census.Foreign(); n > 0 {
-		s.warn("*** The cluster has %d other keys. Clients of the pool will see them, and a rollback copies them to the old servers. Such as:\n%s", n, census.ForeignExamples())
+		s.warn("*** The cluster has %d other keys. Clients of the pool will see those in the databases that they can use, and a rollback copies these to the old servers. Such as:\n%s", n, census.ForeignExamples())
 	}
 	r.revival = census.MayRevive() && s.source.Pool.Leftovers == ""
 	if r.revival {
@@ -170,7 +170,11 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 func (s *session) checkFailovers(p *oldPool) error {
 	connected := p.SeesSentinels()
 	p.Origin.Sentinels = connected || p.Unsettled != nil || p.HadSentinels()
-	relatives, silent := p.Relatives()
+	relatives, unasked := p.Relatives()
+	var silent []string
+	for _, server := range unasked {
+		silent = append(silent, server.String())
+	}
 	s.warnOf("These former masters or replicas do not answer. If a Sentinel takes one of them for the master, its return undoes the rollback:", silent)
 	if p.silentSentinels != nil {
 		s.warnOf("These Sentinels do not answer. If they know of a later failover than the others, their return undoes the rollback:", p.silentSentinels())
@@ -178,12 +182,16 @@ func (s *session) checkFailovers(p *oldPool) error {
 	if p.Origin.Sentinels && !connected {
 		s.warn("*** Sentinels have monitored the old servers, and none is connected now. If they have failed over, their return may undo the rollback.\n")
 	}
-	var masters, fenced []string
+	var masters, named, fenced []string
+	reused := ""
 	for _, r := range relatives {
 		if r.Frozen {
 			fenced = append(fenced, r.Address)
 		} else if !r.IsReplica {
-			masters = append(masters, r.Address)
+			masters, named = append(masters, r.Address), append(named, r.String())
+			if r.Via != "" {
+				reused = "If the master of a former replica belongs to another application, leave it running, and stop the former replica during the rollback. "
+			}
 		}
 	}
 	const outdated = "These former masters are not in the pool, and keep their outdated keys. Stop them, or make each a replica of its successor with REPLICAOF"
@@ -194,11 +202,11 @@ func (s *session) checkFailovers(p *oldPool) error {
 	if len(masters) == 0 {
 		return nil
 	}
-	s.warnOf("These servers were masters or replicas of the pool, and are masters outside of it now, as after a failover. "+
-		"Sentinels that take one of them for the master would undo the rollback, and delete all later writes:", masters)
+	s.warnOf("These servers are masters outside of the pool, as after a failover: each was a master or replica of the pool, or has one as its replica. "+
+		"Sentinels that take one of them for the master would undo the rollback, and delete all later writes:", named)
 	if s.Yes || s.DryRun || !s.confirm("Are you sure that no Sentinel, running or stopped, monitors these servers?") {
-		return errors.New("[ERR] Start all Sentinels, and give the pool the masters that they name. If no Sentinel monitors these servers, " +
-			"stop them, or run the command without --yes and confirm that. Nothing was changed.")
+		return errors.New("[ERR] Start all Sentinels, and give the pool the masters that they name. " + reused +
+			"If no Sentinel monitors these servers, stop them, or run the command without --yes and confirm that. Nothing was changed.")
 	}
 	p.Unrelated = masters
 	return nil

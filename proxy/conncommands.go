@@ -63,6 +63,21 @@ func reset(s *session, _ [][]byte) []byte {
 // errOneDatabase is the reply to a command that names a database in a pool whose clients have only one.
 const errOneDatabase = "-ERR DB index is out of range: clients of this pool have only database 0"
 
+const errOtherDatabase = "-ERR MOVE and the DB option of COPY are not supported in a pool with redis_db"
+
+// leavesDatabase reports whether MOVE or COPY would write outside of the only database of a pool. The server gets the number as it is.
+func (o *PoolOptions) leavesDatabase(r *rule, args [][]byte) bool {
+	if !o.hasOneDatabase() {
+		return false
+	}
+	for i := 3; i+1 < len(args); i++ {
+		if n, _ := num.ParseInt64(args[i+1]); ascii.EqualFold(args[i], "db") && n != int64(o.DB) {
+			return true
+		}
+	}
+	return r.spec.Name == "move"
+}
+
 func (j *job) selectDB(r *rule, args [][]byte) []byte {
 	b := j.loopPool
 	n, isNumber := num.ParseInt64(args[1])

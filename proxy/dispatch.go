@@ -102,6 +102,10 @@ var placeholder = []byte("placeholder")
 // toKeys sends a request to the server of its keys.
 func (s *session) toKeys(r *rule, in []byte, from, to int) {
 	lp, args := s.loop, s.loop.request.Args
+	if r.otherDB && s.layout.options.leavesDatabase(r, args) {
+		s.say(errOtherDatabase)
+		return
+	}
 	key := lp.firstKey(r, args)
 	place := s.layout.placeOf(key)
 	if !r.oneKey && len(args) > 1 {

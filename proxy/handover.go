@@ -2,11 +2,13 @@ package proxy
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"syscall"
 
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/move"
 	"kvorum/tracking"
 )
 
@@ -112,26 +114,75 @@ func (p *Proxy) Bequest() (sockets []int, lastID uint64) {
 	return p.net.ListeningSockets(), p.clientIDs.Load() + idsReserved
 }
 
-// MovedPools returns the names of the pools whose keys have moved to the cluster of moves_to.
-func (p *Proxy) MovedPools() (names []string) {
+// Migration is the migration record that a pool follows, on its way to another process. As in Carried, a field never changes its name
+// or its meaning.
+type Migration struct {
+	Pool   string `json:"pool"`
+	Listen string `json:"listen"`
+	Entry  string `json:"entry"`
+	Origin string `json:"origin"`
+}
+
+// Migrations returns the records that the pools follow.
+func (p *Proxy) Migrations() (all []Migration) {
 	for _, pool := range p.allPools() {
 		pool.mu.Lock()
-		if pool.entry.InCluster {
-			names = append(names, pool.name)
+		if pool.entry.Step != "" {
+			entry, origin := pool.entry.Encode()
+			all = append(all, Migration{pool.name, pool.given.options.Listen.Addr, entry, string(origin)})
 		}
 		pool.mu.Unlock()
 	}
-	return names
+	return all
 }
 
-// CheckMoved returns an error if a proxy that has not started would use the old servers of one of the MovedPools of another process.
-func (p *Proxy) CheckMoved(names []string) error {
-	for _, pool := range p.allPools() {
-		if err := pool.given.options.checkMoved(); err != nil && slices.Contains(names, pool.name) {
-			return err
+// InheritMigrations makes a proxy that has not started go on from the Migrations of another process, as it would after a reload. It
+// returns an error if clients of a pool whose keys are in the cluster would get to the old servers.
+func (p *Proxy) InheritMigrations(all []Migration) error {
+	for _, m := range all {
+		e, err := move.DecodeEntry(m.Entry, []byte(m.Origin))
+		if err != nil {
+			return fmt.Errorf("pool %s: %w", m.Pool, err)
+		}
+		for _, pool := range p.allPools() {
+			if err := pool.inheritMigration(m, e); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// inheritMigration does the work of InheritMigrations for one pool and one record, which may be that of another pool.
+func (pool *Pool) inheritMigration(m Migration, e move.Entry) error {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	o := pool.given.options
+	if pool.name != m.Pool {
+		if e.InCluster && o.Kind != Cluster && sameAddress(o.Listen.Addr, m.Listen) { // under another name it would not find the record
+			return fmt.Errorf("pool %s: %s is the address of pool %s, whose keys have moved to the cluster of moves_to: "+
+				"keep that name, or make the pool one with cluster: true", pool.name, o.Listen.Addr, m.Pool)
+		}
+		return nil
+	}
+	if err := o.checkMoved(); err != nil && e.InCluster {
+		return err
+	}
+	pool.entry = e // requests still wait until the cluster has confirmed it
+	pool.setup = pool.currentSetup()
+	pool.layout = pool.lay()
+	return nil
+}
+
+// sameAddress reports whether two addresses to listen on are the same, however they are spelled.
+func sameAddress(a, b string) bool {
+	if a == b {
+		return true
+	}
+	x, errX := net.ResolveTCPAddr("tcp", a)
+	y, errY := net.ResolveTCPAddr("tcp", b)
+	isAny := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
+	return errX == nil && errY == nil && x.Port == y.Port && (x.IP.Equal(y.IP) || isAny(x.IP) || isAny(y.IP))
 }
 
 // Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.

@@ -103,6 +103,8 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		return r.why
 	case l.options.hasOneDatabase() && slices.Contains([]string{"select", "swapdb", "flushall"}, r.spec.Name):
 		return errOneDatabase
+	case r.otherDB && l.options.leavesDatabase(r, args):
+		return errOtherDatabase
 	case r.txn == oneServer && len(s.loopPool.group.Masters) > 1:
 		return "-CROSSSLOT " + nameOf(r.spec) + " needs the keys of all servers, and a transaction runs on one of them: send it outside of MULTI"
 	case !l.pins(r):

@@ -1,14 +1,18 @@
 package ingest
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/admin/wire"
+	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/proxy/move"
@@ -48,29 +52,73 @@ func (p *Pool) SeesSentinels() bool {
 // HadSentinels reports whether the migration, or an earlier rollback of it, has found Sentinels.
 func (p *Pool) HadSentinels() bool { return p.entry.Origin.Sentinels }
 
+// Relative is a running server outside the pool.
+type Relative struct {
+	move.Process
+	Via string // address of the recorded server that replicates it; "" if the record knows the server itself
+}
+
+// String names the server for an operator.
+func (r Relative) String() string {
+	if r.Via == "" {
+		return r.Address
+	}
+	return r.Address + ", the master of the former replica " + r.Via
+}
+
+// Silent is a server outside the pool that cannot be asked.
+type Silent struct {
+	Address string
+	Err     error
+}
+
+// String names the server and the reason.
+func (s Silent) String() string { return s.Address + ": " + logx.Reason(s.Err) }
+
+// stopped reports whether nothing listens at the address.
+func (s Silent) stopped() bool {
+	var failed *client.ConnectError
+	return errors.As(s.Err, &failed) && (errors.Is(failed.Err, syscall.ECONNREFUSED) || errors.Is(failed.Err, syscall.ENOENT))
+}
+
 // Relatives returns the servers outside the pool that the record knows as old masters or replicas, and those that these replicate now.
-// silent are the addresses that do not answer.
-func (p *Pool) Relatives() (running []move.Process, silent []string) {
+func (p *Pool) Relatives() (running []Relative, silent []Silent) {
 	var asked, runIDs []string
 	for _, own := range p.Probe() {
 		asked, runIDs = append(asked, own.Address), append(runIDs, own.RunID)
 	}
-	itself := func(address string) string { return address }
+	via := map[string]string{}
 	for next := move.Union(p.entry.Origin.Masters, p.entry.Origin.Replicas, p.Origin.Replicas); len(next) > 0; {
 		addresses := slices.DeleteFunc(move.Union(next), func(a string) bool { return slices.Contains(asked, a) })
-		asked, silent, next = append(asked, addresses...), append(silent, addresses...), nil
-		for _, found := range move.Probe(addresses, itself, p.dialAddress) {
-			silent = slices.DeleteFunc(silent, func(a string) bool { return a == found.Address })
+		answered, others := p.probeAddresses(addresses)
+		asked, silent, next = append(asked, addresses...), append(silent, others...), nil
+		for _, found := range answered {
 			if found.IsNode || slices.Contains(runIDs, found.RunID) {
 				continue
 			}
-			running, runIDs = append(running, found), append(runIDs, found.RunID)
-			if found.IsReplica && !found.Frozen {
-				next = append(next, found.Master)
+			running, runIDs = append(running, Relative{found, via[found.Address]}), append(runIDs, found.RunID)
+			if found.IsReplica && !found.Frozen && !slices.Contains(asked, found.Master) {
+				next, via[found.Master] = append(next, found.Master), cmp.Or(via[found.Address], found.Address)
 			}
 		}
 	}
 	return running, silent
+}
+
+// probeAddresses asks the servers at some addresses, which all differ.
+func (p *Pool) probeAddresses(addresses []string) (answered []move.Process, silent []Silent) {
+	failures := make([]error, len(addresses))
+	answered = move.Probe(addresses, func(address string) string { return address }, func(address string) (*client.Conn, error) {
+		c, err := p.dialAddress(address)
+		failures[slices.Index(addresses, address)] = err
+		return c, err
+	})
+	for i, address := range addresses {
+		if !slices.ContainsFunc(answered, func(found move.Process) bool { return found.Address == address }) {
+			silent = append(silent, Silent{address, cmp.Or(failures[i], errors.New("it refuses INFO, or does not reply"))})
+		}
+	}
+	return answered, silent
 }
 
 // dialAddress connects to an address that package move has joined, with the credentials of the old servers.
@@ -84,15 +132,25 @@ func (p *Pool) dialAddress(address string) (*client.Conn, error) {
 	return c.Conn, nil
 }
 
-// OpenServers returns the addresses of the old servers and their Relatives that have keys and accept clients.
-func (p *Pool) OpenServers() (addresses []string) {
-	relatives, _ := p.Relatives()
-	for _, s := range append(p.Probe(), relatives...) {
+// OpenServers names the old servers and their Relatives that have keys and accept clients, and the Relatives that cannot be asked
+// although they may be running.
+func (p *Pool) OpenServers() (open, unchecked []string) {
+	var all []Relative
+	for _, own := range p.Probe() {
+		all = append(all, Relative{Process: own})
+	}
+	relatives, silent := p.Relatives()
+	for _, s := range append(all, relatives...) {
 		if !s.IsReplica && s.HasKeys {
-			addresses = append(addresses, s.Address)
+			open = append(open, s.String())
 		}
 	}
-	return addresses
+	for _, s := range silent {
+		if !s.stopped() {
+			unchecked = append(unchecked, s.String())
+		}
+	}
+	return open, unchecked
 }
 
 // awaitSentinels waits in a rollback until no failover can follow from the fence, and returns an error if one has happened. Clients still

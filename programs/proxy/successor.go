@@ -39,8 +39,9 @@ type message struct {
 	Kind    string         `json:"kind"`
 	Version int            `json:"version,omitempty"` // in the greeting: formatVersion
 	LastID  uint64         `json:"last_id,omitempty"` // in the greeting: no client of the old process has a higher number
-	Moved   []string       `json:"moved,omitempty"`   // in the greeting: proxy.Proxy.MovedPools
 	Client  *proxy.Carried `json:"client,omitempty"`
+
+	Migrations []proxy.Migration `json:"migrations,omitempty"` // in the greeting
 }
 
 // startSuccessor starts a new process, and returns it when it accepts clients. If it returns nil the proxy goes on as it is.
@@ -68,7 +69,7 @@ func (r *running) startSuccessor() *process.Successor {
 // greet sends what a new process needs to begin.
 func (r *running) greet(line *process.Line) error {
 	sockets, lastID := r.proxy.Bequest()
-	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Moved: r.proxy.MovedPools()}, process.NoSocket)
+	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Migrations: r.proxy.Migrations()}, process.NoSocket)
 	for i := 0; i < len(sockets) && err == nil; i++ {
 		err = line.Send(message{Kind: kindListener}, sockets[i])
 	}
@@ -120,7 +121,7 @@ func (r *running) inherit(line *process.Line) error {
 		case err != nil:
 		case m.Kind == kindBegin:
 			r.proxy.Inherit(sockets, greeting.LastID)
-			return r.proxy.CheckMoved(greeting.Moved)
+			return r.proxy.InheritMigrations(greeting.Migrations)
 		case m.Kind != kindListener && m.Kind != kindStats && m.Kind != kindMetrics:
 			closeSocket(fd)
 		case fd == process.NoSocket:

@@ -82,18 +82,25 @@ func parseEntry(fields resp.Value) (Entry, error) {
 	if len(fields.Elems) != 4 {
 		return Entry{}, fmt.Errorf("the migration record cannot be read: %.100q", fields.Text())
 	}
-	e, err := decodeEntry(string(fields.Elems[0].Str), fields.Elems[1].Str)
+	e, err := DecodeEntry(string(fields.Elems[0].Str), fields.Elems[1].Str)
 	if err != nil {
 		return e, err
 	}
-	lost, err := decodeEntry(string(fields.Elems[2].Str), fields.Elems[3].Str)
+	lost, err := DecodeEntry(string(fields.Elems[2].Str), fields.Elems[3].Str)
 	if lost.overrules(e) {
 		e.Lost = &lost
 	}
 	return e, err
 }
 
-func decodeEntry(text string, origin []byte) (e Entry, err error) {
+// Encode returns an entry that a Store has returned in the form that DecodeEntry reads.
+func (e Entry) Encode() (text string, origin []byte) {
+	origin, _ = json.Marshal(e.Origin) // an Origin has a JSON
+	return e.text, origin
+}
+
+// DecodeEntry reads the fields entry and origin of a record.
+func DecodeEntry(text string, origin []byte) (e Entry, err error) {
 	if e.text = text; text == "" {
 		return e, nil
 	}

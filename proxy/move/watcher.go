@@ -34,7 +34,7 @@ type Proxy struct {
 	Store *Store
 	Log   *logx.Logger
 	Title string // prefix of each line of the log
-	// Followed is the entry that the pool has followed before a reload.
+	// Followed is the entry that the pool has followed before a reload, or in the process that this one replaces.
 	Followed Entry
 	// Previous is the Watcher from before a reload, or nil.
 	Previous *Watcher

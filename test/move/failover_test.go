@@ -1,12 +1,14 @@
 package move
 
 import (
+	"os"
 	"strings"
 	"syscall"
 	"testing"
 
 	"kvorum/internal/wait"
 	"kvorum/netloop"
+	"kvorum/test/cluster"
 )
 
 // No file names a Sentinel here. The tests send the servers what a Sentinel would, so that they do not wait for its timers.
@@ -108,9 +110,47 @@ func TestSuccessorDoesNotReturnToTheOldServers(t *testing.T) {
 	w.imports("", 0)
 	c.Want("SET key after", "OK")
 	p := w.proxies[0]
-	w.reload(p, strings.Replace(w.read(p.args[1]), "moves_to", "# moves_to", 1), "Reload failed")
-	w.signal(p.program, syscall.SIGUSR2)
-	w.awaitLog(p, "the new process has not started")
+	text := w.read(p.args[1])
+	for i, file := range []string{strings.Replace(text, "moves_to", "# moves_to", 1), strings.Replace(text, "shop:", "renamed:", 1)} {
+		w.reload(p, file, "Reload failed")
+		w.signal(p.program, syscall.SIGUSR2)
+		wait.For(t, "the new process gives up", func() bool { return strings.Count(p.log.Text(), "the new process has not started") > i })
+	}
 	c.Want("GET key", "after")
 	w.connect(p.sock).Want("GET key", "after")
+}
+
+// The new process remembers the cutover, although neither the cluster of its moves_to nor the old server tells of it.
+func TestSuccessorRefusesAnotherCluster(t *testing.T) {
+	if !netloop.Carries {
+		t.Skip("no process can take over on this system")
+	}
+	w, node, c := newSmallWorld(t)
+	other := cluster.Start(t, "k", "").Masters[0]
+	c.Want("SET key moved", "OK")
+	w.imports("", 0)
+	c.Await("INFO proxy", "keys=cluster")
+	w.crash(w.old[0])
+	p := w.proxies[0]
+	text := w.read(p.args[1])
+	w.must(os.WriteFile(p.args[1], []byte(strings.Replace(text, addressOf(node), addressOf(other), 1)), 0o600))
+	w.signal(p.program, syscall.SIGUSR2)
+	w.awaitLog(p, "has taken over")
+	c.Await("INFO proxy", "If moves_to was changed, change it back")
+	w.reload(p, text, "has been read again")
+	c.AwaitIs("GET key", "moved")
+}
+
+// A former replica may serve another application now. And --close does not pass over one that runs and cannot be asked.
+func TestFormerReplicasAreNamedWithTheirState(t *testing.T) {
+	w, master, _ := newReplicatedWorld(t)
+	replica, unrelated := w.startReplicaOf(master), w.startTCPServer()
+	unrelated.Want("SET theirs 1", "OK")
+	w.imports("", 0)
+	replica.AwaitIs("REPLICAOF 127.0.0.1 "+unrelated.port, "OK") // it may be loading
+	named := unrelated.address() + ", the master of the former replica " + replica.address()
+	w.imports("--back --yes", 1, named, "stop the former replica")
+	w.imports("--close --dry-run", 0, named)
+	replica.AwaitIs("CONFIG SET requirepass secret", "OK")
+	w.imports("--close --dry-run", 0, "cannot be checked", replica.address()+": ")
 }

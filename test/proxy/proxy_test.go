@@ -284,6 +284,20 @@ func TestNoCommandsFromBrowsers(t *testing.T) {
 	awaitLog(t, out, "speaks HTTP")
 }
 
+func TestPoolWithADatabaseWritesToNoOther(t *testing.T) {
+	sock, _ := start(t, pool{[]*peer.Server{peer.StartOracle(t, "--save", "")}, []string{"redis_db: 2"}})
+	c := connect(t, sock)
+	const refusal = "-ERR MOVE and the DB option of COPY are not supported"
+	expect(t, c, "SET a mine", "+OK\r\n")
+	for _, request := range []string{"MOVE a 0", "COPY a b DB 0 REPLACE", "copy a b db 2 replace db 1"} {
+		expect(t, c, request, refusal)
+		expect(t, c, "MULTI", "+OK\r\n")
+		expect(t, c, request, refusal)
+		expect(t, c, "EXEC", "-EXECABORT")
+	}
+	expect(t, c, "COPY a db REPLACE", ":1\r\n")
+}
+
 // The servers' password is asked of the clients, too, and the pool's database is used.
 func TestPasswordAndDatabase(t *testing.T) {
 	s := peer.StartOracle(t, "--save", "", "--requirepass", "secret")
