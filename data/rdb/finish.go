@@ -37,6 +37,9 @@ const (
 	digitsMax    = 11 // digits and sign of a 32-bit integer
 	compressMin  = 20 // only longer strings are compressed
 	compressGain = 4  // least number of bytes that compression has to save
+	// collectedMax is the length of the longest string that is collected from its parts to be compressed. A longer one is written as it
+	// comes: the Go heap may have no room for a copy, and a save must not end the process.
+	collectedMax = 8 << 20
 )
 
 // Finish appends to dst the bytes that the staged frames become in an RDB file. The rest of a long
@@ -72,7 +75,7 @@ func (fin *Finisher) Finish(dst, staged []byte, o Options) []byte {
 func (fin *Finisher) beginText(dst, b []byte, left int, o Options) []byte {
 	size := len(b) + left
 	fin.left = size
-	if o.mayCompress(size) {
+	if size <= collectedMax && o.mayCompress(size) {
 		fin.text = make([]byte, 0, size)
 	} else {
 		dst = appendLen(dst, uint64(size))

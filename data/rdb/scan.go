@@ -118,6 +118,7 @@ type Scanner struct {
 	templates map[uint64][]byte // names of fields that hashes refer to, as in payloads, by number
 	joined    []byte            // the newest value that referred to a template, with its names
 	moving    *slot.Set         // slots that were on their way to the server; nil: none
+	leaves    bool              // long strings are large items: LeaveLongStrings
 	metaTold  bool              // an item has said that modules keep data with keys
 }
 
@@ -142,6 +143,10 @@ func NewScanner(src io.Reader, check bool) *Scanner {
 // SetSize tells the scanner the size of the input in bytes. It then refuses a longer length in the
 // file before it allocates memory for it.
 func (s *Scanner) SetSize(size int64) { s.in.total = size }
+
+// LeaveLongStrings makes long uncompressed strings large items, which [Builder.BuildLarge] reads without a copy in the Go heap. It has
+// no effect without SetSize: nothing else shows that the bytes will come for which the record is allocated.
+func (s *Scanner) LeaveLongStrings() { s.leaves = true }
 
 // Version returns the version of the file. It is known after the first call of Next.
 func (s *Scanner) Version() int { return s.version }
@@ -434,7 +439,8 @@ func (s *Scanner) value(number byte) {
 	if s.packed != nil {
 		limit = math.MaxInt64 // a compressed file cannot go back to the value
 	}
-	if !formats[t].skip(in, t, limit) && in.err == nil {
+	long := t == typeString && s.leaves && s.packed == nil && in.atLongString()
+	if long || !formats[t].skip(in, t, limit) && in.err == nil {
 		in.r = in.mark // the value will be read from here while it is built
 		in.mark = -1
 		s.pending = true
@@ -446,6 +452,20 @@ func (s *Scanner) value(number byte) {
 	}
 	it.Key, it.Value = s.key, in.buf[in.mark:in.r:in.r]
 	in.mark = -1
+}
+
+// atLongString reports whether a long uncompressed string begins at the mark, and ends within the input. It consumes nothing.
+func (in *input) atLongString() bool {
+	if in.total <= largeMin {
+		return false
+	}
+	n, special := in.lengthOrEncoding()
+	if in.err != nil {
+		return false
+	}
+	left := in.total - in.at()
+	in.r = in.mark
+	return !special && n > largeMin && left > 0 && n <= uint64(left)
 }
 
 // skipSingle skips a value that is one string.

@@ -113,6 +113,7 @@ func (d *Dumps) read(src io.Reader, size int64, path string, o LoadOptions) (dam
 	defer d.Loading.Store(nil)
 	l := d.newLoader(src, filepath.Base(path), o, progress)
 	l.scan.SetSize(size)
+	l.scan.LeaveLongStrings()
 	err = l.run()
 	d.KeysLoaded.Store(l.loaded.Load())
 	d.KeysExpired.Store(l.expired.Load())
@@ -147,6 +148,7 @@ func (d *Dumps) LoadBase(f vfs.File, path string, exclusive, tail bool, progress
 	o := LoadOptions{Exclusive: exclusive, KeepDue: true, tail: tail, skip: d.Settings.Load().SkipUnreadable}
 	l := d.newLoader(io.NewSectionReader(f, 0, size), filepath.Base(path), o, progress)
 	l.scan.SetSize(size)
+	l.scan.LeaveLongStrings()
 	if err := l.run(); err != nil {
 		l.explain(err)
 		return 0, false, err

@@ -3,6 +3,7 @@ package rdbfile
 import (
 	"io"
 	"runtime"
+	"slices"
 	"strconv"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/mem"
+	"kvorum/data/object"
 	"kvorum/data/rdb"
 )
 
@@ -51,6 +53,10 @@ func (d *Dumps) walkPlain(form *rdb.Form, to Sink) error {
 				if err != nil {
 					return
 				}
+				if object.Load(e.Rec).Type() == object.String && object.StringLen(e.Rec) > stagedMax {
+					err = passLongString(form, e.Rec, to)
+					return
+				}
 				staged = form.StageKey(staged, e.Rec)
 				if keys++; len(staged) >= stagedMax {
 					err = to.Frames(staged, keys)
@@ -64,6 +70,20 @@ func (d *Dumps) walkPlain(form *rdb.Form, to Sink) error {
 			if err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// passLongString hands out the key of a long string in parts, so that the Go heap needs no room for a copy.
+func passLongString(form *rdb.Form, rec mem.Handle, to Sink) error {
+	text := object.StringView(rec, nil)
+	if err := to.Frames(form.StageHead(nil, rec, len(text), 0), 1); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(text, stagedMax) {
+		if err := to.Frames(part, 0); err != nil {
+			return err
 		}
 	}
 	return nil
