@@ -135,7 +135,7 @@ func TestSuccessorRefusesAnotherCluster(t *testing.T) {
 	text := w.read(p.args[1])
 	w.must(os.WriteFile(p.args[1], []byte(strings.Replace(text, addressOf(node), addressOf(other), 1)), 0o600))
 	w.signal(p.program, syscall.SIGUSR2)
-	w.awaitLog(p, "has taken over")
+	w.awaitLog(p, "serves no clients any more") // from now on the first process passes signals on
 	c.Await("INFO proxy", "If moves_to was changed, change it back")
 	w.reload(p, text, "has been read again")
 	c.AwaitIs("GET key", "moved")
