@@ -2,6 +2,7 @@ package persist
 
 import (
 	"errors"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/config"
 	"kvorum/data/rdb"
+	"kvorum/netloop/region"
 	"kvorum/persist/rdbfile"
 )
 
@@ -60,6 +62,7 @@ func (s *Saves) applySaveSettings() error {
 		File: s.cfg.String("dbfilename"), Dir: s.folder(), Version: s.cfg.RDBVersion(),
 		Compress: s.cfg.Bool("rdbcompression"), Checksum: s.cfg.Bool("rdbchecksum"), SkipUnreadable: s.cfg.Bool("rdb-skip-unreadable-keys"),
 		SyncOften: s.cfg.Bool("rdb-save-incremental-fsync"), SaveDelay: s.cfg.Int("rdb-key-save-delay"), LoadDelay: s.cfg.Int("key-load-delay"),
+		Frugal: region.FreeAddressSpace() != math.MaxInt64,
 	})
 	s.settings.Store(&saveSettings{stopWrites: s.cfg.Bool("stop-writes-on-bgsave-error"), points: s.cfg.SavePoints()})
 	s.updateSaveDenial()

@@ -15,6 +15,7 @@ import (
 // Options say how strings are encoded.
 type Options struct {
 	Compress bool // rdbcompression: compress long strings if they become shorter
+	Frugal   bool // the Go heap may have no room for a copy of a long string: see collectedMax
 
 	atOnceMax int // length of the longest string that is compressed; 0: there is no limit
 }
@@ -37,8 +38,8 @@ const (
 	digitsMax    = 11 // digits and sign of a 32-bit integer
 	compressMin  = 20 // only longer strings are compressed
 	compressGain = 4  // least number of bytes that compression has to save
-	// collectedMax is the length of the longest string that is collected from its parts to be compressed. A longer one is written as it
-	// comes: the Go heap may have no room for a copy, and a save must not end the process.
+	// collectedMax is the length of the longest string that is collected from its parts to be compressed, with Options.Frugal. A longer
+	// one is written as it comes, because a save must not end the process.
 	collectedMax = 8 << 20
 )
 
@@ -75,7 +76,7 @@ func (fin *Finisher) Finish(dst, staged []byte, o Options) []byte {
 func (fin *Finisher) beginText(dst, b []byte, left int, o Options) []byte {
 	size := len(b) + left
 	fin.left = size
-	if size <= collectedMax && o.mayCompress(size) {
+	if (size <= collectedMax || !o.Frugal) && o.mayCompress(size) {
 		fin.text = make([]byte, 0, size)
 	} else {
 		dst = appendLen(dst, uint64(size))

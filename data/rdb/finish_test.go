@@ -11,9 +11,13 @@ import (
 )
 
 func TestLongStringIsWrittenAsItComes(t *testing.T) {
-	for size, streamed := range map[int]bool{8 << 20: false, 8<<20 + 1: true} {
+	for _, c := range []struct {
+		size             int
+		frugal, streamed bool
+	}{{8 << 20, true, false}, {8<<20 + 1, true, true}, {8<<20 + 1, false, false}} {
 		var fin Finisher
-		text, o := make([]byte, size), Options{Compress: true}
+		size, streamed := c.size, c.streamed
+		text, o := make([]byte, size), Options{Compress: true, Frugal: c.frugal}
 		out := fin.Finish(nil, appendLongFrame(nil, size), o)
 		for part := range slices.Chunk(text, 1<<20) {
 			before := len(out)
