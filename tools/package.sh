@@ -23,7 +23,8 @@ mkdir -p "$dist"
 documents() {
 	install -d "$1"
 	cp -r README.md README.zh-CN.md COMPAT.md ARCHITECTURE.md CONTRIBUTING.md LICENSE kvorum.conf sentinel.conf docs "$1"
-	cp --parents contrib/prometheus/alerts.yml contrib/grafana/kvorum.json contrib/chart/values.yaml contrib/vip/README.md "$1" # the manual links to them
+	cp --parents contrib/prometheus/alerts.yml contrib/grafana/kvorum.json contrib/chart/values.yaml contrib/vip/* \
+		test/suite/skip.txt "$1" # the manual links to them
 }
 
 # changes prints the newest commits as the changelog of this version.
