@@ -113,7 +113,7 @@ check:
 # For the time between two commits. It installs nothing, and leaves out programs/up, whose tests wait for whole deployments.
 quick: fmt lint
 	$(GOTEST) -short $(TESTFLAGS) $$(printf '%s\n' $(UNIT_PKGS) | grep -vx kvorum/programs/up)
-	$(GOTEST) ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 30 -moves 10
+	$(GOTEST) ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
 
 deps:
 	@tools/deps.sh
