@@ -210,6 +210,7 @@ func (s *Saves) writeRDB(prefix string, form *rdb.Form, all rdbfile.Walk, o rdbf
 		s.removeTemp(temp)
 		return err
 	}
+	s.aof.markCurrent() // before the rename, so that no crash leaves a complete AOF that looks older than the snapshot
 	if err := fsys.Rename(temp, set.Path(set.File)); err != nil {
 		s.log.Warningf("Error moving temp DB file %s on the final destination %s (in server root dir %s): %s", filepath.Base(temp), set.File, set.Dir, logx.Reason(err))
 		s.removeTemp(temp)

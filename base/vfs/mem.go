@@ -393,6 +393,12 @@ func (m *Mem) Stat(name string) (Info, error) {
 	return Info{Size: int64(len(node.now)), Mode: fileMode}, nil
 }
 
+// Touch implements FS. The files of a Mem have no times.
+func (m *Mem) Touch(name string) error {
+	_, err := m.Stat(name)
+	return err
+}
+
 // SyncDir implements FS.
 func (m *Mem) SyncDir(name string) error {
 	m.mu.Lock()

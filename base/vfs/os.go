@@ -6,6 +6,8 @@ import (
 	"os"
 	"sort"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // OS is the file system of the machine.
@@ -82,6 +84,14 @@ func (OS) Stat(name string) (Info, error) {
 		return Info{}, err
 	}
 	return Info{Size: info.Size(), Dir: info.IsDir(), Mode: info.Mode().Perm(), ModUnix: info.ModTime().Unix()}, nil
+}
+
+// Touch implements FS. Unlike os.Chtimes it also works on a writable file of another user.
+func (OS) Touch(name string) error {
+	if err := unix.Utimes(name, nil); err != nil {
+		return pathErr("touch", name, err)
+	}
+	return nil
 }
 
 // SyncDir implements FS. Some file systems, of networks or of virtual machines' hosts, cannot

@@ -55,6 +55,8 @@ type FS interface {
 	List(name string) ([]string, error)
 	// Stat describes a file or a folder.
 	Stat(name string) (Info, error)
+	// Touch sets the modification time of an existing file to the present, by the clock of the file system.
+	Touch(name string) error
 	// SyncDir brings the names in a folder to the disk, if the file system supports it.
 	SyncDir(name string) error
 }

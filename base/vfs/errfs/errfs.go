@@ -194,6 +194,9 @@ func (f *FS) List(name string) ([]string, error) { return f.inner.List(name) }
 // Stat implements vfs.FS.
 func (f *FS) Stat(name string) (vfs.Info, error) { return f.inner.Stat(name) }
 
+// Touch implements vfs.FS. It never fails on purpose.
+func (f *FS) Touch(name string) error { return f.inner.Touch(name) }
+
 // SyncDir implements vfs.FS.
 func (f *FS) SyncDir(name string) error {
 	if err := f.before("syncdir", name, 0); err != nil {

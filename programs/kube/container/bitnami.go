@@ -33,7 +33,10 @@ func (s *Setup) bitnami() error {
 		return errEmptyPassword
 	}
 	if mounted("redis.conf", "valkey.conf") == "" { // such a file replaces Bitnami's defaults
-		s.Default("appendonly", "yes")
+		if !cfg.IsSet("appendonly") {
+			s.Fail(s.checkDefaultLog())
+			s.Add("appendonly", "yes")
+		}
 		if cfg.Bool("appendonly") {
 			s.Default("save", "")
 		}

@@ -52,25 +52,68 @@ func TestVariablesFillWhatTheConfigurationLeavesOpen(t *testing.T) {
 	}
 }
 
+const (
+	log      = "appendonlydir/appendonly.aof.1.incr.aof"
+	manifest = "appendonlydir/appendonly.aof.manifest"
+	lock     = "appendonlydir/appendonly.aof.lock"
+	dump     = "dump.rdb"
+)
+
+// enterVolume changes to a new directory with some empty files, the oldest first.
+func enterVolume(t *testing.T, files ...string) {
+	t.Chdir(t.TempDir())
+	for i, name := range files {
+		written := time.Unix(int64(1e9+i), 0)
+		for _, err := range []error{os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o644), os.Chtimes(name, written, written)} {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// One of Bitnami's variables does not make a volume of the official image load an AOF that may have been turned off long ago.
+func TestBitnamisDefaultLoadsNoOutdatedAOF(t *testing.T) {
+	for _, row := range []struct {
+		variable string
+		files    []string
+		want     error
+	}{
+		{"UNRELATED=1", []string{log, dump}, errWhichFile}, {"UNRELATED=1", []string{dump, log}, nil}, {"UNRELATED=1", []string{lock, log, dump}, nil},
+		{"REDIS_AOF_ENABLED=yes", []string{log, dump}, nil}, {"REDIS_DATA_DIR=.", []string{log, dump}, nil},
+	} {
+		t.Run(row.variable, func(t *testing.T) {
+			enterVolume(t, row.files...)
+			cfg, err := completed(t, (*Setup).bitnami, "", "REDIS_PASSWORD=p", row.variable)
+			if err != row.want || err == nil && !cfg.Bool("appendonly") {
+				t.Errorf("%v: appendonly is %v: %v", row.files, cfg.Bool("appendonly"), err)
+			}
+		})
+	}
+}
+
+func TestDataDirLeavesNoVolumeOfTheOfficialImage(t *testing.T) {
+	t.Setenv("REDIS_DATA_DIR", "other")
+	for _, files := range [][]string{{dump}, {dump, "other/" + dump}, {"other/" + dump}} {
+		enterVolume(t, files...)
+		err := enterFolder(false)
+		if dir, _ := os.Getwd(); err != nil || (filepath.Base(dir) == "other") != (files[len(files)-1] != dump) {
+			t.Errorf("%v: the directory is %s: %v", files, dir, err)
+		}
+	}
+}
+
 func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
-	const log, dump = "appendonlydir/appendonly.aof.1.incr.aof", "dump.rdb"
 	for _, row := range []struct {
 		text  string
 		files []string // files in the data folder, the oldest first
 		want  bool
 	}{
 		{"", nil, false}, {"", []string{log}, true}, {"", []string{"appendonly.aof"}, true}, {"", []string{dump, log}, true},
-		{"", []string{log, dump}, false}, {"appendonly no", []string{log}, false}, {"", []string{"appendonlydir/appendonly.aof.lock"}, false},
+		{"", []string{log, dump}, false}, {"appendonly no", []string{log}, false}, {"", []string{lock}, false},
+		{"", []string{log, dump, manifest}, true},
 	} {
-		t.Chdir(t.TempDir())
-		for i, name := range row.files {
-			written := time.Unix(int64(1e9+i), 0)
-			for _, err := range []error{os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o644), os.Chtimes(name, written, written)} {
-				if err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
+		enterVolume(t, row.files...)
 		cfg, err := completed(t, func(s *Setup) error { s.Defaults(); return nil }, row.text)
 		if err != nil || cfg.Bool("appendonly") != row.want {
 			t.Errorf("%+v: appendonly is %v: %v", row, cfg.Bool("appendonly"), err)

@@ -54,7 +54,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if err := enterFolder(); err != nil {
+	if err := enterFolder(bitnami); err != nil {
 		return 1, err
 	}
 	if bitnami {
@@ -101,6 +101,10 @@ func Serve(args []string, watches bool, start Starter) int {
 	return start(args, watches, Completing(func(s *Setup) error {
 		if watches {
 			return nil
+		}
+		if name, _ := lookUp("DATA_DIR"); name != "" {
+			dir, _ := os.Getwd() // the server reports a directory that is gone
+			s.Log.Warningf("The variable %s is set, and the working directory is %s. Data outside of a volume is lost with the container.", name, dir)
 		}
 		if name := firstBitnamiVariable(); name != "" {
 			s.Log.Noticef("The variable %s has no effect, as in the official image. Bitnami's variables apply if the container has no command, or /run.sh.", name)
@@ -177,9 +181,5 @@ func (s *Setup) Default(directive string, words ...string) {
 // Defaults gives a data server what it needs in every container: other machines reach it, and it finds the data of its volume.
 func (s *Setup) Defaults() {
 	s.Default("protected-mode", "no")
-	if !s.Config.IsSet("appendonly") && s.logIsNewest() {
-		s.Log.Noticef("The data directory has an AOF and no newer RDB file, so appendonly is yes.")
-		s.Add("appendonly", "yes")
-		s.Default("save", "") // an RDB file would be newer than the log at the next start
-	}
+	s.adoptLog()
 }

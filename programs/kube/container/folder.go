@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"kvorum/data/aof"
 )
 
 // bitnamiFolders are the data folders of Bitnami's images. The official images have /data, the working directory.
@@ -32,11 +34,15 @@ func bitnamiFolder() string {
 	return ""
 }
 
-// enterFolder makes the data folder the working directory.
-func enterFolder() error {
+// enterFolder makes the data folder the working directory. Without Bitnami's variables DATA_DIR counts unless the working directory has
+// the data: Compose files often use that name for the path on the host.
+func enterFolder(bitnami bool) error {
 	folder, err := Variable("DATA_DIR")
 	if err != nil {
 		return err
+	}
+	if !bitnami && len(usualData(".")) > 0 && len(usualData(folder)) == 0 {
+		folder = ""
 	}
 	if folder == "" {
 		folder = bitnamiFolder()
@@ -50,13 +56,14 @@ func enterFolder() error {
 	return os.Chdir(folder)
 }
 
-// logWritten returns when the append-only log in the data folder was last written to; the zero time if there is none.
+// logWritten returns when the AOF in the data folder was last known to have all writes; the zero time if there is none. A server whose
+// AOF is on touches the manifest at the end of each snapshot.
 func (s *Setup) logWritten() (newest time.Time) {
 	name, folder := s.Config.String("appendfilename"), s.Config.String("appenddirname")
 	paths := []string{name}          // the one file of Redis before 7.0
 	entries, _ := os.ReadDir(folder) // the server reports a folder that it cannot read
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); strings.HasPrefix(e.Name(), name) && (ext == ".aof" || ext == ".rdb") {
+		if ext := filepath.Ext(e.Name()); strings.HasPrefix(e.Name(), name) && (ext == ".aof" || ext == ".rdb" || ext == ".manifest") {
 			paths = append(paths, filepath.Join(folder, e.Name()))
 		}
 	}
@@ -68,11 +75,45 @@ func (s *Setup) logWritten() (newest time.Time) {
 	return newest
 }
 
-// logIsNewest reports whether the data folder has an append-only log, and no RDB file that is newer.
-func (s *Setup) logIsNewest() bool {
+// findLog reports whether the data folder has an AOF, and whether it also has an RDB file that is newer.
+func (s *Setup) findLog() (found, older bool) {
 	written := s.logWritten()
+	if written.IsZero() {
+		return false, false
+	}
 	dump, err := os.Stat(s.Config.String("dbfilename"))
-	return !written.IsZero() && (err != nil || !dump.ModTime().After(written))
+	return true, err == nil && dump.ModTime().After(written)
+}
+
+// adoptLog turns the AOF on if the configuration leaves that open, and the AOF has the newest data.
+func (s *Setup) adoptLog() {
+	switch found, older := s.findLog(); {
+	case !found || s.Config.IsSet("appendonly"):
+	case older:
+		s.Log.Warningf("The AOF in the data directory is not loaded, because the RDB file is newer and appendonly is not set. " +
+			"If the AOF was on until the last stop, it may have later writes: start with --appendonly yes to load it.")
+	default:
+		s.Log.Noticef("The data directory has an AOF and no newer RDB file, so appendonly is yes.")
+		s.Add("appendonly", "yes")
+	}
+}
+
+var errWhichFile = errors.New("the RDB file in the data directory is newer than the AOF, which may be outdated. " +
+	"Set REDIS_AOF_ENABLED=no to load the RDB file, as the official image does, or REDIS_AOF_ENABLED=yes to load the AOF, as Bitnami's does")
+
+// checkDefaultLog is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
+// Redis in it is from the official image, and may have been turned off long ago.
+func (s *Setup) checkDefaultLog() error {
+	if _, older := s.findLog(); !older {
+		return nil
+	}
+	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
+	if wasOurs := err == nil; !wasOurs && s.Variable("DATA_DIR") == "" && bitnamiFolder() == "" {
+		return errWhichFile
+	}
+	s.Log.Warningf("The AOF is loaded, although the RDB file is newer. If the server has run with appendonly no, the AOF is outdated: " +
+		"start with REDIS_AOF_ENABLED=no to load the RDB file.")
+	return nil
 }
 
 // HasFiles reports whether the data folder has a file that the server will load.

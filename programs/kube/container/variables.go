@@ -34,7 +34,7 @@ var tlsDirectives = []struct{ variable, directive string }{
 }
 
 // otherVariables are further variables that show that a container was written for Bitnami's image.
-var otherVariables = []string{"PORT_NUMBER", "DATA_DIR", "DISABLE_COMMANDS", "REPLICATION_MODE", "RDB_POLICY", "RDB_POLICY_DISABLED",
+var otherVariables = []string{"PORT_NUMBER", "DISABLE_COMMANDS", "REPLICATION_MODE", "RDB_POLICY", "RDB_POLICY_DISABLED",
 	"TLS_ENABLED", "NODES", "OVERRIDES_FILE", "ALLOW_REMOTE_CONNECTIONS"}
 
 // lookUp returns the full name under which a variable is set, "" if it is not set or empty.
@@ -71,7 +71,8 @@ func Variable(name string) (string, error) {
 	return strings.TrimRight(string(text), "\r\n"), nil
 }
 
-// firstBitnamiVariable returns the full name of one of Bitnami's variables that is set, "" if none is.
+// firstBitnamiVariable returns the full name of one of Bitnami's variables that is set, "" if none is. It leaves out DATA_DIR,
+// which has an effect with any command.
 func firstBitnamiVariable() string {
 	names := slices.Clone(otherVariables)
 	for _, row := range directives {
@@ -105,7 +106,8 @@ func mounted(names ...string) string {
 
 // looksLikeBitnami reports whether the container has a variable, a volume or a file of Bitnami's images.
 func looksLikeBitnami() bool {
-	return firstBitnamiVariable() != "" || bitnamiFolder() != "" || mounted("redis.conf", "valkey.conf", "overrides.conf") != ""
+	dataDir, _ := lookUp("DATA_DIR")
+	return firstBitnamiVariable() != "" || dataDir != "" || bitnamiFolder() != "" || mounted("redis.conf", "valkey.conf", "overrides.conf") != ""
 }
 
 // bitnamiArgs returns the arguments of the server: the mounted files, the words of EXTRA_FLAGS, and those of the command.
