@@ -63,7 +63,8 @@ func (u *unit) do(verb string, now bool) error {
 		_, err := os.Lstat(link)
 		return err
 	case "cat":
-		_, err := u.settings()
+		text, err := u.text()
+		fmt.Println(text)
 		return err
 	case "show": // only --property=WorkingDirectory --value
 		set, err := u.settings()
@@ -118,27 +119,33 @@ func (u *unit) pid() int {
 	return pid
 }
 
-// settings returns the last value of each setting of the unit and its drop-ins.
-func (u *unit) settings() (map[string]string, error) {
+// text returns the unit's file, followed by its drop-ins.
+func (u *unit) text() (string, error) {
 	file := u.name + ".service"
 	text, err := os.ReadFile("/etc/systemd/system/" + file)
 	if err != nil {
 		text, err = os.ReadFile("/lib/systemd/system/" + file)
 	}
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	more, err := filepath.Glob("/etc/systemd/system/" + file + ".d/*.conf")
-	if err != nil {
-		return nil, err
-	}
 	for _, name := range more {
 		if part, err := os.ReadFile(name); err == nil { // systemd passes over links that lead nowhere, too
 			text = append(append(text, '\n'), part...)
 		}
 	}
+	return string(text), err
+}
+
+// settings returns the last value of each setting of the unit.
+func (u *unit) settings() (map[string]string, error) {
+	text, err := u.text()
+	if err != nil {
+		return nil, err
+	}
 	set := map[string]string{}
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(name, "#") {
 			set[name] = value
 		}

@@ -16,12 +16,26 @@ redis-cli CONFIG REWRITE >/run/output
 shows redis_version:7.0 redis-cli INFO server
 /usr/share/kvorum/take-over redis-server >/run/output
 shows 7.0 redis-cli CONFIG GET compatible-with
+# A repeated take-over that fails is no rollback, and the guards of a rollback read included files.
+echo 'metrics-port 6379' >>/etc/redis/redis.conf
+shows 'stays so' sh -c '/usr/share/kvorum/take-over redis-server 2>&1 || true'
+sed -i 's|^metrics-port 6379|include "/etc/redis/local-*.conf"|' /etc/redis/redis.conf
+echo 'cluster-databases 4' >'/etc/redis/local-a b.conf'
+shows 'has cluster-databases' sh -c '/usr/share/kvorum/take-over --back redis-server 2>&1 || true'
+sed -i '/^include/d' /etc/redis/redis.conf
+systemctl restart redis-server
+shows kvorum_version redis-cli INFO server
 # A member of a group stays with kvorum, and a value that only kvorum has does not keep Redis from starting either.
 printf 'min-sync-replicas 1\nshutdown-on-sigterm failover\n' >>/etc/redis/redis.conf
 shows 'Nothing was changed' sh -c '/usr/share/kvorum/take-over --back redis-server 2>&1 || true'
 echo 'min-sync-replicas 0' >>/etc/redis/redis.conf
 /usr/share/kvorum/take-over --back redis-server >/run/output
 sed -i '/min-sync-replicas\|shutdown-on-sigterm failover/d' /etc/redis/redis.conf
+# The operator's own command line is not replaced.
+mkdir /etc/systemd/system/redis-server.service.d
+printf '[Service]\nExecStart=\nExecStart=/usr/bin/redis-server /etc/redis/redis.conf --appendonly yes\n' >/etc/systemd/system/redis-server.service.d/10-own.conf
+shows 'ExecStart of its own' sh -c '/usr/share/kvorum/take-over redis-server 2>&1 || true'
+rm -r /etc/systemd/system/redis-server.service.d
 systemctl stop redis-server
 sed -i 's/^bind .*/bind 10.0.0.1/; s/^protected-mode .*/protected-mode no/' /etc/redis/redis.conf
 sed -i 's/^bind .*/bind 10.0.0.2 127.0.0.1\nprotected-mode no\nbind-source-addr 10.0.0.2/' /etc/kvorum/kvorum.conf
