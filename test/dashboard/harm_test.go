@@ -157,6 +157,19 @@ func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
 	p.wantRisks("risk.maxmemory.target", act.Request{Action: "move", Node: target, To: source, Slots: "10"}) // without waiting for a poll
 }
 
+func TestSlotMigrationNamesTheWeakerReplicationOfItsTarget(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "k")
+	for _, n := range []*cluster.Node{c.Masters[0], c.Replicas[0]} {
+		n.Must("CONFIG", "SET", "min-sync-replicas", "1")
+	}
+	source, target := addressOfNode(c.Masters[0]), addressOfNode(c.Masters[1])
+	p := startPage(t, "--connect", source)
+	move := act.Request{Action: "move", Node: source, To: target, Slots: "10"}
+	p.awaitRisk(move, "risk.target.alone", target)
+	p.awaitRisk(move, "risk.target.async", target)
+}
+
 // The replica comes first, and its file cannot be rewritten. The master still gets the password, and saves it.
 func TestPasswordReachesAllNodesThoughAFileIsLost(t *testing.T) {
 	t.Parallel()

@@ -123,6 +123,7 @@ func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	}
 	slices.Sort(sources) // the plan is compared with a later one
 	p.riskOfWeakerPersistence(target.Address, sources...)
+	p.riskOfWeakerReplication(target, sources)
 	p.riskOfFewReplicas(target.Address, p.linkedTo(target))
 	if p.failsToSave(target) {
 		p.risk("risk.disk", target.Address)
@@ -130,6 +131,19 @@ func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	used, limit := p.memoryOf(target)
 	if most > 0 && limit > 0 && used+most > limit {
 		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(used), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
+	}
+}
+
+// riskOfWeakerReplication warns if keys move to a master that replicates them less safely than one of their sources does.
+func (p *planner) riskOfWeakerReplication(target *survey.Node, sources []string) {
+	hasReplica := func(address string) bool {
+		return len(p.picture.Where(func(n *survey.Node) bool { return n.Master == address })) > 0
+	}
+	if !target.Promises && slices.ContainsFunc(sources, func(address string) bool { return p.picture.Node(address).Promises }) {
+		p.risk("risk.target.async", target.Address)
+	}
+	if !hasReplica(target.Address) && slices.ContainsFunc(sources, hasReplica) {
+		p.risk("risk.target.alone", target.Address)
 	}
 }
 

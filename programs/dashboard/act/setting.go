@@ -186,6 +186,8 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.risk("risk.files")
 	case name == "min-sync-replicas" && value == "0":
 		p.risk("risk.async")
+	case slices.Contains([]string{"min-replicas-to-write", "min-slaves-to-write"}, name) && value == "0":
+		p.risk("risk.partition")
 	case name == "maxmemory-policy" && value != "noeviction":
 		p.risk("risk.policy")
 	case name == "replica-priority" && value == "0", name == "slave-priority" && value == "0",
