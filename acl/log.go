@@ -49,6 +49,23 @@ func (r Reason) Text(user, command string) string {
 	return "User " + user + " has no permissions to run the '" + command + "' command"
 }
 
+// ErrAtExec returns the error for a command of a transaction that was allowed when it was queued; "" for Allowed.
+func (r Reason) ErrAtExec() string {
+	const changed = "-NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
+		"This command is no longer allowed for the following reason: "
+	switch r {
+	case Allowed:
+		return ""
+	case DeniedDatabase:
+		return changed + "no permission"
+	case DeniedKey:
+		return changed + "no permission to touch the specified keys"
+	case DeniedChannel:
+		return changed + "no permission to access one of the channels used as arguments"
+	}
+	return changed + "no permission to execute the command or subcommand"
+}
+
 // Explain does what Text does, and names the database, key or channel: ACL DRYRUN.
 func (r Reason) Explain(user, command, object string) string {
 	if r == DeniedDatabase {

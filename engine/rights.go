@@ -17,9 +17,6 @@ const (
 	inScript      = "lua"
 )
 
-const errRulesChanged = "-NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
-	"This command is no longer allowed for the following reason: "
-
 // lacksRight refuses a request that the rules of its user forbid, and reports whether it did.
 func (ad *admission) lacksRight(s *command.Session, spec *command.Spec, args [][]byte) bool {
 	if s.User.Gone() {
@@ -81,15 +78,6 @@ func (ad *admission) logRefusal(s *command.Session, spec *command.Spec, args [][
 // rulesChanged returns the error for a command of a transaction that was allowed when it was queued,
 // "" if it still is.
 func (tx *transaction) rulesChanged(s *command.Session, q *command.Queued, keys []keyspace.Key) string {
-	switch _, why := tx.w.admission.refusal(s, q.Spec, q.Args, keys, tx.row, inTransaction); why {
-	case acl.Allowed:
-		return ""
-	case acl.DeniedDatabase:
-		return errRulesChanged + "no permission"
-	case acl.DeniedKey:
-		return errRulesChanged + "no permission to touch the specified keys"
-	case acl.DeniedChannel:
-		return errRulesChanged + "no permission to access one of the channels used as arguments"
-	}
-	return errRulesChanged + "no permission to execute the command or subcommand"
+	_, why := tx.w.admission.refusal(s, q.Spec, q.Args, keys, tx.row, inTransaction)
+	return why.ErrAtExec()
 }

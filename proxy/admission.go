@@ -116,24 +116,41 @@ func (s *session) lacksRight(r *rule, args [][]byte) bool {
 		s.refuse(r, errSelectInTxn)
 		return true
 	}
-	why := acl.DeniedCommand // rules cannot name a command that only the servers know
-	if int(r.id) < len(s.loop.proxy.rules) {
-		databases := math.MaxInt32 // only the servers know
-		if s.loopPool.layout.options.hasOneDatabase() {
-			databases = 1
-		}
-		request := s.loop.rights.Request(r.spec, args, int(s.kind.DB), databases)
-		if why, _ = limits.Check(request); why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
-			if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
-				s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")
-				return true
-			}
-		}
-	}
-	if why != acl.Allowed {
+	why, option := s.checkRights(limits, r, args)
+	if option != "" {
+		s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")
+	} else if why != acl.Allowed {
 		s.refuse(r, "-NOPERM "+why.Text(s.userName, r.spec.FullName()))
 	}
 	return why != acl.Allowed
+}
+
+// checkRights returns why a user's rules forbid a request. option names the option of SORT, if that is the reason.
+func (s *session) checkRights(limits *acl.Rules, r *rule, args [][]byte) (why acl.Reason, option string) {
+	if int(r.id) >= len(s.loop.proxy.rules) {
+		return acl.DeniedCommand, "" // rules cannot name a command that only the servers know
+	}
+	databases := math.MaxInt32 // only the servers know
+	if s.loopPool.layout.options.hasOneDatabase() {
+		databases = 1
+	}
+	request := s.loop.rights.Request(r.spec, args, int(s.kind.DB), databases)
+	why, _ = limits.Check(request)
+	if why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
+		if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
+			return acl.DeniedKey, option
+		}
+	}
+	return why, ""
+}
+
+// revoked returns the error for a command of a transaction that a reload has forbidden since it was queued, "" if it is still allowed.
+func (s *session) revoked(c queued) string {
+	if s.user == nil || s.user.Limits() == nil {
+		return ""
+	}
+	why, _ := s.checkRights(s.user.Limits(), c.rule, c.args)
+	return why.ErrAtExec()
 }
 
 // patternOption returns the first option of SORT, BY or GET, whose pattern names other keys; "" if there is none.

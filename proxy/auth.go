@@ -25,13 +25,16 @@ func (s *session) welcome() {
 	switch host, atNode := s.conn.Data.(Host); {
 	case atNode:
 		s.welcomeAtNode(host)
-	case l.users != nil && !l.users.Open(), l.users == nil && l.options.Clients.Password != "":
+	case l.users != nil && !l.users.Open(), l.asksOnlyPassword():
 		s.anonymous = false
 	case !s.anonymous:
 		s.known = true
 	}
 	s.become(acl.DefaultName)
 }
+
+// asksOnlyPassword reports whether the pool has no users, and a password that gives all permissions.
+func (l *layout) asksOnlyPassword() bool { return l.users == nil && l.options.Clients.Password != "" }
 
 // mayHaveUser reports whether a client can be a user.
 func (l *layout) mayHaveUser(name string) bool {

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"syscall"
 
@@ -36,8 +35,9 @@ type Carried struct {
 
 	LoggedIn bool          `json:"logged_in,omitempty"` // also true if the client need not log in
 	User     []byte        `json:"user,omitempty"`
-	Login    *carriedLogin `json:"login,omitempty"`   // nil unless the servers check the client's password
-	Counted  bool          `json:"counted,omitempty"` // the client has a place among the clients that its user may have
+	Login    *carriedLogin `json:"login,omitempty"`     // nil unless the servers check the client's password
+	Counted  bool          `json:"counted,omitempty"`   // the client has a place among the clients that its user may have
+	HadRules bool          `json:"had_rules,omitempty"` // the user was one of aclfile
 
 	DB         int32 `json:"db,omitempty"`
 	Proto      uint8 `json:"proto,omitempty"`
@@ -80,7 +80,7 @@ func (s *session) pack(socket int, input []byte) *Carried {
 		Socket: socket, Pool: s.loopPool.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
-		LoggedIn: s.known, User: []byte(s.userName), Counted: s.quota != nil && s.quota.counted,
+		LoggedIn: s.known, User: []byte(s.userName), HadRules: s.user != nil, Counted: s.quota != nil && s.quota.counted,
 		DB: s.kind.DB, Proto: s.kind.Proto, NoTouch: s.kind.NoTouch, NoEvict: s.noEvict,
 		RepliesOff: s.replies == repliesOff, SkipsReply: s.replies == replySkipped && s.requests <= s.skipped,
 	}
@@ -121,15 +121,25 @@ type Migration struct {
 	Listen string `json:"listen"`
 	Entry  string `json:"entry"`
 	Origin string `json:"origin"`
+
+	Servers []string `json:"servers,omitempty"` // move.Identity.Addresses of the old servers
+	DB      int      `json:"db,omitempty"`
+	Removed bool     `json:"removed,omitempty"` // a reload has removed the pool after its keys had moved
 }
 
-// Migrations returns the records that the pools follow.
-func (p *Proxy) Migrations() (all []Migration) {
+// Migrations returns the records that the pools follow, and those of migrated pools that were removed.
+func (p *Proxy) Migrations() []Migration {
+	p.mu.Lock()
+	all := slices.Clone(p.removed)
+	p.mu.Unlock()
 	for _, pool := range p.allPools() {
 		pool.mu.Lock()
-		if pool.entry.Step != "" {
+		if o := pool.given.options; pool.entry.Step != "" {
 			entry, origin := pool.entry.Encode()
-			all = append(all, Migration{pool.name, pool.given.options.Listen.Addr, entry, string(origin)})
+			all = append(all, Migration{
+				Pool: pool.name, Listen: o.Listen.Addr, Entry: entry, Origin: string(origin),
+				Servers: move.IdentityOf(o.Place.Servers, o.Sentinels).Addresses, DB: int(o.DB),
+			})
 		}
 		pool.mu.Unlock()
 	}
@@ -139,50 +149,42 @@ func (p *Proxy) Migrations() (all []Migration) {
 // InheritMigrations makes a proxy that has not started go on from the Migrations of another process, as it would after a reload. It
 // returns an error if clients of a pool whose keys are in the cluster would get to the old servers.
 func (p *Proxy) InheritMigrations(all []Migration) error {
-	for _, m := range all {
-		e, err := move.DecodeEntry(m.Entry, []byte(m.Origin))
-		if err != nil {
-			return fmt.Errorf("pool %s: %w", m.Pool, err)
+	var list []PoolOptions
+	for _, pool := range p.allPools() {
+		list = append(list, *pool.given.options)
+	}
+	removed, err := checkRenames(all, list)
+	if err != nil {
+		return err
+	}
+	p.removed = removed
+	for _, pool := range p.allPools() {
+		at := slices.IndexFunc(all, func(m Migration) bool { return m.Pool == pool.name && !m.Removed })
+		if at < 0 {
+			continue
 		}
-		for _, pool := range p.allPools() {
-			if err := pool.inheritMigration(m, e); err != nil {
-				return err
-			}
+		if err := pool.inheritMigration(all[at]); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// inheritMigration does the work of InheritMigrations for one pool and one record, which may be that of another pool.
-func (pool *Pool) inheritMigration(m Migration, e move.Entry) error {
+// inheritMigration does the work of InheritMigrations for one pool.
+func (pool *Pool) inheritMigration(m Migration) error {
+	e, err := m.decode()
+	if err != nil {
+		return err
+	}
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	o := pool.given.options
-	if pool.name != m.Pool {
-		if e.InCluster && o.Kind != Cluster && sameAddress(o.Listen.Addr, m.Listen) { // under another name it would not find the record
-			return fmt.Errorf("pool %s: %s is the address of pool %s, whose keys have moved to the cluster of moves_to: "+
-				"keep that name, or make the pool one with cluster: true", pool.name, o.Listen.Addr, m.Pool)
-		}
-		return nil
-	}
-	if err := o.checkMoved(); err != nil && e.InCluster {
+	if err := pool.given.options.checkMoved(); err != nil && e.InCluster {
 		return err
 	}
 	pool.entry = e // requests still wait until the cluster has confirmed it
 	pool.setup = pool.currentSetup()
 	pool.layout = pool.lay()
 	return nil
-}
-
-// sameAddress reports whether two addresses to listen on are the same, however they are spelled.
-func sameAddress(a, b string) bool {
-	if a == b {
-		return true
-	}
-	x, errX := net.ResolveTCPAddr("tcp", a)
-	y, errY := net.ResolveTCPAddr("tcp", b)
-	isAny := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
-	return errX == nil && errY == nil && x.Port == y.Port && (x.IP.Equal(y.IP) || isAny(x.IP) || isAny(y.IP))
 }
 
 // Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.
@@ -262,7 +264,7 @@ func (s *session) restoreLogin(c *Carried) {
 		}
 	}
 	s.known = true
-	if s.become(string(c.User)); b.layout.users != nil && s.user == nil {
+	if s.become(string(c.User)); b.layout.users != nil && s.user == nil || c.HadRules && b.layout.asksOnlyPassword() {
 		s.conn.Close()
 	}
 	if s.quota != nil && c.Counted {

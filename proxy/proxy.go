@@ -40,8 +40,9 @@ type Proxy struct {
 	node         *Node // nil unless the proxy is part of a node of a cluster
 	nodeSettings atomic.Pointer[NodeSettings]
 
-	mu    sync.Mutex // guards pools
-	pools []*Pool
+	mu      sync.Mutex // guards pools and removed
+	pools   []*Pool
+	removed []Migration // of migrated pools that reloads have removed
 }
 
 // inputMax is the size in bytes of the longest request, as in Redis (client-query-buffer-limit).

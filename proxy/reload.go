@@ -17,6 +17,10 @@ import (
 //
 // A listener stays if its address does. Its other options hold from the next start on, except for the certificates.
 func (p *Proxy) Reload(list []PoolOptions) error {
+	removed, err := checkRenames(p.Migrations(), list)
+	if err != nil {
+		return err
+	}
 	before := p.allPools()
 	pools, setups, listeners := make([]*Pool, len(list)), make([]*setup, len(list)), make([]*netloop.Listener, len(list))
 	for i := range list {
@@ -40,6 +44,7 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 	for i, pool := range pools {
 		if slices.Contains(before, pool) {
 			pool.become(setups[i], listeners[i])
+			pool.awaitLayout(p.context) // so that a revoked permission is gone when the log says so
 		} else {
 			pool.listener = listeners[i]
 			pool.start()
@@ -52,7 +57,7 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pools = pools
+	p.pools, p.removed = pools, removed
 	return nil
 }
 
@@ -202,7 +207,7 @@ func (b *loopPool) end() {
 
 // reloaded gives the clients their users and limits anew, after the pool has got other options. A client whose user is gone, or may not
 // hear one of its channels any more, is disconnected, as by ACL LOAD. So is a client whose database the pool does not offer any more, and
-// every client when the servers begin or cease to decide who a client is.
+// every client when the servers begin or cease to decide who a client is, or when a password replaces the users.
 func (b *loopPool) reloaded(before *PoolOptions) {
 	o := b.layout.options
 	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
@@ -214,6 +219,8 @@ func (b *loopPool) reloaded(before *PoolOptions) {
 	b.eachClient(func(s *session) {
 		switch {
 		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.hasOneDatabase() && s.kind.DB != 0, !b.layout.mayHaveUser(s.userName):
+			s.conn.Close()
+		case s.known && s.user != nil && b.layout.asksOnlyPassword():
 			s.conn.Close()
 		case !s.known:
 			s.welcome()

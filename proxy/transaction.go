@@ -139,6 +139,9 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		return wire.Line("-EXECABORT Transaction discarded because of previous errors.")
 	}
 	for _, c := range t.queue {
+		if refusal := j.revoked(c); refusal != "" {
+			return wire.Line(wire.ExecRefused + refusal[1:])
+		}
 		if !isKeyless(c.rule, c.args) {
 			continue
 		}

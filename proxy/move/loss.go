@@ -68,6 +68,13 @@ func (w *Watcher) wasFlushed(found Entry) bool {
 		time.Since(w.lookedAt) < restoreWithin && w.process == w.Store.process
 }
 
+// isOtherMigration reports whether a pool whose keys are in a cluster finds the record of another migration, such as a rehearsal, at
+// nodes that it has not asked before.
+func (w *Watcher) isOtherMigration(found Entry) bool {
+	followed := w.latest.Origin.ID
+	return !w.looked.Load() && w.latest.InCluster && followed != "" && found.Origin.ID != "" && found.Origin.ID != followed
+}
+
 // contradictsServers reports whether an old server has been through a cutover that an entry does not know.
 func (w *Watcher) contradictsServers(found Entry) bool {
 	if server := w.server.Load(); found.Step == "" && server != nil && server.Frozen { // one that has answered late, or Codis has named late

@@ -240,7 +240,7 @@ func (w *Watcher) look() error {
 		e = Entry{}
 	case w.wasFlushed(e):
 		e, _, err = w.Store.Change(e, w.entry)
-	case e.Lost != nil, w.latest.overrules(e), w.contradictsServers(e):
+	case e.Lost != nil, w.latest.overrules(e), w.isOtherMigration(e), w.contradictsServers(e):
 		w.known, err = false, w.refuse(e)
 	case e.Step == Closing && e.Is(w.entry) && time.Since(w.seenAt) >= e.Hold():
 		var changed bool

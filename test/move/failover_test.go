@@ -111,7 +111,8 @@ func TestSuccessorDoesNotReturnToTheOldServers(t *testing.T) {
 	c.Want("SET key after", "OK")
 	p := w.proxies[0]
 	text := w.read(p.args[1])
-	for i, file := range []string{strings.Replace(text, "moves_to", "# moves_to", 1), strings.Replace(text, "shop:", "renamed:", 1)} {
+	renamed := strings.Replace(text, "shop:", "renamed:", 1)
+	for i, file := range []string{strings.Replace(text, "moves_to", "# moves_to", 1), renamed, strings.Replace(renamed, p.sock, p.sock+"2", 1)} {
 		w.reload(p, file, "Reload failed")
 		w.signal(p.program, syscall.SIGUSR2)
 		wait.For(t, "the new process gives up", func() bool { return strings.Count(p.log.Text(), "the new process has not started") > i })
@@ -139,6 +140,22 @@ func TestSuccessorRefusesAnotherCluster(t *testing.T) {
 	c.Await("INFO proxy", "If moves_to was changed, change it back")
 	w.reload(p, text, "has been read again")
 	c.AwaitIs("GET key", "moved")
+}
+
+// A migrated pool does not follow the record that a rehearsal has left in another cluster.
+func TestMigratedPoolRefusesTheClusterOfARehearsal(t *testing.T) {
+	rehearsal, staging, _ := newSmallWorld(t)
+	rehearsal.imports("", 0)
+	rehearsal.stopPool()
+	w, node, c := startSmallWorld(t)
+	w.imports("", 0)
+	c.Want("SET key after", "OK")
+	p := w.proxies[0]
+	text := w.read(p.args[1])
+	w.reload(p, strings.Replace(text, addressOf(node), addressOf(staging), 1), "has been read again")
+	c.Await("INFO proxy", "If moves_to was changed, change it back")
+	w.reload(p, text, "has been read again")
+	c.AwaitIs("GET key", "after")
 }
 
 // A former replica may serve another application now. And --close does not pass over one that runs and cannot be asked.

@@ -16,6 +16,11 @@ const record = "__kvorum_move__:shop"
 // newSmallWorld returns a world with a cluster of one node, and a pool of one server with one proxy.
 func newSmallWorld(t *testing.T, moreOldArgs ...string) (*world, *cluster.Node, client) {
 	t.Parallel()
+	return startSmallWorld(t, moreOldArgs...)
+}
+
+// startSmallWorld is newSmallWorld for a test that is parallel already.
+func startSmallWorld(t *testing.T, moreOldArgs ...string) (*world, *cluster.Node, client) {
 	w := newPlace(t)
 	w.cluster = cluster.Start(t, "k", "", "--repl-diskless-sync-delay", "0")
 	w.old = []*peer.Server{peer.StartOracle(t, append(moreOldArgs, oldArgs...)...)}

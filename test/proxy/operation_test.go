@@ -169,6 +169,26 @@ func TestUsersOfAFile(t *testing.T) {
 	admin.Want("GET shop:2", "b")
 }
 
+// No client keeps or gains a permission that a reload takes away.
+func TestReloadRevokesPermissions(t *testing.T) {
+	t.Parallel()
+	all, file := servers(t, 1), filepath.Join(t.TempDir(), "users.acl")
+	write(t, file, "user default on nopass ~* +@all\n")
+	r := startChangeable(t, all, "aclfile: "+file)
+	c := r.client(t)
+	c.Want("MULTI", "OK")
+	c.Want("SET revoked 1", "QUEUED")
+	write(t, file, "user default on nopass ~* +@all -set\n")
+	r.reload(poolText("main", r.sock, all, "aclfile: "+file), reloaded)
+	c.Want("EXEC", "-EXECABORT Transaction discarded because of: NOPERM ACLs rules changed")
+	c.Want("EXISTS revoked", "0")
+
+	r.reload(poolText("main", r.sock, all, "redis_auth: secret"), reloaded)
+	if _, err := c.Reply(); err == nil {
+		t.Error("a client that has never sent the password is still connected")
+	}
+}
+
 // With client_auth: servers, the servers decide what a client may do, also in scripts and in what the proxy answers.
 func TestUsersOfTheServers(t *testing.T) {
 	t.Parallel()
