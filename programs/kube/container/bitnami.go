@@ -34,13 +34,17 @@ func (s *Setup) bitnami() error {
 	}
 	if mounted("redis.conf", "valkey.conf") == "" { // such a file replaces Bitnami's defaults
 		if !cfg.IsSet("appendonly") {
-			s.Fail(s.checkDefaultLog())
+			if err := s.checkDefaultLog(); err != nil {
+				return err
+			}
 			s.Add("appendonly", "yes")
+			s.Log.Noticef("The container has a variable, a volume or a file of Bitnami's images, so appendonly is yes, as in them.")
 		}
-		if cfg.Bool("appendonly") {
+		if cfg.Bool("appendonly") && !s.isOfficialFolder() { // the official images load only the RDB file
 			s.Default("save", "")
 		}
 	}
+	s.logFolder()
 	s.Defaults()
 	switch mode := s.Variable("REPLICATION_MODE"); mode {
 	case "", "master", "primary":

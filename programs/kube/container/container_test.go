@@ -30,7 +30,8 @@ func TestVariablesFillWhatTheConfigurationLeavesOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range []struct{ text, variables, want string }{
-		{"", "REDIS_PASSWORD_FILE=secret", `requirepass=a "b",masterauth=a "b",appendonly=yes,save=,protected-mode=no`},
+		{"", "REDIS_PASSWORD_FILE=secret", `requirepass=a "b",masterauth=a "b",appendonly=yes,save=3600 1 300 100 60 10000,protected-mode=no`},
+		{"", "REDIS_PASSWORD=p,REDIS_DATA_DIR=.", "appendonly=yes,save="},
 		{"port 7000\nappendonly no", "VALKEY_PASSWORD=p,VALKEY_PORT_NUMBER=8000,VALKEY_AOF_ENABLED=yes", "port=7000,appendonly=no"},
 		{"", "ALLOW_EMPTY_PASSWORD=true,REDIS_AOF_ENABLED=false,REDIS_RDB_POLICY=900#1 300#10", "appendonly=no,save=900 1 300 10"},
 		{"", "VALKEY_PASSWORD=p,VALKEY_REPLICATION_MODE=replica,VALKEY_PRIMARY_HOST=m,VALKEY_PRIMARY_PASSWORD=q", "replicaof=m 6379,masterauth=q"},
@@ -92,13 +93,24 @@ func TestBitnamisDefaultLoadsNoOutdatedAOF(t *testing.T) {
 	}
 }
 
-func TestDataDirLeavesNoVolumeOfTheOfficialImage(t *testing.T) {
-	t.Setenv("REDIS_DATA_DIR", "other")
-	for _, files := range [][]string{{dump}, {dump, "other/" + dump}, {"other/" + dump}} {
-		enterVolume(t, files...)
-		err := enterFolder(false)
-		if dir, _ := os.Getwd(); err != nil || (filepath.Base(dir) == "other") != (files[len(files)-1] != dump) {
-			t.Errorf("%v: the directory is %s: %v", files, dir, err)
+func TestDataDirectoryIsTheOneWithTheData(t *testing.T) {
+	const refused = ""
+	for _, row := range []struct {
+		variable string
+		bitnami  bool
+		files    []string
+		want     string
+	}{
+		{"other", false, []string{dump}, "."}, {"other", false, []string{"redis.db"}, "."}, {"other", true, []string{dump}, refused},
+		{"other", true, []string{"other/" + dump, dump}, "other"}, {"other", true, nil, "other"},
+		{"", false, []string{"redis/" + log, dump}, "."}, {"", true, []string{dump, "redis/" + log}, "redis"},
+		{"", true, []string{"redis/" + log, "valkey/" + log}, "valkey"}, {"", true, []string{dump, "redis/lost+found/x"}, "."},
+	} {
+		t.Setenv("REDIS_DATA_DIR", row.variable)
+		enterVolume(t, row.files...)
+		have, err := chooseFolder(pathsOf([]string{"--dbfilename", "redis.db"}, false), row.bitnami, []string{"redis", "valkey"})
+		if have != row.want || (err != nil) != (row.want == refused) {
+			t.Errorf("%+v: the directory is %q: %v", row, have, err)
 		}
 	}
 }
@@ -111,7 +123,7 @@ func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 	}{
 		{"", nil, false}, {"", []string{log}, true}, {"", []string{"appendonly.aof"}, true}, {"", []string{dump, log}, true},
 		{"", []string{log, dump}, false}, {"appendonly no", []string{log}, false}, {"", []string{lock}, false},
-		{"", []string{log, dump, manifest}, true},
+		{"", []string{log, dump, manifest}, true}, {"", []string{dump, "appendonlydir/appendonly.aof.1.base.rdb", manifest}, false},
 	} {
 		enterVolume(t, row.files...)
 		cfg, err := completed(t, func(s *Setup) error { s.Defaults(); return nil }, row.text)

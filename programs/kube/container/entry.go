@@ -54,7 +54,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if err := enterFolder(bitnami); err != nil {
+	if err := enterFolder(pathsOf(args, watches), bitnami); err != nil {
 		return 1, err
 	}
 	if bitnami {
@@ -102,10 +102,7 @@ func Serve(args []string, watches bool, start Starter) int {
 		if watches {
 			return nil
 		}
-		if name, _ := lookUp("DATA_DIR"); name != "" {
-			dir, _ := os.Getwd() // the server reports a directory that is gone
-			s.Log.Warningf("The variable %s is set, and the working directory is %s. Data outside of a volume is lost with the container.", name, dir)
-		}
+		s.logFolder()
 		if name := firstBitnamiVariable(); name != "" {
 			s.Log.Noticef("The variable %s has no effect, as in the official image. Bitnami's variables apply if the container has no command, or /run.sh.", name)
 		}

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,26 +35,71 @@ func bitnamiFolder() string {
 	return ""
 }
 
-// enterFolder makes the data folder the working directory. Without Bitnami's variables DATA_DIR counts unless the working directory has
-// the data: Compose files often use that name for the path on the host.
-func enterFolder(bitnami bool) error {
-	folder, err := Variable("DATA_DIR")
-	if err != nil {
+// enterFolder makes the data folder the working directory. p has the names of the data files.
+func enterFolder(p *paths, bitnami bool) error {
+	folder, err := chooseFolder(p, bitnami, bitnamiFolders)
+	if err != nil || folder == "." {
 		return err
-	}
-	if !bitnami && len(usualData(".")) > 0 && len(usualData(folder)) == 0 {
-		folder = ""
-	}
-	if folder == "" {
-		folder = bitnamiFolder()
-	}
-	if folder == "" {
-		return nil
 	}
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return fmt.Errorf("the data directory cannot be created: %w", err)
 	}
 	return os.Chdir(folder)
+}
+
+// chooseFolder returns DATA_DIR, or else the one with the newest data of the working directory and some others: volumes of earlier images
+// often stay mounted. DATA_DIR never makes a server leave its data behind: Compose files often use that name for the path on the host.
+func chooseFolder(p *paths, bitnami bool, others []string) (string, error) {
+	named, err := Variable("DATA_DIR")
+	if err != nil {
+		return "", err
+	}
+	folder, newest := ".", p.dataWritten(".")
+	if named != "" {
+		switch {
+		case newest.IsZero() || !p.dataWritten(named).IsZero():
+			return named, nil
+		case bitnami:
+			return "", fmt.Errorf("REDIS_DATA_DIR names %s, which has no data, while the working directory has. Remove the variable, or move the data", named)
+		}
+		return folder, nil
+	}
+	for _, other := range others {
+		if written := p.dataWritten(other); written.After(newest) {
+			folder, newest = other, written
+		}
+	}
+	if newest.IsZero() {
+		return cmp.Or(bitnamiFolder(), "."), nil
+	}
+	return folder, nil
+}
+
+// dataWritten returns when a data file in a directory was last written; the zero time if there is none.
+func (p *paths) dataWritten(dir string) (newest time.Time) {
+	own := existing(dir, p.names["dbfilename"], p.names["appendfilename"], p.names["appenddirname"]+"/*", p.names["cluster-config-file"])
+	for _, path := range append(own, usualData(dir)...) {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(newest) {
+			newest = info.ModTime()
+		}
+	}
+	return newest
+}
+
+// isOfficialFolder reports whether the data folder is that of the official images, whose volume may go back to one of them.
+func (s *Setup) isOfficialFolder() bool {
+	dir, _ := os.Getwd() // the server reports a directory that is gone
+	return s.Variable("DATA_DIR") == "" && !strings.HasPrefix(dir, "/bitnami/")
+}
+
+// logFolder names the data folder if it might be another one.
+func (s *Setup) logFolder() {
+	dir, _ := os.Getwd() // the server reports a directory that is gone
+	if name, _ := lookUp("DATA_DIR"); name != "" {
+		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, dir)
+	} else if bitnamiFolder() != "" {
+		s.Log.Noticef("The data directory is %s. Of /data and Bitnami's directories, the one with the newest data is used; REDIS_DATA_DIR names another.", dir)
+	}
 }
 
 // logWritten returns when the AOF in the data folder was last known to have all writes; the zero time if there is none. A server whose
@@ -82,7 +128,10 @@ func (s *Setup) findLog() (found, older bool) {
 		return false, false
 	}
 	dump, err := os.Stat(s.Config.String("dbfilename"))
-	return true, err == nil && dump.ModTime().After(written)
+	// BGREWRITEAOF with the AOF off leaves only a base file, which has the data of its beginning and the time of its end.
+	name, folder := literal(s.Config.String("appendfilename")), literal(s.Config.String("appenddirname"))
+	wasOn := len(existing(".", name, folder+"/"+name, folder+"/"+name+".*.incr.aof")) > 0
+	return true, err == nil && (dump.ModTime().After(written) || !wasOn)
 }
 
 // adoptLog turns the AOF on if the configuration leaves that open, and the AOF has the newest data.
@@ -93,7 +142,7 @@ func (s *Setup) adoptLog() {
 		s.Log.Warningf("The AOF in the data directory is not loaded, because the RDB file is newer and appendonly is not set. " +
 			"If the AOF was on until the last stop, it may have later writes: start with --appendonly yes to load it.")
 	default:
-		s.Log.Noticef("The data directory has an AOF and no newer RDB file, so appendonly is yes.")
+		s.Log.Noticef("The data directory has an AOF and no newer RDB file, so appendonly is yes. To load the RDB file, set appendonly no.")
 		s.Add("appendonly", "yes")
 	}
 }
@@ -108,7 +157,7 @@ func (s *Setup) checkDefaultLog() error {
 		return nil
 	}
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
-	if wasOurs := err == nil; !wasOurs && s.Variable("DATA_DIR") == "" && bitnamiFolder() == "" {
+	if wasOurs := err == nil; !wasOurs && s.isOfficialFolder() {
 		return errWhichFile
 	}
 	s.Log.Warningf("The AOF is loaded, although the RDB file is newer. If the server has run with appendonly no, the AOF is outdated: " +

@@ -93,11 +93,20 @@ func (c *Cluster) place(s *survey, index int) error {
 	if !c.Create && !slices.ContainsFunc(s.members, func(other *member) bool { owned := other.owned(); return owned.Len() > 0 }) {
 		return errors.New("no node has slots, and the nodes are not to form a cluster by themselves")
 	}
+	if err := s.oneCluster(); err != nil {
+		if !m.IsReplica() && m.Slots.Len() == 0 {
+			return err
+		}
+		c.Log.Warningf("%s stays as it is: %v", m.name, err)
+		return c.meet(s, m, false)
+	}
 	if err := c.meet(s, m, true); err != nil {
 		return err
 	}
-	if err := c.succeed(s, m); err != nil {
-		return err
+	if c.Repair {
+		if err := c.succeed(s, m); err != nil {
+			return err
+		}
 	}
 	if m.IsReplica() || m.Slots.Len() > 0 {
 		return nil

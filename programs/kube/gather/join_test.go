@@ -37,3 +37,22 @@ f 127.0.0.1:1@2 master - 0 0 4 connected
 		}
 	}
 }
+
+// A host in the list now serves another cluster. No member has a connection here, so any command would end the test.
+func TestDifferentClustersAreNotMerged(t *testing.T) {
+	s := &survey{}
+	for _, line := range []string{"a 127.0.0.1:1@2 master - 0 0 1 connected 0-16383", "b 127.0.0.2:1@2 master - 0 0 2 connected 0-99", "c 127.0.0.3:1@2 master - 0 0 0 connected"} {
+		nodes, err := nodetable.Parse(line + "\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.members = append(s.members, &member{Node: nodes[0], name: nodes[0].ID})
+	}
+	s.byHost = s.members
+	c := &Cluster{Hosts: make([]string, len(s.members)), Create: true, Log: logx.New(logx.Options{Level: logx.LevelWarning})}
+	for i, placed := range []bool{true, true, false} {
+		if err := c.place(s, i); (err == nil) != placed {
+			t.Errorf("%s: %v", s.members[i].name, err)
+		}
+	}
+}

@@ -13,7 +13,7 @@
 // G1: each step follows from the newest survey, so the process may be killed at any moment. Resize notes a rebalance
 // that has begun in a key of the cluster, by which the next Resize finishes the work. G2: a node takes the slots
 // of a new cluster only if every host answers and none knows an owner of these slots. G3: an empty node gets the slots of its
-// former self only if no replica with their keys exists any more.
+// former self only if no replica with their keys exists any more. G4: nodes of different clusters are never introduced.
 //
 // The package must not read variables or files.
 package gather
@@ -46,6 +46,7 @@ type Cluster struct {
 	Access   health.Access
 	Replicas int  // replicas of each master
 	Create   bool // empty nodes may form a new cluster
+	Repair   bool // Hosts are all nodes that there should be, so a failed node that no host has is replaced and forgotten
 	Log      *logx.Logger
 	// Announced says that each node of kvorum has its name in Hosts as cluster-announce-hostname.
 	Announced bool
@@ -173,6 +174,25 @@ func (m *member) owned() slot.Set {
 	all := m.others.Covered()
 	all.AddAll(&m.Slots)
 	return all
+}
+
+// oneCluster returns an error if two members belong to different clusters: they know no common node, and each knows an owner of the same slot.
+// A MEET would merge these clusters, and the losers of the slots would discard their keys.
+func (s *survey) oneCluster() error {
+	for i, a := range s.members {
+		for _, b := range s.members[:i] {
+			if slices.ContainsFunc(a.table(), func(n nodetable.Node) bool { return n.ID == b.ID || b.knows(n.ID) != nil }) {
+				continue
+			}
+			ofA, ofB := a.owned(), b.owned()
+			both := ofA
+			both.AddAll(&ofB)
+			if both.Len() < ofA.Len()+ofB.Len() {
+				return fmt.Errorf("%s and %s belong to different clusters, so one of them must be removed from the list of hosts", b.name, a.name)
+			}
+		}
+	}
+	return nil
 }
 
 // absent returns the nodes of which a member knows and which have not answered, each with all that the members know of it: a

@@ -21,7 +21,7 @@ const gapMax = 8
 func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
 	return &gather.Cluster{
 		Hosts: p.hosts(), Access: a, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
-		Log: log, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
+		Repair: true, Log: log, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
 	}
 }
 
