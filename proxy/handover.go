@@ -124,7 +124,7 @@ type Migration struct {
 
 	Servers []string `json:"servers,omitempty"` // move.Identity.Addresses of the old servers
 	DB      int      `json:"db,omitempty"`
-	Removed bool     `json:"removed,omitempty"` // a reload has removed the pool after its keys had moved
+	Removed bool     `json:"removed,omitempty"` // after its keys had moved, a reload has removed the pool or made it a cluster pool
 }
 
 // Migrations returns the records that the pools follow, and those of migrated pools that were removed.

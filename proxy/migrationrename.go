@@ -19,7 +19,7 @@ func (m *Migration) decode() (move.Entry, error) {
 }
 
 // checkRenames returns an error if one of the next pools looks like a migrated pool under another name. Otherwise it returns the
-// migrations of the pools that are no longer there, by which later lists are checked.
+// migrations that no pool follows any more, by which later lists are checked.
 func checkRenames(migrations []Migration, next []PoolOptions) (removed []Migration, err error) {
 	for _, m := range migrations {
 		e, err := m.decode()
@@ -29,10 +29,17 @@ func checkRenames(migrations []Migration, next []PoolOptions) (removed []Migrati
 		if !e.InCluster {
 			continue
 		}
-		gone := !slices.ContainsFunc(next, func(o PoolOptions) bool { return o.Name == m.Pool })
+		// A cluster pool without moves_to follows no record, and so forgets the migration as a removed pool does.
+		gone := !slices.ContainsFunc(next, func(o PoolOptions) bool { return o.Name == m.Pool && o.Move != nil })
 		for i := range next {
 			o := &next[i]
-			if o.Name == m.Pool || o.Kind == Cluster {
+			if o.Kind == Cluster {
+				continue
+			}
+			if o.Name == m.Pool {
+				if m.Removed && o.Move == nil && e.Step != move.Final && m.hasServersOf(o) {
+					return nil, fmt.Errorf("%w. After a rollback, restart the proxy", o.checkMoved())
+				}
 				continue
 			}
 			hasRecord := slices.ContainsFunc(migrations, func(own Migration) bool { return own.Pool == o.Name })

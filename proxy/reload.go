@@ -109,6 +109,10 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener) {
 		pool.certificates.Store(o.Clients.TLS)
 		pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 	}
+	if was := pool.given.options; was.Kind == Cluster && was.Move == nil && o.Move != nil { // the keys may have moved, as at a start
+		pool.entryAwaited = true
+		pool.checksConns.Store(true)
+	}
 	pool.given = s
 	pool.watchMove()
 	s = pool.currentSetup()

@@ -258,7 +258,9 @@ func (c *channels) Opened(e *backend.Subscriber) {
 // Closed implements backend.Listener.
 func (c *channels) Closed(e *backend.Subscriber) {
 	c.copies.ended(e)
-	if b, p := c.loopPool, e.Conn.Backend; c.Wanted && e.Works && !b.group.Ended && slices.Contains(b.group.Masters, p) {
+	b, p := c.loopPool, e.Conn.Backend
+	ending := b.group.Ended || b.loop.proxy.context.Err() != nil
+	if len(c.listeners) > 0 && e.Works && !ending && slices.Contains(b.group.Masters, p) {
 		b.loop.proxy.log.Warningf("Pool %s: the Pub/Sub connection to server %s has ended, so subscribers may miss messages. "+
 			"If the server is up, check its client-output-buffer-limit for the class pubsub", b.pool.name, p.Server.Title)
 	}

@@ -142,6 +142,24 @@ func TestSuccessorRefusesAnotherCluster(t *testing.T) {
 	c.AwaitIs("GET key", "moved")
 }
 
+// A cluster pool does not return to an old server that has restarted: not by the file from before the migration, nor for a moment by that
+// with moves_to.
+func TestClusterPoolDoesNotReturnToTheOldServers(t *testing.T) {
+	w, node, c := newSmallWorld(t)
+	w.imports("", 0)
+	c.Want("SET key after", "OK")
+	w.crash(w.old[0])
+	p := w.proxies[0]
+	text := w.read(p.args[1])
+	w.reload(p, "shop:\n  listen: "+p.sock+"\n  cluster: true\n  timeout: 120000\n  servers: "+addressOf(node)+"\n", "has been read again")
+	w.reload(p, strings.Replace(text, "moves_to", "# moves_to", 1), "Reload failed")
+	w.must(node.Pause())
+	w.reload(p, text, "has been read again")
+	c.Say("GET key")
+	w.must(node.Resume())
+	c.WantNext("after")
+}
+
 // A migrated pool does not follow the record that a rehearsal has left in another cluster.
 func TestMigratedPoolRefusesTheClusterOfARehearsal(t *testing.T) {
 	rehearsal, staging, _ := newSmallWorld(t)
