@@ -170,6 +170,14 @@ func TestSlotMigrationNamesTheWeakerReplicationOfItsTarget(t *testing.T) {
 	p.awaitRisk(move, "risk.target.async", target)
 }
 
+func TestNewReplicaNamesTheDatabasesThatItLacks(t *testing.T) {
+	t.Parallel()
+	master := addressOfNode(cluster.Start(t, "k", "", "--cluster-databases", "4").Masters[0])
+	added := addressOfNode(cluster.StartNode(t, false))
+	p := startPage(t, "--connect", master)
+	p.awaitRisk(act.Request{Action: "add", Role: survey.Replica, Group: master, Address: added}, "risk.add.databases", added, master)
+}
+
 // The replica comes first, and its file cannot be rewritten. The master still gets the password, and saves it.
 func TestPasswordReachesAllNodesThoughAFileIsLost(t *testing.T) {
 	t.Parallel()

@@ -142,7 +142,7 @@ func (p *planner) riskOfWeakerReplication(target *survey.Node, sources []string)
 	if !target.Promises && slices.ContainsFunc(sources, func(address string) bool { return p.picture.Node(address).Promises }) {
 		p.risk("risk.target.async", target.Address)
 	}
-	if !hasReplica(target.Address) && slices.ContainsFunc(sources, hasReplica) {
+	if len(p.linkedTo(target)) == 0 && slices.ContainsFunc(sources, hasReplica) {
 		p.risk("risk.target.alone", target.Address)
 	}
 }

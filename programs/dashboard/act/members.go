@@ -57,6 +57,10 @@ func (p *planner) add() error {
 	master, _ := p.info(p.ctx, g.Master)
 	p.riskOfSmallerReplica(address, info, master)
 	p.riskOfWeakerPersistence(address, g.Master)
+	const databases = "cluster-databases"
+	if have := max(p.settings(address, databases).Number(databases), 1); p.settings(g.Master, databases).Number(databases) > have {
+		p.risk("risk.add.databases", address, g.Master)
+	}
 	return nil
 }
 
