@@ -46,7 +46,7 @@ func (op Backup) run(s *session) error {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
 		return nil
 	}
-	var parts []string
+	var saved []*node
 	fetched := map[string]string{} // temporary files by their final paths
 	defer func() {
 		for _, temp := range fetched {
@@ -62,15 +62,22 @@ func (op Backup) run(s *session) error {
 				s.printf("Node %s has neither slots nor keys, and is left out.\n", n.address())
 				continue
 			}
+			if client.IsReply(err, "NOMASTERLINK") && n.Slots.Len() == 0 {
+				return fmt.Errorf("%w\nThe node has keys but no slots; kvorum cluster check lists them.", err)
+			}
 			if err != nil {
 				return err
 			}
 			fetched[path] = temp
 		}
-		parts = append(parts, s.nodeJSON(n, !healthy))
+		saved = append(saved, n)
 	}
 	if err := s.checkSlotsStayed(); err != nil {
 		return err
+	}
+	var parts []string
+	for _, n := range saved {
+		parts = append(parts, s.nodeJSON(n, !healthy))
 	}
 	s.step("Saving cluster configuration to: %s\n", index)
 	if err := commitBackup(index, "[\n"+strings.Join(parts, ",\n")+"\n]", fetched); err != nil {
@@ -92,13 +99,22 @@ func (op Backup) run(s *session) error {
 }
 
 // checkSlotsStayed returns an error if a master has other slots than before the snapshots. Their keys may be in two files, or in none.
-// A master that has failed or was replaced since does not spoil its file.
+// A master that has failed or was replaced since does not spoil its file. Migrations that have begun meanwhile are noted for the index.
 //
 // COMPAT: backup-during-reshard: redis-cli does not notice.
 func (s *session) checkSlotsStayed() error {
 	for _, n := range s.masters() {
 		lines, _ := n.view() // none after an error
-		if own := lines.Myself(); own != nil && !own.IsReplica() && own.Slots != n.Slots {
+		own := lines.Myself()
+		if own == nil || own.IsReplica() {
+			continue
+		}
+		for _, open := range own.Migrating {
+			if !isOpen(n.Migrating, open.Slot) {
+				n.Migrating = append(n.Migrating, open)
+			}
+		}
+		if own.Slots != n.Slots {
 			return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
 				"run the backup again after the resharding.", n.address())
 		}

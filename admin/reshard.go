@@ -45,6 +45,9 @@ func (op Reshard) run(s *session) error {
 		return usageError("*** No source nodes given, operation aborted.")
 	}
 	moves := s.showPlan(sources, to, op.Slots)
+	if err := s.mustReviveNothing(s.transfers(moves)); err != nil {
+		return err
+	}
 	if s.DryRun {
 		for _, t := range s.transfers(moves) {
 			s.foresee(Migrate, t.from, t.to, t.slots...)
@@ -251,6 +254,9 @@ func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 
 // carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
+	if err := s.mustReviveNothing(work); err != nil {
+		return err
+	}
 	if !s.Simulate && !s.DryRun {
 		return s.carry(work, slotMarks)
 	}

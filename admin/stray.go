@@ -88,6 +88,62 @@ func (s *session) checkStrays() error {
 	return failed
 }
 
+// mustReviveNothing returns an error if a transfer would make keys visible that only its target has: clients may have deleted them at the
+// slot's owner. MIGRATE finds the keys that both nodes have.
+func (s *session) mustReviveNothing(list []*transfer) error {
+	counted := map[*node]*[slot.Count]int64{}
+	for _, t := range list {
+		if counted[t.to] == nil {
+			counts, err := t.to.counts()
+			if err != nil {
+				return err
+			}
+			counted[t.to] = &counts
+		}
+		for _, number := range t.slots {
+			if counted[t.to][number] == 0 {
+				continue
+			}
+			key, found, err := t.to.keyUnknownTo(t.from, number)
+			if err != nil {
+				return err
+			}
+			if found {
+				return fmt.Errorf("*** Node %s has keys in slot %d that its owner lacks, such as %q. They may have been deleted, and would "+
+					"be served again, so nothing was moved. kvorum cluster check lists all such slots.\n"+
+					"To discard the keys, send the node TRIMSLOTS RANGES 1 %[2]d %[2]d. To keep them, run kvorum cluster fix.", t.to.address(), number, key)
+			}
+		}
+	}
+	return nil
+}
+
+// keyUnknownTo returns a key that the node has in a slot, and the slot's owner does not.
+func (n *node) keyUnknownTo(owner *node, number int) (key string, found bool, err error) {
+	count, databases, err := n.holding(number)
+	if err != nil {
+		return "", false, err
+	}
+	err = n.inEach(databases, func(database int) error {
+		v, err := n.do("CLUSTER", "GETKEYSINSLOT", strconv.Itoa(number), strconv.FormatInt(count, 10))
+		if err != nil || found {
+			return err
+		}
+		return owner.inEach([]int{database}, func(at int) error {
+			for i := 0; i < len(v.Elems) && at == database && !found; i++ {
+				key = string(v.Elems[i].Str)
+				there, err := owner.do("EXISTS", key)
+				if err != nil {
+					return err
+				}
+				found = there.Int == 0
+			}
+			return nil
+		})
+	})
+	return key, found, err
+}
+
 // ownerOf returns the master that serves a slot, or nil.
 func (s *session) ownerOf(number int) *node {
 	for _, n := range s.masters() {

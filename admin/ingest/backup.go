@@ -33,8 +33,9 @@ func IsCompleteBackup(dir string) bool {
 type indexedNode struct {
 	Name, Host, Replicate string
 	Port                  int
-	Slots                 int     `json:"slots_count"`
-	Ranges                [][]int `json:"slots"` // each a slot, or a first and a last one
+	Slots                 int            `json:"slots_count"`
+	Ranges                [][]int        `json:"slots"` // each a slot, or a first and a last one
+	Migrating             map[int]string // ID of the target, by slot
 }
 
 // owned returns the slots of the node.
@@ -70,19 +71,37 @@ func (j *Job) openBackup(dir string) (*File, error) {
 		return nil, err
 	}
 	all, slots := &File{Keys: map[int]int64{}, unowned: unowned{}}, 0
+	var migrating slot.Set
+	for _, n := range nodes {
+		for number := range n.Migrating {
+			if number >= 0 && number < slot.Count {
+				migrating.Add(number)
+			}
+		}
+	}
 	for _, n := range nodes {
 		if n.Replicate != "" {
 			continue
 		}
 		path := filepath.Join(dir, filepath.Base(BackupFile(n.Host, n.Port, n.Name)))
-		owned := n.owned()
+		owned, strays := n.owned(), 0
 		file, err := j.openOne(path, func(it *rdb.Item) {
-			if !owned.Has(slot.Of(it.Key)) {
-				all.unowned.add(path, it)
+			number := slot.Of(it.Key)
+			if owned.Has(number) {
+				return
+			}
+			all.unowned.add(path, it, migrating.Has(number))
+			if !migrating.Has(number) {
+				all.Keys[it.DB]--
+				strays++
 			}
 		})
 		if err != nil {
 			return nil, err
+		}
+		if strays > 0 {
+			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so clients did not see them. "+
+				"Importing that file alone would restore them.\n", strays, path)
 		}
 		if file.Log != nil {
 			return nil, fmt.Errorf("[ERR] The file %s is no RDB file, and nothing was imported.", path)

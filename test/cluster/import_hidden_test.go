@@ -88,6 +88,34 @@ func TestBackupOfAnOpenSlotRestoresWhatClientsSaw(t *testing.T) {
 	}
 }
 
+// A master has a key in a slot of another one, as after a restart from an old snapshot. Clients may have deleted it at the owner.
+func TestInvisibleKeyStaysInvisible(t *testing.T) {
+	t.Parallel()
+	c, into, backup := Start(t, "kk", ""), Start(t, "k", ""), t.TempDir()
+	owner, other := c.Masters[0], c.Masters[1]
+	const deleted, live = "{06S}deleted", "{06S}live" // in slot 0
+	owner.Must("SET", live, "v")
+	other.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", owner.ID)
+	other.Must("RESTORE-ASKING", deleted, "0", string(owner.Must("DUMP", live).Str))
+	other.Must("CLUSTER", "SETSLOT", "0", "STABLE")
+
+	mustManage(t, true, "backup", owner.address(), backup)
+	out := mustManage(t, true, "import", into.Masters[0].address(), "--from-file", backup)
+	if have := into.Masters[0].Must("EXISTS", deleted, live, live).Int; have != 2 || !strings.Contains(out, "are skipped") {
+		t.Errorf("EXISTS is %d after the import:\n%s", have, out)
+	}
+
+	reshard := []string{"reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes"}
+	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "TRIMSLOTS RANGES 1 0 0") {
+		t.Fatalf("status %d:\n%s", status, out)
+	}
+	other.Must("TRIMSLOTS", "RANGES", "1", "0", "0")
+	mustManage(t, true, reshard...)
+	if have := other.Must("EXISTS", deleted, live, live).Int; have != 2 {
+		t.Errorf("EXISTS is %d after the resharding", have)
+	}
+}
+
 // onWrite is a writer that discards its input, and calls a function.
 type onWrite func()
 
