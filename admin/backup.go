@@ -77,6 +77,11 @@ func (op Backup) run(s *session) error {
 	}
 	var parts []string
 	for _, n := range saved {
+		if temp := fetched[filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))]; temp != "" {
+			if err := s.stripStrays(n, temp); err != nil {
+				return fmt.Errorf("Node %s: its misplaced keys cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
+			}
+		}
 		parts = append(parts, s.nodeJSON(n, !healthy))
 	}
 	s.step("Saving cluster configuration to: %s\n", index)
@@ -96,6 +101,27 @@ func (op Backup) run(s *session) error {
 	}
 	s.good("[OK] Backup created into: %s\n", dir)
 	return nil
+}
+
+// stripStrays removes the keys from a master's snapshot that it has in slots of other masters. Clients may have deleted them there,
+// and a restore of the file would bring them back.
+func (s *session) stripStrays(n *node, path string) error {
+	settled := *s.covered()
+	for _, m := range s.masters() {
+		for _, open := range m.Migrating {
+			settled.Remove(open.Slot)
+		}
+	}
+	found, err := n.straysIn(&settled)
+	if err != nil || found.keys == 0 { // a master that has failed since does not spoil its file
+		return nil
+	}
+	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are not saved.\n", n.address(), found.keys)
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(hidden.StripSlots(f, &found.slots), f.Sync(), f.Close())
 }
 
 // checkSlotsStayed returns an error if a master has other slots than before the snapshots. Their keys may be in two files, or in none.

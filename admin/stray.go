@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
+	"kvorum/rules/slotmove"
 )
 
 // Keys on a master that does not serve their slot are invisible: clients are sent to the master that does. A crash in the
@@ -88,60 +91,57 @@ func (s *session) checkStrays() error {
 	return failed
 }
 
-// mustReviveNothing returns an error if a transfer would make keys visible that only its target has: clients may have deleted them at the
-// slot's owner. MIGRATE finds the keys that both nodes have.
+// cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
+const cleanupMost = 5 * time.Second
+
+// mustReviveNothing returns an error if the target of a transfer has invisible keys in a slot that it is to get. Comparing them with
+// the owner's would not do: clients may delete a key there until the slot has moved, and the outdated copy would be served again.
 func (s *session) mustReviveNothing(list []*transfer) error {
-	counted := map[*node]*[slot.Count]int64{}
+	incoming, targets := map[*node]*slot.Set{}, []*node{}
 	for _, t := range list {
-		if counted[t.to] == nil {
-			counts, err := t.to.counts()
-			if err != nil {
-				return err
-			}
-			counted[t.to] = &counts
+		if incoming[t.to] == nil {
+			incoming[t.to], targets = &slot.Set{}, append(targets, t.to)
 		}
 		for _, number := range t.slots {
-			if counted[t.to][number] == 0 {
-				continue
-			}
-			key, found, err := t.to.keyUnknownTo(t.from, number)
-			if err != nil {
-				return err
-			}
-			if found {
-				return fmt.Errorf("*** Node %s has keys in slot %d that its owner lacks, such as %q. They may have been deleted, and would "+
-					"be served again, so nothing was moved. kvorum cluster check lists all such slots.\n"+
-					"To discard the keys, send the node TRIMSLOTS RANGES 1 %[2]d %[2]d. To keep them, run kvorum cluster fix.", t.to.address(), number, key)
-			}
+			incoming[t.to].Add(number)
 		}
+	}
+	for _, n := range targets {
+		found, err := n.straysIn(incoming[n])
+		for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
+			time.Sleep(downPause)
+			found, err = n.straysIn(incoming[n])
+		}
+		if err != nil {
+			return err
+		}
+		if found.keys == 0 {
+			continue
+		}
+		problem := fmt.Sprintf("*** Node %s has %d outdated keys in slots that it is to get, so keys that clients have deleted could come back.", n.address(), found.keys)
+		if s.Replace {
+			s.warn("%s\n", problem)
+			continue
+		}
+		ranges := found.slots.Ranges()
+		return fmt.Errorf("%s Nothing was moved. To discard them, send it TRIMSLOTS RANGES %d %s (before Redis 8.4, replace the node). "+
+			"kvorum cluster fix keeps them, deleted ones too.", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))
 	}
 	return nil
 }
 
-// keyUnknownTo returns a key that the node has in a slot, and the slot's owner does not.
-func (n *node) keyUnknownTo(owner *node, number int) (key string, found bool, err error) {
-	count, databases, err := n.holding(number)
+// straysIn returns the invisible keys that a master has in some slots.
+func (n *node) straysIn(slots *slot.Set) (*stray, error) {
+	counts, err := n.counts()
 	if err != nil {
-		return "", false, err
+		return nil, err
 	}
-	err = n.inEach(databases, func(database int) error {
-		v, err := n.do("CLUSTER", "GETKEYSINSLOT", strconv.Itoa(number), strconv.FormatInt(count, 10))
-		if err != nil || found {
-			return err
-		}
-		return owner.inEach([]int{database}, func(at int) error {
-			for i := 0; i < len(v.Elems) && at == database && !found; i++ {
-				key = string(v.Elems[i].Str)
-				there, err := owner.do("EXISTS", key)
-				if err != nil {
-					return err
-				}
-				found = there.Int == 0
-			}
-			return nil
-		})
-	})
-	return key, found, err
+	f := &stray{node: n}
+	for _, number := range f.invisible(slots, &counts) {
+		f.slots.Add(number)
+		f.keys += counts[number]
+	}
+	return f, nil
 }
 
 // ownerOf returns the master that serves a slot, or nil.

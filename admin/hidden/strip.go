@@ -7,13 +7,18 @@ import (
 	"strings"
 
 	"kvorum/base/checksum"
+	"kvorum/base/slot"
 	"kvorum/data/rdb"
 )
 
 // Strip removes the hidden keys from an RDB file, so that any server loads from it only what clients saw. A file without hidden slots
 // stays as it is. The file is rewritten in place, which needs no more disk space; after an error it is of no use.
-func Strip(f *os.File) error {
-	slots := inHead(f)
+func Strip(f *os.File) error { return strip(f, inHead(f)) }
+
+// StripSlots does what Strip does, for slots that the caller knows to be invisible.
+func StripSlots(f *os.File, slots *slot.Set) error { return strip(f, &Slots{*slots, slots.Len()}) }
+
+func strip(f *os.File, slots *Slots) error {
 	if slots.Len() == 0 {
 		return nil
 	}

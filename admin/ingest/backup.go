@@ -100,8 +100,8 @@ func (j *Job) openBackup(dir string) (*File, error) {
 			return nil, err
 		}
 		if strays > 0 {
-			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so clients did not see them. "+
-				"Importing that file alone would restore them.\n", strays, path)
+			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so they may have been deleted there. "+
+				"If slots moved during a backup by redis-cli, these are the only copies: import that file alone, with --replace.\n", strays, path)
 		}
 		if file.Log != nil {
 			return nil, fmt.Errorf("[ERR] The file %s is no RDB file, and nothing was imported.", path)

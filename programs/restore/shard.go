@@ -38,7 +38,7 @@ func refuseMisfit(server Server, d *data, path string, slots *slot.Set) error {
 		for number := slots.Next(0); number < slot.Count; number = slots.Next(number + 1) {
 			if n.Slots.Has(number) {
 				return fmt.Errorf("the backup has keys of slot %d, which the shard of %s:%d serves; nothing was changed. It is the file of another shard, "+
-					"or from before a resharding: kvorum cluster import --from-file puts each key where it belongs now", number, n.Host, n.Port)
+					"or from before a resharding: kvorum cluster import --from-file puts each key where it belongs now, also keys that were deleted since", number, n.Host, n.Port)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"kvorum/admin/ingest"
 	"kvorum/programs/manager"
 	"kvorum/test/peer"
 )
@@ -100,16 +101,29 @@ func TestInvisibleKeyStaysInvisible(t *testing.T) {
 	other.Must("CLUSTER", "SETSLOT", "0", "STABLE")
 
 	mustManage(t, true, "backup", owner.address(), backup)
-	out := mustManage(t, true, "import", into.Masters[0].address(), "--from-file", backup)
-	if have := into.Masters[0].Must("EXISTS", deleted, live, live).Int; have != 2 || !strings.Contains(out, "are skipped") {
-		t.Errorf("EXISTS is %d after the import:\n%s", have, out)
+	file := filepath.Join(backup, ingest.BackupFile(other.Host, other.Port, other.ID))
+	wantImport := func(path string) {
+		t.Helper()
+		out := mustManage(t, true, "import", into.Masters[0].address(), "--from-file", path, "--replace")
+		if have := into.Masters[0].Must("EXISTS", deleted, live, live).Int; have != 2 {
+			t.Errorf("EXISTS is %d after the import of %s:\n%s", have, path, out)
+		}
 	}
+	wantImport(backup)
+	wantImport(file)
+	other.Must("SAVE") // as in a backup by redis-cli, the file has the key
+	if err := os.Rename(filepath.Join(string(other.Must("CONFIG", "GET", "dir").Elems[1].Str), "dump.rdb"), file); err != nil {
+		t.Fatal(err)
+	}
+	wantImport(backup)
 
+	owner.Must("SET", deleted, "again") // and may be deleted again while the slot moves
 	reshard := []string{"reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes"}
 	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "TRIMSLOTS RANGES 1 0 0") {
 		t.Fatalf("status %d:\n%s", status, out)
 	}
 	other.Must("TRIMSLOTS", "RANGES", "1", "0", "0")
+	owner.Must("DEL", deleted)
 	mustManage(t, true, reshard...)
 	if have := other.Must("EXISTS", deleted, live, live).Int; have != 2 {
 		t.Errorf("EXISTS is %d after the resharding", have)

@@ -73,6 +73,8 @@ func (p *planner) describe(changes []admin.Change) {
 		case admin.Collect:
 			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
 			p.risk("risk.collect", ranges, c.From)
+		case admin.Reveal:
+			p.risk("risk.collect", ranges, c.From)
 		case admin.Assign:
 			p.Changes = append(p.Changes, text.Say("change.assign", count, ranges, c.To))
 		case admin.Close:

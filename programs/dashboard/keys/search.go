@@ -12,9 +12,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
+	"kvorum/resp"
 )
 
 const (
@@ -308,10 +310,22 @@ func (s Store) Purge(ctx context.Context, address, prefix string) (deleted int64
 			commands[i] = []string{"UNLINK", name}
 		}
 		replies, err := c.Batch(commands...)
-		for i := range replies {
-			deleted += replies[i].Int
+		for i, reply := range replies {
+			deleted += reply.Int
+			if err == nil && !s.isMisplaced(address, names[i], reply) {
+				err = c.Failed(reply)
+			}
 		}
-		return cmp.Or(err, c.Failed(replies...))
+		return err
 	})
 	return deleted, err
+}
+
+// isMisplaced reports whether a master's reply is about an invisible copy of a key, whose slot has belonged to another master all along.
+func (s Store) isMisplaced(address, name string, reply resp.Value) bool {
+	if !reply.IsError() || !strings.HasPrefix(string(reply.Str), "MOVED ") || len(s.Picture.Moves) > 0 {
+		return false
+	}
+	owner := s.Picture.Owner(slot.Of([]byte(name)))
+	return owner != nil && owner.Address != address
 }
