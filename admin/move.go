@@ -188,8 +188,9 @@ func (p *pair) mustFit(slots []int) error {
 	})
 }
 
-// onlyMasters is the reply of a node that has become a replica because it has lost its last slot.
-const onlyMasters = "ERR Please use SETSLOT only with masters."
+// lostLastSlot are the replies of a source that has already heard from the target, and has lost its last slot. It has become a replica.
+// Valkey first waits for its replicas to acknowledge SETSLOT: it may be demoted meanwhile, or they may follow the target.
+var lostLastSlot = []string{"ERR Please use SETSLOT only with masters.", "UNBLOCKED", "NOREPLICAS"}
 
 // assign tells all masters who serves the slots now.
 func (p *pair) assign(slots []int) error {
@@ -199,7 +200,7 @@ func (p *pair) assign(slots []int) error {
 	if err := p.to.setSlots(slots, "NODE", p.to.ID); err != nil {
 		return err
 	}
-	if err := p.from.setSlots(slots, "NODE", p.to.ID); err != nil && !client.IsReply(err, onlyMasters) {
+	if err := p.from.setSlots(slots, "NODE", p.to.ID); err != nil && !client.IsReply(err, lostLastSlot...) {
 		return err
 	}
 	return p.s.announce(slots, p.from.ID, p.to.ID)

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"strings"
+	"testing"
+)
+
+// replying returns a connected node that gives one reply to each request that ends with the word "target".
+func replying(t *testing.T, reply string) *node {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		for lines := bufio.NewScanner(conn); lines.Scan(); {
+			if lines.Text() == "target" {
+				_, _ = io.WriteString(conn, reply+"\r\n") // the caller misses the reply if this fails
+			}
+		}
+	}()
+	n := &node{}
+	n.ID, n.Host, n.Port = "target", "127.0.0.1", l.Addr().(*net.TCPAddr).Port
+	if err := n.connect(&Options{}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.close)
+	return n
+}
+
+// The replies are those of Redis and Valkey when the target's claim of the last slot overtakes CLUSTER SETSLOT.
+func TestSourceThatLostItsLastSlotDoesNotFailTheMigration(t *testing.T) {
+	for _, reply := range []string{
+		"-ERR Please use SETSLOT only with masters.",
+		"-NOREPLICAS Not enough good replicas to write.",
+		"-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)",
+		"-ERR Unknown node target",
+	} {
+		p := pair{s: &session{}, from: replying(t, reply), to: replying(t, "+OK")}
+		if err := p.assign([]int{1}); (err != nil) != strings.Contains(reply, "Unknown") {
+			t.Errorf("%s from the source: %v", reply, err)
+		}
+		p.from, p.to = p.to, p.from
+		if p.assign([]int{1}) == nil {
+			t.Errorf("%s from the target is no error", reply)
+		}
+	}
+}
