@@ -78,7 +78,9 @@ func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 	needsRedisCLI(t)
 	c := Start(t, "rrr", "rrr")
 	fill(t, client(t, c), 0, 300)
-	extra := StartNode(t, false)
+	// Each program adds a node of its own: a deleted one is banned for a minute, and Redis 8 spreads the ban to the node that has met it again.
+	extras := [2]*Node{StartNode(t, false), StartNode(t, false)}
+	extra := extras[0]
 	a, b, d := c.Masters[0], c.Masters[1], c.Masters[2]
 	h := a.address()
 	reshard := func(from, to *Node, count int) string {
@@ -94,18 +96,23 @@ func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 		{"reshard " + h + " --cluster-from nobody --cluster-to " + b.ID + " --cluster-slots 1 --cluster-yes"},
 		{"rebalance " + h}, {"rebalance " + h + " --cluster-simulate --cluster-weight " + a.ID + "=2 " + b.ID[:10] + "=0.7"},
 		{"rebalance " + h + " --cluster-weight nobody=1"}, {"rebalance " + h + " --cluster-weight " + c.Replicas[0].ID + "=.01 --cluster-use-empty-masters"},
-		{"add-node " + extra.address() + " " + h, "del-node " + h + " " + extra.ID},
+		{"add-node NEW_ADDRESS " + h, "del-node " + h + " NEW_ID"},
 		{"del-node " + h + " " + a.ID}, {"del-node " + h + " nobody"}, {"add-node " + b.address() + " " + h},
 	} {
 		var printed [2][2]string
 		for i, ours := range []bool{false, true} {
+			n := extras[i]
+			expand, shorten := strings.NewReplacer("NEW_ADDRESS", n.address(), "NEW_ID", n.ID), strings.NewReplacer(n.address(), "NEW_ADDRESS", n.ID, "NEW_ID")
 			for j, command := range step {
 				if command == "" {
 					continue
 				}
-				text, status := manage(t, ours, strings.Fields(command)...)
+				text, status := manage(t, ours, strings.Fields(expand.Replace(command))...)
+				if strings.Contains(command, "NEW_") {
+					text = shorten.Replace(text)
+				}
 				printed[i][j] = fmt.Sprintf("%sstatus %d", text, status)
-				if strings.HasPrefix(command, "add-node "+extra.address()) {
+				if strings.HasPrefix(command, "add-node NEW_ADDRESS") {
 					settled(c, 7)
 				} else {
 					settled(c, 6)
@@ -197,6 +204,9 @@ func operatorsDay(t *testing.T, ourTool, ourNodes bool) {
 	c := created(t, run, start)
 	c.AwaitHealthy()
 	first := c.Masters[0]
+	if !ourTool && first.IsValkey9() {
+		t.Skip("redis-cli cannot drain a master of Valkey: it fails if the replicas leave during the last CLUSTER SETSLOT")
+	}
 	if v, err := first.Do("GET", "key1"); err != nil || string(v.Str) != "MOVED 9189 "+c.Masters[1].address() {
 		t.Fatalf("GET key1: %s (%v)", v.Str, err)
 	}
