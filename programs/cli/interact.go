@@ -171,7 +171,7 @@ func (s *session) prompt() string {
 	if s.inMulti {
 		text += "(TX)"
 	}
-	if s.subscribed {
+	if s.subscribed() {
 		text += "(subscribed mode)"
 	}
 	return text + "> "
@@ -182,7 +182,7 @@ func (t *typist) loop() {
 	for {
 		line, err := t.lines.Line(t.prompt())
 		switch {
-		case errors.Is(err, edit.ErrInterrupt) && line == "" && t.subscribed, err == io.EOF && t.subscribed && t.style.Colors:
+		case errors.Is(err, edit.ErrInterrupt) && line == "" && t.subscribed(), err == io.EOF && t.subscribed() && t.style.Colors:
 			t.leave()
 			continue
 		case errors.Is(err, edit.ErrInterrupt) && line != "":
@@ -193,7 +193,7 @@ func (t *typist) loop() {
 		if line = strings.TrimSuffix(line, "\r"); line != "" && !t.execute(line) {
 			return
 		}
-		if t.subscribed {
+		if t.subscribed() {
 			t.listen()
 		}
 	}
@@ -314,7 +314,7 @@ func (t *typist) leave() { t.complain(t.connect()) }
 func (t *typist) listen() {
 	notice := t.style.Format != reply.Raw && (edit.IsTerminal(os.Stdout) || os.Getenv("FAKETTY") != "")
 	defer t.lines.Rest()
-	for t.subscribed {
+	for t.subscribed() {
 		wake := t.lines.Ready() // before the notice: from here on the terminal shows no typed characters
 		if notice {
 			t.print("Reading messages... (press Ctrl-C to quit or any key to type command)\r")
@@ -328,9 +328,10 @@ func (t *typist) listen() {
 			if in.err != nil {
 				t.complain(in.err)
 				t.close()
-				t.subscribed = false
+				t.subscriptions = nil
 				return
 			}
+			t.track(&in.v) // a cluster node ends the subscriptions of a slot that it loses
 			t.out.Write(t.style.Append(nil, &in.v))
 		case <-t.interrupts:
 			t.erase(notice)
@@ -384,7 +385,7 @@ func (t *typist) printState(name, place string) {
 	switch {
 	case !strings.EqualFold(name, "pubsub"):
 		t.print(fmt.Sprintf("%sunknown redis-cli get option '%s'\n", place, name))
-	case t.subscribed:
+	case t.subscribed():
 		t.print("1\n")
 	default:
 		t.print("0\n")

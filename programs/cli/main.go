@@ -109,7 +109,7 @@ func (p *program) once(words []string) int {
 	if err := s.run(words, p.repeat); err != nil {
 		return p.status(err)
 	}
-	for s.subscribed {
+	for s.subscribed() {
 		if err := s.show(); err != nil {
 			return p.status(err)
 		}

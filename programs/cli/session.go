@@ -24,14 +24,14 @@ type session struct {
 	interrupts chan os.Signal // Ctrl-C; nil unless a person types commands
 	typed      bool           // commands come from lines, not from the command line
 
-	db         int // selected database
-	wanted     int // database to select as soon as the server allows it
-	proto3     bool
-	inMulti    bool
-	dbBefore   int // database when MULTI was called
-	subscribed bool
-	asking     bool // the next command goes to a node that is importing its slot
-	help       helper
+	db            int // selected database
+	wanted        int // database to select as soon as the server allows it
+	proto3        bool
+	inMulti       bool
+	dbBefore      int                   // database when MULTI was called
+	subscriptions map[subscription]bool // as the server has confirmed them
+	asking        bool                  // the next command goes to a node that is importing its slot
+	help          helper
 
 	// The debugger of scripts: "", yes (a copy of the data) or sync (the data themselves).
 	armed     string // the next EVAL starts a session
@@ -65,7 +65,7 @@ func newSession(p *program) *session { return &session{program: p, wanted: p.tar
 // connect replaces the connection. After an error of the login it is open nevertheless.
 func (s *session) connect() error {
 	s.close()
-	s.inMulti, s.subscribed, s.db = false, false, 0
+	s.inMulti, s.subscriptions, s.db = false, nil, 0
 	s.armed, s.debugging, s.ended = "", "", ""
 	s.target.DB = s.wanted
 	conn, err := s.target.Dial()
@@ -237,19 +237,23 @@ func (s *session) exchange(words []string) (resp.Value, error) {
 			return resp.Value{}, err
 		}
 	}
-	confirmations := confirmations(words)
+	confirmations := s.confirmations(words)
 	for {
 		v, err := s.read()
-		switch {
-		case err != nil:
+		if err != nil {
 			return v, err
+		}
+		subscribed := s.subscribed()
+		if subscribed || confirmations > 0 {
+			s.track(&v)
+		}
+		switch {
 		case confirmations > 0 && s.isMessage(&v) && strings.EqualFold(string(v.Elems[0].Str), words[0]):
-			s.subscribed = s.subscribed || !strings.Contains(strings.ToLower(words[0]), "unsub")
 			if confirmations--; confirmations == 0 {
 				return v, nil
 			}
 			s.out.Write(s.style.Append(nil, &v))
-		case s.subscribed && (v.Type == '>' || s.isMessage(&v)), confirmations > 0 && v.Type == '>':
+		case subscribed && (v.Type == '>' || s.isMessage(&v)), confirmations > 0 && v.Type == '>':
 			s.out.Write(s.style.Append(nil, &v))
 		case v.Type == '>':
 			if s.pushes {
@@ -261,11 +265,44 @@ func (s *session) exchange(words []string) (resp.Value, error) {
 	}
 }
 
-// confirmations returns how many messages confirm a command: one per channel.
-func confirmations(words []string) int {
-	switch strings.ToLower(words[0]) {
+// subscription is a channel, a pattern or a shard channel, with the command that ends it.
+type subscription struct{ endedBy, name string }
+
+// endedBy maps the commands that subscribe, and their confirmations, to those that unsubscribe.
+var endedBy = map[string]string{"subscribe": "unsubscribe", "psubscribe": "punsubscribe", "ssubscribe": "sunsubscribe"}
+
+func (s *session) subscribed() bool { return len(s.subscriptions) > 0 }
+
+// track notes a confirmation. Its count does not tell whether subscriptions are left: shard channels are counted apart.
+func (s *session) track(v *resp.Value) {
+	if !s.isMessage(v) {
+		return
+	}
+	kind, name := string(v.Elems[0].Str), string(v.Elems[1].Str)
+	if endedBy[kind] == "" {
+		delete(s.subscriptions, subscription{kind, name})
+		return
+	}
+	if s.subscriptions == nil {
+		s.subscriptions = map[subscription]bool{}
+	}
+	s.subscriptions[subscription{endedBy[kind], name}] = true
+}
+
+// confirmations returns how many messages confirm a command: one per channel that it names or ends, and at least one.
+func (s *session) confirmations(words []string) int {
+	switch command := strings.ToLower(words[0]); command {
 	case "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe":
-		return max(1, len(words)-1)
+		if len(words) > 1 {
+			return len(words) - 1
+		}
+		ended := 0
+		for sub := range s.subscriptions {
+			if sub.endedBy == command {
+				ended++
+			}
+		}
+		return max(1, ended)
 	}
 	return 0
 }
@@ -362,11 +399,7 @@ func (s *session) remember(words []string, v *resp.Value) {
 		}
 	case "reset":
 		if ok && alone {
-			s.inMulti, s.subscribed, s.proto3, s.db, s.wanted = false, false, false, 0, 0
-		}
-	case "unsubscribe", "punsubscribe", "sunsubscribe":
-		if s.isMessage(v) && v.Elems[2].Int == 0 {
-			s.subscribed = false
+			s.inMulti, s.subscriptions, s.proto3, s.db, s.wanted = false, nil, false, 0, 0
 		}
 	}
 }

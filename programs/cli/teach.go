@@ -26,7 +26,7 @@ func (s *session) guide() *guide.Guide {
 		return h.table
 	}
 	h.table = nil
-	if s.conn != nil && !s.subscribed && !s.inMulti {
+	if s.conn != nil && !s.subscribed() && !s.inMulti {
 		h.from = s.target.Address()
 		if v, err := s.exchange([]string{"COMMAND", "DOCS"}); err == nil && !v.IsError() {
 			if table, ok := guide.Read(&v); ok {
@@ -120,7 +120,7 @@ const keyPatience = time.Second
 
 // keys returns some keys that begin with prefix. In a cluster all masters are asked.
 func (t *typist) keys(prefix string) (found []string) {
-	if t.conn == nil || t.inMulti || t.subscribed {
+	if t.conn == nil || t.inMulti || t.subscribed() {
 		return nil
 	}
 	pattern := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(prefix) + "*"

@@ -45,6 +45,22 @@ func TestClientHasTheOptionsOfNewerVersions(t *testing.T) {
 	}
 }
 
+// Without arguments UNSUBSCRIBE is confirmed once per channel, and the subscribed mode lasts while any kind of subscription does.
+func TestClientLeavesSubscribedModeWithTheLastSubscription(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	const lines = "SUBSCRIBE a b a\nPSUBSCRIBE p* q*\nSSUBSCRIBE s t\nSUNSUBSCRIBE\n:get pubsub\nSSUBSCRIBE s\nUNSUBSCRIBE\nPUNSUBSCRIBE\n:get pubsub\n" +
+		"UNSUBSCRIBE\nSUNSUBSCRIBE\n:get pubsub\nECHO done\n"
+	confirmation := regexp.MustCompile(`(?m)^"[a-z]*subscribe",.*\n`)
+	for _, protocol := range []string{"-2", "-3"} {
+		c := call{name: "redis-cli", ours: true, args: []string{"-s", s.Sock(), "--csv", protocol}, stdin: lines}
+		r := c.run(t)
+		if len(confirmation.FindAllString(r.out, -1)) != 16 || confirmation.ReplaceAllString(r.out, "") != "1\n1\n0\n\"done\"\n" {
+			t.Errorf("%s: %+v", protocol, r)
+		}
+	}
+}
+
 // The lists are those that valkey-benchmark 9.1 leaves, but for the bytes of __data__.
 func TestBenchmarkFillsPlaceholdersAndSequences(t *testing.T) {
 	t.Parallel()
