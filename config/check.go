@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -153,6 +154,22 @@ func checkAnnouncedIP(s string) (problem string) {
 	const addressBytesMax = 45
 	if len(s) > addressBytesMax {
 		return "cluster-announce-ip can have at most 45 characters: for a longer name use cluster-announce-hostname and cluster-preferred-endpoint-type hostname"
+	}
+	return ""
+}
+
+func checkIPv4(s string) (problem string) {
+	ip, err := netip.ParseAddr(s)
+	if s != "" && (err != nil || !ip.Is4()) {
+		return "Invalid IPv4 address"
+	}
+	return ""
+}
+
+func checkIPv6(s string) (problem string) {
+	ip, err := netip.ParseAddr(s)
+	if s != "" && (err != nil || !ip.Is6() || ip.Zone() != "") {
+		return "Invalid IPv6 address"
 	}
 	return ""
 }

@@ -31,6 +31,26 @@ func mustSet(t *testing.T, c *Config, words ...string) {
 	}
 }
 
+// CONFIG SET rejects what Valkey rejects, but a file with such a value loads.
+func TestAddressForClientsIsCheckedBySet(t *testing.T) {
+	for version, texts := range map[string][]string{
+		"4": {"127.0.0.9", "x", "256.0.0.1", "1.2.3", "::1"},
+		"6": {"::ffff:127.0.0.9", "x", "1::2::3", "fe80::1%lo", "127.0.0.1"},
+	} {
+		name := "cluster-announce-client-ipv" + version
+		c := mustLoad(t, name+" old")
+		mustSet(t, c, name, "old")
+		mustSet(t, c, name, "")
+		mustSet(t, c, name, texts[0])
+		for _, bad := range texts[1:] {
+			err := c.Set([][2]string{{name, bad}}, SetContext{})
+			if err == nil || !strings.HasSuffix(err.Error(), " - Invalid IPv"+version+" address") || c.String(name) != texts[0] {
+				t.Errorf("%s %s: %v, and the value is %q", name, bad, err, c.String(name))
+			}
+		}
+	}
+}
+
 func TestGettersReadTheirKind(t *testing.T) {
 	c := mustLoad(t, strings.Join([]string{
 		"port 7000", "unixsocketperm 770", "maxmemory 18446744073709551615", "proto-max-bulk-len 2mb",

@@ -85,6 +85,8 @@ type Directive struct {
 	NoEffect string      // why the server does not act on the value; "" if it does
 
 	check func(text string) (problem string) // further check of KindString, on all bytes given
+	// checkSet is a check of KindString for CONFIG SET alone, so that files with such a value keep starting the server.
+	checkSet func(text string) (problem string)
 	// ownWords is how many words at the end of Enum Redis 7.2 lacks. Errors do not list them,
 	// because their texts are those of Redis.
 	ownWords int

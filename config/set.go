@@ -62,6 +62,9 @@ func (c *Config) Set(pairs [][2]string, ctx SetContext) error {
 	var runs []run
 	for i, ch := range changes {
 		changed, problem := c.store(ch.row, settingWords(&table[ch.row], pairs[i][1]))
+		if check := table[ch.row].checkSet; changed && check != nil {
+			problem = check(c.values[ch.row].str)
+		}
 		if problem != "" {
 			c.restore(changes[:i+1])
 			return &SetError{Name: ch.name, Problem: problem}

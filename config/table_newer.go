@@ -16,8 +16,8 @@ var newerRows = []Directive{
 	{Name: "max-new-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "10", NoEffect: acceptsBeside},
 	{Name: "max-new-tls-connections-per-cycle", Kind: KindInt, Flags: Hidden, Min: 1, Max: 1000, Default: "1", NoEffect: acceptsBeside},
 	{Name: "cluster-blacklist-ttl", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60", Unit: "s"},
-	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset},
-	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset},
+	{Name: "cluster-announce-client-ipv4", Kind: KindString, Flags: Hidden | EmptyIsUnset, checkSet: checkIPv4},
+	{Name: "cluster-announce-client-ipv6", Kind: KindString, Flags: Hidden | EmptyIsUnset, checkSet: checkIPv6},
 	{Name: "debug-context", Kind: KindString, Flags: Hidden, NoEffect: "crash reports include no debug context"},
 	{Name: "rdb-version-check", Kind: KindEnum, Flags: Hidden, Enum: enumOf("strict", "relaxed"), Default: "strict", NoEffect: "all known RDB versions are loaded, and unknown ones are rejected"},
 	{Name: "import-mode", Kind: KindBool, Flags: Hidden, Default: "no"},
@@ -42,6 +42,8 @@ var newerRows = []Directive{
 	{Name: "min-io-threads-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "7", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "16384", Unit: "bytes", NoEffect: ownLoops},
 	{Name: "min-string-size-avoid-copy-reply-threaded", Kind: KindInt, Flags: Hidden, Max: intMax, Default: "65536", Unit: "bytes", NoEffect: ownLoops},
+	{Name: "io-threads-always-active", Kind: KindBool, Flags: Hidden, Default: "no", NoEffect: ownLoops},
+	{Name: "cluster-message-gossip-perc", Kind: KindInt, Flags: Hidden, Min: 1, Max: 100, Default: "10", Unit: "%", NoEffect: "the amount of gossip follows from the size of the cluster"},
 	// Redis 8
 	{Name: "lua-enable-deprecated-api", Newer: "lua-enable-insecure-api", Kind: KindBool, Flags: Immutable | Hidden, Default: "no", NoEffect: "scripts never have getfenv, setfenv and newproxy"},
 	{Name: "slowlog-entry-max-argc", Kind: KindInt, Flags: Hidden, Min: 2, Max: intMax, Default: "32", Unit: "arguments"},
@@ -61,6 +63,7 @@ var newerRows = []Directive{
 	{Name: "cluster-slot-migration-write-pause-timeout", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "10000", Unit: "ms", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-handoff-max-lag-bytes", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "1mb", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-sync-buffer-drain-timeout", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60000", Unit: "ms", NoEffect: ownSlotMoves},
+	{Name: "cluster-slot-migration-max-archived-tasks", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "32", Unit: "moves", NoEffect: "cluster-slot-migration-log-max-len sets how many finished migrations are kept"},
 }
 
 // Reasons that several of newerRows share.

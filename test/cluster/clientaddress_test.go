@@ -48,7 +48,7 @@ func TestAddressForClients(t *testing.T) {
 	dialPlain(t, from).want(`
 		SET {a} 1 => +OK
 		SET {06S}new 1 => +OK`)
-	to.Must("CONFIG", "SET", "cluster-announce-client-ipv4", "no address", "cluster-announce-client-port", "0")
+	to.Must("CONFIG", "SET", "cluster-announce-client-ipv4", "", "cluster-announce-client-port", "0")
 	c.Until("that the node's own address is named again", func() bool { return strings.Contains(from.Ask("CLUSTER", "NODES"), to.address()+"@") })
 }
 

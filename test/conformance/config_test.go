@@ -330,4 +330,11 @@ func TestDirectivesOfValkeyAreKnown(t *testing.T) {
 			t.Errorf("%s is unknown", v.Elems[i].Str)
 		}
 	}
+	for _, hidden := range []string{"io-threads-always-active", "cluster-message-gossip-perc"} { // * does not match them
+		d, known := config.Lookup(hidden)
+		v, err := c.Must("CONFIG", "GET", hidden)
+		if err != nil || !known || len(v.Elems) != 2 || string(v.Elems[1].Str) != d.Default {
+			t.Errorf("%s: known %v, Valkey replies %q (%v)", hidden, known, v.AppendWire(nil), err)
+		}
+	}
 }

@@ -1,6 +1,9 @@
 package bus
 
-import "strings"
+import (
+	"net/netip"
+	"strings"
+)
 
 // ClientAddress is where clients find a node, as far as that is not where other nodes do: cluster-announce-client-*. Its extensions
 // are Valkey's. Nodes of Redis must not get them: Redis 8 would read the IPv4 address as the secret of its internal connections.
@@ -14,16 +17,25 @@ const zoneMax = 255 // bytes of a zone's name
 
 // Checked returns the address without the parts that cannot be what their names say.
 func (a ClientAddress) Checked() ClientAddress {
-	if len(a.IPv4) > len("255.255.255.255") || strings.Count(a.IPv4, ".") != 3 || strings.Trim(a.IPv4, "0123456789.") != "" {
+	if !parseIP(a.IPv4).Is4() {
 		a.IPv4 = ""
 	}
-	if len(a.IPv6) >= ipLen || strings.Count(a.IPv6, ":") < 2 || strings.Trim(a.IPv6, "0123456789abcdefABCDEF:.") != "" {
+	if len(a.IPv6) >= ipLen || !parseIP(a.IPv6).Is6() {
 		a.IPv6 = ""
 	}
 	if len(a.Zone) > zoneMax || strings.ContainsFunc(a.Zone, notOfZone) {
 		a.Zone = ""
 	}
 	return a
+}
+
+// parseIP returns the zero address for a text that is none, or that names an interface.
+func parseIP(s string) netip.Addr {
+	if s == "" || strings.Contains(s, "%") { // most packets have none, and an error is allocated
+		return netip.Addr{}
+	}
+	ip, _ := netip.ParseAddr(s)
+	return ip
 }
 
 // notOfZone keeps out what has a meaning in nodes.conf, or what Valkey rejects there.
