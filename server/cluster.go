@@ -49,6 +49,8 @@ type clustering struct {
 	holdMu sync.Mutex              // guards changes of held
 
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
+
+	moveLagMax atomic.Int64 // slotmover.Options.LagMax
 }
 
 // busSettings are settings that must be readable while another goroutine holds the lock of the
@@ -127,6 +129,7 @@ func (c *clustering) configure() {
 		movesMax: int(cfg.Int("cluster-slot-migration-log-max-len")), timeoutMs: cfg.Int("repl-timeout") * clock.MsPerSec, syncsAll: cfg.Enum("appendfsync") == "always",
 		user: cfg.String("masteruser"), password: cfg.String("masterauth"), inputMax: cfg.Int("client-query-buffer-limit"),
 	})
+	c.limitMoveLag()
 }
 
 // reconfigure is a hook of the configuration.

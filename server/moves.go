@@ -5,6 +5,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/command"
+	"kvorum/config"
 	clusternode "kvorum/nodes/cluster"
 	slotmover "kvorum/nodes/slotmove"
 	"kvorum/persist"
@@ -23,7 +24,20 @@ func (c *clustering) newMover() *slotmover.Mover {
 		Login:     func() (user, password string) { set := c.settings.Load(); return set.user, set.password },
 		TimeoutMs: func() int64 { return c.settings.Load().timeoutMs },
 		JobsMax:   func() int { return c.settings.Load().movesMax },
+		LagMax:    &c.moveLagMax,
 	})
+}
+
+// moveLagLeast is the smallest limit of a move's lag: unlike a replica's, it also counts changes that are not sent.
+const moveLagLeast = 64 << 20
+
+// limitMoveLag gives the targets of moves the hard output limit of replicas.
+func (c *clustering) limitMoveLag() {
+	most := int64(c.s.cfg.OutputLimits()[config.ClassReplica].HardBytes)
+	if most > 0 {
+		most = max(most, moveLagLeast)
+	}
+	c.moveLagMax.Store(most)
 }
 
 // secure returns when the log has all changes so far on disk, and replicas have them, too. Without all it does only what

@@ -44,7 +44,7 @@ func getslotmigrations(c *command.Ctx) {
 		if j.Import {
 			operation = "IMPORT"
 		}
-		c.W.Map(11)
+		c.W.Map(12)
 		for _, f := range [...][2]string{
 			{"name", j.Name.String()}, {"operation", operation}, {"slot_ranges", slotmove.Text(j.Slots)},
 			{"target_node", j.Target.String()}, {"source_node", j.Source.String()},
@@ -64,6 +64,8 @@ func getslotmigrations(c *command.Ctx) {
 		c.W.BulkString(j.Message)
 		c.W.BulkString("cow_size")
 		c.W.Int(0)
+		c.W.BulkString("remaining_repl_size")
+		c.W.Int(j.LagBytes)
 	}
 }
 

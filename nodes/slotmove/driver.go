@@ -82,6 +82,8 @@ type Options struct {
 	TimeoutMs func() int64
 	// JobsMax returns how many ended moves are remembered (cluster-slot-migration-log-max-len).
 	JobsMax func() int
+	// LagMax is how many bytes of changes are kept for a target that lags, before its move fails; 0: any number.
+	LagMax *atomic.Int64
 }
 
 // Mover moves slots. It implements command.MoveHost.
@@ -175,12 +177,17 @@ func (m *Mover) unlock() {
 
 // Jobs implements command.MoveHost.
 func (m *Mover) Jobs() []rules.Job {
+	end := m.Engine.Feed.Offset()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	jobs := m.machine.Jobs()
 	out := make([]rules.Job, len(jobs))
 	for i, j := range jobs {
 		out[i] = *j
+		link, ok := j.Link()
+		if x := m.outbound[link]; ok && x != nil {
+			out[i].LagBytes = x.lag(end)
+		}
 	}
 	return out
 }

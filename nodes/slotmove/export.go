@@ -3,6 +3,7 @@ package slotmove
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"kvorum/base/slot"
@@ -29,6 +30,7 @@ var (
 	errFlushed = errors.New(rules.ReasonFlushed)
 	errLost    = errors.New(rules.ReasonTargetLost)
 	errMixed   = errors.New("A script has used keys of several slots in one command")
+	errLag     = errors.New("The target lags by more than client-output-buffer-limit replica allows")
 )
 
 // outbound is the connection of a move from this node, and what the target has got of the data. Its lane does everything
@@ -39,6 +41,7 @@ type outbound struct {
 	ctx    context.Context // done when the machine has hung up
 	cancel context.CancelFunc
 	lane   lane
+	taken  atomic.Pointer[int64] // offset of cursor, for others; nil before the first snapshot
 
 	to       *targetConn
 	commands rdb.Commander
@@ -249,7 +252,8 @@ func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, er
 			}
 			offset = e.Feed.Cut()
 			if x.cursor == nil {
-				x.cursor, err = e.Feed.NewCursor(offset, feed.CursorOptions{Hold: true})
+				x.cursor, err = e.Feed.NewCursor(offset, feed.CursorOptions{Hold: true, HoldMax: x.m.LagMax})
+				x.taken.Store(new(offset))
 			}
 		})
 		if !errors.Is(err, keyspace.ErrWalks) {
@@ -304,18 +308,28 @@ func (x *outbound) flush() error {
 	return err
 }
 
+// lag returns how many bytes of the stream, up to the offset end, are still to be filtered and sent.
+func (x *outbound) lag(end int64) int64 {
+	taken := x.taken.Load()
+	if taken == nil {
+		return 0
+	}
+	return max(0, end-*taken)
+}
+
 // follow sends the changes of copied slots up to an offset of the stream.
 func (x *outbound) follow(until int64) error {
 	for x.cursor.Offset() < until {
 		b, err := x.cursor.Next()
-		if err != nil {
-			return err
+		if err != nil { // feed.ErrGone
+			return errLag
 		}
 		b = b[:min(int64(len(b)), until-x.cursor.Offset())]
 		if x.out, err = x.filter.append(x.out, b, &x.followed); err != nil {
 			return err
 		}
 		x.cursor.Advance(len(b))
+		x.taken.Store(new(x.cursor.Offset()))
 		if err := x.flushFull(); err != nil {
 			return err
 		}

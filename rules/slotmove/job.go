@@ -22,12 +22,21 @@ type Job struct {
 	HeardSec           int64 // when the other node last said something
 	CreatedMs, EndedMs int64 // Unix time; EndedMs is 0 while the move is under way
 	PausedMs           int64 // how long requests for the slots have waited on the source
+	LagBytes           int64 // changes of all slots that the source has yet to look through; set by the driver, in its copies
 	State              State
 	Message            string
 
 	set      *Slots     // Slots
 	imported *importJob // nil unless Import is true
 	exported *exportJob // nil if Import is true
+}
+
+// Link returns the connection of a move from this node that is under way.
+func (j *Job) Link() (id LinkID, ok bool) {
+	if j.exported == nil || j.State.Ended() {
+		return 0, false
+	}
+	return j.exported.link, true
 }
 
 // State is how far a job is.

@@ -344,6 +344,28 @@ func TestMoveEndsWhenTheTargetBecomesReplica(t *testing.T) {
 	checkMoved(t, c, w)
 }
 
+// The source does not buffer writes without limit for a target that lags.
+func TestMoveFailsAtTheOutputLimitOfReplicas(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "k", "")
+	from, to := c.Masters[0], StartNode(t, true)
+	c.Masters = append(c.Masters, to)
+	mustManage(t, true, "add-node", to.address(), from.address())
+	settled(c, 2)
+	from.Must("CONFIG", "SET", "client-output-buffer-limit", "replica 64mb 0 0")
+	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	from.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "0", "NODE", to.ID)
+	awaitMove(t, c, from, "waiting-to-pause")
+	from.Must("SET", "{06S}k", strings.Repeat("x", 66<<20)) // one write, so that the target's speed does not matter
+	awaitMove(t, c, from, "failed")
+	if _, message := newestMove(t, from); !strings.Contains(message, "client-output-buffer-limit") {
+		t.Errorf("the message is %q", message)
+	}
+	if have := from.Ask("STRLEN", "{06S}k"); have != strconv.Itoa(66<<20) {
+		t.Errorf("STRLEN: %s", have)
+	}
+}
+
 // A hash of 300 000 fields moves whole, while it changes.
 func TestLargeHashMoves(t *testing.T) {
 	t.Parallel()
