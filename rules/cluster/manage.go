@@ -96,12 +96,14 @@ func (m *Machine) otherMaster(id []byte) (*Node, error) {
 	n := m.Find(id)
 	switch {
 	case n == nil:
-		return nil, fmt.Errorf("I don't know about node %s", id)
+		return nil, unknownNode(id)
 	case n.is(bus.Replica):
 		return nil, errors.New("Target node is not a master")
 	}
 	return n, nil
 }
+
+func unknownNode(id []byte) error { return fmt.Errorf("I don't know about node %s", id) }
 
 var errOnlyMasters = errors.New("Please use SETSLOT only with masters.")
 

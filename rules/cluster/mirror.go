@@ -36,15 +36,18 @@ func (m *Machine) Mirror(s int, state SlotState, id []byte, hasKeys bool) error 
 		m.changed(doState)
 		return nil
 	}
-	n, err := m.otherMaster(id)
-	if err != nil {
-		return err
-	}
-	switch state {
-	case SlotMigrates:
+	// The stream and the bus are not in order, so after a failover the other node may count as a replica here. If it
+	// really is one, redirectMoves finds its master.
+	n := m.Find(id)
+	switch {
+	case n == nil:
+		return unknownNode(id)
+	case state == SlotMigrates:
 		m.slots.migrating[s] = n
-	case SlotImports:
+	case state == SlotImports:
 		m.slots.importing[s] = n
+	case n.is(bus.Replica): // the bus will tell the owner
+		return nil
 	default:
 		if !hasKeys {
 			delete(m.slots.migrating, s)

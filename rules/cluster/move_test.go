@@ -31,6 +31,27 @@ func TestReclaimedSlotsStayWithTheSource(t *testing.T) {
 	}
 }
 
+// The master has heard of a failover in the other shard before its replica, and tells it the new source of a slot.
+func TestReplicaMirrorsAMoveBeforeItHearsOfAFailover(t *testing.T) {
+	a, b, c, d := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40), strings.Repeat("d", 40)
+	m := New(Settings{Timeout: 1000}, 1)
+	if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 3 connected\n" + b + " 127.0.0.1:2@12 master - 0 0 3 connected 0-99\n" +
+		c + " 127.0.0.1:3@13 master - 0 0 4 connected 100-16383\n" + d + " 127.0.0.1:4@14 slave " + c + " 0 0 4 connected\n" +
+		"vars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
+		t.Fatal(err)
+	}
+	promoted := m.Find([]byte(d))
+	if err := m.Mirror(100, SlotImports, []byte(d), false); err != nil || m.slots.importing[100] != promoted {
+		t.Errorf("the import is not noted: %v", err)
+	}
+	if err := m.Mirror(7, SlotMigrates, []byte(d), true); err != nil || m.slots.migrating[7] != promoted {
+		t.Errorf("the migration is not noted: %v", err)
+	}
+	if err := m.Mirror(7, SlotOwned, []byte(d), false); err != nil || m.OwnerOf(7) == promoted || m.slots.migrating[7] != promoted {
+		t.Errorf("a replica has got the slot, or clients are no longer redirected: %v", err)
+	}
+}
+
 // A master gives slots away even if its own epoch has grown to that of the new owner meanwhile. It does not uphold under the
 // new owner's epoch what it knows of the owner's other slots: a third node may have got them.
 func TestCededSlotsBelongToTheTarget(t *testing.T) {
