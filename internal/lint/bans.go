@@ -44,8 +44,9 @@ var bans = []ban{
 	},
 	{
 		name: "network", zones: pureZones,
-		allowed: with(with(with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
-			"proxy/pools", "checks IPv6 addresses with net/netip"), "config", "checks addresses with net/netip"),
+		allowed: with(with(with(with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
+			"rules/cluster/bus", "checks addresses with net/netip"), "config", "checks addresses with net/netip"),
+			"proxy/pools", "checks IPv6 addresses with net/netip"),
 		imports: []string{"net", "net/*", "net/*/*"},
 		why:     "sockets belong to the shell",
 	},

@@ -81,7 +81,7 @@ func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 	// Each program adds a node of its own: a deleted one is banned for a minute, and Redis 8 spreads the ban to the node that has met it again.
 	extras := [2]*Node{StartNode(t, false), StartNode(t, false)}
 	extra := extras[0]
-	a, b, d := c.Masters[0], c.Masters[1], c.Masters[2]
+	a, b := c.Masters[0], c.Masters[1]
 	h := a.address()
 	reshard := func(from, to *Node, count int) string {
 		return fmt.Sprintf("reshard %s --cluster-from %s --cluster-to %s --cluster-slots %d --cluster-yes", h, from.ID, to.ID, count)
@@ -125,7 +125,13 @@ func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 			}
 		}
 	}
-	// Open slots, as an interrupted move and mistakes leave them.
+	compareFixes(t, c, reshard)
+}
+
+// compareFixes has both programs fix open slots, as an interrupted move and mistakes leave them.
+func compareFixes(t *testing.T, c *Cluster, reshard func(from, to *Node, count int) string) {
+	a, b, d := c.Masters[0], c.Masters[1], c.Masters[2]
+	h := a.address()
 	settled(c, 6)
 	for i, broken := range [][]string{
 		{b.ID, "importing", a.ID, a.ID, "migrating", b.ID},
