@@ -77,10 +77,8 @@ func (op Backup) run(s *session) error {
 	}
 	var parts []string
 	for _, n := range saved {
-		if temp := fetched[filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))]; temp != "" {
-			if err := s.stripStrays(n, temp); err != nil {
-				return fmt.Errorf("Node %s: its misplaced keys cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
-			}
+		if err := s.stripStrays(n, fetched[filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))]); err != nil {
+			return fmt.Errorf("Node %s: its misplaced keys cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
 		}
 		parts = append(parts, s.nodeJSON(n, !healthy))
 	}
@@ -106,6 +104,9 @@ func (op Backup) run(s *session) error {
 // stripStrays removes the keys from a master's snapshot that it has in slots of other masters. Clients may have deleted them there,
 // and a restore of the file would bring them back.
 func (s *session) stripStrays(n *node, path string) error {
+	if n.MasterID != "" {
+		return nil
+	}
 	settled := *s.covered()
 	for _, m := range s.masters() {
 		for _, open := range m.Migrating {
