@@ -159,32 +159,29 @@ func (p *Proxy) InheritMigrations(all []Migration) error {
 	}
 	p.removed = removed
 	for _, pool := range p.allPools() {
-		at := slices.IndexFunc(all, func(m Migration) bool { return m.Pool == pool.name && !m.Removed })
-		if at < 0 {
-			continue
+		o := pool.given.options
+		e := recall(all, o)
+		if at := slices.IndexFunc(all, func(m Migration) bool { return m.Pool == pool.name && !m.Removed }); at >= 0 {
+			e, _ = all[at].decode() // checkRenames has decoded it
 		}
-		if err := pool.inheritMigration(all[at]); err != nil {
+		if err := o.checkMoved(); err != nil && e.InCluster {
 			return err
 		}
+		pool.beginWith(e)
 	}
 	return nil
 }
 
-// inheritMigration does the work of InheritMigrations for one pool.
-func (pool *Pool) inheritMigration(m Migration) error {
-	e, err := m.decode()
-	if err != nil {
-		return err
+// beginWith makes a pool that has not started go on from a migration record. Requests still wait until the cluster has confirmed it.
+func (pool *Pool) beginWith(e move.Entry) {
+	if e.Step == "" {
+		return
 	}
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	if err := pool.given.options.checkMoved(); err != nil && e.InCluster {
-		return err
-	}
-	pool.entry = e // requests still wait until the cluster has confirmed it
+	pool.entry = e
 	pool.setup = pool.currentSetup()
 	pool.layout = pool.lay()
-	return nil
 }
 
 // Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.

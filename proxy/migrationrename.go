@@ -61,6 +61,18 @@ func checkRenames(migrations []Migration, next []PoolOptions) (removed []Migrati
 	return removed, nil
 }
 
+// recall returns the record that a pool followed before it was removed or became a cluster pool, if it has moves_to and its old servers
+// again. Otherwise it returns the zero Entry.
+func recall(migrations []Migration, o *PoolOptions) move.Entry {
+	for _, m := range migrations {
+		e, err := m.decode()
+		if err == nil && m.Removed && m.Pool == o.Name && o.Move != nil && e.Step != move.Final && m.hasServersOf(o) {
+			return e
+		}
+	}
+	return move.Entry{}
+}
+
 // hasServersOf reports whether a pool uses the same database as the migrated pool did, on one of the same servers.
 func (m *Migration) hasServersOf(o *PoolOptions) bool {
 	return m.DB == int(o.DB) && move.Overlap(m.Servers, move.IdentityOf(o.Place.Servers, o.Sentinels).Addresses)

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/netloop"
+	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 	"kvorum/proxy/timer"
 )
@@ -17,7 +18,8 @@ import (
 //
 // A listener stays if its address does. Its other options hold from the next start on, except for the certificates.
 func (p *Proxy) Reload(list []PoolOptions) error {
-	removed, err := checkRenames(p.Migrations(), list)
+	migrations := p.Migrations()
+	removed, err := checkRenames(migrations, list)
 	if err != nil {
 		return err
 	}
@@ -42,11 +44,13 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 		}
 	}
 	for i, pool := range pools {
+		recalled := recall(migrations, &list[i])
 		if slices.Contains(before, pool) {
-			pool.become(setups[i], listeners[i])
+			pool.become(setups[i], listeners[i], recalled)
 			pool.awaitLayout(p.context) // so that a revoked permission is gone when the log says so
 		} else {
 			pool.listener = listeners[i]
+			pool.beginWith(recalled)
 			pool.start()
 		}
 	}
@@ -95,8 +99,8 @@ func (pool *Pool) listenInstead(o *PoolOptions, running []*Pool) (*netloop.Liste
 	return pool.listen(o)
 }
 
-// become gives a pool other options. ln is its new listener, nil if the address stays.
-func (pool *Pool) become(s *setup, ln *netloop.Listener) {
+// become gives a pool other options. ln is its new listener, nil if the address stays. recalled is the result of recall.
+func (pool *Pool) become(s *setup, ln *netloop.Listener, recalled move.Entry) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	o, log := s.options, pool.proxy.log
@@ -110,7 +114,7 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener) {
 		pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 	}
 	if was := pool.given.options; was.Kind == Cluster && was.Move == nil && o.Move != nil { // the keys may have moved, as at a start
-		pool.entryAwaited = true
+		pool.entry, pool.entryAwaited = recalled, true
 		pool.checksConns.Store(true)
 	}
 	pool.given = s

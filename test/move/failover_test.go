@@ -155,6 +155,7 @@ func TestClusterPoolDoesNotReturnToTheOldServers(t *testing.T) {
 	w.reload(p, strings.Replace(text, "moves_to", "# moves_to", 1), "Reload failed")
 	w.must(node.Pause())
 	w.reload(p, text, "has been read again")
+	w.reload(p, strings.Replace(text, "moves_to", "# moves_to", 1), "Reload failed")
 	c.Say("GET key")
 	w.must(node.Resume())
 	c.WantNext("after")
