@@ -45,6 +45,8 @@ func (s *Setup) bitnami() error {
 		}
 	}
 	s.logFolder()
+	s.keepNewerSnapshot()
+	s.warnOfVariablesBesideFile()
 	s.Defaults()
 	switch mode := s.Variable("REPLICATION_MODE"); mode {
 	case "", "master", "primary":
@@ -57,6 +59,17 @@ func (s *Setup) bitnami() error {
 		s.joinCluster(strings.FieldsFunc(nodes, func(r rune) bool { return strings.ContainsRune(" ,;", r) }))
 	}
 	return nil
+}
+
+// warnOfVariablesBesideFile names the variables of replication and persistence that apply beside a mounted configuration. Bitnami's
+// images ignore them then, so they may be left from earlier times.
+func (s *Setup) warnOfVariablesBesideFile() {
+	file := mounted("redis.conf", "valkey.conf")
+	for _, variable := range []string{"REPLICATION_MODE", "AOF_ENABLED", "RDB_POLICY", "RDB_POLICY_DISABLED"} {
+		if name, _ := lookUp(variable); name != "" && file != "" {
+			s.Log.Warningf("The variable %s applies unless %s sets its directive. Bitnami's image would ignore it.", name, file)
+		}
+	}
 }
 
 // follow makes the server a replica. The variables name its master, or a Sentinel that knows the master.
@@ -105,7 +118,7 @@ func (s *Setup) joinCluster(hosts []string) {
 	note := health.NoteOf(s.Config)
 	s.Then(note, func() {
 		if c.Create {
-			c.Form()
+			c.Form(note.Host)
 		}
 		c.Reunite(note.Host)
 	})

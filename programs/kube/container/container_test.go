@@ -31,6 +31,7 @@ func TestVariablesFillWhatTheConfigurationLeavesOpen(t *testing.T) {
 	}
 	for _, row := range []struct{ text, variables, want string }{
 		{"", "REDIS_PASSWORD_FILE=secret", `requirepass=a "b",masterauth=a "b",appendonly=yes,save=3600 1 300 100 60 10000,protected-mode=no`},
+		{"", "REDIS_PASSWORD=p,REDIS_RDB_POLICY=900#1,REDIS_RDB_POLICY_DISABLED=yes", "save=900 1"},
 		{"", "REDIS_PASSWORD=p,REDIS_DATA_DIR=.", "appendonly=yes,save="},
 		{"port 7000\nappendonly no", "VALKEY_PASSWORD=p,VALKEY_PORT_NUMBER=8000,VALKEY_AOF_ENABLED=yes", "port=7000,appendonly=no"},
 		{"", "ALLOW_EMPTY_PASSWORD=true,REDIS_AOF_ENABLED=false,REDIS_RDB_POLICY=900#1 300#10", "appendonly=no,save=900 1 300 10"},
@@ -89,6 +90,9 @@ func TestBitnamisDefaultLoadsNoOutdatedAOF(t *testing.T) {
 			if err != row.want || err == nil && !cfg.Bool("appendonly") {
 				t.Errorf("%v: appendonly is %v: %v", row.files, cfg.Bool("appendonly"), err)
 			}
+			if kept, _ := filepath.Glob(dump + "-*"); (kept != nil) != (err == nil && row.files[len(row.files)-1] == dump) {
+				t.Errorf("%v: the kept snapshots are %v", row.files, kept)
+			}
 		})
 	}
 }
@@ -96,19 +100,19 @@ func TestBitnamisDefaultLoadsNoOutdatedAOF(t *testing.T) {
 func TestDataDirectoryIsTheOneWithTheData(t *testing.T) {
 	const refused = ""
 	for _, row := range []struct {
-		variable string
-		bitnami  bool
-		files    []string
-		want     string
+		variable, password string // with a password the container is Bitnami's
+		files              []string
+		want               string
 	}{
-		{"other", false, []string{dump}, "."}, {"other", false, []string{"redis.db"}, "."}, {"other", true, []string{dump}, refused},
-		{"other", true, []string{"other/" + dump, dump}, "other"}, {"other", true, nil, "other"},
-		{"", false, []string{"redis/" + log, dump}, "."}, {"", true, []string{dump, "redis/" + log}, "redis"},
-		{"", true, []string{"redis/" + log, "valkey/" + log}, "valkey"}, {"", true, []string{dump, "redis/lost+found/x"}, "."},
+		{"other", "", []string{"db/redis.db"}, "."}, {"other", "p", []string{"db/redis.db"}, refused}, {"other", "p", []string{"redis/db/redis.db"}, refused},
+		{"other", "p", []string{"other/db/redis.db", "db/redis.db"}, "other"}, {"other", "p", nil, "other"},
+		{"", "", []string{"redis/db/" + manifest, "db/redis.db"}, refused}, {"", "p", []string{"redis/db/" + manifest, "db/redis.db"}, "redis"},
+		{"", "p", []string{"redis/db/" + manifest, "valkey/db/" + manifest}, refused}, {"", "p", []string{"db/redis.db", "redis/db/backup.rdb"}, "."},
 	} {
 		t.Setenv("REDIS_DATA_DIR", row.variable)
+		t.Setenv("REDIS_PASSWORD", row.password)
 		enterVolume(t, row.files...)
-		have, err := chooseFolder(pathsOf([]string{"--dbfilename", "redis.db"}, false), row.bitnami, []string{"redis", "valkey"})
+		have, err := chooseFolder(pathsOf([]string{"--dir", "db", "--dbfilename", "redis.db"}, false), row.password != "", []string{"redis", "valkey"})
 		if have != row.want || (err != nil) != (row.want == refused) {
 			t.Errorf("%+v: the directory is %q: %v", row, have, err)
 		}

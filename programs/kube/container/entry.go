@@ -54,9 +54,6 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if err := enterFolder(pathsOf(args, watches), bitnami); err != nil {
-		return 1, err
-	}
 	if bitnami {
 		args, err = bitnamiArgs(args)
 	} else {
@@ -66,7 +63,10 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 		return 1, err
 	}
 	watches = watches || slices.Contains(args, "--sentinel")
-	used := pathsOf(args, watches)
+	if err := enterFolder(pathsOf(args, watches), bitnami); err != nil {
+		return 1, err
+	}
+	used := pathsOf(args, watches) // relative paths begin at the data folder
 	if err := dropRoot(began, used, watches); err != nil {
 		return 1, err
 	}
@@ -74,7 +74,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 		keepNewFilesPrivate(used)
 		return Serve(args, watches, start), nil
 	}
-	return start(args, false, Completing((*Setup).bitnami)), nil
+	return start(withOwnConfig(args), false, Completing((*Setup).bitnami)), nil
 }
 
 // become replaces this process by a command.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,58 +48,57 @@ func enterFolder(p *paths, bitnami bool) error {
 	return os.Chdir(folder)
 }
 
-// chooseFolder returns DATA_DIR, or else the one with the newest data of the working directory and some others: volumes of earlier images
-// often stay mounted. DATA_DIR never makes a server leave its data behind: Compose files often use that name for the path on the host.
-func chooseFolder(p *paths, bitnami bool, others []string) (string, error) {
+// chooseFolder returns DATA_DIR, or else the one that has data of the working directory and Bitnami's directories. Volumes of earlier images
+// often stay mounted, and Compose files often use the name DATA_DIR for the path on the host. So it refuses to guess, and to leave data behind.
+func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 	named, err := Variable("DATA_DIR")
-	if err != nil {
-		return "", err
+	if err != nil || named != "" && p.hasData(named) {
+		return named, err
 	}
-	folder, newest := ".", p.dataWritten(".")
-	if named != "" {
-		switch {
-		case newest.IsZero() || !p.dataWritten(named).IsZero():
-			return named, nil
-		case bitnami:
-			return "", fmt.Errorf("REDIS_DATA_DIR names %s, which has no data, while the working directory has. Remove the variable, or move the data", named)
-		}
-		return folder, nil
+	filled := slices.DeleteFunc(slices.Clone(ofBitnami), func(dir string) bool { return !p.hasData(dir) })
+	// With one of Bitnami's variables, data in Bitnami's directory counts before that in /data, which may be a backup.
+	if p.hasData(".") && (len(filled) == 0 || !bitnami || firstBitnamiVariable() == "") {
+		filled = append(filled, ".")
 	}
-	for _, other := range others {
-		if written := p.dataWritten(other); written.After(newest) {
-			folder, newest = other, written
-		}
+	switch {
+	case len(filled) == 0:
+		return cmp.Or(named, bitnamiFolder(), "."), nil
+	case len(filled) > 1:
+		return "", fmt.Errorf("both %s and %s have data. Name the right one in REDIS_DATA_DIR, or unmount the other", absolute(filled[0]), absolute(filled[1]))
+	case named != "" && bitnami:
+		return "", fmt.Errorf("REDIS_DATA_DIR names %s, which has no data, while %s has. Remove the variable, or move the data", named, absolute(filled[0]))
 	}
-	if newest.IsZero() {
-		return cmp.Or(bitnamiFolder(), "."), nil
-	}
-	return folder, nil
+	return filled[0], nil
 }
 
-// dataWritten returns when a data file in a directory was last written; the zero time if there is none.
-func (p *paths) dataWritten(dir string) (newest time.Time) {
-	own := existing(dir, p.names["dbfilename"], p.names["appendfilename"], p.names["appenddirname"]+"/*", p.names["cluster-config-file"])
-	for _, path := range append(own, usualData(dir)...) {
-		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(newest) {
-			newest = info.ModTime()
-		}
+func absolute(path string) string {
+	full, _ := filepath.Abs(path) // "" if the working directory is gone, which the server reports
+	return full
+}
+
+// hasData reports whether a server that starts in a directory finds its files in or below it.
+func (p *paths) hasData(start string) bool {
+	dir := p.dir
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(start, dir)
+	} else if !strings.HasPrefix(dir+"/", absolute(start)+"/") {
+		return false
 	}
-	return newest
+	return len(existing(dir, p.names["dbfilename"], p.names["appendfilename"], p.names["appenddirname"]+"/*.manifest", p.names["cluster-config-file"])) > 0
 }
 
 // isOfficialFolder reports whether the data folder is that of the official images, whose volume may go back to one of them.
 func (s *Setup) isOfficialFolder() bool {
-	dir, _ := os.Getwd() // the server reports a directory that is gone
-	return s.Variable("DATA_DIR") == "" && !strings.HasPrefix(dir, "/bitnami/")
+	dir := absolute(".")
+	return dir == "/data" || s.Variable("DATA_DIR") == "" && !strings.HasPrefix(dir, "/bitnami/")
 }
 
 // logFolder names the data folder if it might be another one.
 func (s *Setup) logFolder() {
-	dir, _ := os.Getwd() // the server reports a directory that is gone
 	if name, _ := lookUp("DATA_DIR"); name != "" {
-		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, dir)
+		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, absolute("."))
 	} else if bitnamiFolder() != "" {
-		s.Log.Noticef("The data directory is %s. Of /data and Bitnami's directories, the one with the newest data is used; REDIS_DATA_DIR names another.", dir)
+		s.Log.Noticef("The data directory is %s. REDIS_DATA_DIR names another.", absolute("."))
 	}
 }
 
@@ -153,16 +153,28 @@ var errWhichFile = errors.New("the RDB file in the data directory is newer than 
 // checkDefaultLog is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
 // Redis in it is from the official image, and may have been turned off long ago.
 func (s *Setup) checkDefaultLog() error {
-	if _, older := s.findLog(); !older {
-		return nil
-	}
+	_, older := s.findLog()
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
-	if wasOurs := err == nil; !wasOurs && s.isOfficialFolder() {
+	if wasOurs := err == nil; older && !wasOurs && s.isOfficialFolder() {
 		return errWhichFile
 	}
-	s.Log.Warningf("The AOF is loaded, although the RDB file is newer. If the server has run with appendonly no, the AOF is outdated: " +
-		"start with REDIS_AOF_ENABLED=no to load the RDB file.")
 	return nil
+}
+
+// keepNewerSnapshot gives the RDB file a second name if an older AOF is about to be loaded, so that the next save leaves it.
+func (s *Setup) keepNewerSnapshot() {
+	name := s.Config.String("dbfilename")
+	info, err := os.Stat(name)
+	if _, older := s.findLog(); err != nil || !older || !s.Config.Bool("appendonly") {
+		return
+	}
+	kept := name + info.ModTime().Format("-20060102-150405")
+	advice := "rename " + kept + " to " + name
+	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
+		advice = "copy " + name + " now, before a save replaces it, put it back after the stop"
+	}
+	s.Log.Warningf("The AOF is loaded, although the RDB file is newer. If the server has run with appendonly no, the AOF is outdated: "+
+		"%s, and start with REDIS_AOF_ENABLED=no.", advice)
 }
 
 // HasFiles reports whether the data folder has a file that the server will load.

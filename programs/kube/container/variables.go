@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"kvorum/base/quote"
+	"kvorum/base/vfs"
 	"kvorum/config"
 	"kvorum/programs/kube/health"
 )
@@ -127,6 +129,21 @@ func bitnamiArgs(flags []string) (args []string, err error) {
 	return slices.Concat(args, words, flags), err
 }
 
+// withOwnConfig replaces the mounted configuration file among the server's arguments by a copy, as Bitnami's images do. Other containers
+// may share the file, and must not get the replicaof that a Sentinel's CONFIG REWRITE saves.
+func withOwnConfig(args []string) []string {
+	file := mounted("redis.conf", "valkey.conf")
+	if file == "" {
+		return args
+	}
+	own := filepath.Join(os.TempDir(), "kvorum-"+filepath.Base(file))
+	text, err := os.ReadFile(file)
+	if err != nil || vfs.ReplaceText(own, string(text), 0o600) != nil { // the server reports a file that it cannot read
+		return slices.Concat([]string{"--include"}, args)
+	}
+	return slices.Concat([]string{own}, args[1:])
+}
+
 // Variable returns the value of one of Bitnami's variables. A file that cannot be read stops the start.
 func (s *Setup) Variable(name string) string {
 	value, err := Variable(name)
@@ -214,10 +231,10 @@ func (s *Setup) Variables() {
 	if password := s.Config.String("requirepass"); password != "" {
 		s.Default("masterauth", password) // each server may become a replica, and a master asks its replicas for lost writes
 	}
-	if s.is("RDB_POLICY_DISABLED", false) {
+	if policy := s.Variable("RDB_POLICY"); s.is("RDB_POLICY_DISABLED", false) && policy == "" {
 		s.from("RDB_POLICY_DISABLED", "save", "")
 	} else {
-		s.from("RDB_POLICY", "save", strings.Fields(strings.ReplaceAll(s.Variable("RDB_POLICY"), "#", " "))...)
+		s.from("RDB_POLICY", "save", strings.Fields(strings.ReplaceAll(policy, "#", " "))...)
 	}
 	if !s.is("ALLOW_REMOTE_CONNECTIONS", true) {
 		s.from("ALLOW_REMOTE_CONNECTIONS", "bind", "127.0.0.1", "-::1")

@@ -47,8 +47,26 @@ func (c *Cluster) Tend(index int) {
 	}
 }
 
-// Form returns when all nodes have their places in the cluster.
-func (c *Cluster) Form() {
+// Form makes a new cluster of the hosts, and returns when all nodes have their places in it. It does nothing if the node on this host
+// has a cluster already: the list is often outdated by then, and its hosts may serve other clusters.
+func (c *Cluster) Form(host string) {
+	formed := false
+	_ = c.repeat(append([]string{host}, c.Hosts...), time.Time{}, func(s *survey) error { // no deadline, so no error
+		own := s.byHost[0]
+		if own == nil {
+			return errChanged // the server is starting
+		}
+		if formed = own.knowsSlots(); formed {
+			return nil
+		}
+		if at := slices.IndexFunc(s.members, (*member).knowsSlots); at >= 0 {
+			return fmt.Errorf("%s has a cluster already, so no new one is created. kvorum cluster add-node adds this node to it", s.members[at].name)
+		}
+		return s.silent
+	})
+	if formed {
+		return
+	}
 	_ = c.repeat(c.Hosts, time.Time{}, func(s *survey) (waiting error) { // no deadline, so no error
 		for index := range c.Hosts {
 			waiting = cmp.Or(c.place(s, index), waiting)
@@ -90,7 +108,7 @@ func (c *Cluster) place(s *survey, index int) error {
 	if m == nil {
 		return s.reasons[index]
 	}
-	if !c.Create && !slices.ContainsFunc(s.members, func(other *member) bool { owned := other.owned(); return owned.Len() > 0 }) {
+	if !c.Create && !slices.ContainsFunc(s.members, (*member).knowsSlots) {
 		return errors.New("no node has slots, and the nodes are not to form a cluster by themselves")
 	}
 	if err := s.oneCluster(); err != nil {

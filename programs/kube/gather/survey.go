@@ -176,6 +176,12 @@ func (m *member) owned() slot.Set {
 	return all
 }
 
+// knowsSlots reports whether the node knows an owner of any slot.
+func (m *member) knowsSlots() bool {
+	owned := m.owned()
+	return owned.Len() > 0
+}
+
 // oneCluster returns an error if two members belong to different clusters: they know no common node, and each knows an owner of the same slot.
 // A MEET would merge these clusters, and the losers of the slots would discard their keys.
 func (s *survey) oneCluster() error {

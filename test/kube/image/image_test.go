@@ -349,6 +349,19 @@ func TestClusterOfBitnamiFormsAndFindsItselfAtNewAddresses(t *testing.T) {
 	}
 }
 
+// Other containers may share the mounted file.
+func TestConfigRewriteLeavesTheMountedFile(t *testing.T) {
+	e := newEngine(t)
+	const text = "requirepass own\n"
+	dir := e.volume(0, 0o777)
+	e.must(os.WriteFile(dir+"/redis.conf", []byte(text), 0o666))
+	c := e.start("a", box.Spec{Mounts: []box.Mount{{From: dir, To: "/opt/bitnami/redis/mounted-etc"}}}).ready()
+	c.want("OK", "-a own CONFIG REWRITE")
+	if have, err := os.ReadFile(dir + "/redis.conf"); string(have) != text {
+		t.Errorf("the file has changed: %v\n%s", err, have)
+	}
+}
+
 func TestImageWithBashRunsScriptsOfCharts(t *testing.T) {
 	e := newEngine(t)
 	image, err := bashImage()
