@@ -161,7 +161,7 @@ func RunHelped(t *testing.T, path, addr string, help Helper) error {
 		t.Fatal(err)
 	}
 	var all []error
-	for _, f := range s.run(helped{srv, help}) {
+	for _, f := range s.runSlow(helped{srv, help}) {
 		all = append(all, fmt.Errorf("%s:%d: %s", path, f.line, f.text))
 	}
 	srv.config = nil

@@ -61,6 +61,40 @@ func (s *script) run(tg target) []fault {
 	})
 }
 
+// runSlow is run for a target that may take seconds for a command. A TTL may be lower than in the script, and an idle time higher,
+// by the time that the script has taken.
+func (s *script) runSlow(tg target) []fault {
+	began := time.Now()
+	return s.each(tg, func(b *block, g got) []fault {
+		for i := range min(len(g.lines), len(b.want)) {
+			if hasAged(g.from[i].args, g.lines[i], b.want[i], time.Since(began)) {
+				g.lines[i] = b.want[i]
+			}
+		}
+		if d := b.diff(g); d != nil {
+			return []fault{*d}
+		}
+		return nil
+	})
+}
+
+// hasAged reports whether the time that has passed explains why a line of the reply to a command is not the expected one.
+func hasAged(args [][]byte, have, want string, passed time.Duration) bool {
+	now, errNow := strconv.Atoi(strings.TrimPrefix(have, ":"))
+	then, errThen := strconv.Atoi(strings.TrimPrefix(want, ":"))
+	if len(args) < 2 || errNow != nil || errThen != nil || now < 0 || then < 0 {
+		return false
+	}
+	seconds := int(passed/time.Second) + 1
+	switch strings.ToLower(string(args[0])) {
+	case "ttl", "httl":
+		return now < then && then-now <= seconds
+	case "object":
+		return strings.EqualFold(string(args[1]), "idletime") && now > then && now-then <= seconds
+	}
+	return false
+}
+
 // runExcept is run for a server with known differences. It compares command by command, so that a reply which may differ
 // hides no other one.
 func (s *script) runExcept(tg target, known []difference) []fault {

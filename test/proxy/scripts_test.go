@@ -94,8 +94,8 @@ func TestScriptsOfAllCommands(t *testing.T) {
 	}
 }
 
-// readsTheClock matches scripts whose replies are right only if little time passes between two commands: OBJECT IDLETIME is 0 unless a
-// second begins in between. Such a script has three tries; a fault of the proxy fails all of them.
+// readsTheClock matches scripts whose replies may be right only if little time passes between two commands, as when a pattern stands for
+// a TTL. Such a script has three tries; a fault of the proxy fails all of them.
 var readsTheClock = regexp.MustCompile(`(?i)idle|ttl|expire| px `)
 
 // shards are servers behind a proxy, and a spare one for commands that need keys of several.
