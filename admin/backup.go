@@ -107,17 +107,25 @@ func (s *session) stripStrays(n *node, path string) error {
 	if n.MasterID != "" {
 		return nil
 	}
-	settled := *s.covered()
-	for _, m := range s.masters() {
-		for _, open := range m.Migrating {
-			settled.Remove(open.Slot)
+	var settled, doubtful slot.Set
+	for number := range slot.Count {
+		switch owner := s.ownerOf(number); {
+		case owner == nil || isOpen(n.Importing, number) && !isOpen(owner.Migrating, number):
+			doubtful.Add(number)
+		case !isOpen(owner.Migrating, number):
+			settled.Add(number)
+		}
+	}
+	if doubtful.Len() > 0 {
+		if kept, err := n.straysIn(&doubtful); err == nil && kept.keys > 0 {
+			s.warn("*** The file of %s has %d keys of slots that it does not own, and an import of that file restores them. %s\n", n.address(), kept.keys, eitherKind)
 		}
 	}
 	found, err := n.straysIn(&settled)
 	if err != nil || found.keys == 0 { // a master that has failed since does not spoil its file
 		return nil
 	}
-	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are not saved.\n", n.address(), found.keys)
+	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are not saved. %s\n", n.address(), found.keys, eitherKind)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err

@@ -601,7 +601,7 @@ func (s *session) cover(number int, holders []*node) (owner *node, err error) {
 		s.step(">>> Covering slot %d with %s\n", number, owner.address())
 	}
 	s.foresee(Assign, nil, owner, number)
-	if len(holders) > 0 && slices.ContainsFunc(s.lost, func(gone *node) bool { return gone.Slots.Has(number) }) {
+	if len(holders) > 0 {
 		s.foresee(Reveal, owner, nil, number)
 	}
 	owner.Slots.Add(number)

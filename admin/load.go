@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -23,6 +24,9 @@ var Measures = []string{bySlots, byKeys, byBytes, byRequests}
 // finishMoves ends the moves of slots that an earlier command has begun.
 func (s *session) finishMoves() error {
 	open := s.openSlots()
+	if err := s.confirmLoneImports(); err != nil {
+		return err
+	}
 	for _, number := range open {
 		if err := s.fixOpen(number); err != nil {
 			return err
@@ -35,6 +39,34 @@ func (s *session) finishMoves() error {
 		return err
 	}
 	return s.awaitUndisturbed()
+}
+
+// confirmLoneImports asks before the repair of slots that a node imports and their owner does not migrate. A node that starts with keys
+// of other nodes' slots marks them so.
+func (s *session) confirmLoneImports() error {
+	for _, n := range s.masters() {
+		var lone slot.Set
+		for _, open := range n.Importing {
+			if owner := s.ownerOf(open.Slot); owner != nil && !isOpen(owner.Migrating, open.Slot) {
+				lone.Add(open.Slot)
+			}
+		}
+		if lone.Len() == 0 {
+			continue
+		}
+		found, err := n.straysIn(&lone)
+		if err != nil {
+			return err
+		}
+		if found.keys == 0 {
+			continue
+		}
+		s.warn("*** Node %s has %d keys in slots that nobody migrates to it. %s\n", n.address(), found.keys, eitherKind)
+		if !s.Yes && !s.confirm("Let clients see them?") {
+			return errors.New("*** Nothing was changed. To discard the keys, close their slots with CLUSTER SETSLOT STABLE, and send TRIMSLOTS.")
+		}
+	}
+	return nil
 }
 
 // measure returns what each slot costs: its keys, or its part of the memory or of the requests of its

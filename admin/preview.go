@@ -15,7 +15,7 @@ const (
 	Collect                   // keys that From holds in slots of To move there
 	Assign                    // slots without a single owner are given to To
 	Close                     // the slots are migrating or importing, and become stable
-	Reveal                    // keys that From holds in slots of an abandoned master are served again
+	Reveal                    // keys that From holds in slots without an owner are served again
 )
 
 // Change is something that a command would do to slots.

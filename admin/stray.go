@@ -91,8 +91,15 @@ func (s *session) checkStrays() error {
 	return failed
 }
 
+// eitherKind says what invisible keys may be. Nothing on the nodes tells the two kinds apart.
+const eitherKind = "After a restart from an old snapshot such keys are outdated, and clients may have deleted them; " +
+	"after a migration that was not finished they are the only copies."
+
 // cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
 const cleanupMost = 5 * time.Second
+
+// revival is the refusal of mustReviveNothing, which no further attempt gets past.
+type revival struct{ error }
 
 // mustReviveNothing returns an error if the target of a transfer has invisible keys in a slot that it is to get. Comparing them with
 // the owner's would not do: clients may delete a key there until the slot has moved, and the outdated copy would be served again.
@@ -118,28 +125,30 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 		if found.keys == 0 {
 			continue
 		}
-		problem := fmt.Sprintf("*** Node %s has %d outdated keys in slots that it is to get, so keys that clients have deleted could come back.", n.address(), found.keys)
+		problem := fmt.Sprintf("*** Node %s has %d keys in slots that it is to get. %s", n.address(), found.keys, eitherKind)
 		if s.Replace {
 			s.warn("%s\n", problem)
 			continue
 		}
 		ranges := found.slots.Ranges()
-		return fmt.Errorf("%s Nothing was moved. To discard them, send it TRIMSLOTS RANGES %d %s (before Redis 8.4, replace the node). "+
-			"kvorum cluster fix keeps them, deleted ones too.", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))
+		return revival{fmt.Errorf("%s These slots were not moved. kvorum cluster fix keeps the keys. "+
+			"To discard them, send the node TRIMSLOTS RANGES %d %s (before Redis 8.4, replace the node).", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))}
 	}
 	return nil
 }
 
-// straysIn returns the invisible keys that a master has in some slots.
+// straysIn returns the keys that a master has in those of some slots that it does not serve, whether it imports them or not.
 func (n *node) straysIn(slots *slot.Set) (*stray, error) {
 	counts, err := n.counts()
 	if err != nil {
 		return nil, err
 	}
 	f := &stray{node: n}
-	for _, number := range f.invisible(slots, &counts) {
-		f.slots.Add(number)
-		f.keys += counts[number]
+	for number, keys := range counts {
+		if keys > 0 && slots.Has(number) && !n.Slots.Has(number) {
+			f.slots.Add(number)
+			f.keys += keys
+		}
 	}
 	return f, nil
 }

@@ -79,6 +79,12 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 			}
 			before := countSlots(list)
 			list, err = s.replan(list)
+			if err == nil {
+				err = s.mustReviveNothing(list) // the target may have restarted from an old snapshot
+			}
+			if errors.As(err, new(revival)) {
+				return err
+			}
 			if countSlots(list) < before {
 				fruitless = 0
 			}
