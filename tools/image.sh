@@ -67,6 +67,7 @@ kvorum_root() {
 			link "/opt/bitnami/scripts/$name/run.sh"
 		done
 		install -d "$root/opt/bitnami/$product/mounted-etc"
+		install -d -m 1777 "$root/opt/bitnami/$product/logs" "$root/opt/bitnami/$product/tmp"
 		install -d -m 777 "$root/bitnami/$product/data"
 	done
 	link /usr/local/bin/docker-entrypoint.sh

@@ -42,6 +42,12 @@ func (s *Setup) bitnami() error {
 		}
 		if cfg.Bool("appendonly") && !s.isOfficialFolder() { // the official images load only the RDB file
 			s.Default("save", "")
+		} else if !cfg.Bool("appendonly") && !cfg.IsSet("save") {
+			s.Log.Warningf("Unlike Bitnami's image, this server takes snapshots, so a crash brings back the keys that were deleted since the " +
+				"last one. Set REDIS_RDB_POLICY_DISABLED=yes for no persistence, or REDIS_RDB_POLICY.")
+		}
+		for _, file := range existing("/opt/bitnami", "redis/etc/redis.conf", "valkey/etc/valkey.conf") {
+			s.Log.Warningf("%s is not read, so the server may not find its data. Mount the file in mounted-etc instead.", file)
 		}
 	}
 	s.logFolder()
@@ -79,6 +85,9 @@ func (s *Setup) follow() {
 		a, name := s.Access(), s.Variable("SENTINEL_MASTER_NAME")
 		if a.Port = s.number("SENTINEL_PORT_NUMBER", defaultSentinelPort); name == "" {
 			s.Fail(errors.New("REDIS_SENTINEL_HOST needs REDIS_SENTINEL_MASTER_NAME"))
+		}
+		if password := s.Variable("SENTINEL_PASSWORD"); password != "" {
+			a.User, a.Password = "", password
 		}
 		for end := time.Now().Add(sentinelWaitMax); s.err == nil; time.Sleep(sentinelAskEvery) {
 			var err error

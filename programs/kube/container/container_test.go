@@ -119,6 +119,14 @@ func TestDataDirectoryIsTheOneWithTheData(t *testing.T) {
 	}
 }
 
+func TestAbsolutePathCountsOnlyForItsOwnDirectory(t *testing.T) {
+	enterVolume(t, "nodes.conf")
+	p := pathsOf([]string{"--cluster-config-file", absolute("nodes.conf")}, false)
+	if have, err := chooseFolder(p, false, []string{"redis", "valkey"}); have != "." {
+		t.Errorf("the directory is %q: %v", have, err)
+	}
+}
+
 func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 	for _, row := range []struct {
 		text  string

@@ -60,6 +60,7 @@ func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 	if p.hasData(".") && (len(filled) == 0 || !bitnami || firstBitnamiVariable() == "") {
 		filled = append(filled, ".")
 	}
+	filled = slices.CompactFunc(filled, isSameDirectory) // one volume may be mounted twice
 	switch {
 	case len(filled) == 0:
 		return cmp.Or(named, bitnamiFolder(), "."), nil
@@ -69,6 +70,12 @@ func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 		return "", fmt.Errorf("REDIS_DATA_DIR names %s, which has no data, while %s has. Remove the variable, or move the data", named, absolute(filled[0]))
 	}
 	return filled[0], nil
+}
+
+func isSameDirectory(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 func absolute(path string) string {
@@ -81,10 +88,10 @@ func (p *paths) hasData(start string) bool {
 	dir := p.dir
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(start, dir)
-	} else if !strings.HasPrefix(dir+"/", absolute(start)+"/") {
-		return false
 	}
-	return len(existing(dir, p.names["dbfilename"], p.names["appendfilename"], p.names["appenddirname"]+"/*.manifest", p.names["cluster-config-file"])) > 0
+	files := existing(dir, p.names["dbfilename"], p.names["appendfilename"], p.names["appenddirname"]+"/*.manifest", p.names["cluster-config-file"])
+	below := strings.TrimSuffix(absolute(start), "/") + "/" // dir and cluster-config-file may be absolute paths
+	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(absolute(file), below) })
 }
 
 // isOfficialFolder reports whether the data folder is that of the official images, whose volume may go back to one of them.
@@ -169,7 +176,7 @@ func (s *Setup) keepNewerSnapshot() {
 		return
 	}
 	kept := name + info.ModTime().Format("-20060102-150405")
-	advice := "rename " + kept + " to " + name
+	advice := "stop the server, copy " + kept + " over " + name
 	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
 		advice = "copy " + name + " now, before a save replaces it, put it back after the stop"
 	}

@@ -115,7 +115,7 @@ func looksLikeBitnami() bool {
 // bitnamiArgs returns the arguments of the server: the mounted files, the words of EXTRA_FLAGS, and those of the command.
 func bitnamiArgs(flags []string) (args []string, err error) {
 	if file := mounted("redis.conf", "valkey.conf"); file != "" {
-		args = append(args, file)
+		args = append(args, file, "--daemonize", "no") // the file in Bitnami's images, which people copy and edit, has yes
 	}
 	overrides := cmp.Or(os.Getenv("REDIS_OVERRIDES_FILE"), os.Getenv("VALKEY_OVERRIDES_FILE"), mounted("overrides.conf"))
 	if overrides != "" {
@@ -136,7 +136,7 @@ func withOwnConfig(args []string) []string {
 	if file == "" {
 		return args
 	}
-	own := filepath.Join(os.TempDir(), "kvorum-"+filepath.Base(file))
+	own := filepath.Join("/dev/shm", "kvorum-"+filepath.Base(file)) // writable also where the container's root is not
 	text, err := os.ReadFile(file)
 	if err != nil || vfs.ReplaceText(own, string(text), 0o600) != nil { // the server reports a file that it cannot read
 		return slices.Concat([]string{"--include"}, args)

@@ -352,7 +352,7 @@ func TestClusterOfBitnamiFormsAndFindsItselfAtNewAddresses(t *testing.T) {
 // Other containers may share the mounted file.
 func TestConfigRewriteLeavesTheMountedFile(t *testing.T) {
 	e := newEngine(t)
-	const text = "requirepass own\n"
+	const text = "requirepass own\ndaemonize yes\n"
 	dir := e.volume(0, 0o777)
 	e.must(os.WriteFile(dir+"/redis.conf", []byte(text), 0o666))
 	c := e.start("a", box.Spec{Mounts: []box.Mount{{From: dir, To: "/opt/bitnami/redis/mounted-etc"}}}).ready()
