@@ -132,7 +132,8 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 		}
 		ranges := found.slots.Ranges()
 		return revival{fmt.Errorf("%s These slots were not moved. kvorum cluster fix keeps the keys. "+
-			"To discard them, send the node TRIMSLOTS RANGES %d %s (before Redis 8.4, replace the node).", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))}
+			"To discard them, close any importing slots with CLUSTER SETSLOT STABLE, and send the node TRIMSLOTS RANGES %d %s "+
+			"(before Redis 8.4, replace the node).", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))}
 	}
 	return nil
 }
