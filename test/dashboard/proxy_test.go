@@ -20,6 +20,7 @@ import (
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/survey"
 	"kvorum/resp"
+	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
 
@@ -164,6 +165,16 @@ func TestRenameAsksThePoolOfTheKey(t *testing.T) {
 	ask := connectProxy(t, own)
 	ask("SET", "k", "v")
 	checkRenameBehindProxy(t, p, own, keys.Place{Key: "k", Group: ask("PROXY", "WHERE", "k")})
+}
+
+// As after the rollback of a migration, the dashboard knows a cluster that the proxy does not use.
+func TestClusterThatTheProxyDoesNotUseIsNeitherSavedNorEdited(t *testing.T) {
+	t.Parallel()
+	proxy, _ := startProxy(t, startServer(t, here, true), startServer(t, here, true))
+	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", proxy+","+addressOfNode(cluster.Start(t, "k", "").Masters[0]))
+	p.awaitRefusal(act.Request{Action: "purge", Prefix: "k"}, "error.astray")
+	p.awaitRefusal(act.Request{Action: "backup"}, "error.astray")
+	p.refuses("does not use the cluster", "console", fields{"text": "SET k v"})
 }
 
 func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {

@@ -124,6 +124,12 @@ func TestRenameAcrossSlots(t *testing.T) {
 		t.Errorf("the renamed key is %+v", v)
 	}
 
+	first.Must("XGROUP", "CREATE", "{b}jobs", "workers", "0", "MKSTREAM")
+	jobs := rename("{b}jobs", "{a}jobs")
+	p.refuses("Stop its consumers", "change", jobs)
+	jobs.Confirmed = "ask.groups"
+	p.must("change", jobs, nil)
+
 	first.Must("SETRANGE", "{b}large", "17000000", "x")
 	p.refuses("too large to copy", "change", rename("{b}large", "{a}large"))
 	p.must("change", rename("{b}large", "{b}huge"), nil)

@@ -65,6 +65,8 @@ func (p *planner) targets(name string) (targets []target, err error) {
 	for _, n := range p.picture.Where((*survey.Node).HasData) {
 		if n.State == survey.Silent {
 			p.risk("risk.missed", n.Address)
+		} else if p.isFrozen(n) {
+			p.risk("risk.frozen", n.Address)
 		} else {
 			targets = append(targets, target{Node: n})
 		}
@@ -78,6 +80,15 @@ func (p *planner) targets(name string) (targets []target, err error) {
 		slices.Reverse(targets)
 	}
 	return targets, nil
+}
+
+// isFrozen reports whether a server is an old server of a migrated pool. CONFIG REWRITE would save the settings that lock clients out.
+func (p *planner) isFrozen(n *survey.Node) bool {
+	if n.Role != survey.Replica || n.Link == "up" {
+		return false
+	}
+	info, _ := p.info(p.ctx, n.Address) // examine reports a server that does not answer
+	return info["master_port"] == "0"
 }
 
 // examine reads a server's current value, and returns an error if the server would reject the new one.

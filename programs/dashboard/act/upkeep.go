@@ -68,6 +68,9 @@ func (p *planner) backup() error {
 			return text.Say("error.silent", master.Address, master.Reason)
 		}
 	}
+	if err := p.picture.MustBeOne(); err != nil {
+		return err
+	}
 	if p.picture.Cluster {
 		entry, err := p.entry(nil)
 		if err != nil {
@@ -107,6 +110,9 @@ func (p *planner) purge() error {
 	}
 	if prefix == "" {
 		return text.Say("error.prefix")
+	}
+	if err := p.picture.MustBeOne(); err != nil {
+		return err
 	}
 	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}
 	counting, cancel := context.WithTimeout(p.ctx, countMost)

@@ -181,6 +181,9 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 		address, err := s.place(append(keys, "")[0], "")
 		return []string{address}, err
 	}
+	if err := s.Picture.MustBeOne(); err != nil {
+		return nil, err
+	}
 	for _, g := range s.Picture.DistinctGroups() {
 		addresses = append(addresses, g.Master)
 	}

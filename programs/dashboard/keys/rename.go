@@ -25,7 +25,7 @@ import (
 //	EXEC                                        aborted if somebody has written to the old key; then
 //	                               UNLINK new   unless somebody has written to that one, too
 //
-// No write is lost at any step. If a connection breaks, both keys may remain.
+// No write is lost at any step, except those of consumer groups, which WATCH does not notice. If a connection breaks, both keys may remain.
 
 // copiedBytesMax bounds a key that is renamed by copying: DUMP and RESTORE block a server, and the value passes through the dashboard.
 const copiedBytesMax = 16 << 20
@@ -41,6 +41,9 @@ func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 		return to, e.wantOne("error.exists", "RENAMENX", e.name)
 	}
 	to.Group = group
+	if e.Confirmed != "ask.groups" && e.hasGroups() {
+		return to, text.Say("ask.groups")
+	}
 	payload, ttlMs, err := e.dump()
 	if err != nil {
 		return to, err
@@ -126,6 +129,15 @@ func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (gr
 
 // oneDatabase is how a pool with redis_db refuses SELECT.
 const oneDatabase = "ERR DB index is out of range: clients of this pool have only database 0"
+
+// hasGroups reports whether the key is a stream that has consumer groups, or may have.
+func (c keyConn) hasGroups() bool {
+	if kind, _ := c.about("TYPE"); string(kind.Str) != "stream" { // dump reports a key that cannot be read
+		return false
+	}
+	groups, err := c.send("XINFO", "GROUPS", c.key)
+	return err != nil || len(groups.Elems) > 0
+}
 
 // dump watches the key, and returns its serialized value and its TTL for RESTORE.
 func (c keyConn) dump() (payload string, ttlMs int64, err error) {

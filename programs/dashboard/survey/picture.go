@@ -247,5 +247,28 @@ func (p *Picture) PinnedTo(n *Node) []*Node {
 	})
 }
 
+// Astray returns a proxy that has backends, none of which is a node of the cluster that is shown: its pool was rolled back or pointed
+// elsewhere. Clients then do not use the keys of this cluster. It returns nil if there is no such proxy.
+func (p *Picture) Astray() *Node {
+	mayBelong := func(backend string) bool {
+		n := p.Resolve(backend)
+		return n == nil || n.ID != "" || n.State == Asked
+	}
+	for _, n := range p.Nodes {
+		if p.Cluster && n.Role == Proxy && n.Works() && len(n.Backends) > 0 && !slices.ContainsFunc(n.Backends, mayBelong) {
+			return n
+		}
+	}
+	return nil
+}
+
+// MustBeOne returns an error if it is unclear which servers have the keys that clients use.
+func (p *Picture) MustBeOne() error {
+	if proxy := p.Astray(); proxy != nil {
+		return text.Say("error.astray", proxy.Address)
+	}
+	return nil
+}
+
 // KeysIn returns the number of keys that the node has in a database.
 func (n *Node) KeysIn(database int) int64 { return n.Databases[database] }

@@ -50,7 +50,8 @@ var problemOrder = []string{
 	"problem.circle",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
-	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
+	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray",
+	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
 }
@@ -69,6 +70,9 @@ func problemsOf(p *Picture) []Problem {
 	}
 	d.machines()
 	d.slots()
+	if proxy := p.Astray(); proxy != nil {
+		d.add(Warning, proxy, text.Say("problem.astray", proxy.Address), "")
+	}
 	for _, g := range p.Groups {
 		d.master(g)
 		d.sentinels(g)
