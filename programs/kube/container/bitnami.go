@@ -44,7 +44,7 @@ func (s *Setup) bitnami() error {
 			s.Default("save", "")
 		} else if !cfg.Bool("appendonly") && !cfg.IsSet("save") {
 			s.Log.Warningf("Unlike Bitnami's image, this server takes snapshots, so a crash brings back the keys that were deleted since the " +
-				"last one. Set REDIS_RDB_POLICY_DISABLED=yes for no persistence, or REDIS_RDB_POLICY.")
+				"last one. For no persistence, stop it, delete its RDB file, and set REDIS_RDB_POLICY_DISABLED=yes.")
 		}
 		for _, file := range existing("/opt/bitnami", "redis/etc/redis.conf", "valkey/etc/valkey.conf") {
 			s.Log.Warningf("%s is not read, so the server may not find its data. Mount the file in mounted-etc instead.", file)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -136,9 +135,15 @@ func withOwnConfig(args []string) []string {
 	if file == "" {
 		return args
 	}
-	own := filepath.Join("/dev/shm", "kvorum-"+filepath.Base(file)) // writable also where the container's root is not
-	text, err := os.ReadFile(file)
-	if err != nil || vfs.ReplaceText(own, string(text), 0o600) != nil { // the server reports a file that it cannot read
+	// This directory is writable also where the container's root is not. Containers may share it, so the name is unique.
+	own, err := vfs.WriteTemp("/dev/shm", "kvorum-*.conf", 0o600, func(f *os.File) error {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			_, err = f.Write(text)
+		}
+		return err
+	})
+	if err != nil { // the server reports a file that it cannot read
 		return slices.Concat([]string{"--include"}, args)
 	}
 	return slices.Concat([]string{own}, args[1:])
