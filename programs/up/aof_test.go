@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/programs/dashboard/act"
 )
@@ -219,6 +220,10 @@ func TestRewriteDuringAStopLeavesTheAOFOutdated(t *testing.T) {
 	ask(t, port, "BGREWRITEAOF")
 	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
 	p.stop()
+	// The rewrite and the final save run side by side, and either may end first.
+	if err := os.Chtimes(nodeFile(dir, port, "dump.rdb"), time.Time{}, time.Now()); err != nil {
+		t.Fatal(err)
+	}
 	refusedStart(t, "load the snapshot", args...)
 }
 
