@@ -3,22 +3,22 @@ package lint
 import (
 	"fmt"
 	"go/ast"
-	"maps"
 	"slices"
 )
 
 // ban is one thing that packages of some zones must not use. Test files may use everything.
 type ban struct {
-	name    string
-	zones   []zone
-	imports []string            // import paths; '*' stands for one element
-	calls   map[string][]string // forbidden selectors by import path
-	except  map[string][]string // if a path is here, only these selectors are allowed
-	goStmt  bool
-	initFn  bool
-	dot     bool              // imports with the name '.' are forbidden
-	allowed map[string]string // packages that may use it, with the reason
-	why     string            // what to use instead; it ends the message
+	name     string
+	zones    []zone
+	imports  []string            // import paths; '*' stands for one element
+	harmless []string            // paths among imports that are allowed
+	calls    map[string][]string // forbidden selectors by import path
+	except   map[string][]string // if a path is here, only these selectors are allowed
+	goStmt   bool
+	initFn   bool
+	dot      bool              // imports with the name '.' are forbidden
+	allowed  map[string]string // packages that may use it, with the reason
+	why      string            // what to use instead; it ends the message
 }
 
 var (
@@ -43,12 +43,10 @@ var bans = []ban{
 		why: "time is an argument here; take it from clock at the edge",
 	},
 	{
-		name: "network", zones: pureZones,
-		allowed: with(with(with(with(edges, "rules/cluster", "checks addresses; net/netip opens no sockets"),
-			"rules/cluster/bus", "checks addresses with net/netip"), "config", "checks addresses with net/netip"),
-			"proxy/pools", "checks IPv6 addresses with net/netip"),
-		imports: []string{"net", "net/*", "net/*/*"},
-		why:     "sockets belong to the shell",
+		name: "network", zones: pureZones, allowed: edges,
+		imports:  []string{"net", "net/*", "net/*/*"},
+		harmless: []string{"net/netip"}, // opens no sockets
+		why:      "sockets belong to the shell",
 	},
 	{
 		name: "operating system", zones: pureZones, allowed: edges,
@@ -125,13 +123,6 @@ var bans = []ban{
 	},
 }
 
-// with returns the allowed packages and one more, with its reason.
-func with(allowed map[string]string, dir, reason string) map[string]string {
-	all := maps.Clone(allowed)
-	all[dir] = reason
-	return all
-}
-
 // CheckBans reports forbidden things that are used outside of the packages where they are
 // allowed.
 func CheckBans(t *Tree) []Finding {
@@ -172,7 +163,7 @@ func (b *ban) finding(pos, what string) Finding {
 func (b *ban) check(t *Tree, f *File) []Finding {
 	var out []Finding
 	for _, s := range f.AST.Imports {
-		if matchesAny(b.imports, importPath(s)) {
+		if matchesAny(b.imports, importPath(s)) && !slices.Contains(b.harmless, importPath(s)) {
 			out = append(out, b.finding(t.pos(s.Pos()), fmt.Sprintf("import %q", importPath(s))))
 		}
 		if b.dot && s.Name != nil && s.Name.Name == "." {
