@@ -29,7 +29,7 @@ var errForeignNode = errors.New("the server belongs to another cluster, or to no
 // knows the master of a slot. It returns at once.
 func FollowCluster(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "the nodes of the cluster have not answered yet")
-	c := &cluster{f: f, members: map[string]*member{}, slots: newTable(), began: time.Now()}
+	c := &cluster{f: f, members: map[string]*member{}, slots: newTable(), firstAnswers: map[*source]nodes{}, began: time.Now()}
 	for _, address := range o.Seeds {
 		c.seeds = append(c.seeds, f.newSource("node", address, o.DialServer))
 	}
@@ -43,6 +43,8 @@ type cluster struct {
 	members map[string]*member // by ID
 	turns   []*member          // all members; the first one is asked next
 	slots   *table
+
+	firstAnswers map[*source]nodes // of the seeds, from before the first view
 
 	began      time.Time
 	roundAt    time.Time // when the newest round began
@@ -64,7 +66,7 @@ type member struct {
 
 // nodes is the answer of one node.
 type nodes struct {
-	lines  []nodetable.Node // without the nodes that are only being met
+	lines  nodetable.Table // without the nodes that are only being met
 	myself *nodetable.Node
 	byName bool // the cluster wants clients to use host names
 }
@@ -136,12 +138,17 @@ func (c *cluster) askSeeds(hurried bool) {
 		}
 		ask(s, askClusterNode, func(answer nodes, err error) {
 			s.hangUp()
-			if err == nil && !c.belongs(answer) {
-				if c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) {
-					err = errForeignNode
-				} else {
-					c.beginAnew(s)
-				}
+			if err == nil && c.f.told == nil {
+				c.firstAnswers[s] = answer
+			}
+			switch {
+			case err != nil || c.belongs(answer):
+			case c.f.told == nil && c.outvotes(answer):
+				c.beginAnew("most seeds are nodes of another cluster than the first that answered, so the cluster of %s is followed", s)
+			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots):
+				err = errForeignNode
+			default:
+				c.beginAnew("no node of the cluster answers, so the new cluster of %s is followed", s)
 			}
 			if s.note(err) {
 				c.merge(answer, s)
@@ -151,8 +158,23 @@ func (c *cluster) askSeeds(hurried bool) {
 	}
 }
 
-func (c *cluster) beginAnew(seed *source) {
-	c.f.logf(logx.LevelWarning, "no node of the cluster answers, so the new cluster of %s is followed", seed.address)
+// outvotes reports whether more seeds have answered for the cluster of an answer than for the one that is followed. The address of a
+// seed may have been given to a node of another cluster.
+func (c *cluster) outvotes(answer nodes) bool {
+	lead := 0
+	for _, other := range c.firstAnswers {
+		if c.belongs(other) {
+			lead--
+		} else if slices.ContainsFunc(other.lines, func(n nodetable.Node) bool { return hasSlots(n) && answer.lines.ByID(n.ID) != nil }) {
+			lead++
+		}
+	}
+	return lead > 0
+}
+
+// beginAnew forgets the cluster in favor of that of a seed. why is the format of a line for the log, with the seed's address.
+func (c *cluster) beginAnew(why string, seed *source) {
+	c.f.logf(logx.LevelWarning, why, seed.address)
 	for _, m := range c.turns {
 		m.setSource(nil)
 	}

@@ -110,6 +110,20 @@ func TestNodeOfAnotherClusterDoesNotTakeTheViewOver(t *testing.T) {
 	})
 }
 
+func TestMostSeedsDecideWhichClusterIsFollowed(t *testing.T) {
+	play(t, func(w *world) {
+		w.agree("x", other...)
+		for _, id := range []string{"a", "b"} {
+			answer := node(id, before...)
+			w.set(func(command string) string { time.Sleep(startGrace / 2); return answer(command) }, id+":1")
+		}
+		w.follow(FollowCluster, Options{Seeds: []string{"x:1", "a:1", "b:1"}})
+		w.pass(idleEvery / 2)
+		w.expect(viewBefore)
+		w.expectViews(1)
+	})
+}
+
 func TestSeedsLeadToNodesThatHaveMoved(t *testing.T) {
 	for _, gone := range []server{nil, hangs} {
 		play(t, func(w *world) {
