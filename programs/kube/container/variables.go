@@ -114,11 +114,14 @@ func looksLikeBitnami() bool {
 // bitnamiArgs returns the arguments of the server: the mounted files, the words of EXTRA_FLAGS, and those of the command.
 func bitnamiArgs(flags []string) (args []string, err error) {
 	if file := mounted("redis.conf", "valkey.conf"); file != "" {
-		args = append(args, file, "--daemonize", "no") // the file in Bitnami's images, which people copy and edit, has yes
+		args = append(args, file)
 	}
 	overrides := cmp.Or(os.Getenv("REDIS_OVERRIDES_FILE"), os.Getenv("VALKEY_OVERRIDES_FILE"), mounted("overrides.conf"))
 	if overrides != "" {
 		args = append(args, "--include", overrides)
+	}
+	if len(args) > 0 { // the file in Bitnami's images, which people copy and edit, has yes
+		args = append(args, "--daemonize", "no")
 	}
 	extra, err := Variable("EXTRA_FLAGS")
 	words, ok := quote.Words(extra)
