@@ -20,6 +20,7 @@ type mark struct {
 	at          time.Time
 	offset      int64 // replication offset
 	fullSyncs   int64
+	badPsyncs   int64 // partial resyncs that the server has refused
 	outOfMemory int64 // replies with the error OOM
 	noReplicas  int64 // replies with the error NOREPLICAS
 	turnedAway  int64 // connections that were rejected
@@ -43,6 +44,7 @@ func markOf(r *report) mark {
 	}
 	return mark{
 		at: r.at, offset: r.info.Number("master_repl_offset"), fullSyncs: r.info.Number("sync_full"), turnedAway: r.info.Number("rejected_connections"),
+		badPsyncs:   r.info.Number("sync_partial_err"),
 		outOfMemory: errorCount("OOM"), noReplicas: errorCount("NOREPLICAS"),
 	}
 }

@@ -202,8 +202,10 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	}
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
+	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync first.
+	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(syncsWithin, func(k *mark) int64 { return k.badPsyncs }) > 0
 	// Each new replica needs one synchronization, and may need a second one after a restart.
-	if count := m.grown(syncsWithin, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || m.grown(syncsCalmAfter, fullSyncs) > 0) {
+	if count := m.grown(syncsWithin, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || recurs) {
 		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20
 		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info["sync_full_last_err"], m.info["sync_partial_last_err"]),
 			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))

@@ -46,10 +46,11 @@ func TestProblemsOfAMaster(t *testing.T) {
 		"used_memory:100;mem_not_counted_for_evict:50;maxmemory:100;maxmemory_policy:noeviction": "",
 		"|connected_clients:10;maxclients:10;rejected_connections:1":                             "problem.clients.full",
 		"connected_clients:9;maxclients:10;rejected_connections:1":                               "problem.clients.nearly", // clients were turned away long ago
-		"sync_full:500":                       "",
-		"sync_full:5|sync_full:6|sync_full:7": "problem.syncs",
-		"run_id:a|run_id:b;sync_full:3":       "", // the server has restarted
-		"loading:1;loading_loaded_perc:40.00": "problem.loading",
+		"sync_full:500":                                          "",
+		"sync_full:5|sync_full:6|sync_full:7":                    "", // backups
+		"sync_full:5|sync_full:6|sync_full:7;sync_partial_err:1": "problem.syncs",
+		"run_id:a|run_id:b;sync_full:3":                          "", // the server has restarted
+		"loading:1;loading_loaded_perc:40.00":                    "problem.loading",
 	} {
 		var list []string
 		for reply := range strings.SplitSeq(replies, "|") {
