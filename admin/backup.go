@@ -122,7 +122,12 @@ func (s *session) stripStrays(n *node, path string) error {
 		}
 	}
 	found, err := n.straysIn(&settled)
-	if err != nil || found.keys == 0 { // a master that has failed since does not spoil its file
+	if err != nil { // a master that has failed since does not spoil its file
+		s.warn("*** Node %s does not tell whether its file has keys of other nodes' slots, which an import of that file would restore: %s\n",
+			n.address(), logx.Reason(err))
+		return nil
+	}
+	if found.keys == 0 {
 		return nil
 	}
 	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are not saved. %s\n", n.address(), found.keys, eitherKind)

@@ -16,6 +16,7 @@ const (
 	Assign                    // slots without a single owner are given to To
 	Close                     // the slots are migrating or importing, and become stable
 	Reveal                    // keys that From holds in slots without an owner are served again
+	Discard                   // keys that From holds in slots of other nodes are deleted
 )
 
 // Change is something that a command would do to slots.

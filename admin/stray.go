@@ -95,6 +95,19 @@ func (s *session) checkStrays() error {
 const eitherKind = "After a restart from an old snapshot such keys are outdated, and clients may have deleted them; " +
 	"after a migration that was not finished they are the only copies."
 
+// warnOfStrays says that a master that is to be drained will lose its invisible keys.
+func (s *session) warnOfStrays(n *node) error {
+	found, err := n.straysIn(s.covered())
+	if err == nil && found.keys > 0 {
+		s.warn("*** Node %s has %d keys in slots of other nodes, and discards them when it becomes a replica. %s kvorum cluster fix keeps them.\n",
+			n.address(), found.keys, eitherKind)
+		for number := found.slots.Next(0); number < slot.Count; number = found.slots.Next(number + 1) {
+			s.foresee(Discard, n, nil, number)
+		}
+	}
+	return err
+}
+
 // cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
 const cleanupMost = 5 * time.Second
 

@@ -117,6 +117,10 @@ func TestInvisibleKeyStaysInvisible(t *testing.T) {
 	}
 	wantImport(backup)
 
+	if out := mustManage(t, true, "drain", owner.address(), other.ID, "--dry-run"); !strings.Contains(out, "has 1 keys in slots of other nodes") {
+		t.Errorf("drain does not warn:\n%s", out)
+	}
+
 	owner.Must("SET", deleted, "again") // and may be deleted again while the slot moves
 	reshard := []string{"reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes"}
 	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "TRIMSLOTS RANGES 1 0 0") {

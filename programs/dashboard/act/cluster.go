@@ -75,6 +75,8 @@ func (p *planner) describe(changes []admin.Change) {
 			p.risk("risk.collect", ranges, c.From)
 		case admin.Reveal:
 			p.risk("risk.collect", ranges, c.From)
+		case admin.Discard:
+			p.risk("risk.discard", ranges, c.From)
 		case admin.Assign:
 			p.Changes = append(p.Changes, text.Say("change.assign", count, ranges, c.To))
 		case admin.Close:
