@@ -128,7 +128,7 @@ func (s *session) importPool(job *ingest.Job) error {
 		}
 		return nil
 	}
-	p.Leftovers = s.source.Pool.Leftovers
+	p.Leftovers, p.LeavesStrays = s.source.Pool.Leftovers, s.source.Pool.Strays == "leave"
 	return s.movePool(job, p)
 }
 

@@ -135,6 +135,7 @@ func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
 	apart := j.loop.apart(l, r, args, l.placeOf(key))
 	if l.options.Move != nil && j.sourcesOf(r, args, t.at) == nil {
 		j.noteSlots("", r, args, key)
+		j.noteSplitTag(r, args, key)
 	}
 	w := &waiter{group: r.spec.Group}
 	if r.spec.Name == "xread" && t.at != 0 {

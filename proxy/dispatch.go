@@ -114,6 +114,7 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 		}
 		if r.way == toKeys {
 			s.noteSlots("", r, args, key)
+			s.noteSplitTag(r, args, key)
 		}
 		if lp.apart(s.layout, r, args, place) && !s.toleratesApart(r) {
 			s.Answer(errApart(s.layout))

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"kvorum/base/slot"
@@ -29,7 +27,7 @@ func (s *setup) clusterSetup() *setup {
 	o := *s.options
 	o.movedDB = o.DB != 0
 	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
-	return &setup{options: &o, settings: o.backendSettings(), users: s.users}
+	return &setup{options: &o, settings: o.backendSettings(), users: s.users, oldPlaces: s.oldPlaces}
 }
 
 // currentSetup returns the setup for the side that has the keys. pool.mu is held.
@@ -73,6 +71,7 @@ func (pool *Pool) watchMove() {
 		return o.Access.Connect(ctx, address, patience)
 	}
 	pool.refused.begin()
+	pool.splitTags.reset()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
 		Followed:  pool.entry,
@@ -209,7 +208,9 @@ func (b *loopPool) FirstReply(command uint16) {
 }
 
 func (pool *Pool) moveReport() move.Report {
-	r := pool.refused.report()
+	refused, counted := pool.refused.report()
+	splitTags, _ := pool.splitTags.report()
+	r := move.Report{Seconds: int64(counted.Seconds()), Refused: refused, SplitTags: splitTags}
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	if o := pool.given.options; o.Kind == Codis {
@@ -290,54 +291,6 @@ func (b *loopPool) checkEntry(k *backend.Conn, w *move.Watcher) {
 			b.loop.runJobsSoon()
 		})
 	}()
-}
-
-// refusedCommands counts the requests that the old servers execute and a cluster would refuse.
-type refusedCommands struct {
-	mu     sync.Mutex
-	since  time.Time
-	counts map[string]int64 // by the names of commands
-}
-
-// begin starts to count, unless this has happened.
-func (c *refusedCommands) begin() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.counts == nil {
-		c.since, c.counts = time.Now(), map[string]int64{}
-	}
-}
-
-func (c *refusedCommands) report() move.Report {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return move.Report{Seconds: int64(time.Since(c.since).Seconds()), Refused: maps.Clone(c.counts)}
-}
-
-// noteSlots counts a request under a name if the pool is going to move, and the request has a key outside of the slot of first.
-func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
-	if l := s.layout; l.options.Move == nil || l.options.Kind == Cluster {
-		return
-	}
-	number, apart := slot.Of(first), r.spec.Finds != nil && r.spec.Finds(args) && patternOption(args) != ""
-	for _, key := range s.loop.keysOf(r, args) {
-		apart = apart || slot.Of(key) != number
-	}
-	if !apart {
-		return
-	}
-	if name == "" {
-		name = nameOf(r.spec)
-	}
-	s.loopPool.pool.refused.count(name)
-}
-
-// count counts a request under a name.
-func (c *refusedCommands) count(name string) {
-	c.begin()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.counts[name]++
 }
 
 // executeByKey does what executeParts does in a pool whose keys may get other places while the request waits. Only keys with the same hash

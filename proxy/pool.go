@@ -36,7 +36,8 @@ type Pool struct {
 	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
 	checksConns atomic.Bool                  // a new connection waits for a look at the entry of the move
 	servedKeys  atomic.Bool                  // see move.Identity.Served
-	refused     refusedCommands
+	refused     commandCounts                // requests that the old servers execute and a cluster would refuse
+	splitTags   commandCounts                // see noteSplitTag; since the last reload
 
 	scripts     scriptTexts
 	audience    audience
@@ -76,8 +77,10 @@ type setup struct {
 	options  *PoolOptions
 	settings *backend.Settings // what the backend connections need of options
 	places   *place.Map        // with all servers; nil for a cluster and for Codis
-	users    *acl.Users        // nil without an ACL file
-	policy   *policy           // nil if the pool allows all commands at any rate
+	// oldPlaces has the places on the old servers of a pool that moves, if a command may name keys of several of them.
+	oldPlaces *place.Map
+	users     *acl.Users // nil without an ACL file
+	policy    *policy    // nil if the pool allows all commands at any rate
 }
 
 // prepare checks the options of a pool.
@@ -89,6 +92,9 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 	}
 	if o.Kind == Fixed || o.Kind == Sentinels {
 		s.places, err = place.New(o.Place)
+	}
+	if o.Move != nil && !o.RefuseApart && o.Place.Distribution != "random" {
+		s.oldPlaces = s.places
 	}
 	if c := &o.Clients; err == nil && c.Users != nil {
 		s.users = acl.New(commands.ForRules())

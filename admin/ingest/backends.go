@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/client"
@@ -67,6 +68,9 @@ func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 		if r.Placement != p.Placement {
 			return fmt.Errorf("[ERR] The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
 		}
+		if len(r.SplitTags) > 0 {
+			return p.errSplitTags(name, r)
+		}
 		if r.Backends == nil && known && !slices.Equal(was, r.Addresses) { // an older version tells no more
 			return fmt.Errorf("[ERR] The proxy %s has got other servers during the migration.", name)
 		}
@@ -86,6 +90,17 @@ func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 	maps.Insert(fitting, maps.All(p.proxies))
 	p.proxies = fitting
 	return nil
+}
+
+// errSplitTags returns the error for a proxy that has seen commands whose keys share a hash tag but not an old server.
+func (p *Pool) errSplitTags(proxy string, r move.Report) error {
+	harm := "They keep all their keys on the first key's server, where the import does not look, so writes would be lost. " +
+		"Stop the clients that send them, reload the proxies, migrate with --strays take, and then start these clients again."
+	if p.entry.InCluster {
+		harm = `After a rollback they would not find their keys. Give the pool hash_tag: "{}" in all its files, and reload the proxies.`
+	}
+	return fmt.Errorf("[ERR] The proxy %s has seen commands whose keys share a {hash tag} but hash to different old servers: %s. %s",
+		proxy, strings.Join(slices.Sorted(maps.Keys(r.SplitTags)), ", "), harm)
 }
 
 // isReached reports whether a proxy has reached one of its servers, or has the address of one of the pool's.

@@ -114,10 +114,21 @@ func (p *part) isRecordOfFile(key []byte) bool {
 	return (p.src == nil || p.src.server.private) && isRecord(string(key))
 }
 
+// checkStray ends the import if a key of a snapshot that is not copied has become a stray since the search for them.
+func (p *part) checkStray(it *rdb.Item) {
+	if src := p.src; src != nil && src.server.refusesStray(it.Key) && src.copies(it.DB) && !src.server.outdated[name{it.DB, string(it.Key)}.hash()] {
+		src.fail(src.server.errNewStray(it.Key))
+	}
+}
+
 // loads reports whether a key of a snapshot is copied.
 func (p *part) loads(it *rdb.Item) bool {
 	wanted := p.wants(it.Key) || p.Pattern == "" && p.isRecordOfFile(it.Key) && (p.src == nil || !p.src.server.hidden.Hides(it.Key))
-	if absent(it) || !wanted {
+	if absent(it) {
+		return false
+	}
+	if !wanted {
+		p.checkStray(it)
 		return false
 	}
 	if p.src != nil {

@@ -42,6 +42,10 @@ type Pool struct {
 	Prefer    string      // PreferCluster, PreferOld or ""
 	Unrelated []string    // addresses of Relatives that no Sentinel monitors, as the operator says
 
+	LeavesStrays bool // the operator accepts that keys stay behind which are not on the server that they hash to
+
+	shadowed map[uint64]bool // hashes of the keys that Strays has found at their home and elsewhere
+
 	emptied []int // databases of the old servers that a rollback replaces; nil for all
 	left    []int // databases of the cluster that the operator leaves behind in a rollback
 
@@ -255,6 +259,9 @@ func (p *Pool) sources() (all []*Server) {
 	for i, s := range p.Servers {
 		source := *s
 		source.has = func(key []byte) bool { return p.Home(key) == i }
+		if !p.LeavesStrays {
+			source.outdated = p.shadowed
+		}
 		all = append(all, &source)
 	}
 	return all

@@ -33,6 +33,9 @@ type Server struct {
 	Name string                // name of an old server in its pool
 	DB   int                   // the server's database that stands for database 0
 	has  func(key []byte) bool // reports whether a key of the server is copied; nil for all keys
+	// outdated has the hashes of the keys that has excludes and that may stay behind. If it is not nil, any other such key, and a write to
+	// one, ends the import.
+	outdated map[uint64]bool
 
 	private bool          // the server stands for an AOF: see Private
 	hidden  *hidden.Slots // slots that are hidden at the end of this AOF; nil for other servers

@@ -54,6 +54,7 @@ func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error)
 		return nil, 0, err
 	}
 	defer conns.close()
+	p.shadowed = map[uint64]bool{}
 	for _, at := range p.Servers {
 		if err := conns[at].scanAll(func(db int, keys []string) error {
 			foreign := map[*Server][]string{}
@@ -73,6 +74,7 @@ func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error)
 				for i, key := range keys {
 					if there[i] {
 						shadowed++
+						p.shadowed[name{db, key}.hash()] = true
 					} else {
 						strays = append(strays, Stray{key, db, at, home})
 					}
@@ -112,6 +114,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 		}
 		_, err = home.Do("RESTORE", s.Key, strconv.FormatInt(ttl, 10), string(found[0].value))
 		if client.IsReply(err, "BUSYKEY") {
+			p.shadowed[name{s.DB, s.Key}.hash()] = true
 			continue
 		}
 		if err == nil {
@@ -122,4 +125,14 @@ func (p *Pool) BringHome(strays []Stray) error {
 		}
 	}
 	return nil
+}
+
+// refusesStray reports whether a key of a server is not copied although nobody has agreed to leave such keys behind.
+func (s *Server) refusesStray(key []byte) bool { return s.outdated != nil && !s.has(key) }
+
+// errNewStray returns the error for a key that a client has written, since the search for strays, on a server that it does not hash to.
+func (s *Server) errNewStray(key []byte) error {
+	return fmt.Errorf("[ERR] A client has written the key %q on %s, which it does not hash to, so it would stay behind. The cause is a script "+
+		"that does not declare its keys, a command with keys of several servers, or a client that bypasses the proxies. "+
+		"Stop that client and pass --strays take, or give up such keys with --strays leave.", key, s.Name)
 }

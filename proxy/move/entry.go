@@ -128,6 +128,9 @@ type Report struct {
 	Apart     string   `json:"apart,omitempty"`     // Entry.apartMark of a record that the proxy does not follow
 	Unsure    bool     `json:"unsure,omitempty"`    // the reason for Apart is the verdict Unsure, not Other
 
+	// SplitTags counts, by command, the requests whose keys share a hash tag but not an old server.
+	SplitTags map[string]int64 `json:"split_tags,omitempty"`
+
 	Backends map[string]Backend `json:"backends,omitempty"` // by their names; nil from proxies for Codis, and from older versions
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports

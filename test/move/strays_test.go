@@ -1,0 +1,67 @@
+package move
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvorum/test/peer"
+)
+
+// In a pool without hash_tag, a script keeps its second key on the server of the first one.
+func TestScriptWhoseKeysShareATagButNoServerStopsTheMigration(t *testing.T) {
+	t.Parallel()
+	const tag = "  hash_tag: \"{}\"\n"
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...), peer.StartKvorum(t, oldArgs...)}
+	w.addPool(1)
+	p, importFile := w.proxies[0], w.read(w.from[1])
+	tagged := w.read(p.args[1])
+	plain := strings.Replace(tagged, tag, "", 1)
+	w.reload(p, plain, "has been read again")
+	w.write("import.yml", strings.Replace(importFile, tag, "", 1))
+	c, second := w.connect(p.sock), ""
+	for i := 0; second == "" || c.Ask("PROXY WHERE "+second) == c.Ask("PROXY WHERE {u}n"); i++ {
+		second = fmt.Sprint("{u}log", i)
+	}
+	push := "EVAL return(redis.call('RPUSH',KEYS[2],1)) 2 {u}n " + second
+	c.Want(push, "1")
+	w.awaitReport("shop", "split_tags")
+	w.imports("--yes --strays take", 1, "hash to different old servers: EVAL")
+
+	w.reload(p, plain, "has been read again")
+	w.imports("--yes --strays take", 0, "The cluster has all keys")
+	c.Want(push, "2")
+	w.awaitReport("shop", "split_tags")
+	w.imports("--back --yes", 1, "would not find their keys")
+
+	w.reload(p, tagged, "has been read again")
+	w.write("import.yml", importFile)
+	w.imports("--back --yes", 0, "The old servers have all keys")
+	c.Want(push, "3")
+}
+
+// The key is written after the search for strays: before the snapshot, or after it.
+func TestWriteOnAServerThatTheKeyDoesNotHashToAbortsTheMigration(t *testing.T) {
+	t.Parallel()
+	for name, request := range map[string][]string{"snapshot": {"capa", "eof"}, "stream": {"ACK", "0"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "")
+			w.old = []*peer.Server{peer.StartOracle(t, oldArgs...), peer.StartKvorum(t, oldArgs...)}
+			w.addPool(1)
+			c := w.connect(w.proxies[0].sock)
+			c.writeSamples()
+			w.trap.set(request...)
+			p := w.startImport("--yes")
+			w.trap.await(t, p)
+			w.elsewhere(c, "late").Want("SET late 1", "OK")
+			w.trap.release()
+			if p.end(t) != 1 || !strings.Contains(p.log.Text(), `has written the key "late"`) {
+				t.Fatal("the import has not noticed the key")
+			}
+			w.imports("--yes --resume --strays take", 0, "The cluster has all keys")
+			c.Want("GET late", "1")
+		})
+	}
+}
