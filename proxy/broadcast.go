@@ -50,11 +50,12 @@ func (j *job) askMasters(e *subrequest) (replies [][]byte, why []backend.Refusal
 func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]byte, why []backend.Refusal) {
 	replies, why = make([][]byte, len(backends)), make([]backend.Refusal, len(backends))
 	conns, questions := make([]*backend.Conn, len(backends)), make([]*order.Question, len(backends))
+	kind := *cmp.Or(e.kind, &j.kind)
 	for _, p := range backends {
-		p.Conn(j.kind) // missing connections are made side by side
+		p.Conn(kind) // missing connections are made side by side
 	}
 	for i, p := range backends {
-		if conns[i], replies[i], why[i] = j.readyConn(p, j.kind, false); conns[i] != nil {
+		if conns[i], replies[i], why[i] = j.readyConn(p, kind, false); conns[i] != nil {
 			questions[i] = j.send(conns[i], e)
 		}
 	}
@@ -69,16 +70,16 @@ func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]b
 
 // askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
 func (j *job) askAll(reads bool, args [][]byte) [][]byte {
-	return j.askAllFor(newSubrequest(nil, reads, args...))
+	return j.askAllFor(newSubrequest(nil, reads, args...), nil)
 }
 
-// askAllFor does what askAll does for a subrequest.
-func (j *job) askAllFor(e *subrequest) [][]byte {
+// askAllFor does what askAll does for a subrequest. The targets of a resharding get it, too.
+func (j *job) askAllFor(e *subrequest, targets []*backend.Backend) [][]byte {
 	b := j.loopPool
 	answers := map[*backend.Backend][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
-		tried, masters := b.layout, b.group.Masters
+		tried, masters := b.layout, withTargets(b.group.Masters, targets)
 		open := slices.DeleteFunc(slices.Clone(masters), func(p *backend.Backend) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)
 		var failure []byte
@@ -114,11 +115,27 @@ func (j *job) everywhere(r *rule, args [][]byte) []byte {
 }
 
 // flushAll serves FLUSHALL. In a pool whose clients have one database, the other databases belong to somebody else.
-func (j *job) flushAll(_ *rule, args [][]byte) []byte {
+func (j *job) flushAll(r *rule, args [][]byte) []byte {
 	if j.loopPool.layout.options.hasOneDatabase() {
 		args[0] = []byte("FLUSHDB")
 	}
-	return order.First(nil, j.askAll(false, args), nil)
+	return j.flush(r, args)
+}
+
+// flush serves FLUSHDB and FLUSHALL. In a resharding, keys may move from a master that has not flushed yet to one that has, or be on
+// a master that the layout lacks. So the masters flush once more then: no source has such keys any more.
+func (j *job) flush(_ *rule, args [][]byte) []byte {
+	e, stamp := newSubrequest(nil, false, args...), j.loopPool.layout.sharedStamp
+	reply := order.First(nil, j.askAllFor(e, nil), nil)
+	if wire.IsError(reply) || j.loopPool.layout.options.Kind != Cluster {
+		return reply
+	}
+	r := j.askResharding()
+	if !r.open && !r.moved && j.loopPool.layout.sharedStamp == stamp {
+		return reply
+	}
+	j.since = j.loop.now()
+	return order.First(nil, j.askAllFor(e, r.targets), nil)
 }
 
 // failure returns the first answer that is an error, nil if there is none.

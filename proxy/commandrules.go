@@ -107,7 +107,7 @@ func special() map[string]rule {
 		"pubsub|numsub": steps((*job).countSubscribers), "pubsub|shardnumsub": steps((*job).countSubscribers),
 
 		"keys": allKeys(steps((*job).keys)), "dbsize": allKeys(all(order.Sum)), "randomkey": allKeys(all(anyOne)),
-		"scan": allKeys(steps((*job).scan)), "flushdb": allKeys(all(order.First)),
+		"scan": allKeys(steps((*job).scan)), "flushdb": allKeys(steps((*job).flush)),
 		"flushall": allKeys(steps((*job).flushAll)), "swapdb": allKeys(all(order.First)),
 
 		"script|load": steps((*job).loadScript), "script|flush": steps((*job).flushScripts), "script|exists": steps((*job).scriptsExist),

@@ -62,8 +62,11 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 			return wire.Error("the cursor of server " + masters[at].Server.Title + " is too large for the proxy")
 		}
 		cursor = (inner*count+at)<<stampBits | stamp
-		if at == count && b.layout.sharedStamp == l.sharedStamp {
-			cursor = 0
+		if at == count {
+			j.awaitMovedSlots()
+			if b.layout.sharedStamp == l.sharedStamp {
+				cursor = 0
+			}
 		}
 		if cursor == 0 || inner != 0 || len(keys) >= wanted {
 			reply = resp.AppendBulk(resp.AppendArrayHead(nil, 2), strconv.AppendUint(nil, cursor, 10))

@@ -105,10 +105,7 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 		b.pool.hurry()
 	}
 	if address := backend.Redirection(reply, p.Address()); (why == backend.Moved || why == backend.Asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
-		if n := b.loop.proxy.node; n != nil && n.locate != nil {
-			address = n.locate(address)
-		}
-		e.to, e.asking = b.backendAt(address), why == backend.Asked
+		e.to, e.asking = b.backendAt(b.locate(address)), why == backend.Asked
 		return true
 	}
 	if j.gone || e.impatient || j.loop.now() >= until {

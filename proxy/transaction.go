@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
+	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
@@ -38,6 +39,19 @@ type watch struct {
 	conn   *backend.Conn // nil if EXEC has to fail
 	key    []byte
 	asking bool // the keys are at the node that their slot is moving to
+
+	slots map[string]int // in a cluster: each WATCH request, with the slot of its keys
+}
+
+// note remembers a WATCH request that a node of a cluster has accepted.
+func (w *watch) note(e *subrequest) {
+	if !w.conn.Backend.Server.InCluster {
+		return
+	}
+	if w.slots == nil {
+		w.slots = map[string]int{}
+	}
+	w.slots[string(e.request)] = slot.Of(e.key)
 }
 
 func multi(s *session, _ [][]byte) []byte {
@@ -234,6 +248,8 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 		return aborted.B
 	case (l.options.Kind != Cluster || !w.conn.Backend.Server.InCluster) && j.loopPool.masterOf(w.key) != w.conn.Backend && l.options.Place.Distribution != "random":
 		return aborted.B // another master has the keys now, and nobody has watched them there
+	case !j.watchedKeysStay(t):
+		return aborted.B
 	}
 	k := w.conn
 	j.watch, e.asking = nil, w.asking
@@ -250,6 +266,23 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	}
 	j.loopPool.pool.hurry()
 	return aborted.B
+}
+
+// watchedKeysStay reports whether the node still serves the watched keys that are in other slots than the transaction: a write to
+// them at another node would go unnoticed. The node answers for the slot of the transaction when it gets EXEC.
+func (j *job) watchedKeysStay(t *transaction) bool {
+	w := j.watch
+	for request, number := range w.slots {
+		if t.key != nil && number == slot.Of(t.key) {
+			continue
+		}
+		q := j.send(w.conn, &subrequest{request: []byte(request), count: 1})
+		j.awaitReply(w.conn, q)
+		if j.gone || wire.IsError(q.Reply) || !w.conn.Ready() {
+			return false
+		}
+	}
+	return true
 }
 
 // updateWatchConn gives the connection that watches the client's keys the database and the protocol that the client has now, and reports whether
@@ -308,12 +341,16 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 		return q
 	}
 	reply := j.run(e)
-	switch {
-	case newest == nil:
-	case wire.IsError(reply):
-		newest.Close()
-	default:
+	if !wire.IsError(reply) {
 		j.watch = &watch{conn: newest, key: args[1], asking: e.asking}
+		j.watch.note(e)
+		return reply
+	}
+	if newest != nil {
+		newest.Close()
+	}
+	if !bytes.HasPrefix(reply, []byte("-NOPERM")) { // a server's WATCH fails in no other way, so clients may not look at the reply
+		j.watch = &watch{key: args[1]}
 	}
 	return reply
 }
@@ -329,11 +366,14 @@ func (j *job) watchMore(e *subrequest) []byte {
 	q := j.send(k, e)
 	j.awaitReply(k, q)
 	reply, why := j.result(e, k, q)
-	if why == backend.NotRefused {
-		return reply
+	if why != backend.NotRefused {
+		k.Close()
+		return okReply
 	}
-	k.Close()
-	return okReply
+	if !wire.IsError(reply) {
+		w.note(e)
+	}
+	return reply
 }
 
 func unwatch(s *session, _ [][]byte) []byte {

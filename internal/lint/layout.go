@@ -74,6 +74,7 @@ var layout = []room{
 	// The proxy, without its program. It must not execute commands.
 	{folder: "proxy", zone: shell, sees: []string{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis",
+		"client/topology/nodetable",
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -127,7 +128,9 @@ func (k *Conn) unreachable(why string) {
 		a.reply, a.until, a.slow = reply, now+int64(ReconnectPause), k.state == connecting && now-k.CreatedAt > int64(attemptSlow)
 		a.rejects = k.Refusal != nil
 		p.NoteFailure(k.CreatedAt)
-		if !k.demoted { // the keys of a former master wait for its successor: an ejection would give them to other shards
+		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server that only
+		// takes no further connection, as at maxclients, still has its keys.
+		if !k.demoted && !p.hasReadyConn() && !bytes.HasPrefix(k.Refusal, []byte("-ERR max number of clients")) {
 			p.Server.Health.Failed(k.CreatedAt)
 		}
 	}

@@ -3,6 +3,7 @@ package backend
 import (
 	"bytes"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -31,8 +32,6 @@ var refusals = []struct {
 	why     Refusal
 	cluster bool // only nodes of a cluster send it
 }{
-	{"MOVED ", Moved, true},
-	{"ASK ", Asked, true},
 	{"TRYAGAIN Multiple keys request during rehashing", Unsettled, true},
 	{"CLUSTERDOWN The cluster is down", Unable, true},
 	{"CLUSTERDOWN Hash slot not served", Unable, true},
@@ -82,13 +81,23 @@ func RefusalOf(reply []byte, o *Settings) Refusal {
 	if o.Migration != "" && refusesForMove(text) {
 		return Unable
 	}
+	inCluster := o.Cluster || o.Migration != ""
 	for _, r := range refusals {
-		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || o.Cluster || o.Migration != "") {
+		if bytes.HasPrefix(text, []byte(r.begins)) && (!r.cluster || inCluster) {
 			return r.why
 		}
 	}
-	return NotRefused
+	switch {
+	case !inCluster || !redirection.Match(text):
+		return NotRefused
+	case text[0] == 'M':
+		return Moved
+	}
+	return Asked
 }
+
+// redirection is the whole text of MOVED and ASK.
+var redirection = regexp.MustCompile(`^(MOVED|ASK) \d+ \S*:\d+$`)
 
 // refusesForMove reports whether the text of an error is one of those that only an old server sends at the end of a move. Redis before 5.0
 // says "slaves", and before 7.0 it wraps the error of a script; the script has changed nothing, because its first write is refused.

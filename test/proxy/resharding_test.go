@@ -1,0 +1,92 @@
+package proxy
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/base/slot"
+	"kvorum/test/cluster"
+	"kvorum/test/deploy"
+)
+
+// openSlot begins to migrate the slot of a key, and moves the key if it exists.
+func openSlot(from, to *cluster.Node, key string) {
+	number := strconv.Itoa(slot.Of([]byte(key)))
+	to.Must("CLUSTER", "SETSLOT", number, "IMPORTING", from.ID)
+	from.Must("CLUSTER", "SETSLOT", number, "MIGRATING", to.ID)
+	from.Must("MIGRATE", to.Host, strconv.Itoa(to.Port), key, "0", "60000")
+}
+
+// closeSlot ends what openSlot has begun.
+func closeSlot(from, to *cluster.Node, key string) {
+	for _, n := range []*cluster.Node{to, from} {
+		n.Must("CLUSTER", "SETSLOT", strconv.Itoa(slot.Of([]byte(key))), "NODE", to.ID)
+	}
+}
+
+// withNewMaster returns a master with all slots, one without any, and a client of a proxy for them.
+func withNewMaster(t *testing.T) (old, added *cluster.Node, c client) {
+	nodes := cluster.Start(t, "k", "")
+	old, added = nodes.Masters[0], cluster.StartNode(t, true)
+	c = behindCluster(t, nodes, patient).client(t)
+	added.Join(old.Node)
+	deploy.AwaitSettled(t, old, added)
+	return old, added, c
+}
+
+func TestCommandsForAllKeysReachAMasterThatImportsItsFirstSlot(t *testing.T) {
+	t.Parallel()
+	old, added, c := withNewMaster(t)
+	for _, flush := range []string{"FLUSHALL", "FLUSHDB"} {
+		key := "k" + flush
+		c.Want("SET "+key+" 1", "OK")
+		openSlot(old, added, key)
+		c.Want("KEYS *", "["+key+"]")
+		c.Want(flush, "OK")
+		c.Want("GET "+key, "nil")
+	}
+}
+
+// No redirection tells the proxy of the new master, so its layout is out of date for up to a second.
+func TestCommandsForAllKeysFollowASlotThatHasJustMoved(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{"FLUSHALL": "OK", "KEYS *": "[k]", "SCAN 0 COUNT 1000": "[0 [k]]"} {
+		old, added, c := withNewMaster(t)
+		c.Want("SET k 1", "OK")
+		openSlot(old, added, "k")
+		closeSlot(old, added, "k")
+		c.Want(command, want)
+		if command == "FLUSHALL" {
+			c.Want("GET k", "nil")
+		}
+	}
+}
+
+func TestTransactionFailsIfAWatchedKeyOfAnotherSlotHasMoved(t *testing.T) {
+	t.Parallel()
+	old, added, c := withNewMaster(t)
+	transfer := func(meanwhile func(), want string) {
+		c.Want("WATCH account", "OK")
+		c.Want("WATCH lock", "OK")
+		meanwhile()
+		c.Want("MULTI", "OK")
+		c.Want("SET account 1", "QUEUED")
+		c.Want("EXEC", want)
+	}
+	transfer(func() {}, "[OK]")
+	transfer(func() { openSlot(old, added, "lock") }, "nil")
+}
+
+func TestErrorOfAScriptThatResemblesARedirectionIsNotRetried(t *testing.T) {
+	t.Parallel()
+	c := behindCluster(t, cluster.Start(t, "k", ""), patient).client(t)
+	for i, text := range []string{"ASK price is below the bid", "MOVED 3 items to 10:30 today"} {
+		v, err := c.Do("EVAL", "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])", "1", "runs", text)
+		if must(t, err); !strings.HasPrefix(string(v.Str), text) {
+			t.Errorf("%s: the reply is %s", text, v.Str)
+		}
+		c.Want("GET runs", fmt.Sprint(i+1))
+	}
+}
