@@ -310,6 +310,7 @@ func (c *clustering) show(v *cluster.View) {
 	c.tellMoves(false)
 	c.moves.Reveal(v)
 	c.useNewest()
+	c.moves.NoteOwners(v)
 	c.moves.Look()
 	if c.s.group.On() {
 		c.s.front.ResumeAll() // requests that have waited for the outcome of an election

@@ -24,6 +24,7 @@
 package slotmove
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -101,6 +102,8 @@ type Mover struct {
 	wanted   *slot.Set      // slots whose requests are to wait; nil: none
 	notices  []rules.Notice // lines for the log
 	timer    *time.Timer    // calls tick when the machine is due
+
+	owners *cluster.View // the newest that NoteOwners was given; nil before
 
 	recorders int // moves from this node that read the changes of commands; changed while no command runs
 
@@ -299,6 +302,25 @@ func (m *Mover) Interrupt(reason string) {
 	if barred > 0 {
 		m.Engine.Exclusive(func() {}) // commands of the sources that run now are done afterwards
 	}
+}
+
+// NoteOwners ends the moves to this node whose source has lost the slots since the last call.
+func (m *Mover) NoteOwners(v *cluster.View) {
+	in := func(v *cluster.View) func(int) bus.ID {
+		return func(s int) (id bus.ID) {
+			if owner := v.Owner(s); owner != nil {
+				id = owner.ID
+			}
+			return id
+		}
+	}
+	m.change(func(r *rules.Machine) {
+		was := cmp.Or(m.owners, v)
+		if was.Number <= v.Number {
+			m.owners = v
+			r.NoteOwners(in(was), in(v))
+		}
+	})
 }
 
 // ended reports whether the server is about to end.

@@ -76,6 +76,7 @@ func ReasonNoDatabase(number int64) string {
 const (
 	reasonNoImport   = "CLUSTER SYNCSLOTS should only be used by slot migration clients"
 	reasonSourceLost = "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information."
+	reasonReplaced   = "The source no longer owns the slots"
 	reasonGives      = "The target is migrating slots away itself"
 	reasonAsked      = "The source has asked for the outcome"
 	reasonCancelled  = "Cancelled on the target"

@@ -8,6 +8,8 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/base/slot"
+	"kvorum/rules/cluster/bus"
 )
 
 // Machine decides about all moves to and from one node.
@@ -290,6 +292,23 @@ func (m *Machine) CancelJobs(match func(*Job) bool) (count int) {
 		}
 	}
 	return count
+}
+
+// NoteOwners ends the moves to this node whose source has lost slots of the move to a third node, as in a failover. A source that hangs
+// does not close its connection, and its move would keep the new owner from moving these slots. was and is return the owner of a
+// slot before and after a change, zero for nobody.
+func (m *Machine) NoteOwners(was, is func(s int) bus.ID) {
+	for _, j := range m.jobs {
+		if j.imported == nil || j.State.Ended() {
+			continue
+		}
+		if slices.ContainsFunc(j.Slots, func(r slot.Range) bool {
+			owner := is(r.First)
+			return was(r.First) == j.Source && owner != j.Source && owner != j.Target && owner != bus.ID{}
+		}) {
+			m.giveUp(j.imported, reasonReplaced)
+		}
+	}
 }
 
 // Overlap reports whether two sets have a slot in common.

@@ -129,6 +129,28 @@ func TestReshardOutlastsARestartAfterTheMove(t *testing.T) {
 	r.wantMoved()
 }
 
+// A source that hangs keeps its connection open. Its successor must be able to move the same slots.
+func TestImportEndsWhenItsHungSourceIsReplaced(t *testing.T) {
+	t.Parallel()
+	r := startResharding(t, "k")
+	successor := r.Replicas[0]
+	move := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "0", "NODE", r.to.ID}
+	r.from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	r.from.Must(move...)
+	awaitMove(t, r.Cluster, r.from, "waiting-to-pause")
+	r.must(r.from.Pause())
+	t.Cleanup(func() { _ = r.from.Kill() }) // the test is over
+	awaitMove(t, r.Cluster, r.to, "failed")
+	for _, n := range []*Node{successor, r.to} {
+		r.Until("that the cluster is up again", func() bool { return strings.Contains(n.Ask("CLUSTER", "INFO"), "cluster_state:ok") })
+	}
+	r.Until("that the successor starts the move", func() bool { return successor.Ask(move...) == "OK" })
+	awaitMove(t, r.Cluster, successor, "success")
+	if have := r.to.Must("CLUSTER", "COUNTKEYSINSLOT", "0").Int; have != reshardedKeys {
+		t.Errorf("the target has %d keys", have)
+	}
+}
+
 // A master ends for good, and its replica takes its part in the move. The manager was given the address of the source.
 func TestReshardOutlastsAFailover(t *testing.T) {
 	t.Parallel()
