@@ -84,7 +84,7 @@ func (j *job) selectDB(r *rule, args [][]byte) []byte {
 	switch {
 	case n != 0 && b.layout.options.hasOneDatabase():
 		return wire.Line(errOneDatabase)
-	case !isNumber || n < 0 || n >= int64(b.databases) || j.deniedAtNode(r, args): // a server says whether there is such a database, or what is wrong
+	case !isNumber || n < 0 || n >= int64(b.databases) || j.mayBeDenied(r, args): // a server says whether there is such a database, or what is wrong
 		if reply := j.runAlone(newSubrequest(j.anyLiveKey(), true, args...)); wire.IsError(reply) {
 			return inPlainWords(reply)
 		}
@@ -92,6 +92,14 @@ func (j *job) selectDB(r *rule, args [][]byte) []byte {
 	}
 	j.kind.DB = int32(n)
 	return okReply
+}
+
+// mayBeDenied reports whether the servers may not allow a request, which the proxy would answer itself, to the client's user.
+func (j *job) mayBeDenied(r *rule, args [][]byte) bool {
+	if j.loop.proxy.node != nil {
+		return j.deniedAtNode(r, args)
+	}
+	return j.askForRight(r, args) != nil
 }
 
 // inPlainWords returns the error of a cluster node with one database as a server with one database words it, and adds the way out.

@@ -6,6 +6,7 @@ import (
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
+	"kvorum/test/talk"
 )
 
 // serverUsers is a proxy whose clients authenticate at the servers, a real one and one of kvorum.
@@ -110,4 +111,18 @@ func TestPermissionsAreRevokedAtTheServers(t *testing.T) {
 	other.WantNext("[message news c]")
 	muted.WantNext("[message news b]")
 	muted.WantNext("[message news c]")
+}
+
+// The proxy remembers which databases exist, which says nothing about a user's permission.
+func TestSelectOfAForbiddenDatabaseIsRefused(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	talk.Dial(t, s).Must("ACL", "SETUSER", "zero", "on", ">p", "~*", "+@all", "db=0")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient, "client_auth: servers"}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("SELECT 1", "OK")
+	c.Want("SELECT 0", "OK")
+	c.Want("AUTH zero p", "OK")
+	c.Want("SELECT 1", "-NOPERM")
+	c.Want("SELECT 0", "OK")
 }
