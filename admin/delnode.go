@@ -134,7 +134,7 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 			}
 		}
 	}
-	if gone.IsReplica() || gone.memberID() == "" {
+	if gone.IsReplica() || gone.conn == nil {
 		return nil
 	}
 	databases, err := gone.databases() // the slot may have been closed on this side only

@@ -35,11 +35,6 @@ func (op Drain) run(s *session) error {
 	if len(others) == 0 {
 		return fmt.Errorf("[ERR] No other master serves slots.")
 	}
-	for _, n := range drained {
-		if err := s.warnOfStrays(n); err != nil {
-			return err
-		}
-	}
 	// All plans are made first: after a failover, the nodes of now do not stand for their shards any more.
 	plans := make([][]*transfer, len(drained))
 	for i, from := range drained {

@@ -48,6 +48,9 @@ func (op Reshard) run(s *session) error {
 	if err := s.mustReviveNothing(s.transfers(moves)); err != nil {
 		return err
 	}
+	if err := s.confirmDiscards(s.transfers(moves)); err != nil {
+		return err
+	}
 	if s.DryRun {
 		for _, t := range s.transfers(moves) {
 			s.foresee(Migrate, t.from, t.to, t.slots...)
@@ -255,6 +258,9 @@ func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 // carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
 	if err := s.mustReviveNothing(work); err != nil {
+		return err
+	}
+	if err := s.confirmDiscards(work); err != nil {
 		return err
 	}
 	if !s.Simulate && !s.DryRun {

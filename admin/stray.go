@@ -95,17 +95,40 @@ func (s *session) checkStrays() error {
 const eitherKind = "After a restart from an old snapshot such keys are outdated, and clients may have deleted them; " +
 	"after a migration that was not finished they are the only copies."
 
-// warnOfStrays says that a master that is to be drained will lose its invisible keys.
-func (s *session) warnOfStrays(n *node) error {
-	found, err := n.straysIn(s.covered())
-	if err == nil && found.keys > 0 {
+// confirmDiscards asks before transfers take the last slots from a master that has invisible keys, which it loses as a replica.
+func (s *session) confirmDiscards(list []*transfer) error {
+	given, sources := map[*node]int{}, []*node{}
+	for _, t := range list {
+		if !slices.Contains(sources, t.from) {
+			sources = append(sources, t.from)
+		}
+		given[t.from] += len(t.slots)
+	}
+	for _, n := range sources {
+		served, err := n.servedNow()
+		if err != nil {
+			return err
+		}
+		if given[n] == 0 || given[n] < served.Len() {
+			continue
+		}
+		found, err := s.lastingStrays(n, slotmove.Set([]slot.Range{{First: 0, Last: slot.Count - 1}}))
+		if err != nil {
+			return err
+		}
+		if found.keys == 0 {
+			continue
+		}
 		s.warn("*** Node %s has %d keys in slots of other nodes, and discards them when it becomes a replica. %s kvorum cluster fix keeps them.\n",
 			n.address(), found.keys, eitherKind)
 		for number := found.slots.Next(0); number < slot.Count; number = found.slots.Next(number + 1) {
 			s.foresee(Discard, n, nil, number)
 		}
+		if !s.Simulate && !s.DryRun && !s.Yes && !s.confirm("Take its last slots all the same?") {
+			return errors.New("*** These slots were not moved.")
+		}
 	}
-	return err
+	return nil
 }
 
 // cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
@@ -127,11 +150,7 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 		}
 	}
 	for _, n := range targets {
-		found, err := n.straysIn(incoming[n])
-		for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
-			time.Sleep(downPause)
-			found, err = n.straysIn(incoming[n])
-		}
+		found, err := s.lastingStrays(n, incoming[n])
 		if err != nil {
 			return err
 		}
@@ -151,20 +170,43 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 	return nil
 }
 
+// lastingStrays is straysIn without the keys that a master deletes by itself, because it has just lost their slots.
+func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
+	found, err := n.straysIn(slots)
+	for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
+		time.Sleep(downPause)
+		found, err = n.straysIn(slots)
+	}
+	return found, err
+}
+
 // straysIn returns the keys that a master has in those of some slots that it does not serve, whether it imports them or not.
 func (n *node) straysIn(slots *slot.Set) (*stray, error) {
 	counts, err := n.counts()
 	if err != nil {
 		return nil, err
 	}
+	served, err := n.servedNow()
+	if err != nil {
+		return nil, err
+	}
 	f := &stray{node: n}
 	for number, keys := range counts {
-		if keys > 0 && slots.Has(number) && !n.Slots.Has(number) {
+		if keys > 0 && slots.Has(number) && !served.Has(number) {
 			f.slots.Add(number)
 			f.keys += keys
 		}
 	}
 	return f, nil
+}
+
+// servedNow asks a node for its slots. node.Slots may already be those that a plan gives it.
+func (n *node) servedNow() (*slot.Set, error) {
+	lines, err := n.view()
+	if own := lines.Myself(); own != nil {
+		return &own.Slots, nil
+	}
+	return &slot.Set{}, err
 }
 
 // ownerOf returns the master that serves a slot, or nil.

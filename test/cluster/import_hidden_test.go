@@ -117,11 +117,16 @@ func TestInvisibleKeyStaysInvisible(t *testing.T) {
 	}
 	wantImport(backup)
 
-	if out := mustManage(t, true, "drain", owner.address(), other.ID, "--dry-run"); !strings.Contains(out, "has 1 keys in slots of other nodes") {
-		t.Errorf("drain does not warn:\n%s", out)
+	for _, emptying := range [][]string{{"drain", owner.address(), other.ID}, {"rebalance", owner.address(), "--weight", other.ID + "=0"}} {
+		if cmd, out := talk(t, "no\n", emptying...); cmd.Wait() == nil || !strings.Contains(out.String(), "has 1 keys in slots of other nodes") {
+			t.Fatalf("%s does not ask:\n%s", emptying[0], out)
+		}
 	}
 
 	owner.Must("SET", deleted, "again") // and may be deleted again while the slot moves
+	if out, status := manage(t, true, "drain", owner.address(), owner.ID, "--yes"); status == 0 || !strings.Contains(out, "that it is to get") {
+		t.Fatalf("drain gives the slot to the node with the outdated key:\n%s", out)
+	}
 	reshard := []string{"reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes"}
 	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "TRIMSLOTS RANGES 1 0 0") {
 		t.Fatalf("status %d:\n%s", status, out)
