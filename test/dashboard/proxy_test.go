@@ -177,6 +177,41 @@ func TestClusterThatTheProxyDoesNotUseIsNeitherSavedNorEdited(t *testing.T) {
 	p.refuses("does not use the cluster", "console", fields{"text": "SET k v"})
 }
 
+func TestBackendThatHasNeverAnsweredCounts(t *testing.T) {
+	t.Parallel()
+	up, down := startServer(t, here, true), startServer(t, here, true)
+	proxy, _ := startProxy(t, up, down)
+	wait.For(t, "the proxy listens", func() bool {
+		socket, err := net.Dial("tcp", proxy)
+		if err == nil {
+			_ = socket.Close()
+		}
+		return err == nil
+	})
+	ask, key := connectProxy(t, proxy), "k"
+	for ask("PROXY", "WHERE", key) != down.address() {
+		key = strconv.Itoa(len(key)) + key
+	}
+	if err := down.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", proxy)
+	p.awaitRefusal(act.Request{Action: "backup"}, "error.silent")
+	p.must("console", fields{"text": "SET " + key + " v"}, nil)
+	up.want("0", "DBSIZE")
+}
+
+func TestServerThatIsTakenOutOfAPoolIsNoLongerShown(t *testing.T) {
+	t.Parallel()
+	stays, retired, added, port := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true), peer.ReservePort(t)
+	proxy, process := startProxyAt(t, port, stays, retired)
+	p := startPage(t, "--connect", proxy)
+	p.awaitWell("proxy "+proxy, group(stays.address()), group(retired.address()))
+	process.End(time.Minute, false)
+	startProxyAt(t, port, stays, added)
+	p.awaitWell("proxy "+proxy, group(stays.address()), group(added.address()))
+}
+
 func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {
 	t.Parallel()
 	old, other := startServer(t, here, true), startServer(t, here, true)

@@ -227,16 +227,13 @@ func (p *planner) remove() error {
 	case n.Role == survey.Master && g != nil && len(g.Replicas)+len(g.Sentinels) > 0:
 		return text.Say("error.has.replicas", n.Address)
 	case n.Role == survey.Sentinel:
-		for _, g := range p.picture.Groups {
-			if !slices.Contains(g.Sentinels, n.Address) {
-				continue
-			}
-			if n.State != survey.Silent {
-				p.send(text.Say("step.unwatch", n.Address, g.Name), n.Address, []string{"SENTINEL", "REMOVE", watchedName(g)})
-			}
-			if err := p.reset(g, n); err != nil {
-				return err
-			}
+		if err := p.removeSentinel(n); err != nil {
+			return err
+		}
+	case p.isFrozen(n): // it must go on rejecting clients
+		gone = append(gone, p.picture.ReplicasOf(n.Address)...)
+		if err := p.mustBeAdministrator(); err != nil {
+			return err
 		}
 	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make the replica the master of its group
 		return text.Say("error.promises", n.Address)
@@ -279,6 +276,22 @@ func (p *planner) remove() error {
 		return nil
 	})
 	p.announceRemoval(gone)
+	return nil
+}
+
+// removeSentinel adds the steps after which a Sentinel monitors no master, and the others have forgotten it.
+func (p *planner) removeSentinel(n *survey.Node) error {
+	for _, g := range p.picture.Groups {
+		if !slices.Contains(g.Sentinels, n.Address) {
+			continue
+		}
+		if n.State != survey.Silent {
+			p.send(text.Say("step.unwatch", n.Address, g.Name), n.Address, []string{"SENTINEL", "REMOVE", watchedName(g)})
+		}
+		if err := p.reset(g, n); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

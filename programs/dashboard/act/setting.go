@@ -60,12 +60,24 @@ func (p *planner) loginAfter(name string) client.Dialer {
 func (p *planner) targets(name string) (targets []target, err error) {
 	if p.Node != "" {
 		n, err := p.node(p.Node)
+		if err == nil && p.isFrozen(n) {
+			p.risk("risk.frozen.saved", n.Address)
+		}
 		return []target{{Node: n}}, err
+	}
+	if proxy, backend := p.picture.Unseen(); proxy != nil {
+		p.risk("risk.missed", backend)
+	}
+	frozen := map[string]bool{}
+	for _, n := range p.picture.Where(p.isFrozen) {
+		for _, address := range append(p.picture.ReplicasOf(n.Address), n.Address) {
+			frozen[address] = true
+		}
 	}
 	for _, n := range p.picture.Where((*survey.Node).HasData) {
 		if n.State == survey.Silent {
 			p.risk("risk.missed", n.Address)
-		} else if p.isFrozen(n) {
+		} else if frozen[n.Address] {
 			p.risk("risk.frozen", n.Address)
 		} else {
 			targets = append(targets, target{Node: n})
@@ -84,7 +96,7 @@ func (p *planner) targets(name string) (targets []target, err error) {
 
 // isFrozen reports whether a server is an old server of a migrated pool. CONFIG REWRITE would save the settings that lock clients out.
 func (p *planner) isFrozen(n *survey.Node) bool {
-	if n.Role != survey.Replica || n.Link == "up" {
+	if n.Role != survey.Replica || n.Link == "up" || n.State == survey.Silent {
 		return false
 	}
 	info, _ := p.info(p.ctx, n.Address) // examine reports a server that does not answer

@@ -68,7 +68,7 @@ func (p *planner) backup() error {
 			return text.Say("error.silent", master.Address, master.Reason)
 		}
 	}
-	if err := p.picture.MustBeOne(); err != nil {
+	if err := p.picture.MustBeWhole(); err != nil {
 		return err
 	}
 	if p.picture.Cluster {
@@ -111,7 +111,7 @@ func (p *planner) purge() error {
 	if prefix == "" {
 		return text.Say("error.prefix")
 	}
-	if err := p.picture.MustBeOne(); err != nil {
+	if err := p.picture.MustBeWhole(); err != nil {
 		return err
 	}
 	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}

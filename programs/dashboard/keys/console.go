@@ -181,7 +181,7 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 		address, err := s.place(append(keys, "")[0], "")
 		return []string{address}, err
 	}
-	if err := s.Picture.MustBeOne(); err != nil {
+	if err := s.Picture.MustBeWhole(); err != nil {
 		return nil, err
 	}
 	for _, g := range s.Picture.DistinctGroups() {

@@ -68,7 +68,7 @@ func (s Store) place(key, group string) (string, error) {
 		}
 		return "", text.Say("error.node", group)
 	}
-	if len(p.DistinctGroups()) == 1 {
+	if p.HasOneMaster() {
 		return p.Groups[0].Master, nil
 	}
 	if proxies := p.Where(func(n *survey.Node) bool { return n.Role == survey.Proxy && n.Works() }); len(proxies) > 0 && group == "" {

@@ -77,8 +77,11 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 	proxies := s.Picture.Where(func(n *survey.Node) bool {
 		return n.Role == survey.Proxy && (n.Address == e.Address || slices.ContainsFunc(n.Backends, inOwnGroup))
 	})
-	if len(proxies) == 0 || len(s.Picture.DistinctGroups()) == 1 {
+	if s.Picture.HasOneMaster() || len(proxies) == 0 && e.Confirmed == "ask.unrouted" {
 		return "", false, nil
+	}
+	if len(proxies) == 0 { // twemproxy, or the application itself, may place the keys
+		return "", false, text.Say("ask.unrouted", e.Address)
 	}
 	answered := false
 	for _, proxy := range proxies { // pools may share a backend

@@ -63,6 +63,11 @@ func (p *Picture) groupTheRest() {
 		if master := p.Node(n.Master); master != nil && master.Role == "" {
 			master.Role = Master
 		}
+		for _, address := range n.masters { // a backend that has never answered has keys all the same
+			if backend := p.Resolve(address); backend != nil && backend.Role == "" && backend.State != Asked && !p.Cluster {
+				backend.Role = Master
+			}
+		}
 	}
 	for _, n := range p.Nodes {
 		if n.Role == Master && groups[n.Address] == nil {
@@ -101,9 +106,13 @@ func (m *member) node() *Node {
 		n.Role = Proxy
 		for address, backend := range Backends(info) {
 			n.Backends = append(n.Backends, address)
-			if info["pool_kind"] == "fixed" && backend["role"] == "master" {
-				n.pinned = append(n.pinned, address)
+			if backend["role"] == "master" {
+				n.masters = append(n.masters, address)
 			}
+		}
+		slices.Sort(n.masters)
+		if info["pool_kind"] == "fixed" {
+			n.pinned = n.masters
 		}
 	case isSentinel(info):
 		n.Role = Sentinel

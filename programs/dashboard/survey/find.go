@@ -55,6 +55,7 @@ func (s *Survey) drop(address string) {
 // find begins to watch the servers that others name, and ends the watching of those that are gone.
 func (s *Survey) find() []*ring {
 	s.mergeAliases()
+	s.dropRetired()
 	s.sort()
 	for _, m := range s.sorted {
 		m.named = false
@@ -105,6 +106,42 @@ func (s *Survey) find() []*ring {
 	}
 	s.sort()
 	return rings
+}
+
+// dropRetired ends the watching of masters that were taken out of a proxy's pool, with their replicas. Clients no longer see their keys.
+func (s *Survey) dropRetired() {
+	used := map[*member]bool{}
+	for _, seed := range s.options.Seeds {
+		used[s.members[s.canonical(seed)]] = true
+	}
+	for _, proxy := range s.members {
+		if !isProxy(proxy.info) {
+			continue
+		}
+		for address := range Backends(proxy.info) {
+			if m := s.members[s.canonical(address)]; m != nil {
+				m.pooled, used[m] = true, true
+			}
+		}
+	}
+	for _, m := range s.members {
+		if !m.pooled || used[m] || m.state != Answers || m.info["role"] != "master" {
+			continue
+		}
+		family := []*member{m}
+		for i := 0; i < len(family); i++ {
+			for _, address := range neighbours(family[i].info) {
+				if other := s.members[s.canonical(address)]; other != nil && !slices.Contains(family, other) {
+					family = append(family, other)
+				}
+			}
+		}
+		if !slices.ContainsFunc(family, func(f *member) bool { return used[f] || f.managed }) {
+			for _, f := range family {
+				s.drop(f.address)
+			}
+		}
+	}
 }
 
 func (s *Survey) sort() {

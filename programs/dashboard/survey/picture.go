@@ -95,9 +95,10 @@ type Node struct {
 	LastOffset  int64         `json:"-"`                   // replication offset in that answer
 	HadAOF      bool          `json:"-"`                   // the AOF was on in that answer
 
-	offset int64    // how far a replica has followed its master
-	pinned []string // the masters of a proxy's fixed pool, which no failover changes
-	member *member  // only the owner's goroutine may use the member
+	offset  int64    // how far a replica has followed its master
+	masters []string // those of a proxy's Backends that are masters
+	pinned  []string // the masters of a proxy's fixed pool, which no failover changes
+	member  *member  // only the owner's goroutine may use the member
 
 	syncID      string   // ID of the server in a min-sync-replicas group
 	syncMembers []string // IDs of the members of that group
@@ -252,10 +253,10 @@ func (p *Picture) PinnedTo(n *Node) []*Node {
 func (p *Picture) Astray() *Node {
 	mayBelong := func(backend string) bool {
 		n := p.Resolve(backend)
-		return n == nil || n.ID != "" || n.State == Asked
+		return n == nil || n.ID != "" || !n.HasData() // it may be a node's TLS port or proxy port
 	}
 	for _, n := range p.Nodes {
-		if p.Cluster && n.Role == Proxy && n.Works() && len(n.Backends) > 0 && !slices.ContainsFunc(n.Backends, mayBelong) {
+		if p.Cluster && n.Role == Proxy && len(n.Backends) > 0 && !slices.ContainsFunc(n.Backends, mayBelong) {
 			return n
 		}
 	}
@@ -268,6 +269,35 @@ func (p *Picture) MustBeOne() error {
 		return text.Say("error.astray", proxy.Address)
 	}
 	return nil
+}
+
+// Unseen returns a proxy with more masters than the picture has, and one of them that is being asked for the first time, or that cannot
+// be watched, such as a Unix socket.
+func (p *Picture) Unseen() (proxy *Node, backend string) {
+	for _, n := range p.Nodes {
+		at := slices.IndexFunc(n.masters, func(address string) bool {
+			backend := p.Resolve(address)
+			return backend == nil || backend.Role == ""
+		})
+		if !p.Cluster && at >= 0 && len(n.masters) > len(p.DistinctGroups()) {
+			return n, text.Line(n.masters[at])
+		}
+	}
+	return nil, ""
+}
+
+// HasOneMaster reports whether a single master has all keys.
+func (p *Picture) HasOneMaster() bool {
+	proxy, _ := p.Unseen()
+	return len(p.DistinctGroups()) == 1 && proxy == nil
+}
+
+// MustBeWhole is MustBeOne for what concerns all keys. It also returns an error if some are on a master that is not shown.
+func (p *Picture) MustBeWhole() error {
+	if proxy, backend := p.Unseen(); proxy != nil {
+		return text.Say("error.unseen", proxy.Address, backend)
+	}
+	return p.MustBeOne()
 }
 
 // KeysIn returns the number of keys that the node has in a database.

@@ -50,7 +50,7 @@ var problemOrder = []string{
 	"problem.circle",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
-	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray",
+	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
@@ -70,6 +70,9 @@ func problemsOf(p *Picture) []Problem {
 	}
 	d.machines()
 	d.slots()
+	if proxy, backend := p.Unseen(); proxy != nil && p.Resolve(backend) == nil {
+		d.add(Warning, proxy, text.Say("problem.unseen", proxy.Address, backend), "")
+	}
 	if proxy := p.Astray(); proxy != nil {
 		d.add(Warning, proxy, text.Say("problem.astray", proxy.Address), "")
 	}
@@ -202,8 +205,8 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	}
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
-	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync first.
-	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(syncsWithin, func(k *mark) int64 { return k.badPsyncs }) > 0
+	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync each time.
+	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(syncsWithin, func(k *mark) int64 { return k.badPsyncs }) > 1
 	// Each new replica needs one synchronization, and may need a second one after a restart.
 	if count := m.grown(syncsWithin, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || recurs) {
 		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20

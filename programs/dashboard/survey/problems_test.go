@@ -48,7 +48,7 @@ func TestProblemsOfAMaster(t *testing.T) {
 		"connected_clients:9;maxclients:10;rejected_connections:1":                               "problem.clients.nearly", // clients were turned away long ago
 		"sync_full:500":                                          "",
 		"sync_full:5|sync_full:6|sync_full:7":                    "", // backups
-		"sync_full:5|sync_full:6|sync_full:7;sync_partial_err:1": "problem.syncs",
+		"sync_full:5|sync_full:6|sync_full:7;sync_partial_err:2": "problem.syncs",
 		"run_id:a|run_id:b;sync_full:3":                          "", // the server has restarted
 		"loading:1;loading_loaded_perc:40.00":                    "problem.loading",
 	} {

@@ -63,6 +63,7 @@ type member struct {
 	since    time.Time // when the state began
 	managed  bool      // Sentinels or a cluster have listed the server, so they also say when it is gone
 	heard    bool      // a Sentinel that has announced itself
+	pooled   bool      // a proxy has had the server as a backend
 	named    bool      // another server names this one now
 	at       time.Time // time of the newest answer; the following fields come from this answer
 	took     time.Duration
