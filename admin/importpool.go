@@ -408,11 +408,14 @@ func (s *session) tellRefused(reports map[string]move.Report, missing []int) boo
 // straysOf returns and lists the keys that are only on a server where the proxies do not look for them.
 func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) {
 	strays, shadowed, err := p.Strays(databases)
-	if shadowed > 0 {
-		s.warn("*** %d keys are on several servers. The copy on the server that a key hashes to wins.\n", shadowed)
-	}
+	s.listStrays("are on several servers. The copy on the server that a key hashes to wins, and these are lost", shadowed)
+	s.listStrays("are only on a server that they do not hash to", strays)
+	return strays, err
+}
+
+func (s *session) listStrays(what string, strays []ingest.Stray) {
 	if len(strays) > 0 {
-		s.warn("*** %d keys are only on a server that they do not hash to:\n", len(strays))
+		s.warn("*** %d keys %s:\n", len(strays), what)
 	}
 	for i, stray := range strays {
 		if i == straysShown && !s.Verbose {
@@ -421,7 +424,6 @@ func (s *session) straysOf(p *oldPool, databases []int) ([]ingest.Stray, error) 
 		}
 		s.warn("    %s\n", stray)
 	}
-	return strays, err
 }
 
 // moveBack moves the keys of the cluster to the old servers.

@@ -99,6 +99,10 @@ func (p *Pool) errSplitTags(proxy string, r move.Report) error {
 	if p.entry.InCluster {
 		harm = `After a rollback they would not find their keys. Give the pool hash_tag: "{}" in all its files, and reload the proxies.`
 	}
+	if p.entry.InCluster && p.entry.Databases != nil && p.DB == 0 {
+		harm = `After a rollback they would not find their keys. With hash_tag: "{}" in all files of the pool they would, but clients would ` +
+			"then miss keys with a tag in the databases that were not migrated. If those have such keys, stay on the cluster."
+	}
 	return fmt.Errorf("[ERR] The proxy %s has seen commands whose keys share a {hash tag} but hash to different old servers: %s. %s",
 		proxy, strings.Join(slices.Sorted(maps.Keys(r.SplitTags)), ", "), harm)
 }

@@ -117,7 +117,7 @@ func (p *part) isRecordOfFile(key []byte) bool {
 // checkStray ends the import if a key of a snapshot that is not copied has become a stray since the search for them.
 func (p *part) checkStray(it *rdb.Item) {
 	if src := p.src; src != nil && src.server.refusesStray(it.Key) && src.copies(it.DB) && !src.server.outdated[name{it.DB, string(it.Key)}.hash()] {
-		src.fail(src.server.errNewStray(it.Key))
+		src.fail(src.server.errNewStray(it.DB, it.Key))
 	}
 }
 

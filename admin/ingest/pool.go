@@ -44,7 +44,7 @@ type Pool struct {
 
 	LeavesStrays bool // the operator accepts that keys stay behind which are not on the server that they hash to
 
-	shadowed map[uint64]bool // hashes of the keys that Strays has found at their home and elsewhere
+	shadowed map[uint64]bool // by hashes of keys: true if Strays has found the key at its home and elsewhere, false if BringHome has moved it
 
 	emptied []int // databases of the old servers that a rollback replaces; nil for all
 	left    []int // databases of the cluster that the operator leaves behind in a rollback

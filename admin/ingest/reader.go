@@ -33,8 +33,7 @@ type Server struct {
 	Name string                // name of an old server in its pool
 	DB   int                   // the server's database that stands for database 0
 	has  func(key []byte) bool // reports whether a key of the server is copied; nil for all keys
-	// outdated has the hashes of the keys that has excludes and that may stay behind. If it is not nil, any other such key, and a write to
-	// one, ends the import.
+	// outdated is Pool.shadowed. If it is not nil, any other key that has excludes, and a write to any such key, ends the import.
 	outdated map[uint64]bool
 
 	private bool          // the server stands for an AOF: see Private

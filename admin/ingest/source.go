@@ -204,10 +204,10 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		src.writes(int(spec.TargetDB(args)), args[refs[len(refs)-1].Arg])
 		refs = refs[:1] // the key from which the value comes
 	}
-	expires := spec.Name == "del" || spec.Name == "unlink" // strays may expire
+	expires := spec.Name == "del" || spec.Name == "unlink" || spec.Name == "hdel" // strays and their fields may expire
 	for _, r := range refs {
 		if src.err == nil && !expires && r.Flags&command.RO == 0 && src.server.refusesStray(args[r.Arg]) && src.copies(db) {
-			src.err = src.server.errNewStray(args[r.Arg])
+			src.err = src.server.errNewStray(db, args[r.Arg])
 		}
 		src.writes(db, args[r.Arg])
 	}

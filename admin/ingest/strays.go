@@ -47,11 +47,11 @@ func (all connections) close() {
 	}
 }
 
-// Strays returns the strays in some databases, in all if there are none. shadowed counts the copies of keys that their home has, too.
-func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error) {
+// Strays returns the strays in some databases, in all if there are none. shadowed has the copies of keys that their home has, too.
+func (p *Pool) Strays(databases []int) (strays, shadowed []Stray, err error) {
 	conns, err := p.connect()
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	defer conns.close()
 	p.shadowed = map[uint64]bool{}
@@ -73,7 +73,7 @@ func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error)
 				}
 				for i, key := range keys {
 					if there[i] {
-						shadowed++
+						shadowed = append(shadowed, Stray{key, db, at, home})
 						p.shadowed[name{db, key}.hash()] = true
 					} else {
 						strays = append(strays, Stray{key, db, at, home})
@@ -82,7 +82,7 @@ func (p *Pool) Strays(databases []int) (strays []Stray, shadowed int, err error)
 			}
 			return nil
 		}); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	}
 	slices.SortStableFunc(strays, func(a, b Stray) int { return compareNames(name{a.DB, a.Key}, name{b.DB, b.Key}) })
@@ -123,6 +123,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 		if err != nil {
 			return fmt.Errorf("[ERR] The key %s cannot be moved to the server that it hashes to: %w", s, err)
 		}
+		p.shadowed[name{s.DB, s.Key}.hash()] = false
 	}
 	return nil
 }
@@ -131,7 +132,12 @@ func (p *Pool) BringHome(strays []Stray) error {
 func (s *Server) refusesStray(key []byte) bool { return s.outdated != nil && !s.has(key) }
 
 // errNewStray returns the error for a key that a client has written, since the search for strays, on a server that it does not hash to.
-func (s *Server) errNewStray(key []byte) error {
+func (s *Server) errNewStray(db int, key []byte) error {
+	if shadowed, known := s.outdated[name{db, string(key)}.hash()]; known && !shadowed {
+		return fmt.Errorf("[ERR] A client uses the key %q on %s, from which --strays take has moved it to the server that it hashes to. "+
+			"The key has two parts now, and another attempt would lose the newer one. Stop that client, which may use other moved keys, too. "+
+			"Merge the parts by hand, and delete the one on %s.", key, s.Name, s.Name)
+	}
 	return fmt.Errorf("[ERR] A client has written the key %q on %s, which it does not hash to, so it would stay behind. The cause is a script "+
 		"that does not declare its keys, a command with keys of several servers, or a client that bypasses the proxies. "+
 		"Stop that client and pass --strays take, or give up such keys with --strays leave.", key, s.Name)

@@ -58,7 +58,9 @@ type Store struct {
 	nodes []string     // the nodes that the cluster has named last
 	conn  *client.Conn // connection to the node that has answered last; nil after an error
 	at    string       // address of the node behind conn
-	safe  string       // the newest entry that the replicas are known to have
+	// searched says that all seeds have been asked for the entry.
+	searched bool
+	safe     string // the newest entry that the replicas are known to have
 
 	// process names the node behind conn: by its run_id, or by a random text for each connection if it does not tell.
 	process string
@@ -71,7 +73,7 @@ func NewStore(pool string, nodes []string, dial func(address string) (*client.Co
 
 // Another returns a store of the same pool for another goroutine. That store first asks the node that has answered last.
 func (s *Store) Another() *Store {
-	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds)}
+	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds), searched: true}
 }
 
 // OfPool returns the store of another pool in the same cluster.
@@ -96,7 +98,37 @@ func (s *Store) Close() {
 }
 
 // Look returns the entry.
-func (s *Store) Look() (Entry, error) { return s.entryBy(s.read) }
+func (s *Store) Look() (Entry, error) {
+	e, err := s.entryBy(s.read)
+	if err != nil || e.text != "" || s.searched {
+		return e, err
+	}
+	s.searched = true
+	// The address of a seed may belong to another cluster by now, and without an entry clients would be sent to the old servers.
+	found := topology.AskAll(s.seeds, func(seed string) []string {
+		other := &Store{key: s.key, dial: s.dial, seeds: []string{seed}}
+		defer other.Close()
+		if v, err := other.fields(); err == nil && len(v.Elems) > 0 && !v.Elems[0].Null {
+			return append([]string{other.at}, other.nodes...)
+		}
+		return nil
+	})
+	if at := slices.IndexFunc(found, func(nodes []string) bool { return nodes != nil }); at >= 0 {
+		s.Close()
+		s.nodes = found[at]
+		return s.entryBy(s.read)
+	}
+	return e, nil
+}
+
+// fields returns what read does, without waiting for replicas.
+func (s *Store) fields() (v resp.Value, err error) {
+	err = s.use(func(c *client.Conn) (err error) {
+		v, err = s.read(c)
+		return err
+	})
+	return v, err
+}
 
 func (s *Store) read(c *client.Conn) (resp.Value, error) {
 	return c.Call("HMGET", s.key, "entry", "origin", "lost", "lost-origin")
@@ -289,12 +321,13 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 			s.at, queue = queue[0], queue[1:]
 			err = s.connect()
 		}
-		if err == nil {
+		connected := err == nil // another node may accept the password that this one has refused, or be in a cluster
+		if connected {
 			if err = exchange(s.conn); err == nil {
 				return nil
 			}
 		}
-		answered := s.conn != nil && isAnswer(err) // another node may accept the password that this one has refused
+		answered := connected && isAnswer(err)
 		s.Close()
 		problem = fmt.Errorf("node %s: %s", s.at, logx.Reason(err))
 		if !answered { // the node is asked last from now on

@@ -3,8 +3,11 @@ package move
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
+	"kvorum/test/cluster"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -39,6 +42,23 @@ func TestScriptWhoseKeysShareATagButNoServerStopsTheMigration(t *testing.T) {
 	w.write("import.yml", importFile)
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	c.Want(push, "3")
+}
+
+// The first address in moves_to has been given to a server outside of any cluster, and the second one to a node of another cluster.
+func TestProxyFindsTheRecordAlthoughSeedsLeadElsewhere(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.addPool(1)
+	w.imports("--yes", 0, "The cluster has all keys")
+	p := w.proxies[0]
+	w.connect(p.sock).Want("SET k new", "OK")
+	foreign, alone := cluster.Start(t, "k", "").Masters[0], deploy.Spec{Ours: true}.Server(t)
+	w.signal(p.program, syscall.SIGKILL)
+	p.end(t)
+	w.write("0.yml", strings.Replace(w.read(p.args[1]), "moves_to:", fmt.Sprintf("moves_to: %s:%d %s", alone.Host, alone.Port, addressOf(foreign)), 1))
+	w.startAgain(p)
+	w.connect(p.sock).Want("GET k", "new")
 }
 
 // The key is written after the search for strays: before the snapshot, or after it.
