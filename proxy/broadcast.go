@@ -70,16 +70,21 @@ func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]b
 
 // askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
 func (j *job) askAll(reads bool, args [][]byte) [][]byte {
-	return j.askAllFor(newSubrequest(nil, reads, args...), nil)
+	return j.askAllFor(newSubrequest(nil, reads, args...), nil, nil)
 }
 
-// askAllFor does what askAll does for a subrequest. The targets of a resharding get it, too.
-func (j *job) askAllFor(e *subrequest, targets []*backend.Backend) [][]byte {
+// askAllFor does what askAll does for a subrequest. The servers in more get it, too, and those in except do not.
+func (j *job) askAllFor(e *subrequest, more, except []*backend.Backend) [][]byte {
 	b := j.loopPool
 	answers := map[*backend.Backend][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
-		tried, masters := b.layout, withTargets(b.group.Masters, targets)
+		tried, masters := b.layout, slices.DeleteFunc(slices.Clone(b.group.Masters), func(p *backend.Backend) bool { return hasAddress(except, p.Address()) })
+		for _, p := range more {
+			if !hasAddress(masters, p.Address()) {
+				masters = append(masters, p)
+			}
+		}
 		open := slices.DeleteFunc(slices.Clone(masters), func(p *backend.Backend) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)
 		var failure []byte
@@ -122,20 +127,25 @@ func (j *job) flushAll(r *rule, args [][]byte) []byte {
 	return j.flush(r, args)
 }
 
-// flush serves FLUSHDB and FLUSHALL. In a resharding, keys may move from a master that has not flushed yet to one that has, or be on
-// a master that the layout lacks. So the masters flush once more then: no source has such keys any more.
+// flush serves FLUSHDB and FLUSHALL. The targets of a resharding flush last, or keys could move to them from a master that has not
+// flushed yet. Those that have got keys in the meantime flush again.
 func (j *job) flush(_ *rule, args [][]byte) []byte {
-	e, stamp := newSubrequest(nil, false, args...), j.loopPool.layout.sharedStamp
-	reply := order.First(nil, j.askAllFor(e, nil), nil)
-	if wire.IsError(reply) || j.loopPool.layout.options.Kind != Cluster {
-		return reply
+	e, before := newSubrequest(nil, false, args...), j.askHolders()
+	if before.missing != "" {
+		return before.errMissing()
 	}
-	r := j.askResharding()
-	if !r.open && !r.moved && j.loopPool.layout.sharedStamp == stamp {
-		return reply
+	targets := before.targets()
+	answers := j.askAllFor(e, nil, targets)
+	if problem := failure(answers); problem != nil {
+		return problem
 	}
-	j.since = j.loop.now()
-	return order.First(nil, j.askAllFor(e, r.targets), nil)
+	last, _ := j.askEach(targets, e)
+	after := j.askHolders()
+	again, _ := j.askEach(after.targetsSince(before), e)
+	if after.missing != "" {
+		return after.errMissing()
+	}
+	return order.First(nil, slices.Concat(answers, last, again), nil)
 }
 
 // failure returns the first answer that is an error, nil if there is none.

@@ -41,7 +41,7 @@ func (j *job) keys(_ *rule, args [][]byte) []byte {
 	for {
 		f, stamp, e := &keyFile{}, j.loopPool.layout.stamp, newSubrequest(nil, true, args...)
 		e.grown = f.takeKeys
-		reply := joined(nil, j.askAllFor(e, j.askResharding().targets), nil)
+		reply := joined(nil, j.askAllFor(e, j.askHolders().outsiders(), nil), nil)
 		replaced := j.loopPool.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
 		again := false
 		switch {

@@ -1,69 +1,195 @@
 package proxy
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 
 	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
 // A command for the whole keyspace gets no redirection, so it does not notice that the layout of a cluster is out of date, or that a
-// master without slots has imported keys. Such commands ask the masters whether a resharding is under way.
+// master without slots has imported keys. Such commands first ask the masters what they and the other masters have.
 
-// resharding is what the masters of a layout say about their slots.
-type resharding struct {
-	open    bool               // a slot is being migrated key by key
-	moved   bool               // a slot has another master than in the layout
-	targets []*backend.Backend // the nodes that have got keys in either way
+// holder is a master of a cluster that has answered, as it describes itself.
+type holder struct {
+	*backend.Backend
+	*nodetable.Node
+	// target says that the master may have got keys from another one: it imports a slot, or has slots or keys that the layout does not
+	// give it.
+	target   bool
+	outsider bool // the layout does not have the master
 }
 
-// askResharding asks the masters about their slots. A master that does not tell is taken to agree with the layout.
-func (j *job) askResharding() (r resharding) {
+// holders is what the masters of a cluster say. It is empty outside of a cluster.
+type holders struct {
+	all     []holder
+	stale   bool   // a slot has another master than in the layout
+	missing string // address of a node that has got slots or keys of a master, and does not answer; "" if there is none
+}
+
+// askHolders asks the masters of the layout, and then the other masters that these know. A master of the layout that does not tell is
+// taken to agree with the layout.
+func (j *job) askHolders() (h holders) {
 	b := j.loopPool
 	l, masters := b.layout, b.masters
 	if l.options.Kind != Cluster || l.held {
-		return r
+		return h
 	}
-	e := newSubrequest(nil, true, wire.Words("CLUSTER", "NODES")...)
-	e.kind = &backend.Kind{Proto: 2} // the client's user may lack the permission
-	replies, _ := j.askEach(masters, e)
-	for shard, reply := range replies {
-		table, err := nodetable.Parse(string(wire.Text(reply)))
+	var lost slot.Set                       // slots that their master in the layout does not claim
+	var others, receivers []*nodetable.Node // as the masters list them
+	for shard, table := range j.askTables(masters) {
 		own := table.Myself()
-		if err != nil || own == nil {
+		if own == nil {
 			continue
 		}
-		var targets []*nodetable.Node
-		for _, open := range own.Migrating {
-			r.open, targets = true, append(targets, table.ByID(open.Peer))
-		}
-		for i := range table {
-			if n := &table[i]; n != own && l.givesAnyOf(&n.Slots, shard) {
-				r.moved, targets = true, append(targets, n)
+		var gone slot.Set
+		target := len(own.Importing) > 0
+		for s := range slot.Count {
+			if given, has := l.shardOf(s) == shard, own.Slots.Has(s); given && !has {
+				gone.Add(s)
+			} else if has && !given {
+				target = true
 			}
 		}
-		for _, n := range targets {
-			if n != nil && !n.IsReplica() && n.Host != "" {
-				r.targets = append(r.targets, b.backendAt(b.locate(net.JoinHostPort(strings.Trim(n.Host, "[]"), strconv.Itoa(n.Port)))))
+		lost.AddAll(&gone)
+		h.all = append(h.all, holder{masters[shard], own, target, false})
+		for i := range table {
+			n := &table[i]
+			if n == own || n.IsReplica() || n.Is("handshake") {
+				continue
+			}
+			others = append(others, n)
+			if overlap(&n.Slots, &gone) || slices.ContainsFunc(own.Migrating, func(o nodetable.OpenSlot) bool { return o.Peer == n.ID }) {
+				receivers = append(receivers, n)
 			}
 		}
 	}
-	return r
+	h.all = append(h.all, j.askOutsiders(others, h.all, masters)...)
+	for _, n := range receivers {
+		if at := indexOfHolder(h.all, n.ID); at >= 0 {
+			h.all[at].target = true
+		} else if !hasAddress(masters, b.nodeAddress(n)) { // a master of the layout is waited for
+			h.missing = n.Address()
+		}
+	}
+	h.stale = slices.ContainsFunc(h.all, func(m holder) bool { return overlap(&m.Slots, &lost) })
+	return h
 }
 
-// givesAnyOf reports whether a layout of a cluster gives one of some slots to a shard.
-func (l *layout) givesAnyOf(slots *slot.Set, shard int) bool {
-	for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
-		if l.shardOf(s) == shard {
+// askOutsiders returns those of some listed nodes that are masters outside of the layout. Another server may have the address of a node
+// by now, so each has to show its ID, and to know one of the masters that have answered.
+func (j *job) askOutsiders(listed []*nodetable.Node, known []holder, masters []*backend.Backend) (found []holder) {
+	b := j.loopPool
+	var backends []*backend.Backend
+	var ids []string
+	for _, n := range listed {
+		if n.Host == "" || n.Is("fail") || n.Is("fail?") || n.Is("noaddr") || indexOfHolder(known, n.ID) >= 0 || slices.Contains(ids, n.ID) {
+			continue
+		}
+		if address := b.nodeAddress(n); !hasAddress(masters, address) {
+			backends, ids = append(backends, b.backendAt(address)), append(ids, n.ID)
+		}
+	}
+	for i, table := range j.askTables(backends) {
+		own := table.Myself()
+		if own == nil || own.ID != ids[i] || !slices.ContainsFunc(known, func(m holder) bool { return table.ByID(m.ID) != nil }) {
+			continue
+		}
+		keyspace := j.askAsPool(backends[i:i+1], "INFO", "keyspace")[0]
+		hasKeys := wire.IsError(keyspace) || client.ParseInfo(string(wire.Text(keyspace))).Keys() > 0
+		found = append(found, holder{backends[i], own, !own.IsReplica() && (hasKeys || own.Slots.Len() > 0), true})
+	}
+	return found
+}
+
+// askAsPool returns the replies of some servers to a request of the pool's own user: a client's user may lack the permission.
+func (j *job) askAsPool(backends []*backend.Backend, words ...string) [][]byte {
+	e := newSubrequest(nil, true, wire.Words(words...)...)
+	e.kind = &backend.Kind{Proto: 2}
+	replies, _ := j.askEach(backends, e)
+	return replies
+}
+
+// askTables returns what some nodes reply to CLUSTER NODES; nil for those that do not tell.
+func (j *job) askTables(backends []*backend.Backend) []nodetable.Table {
+	tables := make([]nodetable.Table, len(backends))
+	for i, reply := range j.askAsPool(backends, "CLUSTER", "NODES") {
+		if !wire.IsError(reply) {
+			tables[i], _ = nodetable.Parse(string(wire.Text(reply)))
+		}
+	}
+	return tables
+}
+
+// targets returns the masters that may have got keys from others.
+func (h holders) targets() (list []*backend.Backend) {
+	for _, m := range h.all {
+		if m.target {
+			list = append(list, m.Backend)
+		}
+	}
+	return list
+}
+
+// outsiders returns the masters with keys that the layout does not have.
+func (h holders) outsiders() (list []*backend.Backend) {
+	for _, m := range h.all {
+		if m.target && m.outsider {
+			list = append(list, m.Backend)
+		}
+	}
+	return list
+}
+
+// targetsSince returns the masters that have become targets, or have got slots, since the masters were asked before.
+func (h holders) targetsSince(before holders) (list []*backend.Backend) {
+	for _, m := range h.all {
+		isNew := m.target
+		if at := indexOfHolder(before.all, m.ID); at >= 0 {
+			was := before.all[at]
+			both := was.Slots
+			both.AddAll(&m.Slots)
+			isNew = m.target && !was.target || both != was.Slots
+		}
+		if isNew && !m.IsReplica() {
+			list = append(list, m.Backend)
+		}
+	}
+	return list
+}
+
+// errMissing returns the error for a flush that cannot reach the node in missing.
+func (h holders) errMissing() []byte {
+	return wire.Line(fmt.Sprintf("-TRYAGAIN keys have been migrated to the node %s, which does not answer: start it, or run kvorum cluster fix", h.missing))
+}
+
+func indexOfHolder(all []holder, id string) int {
+	return slices.IndexFunc(all, func(m holder) bool { return m.ID == id })
+}
+
+func hasAddress(list []*backend.Backend, address string) bool {
+	return slices.ContainsFunc(list, func(p *backend.Backend) bool { return p.Address() == address })
+}
+
+func overlap(a, b *slot.Set) bool {
+	for i := range a {
+		if a[i]&b[i] != 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// nodeAddress returns where the proxy reaches a node of CLUSTER NODES.
+func (b *loopPool) nodeAddress(n *nodetable.Node) string {
+	return b.locate(net.JoinHostPort(strings.Trim(n.Host, "[]"), strconv.Itoa(n.Port)))
 }
 
 // locate returns where the proxy reaches the node of a cluster that other nodes name by an address.
@@ -74,22 +200,11 @@ func (b *loopPool) locate(address string) string {
 	return address
 }
 
-// withTargets returns some masters followed by the targets that are not among them.
-func withTargets(masters, targets []*backend.Backend) []*backend.Backend {
-	all := slices.Clip(masters)
-	for _, t := range targets {
-		if !slices.ContainsFunc(all, func(p *backend.Backend) bool { return p.Address() == t.Address() }) {
-			all = append(all, t)
-		}
-	}
-	return all
-}
-
 // awaitMovedSlots returns when the layout has the slots that have moved, or when a request may wait no longer.
 func (j *job) awaitMovedSlots() {
 	b := j.loopPool
 	tried := b.layout
-	if !j.askResharding().moved {
+	if !j.askHolders().stale {
 		return
 	}
 	until := b.group.PatientUntil(j.loop.now())

@@ -243,6 +243,9 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	aborted.NullArray()
 	switch {
 	case t.key != nil && j.watchesElsewhere(t.key):
+		if w.conn != nil && j.loopPool.masterOf(t.key) == w.conn.Backend { // the watched key has moved away
+			return aborted.B
+		}
 		return append([]byte(wire.ExecRefused), errApart(l)[1:]...)
 	case !j.updateWatchConn():
 		return aborted.B
@@ -321,7 +324,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 		return wire.Line("-ERR WATCH inside MULTI is not allowed")
 	}
 	j.noteSlots("", r, args, args[1])
-	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watchesElsewhere(args[1]) {
+	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watch.conn != nil && j.watchesElsewhere(args[1]) {
 		j.unwatch()
 		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check
 		return errApart(l)
@@ -340,7 +343,7 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 		j.awaitReply(k, q)
 		return q
 	}
-	reply := j.run(e)
+	reply, why := j.runOrGiveUp(e)
 	if !wire.IsError(reply) {
 		j.watch = &watch{conn: newest, key: args[1], asking: e.asking}
 		j.watch.note(e)
@@ -349,9 +352,8 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if newest != nil {
 		newest.Close()
 	}
-	if !bytes.HasPrefix(reply, []byte("-NOPERM")) { // a server's WATCH fails in no other way, so clients may not look at the reply
-		j.watch = &watch{key: args[1]}
-	}
+	// A server that fails closes the connection. Clients that pipeline WATCH rely on this, or their transaction would run unchecked.
+	j.final = j.final || newest == nil || why != backend.NotRefused
 	return reply
 }
 

@@ -70,11 +70,6 @@ func (p *Backend) FailedLately() bool {
 	return p.Failing() && p.Group.Loop.Now()-p.away.last <= int64(p.Group.Settings.Patience)
 }
 
-// hasReadyConn reports whether a connection for ordinary requests works. If the server fails, that one fails, too.
-func (p *Backend) hasReadyConn() bool {
-	return slices.ContainsFunc(p.Shared, func(k *Conn) bool { return k.state == ready && k.Kind.CarriesRequests() && !k.Closing() })
-}
-
 // Conn returns the connection of a kind that clients share, or an error reply if the server is down. A connection that does not exist is made.
 func (p *Backend) Conn(kind Kind) (k *Conn, problem []byte) { return p.ConnOf(&kind) }
 

@@ -3,6 +3,7 @@ package backend
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"kvorum/client"
@@ -128,9 +129,9 @@ func (k *Conn) unreachable(why string) {
 		a.reply, a.until, a.slow = reply, now+int64(ReconnectPause), k.state == connecting && now-k.CreatedAt > int64(attemptSlow)
 		a.rejects = k.Refusal != nil
 		p.NoteFailure(k.CreatedAt)
-		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server that only
-		// takes no further connection, as at maxclients, still has its keys.
-		if !k.demoted && !p.hasReadyConn() && !bytes.HasPrefix(k.Refusal, []byte("-ERR max number of clients")) {
+		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server at
+		// maxclients still serves the connections that it has.
+		if !k.demoted && !k.turnedAway() {
 			p.Server.Health.Failed(k.CreatedAt)
 		}
 	}
@@ -139,6 +140,21 @@ func (k *Conn) unreachable(why string) {
 	}
 	k.end(reply)
 }
+
+// closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.
+const closedByServer = "it has closed the connection (Broken pipe)"
+
+// turnedAway reports whether a handshake has failed because the server takes no further client. Its error may get lost when it closes
+// the connection, but a server that has failed would have closed the others, too.
+func (k *Conn) turnedAway() bool {
+	works := func(other *Conn) bool {
+		return other.state == ready && other.Kind.CarriesRequests() && !other.Closing()
+	}
+	return isFull(k.Refusal) || k.problem == closedByServer && slices.ContainsFunc(k.Backend.Shared, works)
+}
+
+// isFull reports whether a reply is the error of a server at maxclients.
+func isFull(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) }
 
 // end sets all requests of the connection aside or answers them with an error, and gives up the connection's place.
 func (k *Conn) end(reply []byte) {
@@ -268,7 +284,7 @@ func (k *Conn) Closed() {
 	}
 	k.Lost = true
 	if k.problem == "" {
-		k.problem = "it has closed the connection (Broken pipe)" // programs look for twemproxy's words
+		k.problem = closedByServer
 		p.Counts.EOFs++
 	}
 	if k.state == handshaking {

@@ -125,7 +125,7 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 			return consumed // the replies are short: the next call begins once more
 		}
 		reply, tolerates := in[consumed:consumed+n], k.steps[0].tolerates
-		if reply[0] == '-' && (tolerates == nil || !tolerates(reply)) {
+		if reply[0] == '-' && (tolerates == nil || !tolerates(reply) || isFull(reply)) {
 			k.Refusal = bytes.Clone(reply)
 			k.Abort("it refuses the proxy: " + strings.TrimSpace(string(reply[1:])))
 			return consumed

@@ -13,17 +13,17 @@ func TestBackendAtMaxclientsKeepsItsKeysAndTransactionsStaySafe(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
 	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
-	c, direct := clientOn(t, connect(t, sock)), talk.Dial(t, s)
+	c, other, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock)), talk.Dial(t, s)
 	c.Want("SET balance 10", "OK")
+	other.Want("GET balance", "10")
 	direct.Must("CONFIG", "SET", "maxclients", "1")
 	if reply := c.Ask("WATCH balance"); reply[0] != '-' {
 		t.Fatalf("WATCH without a connection: %s", reply)
 	}
-	direct.Must("INCRBY", "balance", "5")
-	c.Want("MULTI", "OK")
-	c.Want("SET balance 11", "QUEUED")
-	c.Want("EXEC", "nil")
-	c.Want("GET balance", "15")
+	if _, err := c.Do("MULTI"); err == nil {
+		t.Error("the client can go on with its transaction")
+	}
+	other.Want("GET balance", "10")
 	if strings.Contains(log.Text(), "times in a row") {
 		t.Error("the backend was ejected")
 	}

@@ -64,6 +64,34 @@ func TestCommandsForAllKeysFollowASlotThatHasJustMoved(t *testing.T) {
 	}
 }
 
+// The source has forgotten the migration. cluster fix would bring the keys back.
+func TestFlushReachesAMasterWithKeysButNoSlot(t *testing.T) {
+	t.Parallel()
+	old, added, c := withNewMaster(t)
+	c.Want("SET k 1", "OK")
+	openSlot(old, added, "k")
+	old.Must("CLUSTER", "SETSLOT", strconv.Itoa(slot.Of([]byte("k"))), "STABLE")
+	c.Want("FLUSHALL", "OK")
+	if keys := added.Must("DBSIZE").Int; keys != 0 {
+		t.Errorf("the new master has %d keys", keys)
+	}
+}
+
+func TestServerAtTheAddressOfADeadTargetIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	old, added, c := withNewMaster(t)
+	c.Want("MSET k 1 stays 2", "OK")
+	openSlot(old, added, "k")
+	must(t, added.Kill())
+	must(t, added.StartAgainWith("--cluster-enabled", "no"))
+	added.Must("SET", "foreign", "1")
+	c.Want("KEYS *", "[stays]")
+	c.Want("FLUSHALL", "-TRYAGAIN keys have been migrated to the node")
+	if added.Must("EXISTS", "foreign").Int != 1 {
+		t.Error("the other server was flushed")
+	}
+}
+
 func TestTransactionFailsIfAWatchedKeyOfAnotherSlotHasMoved(t *testing.T) {
 	t.Parallel()
 	old, added, c := withNewMaster(t)
