@@ -201,6 +201,16 @@ func TestBackendThatHasNeverAnsweredCounts(t *testing.T) {
 	up.want("0", "DBSIZE")
 }
 
+// As behind twemproxy, nobody tells the dashboard that the silent address is a master.
+func TestListedAddressThatHasNeverAnsweredMayBeAMaster(t *testing.T) {
+	t.Parallel()
+	up, silent := startServer(t, here, true), here+":"+strconv.Itoa(peer.ReservePort(t))
+	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", up.address()+","+silent)
+	p.awaitProblem(silent + " is unreachable")
+	p.wantRisks("risk.unknown.node", act.Request{Action: "backup"})
+	p.refuses("may be another master", "console", fields{"text": "SET k v"})
+}
+
 func TestServerThatIsTakenOutOfAPoolIsNoLongerShown(t *testing.T) {
 	t.Parallel()
 	stays, retired, added, port := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true), peer.ReservePort(t)

@@ -68,6 +68,9 @@ func (p *planner) targets(name string) (targets []target, err error) {
 	if proxy, backend := p.picture.Unseen(); proxy != nil {
 		p.risk("risk.missed", backend)
 	}
+	for _, n := range p.picture.Unknown() {
+		p.risk("risk.missed", n.Address)
+	}
 	frozen := map[string]bool{}
 	for _, n := range p.picture.Where(p.isFrozen) {
 		for _, address := range append(p.picture.ReplicasOf(n.Address), n.Address) {

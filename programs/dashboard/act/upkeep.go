@@ -68,7 +68,7 @@ func (p *planner) backup() error {
 			return text.Say("error.silent", master.Address, master.Reason)
 		}
 	}
-	if err := p.picture.MustBeWhole(); err != nil {
+	if err := p.coverAllKeys(); err != nil {
 		return err
 	}
 	if p.picture.Cluster {
@@ -99,6 +99,14 @@ func (p *planner) backup() error {
 	return nil
 }
 
+// coverAllKeys returns an error if an action on all keys would miss some, and adds a risk if it may.
+func (p *planner) coverAllKeys() error {
+	for _, n := range p.picture.Unknown() {
+		p.risk("risk.unknown.node", n.Address)
+	}
+	return p.picture.MustBeWhole()
+}
+
 // countMost is how long the keys of a prefix are counted for a plan.
 const countMost = 2 * time.Second
 
@@ -111,7 +119,7 @@ func (p *planner) purge() error {
 	if prefix == "" {
 		return text.Say("error.prefix")
 	}
-	if err := p.picture.MustBeWhole(); err != nil {
+	if err := p.coverAllKeys(); err != nil {
 		return err
 	}
 	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}

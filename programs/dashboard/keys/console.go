@@ -190,6 +190,11 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 	if addresses == nil {
 		return nil, text.Say("error.nobody")
 	}
+	if name == "flushall" || name == "flushdb" {
+		if unknown := s.Picture.Unknown(); len(unknown) > 0 {
+			return nil, text.Say("error.where.unknown", unknown[0].Address)
+		}
+	}
 	return addresses, nil
 }
 

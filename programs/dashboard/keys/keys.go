@@ -77,6 +77,9 @@ func (s Store) place(key, group string) (string, error) {
 	if len(p.Groups) == 0 {
 		return "", text.Say("error.masterless")
 	}
+	if unknown := p.Unknown(); len(unknown) > 0 {
+		return "", text.Say("error.where.unknown", unknown[0].Address)
+	}
 	return "", text.Say("error.where")
 }
 

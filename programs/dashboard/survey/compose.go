@@ -63,12 +63,8 @@ func (p *Picture) groupTheRest() {
 		if master := p.Node(n.Master); master != nil && master.Role == "" {
 			master.Role = Master
 		}
-		for _, address := range n.masters { // a backend that has never answered has keys all the same
-			if backend := p.Resolve(address); backend != nil && backend.Role == "" && backend.State != Asked && !p.Cluster {
-				backend.Role = Master
-			}
-		}
 	}
+	p.assumeMasters()
 	for _, n := range p.Nodes {
 		if n.Role == Master && groups[n.Address] == nil {
 			groups[n.Address] = &Group{Name: n.Address, Master: n.Address}
@@ -85,6 +81,22 @@ func (p *Picture) groupTheRest() {
 		}
 		if above != nil && groups[above.Address] != nil {
 			groups[above.Address].Replicas = append(groups[above.Address].Replicas, n.Address)
+		}
+	}
+}
+
+// assumeMasters makes masters of a proxy's backends that have never answered: they have keys all the same. If there are enough masters
+// without them, the proxy reaches those by other addresses, such as their TLS ports.
+func (p *Picture) assumeMasters() {
+	known := len(p.Where(func(n *Node) bool { return n.Role == Master }))
+	for _, proxy := range p.Nodes {
+		if p.Cluster || len(proxy.masters) <= known {
+			continue
+		}
+		for _, address := range proxy.masters {
+			if n := p.Resolve(address); n != nil && n.Role == "" && n.State != Asked {
+				n.Role = Master
+			}
 		}
 	}
 }

@@ -114,18 +114,23 @@ func (s *Survey) dropRetired() {
 	for _, seed := range s.options.Seeds {
 		used[s.members[s.canonical(seed)]] = true
 	}
+	var pooled []*member
 	for _, proxy := range s.members {
 		if !isProxy(proxy.info) {
 			continue
 		}
+		if proxy.pooled == nil || proxy.info["pool_kind"] != "fixed" {
+			proxy.pooled = map[string]bool{}
+		}
 		for address := range Backends(proxy.info) {
-			if m := s.members[s.canonical(address)]; m != nil {
-				m.pooled, used[m] = true, true
-			}
+			proxy.pooled[address], used[s.members[s.canonical(address)]] = true, true
+		}
+		for address := range proxy.pooled {
+			pooled = append(pooled, s.members[s.canonical(address)])
 		}
 	}
-	for _, m := range s.members {
-		if !m.pooled || used[m] || m.state != Answers || m.info["role"] != "master" {
+	for _, m := range pooled {
+		if m == nil || used[m] || m.info["role"] != "master" {
 			continue
 		}
 		family := []*member{m}

@@ -251,11 +251,14 @@ func (p *Picture) PinnedTo(n *Node) []*Node {
 // Astray returns a proxy that has backends, none of which is a node of the cluster that is shown: its pool was rolled back or pointed
 // elsewhere. Clients then do not use the keys of this cluster. It returns nil if there is no such proxy.
 func (p *Picture) Astray() *Node {
-	mayBelong := func(backend string) bool {
-		n := p.Resolve(backend)
-		return n == nil || n.ID != "" || !n.HasData() // it may be a node's TLS port or proxy port
-	}
 	for _, n := range p.Nodes {
+		mayBelong := func(address string) bool {
+			backend := p.Resolve(address)
+			if backend == nil || backend.State == Silent && backend.Role == "" { // it may be a node's TLS port, unless the pool is fixed
+				return n.pinned == nil
+			}
+			return backend.ID != "" || backend.State == Asked || backend.Role == Proxy // a node's proxy port
+		}
 		if p.Cluster && n.Role == Proxy && len(n.Backends) > 0 && !slices.ContainsFunc(n.Backends, mayBelong) {
 			return n
 		}
@@ -286,10 +289,19 @@ func (p *Picture) Unseen() (proxy *Node, backend string) {
 	return nil, ""
 }
 
-// HasOneMaster reports whether a single master has all keys.
+// Unknown returns the addresses that the dashboard was started with and that have never answered, unless a cluster, Sentinels or a proxy
+// tell which masters there are. Each may be a master with keys of its own, or a proxy that leads to some.
+func (p *Picture) Unknown() []*Node {
+	if p.Cluster || slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.Role == Sentinel || n.masters != nil }) {
+		return nil
+	}
+	return p.Where(func(n *Node) bool { return n.Seed && n.Role == "" })
+}
+
+// HasOneMaster reports whether a single master is known to have all keys.
 func (p *Picture) HasOneMaster() bool {
 	proxy, _ := p.Unseen()
-	return len(p.DistinctGroups()) == 1 && proxy == nil
+	return len(p.DistinctGroups()) == 1 && proxy == nil && len(p.Unknown()) == 0
 }
 
 // MustBeWhole is MustBeOne for what concerns all keys. It also returns an error if some are on a master that is not shown.

@@ -63,7 +63,6 @@ type member struct {
 	since    time.Time // when the state began
 	managed  bool      // Sentinels or a cluster have listed the server, so they also say when it is gone
 	heard    bool      // a Sentinel that has announced itself
-	pooled   bool      // a proxy has had the server as a backend
 	named    bool      // another server names this one now
 	at       time.Time // time of the newest answer; the following fields come from this answer
 	took     time.Duration
@@ -74,6 +73,8 @@ type member struct {
 	watches  []watch
 	marks    []mark // counters of earlier answers, the oldest first
 	loads    []load // the oldest first
+
+	pooled map[string]bool // of a proxy with a fixed pool: the addresses of all backends that it has had
 
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
