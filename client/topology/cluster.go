@@ -191,6 +191,10 @@ func (c *cluster) belongs(answer nodes) bool {
 	if m := c.members[answer.myself.ID]; m != nil && c.slots.sharesSlot(m, answer.myself) {
 		return true
 	}
+	if only := c.slots.masters; len(only) == 1 && only[0].source != nil && only[0].source.problem != "" &&
+		c.members[answer.myself.ID] != nil && hasSlots(*answer.myself) {
+		return true // the only master may have given all its slots to this node, and been removed
+	}
 	return slices.ContainsFunc(answer.lines, func(n nodetable.Node) bool {
 		m := c.members[n.ID]
 		return m != nil && m.serves && n.ID != answer.myself.ID

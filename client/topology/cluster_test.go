@@ -124,6 +124,19 @@ func TestMostSeedsDecideWhichClusterIsFollowed(t *testing.T) {
 	})
 }
 
+func TestSuccessorOfTheOnlyMasterIsFollowedAfterItsRemoval(t *testing.T) {
+	play(t, func(w *world) {
+		w.agree("a b", "a a:1 1 0-16383", "b b:1 0")
+		w.follow(FollowCluster, Options{Seeds: []string{"a:1"}})
+		w.pass(idleEvery)
+		w.expect("a=a:1 0-16383")
+		w.agree("a", "a a:1 1")
+		w.agree("b", "b b:1 2 0-16383")
+		w.pass(5 * idleEvery)
+		w.expect("b=b:1 0-16383")
+	})
+}
+
 func TestSeedsLeadToNodesThatHaveMoved(t *testing.T) {
 	for _, gone := range []server{nil, hangs} {
 		play(t, func(w *world) {

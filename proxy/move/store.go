@@ -58,9 +58,11 @@ type Store struct {
 	nodes []string     // the nodes that the cluster has named last
 	conn  *client.Conn // connection to the node that has answered last; nil after an error
 	at    string       // address of the node behind conn
-	// searched says that all seeds have been asked for the entry.
-	searched bool
-	safe     string // the newest entry that the replicas are known to have
+	safe  string       // the newest entry that the replicas are known to have
+
+	members  nodetable.Table // of the cluster that the seeds have been found to lead to; nil before
+	unsure   bool            // fewer than half of the seeds were known to be nodes of that cluster
+	stranger bool            // a node of another cluster has answered since
 
 	// process names the node behind conn: by its run_id, or by a random text for each connection if it does not tell.
 	process string
@@ -73,7 +75,7 @@ func NewStore(pool string, nodes []string, dial func(address string) (*client.Co
 
 // Another returns a store of the same pool for another goroutine. That store first asks the node that has answered last.
 func (s *Store) Another() *Store {
-	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds), searched: true}
+	return &Store{key: s.key, dial: s.dial, seeds: slices.Concat([]string{s.at}, s.nodes, s.seeds), members: s.members}
 }
 
 // OfPool returns the store of another pool in the same cluster.
@@ -100,34 +102,12 @@ func (s *Store) Close() {
 // Look returns the entry.
 func (s *Store) Look() (Entry, error) {
 	e, err := s.entryBy(s.read)
-	if err != nil || e.text != "" || s.searched {
-		return e, err
-	}
-	s.searched = true
-	// The address of a seed may belong to another cluster by now, and without an entry clients would be sent to the old servers.
-	found := topology.AskAll(s.seeds, func(seed string) []string {
-		other := &Store{key: s.key, dial: s.dial, seeds: []string{seed}}
-		defer other.Close()
-		if v, err := other.fields(); err == nil && len(v.Elems) > 0 && !v.Elems[0].Null {
-			return append([]string{other.at}, other.nodes...)
-		}
-		return nil
-	})
-	if at := slices.IndexFunc(found, func(nodes []string) bool { return nodes != nil }); at >= 0 {
+	if err == nil && e.text == "" && s.unsure { // without an entry, clients would be sent to the old servers
 		s.Close()
-		s.nodes = found[at]
-		return s.entryBy(s.read)
+		s.members, s.nodes = nil, nil
+		return Entry{}, fmt.Errorf("most of the nodes do not answer, and %s, which has no migration record, may belong to another cluster", s.at)
 	}
-	return e, nil
-}
-
-// fields returns what read does, without waiting for replicas.
-func (s *Store) fields() (v resp.Value, err error) {
-	err = s.use(func(c *client.Conn) (err error) {
-		v, err = s.read(c)
-		return err
-	})
-	return v, err
+	return e, err
 }
 
 func (s *Store) read(c *client.Conn) (resp.Value, error) {
@@ -314,6 +294,11 @@ func (s *Store) Reports() (all map[string]Report, err error) {
 // use runs an exchange with the master of the key. It asks the nodes one after the other until one answers, and follows redirections.
 func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 	const hopsMost = 4
+	if s.conn == nil && (s.members == nil || s.stranger) {
+		if err := s.chooseCluster(); err != nil {
+			return err
+		}
+	}
 	queue, hops := slices.Concat(s.nodes, s.seeds), 0
 	for s.conn != nil || len(queue) > 0 {
 		var err error
@@ -367,6 +352,11 @@ func (s *Store) connect() (err error) {
 	if err != nil {
 		return err
 	}
+	if s.members != nil && !related(s.members, nodes) {
+		s.stranger = true
+		return errors.New("it belongs to another cluster")
+	}
+	s.members = nodes
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {
 			s.nodes = append(s.nodes, address)

@@ -2,6 +2,7 @@ package move
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,6 +60,17 @@ func TestProxyFindsTheRecordAlthoughSeedsLeadElsewhere(t *testing.T) {
 	w.write("0.yml", strings.Replace(w.read(p.args[1]), "moves_to:", fmt.Sprintf("moves_to: %s:%d %s", alone.Host, alone.Port, addressOf(foreign)), 1))
 	w.startAgain(p)
 	w.connect(p.sock).Want("GET k", "new")
+}
+
+// Only one of three seeds answers, and belongs to another cluster, as when the proxy is the first to start after an outage.
+func TestProxyDoesNotTrustAMinorityOfSeedsWithoutARecord(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	sock := filepath.Join(w.dir, "proxy")
+	movesTo := fmt.Sprintf("moves_to: 127.0.0.1:%d 127.0.0.1:%d %s", peer.ReservePort(t), peer.ReservePort(t), addressOf(w.cluster.Masters[0]))
+	p := w.startProxy(sock, w.write("0.yml", poolText(sock, []string{w.old[0].Sock()}, []string{movesTo})))
+	w.awaitLog(p, "may belong to another cluster")
 }
 
 // The key is written after the search for strays: before the snapshot, or after it.

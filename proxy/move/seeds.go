@@ -1,0 +1,65 @@
+package move
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/client/topology/nodetable"
+)
+
+// The address of a seed may belong to another cluster by now, whose record, or lack of one, would send clients to the wrong side. So
+// a Store uses the cluster of most seeds, as the proxy's layout does.
+
+var errSeedsDisagree = errors.New("its nodes belong to different clusters, and none has most of them")
+
+// chooseCluster asks all seeds, and sets members and unsure. It leaves a cluster only for one that has at least half of the seeds.
+func (s *Store) chooseCluster() error {
+	s.stranger = false
+	tables := topology.AskAll(s.seeds, func(seed string) nodetable.Table {
+		c, err := s.dial(seed)
+		if err != nil {
+			return nil
+		}
+		defer c.Close()
+		table, _ := topology.AskNodes(c.Do) // use reports the error
+		return table
+	})
+	var best nodetable.Table
+	most, tied := 0, false
+	for _, table := range tables {
+		if votes := s.votesFor(table, tables); votes > most {
+			best, most, tied = table, votes, false
+		} else if votes == most && votes > 0 && !related(best, table) {
+			tied = true
+		}
+	}
+	switch few := 2*most < len(s.seeds); {
+	case s.members != nil && (few || tied || related(s.members, best)):
+	case tied:
+		return errSeedsDisagree
+	default:
+		s.members, s.unsure, s.nodes = best, few, nil
+	}
+	return nil
+}
+
+// votesFor returns how many seeds are nodes of a table's cluster: by their own tables, or by their addresses if they have not answered.
+func (s *Store) votesFor(table nodetable.Table, bySeed []nodetable.Table) (votes int) {
+	for i, other := range bySeed {
+		listed := func(n nodetable.Node) bool {
+			return s.seeds[i] == client.Address(strings.Trim(n.Host, "[]"), n.Port) || s.seeds[i] == client.Address(n.Hostname, n.Port)
+		}
+		if related(table, other) || other == nil && slices.ContainsFunc(table, listed) {
+			votes++
+		}
+	}
+	return votes
+}
+
+// related reports whether two tables have a node in common.
+func related(a, b nodetable.Table) bool {
+	return slices.ContainsFunc(a, func(n nodetable.Node) bool { return b.ByID(n.ID) != nil })
+}
