@@ -130,9 +130,9 @@ func (j *job) flushAll(r *rule, args [][]byte) []byte {
 // flush serves FLUSHDB and FLUSHALL. The targets of a resharding flush last, or keys could move to them from a master that has not
 // flushed yet. Those that have got keys in the meantime flush again.
 func (j *job) flush(_ *rule, args [][]byte) []byte {
-	e, before := newSubrequest(nil, false, args...), j.askHolders()
-	if before.missing != "" {
-		return before.errMissing()
+	e, before := newSubrequest(nil, false, args...), j.awaitHolders(true)
+	if problem := before.problem(); problem != nil {
+		return problem
 	}
 	targets := before.targets()
 	answers := j.askAllFor(e, nil, targets)
@@ -140,11 +140,15 @@ func (j *job) flush(_ *rule, args [][]byte) []byte {
 		return problem
 	}
 	last, _ := j.askEach(targets, e)
-	after := j.askHolders()
-	again, _ := j.askEach(after.targetsSince(before), e)
-	if after.missing != "" {
-		return after.errMissing()
+	after := j.awaitHolders(true)
+	if problem := after.problem(); problem != nil {
+		return problem
 	}
+	targets = after.targetsSince(before)
+	if before.passOn() || after.passOn() { // the targets have flushed side by side
+		targets = slices.Concat(targets, slices.DeleteFunc(after.targets(), func(p *backend.Backend) bool { return slices.Contains(targets, p) }))
+	}
+	again, _ := j.askEach(targets, e)
 	return order.First(nil, slices.Concat(answers, last, again), nil)
 }
 

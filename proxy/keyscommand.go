@@ -39,9 +39,13 @@ const (
 // keys serves KEYS.
 func (j *job) keys(_ *rule, args [][]byte) []byte {
 	for {
+		h := j.awaitHolders(false)
+		if h.stranger != "" {
+			return h.problem()
+		}
 		f, stamp, e := &keyFile{}, j.loopPool.layout.stamp, newSubrequest(nil, true, args...)
 		e.grown = f.takeKeys
-		reply := joined(nil, j.askAllFor(e, j.askHolders().outsiders(), nil), nil)
+		reply := joined(nil, j.askAllFor(e, h.outsiders(), nil), nil)
 		replaced := j.loopPool.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
 		again := false
 		switch {

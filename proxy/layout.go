@@ -31,6 +31,7 @@ type layout struct {
 
 // shard is a part of the keys with its servers.
 type shard struct {
+	id      string    // ID of the master in a cluster
 	master  *server   // nil while no master is known
 	readers []*server // servers that answer commands that only read; empty: the master does
 	ejected bool
@@ -104,7 +105,7 @@ func (pool *Pool) lay() *layout {
 		if o.Kind != Cluster {
 			name = o.Place.Servers[i].Name
 		}
-		var sh shard
+		sh := shard{id: known.Name}
 		if known.Master.Address != "" {
 			sh.master = serverAt(name, known.Master.Address)
 			sh.ejected = sh.master.ejected || sh.master.reported

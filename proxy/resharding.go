@@ -1,7 +1,7 @@
 package proxy
 
 import (
-	"fmt"
+	"bytes"
 	"net"
 	"slices"
 	"strconv"
@@ -31,12 +31,29 @@ type holder struct {
 type holders struct {
 	all     []holder
 	stale   bool   // a slot has another master than in the layout
-	missing string // address of a node that has got slots or keys of a master, and does not answer; "" if there is none
+	missing string // ID of a node that has got slots or keys of a master, and does not answer; "" if there is none
+	// stranger is an address of the layout at which another server answers than the master: one that has got the address of a dead
+	// node, or the node after a reset. It is "" if there is none.
+	stranger string
 }
 
-// askHolders asks the masters of the layout, and then the other masters that these know. A master of the layout that does not tell is
-// taken to agree with the layout.
-func (j *job) askHolders() (h holders) {
+// awaitHolders does what askHolders does, and waits for a layout without a stranger for as long as a request may wait.
+func (j *job) awaitHolders(idle bool) holders {
+	b := j.loopPool
+	for try := 0; ; try++ {
+		tried := b.layout
+		h, until := j.askHolders(idle), b.group.PatientUntil(j.since)
+		if h.stranger == "" || j.gone || j.loop.now() >= until {
+			return h
+		}
+		b.pool.hurry()
+		j.pause(try, until, tried)
+	}
+}
+
+// askHolders asks the masters of the layout, and then the other masters that these know: with idle also those whose keys no client
+// sees. A master of the layout that does not tell is taken to agree with the layout.
+func (j *job) askHolders(idle bool) (h holders) {
 	b := j.loopPool
 	l, masters := b.layout, b.masters
 	if l.options.Kind != Cluster || l.held {
@@ -44,8 +61,13 @@ func (j *job) askHolders() (h holders) {
 	}
 	var lost slot.Set                       // slots that their master in the layout does not claim
 	var others, receivers []*nodetable.Node // as the masters list them
-	for shard, table := range j.askTables(masters) {
+	for shard, reply := range j.askAsPool(masters, "CLUSTER", "NODES") {
+		table := tableIn(reply)
 		own := table.Myself()
+		if own != nil && !l.hasMasterOf(table, shard) || wire.IsError(reply) && bytes.Contains(reply, []byte("cluster support disabled")) {
+			h.stranger = masters[shard].Address()
+			return h
+		}
 		if own == nil {
 			continue
 		}
@@ -65,9 +87,12 @@ func (j *job) askHolders() (h holders) {
 			if n == own || n.IsReplica() || n.Is("handshake") {
 				continue
 			}
-			others = append(others, n)
-			if overlap(&n.Slots, &gone) || slices.ContainsFunc(own.Migrating, func(o nodetable.OpenSlot) bool { return o.Peer == n.ID }) {
+			receives := overlap(&n.Slots, &gone) || slices.ContainsFunc(own.Migrating, func(o nodetable.OpenSlot) bool { return o.Peer == n.ID })
+			if receives {
 				receivers = append(receivers, n)
+			}
+			if receives || idle || n.Slots.Len() > 0 {
+				others = append(others, n)
 			}
 		}
 	}
@@ -76,11 +101,30 @@ func (j *job) askHolders() (h holders) {
 		if at := indexOfHolder(h.all, n.ID); at >= 0 {
 			h.all[at].target = true
 		} else if !hasAddress(masters, b.nodeAddress(n)) { // a master of the layout is waited for
-			h.missing = n.Address()
+			h.missing = n.ID
 		}
 	}
 	h.stale = slices.ContainsFunc(h.all, func(m holder) bool { return overlap(&m.Slots, &lost) })
 	return h
+}
+
+// hasMasterOf reports whether the reply of a server to CLUSTER NODES comes from the master of a shard. A node keeps its ID in a reset,
+// so it must also have one of its slots, or know another master.
+func (l *layout) hasMasterOf(table nodetable.Table, shard int) bool {
+	own := table.Myself()
+	if own.ID != l.shards[shard].id {
+		return false
+	}
+	for s := own.Slots.Next(0); s < slot.Count; s = own.Slots.Next(s + 1) {
+		if l.shardOf(s) == shard {
+			return true
+		}
+	}
+	return slices.ContainsFunc(table.Others(), func(n nodetable.Node) bool { return l.hasID(n.ID) })
+}
+
+func (l *layout) hasID(id string) bool {
+	return slices.ContainsFunc(l.shards, func(sh shard) bool { return sh.id == id })
 }
 
 // askOutsiders returns those of some listed nodes that are masters outside of the layout. Another server may have the address of a node
@@ -97,7 +141,8 @@ func (j *job) askOutsiders(listed []*nodetable.Node, known []holder, masters []*
 			backends, ids = append(backends, b.backendAt(address)), append(ids, n.ID)
 		}
 	}
-	for i, table := range j.askTables(backends) {
+	for i, reply := range j.askAsPool(backends, "CLUSTER", "NODES") {
+		table := tableIn(reply)
 		own := table.Myself()
 		if own == nil || own.ID != ids[i] || !slices.ContainsFunc(known, func(m holder) bool { return table.ByID(m.ID) != nil }) {
 			continue
@@ -117,15 +162,18 @@ func (j *job) askAsPool(backends []*backend.Backend, words ...string) [][]byte {
 	return replies
 }
 
-// askTables returns what some nodes reply to CLUSTER NODES; nil for those that do not tell.
-func (j *job) askTables(backends []*backend.Backend) []nodetable.Table {
-	tables := make([]nodetable.Table, len(backends))
-	for i, reply := range j.askAsPool(backends, "CLUSTER", "NODES") {
-		if !wire.IsError(reply) {
-			tables[i], _ = nodetable.Parse(string(wire.Text(reply)))
-		}
+// tableIn reads a reply to CLUSTER NODES. It returns nil for an error.
+func tableIn(reply []byte) nodetable.Table {
+	if wire.IsError(reply) {
+		return nil
 	}
-	return tables
+	table, _ := nodetable.Parse(string(wire.Text(reply)))
+	return table
+}
+
+// passOn reports whether a target of a resharding is a source, too.
+func (h holders) passOn() bool {
+	return slices.ContainsFunc(h.all, func(m holder) bool { return m.target && len(m.Migrating) > 0 })
 }
 
 // targets returns the masters that may have got keys from others.
@@ -165,9 +213,16 @@ func (h holders) targetsSince(before holders) (list []*backend.Backend) {
 	return list
 }
 
-// errMissing returns the error for a flush that cannot reach the node in missing.
-func (h holders) errMissing() []byte {
-	return wire.Line(fmt.Sprintf("-TRYAGAIN keys have been migrated to the node %s, which does not answer: start it, or run kvorum cluster fix", h.missing))
+// problem returns the error for a command that has to reach all keys and cannot, else nil.
+func (h holders) problem() []byte {
+	switch {
+	case h.stranger != "":
+		return wire.Line("-TRYAGAIN the server at " + h.stranger + " is no longer the master that the cluster had there")
+	case h.missing != "":
+		return wire.Line("-TRYAGAIN keys have been migrated to the node " + h.missing + ", which does not answer: " +
+			"start it, or close its slots with kvorum cluster fix --fix-with-unreachable-masters")
+	}
+	return nil
 }
 
 func indexOfHolder(all []holder, id string) int {
@@ -204,7 +259,7 @@ func (b *loopPool) locate(address string) string {
 func (j *job) awaitMovedSlots() {
 	b := j.loopPool
 	tried := b.layout
-	if !j.askHolders().stale {
+	if h := j.askHolders(false); !h.stale && h.stranger == "" {
 		return
 	}
 	until := b.group.PatientUntil(j.loop.now())

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/client"
@@ -131,7 +132,7 @@ func (k *Conn) unreachable(why string) {
 		p.NoteFailure(k.CreatedAt)
 		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server at
 		// maxclients still serves the connections that it has.
-		if !k.demoted && !k.turnedAway() {
+		if !k.demoted && !k.turnedAway(why) {
 			p.Server.Health.Failed(k.CreatedAt)
 		}
 	}
@@ -144,13 +145,15 @@ func (k *Conn) unreachable(why string) {
 // closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.
 const closedByServer = "it has closed the connection (Broken pipe)"
 
-// turnedAway reports whether a handshake has failed because the server takes no further client. Its error may get lost when it closes
-// the connection, but a server that has failed would have closed the others, too.
-func (k *Conn) turnedAway() bool {
+// turnedAway reports whether a handshake has failed because the server takes no further client: it is at maxclients, or has
+// another password by now. A server that has failed would have closed the other connections, too, and one that hangs closes none.
+func (k *Conn) turnedAway(why string) bool {
+	refuses := k.Refusal != nil || why == closedByServer || strings.HasSuffix(why, "reset by peer") || strings.HasSuffix(why, "EOF") ||
+		strings.HasSuffix(why, "Broken pipe") // with TLS
 	works := func(other *Conn) bool {
 		return other.state == ready && other.Kind.CarriesRequests() && !other.Closing()
 	}
-	return isFull(k.Refusal) || k.problem == closedByServer && slices.ContainsFunc(k.Backend.Shared, works)
+	return isFull(k.Refusal) || refuses && slices.ContainsFunc(k.Backend.Shared, works)
 }
 
 // isFull reports whether a reply is the error of a server at maxclients.

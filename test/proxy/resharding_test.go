@@ -92,6 +92,21 @@ func TestServerAtTheAddressOfADeadTargetIsLeftAlone(t *testing.T) {
 	}
 }
 
+func TestServerAtTheAddressOfADeadMasterIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.Start(t, "kk", "")
+	c, dead := behindCluster(t, nodes, "timeout: 1000").client(t), nodes.Masters[1]
+	c.Await("DBSIZE", "0")
+	must(t, dead.Kill())
+	must(t, dead.StartAgainWith("--cluster-enabled", "no"))
+	dead.Must("SET", "foreign", "1")
+	c.Await("FLUSHALL", "is no longer the master")
+	c.Await("KEYS *", "is no longer the master")
+	if dead.Must("EXISTS", "foreign").Int != 1 {
+		t.Error("the other server was flushed")
+	}
+}
+
 func TestTransactionFailsIfAWatchedKeyOfAnotherSlotHasMoved(t *testing.T) {
 	t.Parallel()
 	old, added, c := withNewMaster(t)
