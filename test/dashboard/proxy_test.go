@@ -209,6 +209,23 @@ func TestListedAddressThatHasNeverAnsweredMayBeAMaster(t *testing.T) {
 	p.awaitProblem(silent + " is unreachable")
 	p.wantRisks("risk.unknown.node", act.Request{Action: "backup"})
 	p.refuses("may be another master", "console", fields{"text": "SET k v"})
+	p.wantRisks("risk.unknown.remove", act.Request{Action: "remove", Node: silent})
+}
+
+// The two masters that answer are as many as the pool has, but one of them is not the pool's.
+func TestUnrelatedMasterDoesNotHideASilentBackend(t *testing.T) {
+	t.Parallel()
+	up, down, other := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true)
+	if err := down.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	proxy, _ := startProxy(t, up, down)
+	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", proxy+","+other.address())
+	p.await("all nodes have been asked", func(now *survey.Picture) bool {
+		return len(now.Nodes) == 4 && len(now.Where(func(n *survey.Node) bool { return n.State == survey.Answers })) == 3
+	})
+	p.wantRisks("risk.unknown.node", act.Request{Action: "backup"})
+	p.refuses("may be another master", "console", fields{"text": "FLUSHALL", "confirmed": true})
 }
 
 func TestServerThatIsTakenOutOfAPoolIsNoLongerShown(t *testing.T) {

@@ -300,6 +300,10 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	for _, proxy := range p.picture.PinnedTo(n) {
 		p.risk("risk.proxy.remove", proxy.Address, n.Address)
 	}
+	alone := g != nil && len(g.Replicas) == 0 && len(p.picture.Groups) > 1
+	if n.Seed && n.ID == "" && (slices.Contains(p.picture.Unknown(), n.Address) || alone && n.Role == survey.Master) {
+		p.risk("risk.unknown.remove", n.Address)
+	}
 	if g == nil || n.State == survey.Silent && n.Role != survey.Master {
 		return
 	}

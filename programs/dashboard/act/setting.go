@@ -65,11 +65,8 @@ func (p *planner) targets(name string) (targets []target, err error) {
 		}
 		return []target{{Node: n}}, err
 	}
-	if proxy, backend := p.picture.Unseen(); proxy != nil {
-		p.risk("risk.missed", backend)
-	}
-	for _, n := range p.picture.Unknown() {
-		p.risk("risk.missed", n.Address)
+	for _, address := range p.picture.Unknown() {
+		p.risk("risk.missed", address)
 	}
 	frozen := map[string]bool{}
 	for _, n := range p.picture.Where(p.isFrozen) {

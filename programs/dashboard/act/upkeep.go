@@ -101,8 +101,8 @@ func (p *planner) backup() error {
 
 // coverAllKeys returns an error if an action on all keys would miss some, and adds a risk if it may.
 func (p *planner) coverAllKeys() error {
-	for _, n := range p.picture.Unknown() {
-		p.risk("risk.unknown.node", n.Address)
+	for _, address := range p.picture.Unknown() {
+		p.risk("risk.unknown.node", address)
 	}
 	return p.picture.MustBeWhole()
 }

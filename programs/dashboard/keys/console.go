@@ -192,7 +192,7 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 	}
 	if name == "flushall" || name == "flushdb" {
 		if unknown := s.Picture.Unknown(); len(unknown) > 0 {
-			return nil, text.Say("error.where.unknown", unknown[0].Address)
+			return nil, text.Say("error.where.unknown", unknown[0])
 		}
 	}
 	return addresses, nil

@@ -78,7 +78,7 @@ func (s Store) place(key, group string) (string, error) {
 		return "", text.Say("error.masterless")
 	}
 	if unknown := p.Unknown(); len(unknown) > 0 {
-		return "", text.Say("error.where.unknown", unknown[0].Address)
+		return "", text.Say("error.where.unknown", unknown[0])
 	}
 	return "", text.Say("error.where")
 }

@@ -47,7 +47,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		}
 		p.Total.addData(&n.Figures)
 	}
-	p.Name = s.nameOf(p)
+	p.Name, p.Unsure = s.nameOf(p), len(p.Unknown()) > 0
 	return p
 }
 

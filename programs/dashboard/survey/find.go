@@ -119,18 +119,26 @@ func (s *Survey) dropRetired() {
 		if !isProxy(proxy.info) {
 			continue
 		}
-		if proxy.pooled == nil || proxy.info["pool_kind"] != "fixed" {
+		backends := Backends(proxy.info)
+		if proxy.pooled == nil || proxy.info["pool_kind"] == "cluster" {
 			proxy.pooled = map[string]bool{}
 		}
-		for address := range Backends(proxy.info) {
+		for address := range backends {
 			proxy.pooled[address], used[s.members[s.canonical(address)]] = true, true
 		}
 		for address := range proxy.pooled {
-			pooled = append(pooled, s.members[s.canonical(address)])
+			m := s.members[s.canonical(address)]
+			switch {
+			case m == nil || len(backends) == 0: // a proxy that has just started may not know its masters yet
+			case m.info["master_link_status"] == "up": // a failover may make it the master again
+				delete(proxy.pooled, address)
+			default:
+				pooled = append(pooled, m)
+			}
 		}
 	}
 	for _, m := range pooled {
-		if m == nil || used[m] || m.info["role"] != "master" {
+		if used[m] || m.info["role"] != "master" {
 			continue
 		}
 		family := []*member{m}

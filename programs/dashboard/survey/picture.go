@@ -35,6 +35,8 @@ type Picture struct {
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
 	Total    Figures   `json:"total"`
+	// Unsure says that there may be further masters: see Unknown.
+	Unsure bool `json:"unsure,omitempty"`
 
 	byAddress map[string]*Node
 	byAlias   map[string]*Node
@@ -289,20 +291,29 @@ func (p *Picture) Unseen() (proxy *Node, backend string) {
 	return nil, ""
 }
 
-// Unknown returns the addresses that the dashboard was started with and that have never answered, unless a cluster, Sentinels or a proxy
-// tell which masters there are. Each may be a master with keys of its own, or a proxy that leads to some.
-func (p *Picture) Unknown() []*Node {
-	if p.Cluster || slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.Role == Sentinel || n.masters != nil }) {
+// Unknown returns the addresses, outside of a cluster, that have never answered and may have keys that are not shown: masters of a
+// proxy, and those that the dashboard was started with, unless Sentinels tell which masters there are.
+func (p *Picture) Unknown() (addresses []string) {
+	if p.Cluster {
 		return nil
 	}
-	return p.Where(func(n *Node) bool { return n.Seed && n.Role == "" })
+	monitored := slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.Role == Sentinel })
+	for _, n := range p.Nodes {
+		if n.Seed && n.Role == "" && !monitored {
+			addresses = append(addresses, n.Address)
+		}
+		for _, address := range n.masters {
+			if backend := p.Resolve(address); backend == nil || backend.Role == "" {
+				addresses = append(addresses, text.Line(address))
+			}
+		}
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 // HasOneMaster reports whether a single master is known to have all keys.
-func (p *Picture) HasOneMaster() bool {
-	proxy, _ := p.Unseen()
-	return len(p.DistinctGroups()) == 1 && proxy == nil && len(p.Unknown()) == 0
-}
+func (p *Picture) HasOneMaster() bool { return len(p.DistinctGroups()) == 1 && len(p.Unknown()) == 0 }
 
 // MustBeWhole is MustBeOne for what concerns all keys. It also returns an error if some are on a master that is not shown.
 func (p *Picture) MustBeWhole() error {

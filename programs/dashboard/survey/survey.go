@@ -74,7 +74,7 @@ type member struct {
 	marks    []mark // counters of earlier answers, the oldest first
 	loads    []load // the oldest first
 
-	pooled map[string]bool // of a proxy with a fixed pool: the addresses of all backends that it has had
+	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master

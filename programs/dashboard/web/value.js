@@ -32,10 +32,12 @@ export function closeKey() {
   setAddress('', 'replaceState');
 }
 
+const needsGroup = (p) => !p.cluster && (p.groups.length > 1 || p.unsure === true);
+
 export function openKey(place, listChanged) {
   const parts = new URLSearchParams({ key: place.key });
   if (place.database) parts.set('db', place.database);
-  if (place.group && !live.picture.cluster && live.picture.groups.length > 1) parts.set('group', place.group);
+  if (place.group && needsGroup(live.picture)) parts.set('group', place.group);
   show(place, listChanged);
   setAddress(String(parts), 'pushState');
 }
@@ -98,7 +100,7 @@ export function createKey(database, listChanged) {
   const masters = [...p.nodes.some((n) => n.role === 'proxy') ? [['', t('role.proxy')]] : [], ...p.groups.map((g) => [g.name, g.name])];
   askFor(t('keys.new'), () => [
     field(t('column.name'), s, 'key', { required: true }), choice(t('keys.type'), s, 'type', types.map((type) => [type, type])),
-    !p.cluster && p.groups.length > 1 && choice(t('role.master'), s, 'group', masters), elementFields(s.type, s, true),
+    needsGroup(p) && choice(t('role.master'), s, 'group', masters), elementFields(s.type, s, true),
   ], t('save'), async () => {
     const place = { key: s.key, group: s.group ?? '', database };
     await ask('change', { ...place, do: 'create', type: s.type, ...typed(s) });
