@@ -1,10 +1,11 @@
 package move
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
+	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -12,8 +13,6 @@ import (
 
 // The address of a seed may belong to another cluster by now, whose record, or lack of one, would send clients to the wrong side. So
 // a Store uses the cluster of most seeds, as the proxy's layout does.
-
-var errSeedsDisagree = errors.New("its nodes belong to different clusters, and none has most of them")
 
 // chooseCluster asks all seeds, and sets members and unsure. It leaves a cluster only for one that has at least half of the seeds.
 func (s *Store) chooseCluster() error {
@@ -28,18 +27,22 @@ func (s *Store) chooseCluster() error {
 		return table
 	})
 	var best nodetable.Table
-	most, tied := 0, false
+	most, voters, tied := 0, len(s.seeds), false
 	for _, table := range tables {
+		if table != nil && table.Covered() == (slot.Set{}) { // a node that was removed from its cluster
+			voters--
+			continue
+		}
 		if votes := s.votesFor(table, tables); votes > most {
 			best, most, tied = table, votes, false
 		} else if votes == most && votes > 0 && !related(best, table) {
 			tied = true
 		}
 	}
-	switch few := 2*most < len(s.seeds); {
+	switch few := most == 0 || 2*most < voters; {
 	case s.members != nil && (few || tied || related(s.members, best)):
 	case tied:
-		return errSeedsDisagree
+		return fmt.Errorf("%s belong to different clusters, and none has most of them: remove the wrong addresses", strings.Join(s.seeds, ", "))
 	default:
 		s.members, s.unsure, s.nodes = best, few, nil
 	}

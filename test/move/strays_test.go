@@ -60,6 +60,14 @@ func TestProxyFindsTheRecordAlthoughSeedsLeadElsewhere(t *testing.T) {
 	w.write("0.yml", strings.Replace(w.read(p.args[1]), "moves_to:", fmt.Sprintf("moves_to: %s:%d %s", alone.Host, alone.Port, addressOf(foreign)), 1))
 	w.startAgain(p)
 	w.connect(p.sock).Want("GET k", "new")
+
+	// One of two addresses is a node that was removed from the cluster.
+	w.signal(p.program, syscall.SIGKILL)
+	p.end(t)
+	movesTo := "moves_to: " + addressOf(cluster.StartNode(t, true)) + " " + addressOf(w.cluster.Masters[0])
+	w.write("0.yml", poolText(p.sock, []string{w.old[0].Sock()}, []string{movesTo}))
+	w.startAgain(p)
+	w.connect(p.sock).Want("GET k", "new")
 }
 
 // Only one of three seeds answers, and belongs to another cluster, as when the proxy is the first to start after an outage.
