@@ -29,7 +29,7 @@ var errForeignNode = errors.New("the server belongs to another cluster, or to no
 // knows the master of a slot. It returns at once.
 func FollowCluster(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "the nodes of the cluster have not answered yet")
-	c := &cluster{f: f, members: map[string]*member{}, slots: newTable(), firstAnswers: map[*source]nodes{}, began: time.Now()}
+	c := &cluster{f: f, members: map[string]*member{}, slots: newTable(), seedTables: make([]nodetable.Table, len(o.Seeds)), began: time.Now()}
 	for _, address := range o.Seeds {
 		c.seeds = append(c.seeds, f.newSource("node", address, o.DialServer))
 	}
@@ -44,7 +44,8 @@ type cluster struct {
 	turns   []*member          // all members; the first one is asked next
 	slots   *table
 
-	firstAnswers map[*source]nodes // of the seeds, from before the first view
+	seedTables []nodetable.Table // the newest answer of each seed; nil if it has failed
+	newest     nodes             // the newest answer that was merged
 
 	began      time.Time
 	roundAt    time.Time // when the newest round began
@@ -60,6 +61,7 @@ type member struct {
 	listedAt time.Time // when an answer has last listed the node
 	masterID string    // ID of the master if the node is a replica; else ""
 	serves   bool      // the table gives the node a slot
+	resigned bool      // the node has answered that it has none of its slots, and has named no other master
 	down     bool      // the cluster agrees that the node has failed
 	disputed bool      // an answer disagrees with the table about a slot of this node, so the next round asks it
 }
@@ -122,6 +124,9 @@ func (c *cluster) askMember(m *member, hurried bool) {
 			err = errForeignNode
 			s.hangUp()
 		}
+		if err == nil || errors.Is(err, errForeignNode) {
+			m.resigned = err != nil && answer.myself.ID == m.id
+		}
 		if s.note(err) {
 			c.merge(answer, s)
 		} else {
@@ -130,22 +135,20 @@ func (c *cluster) askMember(m *member, hurried bool) {
 	})
 }
 
-// askSeeds asks all seeds. Only a seed can bring another cluster, and only when the old one has been silent for long.
+// askSeeds asks all seeds. Only they can bring another cluster: if it has half of them, and the old one has been silent for long.
 func (c *cluster) askSeeds(hurried bool) {
-	for _, s := range c.seeds {
+	for i, s := range c.seeds {
 		if !s.mayAsk(hurried) || !s.askedAt.Before(c.roundAt) {
 			continue
 		}
 		ask(s, askClusterNode, func(answer nodes, err error) {
 			s.hangUp()
-			if err == nil && c.f.told == nil {
-				c.firstAnswers[s] = answer
-			}
+			c.seedTables[i] = answer.lines
 			switch {
 			case err != nil || c.belongs(answer):
-			case c.f.told == nil && c.outvotes(answer):
+			case c.f.told == nil && c.votes(answer) > c.votes(c.newest):
 				c.beginAnew("most seeds are nodes of another cluster than the first that answered, so the cluster of %s is followed", s)
-			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots):
+			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) || !c.isBacked(answer):
 				err = errForeignNode
 			default:
 				c.beginAnew("no node of the cluster answers, so the new cluster of %s is followed", s)
@@ -158,19 +161,13 @@ func (c *cluster) askSeeds(hurried bool) {
 	}
 }
 
-// outvotes reports whether more seeds have answered for the cluster of an answer than for the one that is followed. The address of a
-// seed may have been given to a node of another cluster.
-func (c *cluster) outvotes(answer nodes) bool {
-	lead := 0
-	for _, other := range c.firstAnswers {
-		if c.belongs(other) {
-			lead--
-		} else if slices.ContainsFunc(other.lines, func(n nodetable.Node) bool { return hasSlots(n) && answer.lines.ByID(n.ID) != nil }) {
-			lead++
-		}
-	}
-	return lead > 0
+// votes returns how many seeds are nodes of the cluster of an answer.
+func (c *cluster) votes(answer nodes) int {
+	return nodetable.Votes(answer.lines, c.f.options.Seeds, c.seedTables)
 }
+
+// isBacked reports whether at least half of the seeds are nodes of the cluster of an answer.
+func (c *cluster) isBacked(answer nodes) bool { return 2*c.votes(answer) >= len(c.seeds) }
 
 // beginAnew forgets the cluster in favor of that of a seed. why is the format of a line for the log, with the seed's address.
 func (c *cluster) beginAnew(why string, seed *source) {
@@ -191,8 +188,7 @@ func (c *cluster) belongs(answer nodes) bool {
 	if m := c.members[answer.myself.ID]; m != nil && c.slots.sharesSlot(m, answer.myself) {
 		return true
 	}
-	if only := c.slots.masters; len(only) == 1 && only[0].source != nil && only[0].source.problem != "" &&
-		c.members[answer.myself.ID] != nil && hasSlots(*answer.myself) {
+	if only := c.slots.masters; len(only) == 1 && only[0].resigned && c.members[answer.myself.ID] != nil && hasSlots(*answer.myself) {
 		return true // the only master may have given all its slots to this node, and been removed
 	}
 	return slices.ContainsFunc(answer.lines, func(n nodetable.Node) bool {
@@ -204,9 +200,10 @@ func (c *cluster) belongs(answer nodes) bool {
 // merge learns from the answer of a node of the cluster.
 func (c *cluster) merge(answer nodes, from *source) {
 	if c.answeredAt.IsZero() {
-		c.f.after(startGrace, func() { c.waited = true })
+		c.f.after(startGrace, func() { c.waited = c.waited || 2*c.votes(c.newest) > len(c.seeds) })
+		c.f.after(idleEvery/2, func() { c.waited = true }) // the first answer may have come from another cluster
 	}
-	c.answeredAt, c.lostAt = time.Now(), time.Time{}
+	c.newest, c.answeredAt, c.lostAt = answer, time.Now(), time.Time{}
 	for i := range answer.lines {
 		n := &answer.lines[i]
 		m := c.members[n.ID]

@@ -137,6 +137,20 @@ func TestSuccessorOfTheOnlyMasterIsFollowedAfterItsRemoval(t *testing.T) {
 	})
 }
 
+func TestOneForeignSeedOfThreeIsNeverFollowed(t *testing.T) {
+	play(t, func(w *world) {
+		w.agree("x", other...)
+		answer := node("a", before...)
+		w.set(func(command string) string { time.Sleep(2 * startGrace); return answer(command) }, "a:1") // and c is down
+		w.follow(FollowCluster, Options{Seeds: []string{"x:1", "a:1", "c:1"}})
+		w.pass(idleEvery)
+		w.expect(viewBefore)
+		w.set(nil, "a:1")
+		w.pass(time.Minute)
+		w.expectViews(1)
+	})
+}
+
 func TestSeedsLeadToNodesThatHaveMoved(t *testing.T) {
 	for _, gone := range []server{nil, hangs} {
 		play(t, func(w *world) {

@@ -2,11 +2,9 @@ package move
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"kvorum/base/slot"
-	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
@@ -33,36 +31,18 @@ func (s *Store) chooseCluster() error {
 			voters--
 			continue
 		}
-		if votes := s.votesFor(table, tables); votes > most {
+		if votes := nodetable.Votes(table, s.seeds, tables); votes > most {
 			best, most, tied = table, votes, false
-		} else if votes == most && votes > 0 && !related(best, table) {
+		} else if votes == most && votes > 0 && !nodetable.Related(best, table) {
 			tied = true
 		}
 	}
 	switch few := most == 0 || 2*most < voters; {
-	case s.members != nil && (few || tied || related(s.members, best)):
+	case s.members != nil && (few || tied || nodetable.Related(s.members, best)):
 	case tied:
 		return fmt.Errorf("%s belong to different clusters, and none has most of them: remove the wrong addresses", strings.Join(s.seeds, ", "))
 	default:
 		s.members, s.unsure, s.nodes = best, few, nil
 	}
 	return nil
-}
-
-// votesFor returns how many seeds are nodes of a table's cluster: by their own tables, or by their addresses if they have not answered.
-func (s *Store) votesFor(table nodetable.Table, bySeed []nodetable.Table) (votes int) {
-	for i, other := range bySeed {
-		listed := func(n nodetable.Node) bool {
-			return s.seeds[i] == client.Address(strings.Trim(n.Host, "[]"), n.Port) || s.seeds[i] == client.Address(n.Hostname, n.Port)
-		}
-		if related(table, other) || other == nil && slices.ContainsFunc(table, listed) {
-			votes++
-		}
-	}
-	return votes
-}
-
-// related reports whether two tables have a node in common.
-func related(a, b nodetable.Table) bool {
-	return slices.ContainsFunc(a, func(n nodetable.Node) bool { return b.ByID(n.ID) != nil })
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -352,11 +353,13 @@ func (s *Store) connect() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.members != nil && !related(s.members, nodes) {
+	if s.members != nil && !nodetable.Related(s.members, nodes) {
 		s.stranger = true
 		return errors.New("it belongs to another cluster")
 	}
-	s.members = nodes
+	if nodes.Covered() != (slot.Set{}) { // a cluster that is being formed has nothing to be recognized by
+		s.members = nodes
+	}
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {
 			s.nodes = append(s.nodes, address)
