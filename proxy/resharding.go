@@ -35,15 +35,20 @@ type holders struct {
 	// stranger is an address of the layout at which another server answers than the master: one that has got the address of a dead
 	// node, or the node after a reset. It is "" if there is none.
 	stranger string
+	silent   *backend.Backend // a master of the layout that is down; nil if there is none
 }
 
-// awaitHolders does what askHolders does, and waits for a layout without a stranger for as long as a request may wait.
+// awaitHolders does what askHolders does, and waits for as long as a request may wait until every master of the layout has shown who it is.
 func (j *job) awaitHolders(idle bool) holders {
 	b := j.loopPool
 	for try := 0; ; try++ {
 		tried := b.layout
 		h, until := j.askHolders(idle), b.group.PatientUntil(j.since)
-		if h.stranger == "" || j.gone || j.loop.now() >= until {
+		if h.silent != nil {
+			h.silent.NoteFailure(j.loop.now())
+			until = h.silent.PatientUntil(j.since)
+		}
+		if h.stranger == "" && h.silent == nil || j.gone || j.loop.now() >= until {
 			return h
 		}
 		b.pool.hurry()
@@ -61,7 +66,11 @@ func (j *job) askHolders(idle bool) (h holders) {
 	}
 	var lost slot.Set                       // slots that their master in the layout does not claim
 	var others, receivers []*nodetable.Node // as the masters list them
-	for shard, reply := range j.askAsPool(masters, "CLUSTER", "NODES") {
+	replies, why := j.askAsPool(masters, "CLUSTER", "NODES")
+	for shard, reply := range replies {
+		if why[shard] == backend.Unable && !masters[shard].Rejects() {
+			h.silent = masters[shard]
+		}
 		table := tableIn(reply)
 		own := table.Myself()
 		if own != nil && !l.hasMasterOf(table, shard) || wire.IsError(reply) && bytes.Contains(reply, []byte("cluster support disabled")) {
@@ -141,25 +150,25 @@ func (j *job) askOutsiders(listed []*nodetable.Node, known []holder, masters []*
 			backends, ids = append(backends, b.backendAt(address)), append(ids, n.ID)
 		}
 	}
-	for i, reply := range j.askAsPool(backends, "CLUSTER", "NODES") {
+	replies, _ := j.askAsPool(backends, "CLUSTER", "NODES")
+	for i, reply := range replies {
 		table := tableIn(reply)
 		own := table.Myself()
 		if own == nil || own.ID != ids[i] || !slices.ContainsFunc(known, func(m holder) bool { return table.ByID(m.ID) != nil }) {
 			continue
 		}
-		keyspace := j.askAsPool(backends[i:i+1], "INFO", "keyspace")[0]
-		hasKeys := wire.IsError(keyspace) || client.ParseInfo(string(wire.Text(keyspace))).Keys() > 0
+		info, _ := j.askAsPool(backends[i:i+1], "INFO", "keyspace")
+		hasKeys := wire.IsError(info[0]) || client.ParseInfo(string(wire.Text(info[0]))).Keys() > 0
 		found = append(found, holder{backends[i], own, !own.IsReplica() && (hasKeys || own.Slots.Len() > 0), true})
 	}
 	return found
 }
 
 // askAsPool returns the replies of some servers to a request of the pool's own user: a client's user may lack the permission.
-func (j *job) askAsPool(backends []*backend.Backend, words ...string) [][]byte {
+func (j *job) askAsPool(backends []*backend.Backend, words ...string) ([][]byte, []backend.Refusal) {
 	e := newSubrequest(nil, true, wire.Words(words...)...)
 	e.kind = &backend.Kind{Proto: 2}
-	replies, _ := j.askEach(backends, e)
-	return replies
+	return j.askEach(backends, e)
 }
 
 // tableIn reads a reply to CLUSTER NODES. It returns nil for an error.
@@ -220,7 +229,7 @@ func (h holders) problem() []byte {
 		return wire.Line("-TRYAGAIN the server at " + h.stranger + " is no longer the master that the cluster had there")
 	case h.missing != "":
 		return wire.Line("-TRYAGAIN keys have been migrated to the node " + h.missing + ", which does not answer: " +
-			"start it, or close its slots with kvorum cluster fix --fix-with-unreachable-masters")
+			"start it. If its data is lost, kvorum cluster fix --fix-with-unreachable-masters closes its slots")
 	}
 	return nil
 }

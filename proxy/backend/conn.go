@@ -3,7 +3,6 @@ package backend
 import (
 	"bytes"
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +35,7 @@ type Conn struct {
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
+	counted     bool        // the connection counts in Server.working
 	Lost        bool        // the connection has ended by a fault
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
@@ -150,10 +150,7 @@ const closedByServer = "it has closed the connection (Broken pipe)"
 func (k *Conn) turnedAway(why string) bool {
 	refuses := k.Refusal != nil || why == closedByServer || strings.HasSuffix(why, "reset by peer") || strings.HasSuffix(why, "EOF") ||
 		strings.HasSuffix(why, "Broken pipe") // with TLS
-	works := func(other *Conn) bool {
-		return other.state == ready && other.Kind.CarriesRequests() && !other.Closing()
-	}
-	return isFull(k.Refusal) || refuses && slices.ContainsFunc(k.Backend.Shared, works)
+	return isFull(k.Refusal) || refuses && k.Backend.Server.working.Load() > 0
 }
 
 // isFull reports whether a reply is the error of a server at maxclients.
@@ -164,6 +161,10 @@ func (k *Conn) end(reply []byte) {
 	lp, unsent := k.Backend.Group.Loop, k.state != ready
 	if protocol := k.Backend.Group.Settings.Dialect.Protocol; protocol != nil {
 		reply = protocol.Error(reply)
+	}
+	if k.counted {
+		k.counted = false
+		k.Backend.Server.working.Add(-1)
 	}
 	k.state, k.waiting, k.Ending = broken, nil, reply
 	k.Backend.forget(k)

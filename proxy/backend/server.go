@@ -12,7 +12,7 @@ import (
 	"kvorum/client"
 )
 
-// Server is a server of a pool. All event loops share it, and only Failing changes.
+// Server is a server of a pool. All event loops share it, and only Failing and working change.
 type Server struct {
 	Name      string // the server's name in the file; "" in a cluster
 	Address   string // HOST:PORT, or the path of a Unix socket
@@ -22,7 +22,8 @@ type Server struct {
 	InCluster bool // the server is a node of a cluster
 
 	Health  Health
-	Failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
+	Failing atomic.Bool  // Health has counted a failure, and wants to hear of the next success
+	working atomic.Int32 // connections for ordinary requests that are ready
 }
 
 // Health counts the failures of a server on all event loops, in order to eject it.
