@@ -228,6 +228,15 @@ func TestUnrelatedMasterDoesNotHideASilentBackend(t *testing.T) {
 	p.refuses("may be another master", "console", fields{"text": "FLUSHALL", "confirmed": true})
 }
 
+func TestBackupNamesAMasterThatNoProxyUses(t *testing.T) {
+	t.Parallel()
+	a, b, retired := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true)
+	proxy, _ := startProxy(t, a, b)
+	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", proxy+","+retired.address())
+	p.awaitWell("proxy "+proxy, group(a.address()), group(b.address()), group(retired.address()))
+	p.wantRisks("risk.unrouted", act.Request{Action: "backup"})
+}
+
 func TestServerThatIsTakenOutOfAPoolIsNoLongerShown(t *testing.T) {
 	t.Parallel()
 	stays, retired, added, port := startServer(t, here, true), startServer(t, here, true), startServer(t, here, true), peer.ReservePort(t)

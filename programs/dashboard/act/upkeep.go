@@ -87,6 +87,9 @@ func (p *planner) backup() error {
 	}
 	for _, g := range p.picture.Holders() {
 		master := masters[g]
+		if p.picture.Unrouted(g) {
+			p.risk("risk.unrouted", master.Address)
+		}
 		host, port := reach.Split(master.Address)
 		file := fmt.Sprintf("%s-%s.rdb", host, port)
 		p.step(text.Say("step.backup", master.Address, file), func(ctx context.Context, progress Progress) error {

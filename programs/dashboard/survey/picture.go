@@ -292,14 +292,13 @@ func (p *Picture) Unseen() (proxy *Node, backend string) {
 }
 
 // Unknown returns the addresses, outside of a cluster, that have never answered and may have keys that are not shown: masters of a
-// proxy, and those that the dashboard was started with, unless Sentinels tell which masters there are.
+// proxy, and those that the dashboard was started with.
 func (p *Picture) Unknown() (addresses []string) {
 	if p.Cluster {
 		return nil
 	}
-	monitored := slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.Role == Sentinel })
 	for _, n := range p.Nodes {
-		if n.Seed && n.Role == "" && !monitored {
+		if n.Seed && n.Role == "" {
 			addresses = append(addresses, n.Address)
 		}
 		for _, address := range n.masters {
@@ -310,6 +309,18 @@ func (p *Picture) Unknown() (addresses []string) {
 	}
 	slices.Sort(addresses)
 	return slices.Compact(addresses)
+}
+
+// Unrouted reports whether a master has no Sentinels, and is no backend although there are proxies whose backends are all known.
+func (p *Picture) Unrouted(g *Group) bool {
+	proxies := p.Where(func(n *Node) bool { return n.masters != nil })
+	routes := func(proxy *Node) bool {
+		return slices.ContainsFunc(proxy.masters, func(address string) bool {
+			n := p.Resolve(address)
+			return n == nil || n.Role == "" || p.GroupOf(n.Address) == g
+		})
+	}
+	return !p.Cluster && len(g.Sentinels) == 0 && len(proxies) > 0 && !slices.ContainsFunc(proxies, routes)
 }
 
 // HasOneMaster reports whether a single master is known to have all keys.

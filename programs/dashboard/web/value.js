@@ -100,7 +100,8 @@ export function createKey(database, listChanged) {
   const masters = [...p.nodes.some((n) => n.role === 'proxy') ? [['', t('role.proxy')]] : [], ...p.groups.map((g) => [g.name, g.name])];
   askFor(t('keys.new'), () => [
     field(t('column.name'), s, 'key', { required: true }), choice(t('keys.type'), s, 'type', types.map((type) => [type, type])),
-    needsGroup(p) && choice(t('role.master'), s, 'group', masters), elementFields(s.type, s, true),
+    needsGroup(p) && choice(t('role.master'), s, 'group', masters),
+    p.unsure === true && h('p.risk', t('keys.unsure')), elementFields(s.type, s, true),
   ], t('save'), async () => {
     const place = { key: s.key, group: s.group ?? '', database };
     await ask('change', { ...place, do: 'create', type: s.type, ...typed(s) });
