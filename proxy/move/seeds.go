@@ -25,10 +25,9 @@ func (s *Store) chooseCluster() error {
 		return table
 	})
 	var best nodetable.Table
-	most, voters, tied := 0, len(s.seeds), false
+	most, tied := 0, false
 	for _, table := range tables {
 		if table != nil && table.Covered() == (slot.Set{}) { // a node that was removed from its cluster
-			voters--
 			continue
 		}
 		if votes := nodetable.Votes(table, s.seeds, tables); votes > most {
@@ -37,7 +36,7 @@ func (s *Store) chooseCluster() error {
 			tied = true
 		}
 	}
-	switch few := most == 0 || 2*most < voters; {
+	switch few := 2*most < len(s.seeds); {
 	case s.members != nil && (few || tied || nodetable.Related(s.members, best)):
 	case tied:
 		return fmt.Errorf("%s belong to different clusters, and none has most of them: remove the wrong addresses", strings.Join(s.seeds, ", "))

@@ -353,13 +353,14 @@ func (s *Store) connect() (err error) {
 	if err != nil {
 		return err
 	}
+	if nodes.Covered() == (slot.Set{}) { // as after del-node
+		return errors.New("it knows no master with slots")
+	}
 	if s.members != nil && !nodetable.Related(s.members, nodes) {
 		s.stranger = true
 		return errors.New("it belongs to another cluster")
 	}
-	if nodes.Covered() != (slot.Set{}) { // a cluster that is being formed has nothing to be recognized by
-		s.members = nodes
-	}
+	s.members = nodes
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {
 			s.nodes = append(s.nodes, address)
