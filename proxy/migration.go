@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
@@ -70,14 +71,15 @@ func (pool *Pool) watchMove() {
 		}
 		return o.Access.Connect(ctx, address, patience)
 	}
+	store := move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) })
 	pool.refused.begin()
 	pool.splitTags.reset()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
 		Name: cmp.Or(pool.proxy.name, host+"/"+pool.listener.Addr()), Log: pool.proxy.log, Title: "Pool " + pool.name,
 		Followed:  pool.entry,
 		Previous:  pool.watcher.Load(),
-		Store:     move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) }),
-		Changed:   func(e move.Entry) { pool.followEntry(ctx, e) },
+		Store:     store,
+		Changed:   func(e move.Entry) { pool.followEntry(ctx, e, store.Members()) },
 		Reopened:  pool.release,
 		Hold:      func() { pool.awaitEntry(ctx) },
 		Report:    pool.moveReport,
@@ -110,8 +112,8 @@ func (o *PoolOptions) backendAddresses() map[string]string {
 	return all
 }
 
-// followEntry brings the pool in line with a new entry, unless ctx has ended.
-func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
+// followEntry brings the pool in line with a new entry, unless ctx has ended. members is the cluster that has the entry.
+func (pool *Pool) followEntry(ctx context.Context, e move.Entry, members nodetable.Table) {
 	pool.mu.Lock()
 	if ctx.Err() != nil {
 		pool.mu.Unlock()
@@ -124,6 +126,9 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry) {
 	pool.holding = e.Step == move.Closing || pool.holding && !switched && !e.InCluster
 	pool.checksConns.Store(e.Step != move.Final)
 	if switched {
+		if e.InCluster {
+			pool.nodes = members
+		}
 		pool.adopt(pool.currentSetup())
 	} else {
 		pool.change()

@@ -11,6 +11,7 @@ import (
 	"kvorum/acl"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/client/topology/nodetable"
 	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
@@ -53,6 +54,7 @@ type Pool struct {
 	setup      *setup     // given, or what follows from it when the keys have moved to a cluster
 	listener   *netloop.Listener
 	view       *topology.View        // what the follower has told last; nil before its first word
+	nodes      nodetable.Table       // topology.Options.Nodes for the next follower
 	servers    map[serverKey]*server // the servers of the layout
 	slots      []*codis.Slot         // what Codis's dashboard has told; never changed, only replaced
 	layout     *layout
@@ -201,6 +203,7 @@ func (pool *Pool) follow() {
 	}
 	switch {
 	case o.Kind == Cluster:
+		asked.Nodes, pool.nodes = pool.nodes, nil
 		pool.follower.Store(topology.FollowCluster(ctx, asked))
 	case o.Kind == Sentinels && len(o.Sentinels) > 0:
 		asked.Known, asked.Seeds = asked.Seeds, o.Sentinels

@@ -33,6 +33,11 @@ func FollowCluster(ctx context.Context, o Options) *Follower {
 	for _, address := range o.Seeds {
 		c.seeds = append(c.seeds, f.newSource("node", address, o.DialServer))
 	}
+	if own := o.Nodes.Myself(); own == nil || own.Host == "" {
+		f.options.Nodes = nil
+	} else {
+		c.merge(nodes{lines: o.Nodes, myself: own}, &source{dial: o.DialServer, askedAt: c.began})
+	}
 	return f.start(c)
 }
 
@@ -61,7 +66,6 @@ type member struct {
 	listedAt time.Time // when an answer has last listed the node
 	masterID string    // ID of the master if the node is a replica; else ""
 	serves   bool      // the table gives the node a slot
-	resigned bool      // the node has answered that it has none of its slots, and has named no other master
 	down     bool      // the cluster agrees that the node has failed
 	disputed bool      // an answer disagrees with the table about a slot of this node, so the next round asks it
 }
@@ -124,11 +128,9 @@ func (c *cluster) askMember(m *member, hurried bool) {
 			err = errForeignNode
 			s.hangUp()
 		}
-		if err == nil || errors.Is(err, errForeignNode) {
-			m.resigned = err != nil && answer.myself.ID == m.id
-		}
 		if s.note(err) {
 			c.merge(answer, s)
+			c.waited = c.waited || c.f.options.Nodes != nil // the seeds have no say
 		} else {
 			c.askNext(hurried)
 		}
@@ -146,7 +148,7 @@ func (c *cluster) askSeeds(hurried bool) {
 			c.seedTables[i] = answer.lines
 			switch {
 			case err != nil || c.belongs(answer):
-			case c.f.told == nil && c.votes(answer) > c.votes(c.newest):
+			case c.f.told == nil && c.f.options.Nodes == nil && c.votes(answer) > c.votes(c.newest):
 				c.beginAnew("most seeds are nodes of another cluster than the first that answered, so the cluster of %s is followed", s)
 			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) || !c.isBacked(answer):
 				err = errForeignNode
@@ -188,8 +190,9 @@ func (c *cluster) belongs(answer nodes) bool {
 	if m := c.members[answer.myself.ID]; m != nil && c.slots.sharesSlot(m, answer.myself) {
 		return true
 	}
-	if only := c.slots.masters; len(only) == 1 && only[0].resigned && c.members[answer.myself.ID] != nil && hasSlots(*answer.myself) {
-		return true // the only master may have given all its slots to this node, and been removed
+	if only := c.slots.masters; len(only) == 1 && only[0].source != nil && only[0].source.problem != "" &&
+		c.newest.lines.ByID(answer.myself.ID) != nil && hasSlots(*answer.myself) {
+		return true // the node was still in the cluster at the last look, and may have replaced the only master and forgotten it
 	}
 	return slices.ContainsFunc(answer.lines, func(n nodetable.Node) bool {
 		m := c.members[n.ID]
@@ -203,6 +206,7 @@ func (c *cluster) merge(answer nodes, from *source) {
 		c.f.after(startGrace, func() { c.waited = c.waited || 2*c.votes(c.newest) > len(c.seeds) })
 		c.f.after(idleEvery/2, func() { c.waited = true }) // the first answer may have come from another cluster
 	}
+	c.f.nodes.Store(&answer.lines)
 	c.newest, c.answeredAt, c.lostAt = answer, time.Now(), time.Time{}
 	for i := range answer.lines {
 		n := &answer.lines[i]

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/client/topology/nodetable"
 )
 
 // node returns the node with an ID that knows some nodes, each as "ID ADDRESS EPOCH SLOTS...", or as "ID ADDRESS EPOCH
@@ -148,6 +150,32 @@ func TestOneForeignSeedOfThreeIsNeverFollowed(t *testing.T) {
 		w.set(nil, "a:1")
 		w.pass(time.Minute)
 		w.expectViews(1)
+	})
+}
+
+func TestKnownClusterIsFollowedAlthoughTheSeedHasLeftIt(t *testing.T) {
+	play(t, func(w *world) {
+		known, err := nodetable.Parse("a a:1 myself,master - 0 0 1 connected 0-99\nb b:1 master - 0 0 2 connected 100-16383\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.agree("x", other...)
+		w.agree("a b c d", after...)
+		w.follow(FollowCluster, Options{Seeds: []string{"x:1"}, Nodes: known})
+		w.pass(time.Minute)
+		w.expect(viewAfter)
+	})
+}
+
+func TestReplicaThatReplacesTheOnlyMasterAndForgetsItIsFollowed(t *testing.T) {
+	play(t, func(w *world) {
+		w.agree("a b", "a a:1 1 0-16383", "b b:1 1 of a")
+		w.follow(FollowCluster, Options{Seeds: []string{"a:1"}})
+		w.pass(idleEvery)
+		w.set(nil, "a:1")
+		w.agree("b", "b b:1 2 0-16383")
+		w.pass(5 * idleEvery)
+		w.expect("b=b:1 0-16383")
 	})
 }
 

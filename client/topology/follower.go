@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/topology/nodetable"
 )
 
 const (
@@ -26,6 +27,7 @@ type Follower struct {
 	hurried atomic.Bool   // Hurry was called since the newest round began
 	wake    chan struct{} // gets a value when hurried becomes true
 	problem atomic.Pointer[string]
+	nodes   atomic.Pointer[nodetable.Table]
 	jobs    chan func() // what other goroutines hand to the owner
 
 	ctx     context.Context
@@ -90,6 +92,14 @@ func (f *Follower) Hurry() {
 
 // Problem returns why there is no view or no fresh one, in words for an error reply; "" if all is well. Any goroutine.
 func (f *Follower) Problem() string { return *f.problem.Load() }
+
+// Nodes returns the newest table of the cluster that is followed, for Options.Nodes; nil if there is none. Any goroutine.
+func (f *Follower) Nodes() nodetable.Table {
+	if t := f.nodes.Load(); t != nil {
+		return *t
+	}
+	return nil
+}
 
 // own is the goroutine that owns the state.
 func (f *Follower) own() {

@@ -28,6 +28,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 )
 
 // Node is a server.
@@ -64,6 +65,8 @@ type View struct {
 type Options struct {
 	Seeds []string // addresses of Sentinels, of cluster nodes, or of the fixed servers
 	Names []string // Sentinels: the masters to follow
+	// Nodes is what a node of the cluster has said lately; it may be nil. That cluster is followed, even if the seeds have left it.
+	Nodes nodetable.Table
 	// Known has for each of Names the address that the file gives; it may be nil. If the Sentinels know no master of
 	// the name, the master is the one that has or had this address as master or replica.
 	Known      []string

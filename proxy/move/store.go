@@ -92,6 +92,9 @@ func (s *Store) RehearsalAdvice() string {
 		"Then run SAVE on each node that has save points."
 }
 
+// Members returns the nodes of the cluster in which the entry was read, as they were when the connection was made.
+func (s *Store) Members() nodetable.Table { return s.members }
+
 // Close ends the connection. The store makes a new one if it is used again.
 func (s *Store) Close() {
 	if s.conn != nil {
