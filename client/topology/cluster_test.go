@@ -116,8 +116,7 @@ func TestMostSeedsDecideWhichClusterIsFollowed(t *testing.T) {
 	play(t, func(w *world) {
 		w.agree("x", other...)
 		for _, id := range []string{"a", "b"} {
-			answer := node(id, before...)
-			w.set(func(command string) string { time.Sleep(startGrace / 2); return answer(command) }, id+":1")
+			w.set(late(startGrace/2, node(id, before...)), id+":1")
 		}
 		w.follow(FollowCluster, Options{Seeds: []string{"x:1", "a:1", "b:1"}})
 		w.pass(idleEvery / 2)
@@ -142,8 +141,7 @@ func TestSuccessorOfTheOnlyMasterIsFollowedAfterItsRemoval(t *testing.T) {
 func TestOneForeignSeedOfThreeIsNeverFollowed(t *testing.T) {
 	play(t, func(w *world) {
 		w.agree("x", other...)
-		answer := node("a", before...)
-		w.set(func(command string) string { time.Sleep(2 * startGrace); return answer(command) }, "a:1") // and c is down
+		w.set(late(2*startGrace, node("a", before...)), "a:1") // and c is down
 		w.follow(FollowCluster, Options{Seeds: []string{"x:1", "a:1", "c:1"}})
 		w.pass(idleEvery)
 		w.expect(viewBefore)

@@ -26,6 +26,15 @@ type server func(command string) string
 
 func hangs(string) string { return "" }
 
+// late returns a server that answers after a delay. The delay is the test's input, and passes on synctest's virtual clock: it takes no
+// real time, and puts the answers in the same order on every machine.
+func late(delay time.Duration, s server) server {
+	return func(command string) string {
+		time.Sleep(delay)
+		return s(command)
+	}
+}
+
 // world has the servers of a test, and a Follower.
 type world struct {
 	*Follower
