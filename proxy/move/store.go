@@ -48,6 +48,7 @@ return redis.call('HMGET', KEYS[1], 'entry', 'origin', 'lost', 'lost-origin')`
 
 	reportField    = "proxy:"
 	replicasMost   = 500 * time.Millisecond // longest wait until the replicas have the entry
+	learnEvery     = idleEvery / 2          // how often a connection that is in use is asked for the nodes again
 	withdrawnEvery = 20 * time.Millisecond  // how often that wait looks whether the import has withdrawn the attempt
 )
 
@@ -64,6 +65,7 @@ type Store struct {
 	members  nodetable.Table // of the cluster that the seeds have been found to lead to; nil before
 	unsure   bool            // fewer than half of the seeds were known to be nodes of that cluster
 	stranger bool            // a node of another cluster has answered since
+	learned  time.Time       // when a node has last told members
 
 	// process names the node behind conn: by its run_id, or by a random text for each connection if it does not tell.
 	process string
@@ -92,7 +94,7 @@ func (s *Store) RehearsalAdvice() string {
 		"Then run SAVE on each node that has save points."
 }
 
-// Members returns the nodes of the cluster in which the entry was read, as they were when the connection was made.
+// Members returns the nodes of the cluster in which the entry was read.
 func (s *Store) Members() nodetable.Table { return s.members }
 
 // Close ends the connection. The store makes a new one if it is used again.
@@ -309,6 +311,8 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 		if s.conn == nil {
 			s.at, queue = queue[0], queue[1:]
 			err = s.connect()
+		} else if time.Since(s.learned) >= learnEvery { // all nodes that were known may be replaced while the connection lasts
+			err = s.learn()
 		}
 		connected := err == nil // another node may accept the password that this one has refused, or be in a cluster
 		if connected {
@@ -317,6 +321,9 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 			}
 		}
 		answered := connected && isAnswer(err)
+		if answered && strings.HasPrefix(err.Error(), "MOVED ") {
+			_ = s.learn() // the node in the redirection may be new. It is checked in any case
+		}
 		s.Close()
 		problem = fmt.Errorf("node %s: %s", s.at, logx.Reason(err))
 		if !answered { // the node is asked last from now on
@@ -352,6 +359,11 @@ func (s *Store) connect() (err error) {
 		return err
 	}
 	s.process = cmp.Or(client.ParseInfo(string(v.Str))["run_id"], rand.Text())
+	return s.learn()
+}
+
+// learn asks the connected node for the nodes of its cluster, which must be the cluster that is known.
+func (s *Store) learn() error {
 	nodes, err := topology.AskNodes(s.conn.Do)
 	if err != nil {
 		return err
@@ -363,7 +375,7 @@ func (s *Store) connect() (err error) {
 		s.stranger = true
 		return errors.New("it belongs to another cluster")
 	}
-	s.members = nodes
+	s.members, s.learned = nodes, time.Now()
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {
 			s.nodes = append(s.nodes, address)
