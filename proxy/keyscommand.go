@@ -40,7 +40,7 @@ const (
 func (j *job) keys(_ *rule, args [][]byte) []byte {
 	for {
 		h := j.awaitHolders(false)
-		if h.stranger != "" {
+		if h.stranger != "" || h.silent != nil {
 			return h.problem()
 		}
 		f, stamp, e := &keyFile{}, j.loopPool.layout.stamp, newSubrequest(nil, true, args...)

@@ -186,6 +186,21 @@ func (b *loopPool) Sweep() {
 // Refresh implements backend.Owner.
 func (b *loopPool) Refresh() { b.pool.hurry() }
 
+// Expects implements backend.Owner. At an address that no master has, such as one from a redirection, any node is expected.
+func (b *loopPool) Expects(address, nodeID string) bool {
+	expected := true
+	for _, sh := range b.layout.shards {
+		if sh.master == nil || sh.master.Address != address {
+			continue
+		}
+		if sh.id == nodeID {
+			return true
+		}
+		expected = false
+	}
+	return expected
+}
+
 // NoMaster implements backend.Owner.
 func (b *loopPool) NoMaster() []byte {
 	if b.loop.proxy.node != nil {

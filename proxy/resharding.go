@@ -36,6 +36,7 @@ type holders struct {
 	// node, or the node after a reset. It is "" if there is none.
 	stranger string
 	silent   *backend.Backend // a master of the layout that is down; nil if there is none
+	failure  []byte           // error for the requests of silent
 }
 
 // awaitHolders does what askHolders does, and waits for as long as a request may wait until every master of the layout has shown who it is.
@@ -69,7 +70,7 @@ func (j *job) askHolders(idle bool) (h holders) {
 	replies, why := j.askAsPool(masters, "CLUSTER", "NODES")
 	for shard, reply := range replies {
 		if why[shard] == backend.Unable && !masters[shard].Rejects() {
-			h.silent = masters[shard]
+			h.silent, h.failure = masters[shard], reply
 		}
 		table := tableIn(reply)
 		own := table.Myself()
@@ -231,7 +232,7 @@ func (h holders) problem() []byte {
 		return wire.Line("-TRYAGAIN keys have been migrated to the node " + h.missing + ", which does not answer: " +
 			"start it. If its data is lost, kvorum cluster fix --fix-with-unreachable-masters closes its slots")
 	}
-	return nil
+	return h.failure // whatever answers there by now has not shown who it is
 }
 
 func indexOfHolder(all []holder, id string) int {

@@ -40,6 +40,7 @@ type Conn struct {
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
 	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it
+	nodeID      string      // ID of a node of a cluster; "" if it was not asked, or does not tell
 	waiting     []byte      // requests that are sent when the connection is ready
 	coalesced   []byte      // requests that wait for those of the next rounds
 	waiters     []Waiter    // wait until the connection is ready or broken
@@ -121,6 +122,10 @@ func (k *Conn) unreachable(why string) {
 	if text := g.Settings.Dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.Refusal) {
 		reply = []byte(text)
 	}
+	loading := k.needsNodeID() && isLoading(k.Refusal)
+	if loading { // clients know this error, and try again
+		reply = k.Refusal
+	}
 	if k.Refusal == nil || k.Kind.Login == nil && k.Kind.DB == 0 { // a server may refuse one user or database, and work for others
 		if a.reply == nil {
 			g.Loop.Log.Warningf("Pool %s: no connection to server %s: %s", g.Settings.Pool, p.Server.Title, why)
@@ -128,7 +133,7 @@ func (k *Conn) unreachable(why string) {
 		now := g.Loop.Now()
 		p.Counts.Errors++
 		a.reply, a.until, a.slow = reply, now+int64(ReconnectPause), k.state == connecting && now-k.CreatedAt > int64(attemptSlow)
-		a.rejects = k.Refusal != nil
+		a.rejects = k.Refusal != nil && !loading
 		p.NoteFailure(k.CreatedAt)
 		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server at
 		// maxclients still serves the connections that it has.

@@ -46,6 +46,8 @@ type Owner interface {
 	// Admits reports whether a connection that has finished its handshake may carry requests now. If not, the Owner calls Conn.Admit,
 	// Conn.Fail or Conn.Close when it has decided.
 	Admits(k *Conn) bool
+	// Expects reports whether the node of a cluster that has an ID may be used at an address.
+	Expects(address, nodeID string) bool
 	// Rejected is told that a server has rejected the Login of a connection, before the connection's requests fail.
 	Rejected(k *Conn)
 	// Sweep is called now and then while the Group has connections, and has to call Group.CloseUnused.

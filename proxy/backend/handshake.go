@@ -2,11 +2,13 @@ package backend
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 
 	"kvorum/client"
 	"kvorum/netloop"
+	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -60,6 +62,9 @@ func (k *Conn) handshake() (steps []step) {
 	}
 	if k.needsMaster() {
 		steps = append(steps, k.roleSteps()...)
+	}
+	if k.needsNodeID() {
+		steps = append(steps, step{nodeIDRequest, func(reply []byte) bool { return !hidesNodeID(reply) }})
 	}
 	switch {
 	case k.Kind.Use == Private:
@@ -137,7 +142,10 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 		if reply[0] == ':' {
 			k.ClientID = bytes.Clone(bytes.TrimSpace(reply[1:]))
 		}
-		if reply[0] == '$' || reply[0] == '=' {
+		switch isText := reply[0] == '$' || reply[0] == '='; {
+		case isText && slices.Equal(k.steps[0].words, nodeIDRequest):
+			k.nodeID = string(wire.Text(reply))
+		case isText:
 			k.RunID = RunIDIn(reply)
 		}
 		if k.needsMaster() && saysReplica(reply) {
@@ -145,7 +153,9 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 		}
 		consumed += n
 	}
-	if k.Backend.Group.owner.Admits(k) {
+	if k.isStranger() {
+		k.Abort(notTheNode)
+	} else if k.Backend.Group.owner.Admits(k) {
 		k.Admit()
 	}
 	return consumed

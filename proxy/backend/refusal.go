@@ -130,5 +130,5 @@ func Redirection(reply []byte, from string) string {
 // CannotWork reports whether an error counts towards the ejection of its server: it loads its data, runs a script that does not
 // end, or is out of memory.
 func CannotWork(b []byte) bool {
-	return bytes.HasPrefix(b, []byte("-LOADING ")) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
+	return isLoading(b) || bytes.HasPrefix(b, []byte("-BUSY ")) || bytes.HasPrefix(b, []byte("-OOM "))
 }

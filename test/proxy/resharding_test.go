@@ -94,16 +94,34 @@ func TestServerAtTheAddressOfADeadTargetIsLeftAlone(t *testing.T) {
 
 func TestServerAtTheAddressOfADeadMasterIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	nodes := cluster.Start(t, "kk", "")
-	c, dead := behindCluster(t, nodes, "timeout: 1000").client(t), nodes.Masters[1]
-	c.Await("DBSIZE", "0")
-	must(t, dead.Kill())
-	must(t, dead.StartAgainWith("--cluster-enabled", "no"))
-	dead.Must("SET", "foreign", "1")
-	c.Await("FLUSHALL", "is no longer the master")
-	c.Await("KEYS *", "is no longer the master")
-	if dead.Must("EXISTS", "foreign").Int != 1 {
-		t.Error("the other server was flushed")
+	for name, want := range map[string]string{"standalone": "cluster support disabled", "cluster": "is no longer the master"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := cluster.Start(t, "kk", "")
+			c, dead := behindCluster(t, nodes, "timeout: 1000").client(t), nodes.Masters[1]
+			key := slot.TagOf(slot.Count - 1)
+			c.Await("SET "+key+" ours", "OK")
+			dead.Must("DEL", key) // fails unless this master has the slot
+			must(t, dead.Kill())
+			if name == "standalone" {
+				must(t, dead.StartAgainWith("--cluster-enabled", "no"))
+			} else {
+				must(t, dead.StartAgainWith("--cluster-config-file", "other.conf"))
+				dead.Must("CLUSTER", "ADDSLOTSRANGE", "0", strconv.Itoa(slot.Count-1))
+			}
+			nodes.Until("the other server accepts writes", func() bool {
+				_, err := dead.Do("SET", key, "foreign")
+				v, _ := dead.Do("GET", key)
+				return err == nil && string(v.Str) == "foreign"
+			})
+			c.Await("SET "+key+" ours", want)
+			c.Await("GET "+key, want)
+			c.Await("FLUSHALL", "is no longer the master")
+			c.Await("KEYS *", "is no longer the master")
+			if got := dead.Must("GET", key); string(got.Str) != "foreign" {
+				t.Errorf("the key of the other server is %q", got.Str)
+			}
+		})
 	}
 }
 
