@@ -360,7 +360,6 @@ type replayWorker struct {
 }
 
 const (
-	replayWorkersMax  = 16
 	replayBufferBytes = 64 << 10 // size in bytes at which a buffer is handed to its worker
 	replayBuffers     = 4        // buffers of each worker
 )
@@ -369,7 +368,7 @@ const (
 // data during the replay, but it must not have it yet.
 func (s *Store) newReplay(exclusive bool) *replay {
 	p := &replay{s: s, exclusive: exclusive, openSince: -1}
-	for range min(runtime.GOMAXPROCS(0), replayWorkersMax) {
+	for range min(runtime.GOMAXPROCS(0), keyspace.PartsMax) {
 		l := &replayWorker{
 			worker: s.eng.NewLoader(exclusive), sess: s.eng.NewInternal(),
 			in: make(chan []byte, replayBuffers), free: make(chan []byte, replayBuffers),
@@ -647,7 +646,7 @@ func (p *replay) owner(spec *command.Spec, args [][]byte) (owner *replayWorker) 
 
 // agree returns the worker of a key, or nil if it is not the owner of the command's earlier keys.
 func (p *replay) agree(owner *replayWorker, key []byte) *replayWorker {
-	l := p.workers[keyspace.ShardOf(p.s.ks.Key(key).Hash)%len(p.workers)]
+	l := p.workers[keyspace.PartOf(p.s.ks.Hash(key), len(p.workers))]
 	if owner != nil && owner != l {
 		return nil
 	}

@@ -202,6 +202,13 @@ func (ks *Keyspace) Key(key []byte) Key { return Key{key, ks.Hash(key)} }
 // ShardOf returns the number of the shard of a hash.
 func ShardOf(hash uint64) int { return int(hash>>shardShift) & shardMask }
 
+// PartsMax is the most parts that PartOf makes.
+const PartsMax = GroupCount
+
+// PartOf divides the keys among n goroutines that fill a keyspace side by side. A part consists of whole groups, so it has its arenas
+// and counters to itself. These are neighbors, so that parts share few cache lines of the arrays of shards and tables.
+func PartOf(hash uint64, n int) int { return (ShardOf(hash) & groupMask) * n / GroupCount }
+
 // SlotOf returns the slot of a hash, in a keyspace by slots.
 func SlotOf(hash uint64) int { return int(hash>>shardShift) & slotMask }
 

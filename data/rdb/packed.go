@@ -46,29 +46,15 @@ func (p *packed) done() []byte {
 // reports whether lp is a valid listpack.
 func (p *packed) fromListpack(lp []byte) bool {
 	p.reset()
-	n, ok := listpack.Entries(lp)
+	n, longest, shortest, ok := listpack.Inspect(lp)
 	if !ok {
 		return false
 	}
-	wrong := !listpack.CountRight(lp, n)
-	p.wrong = wrong
-	canonical := true
-	for at := listpack.HeaderSize; at < listpack.End(lp); {
-		v, next := listpack.At(lp, at)
-		if v.Str != nil {
-			v = listpack.Of(v.Str)
-		}
-		canonical = canonical && listpack.EntrySize(v) == next-at
-		p.n++
-		p.longest = max(p.longest, v.Len())
-		at = next
-	}
-	if canonical {
-		p.b = append(p.b, lp[listpack.HeaderSize:listpack.End(lp)]...)
+	p.wrong = !listpack.CountRight(lp, n)
+	if shortest {
+		p.b, p.n, p.longest = append(p.b, lp[listpack.HeaderSize:listpack.End(lp)]...), n, longest
 		return true
 	}
-	p.reset()
-	p.wrong = wrong
 	for at := listpack.HeaderSize; at < listpack.End(lp); {
 		v, next := listpack.At(lp, at)
 		if v.Str != nil {
@@ -294,12 +280,13 @@ func skipEntries(lp []byte, p, n int) int {
 
 // distinctFew is distinct for at most pairsMax names.
 func distinctFew(lp []byte, step int) bool {
-	var names [pairsMax][]byte
+	var places [pairsMax]int
+	var marks [pairsMax]uint32 // the size and the last two bytes of each name, in which most names differ
 	for p, n := listpack.HeaderSize, 0; p < listpack.End(lp); n++ {
 		next := listpack.Next(lp, p)
-		names[n] = lp[p:next]
-		for _, before := range names[:n] {
-			if string(before) == string(names[n]) {
+		places[n], marks[n] = p, uint32(next-p)<<16|uint32(lp[max(next-3, p)])<<8|uint32(lp[next-2])
+		for i, mark := range marks[:n] {
+			if mark == marks[n] && string(lp[places[i]:listpack.Next(lp, places[i])]) == string(lp[p:next]) {
 				return false
 			}
 		}

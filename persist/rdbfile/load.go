@@ -32,18 +32,15 @@ import (
 //
 //	scanner -- batches of keys, encoded as in the file --> workers, one per processor
 //
-// If the value of a key is large, the scanner's goroutine makes the record itself, directly from
-// the file. If the server already runs (its event loops reply -LOADING), a worker holds a pass of
-// the gate for one batch at a time, so that an exclusive command can run between batches.
+// Each worker has its own part of the shards (keyspace.PartOf). If the value of a key is large, the scanner's
+// goroutine makes the record itself, directly from the file. If the server already runs (its event loops reply
+// -LOADING), a worker holds a pass of the gate for one batch at a time, so that an exclusive command can run between batches.
 
 const (
-	loadBatchBytes = 64 << 10        // size of a batch
-	loadBatchKeys  = 256             // most keys of a batch
-	prefetchKeys   = 16              // keys whose buckets are prefetched together
-	loadQueue      = 4               // batches per worker that may wait
-	progressEvery  = 5 * time.Second // between two lines about the progress in the server's log
-	emptyLogMax    = 10              // how many keys without elements the server's log names
-	mendedLogMax   = 10              // how many keys with wrong counts the server's log names
+	progressEvery = 5 * time.Second // between two lines about the progress in the server's log
+	emptyLogMax   = 10              // how many keys without elements the server's log names
+	presizeMin    = 1 << 14         // number of keys from which on tables are presized
+	mendedLogMax  = 10              // how many keys with wrong counts the server's log names
 )
 
 // LoadOptions say how a file is loaded.
@@ -182,9 +179,11 @@ type loader struct {
 
 	lost           loss // what has been left out
 	source         loadSource
-	batches        chan *loadBatch // on their way to the workers
-	free           chan *loadBatch // empty batches for reuse
-	workers        sync.WaitGroup
+	workers        []*loadWorker
+	working        sync.WaitGroup
+	announced      uint64         // number of keys that the file has announced for the database of its next key
+	presized       []*keyspace.DB // see presizeTables
+	presizedKeys   int64
 	failed         atomic.Pointer[error] // first error
 	history        History               // replication history that the file names
 	libraries      library.List          // libraries of functions in the file
@@ -223,12 +222,6 @@ func (r *loadSource) Seek(offset int64, whence int) (int64, error) {
 	return 0, errors.ErrUnsupported
 }
 
-// loadBatch holds keys on their way to a worker. raw contains the bytes of the items.
-type loadBatch struct {
-	items []rdb.Item
-	raw   []byte
-}
-
 func (d *Dumps) newLoader(src io.Reader, name string, o LoadOptions, progress *Progress) *loader {
 	e, set := d.eng.Settings(), d.Settings.Load()
 	now := d.clock.NowMs()
@@ -245,20 +238,15 @@ func (d *Dumps) newLoader(src io.Reader, name string, o LoadOptions, progress *P
 
 // run loads the whole file and returns the first error.
 func (l *loader) run() error {
-	n := processorsUsed()
-	l.batches = make(chan *loadBatch, loadQueue*n)
-	l.free = make(chan *loadBatch, (loadQueue+1)*n+1)
 	l.begun = time.Now()
 	l.progressLogged = l.begun
-	for range n {
-		l.workers.Add(1)
-		go l.d.guard(l.work)
-	}
+	l.startWorkers()
 	if err := l.read(); err != nil {
 		l.fail(err) // the workers then drop the batches that still wait
 	}
-	close(l.batches)
-	l.workers.Wait()
+	l.endWorkers()
+	l.trimTables()
+	l.progress.Done.Store(l.scan.Offset())
 	if failed := l.failed.Load(); failed != nil {
 		return *failed
 	}
@@ -267,15 +255,13 @@ func (l *loader) run() error {
 
 // read reads the file from its beginning to its end.
 func (l *loader) read() error {
-	batch := l.newBatch()
 	for {
 		it, err := l.scan.Next()
 		if err != nil {
-			return l.endAt(batch, err)
+			return l.endAt(err)
 		}
-		l.progress.Done.Store(l.scan.Offset())
 		if it.Kind == rdb.KindEnd {
-			l.send(batch)
+			l.sendAll()
 			return nil
 		}
 		if it.Kind != rdb.KindKey {
@@ -288,36 +274,33 @@ func (l *loader) read() error {
 			l.o.begin(l.progress.UsedMem.Load())
 			l.o.begin = nil
 		}
-		next, err := l.key(batch, it)
-		if err != nil {
-			return l.endAt(batch, err)
+		if err := l.key(it); err != nil {
+			return l.endAt(err)
 		}
-		batch = next
 	}
 }
 
 // endAt ends the reading after an error. If the unreadable rest may be left out, the keys of the
-// last batch are still loaded. They are also sent to a worker after a wrong checksum: if one of
+// last batches are still loaded. They are also sent to the workers after a wrong checksum: if one of
 // them is damaged, the error names the key.
-func (l *loader) endAt(batch *loadBatch, err error) error {
+func (l *loader) endAt(err error) error {
 	if err = l.skipRest(err); err == nil || errors.Is(err, rdb.ErrSum) {
-		l.send(batch)
+		l.sendAll()
 	}
 	return err
 }
 
-// key adds a key to the batch, and returns the batch to continue with. It makes a large key at
-// once.
-func (l *loader) key(batch *loadBatch, it *rdb.Item) (*loadBatch, error) {
+// key passes a key on to its worker. It makes a large key at once.
+func (l *loader) key(it *rdb.Item) error {
 	if it.Moving && !l.o.KeepDue { // the commands of a log or a master end the move themselves
 		l.moving++
-		return batch, l.scan.PassLarge(it)
+		return l.scan.PassLarge(it)
 	}
 	if it.DB >= l.d.ks.DBCount() && l.o.skip {
 		if err := l.scan.PassLarge(it); err != nil {
-			return batch, err
+			return err
 		}
-		return batch, l.skipKey(it, MissingDBError{it.DB})
+		return l.skipKey(it, MissingDBError{it.DB})
 	}
 	if it.DB >= l.d.ks.DBCount() {
 		if l.o.dbs == nil { // the replica tells more about the data of its master
@@ -327,31 +310,52 @@ func (l *loader) key(batch *loadBatch, it *rdb.Item) (*loadBatch, error) {
 					it.DB, l.d.ks.DBCount(), it.DB+1)
 			}
 		}
-		return batch, MissingDBError{it.DB}
+		return MissingDBError{it.DB}
+	}
+	if l.announced > 0 {
+		l.presizeTables(l.database(it))
 	}
 	if it.Large() {
-		return batch, l.large(it)
+		return l.large(it)
 	}
-	if need := len(it.Key) + len(it.Value); len(batch.items) == loadBatchKeys || len(batch.raw)+need > cap(batch.raw) && len(batch.items) > 0 {
-		l.send(batch)
-		if failed := l.failed.Load(); failed != nil {
-			return nil, *failed
-		}
-		if l.stopped() {
-			l.fail(ErrStopped) // the workers need not make the keys that still wait
-			return nil, ErrStopped
-		}
-		l.tellProgress()
-		batch = l.newBatch()
+	return l.queue(it)
+}
+
+// presizeTables prepares a database for the number of keys that the file has announced, which saves all splits of buckets. A damaged
+// number must not exhaust the memory, so it counts only as far as the size of the file, or the memory of its writer, bears it out.
+func (l *loader) presizeTables(db *keyspace.DB) {
+	const fileBytesMin, memoryBytesMin = 16, 32 // of a key, but for the very smallest
+	most := l.progress.Total / fileBytesMin
+	if l.progress.Total <= 0 {
+		most = l.progress.UsedMem.Load() / memoryBytesMin
 	}
-	kept := *it
-	from := len(batch.raw)
-	batch.raw = append(batch.raw, it.Key...)
-	mid := len(batch.raw)
-	batch.raw = append(batch.raw, it.Value...)
-	kept.Key, kept.Value = batch.raw[from:mid:mid], batch.raw[mid:]
-	batch.items = append(batch.items, kept)
-	return batch, nil
+	keys := int64(min(l.announced, uint64(max(most-l.presizedKeys, 0))))
+	l.announced = 0
+	if slices.Contains(l.presized, db) {
+		return
+	}
+	l.presized, l.presizedKeys = append(l.presized, db), l.presizedKeys+keys
+	l.eachShard(func(shard int) { db.Presize(shard, keys) })
+}
+
+// trimTables frees the room for keys that have not come, such as those that had expired.
+func (l *loader) trimTables() {
+	for _, db := range l.presized {
+		l.eachShard(db.Trim)
+	}
+}
+
+// eachShard calls a function for every shard, with its lock. Exclusive commands can run between the calls.
+func (l *loader) eachShard(fn func(shard int)) {
+	pass := l.pass()
+	defer pass.Close()
+	for shard := range keyspace.ShardCount {
+		pass.Enter()
+		l.d.ks.Lock(shard)
+		fn(shard)
+		l.d.ks.Unlock(shard)
+		pass.Leave()
+	}
 }
 
 func (l *loader) stopped() bool {
@@ -366,82 +370,12 @@ func (l *loader) stopped() bool {
 // fail stops the load with an error, if it is the first one.
 func (l *loader) fail(err error) { l.failed.CompareAndSwap(nil, &err) }
 
-func (l *loader) newBatch() *loadBatch {
-	select {
-	case b := <-l.free:
-		b.items, b.raw = b.items[:0], b.raw[:0]
-		return b
-	default:
-		return &loadBatch{raw: make([]byte, 0, loadBatchBytes)}
-	}
-}
-
-func (l *loader) send(b *loadBatch) {
-	if len(b.items) > 0 {
-		l.batches <- b
-	}
-}
-
 // pass returns the pass of the gate with which a goroutine may change data.
 func (l *loader) pass() command.Pass {
 	if l.o.Exclusive {
 		return command.NoPass{}
 	}
 	return l.d.eng.LoaderPass()
-}
-
-// work makes the records of the keys in batches until there are no more.
-func (l *loader) work() {
-	defer l.workers.Done()
-	builder := rdb.Builder{Limits: l.limits, NowMs: l.access.NowMs}
-	pass := l.pass()
-	defer pass.Close()
-	for b := range l.batches {
-		if l.failed.Load() != nil {
-			continue
-		}
-		pass.Enter()
-		for items := range slices.Chunk(b.items, prefetchKeys) {
-			if err := l.makeAll(&builder, items); err != nil {
-				l.fail(err)
-				break
-			}
-		}
-		pass.Leave()
-		if cap(b.raw) == loadBatchBytes {
-			select {
-			case l.free <- b:
-			default:
-			}
-		}
-	}
-}
-
-// makeAll makes the records of at most prefetchKeys keys. The bucket of a new key is hardly ever in the processor's cache, so it
-// fetches all of them at once first.
-func (l *loader) makeAll(b *rdb.Builder, items []rdb.Item) error {
-	var keys [prefetchKeys]keyspace.Key
-	var buckets [prefetchKeys]uintptr
-	for i := range items {
-		keys[i] = l.d.ks.Key(items[i].Key)
-		buckets[i] = l.database(&items[i]).Hint(keys[i].Hash).Bucket()
-	}
-	mem.Prefetch16(&buckets, len(items))
-	count := int64(0)
-	defer func() { l.loaded.Add(count) }() // once: all workers write to this counter
-	for i := range items {
-		added, err := l.make(b, keys[i], &items[i], nil)
-		if err != nil {
-			err = l.skipKey(&items[i], err)
-		}
-		if err != nil {
-			return err
-		}
-		if added {
-			count++
-		}
-	}
-	return nil
 }
 
 // database returns the database that a key is loaded into.
@@ -536,6 +470,10 @@ func (l *loader) otherItem(it *rdb.Item) error {
 	switch it.Kind {
 	case rdb.KindAux:
 		l.aux(string(it.Name), string(it.Text))
+	case rdb.KindResize:
+		if it.Keys >= presizeMin {
+			l.announced = it.Keys
+		}
 	case rdb.KindFunction:
 		if err := l.takeLibrary(it.Text); err != nil && l.o.skip {
 			l.lost.other = true

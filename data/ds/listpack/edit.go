@@ -190,6 +190,40 @@ func Entries(b []byte) (n int, ok bool) {
 	return n, p == end
 }
 
+// Inspect is Entries, and also tells the length of the longest entry as a string, and whether all entries have their shortest form (I2).
+func Inspect(b []byte) (n, longest int, shortest, ok bool) {
+	if !checkEnds(b) {
+		return 0, 0, false, false
+	}
+	shortest = true
+	p, end := HeaderSize, len(b)-1
+	for ; p < end; n++ {
+		c := b[p]
+		switch length := int(c & maxStr6); { // the two encodings of nearly all entries come first
+		case c <= maxInt7 && p+2 <= end && b[p+1] == 1:
+			longest = max(longest, Value{Int: int64(c)}.Len())
+			p += 2
+		case c&0xc0 == encStr6 && p+length+2 <= end && int(b[p+length+1]) == length+1:
+			shortest = shortest && Of(b[p+1:p+1+length]).Str != nil
+			longest = max(longest, length)
+			p += length + 2
+		default:
+			size, ok := checkEntry(b[p:end])
+			if !ok {
+				return 0, 0, false, false
+			}
+			v, _ := At(b, p)
+			if v.Str != nil {
+				v = Of(v.Str)
+			}
+			shortest = shortest && EntrySize(v) == size
+			longest = max(longest, v.Len())
+			p += size
+		}
+	}
+	return n, longest, shortest, true
+}
+
 // checkEntry returns the size of the entry that b begins with. ok is false if the entry is
 // cut off, has no known encoding or a wrong length at its end.
 func checkEntry(b []byte) (size int, ok bool) {

@@ -81,6 +81,9 @@ func (v Value) Len() int {
 	if v.Str != nil {
 		return len(v.Str)
 	}
+	if 0 <= v.Int && v.Int < 10 {
+		return 1
+	}
 	var buf [intDigits]byte
 	return len(num.AppendInt(buf[:0], v.Int))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -203,6 +204,29 @@ func FuzzValidate(f *testing.F) {
 			t.Fatalf("entries end at %d of %d", p, len(b))
 		}
 	})
+}
+
+// Inspect has shortcuts of its own. With any one byte changed, it must say what Entries and At say.
+func TestInspectAgreesWithEntries(t *testing.T) {
+	whole := build("7", "127", "", "a", "x1", "x-5", "x007", "300", "-70000", strings.Repeat("s", 63), strings.Repeat("l", 64), "z")
+	for at := range whole {
+		for c := range 256 {
+			b := slices.Clone(whole)
+			b[at] = byte(c)
+			wantN, wantOK := Entries(b)
+			wantLongest, wantShortest := 0, true
+			for p := HeaderSize; wantOK && p < End(b); {
+				v, next := At(b, p)
+				text := v.Bytes(make([]byte, 0, intDigits))
+				wantLongest, wantShortest = max(wantLongest, len(text)), wantShortest && EntrySize(Of(text)) == next-p
+				p = next
+			}
+			n, longest, shortest, ok := Inspect(b)
+			if ok != wantOK || ok && (n != wantN || longest != wantLongest || shortest != wantShortest) {
+				t.Fatalf("byte %d = %#x: %d %d %v %v, want %d %d %v %v", at, c, n, longest, shortest, ok, wantN, wantLongest, wantShortest, wantOK)
+			}
+		}
+	}
 }
 
 func BenchmarkFind(b *testing.B) {

@@ -1,6 +1,8 @@
 package table
 
 import (
+	"math/bits"
+
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
 )
@@ -14,6 +16,29 @@ func (t *Table) init(a *mem.Arena) {
 	mem.Store64(t.dir, 0, uint64(seg))
 	t.buckets = 1
 }
+
+// Presize gives a table without buckets those that it would have after so many inserts, which then need no splits.
+func (t *Table) Presize(a *mem.Arena, records int) {
+	n := uint32(records / loadMax)
+	if t.buckets != 0 || n == 0 {
+		return
+	}
+	t.init(a)
+	for t.buckets < n {
+		t.addBucket(a)
+	}
+	t.mask = 1<<(bits.Len32(n)-1) - 1
+	t.split = n - (t.mask + 1)
+}
+
+// Trim merges buckets until the table is not sparse. Only Presize makes a table sparse.
+func (t *Table) Trim(a *mem.Arena, hasher Hasher) {
+	for t.isSparse() {
+		t.shrink(a, hasher)
+	}
+}
+
+func (t *Table) isSparse() bool { return t.buckets > 1 && t.count < t.buckets*loadMin }
 
 // addBucket adds an empty primary bucket at the end. The first segment is copied to one of
 // twice the size when it is full, up to 64 buckets (4 KB), so that small tables take little

@@ -327,7 +327,7 @@ func gather(b mem.Handle, i int) uint32 {
 func (t *Table) Delete(a *mem.Arena, hash uint64, s Slot, hasher Hasher) {
 	t.remove(a, t.at(t.bucketOf(hash)), s)
 	t.count--
-	if t.buckets > 1 && t.count < t.buckets*loadMin {
+	if t.isSparse() {
 		t.shrink(a, hasher)
 	}
 }

@@ -245,6 +245,24 @@ func TestSampleReachesLongChains(t *testing.T) {
 	}
 }
 
+func TestPresizedTableEqualsModel(t *testing.T) {
+	for _, room := range []int{0, 6, 7, 14, 63 * loadMax, 64 * loadMax, 65 * loadMax, 5000} {
+		for _, records := range []int{0, room / 10, room, 2*room + 1} {
+			ct, r := newCheckedTable(t), rand.New(rand.NewPCG(1, 2))
+			ct.t.Presize(ct.a, room)
+			for range records {
+				ct.insert(r.Uint64())
+			}
+			ct.check(t)
+			ct.t.Trim(ct.a, ct)
+			ct.check(t)
+			if ct.t.Buckets() > max(1, records/loadMin) {
+				t.Errorf("room for %d: %d buckets for %d records", room, ct.t.Buckets(), records)
+			}
+		}
+	}
+}
+
 func TestMemoryPerRecord(t *testing.T) {
 	ct := newCheckedTable(t)
 	r := rand.New(rand.NewPCG(1, 4))
