@@ -237,7 +237,7 @@ profile:
 	$(GO) tool pprof -proto $$tmp/cpu $$tmp/proxy >$$tmp/profile && cp $$tmp/profile $(PROFILE)
 
 bench: build
-	$(GO) run ./bench $(BENCHFLAGS)
+	$(GO) run ./bench $(if $(filter -peer -peer=%,$(BENCHFLAGS)),,$(if $(wildcard $(PEERS)/valkey/bin/valkey-server),-newer '$(PEERS)')) $(BENCHFLAGS)
 
 # A test that fails prints its seed: `make random RANDOMFLAGS='-seed N -run Storm'` begins with it.
 random: deps

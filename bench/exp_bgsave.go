@@ -256,7 +256,7 @@ func saveScenario() *scenario {
 		name: "save-load",
 		doc: fmt.Sprintf("%d keys of 16 B with values of %d B (quick: a twentieth): SAVE, then FLUSHALL and DEBUG RELOAD NOSAVE NOFLUSH, "+
 			"with compression and check sums as by default", saveKeys, stdValueSize),
-		secs: 60,
+		secs: 60, defaultsOnly: true,
 		rows: []row{
 			{"save", "SAVE", "s", []must{{kind: ratioAtMost, bound: 0.8}}},
 			{"load", "loading that file", "s", []must{{kind: ratioAtMost, bound: 0.8}}},

@@ -41,7 +41,7 @@ func replacementScenario(name, what string, run func(*run) error, proxyMusts ...
 		name: name,
 		doc: fmt.Sprintf("%d Sentinels watch %d masters with %d replicas each (quick: %d masters), all of one kind; down-after-milliseconds %d; %s",
 			failoverSentinels, failoverKills, failoverReplicas, quickFailoverKills, failoverDownAfter, what),
-		secs: 55,
+		secs: 55, defaultsOnly: true,
 		rows: []row{
 			{"median", "time until the new master takes a write, median", "s", musts},
 			{"p95", "the same, p95", "s", musts},

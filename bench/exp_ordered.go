@@ -112,7 +112,7 @@ func orderedMemoryScenario() *scenario {
 	s := &scenario{
 		name: "ordered-memory",
 		doc:  "a list and a sorted set of 1 M elements of 20 B and a stream of as many entries (quick: 200 000), added one by one. Memory is as in keys10m",
-		secs: 18,
+		secs: 18, defaultsOnly: true,
 	}
 	for _, side := range sides {
 		s.rows = append(s.rows, row{side.figure, side.title, "B", []must{{kind: ratioAtMost, bound: side.must}}})

@@ -21,7 +21,7 @@ func ringScenario() *scenario {
 		name: "ring",
 		doc: fmt.Sprintf("a cluster of %d masters with a replica each (quick: %d), cluster-node-timeout %d; the masters are killed, one after the other, at random moments",
 			ringMasters, quickRingMasters, ringTimeout),
-		secs: 75,
+		secs: 75, defaultsOnly: true,
 		rows: []row{
 			{"median", "time until the slots of a killed master take a write, median", "s", musts},
 			{"p95", "the same, p95", "s", musts},

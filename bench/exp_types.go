@@ -90,7 +90,7 @@ func typesMemoryScenario() *scenario {
 	s := &scenario{
 		name: "types-memory",
 		doc:  "Rss of /proc/PID/smaps_rollup minus that of the empty server, a second after the load (quick: 100 000 elements)",
-		secs: 30,
+		secs: 30, defaultsOnly: true,
 	}
 	for _, l := range loads {
 		s.rows = append(s.rows, row{l.figure + "-bytes", l.title, "B", []must{{kind: ratioAtMost, bound: l.must}}})

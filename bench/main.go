@@ -120,7 +120,7 @@ func realMain() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 
-	t := turns.Bench{Ours: launch.Program{Name: sideOurs, Binary: o.ours}, Peer: launch.Program{Name: sidePeer, Binary: o.peer}, Selected: o.selected}
+	t := turns.Bench{Ours: launch.Program{Name: sideOurs, Binary: o.ours}, Peers: o.peers, Selected: o.selected}
 	for _, special := range []struct {
 		bursts int
 		run    func(context.Context) error
@@ -128,8 +128,8 @@ func realMain() int {
 		if special.bursts == 0 {
 			continue
 		}
-		if depth < 1 || md != "" || strict || o.newer != "" || special.bursts < 1 {
-			fmt.Fprintln(os.Stderr, "bench: bursts in turn are at least 1 with a -depth from 1 on, and take none of -md, -strict and -newer")
+		if depth < 1 || md != "" || strict || special.bursts < 1 {
+			fmt.Fprintln(os.Stderr, "bench: bursts in turn are at least 1 with a -depth from 1 on, and take neither -md nor -strict")
 			return 2
 		}
 		t.Bursts, t.Facts = special.bursts, launch.Facts(o.ours, o.redisBench, o.peers...)

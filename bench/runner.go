@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"kvorum/bench/launch"
@@ -37,19 +38,24 @@ type outcome struct {
 
 type runner struct {
 	opt   *options
-	sides []launch.Program
 	began time.Time
 }
 
 func newRunner(o *options) *runner {
-	return &runner{opt: o, began: time.Now(), sides: append([]launch.Program{{Name: sideOurs, Binary: o.ours}}, o.peers...)}
+	return &runner{opt: o, began: time.Now()}
+}
+
+// sides returns the programs that run a scenario, ours first.
+func (b *runner) sides(s *scenario) []launch.Program {
+	all := append([]launch.Program{{Name: sideOurs, Binary: b.opt.ours}}, b.opt.peers...)
+	return slices.DeleteFunc(all, func(p launch.Program) bool { return s.defaultsOnly && p.Flags != nil })
 }
 
 // runAll runs every scenario that has a selected row.
 func (b *runner) runAll(ctx context.Context, all []*scenario) []*outcome {
 	var out []*outcome
 	for _, s := range all {
-		o := newOutcome(s, b.opt.peers...)
+		o := newOutcome(s, b.sides(s)[1:]...)
 		for i := range s.rows {
 			if b.opt.selected.MatchString(s.rowName(i)) {
 				o.selected = append(o.selected, i)
@@ -92,7 +98,7 @@ func (b *runner) runScenario(ctx context.Context, o *outcome, later []*outcome) 
 			return
 		}
 		began := time.Now()
-		for _, s := range b.sides {
+		for _, s := range b.sides(o.scen) {
 			allowRepeat := func() bool { return b.opt.budget-time.Since(b.began) > owed+roundTime }
 			if err := b.counted(ctx, o, s, round, allowRepeat); err != nil {
 				o.err = fmt.Errorf("%s, %s: %w", o.scen.name, s.Label(), err)
@@ -106,7 +112,7 @@ func (b *runner) runScenario(ctx context.Context, o *outcome, later []*outcome) 
 
 // estimate returns how long one round of all sides takes.
 func (b *runner) estimate(s *scenario) time.Duration {
-	d := time.Duration(len(b.sides)*s.secs) * time.Second
+	d := time.Duration(len(b.sides(s))*s.secs) * time.Second
 	if b.opt.quick {
 		d /= 5
 	}

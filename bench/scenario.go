@@ -25,6 +25,8 @@ type scenario struct {
 	rows []row
 	secs int // approximate duration of one run in seconds, for the budget
 	run  func(*run) error
+
+	defaultsOnly bool // I/O threads have no part in what is measured, so the peers run only with their defaults
 }
 
 func (s *scenario) rowName(i int) string { return s.name + "/" + s.rows[i].figure }

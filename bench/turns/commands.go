@@ -76,7 +76,8 @@ func Burst(ctx context.Context, name, addr string, depth int) (float64, error) {
 // Commands compares both programs for usual commands, with depth requests in a pipeline.
 func (b *Bench) Commands(ctx context.Context, depth int) error {
 	about := fmt.Sprintf("own generator, %d clients, pipeline %d, bursts of %v", clients, depth, burstTime)
-	return b.run(ctx, []server{{b.Ours, nil}, {b.Peer, nil}}, about, "command | ours, req/s | peer, req/s", func(addrs []string) error {
+	servers := b.withPeers()
+	return b.run(ctx, servers, about, "command | ours, req/s | peer, req/s", func(addrs []string) error {
 		for i := range turns {
 			t := &turns[i]
 			if !b.Selected.MatchString(t.name) {
@@ -86,7 +87,7 @@ func (b *Bench) Commands(ctx context.Context, depth int) error {
 			if depth == 1 {
 				must = 1
 			}
-			if err := b.line(t.name, must, func(server int) (float64, error) { return t.burst(ctx, addrs[server], depth) }); err != nil {
+			if err := b.line(t.name, must, servers, func(server int) (float64, error) { return t.burst(ctx, addrs[server], depth) }); err != nil {
 				return err
 			}
 		}

@@ -16,16 +16,16 @@ var loggedCases = []struct{ clients, depth int }{{1, 1}, {1, 16}, {1, 100}, {50,
 // Logged compares both programs with an append-only log and appendfsync everysec: first the rate of SET, then the
 // latency that 99 of 100 requests do not exceed.
 func (b *Bench) Logged(ctx context.Context) error {
-	args := []string{"--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"}
+	servers := b.withPeers("--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 	about := fmt.Sprintf("SET, appendfsync everysec, bursts of %v", burstTime)
-	return b.run(ctx, []server{{b.Ours, args}, {b.Peer, args}}, about, "clients/pipeline | ours, req/s | peer, req/s", func(addrs []string) error {
+	return b.run(ctx, servers, about, "clients/pipeline | ours, req/s | peer, req/s", func(addrs []string) error {
 		for _, c := range loggedCases {
 			name := fmt.Sprint(c.clients, "/", c.depth)
 			if !b.Selected.MatchString(name) {
 				continue
 			}
-			var p99 [2][]float64
-			err := b.line(name, 1, func(server int) (float64, error) {
+			p99 := make([][]float64, len(servers))
+			err := b.line(name, 1, servers, func(server int) (float64, error) {
 				l := &load.Load{Addr: addrs[server], Conns: c.clients, Depth: c.depth, Request: request("SET key:{key} DATA"), Keys: drive.Keys{Count: keys}, Duration: burstTime}
 				res, err := l.Run(ctx)
 				if err != nil {
@@ -37,8 +37,14 @@ func (b *Bench) Logged(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			ours, peer := drive.Median(p99[0]), drive.Median(p99[1])
-			fmt.Printf("| %s, p99 in µs | %.0f | %.0f | %.2f | | |\n", name, ours, peer, ours/peer)
+			best := 1
+			for i := 2; i < len(p99); i++ {
+				if drive.Median(p99[i]) < drive.Median(p99[best]) {
+					best = i
+				}
+			}
+			ours, peer := drive.Median(p99[0]), drive.Median(p99[best])
+			fmt.Printf("| %s, p99 in µs | %.0f | %s | %.2f | | |\n", name, ours, servers[best].cell(peer), ours/peer)
 		}
 		return nil
 	})

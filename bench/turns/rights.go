@@ -31,7 +31,7 @@ func (b *Bench) Rights(ctx context.Context) error {
 			if !b.Selected.MatchString(command) {
 				continue
 			}
-			err := b.line(command, 0.97, func(server int) (float64, error) {
+			err := b.line(command, 0.97, servers, func(server int) (float64, error) {
 				return rate(ctx, &load.Load{Addr: addrs[server], Conns: clients, Depth: depth, Request: request(command), Keys: drive.Keys{Count: keys}, Duration: burstTime})
 			})
 			if err != nil {

@@ -25,9 +25,9 @@ const syncBurst = 700 * time.Millisecond
 // Syncs compares both programs with appendfsync always. Each client sends one SET at a time, so it waits for
 // one sync of the log per request.
 func (b *Bench) Syncs(ctx context.Context) error {
-	args := []string{"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--enable-debug-command", "yes"}
+	servers := b.withPeers("--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--enable-debug-command", "yes")
 	about := fmt.Sprintf("SET, appendfsync always, bursts of %v", syncBurst)
-	return b.run(ctx, []server{{b.Ours, args}, {b.Peer, args}}, about, "clients, more per sync | ours, req/s | peer, req/s", func(addrs []string) error {
+	return b.run(ctx, servers, about, "clients, more per sync | ours, req/s | peer, req/s", func(addrs []string) error {
 		for _, c := range syncCases {
 			name := fmt.Sprint(c.clients, "/", c.slower)
 			if !b.Selected.MatchString(name) {
@@ -38,7 +38,7 @@ func (b *Bench) Syncs(ctx context.Context) error {
 					return err
 				}
 			}
-			err := b.line(name, c.must, func(server int) (float64, error) {
+			err := b.line(name, c.must, servers, func(server int) (float64, error) {
 				return rate(ctx, &load.Load{Addr: addrs[server], Conns: c.clients, Depth: 1, Request: request("SET key:{key} DATA"),
 					Keys: drive.Keys{Count: keys}, Duration: syncBurst})
 			})
