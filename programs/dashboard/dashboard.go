@@ -117,7 +117,7 @@ func (d *Dashboard) listen() error {
 		secure = &tls.Config{GetCertificate: c.get, NextProtos: []string{"h2", "http/1.1"}}
 	}
 	if d.listener, err = net.Listen("tcp", address.String()); err != nil {
-		return err
+		return fmt.Errorf("%w; --listen sets another address", err)
 	}
 	d.listener = netloop.KeepReserve(d.listener, filesReserved)
 	if secure != nil {

@@ -23,6 +23,9 @@ func (p *planner) failover() error {
 	if err != nil {
 		return err
 	}
+	if p.picture.Misled() != nil {
+		return p.picture.MustBeOne()
+	}
 	old, heir := p.picture.Node(g.Master), p.picture.Successor(g)
 	if p.To != "" {
 		if heir = p.picture.Node(p.To); !slices.Contains(g.Replicas, p.To) || !heir.Works() {
@@ -69,6 +72,11 @@ func (p *planner) failover() error {
 	if p.picture.Cluster {
 		return nil
 	}
+	return p.followHeir(g, old, heir, alive)
+}
+
+// followHeir adds the steps after a promotion without Sentinels or a cluster: the other replicas follow, and all save their roles.
+func (p *planner) followHeir(g *survey.Group, old, heir *survey.Node, alive bool) error {
 	p.maybeRewrite(heir.Address, heir.HasFile, p.Login) // at once, because a later step may fail
 	var changed []string
 	answering := p.answering(g.Replicas)
@@ -77,7 +85,9 @@ func (p *planner) failover() error {
 		case n == heir || n.Master != old.Address:
 		case slices.Contains(answering, address):
 			if !n.Promises { // members of a group follow the winner by themselves
-				p.follow(address, heir.Address)
+				if err := p.follow(address, heir.Address); err != nil {
+					return err
+				}
 			}
 			changed = append(changed, address)
 		case !n.Promises:
@@ -99,6 +109,9 @@ func (p *planner) failover() error {
 
 // checkHandover returns why a plain FAILOVER from old to heir cannot succeed, or nil.
 func (p *planner) checkHandover(old, heir *survey.Node) error {
+	if err := p.mustReach(old.Address, heir.Address); err != nil {
+		return err
+	}
 	// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
 	if !old.Promises && p.lockedOut(old.Address, heir.Address) {
 		return text.Say("error.heir.auth", old.Address, heir.Address)
@@ -136,9 +149,18 @@ func (p *planner) unlessAborted(master string, promoted func(context.Context) (b
 	}
 }
 
-func (p *planner) follow(replica, master string) {
+func (p *planner) follow(replica, master string) error {
 	host, port := reach.Split(master)
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
+	return p.mustReach(replica, master)
+}
+
+// mustReach returns an error if a server on another host would be told a loopback address, which there leads to another server.
+func (p *planner) mustReach(from, to string) error {
+	if host, _ := reach.Split(to); reach.IsLoopback(host) && reach.IsRemote(p.ctx, from) {
+		return text.Say("error.loopback", from, to)
+	}
+	return nil
 }
 
 // risksOfFailover names what a failover can do in any kind of deployment. alive says that the master is up. It returns an error if

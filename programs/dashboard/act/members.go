@@ -27,6 +27,9 @@ func (p *planner) add() error {
 	if err := p.mustBeAdministrator(); err != nil {
 		return err
 	}
+	if p.picture.Misled() != nil {
+		return p.picture.MustBeOne()
+	}
 	if p.Role == survey.Master {
 		entry, err := p.entry(nil)
 		if err != nil {
@@ -136,7 +139,9 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if len(g.Sentinels) > 0 {
 		p.riskOfWeakerPersistence(address, g.Master)
 	}
-	p.follow(address, g.Master)
+	if err := p.follow(address, g.Master); err != nil {
+		return err
+	}
 	p.maybeRewrite(address, info["config_file"] != "", p.Login)
 	p.awaitFirstSync(address, g.Master, before)
 	return nil
@@ -153,10 +158,17 @@ func (p *planner) awaitFirstSync(address, master string, before client.Info) {
 		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
 			return true, text.Say("error.masterauth", address)
 		}
-		if err != nil || info["master_link_status"] == "up" {
-			return err == nil, err
+		if err != nil {
+			return false, err
 		}
 		now, err := p.info(ctx, master)
+		linked := info["master_link_status"] == "up"
+		if linked && now["run_id"] == before["run_id"] && !survey.SameHistory(info, now) {
+			return true, text.Say("error.misled", address, master)
+		}
+		if linked {
+			return true, nil
+		}
 		if err != nil {
 			return false, err
 		}
@@ -181,6 +193,9 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 		return text.Say("error.sentinels")
 	}
 	if _, err := reach.Once(p.ctx, address, p.Login, "SENTINEL", "MASTERS"); err != nil {
+		return err
+	}
+	if err := p.mustReach(address, g.Master); err != nil {
 		return err
 	}
 	name := watchedName(g)

@@ -141,6 +141,9 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 		return nil, err
 	}
 	if isGrave(words) && !l.Confirmed {
+		if name == "flushdb" {
+			shown += " (db" + strconv.Itoa(s.Database) + ")"
+		}
 		return nil, text.Say("ask.grave", shown, strings.Join(addresses, ", "))
 	}
 	answers, errs := make([]Answer, len(addresses)), make([]error, len(addresses))

@@ -36,6 +36,9 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		if master := p.Node(n.Master); master != nil && n.State == Answers {
 			n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
 		}
+		if master := p.Node(n.Master); master != nil && !p.Cluster {
+			n.misled = n.member.isMisled(master.member)
+		}
 		if n.HasData() {
 			p.Total.addLoad(&n.Figures)
 		}

@@ -100,6 +100,7 @@ type Node struct {
 	offset  int64    // how far a replica has followed its master
 	masters []string // those of a proxy's Backends that are masters
 	pinned  []string // the masters of a proxy's fixed pool, which no failover changes
+	misled  bool     // see Misled
 	member  *member  // only the owner's goroutine may use the member
 
 	syncID      string   // ID of the server in a min-sync-replicas group
@@ -272,6 +273,9 @@ func (p *Picture) Astray() *Node {
 func (p *Picture) MustBeOne() error {
 	if proxy := p.Astray(); proxy != nil {
 		return text.Say("error.astray", proxy.Address)
+	}
+	if n := p.Misled(); n != nil {
+		return text.Say("error.misled", n.Address, n.Master)
 	}
 	return nil
 }

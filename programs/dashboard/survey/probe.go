@@ -49,6 +49,7 @@ type probe struct {
 	address    string
 	conn       *reach.Conn
 	sentinel   bool // the server is known to be a Sentinel
+	remote     bool // the server is on another host
 	proxy      bool
 	inCluster  bool
 	sections   bool      // INFO takes several sections, as from Redis 7 on
@@ -84,6 +85,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 			return err
 		}
 		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now
+		p.remote = reach.IsRemote(ctx, p.address)
 	}
 	if err = p.askFigures(r); err == nil {
 		switch {
@@ -158,6 +160,10 @@ func (p *probe) askFigures(r *report) error {
 		return err
 	}
 	r.info = client.ParseInfo(string(replies[0].Str))
+	if p.remote && r.info["cluster_enabled"] != "1" {
+		host, _ := reach.Split(p.address)
+		localize(r.info, host)
+	}
 	p.sentinel, p.proxy = isSentinel(r.info), isProxy(r.info)
 	if !p.inCluster && r.info["cluster_enabled"] == "1" {
 		p.inCluster = true

@@ -50,7 +50,7 @@ var problemOrder = []string{
 	"problem.circle",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
-	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.unseen",
+	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
@@ -75,6 +75,9 @@ func problemsOf(p *Picture) []Problem {
 	}
 	if proxy := p.Astray(); proxy != nil {
 		d.add(Warning, proxy, text.Say("problem.astray", proxy.Address), "")
+	}
+	if n := p.Misled(); n != nil {
+		d.add(Bad, n, text.Say("problem.misled", n.Address, n.Master), "")
 	}
 	for _, g := range p.Groups {
 		d.master(g)

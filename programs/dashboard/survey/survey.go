@@ -76,6 +76,8 @@ type member struct {
 
 	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
+	doubt doubt // of a replica
+
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
 }

@@ -1,0 +1,79 @@
+package survey
+
+import (
+	"strings"
+	"time"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+)
+
+// An address that a server names may lead the dashboard to an unrelated server: a loopback address of another host, or any address
+// behind a tunnel or a port mapping.
+
+// localize puts the host of a remote server in place of the loopback addresses in its INFO.
+func localize(info client.Info, host string) {
+	if reach.IsLoopback(info["master_host"]) {
+		info["master_host"] = host
+	}
+	for name, value := range info {
+		switch strings.TrimRight(name, "0123456789") {
+		case "slave":
+			if ip := client.Pairs(value)["ip"]; reach.IsLoopback(ip) {
+				info[name] = strings.Replace(value, "ip="+ip, "ip="+host, 1)
+			}
+		case "server":
+			address := client.Pairs(value)["address"]
+			if ip, port := reach.Split(address); reach.IsLoopback(ip) {
+				info[name] = strings.Replace(value, "address="+address, "address="+reach.Join(host, port), 1)
+			}
+		}
+	}
+}
+
+// SameHistory reports whether the INFO of two servers has a replication ID in common, or cannot tell.
+func SameHistory(a, b client.Info) bool {
+	idA, idB := a["master_replid"], b["master_replid"]
+	return idA == "" || idB == "" || idA == idB || idA == b["master_replid2"] || idB == a["master_replid2"]
+}
+
+// doubt is the suspicion that the server at the address of a replica's master is another one.
+type doubt struct {
+	master  *member
+	since   time.Time
+	certain bool
+}
+
+// isMisled reports whether a replica's link has been up although the server at its master's address has another history. The two answers
+// are from different moments, so both have to be repeated. The finding outlasts the link.
+func (m *member) isMisled(master *member) bool {
+	d := &m.doubt
+	if SameHistory(m.info, master.info) {
+		*d = doubt{}
+		return false
+	}
+	if d.master != master {
+		*d = doubt{master: master}
+	}
+	askedSince := func(m *member) bool { return m.at.Add(-m.took).After(d.since) }
+	switch {
+	case d.certain:
+	case m.info["master_link_status"] != "up" || m.state != Answers || master.state != Answers:
+		d.since = time.Time{}
+	case d.since.IsZero():
+		d.since = time.Now()
+	default:
+		d.certain = askedSince(m) && askedSince(master)
+	}
+	return d.certain
+}
+
+// Misled returns a replica whose master's address leads the dashboard to another server, or nil.
+func (p *Picture) Misled() *Node {
+	for _, n := range p.Nodes {
+		if n.misled {
+			return n
+		}
+	}
+	return nil
+}
