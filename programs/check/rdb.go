@@ -80,8 +80,8 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 
 // Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems. keys is
 // the number of its keys, and lacking of how many kvorum does not have the type: a server refuses such a file unless
-// rdb-skip-unreadable-keys is on. see gets the name of each key that is no copy from a slot migration.
-func Sound(file string, problems io.Writer, see func(key []byte)) (keys, lacking int64, right bool, err error) {
+// rdb-skip-unreadable-keys is on. see gets each key that is no copy from a slot migration, with the Unix time at which it expires, or -1.
+func Sound(file string, problems io.Writer, see func(key []byte, dueMs int64)) (keys, lacking int64, right bool, err error) {
 	f, err := vfs.OS{}.Open(file)
 	if err != nil {
 		return 0, 0, false, err
@@ -104,9 +104,9 @@ type rdbCheck struct {
 	lacking                int64 // keys of types that kvorum does not have
 	copies                 int64 // keys that another node served, of slots that were being migrated
 	hidden                 hidden.Slots
-	err                    error            // the first error
-	report                 *report          // nil without --report
-	see                    func(key []byte) // may be nil
+	err                    error                         // the first error
+	report                 *report                       // nil without --report
+	see                    func(key []byte, dueMs int64) // may be nil
 }
 
 func (c *rdbCheck) say(format string, args ...any) {
@@ -203,7 +203,7 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		if c.hidden.Hides(it.Key) {
 			c.copies++
 		} else if c.see != nil {
-			c.see(it.Key)
+			c.see(it.Key, it.Due)
 		}
 		if it.Due >= 0 {
 			c.expires++

@@ -133,6 +133,9 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 	return 0
 }
 
+// restoreTime is how long a key must still live to count when a backup is judged to be empty.
+const restoreTime = time.Minute
+
 func (r *request) run(server Server, out io.Writer) error {
 	s := &service{name: cmp.Or(r.service, "kvorum"), named: r.service != "", config: r.config, backup: r.backup, out: out, sharedDir: r.sharedDir}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
@@ -161,7 +164,9 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	var slots slot.Set // those of the backup's keys
 	var records []string
-	if err := r.checkBackup(cfg, out, func(key []byte) {
+	empty, soon := true, time.Now().Add(restoreTime).UnixMilli()
+	if err := r.checkBackup(cfg, out, func(key []byte, dueMs int64) {
+		empty = empty && dueMs >= 0 && dueMs < soon
 		slots.Add(slot.Of(key))
 		if keyspace.HasReservedPrefix(key) {
 			records = append(records, string(key))
@@ -171,7 +176,7 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	if cfg.Bool("cluster-enabled") {
 		fmt.Fprintln(out, recordWarning(records))
-		if err := refuseMisfit(server, d, cfg.String("cluster-config-file"), &slots); err != nil {
+		if err := refuseMisfit(server, d, cfg.String("cluster-config-file"), &slots, empty); err != nil {
 			return err
 		}
 	}
@@ -198,8 +203,8 @@ func (r *request) run(server Server, out io.Writer) error {
 		}
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
-	if slots.Len() == 0 && !cfg.Bool("cluster-enabled") {
-		fmt.Fprintln(out, "The backup has no keys, so replicas keep their own until you repeat REPLICAOF on them.")
+	if empty && !cfg.Bool("cluster-enabled") {
+		fmt.Fprintln(out, "The backup has no keys that outlast the restore, so replicas keep their own until you repeat REPLICAOF on them.")
 	}
 	return nil
 }
@@ -216,21 +221,25 @@ func recordWarning(records []string) string {
 
 // checkBackup returns an error if the server could not load the backup. see gets the name of each key, except
 // for copies from a slot migration, which a cluster node deletes by itself.
-func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte)) error {
+func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte, dueMs int64)) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb. "+
 			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
 	}
-	served := int64(0)
-	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte) {
+	served, expired, now := int64(0), 0, time.Now().UnixMilli()
+	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte, dueMs int64) {
 		served++
-		see(key)
+		if dueMs >= 0 && dueMs < now {
+			expired++
+		}
+		see(key, dueMs)
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %s", r.backup, logx.Reason(err))
 	case !right:
-		return fmt.Errorf("%s is damaged, and nothing was changed. Without the damaged keys it loads with rdb-skip-unreadable-keys yes: docs/ops/persistence.md", r.backup)
+		return fmt.Errorf("%s is damaged, and nothing was changed. If it is compressed, unpack it first. "+
+			"A server that starts on a damaged file with rdb-skip-unreadable-keys yes loads the readable keys: docs/ops/persistence.md", r.backup)
 	case endsWithCommand(r.backup):
 		return fmt.Errorf("%s is an AOF, and only its RDB preamble would be restored; nothing was changed. "+
 			"Load it in a server with appendonly yes, send SAVE, and restore that RDB file", r.backup)
@@ -238,6 +247,9 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []
 		return fmt.Errorf("%d of %d keys have types that kvorum does not have; nothing was changed. To leave these keys out, set rdb-skip-unreadable-keys yes in %s", lacking, keys, r.config)
 	}
 	fmt.Fprintf(out, "%s is sound: %d keys.\n", r.backup, keys)
+	if expired > 0 {
+		fmt.Fprintf(out, "%d of them have expired.\n", expired)
+	}
 	if served < keys {
 		fmt.Fprintf(out, "%d of them are copies from a slot migration, which another node served.\n", keys-served)
 	}

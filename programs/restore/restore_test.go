@@ -116,6 +116,16 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+func TestBackupWhoseKeysHaveExpiredCountsAsEmpty(t *testing.T) {
+	b := newBox(t, "")
+	const expiredKey = "\xfc\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01a\x01v"
+	if err := os.WriteFile(filepath.Join(b.dir, "old.rdb"), []byte("REDIS0011"+expiredKey+"\xff\x00\x00\x00\x00\x00\x00\x00\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.want("old.rdb", 0, `(?s)1 of them have expired.*replicas keep their own`)
+	b.end()
+}
+
 // What cannot be restored changes nothing.
 func TestRefusals(t *testing.T) {
 	b := newBox(t, "")

@@ -141,7 +141,7 @@ func (s *service) stop() error {
 		}
 	}
 	if at := s.answers(); at != "" {
-		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: kvorum cli SHUTDOWN", at)
+		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: send it SHUTDOWN, or stop the service or the kvorum up that runs it", at)
 	}
 	if s.sharedDir {
 		return nil

@@ -13,8 +13,8 @@ import (
 
 // refuseMisfit returns an error if a backup has keys in slots that the node's nodes.conf, at path, gives to another shard. The
 // node would mark them as importing, and kvorum cluster fix would mix outdated keys into a healthy shard. It also refuses a backup
-// without keys for a master with replicas and without a group, which would wait for a replica to take over.
-func refuseMisfit(server Server, d *data, path string, slots *slot.Set) error {
+// that is empty, or whose keys have expired, for a master with replicas and without a group, which would wait for a replica to take over.
+func refuseMisfit(server Server, d *data, path string, slots *slot.Set, empty bool) error {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(d.folder, path)
 	}
@@ -29,8 +29,8 @@ func refuseMisfit(server Server, d *data, path string, slots *slot.Set) error {
 		return nil // the server judges a damaged file at its start, and the restore is rolled back
 	}
 	for _, n := range nodes {
-		if n.MasterID == own.ID && slots.Len() == 0 && d.group == nil {
-			return errors.New("the backup has no keys, and a master that starts empty gives way to its replicas; nothing was changed. Send it FLUSHALL instead")
+		if n.MasterID == own.ID && empty && d.group == nil {
+			return errors.New("the backup has no keys that outlast the restore, and a master that starts empty gives way to its replicas; nothing was changed. Send it FLUSHALL instead")
 		}
 		if n.ID == own.ID || n.ID == own.MasterID {
 			continue
