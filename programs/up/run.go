@@ -94,7 +94,11 @@ func (r *run) event(format string, args ...any) {
 // begin starts all nodes and waits until they are healthy. It returns false if a signal came before.
 func (r *run) begin(args []string) (bool, error) {
 	r.signals = make(chan os.Signal, 1)
-	signal.Notify(r.signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Notify(r.signals, syscall.SIGINT, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signal.Notify(r.signals, syscall.SIGHUP)
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the deployment outlives the reader of its output
 	r.starter = child.NewStarter()
 	trust, err := r.d.trust(r.dir)
 	if err != nil {
