@@ -30,7 +30,7 @@
 #                         entries for Jodis in a real ZooKeeper and etcd
 #   make reference        regenerate the tables in docs/reference from the code
 #   make profile          what the compiler is to know of hot code, measured anew
-#   make bench            side by side with redis-server; BENCHFLAGS=...
+#   make bench            side by side with the servers of make peers, else with redis-server; BENCHFLAGS=...
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
 #   make package          a Debian package and an archive in dist/
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
