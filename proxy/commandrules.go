@@ -47,6 +47,7 @@ type rule struct {
 	alone    bool // with here: earlier requests must have their replies, because later ones take another connection or output
 	guarded  bool // no server executes the command, so the proxy has to ask whether the client's user may use it
 	confirms bool // the reply is a message, which a client gets also if it wants no replies
+	cursor   bool // the command takes a cursor, which holds only at one server
 	otherDB  bool // the command may name a database for its result
 	first    int  // argument that is the first key; 0 if that depends on the request
 
@@ -169,6 +170,7 @@ func (r *rule) describe(s *command.Spec, id int) {
 	r.keyed = (len(s.Keys) > 0 || s.GetKeys != nil) && !s.NamesChannels()
 	r.script, r.otherDB = s.RunsScripts, s.FullName() == "move" || s.FullName() == "copy"
 	r.byText, r.byName = s.Script == command.ScriptByText, s.Script == command.ScriptByName
+	r.cursor = s.Name == "hscan" || s.Name == "sscan" || s.Name == "zscan"
 	const many = 1 << 20 // number of arguments for which a range of keys shows whether it ends by itself
 	if first, last, _, simple := s.KeyRange(many); simple && r.way != published {
 		r.first, r.oneKey = first, first == last

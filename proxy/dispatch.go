@@ -206,7 +206,7 @@ func (s *session) connFor(r *rule, place int) (k *backend.Conn, again order.Agai
 	default:
 		again = order.IfNotDone
 	}
-	if o.ReadReplicas && r.reads && r.keyed {
+	if o.ReadReplicas && r.reads && r.keyed && (!r.cursor || b.masterAt(place) == b.group.Nobody) {
 		if k = s.replicaConn(place); k != nil {
 			s.resends, s.atReplica = true, true
 			return k, order.IfNoAnswer, nil

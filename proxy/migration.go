@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/codis"
@@ -53,10 +54,6 @@ func (pool *Pool) watchMove() {
 	}
 	ctx, cancel := context.WithCancel(pool.proxy.context)
 	pool.endWatch = cancel
-	var nodes []string
-	for _, n := range o.Move.Nodes {
-		nodes = append(nodes, addressOf(n))
-	}
 	const patience = time.Second
 	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
 	began := time.Now()
@@ -71,7 +68,10 @@ func (pool *Pool) watchMove() {
 		}
 		return o.Access.Connect(ctx, address, patience)
 	}
-	store := move.NewStore(pool.name, nodes, func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) })
+	store := move.NewStore(pool.name, o.Move.seeds(), func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) })
+	if pool.recordIn.fits(o.Move) {
+		store.Recall(pool.recordIn.Nodes)
+	}
 	pool.refused.begin()
 	pool.splitTags.reset()
 	pool.watcher.Store(move.Watch(ctx, move.Proxy{
@@ -127,7 +127,7 @@ func (pool *Pool) followEntry(ctx context.Context, e move.Entry, members nodetab
 	pool.checksConns.Store(e.Step != move.Final)
 	if switched {
 		if e.InCluster {
-			pool.nodes = members
+			pool.memory = topology.Memory{Seeds: pool.given.options.Move.seeds(), Nodes: members}
 		}
 		pool.adopt(pool.currentSetup())
 	} else {

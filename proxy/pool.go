@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"kvorum/acl"
 	"kvorum/client"
 	"kvorum/client/topology"
-	"kvorum/client/topology/nodetable"
 	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
@@ -54,7 +54,8 @@ type Pool struct {
 	setup      *setup     // given, or what follows from it when the keys have moved to a cluster
 	listener   *netloop.Listener
 	view       *topology.View        // what the follower has told last; nil before its first word
-	nodes      nodetable.Table       // topology.Options.Nodes for the next follower
+	memory     topology.Memory       // for the next follower
+	recordIn   recordCluster         // for the next watcher, if there is none
 	servers    map[serverKey]*server // the servers of the layout
 	slots      []*codis.Slot         // what Codis's dashboard has told; never changed, only replaced
 	layout     *layout
@@ -182,7 +183,7 @@ func (pool *Pool) follow() {
 	pool.startGossip(ctx)
 	o := pool.setup.options
 	asked := topology.Options{
-		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name,
+		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name, Memory: pool.memory,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.Access.Connect(ctx, address, o.patience())
 		},
@@ -198,12 +199,13 @@ func (pool *Pool) follow() {
 			}
 		},
 	}
+	pool.memory = topology.Memory{}
 	for _, s := range o.Place.Servers {
 		asked.Seeds, asked.Names = append(asked.Seeds, addressOf(s)), append(asked.Names, s.Name)
 	}
 	switch {
 	case o.Kind == Cluster:
-		asked.Nodes, pool.nodes = pool.nodes, nil
+		asked.SeedsMayMove = o.Move == nil && !slices.ContainsFunc(o.Place.Servers, hasIPAddress)
 		pool.follower.Store(topology.FollowCluster(ctx, asked))
 	case o.Kind == Sentinels && len(o.Sentinels) > 0:
 		asked.Known, asked.Seeds = asked.Seeds, o.Sentinels

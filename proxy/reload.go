@@ -117,6 +117,7 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener, recalled move.Entry) {
 		pool.entry, pool.entryAwaited = recalled, true
 		pool.checksConns.Store(true)
 	}
+	pool.recordIn = pool.knownRecordCluster()
 	pool.given = s
 	pool.watchMove()
 	s = pool.currentSetup()
@@ -130,9 +131,8 @@ func (pool *Pool) become(s *setup, ln *netloop.Listener, recalled move.Entry) {
 func (pool *Pool) adopt(s *setup) {
 	old, o := pool.setup.options, s.options
 	pool.endFollow()
-	if f := pool.follower.Load(); f != nil && old.Kind == Cluster && o.Kind == Cluster && (old.Access.TLS == nil) == (o.Access.TLS == nil) &&
-		slices.Equal(old.Place.Servers, o.Place.Servers) {
-		pool.nodes = f.Nodes() // the seeds may have left the cluster since the file was written
+	if f := pool.follower.Load(); f != nil && old.Kind == o.Kind && (old.Access.TLS == nil) == (o.Access.TLS == nil) { // TLS has other ports
+		pool.memory = f.Memory()
 	}
 	if old.Access != o.Access || old.DB != o.DB || (old.Kind == Cluster) != (o.Kind == Cluster) {
 		pool.servers = nil // the connections to the known servers are of no use any more

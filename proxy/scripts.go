@@ -20,12 +20,15 @@ import (
 // script. So the proxy keeps the texts of scripts, and loads one where it is missing. scriptspread.go is for the clients of
 // other proxies, which do not have the text.
 
-// scriptBytesMax is how many bytes of scripts a pool keeps. Beyond it the pool forgets all of them: clients cope with NOSCRIPT.
+// scriptBytesMax is how many bytes of scripts a pool keeps. See scriptTexts.makeRoom.
 const scriptBytesMax = 16 << 20
+
+// scriptOverhead is the bytes that a script takes besides its text.
+const scriptOverhead = 200
 
 // scriptTexts are the scripts that the clients of a pool have sent.
 type scriptTexts struct {
-	cleared  atomic.Uint64 // how often all were forgotten
+	cleared  atomic.Uint64 // how often scripts were forgotten
 	warnedAt atomic.Int64  // netloop.Server.Mono of the newest warning of warnOfKeyless; 0: there is none
 
 	functions atomic.Pointer[functionTable] // nil until it is fetched, and after a change
@@ -33,6 +36,7 @@ type scriptTexts struct {
 	mu     sync.Mutex
 	texts  map[string][]byte // by name
 	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
+	needed map[string]bool   // those of texts that a request has named, and the proxy has had to look up
 	size   int
 }
 
@@ -75,25 +79,39 @@ func (b *loopPool) findScript(name []byte) []byte {
 
 // add keeps a text. loaded says that it came with SCRIPT LOAD.
 func (t *scriptTexts) add(text []byte, loaded bool) {
-	const overhead = 200 // bytes that a script takes besides its text
 	sum := sha1.Sum(text)
 	name := hex.EncodeToString(sum[:])
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.texts[name] == nil {
-		t.size += len(text) + overhead
-		if t.size > scriptBytesMax {
-			t.texts, t.size = nil, len(text)+overhead
-			t.cleared.Add(1)
+		if t.size+len(text)+scriptOverhead > scriptBytesMax {
+			t.makeRoom()
 		}
 		if t.texts == nil {
-			t.texts, t.loaded = map[string][]byte{}, map[string][]byte{}
+			t.texts, t.loaded, t.needed = map[string][]byte{}, map[string][]byte{}, map[string]bool{}
 		}
+		t.size += len(text) + scriptOverhead
 		t.texts[name] = append([]byte{}, text...)
 	}
 	if loaded {
 		t.loaded[name] = t.texts[name]
 	}
+}
+
+// makeRoom forgets all scripts but the needed ones, and these, too, beyond half of the limit. Clients cope with NOSCRIPT, but not
+// in a transaction, for which the proxy looks up each script. t.mu is held.
+func (t *scriptTexts) makeRoom() {
+	t.size = 0
+	for name, text := range t.texts {
+		if size := len(text) + scriptOverhead; t.needed[name] && t.size+size <= scriptBytesMax/2 {
+			t.size += size
+			continue
+		}
+		delete(t.texts, name)
+		delete(t.loaded, name)
+		delete(t.needed, name)
+	}
+	t.cleared.Add(1)
 }
 
 // allLoaded returns the texts that came with SCRIPT LOAD.
@@ -110,13 +128,18 @@ func (t *scriptTexts) find(name []byte) []byte {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.texts[ascii.Lower(string(name))]
+	key := ascii.Lower(string(name))
+	text := t.texts[key]
+	if text != nil {
+		t.needed[key] = true
+	}
+	return text
 }
 
 func (t *scriptTexts) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.texts, t.loaded, t.size = nil, nil, 0
+	t.texts, t.loaded, t.needed, t.size = nil, nil, nil, 0
 	t.cleared.Add(1)
 }
 
@@ -132,6 +155,9 @@ func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	// A master that is away gets the script when it is asked to run it.
 	replies, why := j.askMasters(newSubrequest(nil, true, args...))
 	reply := replies[max(slices.Index(why, backend.NotRefused), 0)]
+	if !slices.Contains(why, backend.NotRefused) && j.loopPool.layout.options.follows() { // wait for the failover
+		reply = j.askAll(true, args)[0]
+	}
 	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
 		j.loopPool.pool.scripts.add(args[2], true)
 		j.tellReplicas(args)

@@ -33,10 +33,9 @@ func FollowCluster(ctx context.Context, o Options) *Follower {
 	for _, address := range o.Seeds {
 		c.seeds = append(c.seeds, f.newSource("node", address, o.DialServer))
 	}
-	if own := o.Nodes.Myself(); own == nil || own.Host == "" {
-		f.options.Nodes = nil
-	} else {
-		c.merge(nodes{lines: o.Nodes, myself: own}, &source{dial: o.DialServer, askedAt: c.began})
+	if own := o.Memory.Nodes.Myself(); own != nil && own.Host != "" && slices.Equal(o.Memory.Seeds, o.Seeds) {
+		c.recalled, c.checksSeeds = true, o.SeedsMayMove
+		c.merge(nodes{lines: o.Memory.Nodes, myself: own}, &source{dial: o.DialServer, askedAt: c.began})
 	}
 	return f.start(c)
 }
@@ -51,6 +50,9 @@ type cluster struct {
 
 	seedTables []nodetable.Table // the newest answer of each seed; nil if it has failed
 	newest     nodes             // the newest answer that was merged
+
+	recalled    bool // the cluster is that of Options.Memory
+	checksSeeds bool // the seeds are still to be asked whether they were pointed to another cluster
 
 	began      time.Time
 	roundAt    time.Time // when the newest round began
@@ -96,7 +98,7 @@ func (c *cluster) round(hurried bool) {
 	for range count {
 		c.askNext(hurried)
 	}
-	if c.slots.isEmpty() || !within(c.lostAt, seedsAfter) {
+	if c.slots.isEmpty() || c.checksSeeds || !within(c.lostAt, seedsAfter) {
 		c.askSeeds(hurried)
 	}
 }
@@ -130,7 +132,7 @@ func (c *cluster) askMember(m *member, hurried bool) {
 		}
 		if s.note(err) {
 			c.merge(answer, s)
-			c.waited = c.waited || c.f.options.Nodes != nil // the seeds have no say
+			c.waited = c.waited || c.recalled // the seeds have no say
 		} else {
 			c.askNext(hurried)
 		}
@@ -148,7 +150,9 @@ func (c *cluster) askSeeds(hurried bool) {
 			c.seedTables[i] = answer.lines
 			switch {
 			case err != nil || c.belongs(answer):
-			case c.f.told == nil && c.f.options.Nodes == nil && c.votes(answer) > c.votes(c.newest):
+			case c.checksSeeds && !slices.ContainsFunc(c.seedTables, func(t nodetable.Table) bool { return !nodetable.Related(answer.lines, t) }):
+				c.beginAnew("all seeds now lead to another cluster, so that of %s is followed", s)
+			case c.f.told == nil && !c.recalled && c.votes(answer) > c.votes(c.newest):
 				c.beginAnew("most seeds are nodes of another cluster than the first that answered, so the cluster of %s is followed", s)
 			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) || !c.isBacked(answer):
 				err = errForeignNode
@@ -158,7 +162,9 @@ func (c *cluster) askSeeds(hurried bool) {
 			if s.note(err) {
 				c.merge(answer, s)
 			}
-			c.waited = c.waited || !slices.ContainsFunc(c.seeds, func(s *source) bool { return s.busy })
+			if !slices.ContainsFunc(c.seeds, func(s *source) bool { return s.busy }) {
+				c.waited, c.checksSeeds = true, false
+			}
 		})
 	}
 }
@@ -206,8 +212,7 @@ func (c *cluster) merge(answer nodes, from *source) {
 		c.f.after(startGrace, func() { c.waited = c.waited || 2*c.votes(c.newest) > len(c.seeds) })
 		c.f.after(idleEvery/2, func() { c.waited = true }) // the first answer may have come from another cluster
 	}
-	c.f.nodes.Store(&answer.lines)
-	c.newest, c.answeredAt, c.lostAt = answer, time.Now(), time.Time{}
+	c.newest, c.answeredAt = answer, time.Now()
 	for i := range answer.lines {
 		n := &answer.lines[i]
 		m := c.members[n.ID]
@@ -228,6 +233,16 @@ func (c *cluster) merge(answer nodes, from *source) {
 		m.setSource(nil)
 		delete(c.members, m.id)
 		return true
+	})
+	if hasSlots(*answer.myself) || !c.mastersAreReplaced() {
+		c.lostAt = time.Time{}
+	}
+}
+
+// mastersAreReplaced reports whether other servers have the addresses of all masters. A replica that is left over is then no sign of life.
+func (c *cluster) mastersAreReplaced() bool {
+	return len(c.slots.masters) > 0 && !slices.ContainsFunc(c.slots.masters, func(m *member) bool {
+		return m.source != nil && m.source.problem != reason(errForeignNode)
 	})
 }
 
@@ -271,7 +286,7 @@ func (c *cluster) logMove(m move) {
 }
 
 func (c *cluster) findings() findings {
-	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem()}
+	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines}}
 	replicas := map[string][]string{} // by the ID of their master
 	for _, m := range c.turns {
 		if m.masterID != "" && !m.down && m.source != nil && !m.serves {

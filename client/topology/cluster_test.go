@@ -159,9 +159,44 @@ func TestKnownClusterIsFollowedAlthoughTheSeedHasLeftIt(t *testing.T) {
 		}
 		w.agree("x", other...)
 		w.agree("a b c d", after...)
-		w.follow(FollowCluster, Options{Seeds: []string{"x:1"}, Nodes: known})
+		w.follow(FollowCluster, Options{Seeds: []string{"x:1"}, Memory: Memory{Seeds: []string{"x:1"}, Nodes: known}})
 		w.pass(time.Minute)
 		w.expect(viewAfter)
+	})
+}
+
+func TestSeedNamesThatWerePointedToAnotherClusterAreFollowed(t *testing.T) {
+	for _, all := range []bool{true, false} {
+		play(t, func(w *world) {
+			known, err := nodetable.Parse("a a:1 myself,master - 0 0 1 connected 0-16383\n")
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.agree("a", "a a:1 1 0-16383")
+			w.agree("x y", "x x:1 1 0-16383", "y y:1 1 of x")
+			want, seeds := "x:1", []string{"x:1", "y:1"}
+			if !all {
+				want, seeds = "a:1", append(seeds, "z:1")
+			}
+			w.follow(FollowCluster, Options{Seeds: seeds, Memory: Memory{Seeds: seeds, Nodes: known}, SeedsMayMove: true})
+			w.pass(time.Minute)
+			if have := w.Memory().Nodes; have.ByID(want[:1]) == nil {
+				t.Errorf("follows %v, want the cluster of %s", have[0].ID, want)
+			}
+		})
+	}
+}
+
+func TestReplicaOfAReplacedClusterDoesNotHoldTheFollower(t *testing.T) {
+	play(t, func(w *world) {
+		w.agree("a b", "a a:1 1 0-16383", "b b:1 1 of a")
+		w.follow(FollowCluster, Options{Seeds: []string{"a:1"}})
+		w.pass(idleEvery)
+		w.set(node("x", "x a:1 1 0-16383"), "a:1")
+		w.pass(2 * anewAfter)
+		if w.Memory().Nodes.ByID("x") == nil {
+			t.Error("the new cluster is not followed")
+		}
 	})
 }
 

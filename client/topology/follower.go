@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-	"kvorum/client/topology/nodetable"
 )
 
 const (
@@ -27,7 +26,7 @@ type Follower struct {
 	hurried atomic.Bool   // Hurry was called since the newest round began
 	wake    chan struct{} // gets a value when hurried becomes true
 	problem atomic.Pointer[string]
-	nodes   atomic.Pointer[nodetable.Table]
+	memory  atomic.Pointer[Memory]
 	jobs    chan func() // what other goroutines hand to the owner
 
 	ctx     context.Context
@@ -52,6 +51,7 @@ type findings struct {
 	ready   bool // groups and slots may be told
 	groups  []group
 	slots   []uint16 // table for View.Slots; never changed once it is set
+	memory  Memory   // without Seeds and Replicas
 	problem string   // "" if all is well, or if the first answers are still awaited
 }
 
@@ -75,6 +75,7 @@ func newFollower(ctx context.Context, o Options, waiting string) *Follower {
 
 func (f *Follower) start(with finder) *Follower {
 	f.finder = with
+	f.remember(with.findings().memory)
 	go f.own()
 	return f
 }
@@ -93,12 +94,15 @@ func (f *Follower) Hurry() {
 // Problem returns why there is no view or no fresh one, in words for an error reply; "" if all is well. Any goroutine.
 func (f *Follower) Problem() string { return *f.problem.Load() }
 
-// Nodes returns the newest table of the cluster that is followed, for Options.Nodes; nil if there is none. Any goroutine.
-func (f *Follower) Nodes() nodetable.Table {
-	if t := f.nodes.Load(); t != nil {
-		return *t
+// Memory returns what the Follower has learned, for Options.Memory. Any goroutine.
+func (f *Follower) Memory() Memory { return *f.memory.Load() }
+
+func (f *Follower) remember(m Memory) {
+	m.Seeds = f.options.Seeds
+	if f.meter != nil {
+		m.Replicas = f.meter.known()
 	}
-	return nil
+	f.memory.Store(&m)
 }
 
 // own is the goroutine that owns the state.
@@ -145,6 +149,7 @@ func (f *Follower) after(d time.Duration, job func()) {
 // tell publishes the problem and the view, if they have changed.
 func (f *Follower) tell() {
 	found := f.finder.findings()
+	f.remember(found.memory)
 	if problem := found.problem; problem != f.Problem() && (found.ready || problem != "") {
 		if problem != "" {
 			f.logf(logx.LevelWarning, "%s", problem)

@@ -85,6 +85,7 @@ func (m *meter) complete(v *View, groups []group) (measured bool) {
 		if master == nil {
 			master = &gauge{source: m.f.newSource("master", g.master, m.f.options.DialServer), replicas: map[string]*replica{}}
 			m.masters[g.master], isNew = master, true
+			m.recall(master)
 		}
 		if g.askOwn {
 			g.replicas = master.listed
@@ -107,6 +108,26 @@ func (m *meter) complete(v *View, groups []group) (measured bool) {
 	}
 	measured, m.measured = m.measured, false
 	return measured
+}
+
+// known returns Memory.Replicas.
+func (m *meter) known() (all []KnownReplicas) {
+	if len(m.masters) == 0 {
+		return m.f.options.Memory.Replicas
+	}
+	for address, g := range m.masters {
+		all = append(all, KnownReplicas{address, g.history, g.listed, g.standbys})
+	}
+	return all
+}
+
+// recall gives a master of the first view what an earlier Follower knew of it.
+func (m *meter) recall(g *gauge) {
+	for _, k := range m.f.options.Memory.Replicas {
+		if k.Master == g.address && m.f.told == nil {
+			g.history, g.listed, g.standbys = k.History, k.Listed, k.Standbys
+		}
+	}
 }
 
 // setReplicas sets the servers that may be replicas, and reports whether one of them is new.

@@ -8,6 +8,7 @@ package topology
 // Sentinel that is behind does not hear the majority of the others: their hello messages would bring it up to date.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,18 +26,27 @@ const (
 )
 
 // FollowSentinels follows the masters Options.Names, about which it asks the Sentinels Options.Seeds and those that
-// they know. If no Sentinel answers at the start, it uses the addresses Options.Known where ROLE says master. It returns
-// at once.
+// they know. If no seed answers at the start, it asks the Sentinels of Options.Memory, and meanwhile uses the masters of that
+// Memory, or else the addresses Options.Known, where ROLE says master. It returns at once.
 func FollowSentinels(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "the Sentinels have not answered yet")
 	all := &sentinels{f: f, began: time.Now()}
 	for _, address := range o.Seeds {
 		all.list = append(all.list, &sentinel{source: f.newSource("Sentinel", address, o.DialSentinel), isSeed: true})
 	}
+	if !slices.ContainsFunc(o.Seeds, func(seed string) bool { return slices.Contains(o.Memory.Seeds, seed) }) {
+		o.Memory = Memory{}
+	}
+	all.reserve = o.Memory.Sentinels
 	for i, name := range o.Names {
 		w := &watch{wanted: wanted{name: name}, epoch: noEpoch}
 		if i < len(o.Known) {
 			w.known = o.Known[i]
+		}
+		for _, m := range o.Memory.Masters {
+			if m.Name == name && m.Known == w.known { // an operator who has changed the address may know better
+				w.name, w.recalled = m.Called, m.Address
+			}
 		}
 		all.watches = append(all.watches, w)
 	}
@@ -48,6 +58,8 @@ type sentinels struct {
 	f       *Follower
 	list    []*sentinel // the seeds come first
 	watches []*watch    // in the order of Options.Names
+
+	reserve []KnownSentinel // those of Options.Memory, until it is known whether a seed answers
 
 	began    time.Time
 	answered bool // a Sentinel has answered since the start
@@ -76,6 +88,7 @@ type watch struct {
 	chosen   string    // address that the Sentinels name
 	doubted  time.Time // since when chosen is contradicted by all Sentinels that answer; else zero
 	replicas []string
+	recalled string // address that the Sentinels have named to an earlier Follower
 
 	master    string    // address that is told
 	check     *source   // is being asked for its ROLE; else nil
@@ -149,12 +162,20 @@ func (all *sentinels) accept(s *sentinel, a answer, thorough bool) {
 		at := slices.IndexFunc(all.list, func(other *sentinel) bool { return other.address == p.address })
 		if at >= 0 {
 			all.list[at].listedID, all.list[at].listedAt = p.id, time.Now()
-		} else if len(all.list) < sentinelsMax {
-			learned := &sentinel{source: all.f.newSource("Sentinel", p.address, s.dial), listedID: p.id, listedAt: time.Now()}
-			all.list = append(all.list, learned)
-			all.ask(learned)
+		} else {
+			all.learn(KnownSentinel{p.address, p.id})
 		}
 	}
+}
+
+// learn begins to ask a Sentinel, unless it is asked already.
+func (all *sentinels) learn(k KnownSentinel) {
+	if len(all.list) >= sentinelsMax || slices.ContainsFunc(all.list, func(s *sentinel) bool { return s.address == k.Address }) {
+		return
+	}
+	learned := &sentinel{source: all.f.newSource("Sentinel", k.Address, all.f.options.DialSentinel), listedID: k.ID, listedAt: time.Now()}
+	all.list = append(all.list, learned)
+	all.ask(learned)
 }
 
 // subscribe listens to the announcements of a Sentinel, until the connection ends.
@@ -187,6 +208,12 @@ func (all *sentinels) decide() {
 	if !all.waited {
 		return
 	}
+	if !slices.ContainsFunc(all.list, (*sentinel).knowsAny) {
+		for _, k := range all.reserve {
+			all.learn(k)
+		}
+	}
+	all.reserve = nil
 	for i, w := range all.watches {
 		var reports []report
 		for _, s := range all.list {
@@ -198,6 +225,8 @@ func (all *sentinels) decide() {
 		switch {
 		case w.chosen != "" && w.chosen != w.master:
 			all.checkRole(w, w.chosen)
+		case w.chosen == "" && w.recalled != "":
+			all.checkRole(w, w.recalled)
 		case w.chosen == "" && w.known != "" && (!all.answered || w.master != ""):
 			all.checkRole(w, w.known)
 		}
@@ -288,8 +317,11 @@ func (all *sentinels) setMaster(w *watch, address string) {
 		return
 	case address == "":
 		all.f.logf(logx.LevelWarning, "%s is no longer the master of %s", w.master, w.name)
+	case w.chosen == "" && address == w.recalled:
+		all.f.logf(logx.LevelWarning, "the master of %s stays %s until a Sentinel answers", w.name, address)
 	case w.chosen == "":
-		all.f.logf(logx.LevelWarning, "the master of %s is %s, as the file says, until a Sentinel answers", w.name, address)
+		all.f.logf(logx.LevelWarning, "the master of %s is %s, as the file says, until a Sentinel answers. "+
+			"If it is a former master that has restarted, its data is stale, and writes to it will be lost", w.name, address)
 	case w.master == "":
 		all.f.logf(logx.LevelNotice, "the master of %s is %s", w.name, address)
 	default:
@@ -304,8 +336,17 @@ func (all *sentinels) setMaster(w *watch, address string) {
 func (all *sentinels) findings() findings {
 	all.ready = all.ready || all.waited && !slices.ContainsFunc(all.watches, func(w *watch) bool { return w.check != nil && !w.checked })
 	found := findings{ready: all.ready, problem: all.problem()}
-	for _, w := range all.watches {
+	for i, w := range all.watches {
 		found.groups = append(found.groups, group{name: w.name, master: w.master, replicas: w.replicas})
+		if address := cmp.Or(w.chosen, w.recalled); address != "" {
+			found.memory.Masters = append(found.memory.Masters, NamedMaster{all.f.options.Names[i], w.known, w.name, address})
+		}
+	}
+	found.memory.Sentinels = slices.Clone(all.reserve)
+	for _, s := range all.list {
+		if !s.isSeed {
+			found.memory.Sentinels = append(found.memory.Sentinels, KnownSentinel{s.address, s.listedID})
+		}
 	}
 	return found
 }

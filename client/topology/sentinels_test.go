@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"net"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -200,6 +201,23 @@ func TestKnownAddressesServeOnlyAsMastersWhileNoSentinelAnswers(t *testing.T) {
 			w.expectProblem("the Sentinels know no master two, and no server at b:1")
 		})
 	}
+}
+
+// The address in the file is that of a former master that has restarted as a master.
+func TestMemoryOutranksTheFileWhileNoSeedAnswers(t *testing.T) {
+	play(t, func(w *world) {
+		w.set(asMaster, "a:1", "b:2", "c:3")
+		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2"}}, Sentinels: []KnownSentinel{{Address: "t:1"}}}
+		w.follow(FollowSentinels, Options{Seeds: []string{"s:1"}, Names: []string{"shop"}, Known: []string{"a:1"}, Memory: memory})
+		w.pass(startMax)
+		w.expect("shop=b:2")
+		if have := w.Memory(); !reflect.DeepEqual(have, memory) {
+			t.Errorf("the next follower gets %+v", have)
+		}
+		w.set(mind{master: "c:3", epoch: 2}.reply, "t:1")
+		w.pass(2 * idleEvery)
+		w.expect("shop=c:3")
+	})
 }
 
 func TestMasterOfAnotherNameIsFoundByItsAddressAndKept(t *testing.T) {

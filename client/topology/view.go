@@ -28,7 +28,6 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
 )
 
 // Node is a server.
@@ -65,8 +64,11 @@ type View struct {
 type Options struct {
 	Seeds []string // addresses of Sentinels, of cluster nodes, or of the fixed servers
 	Names []string // Sentinels: the masters to follow
-	// Nodes is what a node of the cluster has said lately; it may be nil. That cluster is followed, even if the seeds have left it.
-	Nodes nodetable.Table
+	// Memory is that of an earlier Follower, or empty. Its cluster is followed if the seeds are the same, even if they have left it. Its
+	// Sentinels and masters count while no seed answers, if a seed is in common.
+	Memory Memory
+	// SeedsMayMove says that the seeds are host names. If all lead to one other cluster than that of Memory, they were pointed to it.
+	SeedsMayMove bool
 	// Known has for each of Names the address that the file gives; it may be nil. If the Sentinels know no master of
 	// the name, the master is the one that has or had this address as master or replica.
 	Known      []string

@@ -37,7 +37,7 @@ func (r *running) drain(successor *process.Successor) {
 		moreCome := how.Carry && !isClosed(r.received) // an earlier process still sends clients, which are passed on
 		carried, remaining := r.proxy.Dismiss(how)
 		if len(carried) > 0 {
-			if err := sendClients(successor.Line, carried); err != nil {
+			if err := r.sendClients(successor.Line, carried); err != nil {
 				r.log.Warningf("Process %d takes no more clients: %v", successor.Pid, err)
 				how.Carry = false
 				end()

@@ -146,6 +146,8 @@ type running struct {
 	received chan struct{} // closed when no earlier process sends clients any more
 	leaving  atomic.Bool   // SIGTERM has come
 
+	scriptsSent map[string]bool // see proxy.Proxy.Scripts
+
 	member *member.Member // nil unless the proxy is one of Codis
 	slots  []*codis.Slot  // the slots of --fillslots; nil without this option
 

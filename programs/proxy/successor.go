@@ -16,7 +16,7 @@ import (
 
 // After SIGUSR2 a new process takes over. The old process sends it messages through a process.Line:
 //
-//	greeting │ a listening socket │ ... │ begin │ (the new process is ready) │ a client │ ... │ the line is closed
+//	greeting │ a listening socket │ a script │ ... │ begin │ (the new process is ready) │ a script or a client │ ... │ the line is closed
 //
 // Both processes accept clients until the old one has heard that the new one is ready, so no connection is refused.
 
@@ -30,8 +30,9 @@ const (
 	kindListener = "listener" // comes with the listening socket of a pool
 	kindStats    = "stats"    // comes with the listening socket of the statistics port
 	kindMetrics  = "metrics"  // comes with the listening socket of --metrics-port
-	kindBegin    = "begin"    // all listening sockets have been sent
-	kindClient   = "client"   // comes with the client's socket
+	kindScript   = "script"
+	kindBegin    = "begin"  // all listening sockets have been sent
+	kindClient   = "client" // comes with the client's socket
 )
 
 // message is what the old process sends to the new one.
@@ -40,8 +41,10 @@ type message struct {
 	Version int            `json:"version,omitempty"` // in the greeting: formatVersion
 	LastID  uint64         `json:"last_id,omitempty"` // in the greeting: no client of the old process has a higher number
 	Client  *proxy.Carried `json:"client,omitempty"`
+	Script  *proxy.Script  `json:"script,omitempty"`
 
 	Migrations []proxy.Migration `json:"migrations,omitempty"` // in the greeting
+	Learned    []proxy.Learned   `json:"learned,omitempty"`    // in the greeting
 }
 
 // startSuccessor starts a new process, and returns it when it accepts clients. If it returns nil the proxy goes on as it is.
@@ -69,7 +72,8 @@ func (r *running) startSuccessor() *process.Successor {
 // greet sends what a new process needs to begin.
 func (r *running) greet(line *process.Line) error {
 	sockets, lastID := r.proxy.Bequest()
-	err := line.Send(message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Migrations: r.proxy.Migrations()}, process.NoSocket)
+	greeting := message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Migrations: r.proxy.Migrations(), Learned: r.proxy.Learned()}
+	err := line.Send(greeting, process.NoSocket)
 	for i := 0; i < len(sockets) && err == nil; i++ {
 		err = line.Send(message{Kind: kindListener}, sockets[i])
 	}
@@ -79,10 +83,24 @@ func (r *running) greet(line *process.Line) error {
 	if err == nil {
 		err = sendListener(line, kindMetrics, r.metricsSocket)
 	}
+	if err == nil {
+		r.scriptsSent = map[string]bool{}
+		err = r.sendScripts(line)
+	}
 	if err != nil {
 		return err
 	}
 	return line.Send(message{Kind: kindBegin}, process.NoSocket)
+}
+
+// sendScripts sends the scripts that the new process does not have yet.
+func (r *running) sendScripts(line *process.Line) error {
+	for _, s := range r.proxy.Scripts(r.scriptsSent) {
+		if err := line.Send(message{Kind: kindScript, Script: &s}, process.NoSocket); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sendListener sends a message with a listening socket. It sends nothing if ln is nil.
@@ -121,7 +139,11 @@ func (r *running) inherit(line *process.Line) error {
 		case err != nil:
 		case m.Kind == kindBegin:
 			r.proxy.Inherit(sockets, greeting.LastID)
-			return r.proxy.InheritMigrations(greeting.Migrations)
+			err := r.proxy.InheritMigrations(greeting.Migrations)
+			r.proxy.InheritLearned(greeting.Learned)
+			return err
+		case m.Script != nil:
+			r.proxy.InheritScript(*m.Script)
 		case m.Kind != kindListener && m.Kind != kindStats && m.Kind != kindMetrics:
 			closeSocket(fd)
 		case fd == process.NoSocket:
@@ -152,6 +174,8 @@ func (r *running) receiveClients(line *process.Line) {
 		case err != nil:
 			r.log.Warningf("No more clients come from the old process: %v", err)
 			return
+		case m.Script != nil:
+			r.proxy.InheritScript(*m.Script)
 		case m.Kind != kindClient || m.Client == nil:
 			closeSocket(fd)
 		case fd == process.NoSocket:
@@ -166,7 +190,8 @@ func (r *running) receiveClients(line *process.Line) {
 }
 
 // sendClients gives clients to the new process. After an error the remaining ones are disconnected.
-func sendClients(line *process.Line, clients []*proxy.Carried) (err error) {
+func (r *running) sendClients(line *process.Line, clients []*proxy.Carried) error {
+	err := r.sendScripts(line) // the clients may have sent more since the greeting
 	for _, c := range clients {
 		if err == nil {
 			err = line.Send(message{Kind: kindClient, Client: c}, c.Socket)

@@ -375,13 +375,19 @@ func (s *Store) learn() error {
 		s.stranger = true
 		return errors.New("it belongs to another cluster")
 	}
-	s.members, s.learned = nodes, time.Now()
+	s.learned = time.Now()
+	s.Recall(nodes)
+	return nil
+}
+
+// Recall makes the store use a cluster that is known, even if the seeds have left it.
+func (s *Store) Recall(nodes nodetable.Table) {
+	s.members = nodes
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {
 			s.nodes = append(s.nodes, address)
 		}
 	}
-	return nil
 }
 
 // badAnswer is a valid reply that the store cannot use.

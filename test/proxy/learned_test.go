@@ -1,0 +1,69 @@
+package proxy
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvorum/test/cluster"
+	"kvorum/test/deploy"
+)
+
+// ioredis sends a script once for each connection, and does not recover from NOSCRIPT in a transaction.
+func TestScriptsOutlastAnUpgradeAndAFloodOfOthers(t *testing.T) {
+	t.Parallel()
+	server, sock := servers(t, 1)[0], shortDir(t)+"/s"
+	r := startReplaceable(t, fmt.Sprintf("p:\n  listen: %s\n  redis: true\n  servers:\n   - %s:1\n", sock, server.Sock()))
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, server.Sock()))
+	const script = "return(7)"
+	inTransaction := func() {
+		t.Helper()
+		direct.Want("SCRIPT FLUSH", "OK")
+		c.Want("MULTI", "OK")
+		c.Want(fmt.Sprintf("EVALSHA %x 1 k", sha1.Sum([]byte(script))), "QUEUED")
+		c.Want("EXEC", "[7]")
+	}
+	c.Want("EVAL "+script+" 1 k", "7")
+	r.replace(r.first)
+	r.awaitRetired()
+	inTransaction()
+	for i := range 17 {
+		_, err := c.Conn.Must("EVAL", fmt.Sprint("return ", i, " --", strings.Repeat("x", 1<<20)), "1", "k")
+		must(t, err)
+	}
+	inTransaction()
+}
+
+func TestReloadAndUpgradeKeepAClusterWhoseSeedIsGone(t *testing.T) {
+	t.Parallel()
+	nodes, seed, sock := cluster.Start(t, "k", ""), cluster.StartNode(t, true), shortDir(t)+"/s"
+	seed.Join(nodes.Masters[0].Node)
+	deploy.AwaitSettled(t, nodes.Masters[0], seed)
+	r := startReplaceable(t, fmt.Sprintf("p:\n  listen: %s\n  redis: true\n  %s\n  cluster: true\n  servers:\n   - %s:%d\n", sock, patient, seed.Host, seed.Port))
+	c := clientOn(t, connect(t, sock))
+	c.Want("SET k 1", "OK")
+	must(t, seed.Kill())
+	r.signal(r.first, syscall.SIGUSR1)
+	r.awaitLog("has been read again", 1)
+	r.replace(r.first)
+	r.awaitRetired()
+	c.Want("GET k", "1")
+}
+
+func TestCursorsOfAKeyStayAtTheMaster(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.Start(t, "k", "k")
+	c := behindCluster(t, nodes, patient, "read_from: replicas", "replica_lag_max: 60000").client(t)
+	calls := func(command string) bool {
+		return strings.Contains(nodes.Replicas[0].Ask("INFO", "commandstats"), "cmdstat_"+command+":")
+	}
+	nodes.Until("the replica answers reads", func() bool { return c.Ask("HLEN h") == "0" && calls("hlen") })
+	for _, command := range []string{"hscan", "sscan", "zscan"} {
+		c.Want(command+" h 0", "[0 []]")
+		if calls(command) {
+			t.Errorf("the replica has got %s", command)
+		}
+	}
+}
