@@ -164,7 +164,8 @@ only = "^($$(echo $(1) | tr ' ' '|'))\$$"
 # need the peers, and runs the others with Debian's server.
 NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
-	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis
+	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
+	TestManagerFindsKeysThatRedisConceals
 NEWER_PKGS   := ./test/cluster ./test/conformance ./test/interop ./test/rdb
 ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each

@@ -17,6 +17,9 @@ func (op Check) run(s *session) error {
 	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
+	for _, n := range s.nodes {
+		n.repairs = s.repair && !s.DryRun
+	}
 	if err := s.showKeys(); err != nil {
 		_ = s.checkGroups() // a master that commits nothing refuses to count its keys; the check fails either way
 		return err
@@ -29,6 +32,9 @@ func (op Check) run(s *session) error {
 		if errStrays := s.checkStrays(); errStrays != nil {
 			return errStrays
 		}
+	}
+	if errUncounted := s.checkUncounted(); errUncounted != nil {
+		return errUncounted
 	}
 	if s.repair && !s.DryRun && err == nil && len(s.problems) > 0 {
 		return s.await(s.agree) // the next command finds the repaired cluster wherever it asks
@@ -202,6 +208,13 @@ func (n *node) counts() (keys [slot.Count]int64, err error) {
 		return keys, err
 	}
 	err = n.inEach(databases, func(int) error { return n.addCounts(&keys) })
+	if err == nil && n.repairs {
+		var found map[int]int64
+		found, err = n.probe(everySlot())
+		for number, count := range found {
+			keys[number] = count
+		}
+	}
 	return keys, err
 }
 

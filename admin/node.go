@@ -8,9 +8,11 @@ import (
 	"strconv"
 
 	"kvorum/admin/wire"
+	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
+	"kvorum/rules/slotmove"
 )
 
 // node is a node of the cluster and a connection to it. The embedded Node is the line that the node has
@@ -20,6 +22,7 @@ type node struct {
 	conn     *wire.Conn
 	replicas int  // how many nodes say that they follow this one
 	dry      bool // a dry run: nobody changes slots of the node
+	repairs  bool // a repair: counts include the keys that only probe finds
 
 	refuses bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
 }
@@ -154,19 +157,26 @@ func (n *node) count(slot int) (sum int64, err error) {
 }
 
 // holding returns the number of keys that the node has of a slot, and the numbers of the databases that have them.
-func (n *node) holding(slot int) (sum int64, where []int, err error) {
+func (n *node) holding(number int) (sum int64, where []int, err error) {
 	databases, err := n.databases()
 	if err != nil {
 		return 0, nil, err
 	}
 	err = n.inEach(databases, func(database int) error {
-		v, err := n.do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
+		v, err := n.do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(number))
 		if v.Int > 0 {
 			sum += v.Int
 			where = append(where, database)
 		}
 		return err
 	})
+	if err == nil && sum == 0 && n.repairs {
+		var found map[int]int64
+		found, err = n.probe(slotmove.Set([]slot.Range{{First: number, Last: number}}))
+		if sum = found[number]; sum > 0 {
+			where = []int{0}
+		}
+	}
 	return sum, where, err
 }
 

@@ -112,7 +112,7 @@ func (s *session) confirmDiscards(list []*transfer) error {
 		if given[n] == 0 || given[n] < served.Len() {
 			continue
 		}
-		found, err := s.lastingStrays(n, slotmove.Set([]slot.Range{{First: 0, Last: slot.Count - 1}}))
+		found, err := s.lastingStrays(n, everySlot())
 		if err != nil {
 			return err
 		}
@@ -130,6 +130,8 @@ func (s *session) confirmDiscards(list []*transfer) error {
 	}
 	return nil
 }
+
+func everySlot() *slot.Set { return slotmove.Set([]slot.Range{{First: 0, Last: slot.Count - 1}}) }
 
 // cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
 const cleanupMost = 5 * time.Second
@@ -170,12 +172,21 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 	return nil
 }
 
-// lastingStrays is straysIn without the keys that a master deletes by itself, because it has just lost their slots.
+// lastingStrays is straysIn without the keys that a master deletes by itself, because it has just lost their slots. Except in
+// a dry run it includes those that Redis conceals.
 func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
 	found, err := n.straysIn(slots)
 	for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
 		time.Sleep(downPause)
 		found, err = n.straysIn(slots)
+	}
+	if err != nil || n.repairs || s.DryRun || s.Simulate {
+		return found, err
+	}
+	concealed, err := n.probe(slots)
+	for number, keys := range concealed {
+		found.slots.Add(number)
+		found.keys += keys
 	}
 	return found, err
 }

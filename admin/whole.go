@@ -75,8 +75,8 @@ func (s *session) chooseWays(list []*transfer) {
 	for _, t := range list {
 		from, to := movers[slices.Index(nodes, t.from)], movers[slices.Index(nodes, t.to)]
 		t.whole = from != "" && from == to
-		if t.whole && to == "kvorum" && !s.AtomicOnly {
-			t.whole = !s.hasOlderReplica(t.to, risky)
+		if t.whole && !s.AtomicOnly {
+			t.whole = !s.hasOlderReplica(t.to, risky) && !s.hasOlderReplica(t.from, risky)
 		}
 	}
 	slices.SortStableFunc(list, func(a, b *transfer) int {
@@ -90,17 +90,18 @@ func (s *session) chooseWays(list []*transfer) {
 	})
 }
 
-// hasOlderReplica reports whether a replica of a target is neither kvorum nor Valkey 9. If such a replica is promoted during an atomic
-// migration, it keeps the keys that have arrived, and they come back to life when it gets the slots later. known has earlier results.
-func (s *session) hasOlderReplica(target *node, known map[*node]bool) bool {
-	if has, asked := known[target]; asked {
+// hasOlderReplica reports whether a replica of a master is neither kvorum nor Valkey 9. If such a replica is promoted during an atomic
+// migration, it keeps the keys that have arrived at a target, or that a source has not deleted yet. They come back to life when it gets
+// the slots later. known has earlier results.
+func (s *session) hasOlderReplica(master *node, known map[*node]bool) bool {
+	if has, asked := known[master]; asked {
 		return has
 	}
-	at := slices.IndexFunc(s.nodes, func(n *node) bool { return n.MasterID == target.ID && n.lacksMigrateSlots() })
-	known[target] = at >= 0
+	at := slices.IndexFunc(s.nodes, func(n *node) bool { return n.MasterID == master.ID && n.lacksMigrateSlots() })
+	known[master] = at >= 0
 	if at >= 0 {
-		s.warn("*** Slots move to %s with MIGRATE, because its replica %s would keep stale keys after a failover during an atomic migration.\n",
-			target.address(), s.nodes[at].address())
+		s.warn("*** Slots move to and from %s with MIGRATE, because its replica %s would keep stale keys after a failover during an atomic migration.\n",
+			master.address(), s.nodes[at].address())
 	}
 	return at >= 0
 }

@@ -34,6 +34,7 @@ var BundledModules = []BundledModule{
 	{[]string{"libvalkey_bloom.so"}, []string{"bf."}, []string{"bloom"}, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
 	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},
+	{[]string{"libvalkey_ldap.so"}, []string{"ldap."}, nil, nil}, // its directives stop the start: authentication depends on them
 }
 
 // absentFeatureOf returns the feature that has a command, whose name is in lower case; "" if there is none.

@@ -6,6 +6,7 @@ import (
 	"kvorum/resp"
 	"kvorum/rules/cluster"
 	"kvorum/rules/sentinel"
+	"kvorum/rules/slotmove"
 	"kvorum/script/library"
 )
 
@@ -100,6 +101,8 @@ type ClusterHost interface {
 	Promise(line func(name string, value any))
 	// NotePeerImport is told that a slot migration to a Valkey master has begun or ended, according to its stream or its AOF. Anywhere.
 	NotePeerImport(name string, running bool)
+	// NotePeerCopies is told which slots a migration brings to this replica's Redis or Valkey master; nil at its end. Anywhere.
+	NotePeerCopies(name string, slots *slotmove.Slots)
 	// Read calls fn, which must neither change the machine nor wait, with what the machine's methods
 	// need. Anywhere.
 	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.Sight))

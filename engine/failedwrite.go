@@ -144,7 +144,8 @@ func (ms *masterStream) reportErrors() {
 func changesNoData(spec *command.Spec, args [][]byte) bool {
 	switch {
 	case bytes.EqualFold(args[0], clusterName): // CLUSTER FLUSHSLOT of Valkey deletes keys
-		return len(args) > 1 && (bytes.EqualFold(args[1], setslotName) || bytes.EqualFold(args[1], syncslotsName))
+		return len(args) > 1 && (bytes.EqualFold(args[1], setslotName) || bytes.EqualFold(args[1], syncslotsName) ||
+			bytes.EqualFold(args[1], []byte("FAILOVER")))
 	case concernsNoData(args), bytes.EqualFold(args[0], scriptName): // a script that is missing stops the stream at its EVALSHA
 		return true
 	case spec == nil, spec.RunsScripts, spec.Selects():

@@ -49,6 +49,7 @@ type clustering struct {
 	holdMu sync.Mutex              // guards changes of held
 
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
+	peerCopies  sync.Map // by name, the *slot.Set of each migration to the Redis or Valkey master that runs according to the present link
 
 	moveLagMax atomic.Int64 // slotmover.Options.LagMax
 }
@@ -299,6 +300,7 @@ func (c *clustering) showAlone(v *cluster.View) bool {
 	c.keep(v)
 	c.tellMoves(false)
 	c.s.eng.SetViewAlone(c.newest())
+	c.deletePeerCopies()
 	c.moves.Look()
 	return !c.s.group.On() && !c.s.ks.Waits() && c.s.eng.Bus.Count(pubsub.Shard) == 0
 }
@@ -311,6 +313,7 @@ func (c *clustering) show(v *cluster.View) {
 	c.moves.Reveal(v)
 	c.useNewest()
 	c.moves.NoteOwners(v)
+	c.deletePeerCopies()
 	c.moves.Look()
 	if c.s.group.On() {
 		c.s.front.ResumeAll() // requests that have waited for the outcome of an election

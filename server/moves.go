@@ -19,7 +19,7 @@ func (c *clustering) newMover() *slotmover.Mover {
 	return slotmover.New(slotmover.Options{
 		Engine: s.eng, Table: s.table, Clock: &s.clock, Log: s.log, Node: settling{c.Driver}, Stop: s.stop, Group: ledgerGroup{s.group, s},
 		Guard: func(run func()) { s.guard(nil, run) },
-		View:  c.View, Hold: c.hold, Dial: s.repl.Dial, Secure: c.secure, Replicated: c.awaitReplicas, Importing: s.repl.WarnOfImport,
+		View:  c.View, Hold: c.hold, Dial: s.repl.Dial, Secure: c.secure, Replicated: c.awaitReplicas, Migrating: s.repl.WarnOfMigration,
 		Record:    func(on bool) { s.files.Record(persist.ForMoves, on) },
 		Login:     func() (user, password string) { set := c.settings.Load(); return set.user, set.password },
 		TimeoutMs: func() int64 { return c.settings.Load().timeoutMs },

@@ -11,6 +11,7 @@ func TestFileOfRedis88(t *testing.T) {
 	lines := []string{
 		"array-slice-size 8192", "lua-enable-deprecated-api yes", "rename-command VADD secret", `rename-command TRIMSLOTS ""`,
 		"loadmodule /usr/local/lib/redis/modules//rejson.so", "loadmodule /usr/local/lib/redis/modules//redisearch.so", "search-timeout 100",
+		"loadmodule /usr/lib/valkey/libvalkey_ldap.so",
 	}
 	const rules = "+@all -vadd -@array +json.get -@search -cluster|migration"
 	writeFiles(t, dir, map[string]string{"a.conf": strings.Join(lines, "\n") + "\nuser app on nopass ~* " + rules + "\n"})

@@ -63,3 +63,30 @@ func (c *clustering) endPeerImports() {
 		return true
 	})
 }
+
+// NotePeerCopies implements command.ClusterHost.
+func (c *clustering) NotePeerCopies(name string, slots *slot.Set) {
+	if slots != nil {
+		c.peerCopies.Store(name, slots)
+	} else {
+		c.peerCopies.Delete(name)
+	}
+}
+
+// deletePeerCopies has a promoted replica delete what its master's unfinished migrations have brought, as Redis and Valkey do. Comparing
+// with the source would keep exactly the keys that clients have deleted there. The keys of slots that this node serves or imports key by
+// key, or that nobody serves, stay.
+func (c *clustering) deletePeerCopies() {
+	if c.View().Replica {
+		return
+	}
+	c.peerCopies.Range(func(name, slots any) bool {
+		if _, first := c.peerCopies.LoadAndDelete(name); first {
+			set := slots.(*slot.Set)
+			c.s.log.Noticef("The former master has not finished the atomic migration of slots %s: deleting the copies of other nodes' keys",
+				slotmove.Text(set.Ranges()))
+			c.moves.DeleteCopies(set)
+		}
+		return true
+	})
+}

@@ -73,3 +73,49 @@ func TestPromotedReplicaEndsTheImportsOfItsValkeyMaster(t *testing.T) {
 		}
 	}
 }
+
+// startReplicaOf starts a replica of a scripted master that serves all slots but 3300, whose owner never answers.
+func startReplicaOf(t *testing.T, m *scripted, lines ...string) *servertest.Instance {
+	silent := newScripted(t).port()
+	source := strings.Repeat("e", 40) + " 127.0.0.1:" + silent + "@" + silent + " master - 0 0 2 connected 3300"
+	return startNodeIn(t, t.TempDir(), "myself,slave "+otherID+" 0 0 1 connected",
+		m.port()+"@"+silent+" master - 0 0 1 connected 0-3299 3301-16383\n"+source, lines...)
+}
+
+// A promoted replica deletes what an unfinished import has brought to its master without asking the source, where keys may be deleted.
+func TestPromotedReplicaDeletesTheCopiesOfAnImport(t *testing.T) {
+	for _, begin := range [][]string{
+		strings.Fields("CLUSTER SYNCSLOTS ESTABLISH SOURCE x NAME n SLOTSRANGE 0 0 3300 3300"),
+		{"CLUSTER", "SYNCSLOTS", "CONF", "ASM-TASK", "n:x:y:import:connecting:0-0 3300-3300"},
+	} {
+		m := newScripted(t)
+		c := startReplicaOf(t, m).Dial()
+		m.giveAll(0)
+		sent := command(begin...) + command("SET", "{b}", "copy") + command("SET", "{06S}", "own")
+		fmt.Fprint(m.conn, sent)
+		await(t, func() bool { return c.Info("slave_repl_offset") == fmt.Sprint(len(sent)) })
+		c.Want("+OK", "CLUSTER", "FAILOVER", "TAKEOVER")
+		await(t, func() bool { return c.Do("DBSIZE") == ":1" })
+		c.Want(":1", "CLUSTER", "COUNTKEYSINSLOT", "0")
+	}
+}
+
+// A Valkey master that shuts down names its successor in the stream, by the ID that the replica has told it.
+func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
+	m := newScripted(t)
+	s := startReplicaOf(t, m)
+	c := s.Dial()
+	m.giveAll(0)
+	if m.nodeID != ownID {
+		t.Errorf("the replica has told the ID %q", m.nodeID)
+	}
+	const accepted = "Forced failover user request accepted"
+	sent := command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", otherID)
+	fmt.Fprint(m.conn, sent)
+	await(t, func() bool { return c.Info("slave_repl_offset") == fmt.Sprint(len(sent)) })
+	if log := s.Log.String(); strings.Contains(log, accepted) || c.Info("unexpected_error_replies") != "0" {
+		t.Error(log)
+	}
+	fmt.Fprint(m.conn, command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", ownID))
+	await(t, func() bool { return strings.Contains(s.Log.String(), accepted) })
+}

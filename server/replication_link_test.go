@@ -20,6 +20,8 @@ type scripted struct {
 	ln   net.Listener
 	conn net.Conn
 	in   *bufio.Reader
+
+	nodeID string // what a replica in a cluster has told
 }
 
 func newScripted(t *testing.T) *scripted {
@@ -73,7 +75,13 @@ func (m *scripted) read() string {
 // answer sends text when a request has arrived that begins with want.
 func (m *scripted) answer(want, text string) {
 	m.t.Helper()
-	if have := m.read(); !strings.HasPrefix(have, want) {
+	have := m.read()
+	if id, told := strings.CutPrefix(have, "REPLCONF set-cluster-node-id "); told {
+		m.nodeID = id
+		fmt.Fprint(m.conn, "+OK\r\n")
+		have = m.read()
+	}
+	if !strings.HasPrefix(have, want) {
 		m.t.Fatalf("the replica says %q, not %q", have, want)
 	}
 	fmt.Fprint(m.conn, text)

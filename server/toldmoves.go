@@ -88,6 +88,9 @@ func (s *Server) synchronized(full bool) {
 	if full {
 		s.warnOfNewerMaster()
 	}
+	if s.cluster != nil {
+		s.cluster.peerCopies.Clear() // this may be another master, whose stream will not tell their end
+	}
 	if s.cluster != nil && full {
 		_ = s.cluster.Change(func(m *cluster.Machine) error { m.ForgetMoves(); return nil }, false) // no error
 		s.cluster.SettleSoon()

@@ -291,6 +291,9 @@ func failover(c *command.Ctx) {
 		force, takeover = c.Is(2, "force"), c.Is(2, "takeover")
 	}
 	switch {
+	case len(c.Args) == 5 && force && c.Is(3, "replicaid") && c.Sess.Flags&command.Internal != 0:
+		failoverOnShutdown(c)
+		return
 	case len(c.Args) > 3:
 		command.UnknownForm(c)
 		return
@@ -299,6 +302,22 @@ func failover(c *command.Ctx) {
 		return
 	}
 	changeOK(c, func(m *cluster.Machine) error { return m.Failover(force, takeover) })
+}
+
+// failoverOnShutdown executes CLUSTER FAILOVER FORCE REPLICAID id, by which a Valkey master that shuts down names its successor to all
+// replicas. In an AOF the order is outdated.
+func failoverOnShutdown(c *command.Ctx) {
+	if c.Sess.Flags&command.MasterLink == 0 {
+		c.W.OK()
+		return
+	}
+	id := string(c.Args[4])
+	changeOK(c, func(m *cluster.Machine) error {
+		if m.Self().ID.String() != id {
+			return nil
+		}
+		return m.Failover(true, false)
+	})
 }
 
 func reset(c *command.Ctx) {

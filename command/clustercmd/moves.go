@@ -1,6 +1,10 @@
 package clustercmd
 
 import (
+	"bytes"
+	"slices"
+	"strings"
+
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/command"
@@ -71,8 +75,8 @@ func getslotmigrations(c *command.Ctx) {
 
 func syncslots(c *command.Ctx) {
 	if c.Sess.Flags&command.Internal != 0 && c.Sess.Import == nil {
-		// Valkey 9 tells its replicas and its log which slots are on their way to it. If this replica takes its place
-		// meanwhile, the keys that have come go like those of other slots that this node does not serve.
+		// Valkey 9 and Redis 8.4 tell their replicas which slots are on their way to them. If this replica is promoted
+		// meanwhile, it deletes the keys that have come.
 		notePeerImport(c)
 		c.W.OK()
 		return
@@ -105,13 +109,53 @@ func syncslots(c *command.Ctx) {
 	c.Sess.Task = moves.Message(c.Sess, msg)
 }
 
-// notePeerImport reads Valkey's ESTABLISH SOURCE id NAME name ... and FINISH STATE state NAME name ...
+// notePeerImport reads Valkey's ESTABLISH SOURCE id NAME name SLOTSRANGE first last ... and FINISH STATE state NAME name ..., and
+// Redis's CONF ASM-TASK name:source:target:operation:state:first-last ...
 func notePeerImport(c *command.Ctx) {
-	const nameAt = 6
-	begins := c.Is(2, "establish")
-	if len(c.Args) > nameAt && c.Is(nameAt-1, "name") && (begins || c.Is(2, "finish")) {
-		c.Host.Cluster.NotePeerImport(string(c.Args[nameAt]), begins)
+	const nameAt, taskAt, taskFields = 6, 4, 6
+	var name string
+	var bounds [][]byte // none at the end of a migration
+	switch begins := c.Is(2, "establish"); {
+	case len(c.Args) > nameAt && c.Is(nameAt-1, "name") && (begins || c.Is(2, "finish")):
+		name = string(c.Args[nameAt])
+		c.Host.Cluster.NotePeerImport(name, begins)
+		if begins && len(c.Args) > nameAt+1 && c.Is(nameAt+1, "slotsrange") {
+			bounds = c.Args[nameAt+2:]
+		}
+	case len(c.Args) > taskAt && c.Is(2, "conf") && c.Is(taskAt-1, "asm-task"):
+		task := strings.Split(string(c.Args[taskAt]), ":")
+		if len(task) != taskFields || task[3] != "import" {
+			return
+		}
+		name = task[0]
+		if !slices.Contains([]string{"completed", "failed", "canceled"}, task[4]) {
+			bounds = bytes.Fields([]byte(strings.ReplaceAll(task[5], "-", " ")))
+		}
+	default:
+		return
 	}
+	if c.Sess.Flags&command.MasterLink != 0 { // an AOF may lack the end of a migration that is long over
+		c.Host.Cluster.NotePeerCopies(name, slotsBetween(bounds))
+	}
+}
+
+// slotsBetween returns the slots of pairs of a first and a last slot; nil if there is no pair, or a wrong one.
+func slotsBetween(bounds [][]byte) *slot.Set {
+	if len(bounds) < 2 {
+		return nil
+	}
+	var slots slot.Set
+	for i := 0; i+1 < len(bounds); i += 2 {
+		first, ok1 := num.ParseInt64(bounds[i])
+		last, ok2 := num.ParseInt64(bounds[i+1])
+		if !ok1 || !ok2 || first < 0 || first > last || last >= slot.Count {
+			return nil
+		}
+		for s := first; s <= last; s++ {
+			slots.Add(int(s))
+		}
+	}
+	return &slots
 }
 
 // slotsSpec tells a log and replicas which slots are hidden: keys that come to this node, or that it still
@@ -126,20 +170,13 @@ var slotsSpec = &command.Spec{
 }
 
 func hideSlots(c *command.Ctx) {
-	var slots slot.Set
-	for i := 2; i+1 < len(c.Args); i += 2 {
-		first, ok1 := num.ParseInt64(c.Args[i])
-		last, ok2 := num.ParseInt64(c.Args[i+1])
-		if !ok1 || !ok2 || first < 0 || first > last || last >= slot.Count {
-			c.Err(command.ErrSyntax)
-			return
-		}
-		for s := first; s <= last; s++ {
-			slots.Add(int(s))
-		}
+	slots := slotsBetween(c.Args[2:])
+	if slots == nil {
+		c.Err(command.ErrSyntax)
+		return
 	}
 	if c.InCluster() {
-		c.KS.Hide(&slots, c.Is(1, "hide"))
+		c.KS.Hide(slots, c.Is(1, "hide"))
 	}
 	c.Dirty++
 	c.W.OK()

@@ -67,6 +67,8 @@ type Options struct {
 	// StreamBegins is called when a replica that understands CLUSTER SETSLOT gets the stream: what is added to the
 	// stream from now on reaches the replica.
 	StreamBegins func()
+	// NodeID returns the ID of this cluster node. It is called only in a cluster, by a replica.
+	NodeID func() string
 }
 
 // Node is a server as its masters and replicas see it. The embedded parts have a state of their own;
@@ -196,8 +198,12 @@ func (r *Node) replConfig() rules.Config {
 	if port == 0 {
 		port = int(r.cfg.Int("port"))
 	}
+	var nodeID func() string
+	if r.cfg.Bool("cluster-enabled") {
+		nodeID = r.opts.NodeID
+	}
 	return rules.Config{
-		Port: port, AnnounceIP: r.cfg.String("replica-announce-ip"),
+		Port: port, AnnounceIP: r.cfg.String("replica-announce-ip"), NodeID: nodeID,
 		MasterUser: r.cfg.String("masteruser"), MasterAuth: r.cfg.String("masterauth"), GroupPassword: r.groupPassword(),
 		DisklessSync: r.cfg.Bool("repl-diskless-sync"), DisklessDelay: ms("repl-diskless-sync-delay"),
 		DisklessMax: int(r.cfg.Int("repl-diskless-sync-max-replicas")),

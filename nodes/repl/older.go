@@ -137,8 +137,8 @@ func (r *Node) TooOld() (list []string) {
 	return list
 }
 
-// WarnOfImport logs the replicas for which an atomic slot migration to this server is a risk.
-func (r *Node) WarnOfImport() {
+// WarnOfMigration logs the replicas for which an atomic slot migration to or from this server is a risk.
+func (r *Node) WarnOfMigration() {
 	var names []string
 	r.mu.Lock()
 	for _, rc := range r.peers {
@@ -149,6 +149,18 @@ func (r *Node) WarnOfImport() {
 	r.mu.Unlock()
 	for _, name := range names {
 		r.log.Warningf("Replica %s is neither kvorum nor Valkey 9: if it is promoted during this atomic slot migration, it keeps the keys "+
-			"that have arrived, and serves these stale copies if it gets the slots later. Migrating key by key avoids this.", name)
+			"that this node has of the slots, and serves these stale copies if it gets the slots later. Migrating key by key avoids this.", name)
+	}
+}
+
+// The first versions, in the form of Dumps.MadeBy, of Redis that propagates commands which Valkey lacks, and of Valkey that does the reverse.
+const redisOwnWritesSince, valkeyOwnWritesSince = 704, 900
+
+// warnOfOtherProduct logs that a new sub-replica may not understand the master's stream, which this server passes on byte for byte.
+func (r *Node) warnOfOtherProduct(rc *replicaConn, isValkey9 bool) {
+	master := r.files.Dumps().MadeBy.Load()
+	if r.eng.IsReplica() && (isValkey9 && master >= redisOwnWritesSince && master < valkeyOwnWritesSince || rc.keepsCopies && master >= valkeyOwnWritesSince) {
+		r.log.Warningf("Replica %s gets the writes of this server's master (version %d.%d) unchanged. If one is Redis and the other Valkey, the "+
+			"replica loses the writes that it does not know, such as RESTORE: attach it after this server's promotion.", rc.name, master/100, master%100)
 	}
 }

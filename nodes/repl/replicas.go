@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"kvorum/command"
+	"kvorum/data/rdb"
 	"kvorum/feed"
 	"kvorum/frontend"
 	"kvorum/netloop"
@@ -85,7 +86,8 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		info.Filter = filterFunctions
 	case sess.Replica.Filtered:
 		info.Filter = filterAll
-	case sess.Replica.IsValkey9() && r.needed() != needsNothing:
+	case sess.Replica.IsValkey9() && r.needed() != needsNothing,
+		(sess.Replica.IsValkey9() || sess.Replica.RDBOnly) && r.files.Dumps().Settings.Load().Version == rdb.VersionValkey:
 		info.Filter = filterValkey
 	}
 	peer := rules.Peer{Info: info}
@@ -101,6 +103,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	if sess.Replica.IsValkey9() {
 		rc.checked = needsFieldTTLs
 	}
+	r.warnOfOtherProduct(rc, sess.Replica.IsValkey9())
 	if req.Old {
 		rc.ackedUpTo = math.MaxInt64 // such a replica never acknowledges
 	}

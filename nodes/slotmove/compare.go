@@ -48,7 +48,8 @@ func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
 			time.AfterFunc(compareAgain, cl.kick)
 			continue
 		case kept > 0:
-			cl.m.Log.Warningf("%d keys of slots %s stay here: node %s serves these slots, but does not have the keys",
+			cl.m.Log.Warningf("%d keys of slots %s stay here: node %s serves these slots, but does not have the keys. "+
+				"They are either the only copies, or stale copies of keys that clients have deleted there",
 				kept, rules.Text(slots.Ranges()), id)
 		}
 		for i := range slots {

@@ -73,8 +73,8 @@ type Options struct {
 	Secure func(all bool)
 	// Replicated returns true when the replicas that follow this master have all changes so far, or false after a timeout.
 	Replicated func(timeout time.Duration) bool
-	// Importing is told that a move to this node begins. A handler calls it.
-	Importing func()
+	// Migrating is told that a move to or from this node begins. A handler calls it.
+	Migrating func()
 	// Dial connects to another server.
 	Dial func(ctx context.Context, host string, port int, timeout time.Duration) (net.Conn, error)
 	// Login returns the name and the password for other servers, "" without one.
@@ -282,6 +282,7 @@ func (m *Mover) Begin(orders []rules.Order) error {
 			r.Begin(newName(), self, o)
 		}
 	})
+	m.Migrating()
 	return nil
 }
 

@@ -59,7 +59,7 @@ func (m *Mover) Offer(s *command.Session, o rules.Offer) (task command.Task, err
 	})
 	if err == nil {
 		s.Flags |= command.Internal | command.MasterLink | command.NoTouch
-		m.Importing()
+		m.Migrating()
 	}
 	return task, err
 }

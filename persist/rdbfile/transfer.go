@@ -28,6 +28,8 @@ func (d *Dumps) NewTransfer(functions, valkey bool) *Transfer {
 	t.set.SyncOften = true
 	if valkey {
 		t.set.Version = rdb.VersionValkey
+	} else if t.set.Version == rdb.VersionValkey { // Redis would flush its data, and then fail to load the snapshot
+		t.set.Version = rdb.VersionDefault
 	}
 	t.form = d.Form(&t.set)
 	return t

@@ -66,6 +66,7 @@ const (
 	stepIP
 	stepVersion
 	stepCapa
+	stepNodeID
 )
 
 // masterLink is the state of the link to the master, and what is known about the master's data.
@@ -232,6 +233,9 @@ func (m *Machine) pingReply(line string) {
 	}
 	m.handshake(stepCapa, m.capabilities()...)
 	m.handshake(stepVersion, "REPLCONF", "version", ValkeyVersion)
+	if c.NodeID != nil { // a Valkey master that shuts down names its successor by this ID
+		m.handshake(stepNodeID, "REPLCONF", "set-cluster-node-id", c.NodeID())
+	}
 }
 
 // CapaUngrouped is the capability by which a replica says that it belongs to no group. Members send no word of their own, because

@@ -32,6 +32,8 @@ type Config struct {
 	BacklogTTL    int64  // keep the stream so long after the last replica has left, 0: for ever
 	KeepOverEmpty bool   // a master that comes back without data does not empty this replica
 	DisklessLoad  bool   // only changes log lines
+
+	NodeID func() string // returns the ID of this cluster node; nil outside of a cluster
 }
 
 // Auth returns the request that logs this server in at its master, nil if none is needed.

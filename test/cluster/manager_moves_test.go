@@ -211,11 +211,15 @@ func TestManagerWithTLS(t *testing.T) {
 	}
 }
 
-// A Redis replica that is promoted during an atomic migration keeps stale keys. So the manager avoids one, and the target warns of one.
-func TestTargetWithARedisReplicaGetsKeysOneByOne(t *testing.T) {
+// A Redis replica that is promoted during an atomic migration keeps stale keys. So the manager avoids one, and its master warns of one.
+func TestTargetWithARedisReplicaGetsKeysOneByOne(t *testing.T) { reshardBesideRedisReplica(t, 1, 0) }
+
+func TestSourceWithARedisReplicaGivesKeysOneByOne(t *testing.T) { reshardBesideRedisReplica(t, 0, 1) }
+
+func reshardBesideRedisReplica(t *testing.T, source, target int) {
 	t.Parallel()
 	c := Start(t, "kk", "r")
-	to, from := c.Masters[0], c.Masters[1]
+	to, from := c.Masters[target], c.Masters[source]
 	help := c.Replicas[0].Must("CLUSTER", "HELP")
 	if strings.Contains(help.Text(), "GETSLOTMIGRATIONS") {
 		t.Skip("the other server deletes the keys of an unfinished migration")
@@ -226,5 +230,5 @@ func TestTargetWithARedisReplicaGetsKeysOneByOne(t *testing.T) {
 	}
 	settled(c, 3)
 	mustManage(t, true, append(reshard, "--use-atomic-slot-migration")...)
-	c.Until("that the target warns", func() bool { return strings.Contains(to.Log(), "is neither kvorum nor Valkey 9") })
+	c.Until("that the master warns", func() bool { return strings.Contains(c.Masters[0].Log(), "is neither kvorum nor Valkey 9") })
 }

@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/test/peer"
 )
 
 // says fails unless the reply to a request contains a text.
@@ -156,4 +159,26 @@ func TestEachKindTakesOverFromTheOther(t *testing.T) {
 		c.Until("that the new master takes a write", func() bool { return now.Ask("SET", "{"+key+"}2", "after") == "OK" })
 		c.Until("that the old master has both keys", func() bool { return old.Ask("DBSIZE") == "2" })
 	}
+}
+
+// Redis 8.8 counts no keys in a slot that it neither serves nor imports. The manager finds them all the same.
+func TestManagerFindsKeysThatRedisConceals(t *testing.T) {
+	peer.UseRedis8(t)
+	c := Start(t, "kr", "")
+	owner, other := c.Masters[0], c.Masters[1]
+	other.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", owner.ID)
+	c.Until("that a key has moved", func() bool {
+		return owner.Ask("SET", "{06S}", "v") == "OK" && owner.Ask("MIGRATE", "127.0.0.1", strconv.Itoa(other.Port), "{06S}", "0", "60000", "REPLACE") == "OK"
+	})
+	other.Must("CLUSTER", "SETSLOT", "0", "STABLE")
+	if out, code := manage(t, true, "check", owner.address()); code == 0 || !strings.Contains(out, "1 keys that clients do not see") {
+		t.Errorf("exit code %d\n%s", code, out)
+	}
+	out, code := manage(t, true, "reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes")
+	if code == 0 || !strings.Contains(out, "1 keys in slots that it is to get") {
+		t.Errorf("exit code %d\n%s", code, out)
+	}
+	mustManage(t, true, "fix", owner.address(), "--yes")
+	says(t, owner, "v", "GET", "{06S}")
+	says(t, other, "0", "DBSIZE")
 }

@@ -153,14 +153,26 @@ func UseValkey(t *testing.T) {
 	t.Setenv("REDIS_SERVER", bin)
 }
 
-// StartRedis8 starts Redis 8.8. If REDIS8_SERVER does not name it, the test is skipped.
+// UseRedis8 does for Redis 8.8 what UseValkey does.
+func UseRedis8(t *testing.T) {
+	t.Helper()
+	t.Setenv("REDIS_SERVER", redis8(t))
+}
+
+// StartRedis8 starts Redis 8.8.
 func StartRedis8(t testing.TB, args ...string) *Server {
+	t.Helper()
+	return start(t, redis8(t), nil, args, false)
+}
+
+// redis8 returns the path of Redis 8.8. If REDIS8_SERVER does not name it, the test is skipped.
+func redis8(t testing.TB) string {
 	t.Helper()
 	bin := os.Getenv("REDIS8_SERVER")
 	if bin == "" {
 		t.Skip("needs Redis 8.8: set REDIS8_SERVER to the path of its redis-server")
 	}
-	return start(t, bin, nil, args, false)
+	return bin
 }
 
 // oracle returns the path of the server to compare with.

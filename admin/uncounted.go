@@ -1,0 +1,113 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"kvorum/base/slot"
+	"kvorum/client"
+	"kvorum/client/topology/nodetable"
+	"kvorum/resp"
+)
+
+// From 8.4 on, Redis answers COUNTKEYSINSLOT with 0 for a slot that it neither serves nor imports. Only DBSIZE shows that it has such
+// keys, and only marking a slot as importing shows where they are. A check changes nothing, so it just learns their number.
+
+// hidesStrays reports whether the node is such a Redis.
+func (n *node) hidesStrays() (bool, error) {
+	info, err := client.AskInfo(n.do, "server")
+	if err != nil || info["kvorum_version"] != "" {
+		return false, err
+	}
+	var major, minor int
+	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &major, &minor) // what is no version counts as old
+	return major > 8 || major == 8 && minor >= 4, nil
+}
+
+// transact executes count requests in one transaction, and returns their replies. Redis buffers its replies, so all are sent at once.
+func (n *node) transact(requests []byte, count int) ([]resp.Value, error) {
+	if _, err := n.do("MULTI"); err != nil {
+		return nil, err
+	}
+	if err := n.conn.Send(requests); err != nil {
+		return nil, n.failed(nil, err)
+	}
+	for range count {
+		if _, err := n.conn.Read(); err != nil { // after an error reply EXEC fails
+			return nil, n.failed(nil, err)
+		}
+	}
+	v, err := n.do("EXEC")
+	return v.Elems, err
+}
+
+// uncounted returns the number of keys that COUNTKEYSINSLOT conceals.
+func (n *node) uncounted() (int64, error) {
+	hides, err := n.hidesStrays()
+	if !hides {
+		return 0, err
+	}
+	replies, err := n.transact(resp.AppendCommandStrings(countRequests(0, slot.Count), "DBSIZE"), slot.Count+1)
+	if err != nil || len(replies) != slot.Count+1 {
+		return 0, err
+	}
+	keys := replies[slot.Count].Int
+	for i := range slot.Count {
+		keys -= replies[i].Int
+	}
+	return keys, nil
+}
+
+// probe returns, by slot, the keys that COUNTKEYSINSLOT conceals of some slots. Each slot is importing only within a transaction. One
+// that Redis migrates or trims by itself just now refuses that, and counts as empty.
+func (n *node) probe(slots *slot.Set) (map[int]int64, error) {
+	concealed, err := n.uncounted()
+	if concealed == 0 {
+		return nil, err
+	}
+	lines, err := n.view()
+	own := lines.Myself()
+	other := slices.IndexFunc(lines, func(l nodetable.Node) bool { return own != nil && l.ID != own.ID && l.Slots.Len() > 0 })
+	if other < 0 {
+		return nil, err
+	}
+	var asked []int
+	var requests []byte
+	for number := slots.Next(0); number < slot.Count; number = slots.Next(number + 1) {
+		if !own.Slots.Has(number) && !isOpen(own.Importing, number) && !isOpen(own.Migrating, number) {
+			asked = append(asked, number)
+			text := strconv.Itoa(number)
+			requests = resp.AppendCommandStrings(requests, "CLUSTER", "SETSLOT", text, "IMPORTING", lines[other].ID)
+			requests = resp.AppendCommandStrings(requests, "CLUSTER", "COUNTKEYSINSLOT", text)
+			requests = resp.AppendCommandStrings(requests, "CLUSTER", "SETSLOT", text, "STABLE")
+		}
+	}
+	const each = 3
+	replies, err := n.transact(requests, each*len(asked))
+	found := map[int]int64{}
+	for i := 0; i < len(asked) && each*i+1 < len(replies); i++ {
+		if keys := replies[each*i+1].Int; keys > 0 {
+			found[asked[i]] = keys
+		}
+	}
+	return found, err
+}
+
+// checkUncounted prints which masters conceal keys, and returns errFailed if some do.
+func (s *session) checkUncounted() (failed error) {
+	for _, n := range s.masters() {
+		keys, err := n.uncounted()
+		switch {
+		case client.IsReply(err):
+			s.warn("*** Node %s does not tell whether it has keys in slots of other nodes: %v\n", n.address(), err)
+		case err != nil:
+			return err
+		case keys > 0:
+			s.problem("[ERR] Node %s has %d keys that clients do not see, in slots that it does not serve. "+
+				"Unless an atomic migration is running, kvorum cluster fix finds their slots.", n.address(), keys)
+			failed = errFailed
+		}
+	}
+	return failed
+}
