@@ -172,8 +172,8 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	s.repl = replnode.New(replnode.Options{
 		Engine: s.eng, Table: table, Clock: &s.clock, Log: log, Config: cfg, ConfigMu: &s.cfgMu, Frontend: s.front, Guard: guard,
 		PauseWrites: func() { s.freeze(frozenForFailover) }, ResumeWrites: func() { s.thaw(frozenForFailover) },
-		RoleKnown: func() { _ = s.process.ApplyOOM() }, Synchronized: s.synchronized, StreamBegins: s.streamBegins,
-		NodeID: func() string { return s.cluster.latest.Load().Self.ID.String() }, // errors are logged
+		RoleKnown: func() { _ = s.process.ApplyOOM() }, Synchronized: s.synchronized, StreamBegins: s.streamBegins, // errors are logged
+		NodeID: func() string { return s.cluster.latest.Load().Self.ID.String() },
 	})
 	parts.Repl = s.repl
 	if err := s.front.Attach(s.eng, s.repl, process.Processors(cfg.String("server_cpulist"))); err != nil {
