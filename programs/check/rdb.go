@@ -21,6 +21,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/data/object/hash"
 	"kvorum/data/rdb"
 )
 
@@ -80,8 +81,8 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 
 // Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems. keys is
 // the number of its keys, and lacking of how many kvorum does not have the type: a server refuses such a file unless
-// rdb-skip-unreadable-keys is on. see gets each key that is no copy from a slot migration, with the Unix time at which it expires, or -1.
-func Sound(file string, problems io.Writer, see func(key []byte, dueMs int64)) (keys, lacking int64, right bool, err error) {
+// rdb-skip-unreadable-keys is on. see gets each key that is no copy from a slot migration.
+func Sound(file string, problems io.Writer, see Visitor) (keys, lacking int64, right bool, err error) {
 	f, err := vfs.OS{}.Open(file)
 	if err != nil {
 		return 0, 0, false, err
@@ -92,6 +93,9 @@ func Sound(file string, problems io.Writer, see func(key []byte, dueMs int64)) (
 	right = err == nil && c.run(file, io.NewSectionReader(f, 0, size))
 	return c.keys, c.lacking, right, errors.Join(err, w.Flush(), f.Close())
 }
+
+// Visitor gets a key, and a function that reports whether the key still exists at a Unix time. A hash expires with its last field.
+type Visitor func(key []byte, livesAt func(ms int64) bool)
 
 // rdbCheck is one check of one file.
 type rdbCheck struct {
@@ -104,9 +108,9 @@ type rdbCheck struct {
 	lacking                int64 // keys of types that kvorum does not have
 	copies                 int64 // keys that another node served, of slots that were being migrated
 	hidden                 hidden.Slots
-	err                    error                         // the first error
-	report                 *report                       // nil without --report
-	see                    func(key []byte, dueMs int64) // may be nil
+	err                    error   // the first error
+	report                 *report // nil without --report
+	see                    Visitor // may be nil
 }
 
 func (c *rdbCheck) say(format string, args ...any) {
@@ -202,8 +206,6 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		c.keys++
 		if c.hidden.Hides(it.Key) {
 			c.copies++
-		} else if c.see != nil {
-			c.see(it.Key, it.Due)
 		}
 		if it.Due >= 0 {
 			c.expires++
@@ -229,6 +231,16 @@ func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		rec, err = b.BuildLarge(c.scan, arena, it, 0)
 	} else {
 		rec, err = b.Build(arena, it, 0)
+	}
+	if c.see != nil && !c.hidden.Hides(it.Key) {
+		c.see(it.Key, func(ms int64) bool {
+			if err == nil && object.Load(rec).Type() == object.Hash {
+				if h := hash.OpenAt(rec, ms); h.Len() == 0 {
+					return false
+				}
+			}
+			return !errors.Is(err, rdb.ErrEmpty) && (it.Due < 0 || it.Due >= ms)
+		})
 	}
 	switch {
 	case errors.Is(err, rdb.ErrEmpty):

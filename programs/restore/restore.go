@@ -141,6 +141,7 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
+	s.begunIn, _ = os.Getwd() // without it, the server starts in this process's directory
 	cfg, err := server.ReadConfig([]string{r.config})
 	if err != nil {
 		return err
@@ -165,8 +166,8 @@ func (r *request) run(server Server, out io.Writer) error {
 	var slots slot.Set // those of the backup's keys
 	var records []string
 	empty, soon := true, time.Now().Add(restoreTime).UnixMilli()
-	if err := r.checkBackup(cfg, out, func(key []byte, dueMs int64) {
-		empty = empty && dueMs >= 0 && dueMs < soon
+	if err := r.checkBackup(cfg, out, func(key []byte, livesAt func(ms int64) bool) {
+		empty = empty && !livesAt(soon)
 		slots.Add(slot.Of(key))
 		if keyspace.HasReservedPrefix(key) {
 			records = append(records, string(key))
@@ -204,7 +205,7 @@ func (r *request) run(server Server, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
 	if empty && !cfg.Bool("cluster-enabled") {
-		fmt.Fprintln(out, "The backup has no keys that outlast the restore, so replicas keep their own until you repeat REPLICAOF on them.")
+		fmt.Fprintln(out, "The backup has no keys that outlast the restore, so replicas may keep their own until you repeat REPLICAOF on them.")
 	}
 	return nil
 }
@@ -221,18 +222,18 @@ func recordWarning(records []string) string {
 
 // checkBackup returns an error if the server could not load the backup. see gets the name of each key, except
 // for copies from a slot migration, which a cluster node deletes by itself.
-func (r *request) checkBackup(cfg *config.Config, out io.Writer, see func(key []byte, dueMs int64)) error {
+func (r *request) checkBackup(cfg *config.Config, out io.Writer, see check.Visitor) error {
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb. "+
 			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
 	}
 	served, expired, now := int64(0), 0, time.Now().UnixMilli()
-	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte, dueMs int64) {
+	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte, livesAt func(ms int64) bool) {
 		served++
-		if dueMs >= 0 && dueMs < now {
+		if !livesAt(now) {
 			expired++
 		}
-		see(key, dueMs)
+		see(key, livesAt)
 	})
 	switch {
 	case err != nil:

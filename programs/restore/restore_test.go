@@ -122,7 +122,18 @@ func TestBackupWhoseKeysHaveExpiredCountsAsEmpty(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(b.dir, "old.rdb"), []byte("REDIS0011"+expiredKey+"\xff\x00\x00\x00\x00\x00\x00\x00\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b.want("old.rdb", 0, `(?s)1 of them have expired.*replicas keep their own`)
+	b.want("old.rdb", 0, `(?s)1 of them have expired.*replicas may keep their own`)
+	b.end()
+}
+
+func TestRelativePathsOfTheConfiguration(t *testing.T) {
+	b := newBox(t, "include more.conf\n")
+	for name, text := range map[string]string{"more.conf": "maxclients 100\n", "empty.rdb": "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"} {
+		if err := os.WriteFile(filepath.Join(b.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.want("empty.rdb", 0, `The server runs`)
 	b.end()
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -54,6 +55,7 @@ type service struct {
 	cfg    *config.Config // directives of the configuration file
 	owner  owner          // user who runs the server if systemd does not
 
+	begunIn   string    // directory in which relative paths of the configuration begin
 	backup    string    // path of the file to restore
 	out       io.Writer // for warnings
 	named     bool      // the user has named the service
@@ -198,12 +200,19 @@ func (s *service) start() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, "server", s.config, "--daemonize", "yes", "--dir", s.cfg.String("dir"))
-	cmd.Dir = "/" // the user of the server may not enter the present folder
-	if !s.owner.isUser() {
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(s.owner.uid), Gid: uint32(s.owner.gid)}}
+	startIn := func(dir string) error {
+		cmd := exec.Command(self, "server", s.config, "--daemonize", "yes", "--dir", s.cfg.String("dir"))
+		cmd.Dir = dir
+		if !s.owner.isUser() {
+			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(s.owner.uid), Gid: uint32(s.owner.gid)}}
+		}
+		return result(cmd)
 	}
-	return result(cmd)
+	err = startIn(s.begunIn)
+	if errors.Is(err, fs.ErrPermission) { // the user of the server may not enter that directory
+		return startIn("/")
+	}
+	return err
 }
 
 func run(words ...string) error { return result(exec.Command(words[0], words[1:]...)) }

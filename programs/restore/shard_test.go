@@ -58,7 +58,7 @@ func TestHiddenKeysDoNotCountForTheShard(t *testing.T) {
 	}
 	var out strings.Builder
 	var seen []string
-	err := r.checkBackup(nil, &out, func(key []byte, _ int64) { seen = append(seen, string(key)) })
+	err := r.checkBackup(nil, &out, func(key []byte, _ func(int64) bool) { seen = append(seen, string(key)) })
 	if err != nil || !slices.Equal(seen, []string{"{a}1"}) || !strings.Contains(out.String(), "1 of them are copies") {
 		t.Errorf("the keys %q count (%v)\n%s", seen, err, &out)
 	}

@@ -112,8 +112,8 @@ func (n *node) commandLine() []string {
 	case isSentinel:
 		return slices.Concat([]string{"kvorum", "sentinel"}, own, n.directives(), ring)
 	}
-	// A CONFIG REWRITE may have saved the "daemonize yes" with which kvorum restore starts a server.
-	return slices.Concat([]string{"kvorum", "server"}, own, []string{"--daemonize", "no"}, n.directives())
+	// An included file may say "daemonize yes", and a CONFIG REWRITE may have saved the one with which kvorum restore starts a server.
+	return slices.Concat([]string{"kvorum", "server"}, own, n.directives(), []string{"--daemonize", "no"})
 }
 
 func openLog(path string) (*os.File, error) {
