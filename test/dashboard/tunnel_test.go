@@ -54,3 +54,19 @@ func TestUnrelatedServerAtTheAddressOfAMasterIsRefused(t *testing.T) {
 	p.awaitProblem("is not the master of")
 	p.awaitRefusal(act.Request{Action: "backup"}, "error.misled")
 }
+
+func TestMasterThatComesBackEmptyIsNamed(t *testing.T) {
+	t.Parallel()
+	master := startServer(t, "127.0.0.1", true, "--repl-diskless-sync-delay", "0", "--save", "")
+	master.want("OK", "SET", "k", "v")
+	replica := master.startReplica()
+	replica.awaitOnlineAt(master)
+	p := startPage(t, "--connect", master.address(), "--backup-dir", t.TempDir())
+	p.awaitWell(group(master.address(), replica.address()))
+	master.kill()
+	if err := master.StartAgain(); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitProblem("is empty, and its replica")
+	p.awaitRiskOfKind(act.Request{Action: "backup"}, "risk.backup.empty")
+}

@@ -60,7 +60,7 @@ func (p *planner) failover() error {
 			return err
 		}
 		promoted = p.unlessAborted(old.Address, promoted)
-		host, port := reach.Split(heir.Address)
+		host, port := reach.Split(p.listedAs(old.Address, heir.Address))
 		p.send(text.Say("step.handover", old.Address, heir.Address), old.Address, topology.ReplicationFailover(host, port, catchUpMost))
 	case old.HasMember(heir):
 		p.send(text.Say("step.elect", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
@@ -150,9 +150,29 @@ func (p *planner) unlessAborted(master string, promoted func(context.Context) (b
 }
 
 func (p *planner) follow(replica, master string) error {
+	master = p.addressFor(replica, master)
 	host, port := reach.Split(master)
 	p.send(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
 	return p.mustReach(replica, master)
+}
+
+// addressFor returns the address of a server that another one is to be told.
+func (p *planner) addressFor(from, to string) string {
+	if other := p.picture.ReachableAt(to); other != to && reach.IsRemote(p.ctx, from) {
+		return other
+	}
+	return to
+}
+
+// listedAs returns the address by which a master knows its replica. The picture has another one for a loopback address of a remote host.
+func (p *planner) listedAs(master, replica string) string {
+	info, _ := p.info(p.ctx, master) // without it the picture's address is the best
+	for _, address := range replicasIn(info) {
+		if reach.NamedBy(p.ctx, master, address) == replica {
+			return address
+		}
+	}
+	return replica
 }
 
 // mustReach returns an error if a server on another host would be told a loopback address, which there leads to another server.
@@ -395,7 +415,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 // masterNamedBy returns the address to which a Sentinel sends the clients of a group, or "".
 func (p *planner) masterNamedBy(ctx context.Context, sentinel string, g *survey.Group) (string, error) {
 	host, port, err := topology.AskMaster(p.at(ctx, sentinel), watchedName(g))
-	return reach.Join(host, port), err
+	return reach.NamedBy(ctx, sentinel, reach.Join(host, port)), err
 }
 
 // currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture

@@ -35,6 +35,9 @@ func (p *planner) add() error {
 		if err != nil {
 			return err
 		}
+		if err := p.mustReach(address, entry); err != nil {
+			return err
+		}
 		return p.manage(text.Say("step.add.master", address), admin.AddNode{Node: entry, New: address})
 	}
 	g, err := p.group()
@@ -50,6 +53,9 @@ func (p *planner) add() error {
 	}
 	entry, err := p.entry(nil)
 	if err != nil {
+		return err
+	}
+	if err := p.mustReach(address, entry); err != nil {
 		return err
 	}
 	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID}
@@ -195,11 +201,12 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 	if _, err := reach.Once(p.ctx, address, p.Login, "SENTINEL", "MASTERS"); err != nil {
 		return err
 	}
-	if err := p.mustReach(address, g.Master); err != nil {
+	master := p.addressFor(address, g.Master)
+	if err := p.mustReach(address, master); err != nil {
 		return err
 	}
 	name := watchedName(g)
-	host, port := reach.Split(g.Master)
+	host, port := reach.Split(master)
 	commands := [][]string{{"SENTINEL", "MONITOR", name, host, port, strconv.Itoa(g.Quorum)}}
 	if len(others) > 0 {
 		v, err := reach.Once(p.ctx, others[0], p.Login, "SENTINEL", "MASTER", name)

@@ -26,6 +26,9 @@ type target struct {
 // setting changes a setting on one server, or on all masters and replicas. Configuration files are rewritten when all servers have
 // accepted the value.
 func (p *planner) setting() error {
+	if p.picture.Misled() != nil {
+		return p.picture.MustBeOne()
+	}
 	name := strings.ToLower(strings.TrimSpace(p.Name))
 	targets, err := p.targets(name)
 	if err != nil {

@@ -90,6 +90,11 @@ func (p *planner) backup() error {
 		if p.picture.Unrouted(g) {
 			p.risk("risk.unrouted", master.Address)
 		}
+		for _, address := range p.answering(g.Replicas) {
+			if replica := p.picture.Node(address); replica != master && p.hasLastCopy(master, replica) {
+				p.risk("risk.backup.empty", master.Address, address)
+			}
+		}
 		host, port := reach.Split(master.Address)
 		file := fmt.Sprintf("%s-%s.rdb", host, port)
 		p.step(text.Say("step.backup", master.Address, file), func(ctx context.Context, progress Progress) error {

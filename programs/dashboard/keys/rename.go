@@ -111,7 +111,7 @@ func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (gr
 	if err := cmp.Or(err, c.Failed(replies...)); err != nil {
 		return "", false, err
 	}
-	from, to := string(replies[0].Str), string(replies[1].Str)
+	from, to := reach.NamedBy(ctx, proxy, string(replies[0].Str)), reach.NamedBy(ctx, proxy, string(replies[1].Str))
 	if from == to || e.Address == proxy {
 		return "", from != to, nil
 	}

@@ -88,6 +88,9 @@ type search struct {
 
 // Search walks over the keys of all masters for a short time.
 func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
+	if s.Picture.Misled() != nil {
+		return nil, s.Picture.MustBeOne()
+	}
 	folder, err := text.Unescape(q.Folder)
 	if err != nil {
 		return nil, err

@@ -36,3 +36,20 @@ func IsRemote(ctx context.Context, address string) bool {
 		})
 	})
 }
+
+// AtHostOf returns an address that a remote server has named: a loopback address means that server's host.
+func AtHostOf(remote, address string) string {
+	if host, port := Split(address); IsLoopback(host) {
+		own, _ := Split(remote)
+		return Join(own, port)
+	}
+	return address
+}
+
+// NamedBy is AtHostOf for a server that may be on this host.
+func NamedBy(ctx context.Context, server, address string) string {
+	if at := AtHostOf(server, address); at != address && IsRemote(ctx, server) {
+		return at
+	}
+	return address
+}

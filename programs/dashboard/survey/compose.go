@@ -36,8 +36,9 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		if master := p.Node(n.Master); master != nil && n.State == Answers {
 			n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
 		}
-		if master := p.Node(n.Master); master != nil && !p.Cluster {
-			n.misled = n.member.isMisled(master.member)
+		// Sentinels may list a replica under another master than it names itself.
+		if master := p.Resolve(reach.Join(n.member.info["master_host"], n.member.info["master_port"])); master != nil && !p.Cluster {
+			n.misled = n.member.isMisled(master.member) && master.Address == n.Master
 		}
 		if n.HasData() {
 			p.Total.addLoad(&n.Figures)

@@ -1,6 +1,8 @@
 package survey
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +42,7 @@ func SameHistory(a, b client.Info) bool {
 // doubt is the suspicion that the server at the address of a replica's master is another one.
 type doubt struct {
 	master  *member
+	cleared bool // that server has had the replica's history, so the address is right, whatever becomes of the server
 	since   time.Time
 	certain bool
 }
@@ -48,16 +51,16 @@ type doubt struct {
 // are from different moments, so both have to be repeated. The finding outlasts the link.
 func (m *member) isMisled(master *member) bool {
 	d := &m.doubt
-	if SameHistory(m.info, master.info) {
-		*d = doubt{}
-		return false
-	}
 	if d.master != master {
 		*d = doubt{master: master}
 	}
+	if SameHistory(m.info, master.info) || m.waitsForData() {
+		*d = doubt{master: master, cleared: d.cleared || m.info["master_replid"] != "" && m.info["master_replid"] == master.info["master_replid"]}
+		return false
+	}
 	askedSince := func(m *member) bool { return m.at.Add(-m.took).After(d.since) }
 	switch {
-	case d.certain:
+	case d.certain, d.cleared:
 	case m.info["master_link_status"] != "up" || m.state != Answers || master.state != Answers:
 		d.since = time.Time{}
 	case d.since.IsZero():
@@ -66,6 +69,24 @@ func (m *member) isMisled(master *member) bool {
 		d.certain = askedSince(m) && askedSince(master)
 	}
 	return d.certain
+}
+
+// waitsForData reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
+func (m *member) waitsForData() bool {
+	return m.info["master_link_status"] == "down" && strings.Contains(m.info["master_sync_last_error"], "the master is empty")
+}
+
+// ReachableAt returns an address of a server that is no loopback address, if one is known; else the given one.
+func (p *Picture) ReachableAt(address string) string {
+	if host, _ := reach.Split(address); !reach.IsLoopback(host) {
+		return address
+	}
+	for _, alias := range slices.Sorted(maps.Keys(p.byAlias)) {
+		if host, _ := reach.Split(alias); p.byAlias[alias] == p.Node(address) && !reach.IsLoopback(host) {
+			return alias
+		}
+	}
+	return address
 }
 
 // Misled returns a replica whose master's address leads the dashboard to another server, or nil.

@@ -219,7 +219,7 @@ func (p *probe) maybeListen(ctx context.Context, info client.Info) {
 		}
 		if v, err := c.Read(reach.Budget{Total: 4 << 10, Head: 1 << 10}); err == nil && len(v.Elems) == 3 {
 			if words := strings.Split(string(v.Elems[2].Str), ","); len(words) > 2 && reach.Join(words[0], words[1]) != "" {
-				p.s.deliver(ctx, &report{from: p.member, sentinel: reach.Join(words[0], words[1])})
+				p.s.deliver(ctx, &report{from: p.member, sentinel: reach.NamedBy(ctx, p.address, reach.Join(words[0], words[1]))})
 			}
 		}
 	})

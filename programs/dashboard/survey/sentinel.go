@@ -30,13 +30,17 @@ type instance struct {
 	down    bool
 }
 
-func instanceOf(fields map[string]string) instance {
-	return instance{reach.Join(fields["ip"], fields["port"]), strings.Contains(fields["flags"], "s_down")}
+func (p *probe) instanceOf(fields map[string]string) instance {
+	address := reach.Join(fields["ip"], fields["port"])
+	if p.remote {
+		address = reach.AtHostOf(p.address, address)
+	}
+	return instance{address, strings.Contains(fields["flags"], "s_down")}
 }
 
-func instancesOf(v resp.Value) (list []instance) {
+func (p *probe) instancesOf(v resp.Value) (list []instance) {
 	for _, e := range v.Elems {
-		if i := instanceOf(client.Fields(e)); i.address != "" {
+		if i := p.instanceOf(client.Fields(e)); i.address != "" {
 			list = append(list, i)
 		}
 	}
@@ -54,7 +58,7 @@ func (p *probe) askSentinel(r *report) error {
 	var summary strings.Builder
 	for _, e := range v.Elems {
 		fields := client.Fields(e)
-		w := watch{name: fields["name"], master: instanceOf(fields), failingOver: strings.Contains(fields["flags"], "failover_in_progress")}
+		w := watch{name: fields["name"], master: p.instanceOf(fields), failingOver: strings.Contains(fields["flags"], "failover_in_progress")}
 		w.epoch, _ = strconv.ParseInt(fields["config-epoch"], 10, 64) // always a number
 		w.quorum, _ = strconv.Atoi(fields["quorum"])                  // always a number
 		if w.master.address != "" {
@@ -72,7 +76,7 @@ func (p *probe) askSentinel(r *report) error {
 			return err
 		}
 		for i := range watches {
-			watches[i].replicas, watches[i].sentinels = instancesOf(replies[2*i]), instancesOf(replies[2*i+1])
+			watches[i].replicas, watches[i].sentinels = p.instancesOf(replies[2*i]), p.instancesOf(replies[2*i+1])
 		}
 		p.watches = watches
 	}
