@@ -167,6 +167,9 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		s.Answer(problem)
 		return
 	}
+	if r.byName {
+		s.loadAhead(k, in, scriptName(r, lp.request.Args))
+	}
 	k.Expect(&s.Client, &request)
 	k.Count(1, len(request.Bytes))
 	switch run := &lp.run; {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"kvorum/client/topology"
-	"kvorum/client/topology/nodetable"
+	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 )
 
@@ -22,9 +22,9 @@ type Learned struct {
 
 // recordCluster is the cluster in which the migration record was read.
 type recordCluster struct {
-	Seeds []string        `json:"seeds,omitempty"`
-	TLS   bool            `json:"tls"`
-	Nodes nodetable.Table `json:"nodes,omitempty"`
+	Seeds []string `json:"seeds,omitempty"`
+	TLS   bool     `json:"tls"`
+	move.Known
 }
 
 // fits reports whether the cluster was found with the same moves_to.
@@ -51,7 +51,7 @@ func (pool *Pool) knownRecordCluster() recordCluster {
 	if o == nil || w == nil {
 		return recordCluster{}
 	}
-	return recordCluster{o.seeds(), o.Access.TLS != nil, w.Members()}
+	return recordCluster{o.seeds(), o.Access.TLS != nil, w.Cluster()}
 }
 
 // Learned returns what the pools know of their servers.

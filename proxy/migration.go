@@ -70,7 +70,7 @@ func (pool *Pool) watchMove() {
 	}
 	store := move.NewStore(pool.name, o.Move.seeds(), func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) })
 	if pool.recordIn.fits(o.Move) {
-		store.Recall(pool.recordIn.Nodes)
+		store.Recall(pool.recordIn.Known)
 	}
 	pool.refused.begin()
 	pool.splitTags.reset()

@@ -17,7 +17,7 @@ import (
 )
 
 // A client that has run or loaded a script expects EVALSHA to work for any key, but the server of this key may never have seen the
-// script. So the proxy keeps the texts of scripts, and loads one where it is missing. scriptspread.go is for the clients of
+// script. So the proxy keeps the texts of scripts, and loads one ahead, or else after NOSCRIPT. scriptspread.go is for the clients of
 // other proxies, which do not have the text.
 
 // scriptBytesMax is how many bytes of scripts a pool keeps. See scriptTexts.makeRoom.
@@ -75,6 +75,18 @@ func (b *loopPool) findScript(name []byte) []byte {
 		}
 	}
 	return text
+}
+
+// loadAhead sends the text of a script before its first call on a connection, if the proxy has it.
+func (s *session) loadAhead(k *backend.Conn, in, name []byte) {
+	b := s.loopPool
+	if !k.IsFirstCall(name, b.pool.scripts.cleared.Load()) {
+		return
+	}
+	if text := b.findScript(name); text != nil {
+		s.loop.flush(in)
+		k.LoadScript(text)
+	}
 }
 
 // add keeps a text. loaded says that it came with SCRIPT LOAD.
@@ -151,13 +163,26 @@ func scriptName(r *rule, args [][]byte) []byte {
 	return nil
 }
 
-func (j *job) loadScript(_ *rule, args [][]byte) []byte {
-	// A master that is away gets the script when it is asked to run it.
+// askAvailable returns the replies of the masters that are up; if none is, it waits for a failover. A master that is away gets a script
+// when it is asked to run it.
+func (j *job) askAvailable(args [][]byte) (answers [][]byte) {
 	replies, why := j.askMasters(newSubrequest(nil, true, args...))
-	reply := replies[max(slices.Index(why, backend.NotRefused), 0)]
-	if !slices.Contains(why, backend.NotRefused) && j.loopPool.layout.options.follows() { // wait for the failover
-		reply = j.askAll(true, args)[0]
+	for i, reply := range replies {
+		if why[i] == backend.NotRefused {
+			answers = append(answers, reply)
+		}
 	}
+	switch {
+	case answers != nil:
+		return answers
+	case j.loopPool.layout.options.follows():
+		return j.askAll(true, args)
+	}
+	return replies
+}
+
+func (j *job) loadScript(_ *rule, args [][]byte) []byte {
+	reply := j.askAvailable(args)[0]
 	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
 		j.loopPool.pool.scripts.add(args[2], true)
 		j.tellReplicas(args)
@@ -192,9 +217,9 @@ func anySuccess(answers [][]byte) []byte {
 	return answers[0]
 }
 
-// scriptsExist serves SCRIPT EXISTS: a script exists if all masters have it, or if one has it and the proxy can give it to the others.
+// scriptsExist serves SCRIPT EXISTS: a script exists if all masters that are up have it, or if one has it and the proxy can give it to the others.
 func (j *job) scriptsExist(_ *rule, args [][]byte) []byte {
-	answers := j.askAll(true, args)
+	answers := j.askAvailable(args)
 	if problem := failure(answers); problem != nil {
 		return problem
 	}

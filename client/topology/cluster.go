@@ -35,7 +35,8 @@ func FollowCluster(ctx context.Context, o Options) *Follower {
 	}
 	if own := o.Memory.Nodes.Myself(); own != nil && own.Host != "" && slices.Equal(o.Memory.Seeds, o.Seeds) {
 		c.recalled, c.checksSeeds = true, o.SeedsMayMove
-		c.merge(nodes{lines: o.Memory.Nodes, myself: own}, &source{dial: o.DialServer, askedAt: c.began})
+		byName := o.Memory.ByName || slices.Contains(o.Seeds, net.JoinHostPort(own.Hostname, strconv.Itoa(own.Port)))
+		c.merge(nodes{lines: o.Memory.Nodes, myself: own, byName: byName}, &source{dial: o.DialServer, askedAt: c.began})
 	}
 	return f.start(c)
 }
@@ -286,7 +287,7 @@ func (c *cluster) logMove(m move) {
 }
 
 func (c *cluster) findings() findings {
-	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines}}
+	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines, ByName: c.newest.byName}}
 	replicas := map[string][]string{} // by the ID of their master
 	for _, m := range c.turns {
 		if m.masterID != "" && !m.down && m.source != nil && !m.serves {

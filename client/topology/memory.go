@@ -8,6 +8,7 @@ type Memory struct {
 	Seeds []string `json:"seeds"` // Options.Seeds; what was learned from other seeds does not count
 
 	Nodes     nodetable.Table `json:"nodes,omitempty"`     // newest table of a cluster
+	ByName    bool            `json:"by_name,omitempty"`   // that cluster wants clients to use host names
 	Masters   []NamedMaster   `json:"masters,omitempty"`   // those that Sentinels have named
 	Sentinels []KnownSentinel `json:"sentinels,omitempty"` // those that are no seeds
 	Replicas  []KnownReplicas `json:"replicas,omitempty"`  // with Options.Replicas
@@ -19,6 +20,7 @@ type NamedMaster struct {
 	Known   string `json:"known"`   // as in Options.Known
 	Called  string `json:"called"`  // the Sentinels' name
 	Address string `json:"address"` // of the master
+	Epoch   int64  `json:"epoch"`
 }
 
 // KnownSentinel is a Sentinel that others have listed.

@@ -8,7 +8,6 @@ package topology
 // Sentinel that is behind does not hear the majority of the others: their hello messages would bring it up to date.
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,7 +26,7 @@ const (
 
 // FollowSentinels follows the masters Options.Names, about which it asks the Sentinels Options.Seeds and those that
 // they know. If no seed answers at the start, it asks the Sentinels of Options.Memory, and meanwhile uses the masters of that
-// Memory, or else the addresses Options.Known, where ROLE says master. It returns at once.
+// Memory, or else the addresses Options.Known where ROLE says master. It returns at once.
 func FollowSentinels(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "the Sentinels have not answered yet")
 	all := &sentinels{f: f, began: time.Now()}
@@ -45,7 +44,7 @@ func FollowSentinels(ctx context.Context, o Options) *Follower {
 		}
 		for _, m := range o.Memory.Masters {
 			if m.Name == name && m.Known == w.known { // an operator who has changed the address may know better
-				w.name, w.recalled = m.Called, m.Address
+				w.name, w.recalled = m.Called, m
 			}
 		}
 		all.watches = append(all.watches, w)
@@ -88,7 +87,7 @@ type watch struct {
 	chosen   string    // address that the Sentinels name
 	doubted  time.Time // since when chosen is contradicted by all Sentinels that answer; else zero
 	replicas []string
-	recalled string // address that the Sentinels have named to an earlier Follower
+	recalled NamedMaster // what the Sentinels have said to an earlier Follower; it counts until they say more
 
 	master    string    // address that is told
 	check     *source   // is being asked for its ROLE; else nil
@@ -225,8 +224,10 @@ func (all *sentinels) decide() {
 		switch {
 		case w.chosen != "" && w.chosen != w.master:
 			all.checkRole(w, w.chosen)
-		case w.chosen == "" && w.recalled != "":
-			all.checkRole(w, w.recalled)
+		case w.chosen == "" && w.recalled.Address != "":
+			if w.master != w.recalled.Address {
+				all.checkRole(w, w.recalled.Address)
+			}
 		case w.chosen == "" && w.known != "" && (!all.answered || w.master != ""):
 			all.checkRole(w, w.known)
 		}
@@ -242,7 +243,10 @@ func (all *sentinels) choose(w *watch, reports []report) {
 		all.f.logf(logx.LevelNotice, "the Sentinels know no master %s, and call the master of %s %s", w.name, w.known, reports[0].name)
 		w.name, w.epoch = reports[0].name, noEpoch
 	}
-	reports = slices.DeleteFunc(reports, func(r report) bool { return r.name != w.name })
+	reports = slices.DeleteFunc(reports, func(r report) bool {
+		isBehind := w.chosen == "" && r.epoch < w.recalled.Epoch && !r.backed
+		return r.name != w.name || isBehind
+	})
 	for _, r := range reports {
 		if r.epoch > w.epoch || r.epoch == w.epoch && w.isReplica && w.check == nil && r.master != w.chosen {
 			w.adopt(r)
@@ -275,8 +279,8 @@ func (w *watch) doubt(contradicted bool) bool {
 	return contradicted && !within(w.doubted, anewAfter)
 }
 
-// checkRole asks a server for its role, and makes it the master if the role allows. The word of the Sentinels counts
-// unless the server says that it is a replica. An address of the file counts only if the server says that it is a master.
+// checkRole asks a server for its role, and makes it the master if the role allows. The word of the Sentinels, also
+// a recalled one, counts unless the server says that it is a replica. An address of the file counts only if the server says that it is a master.
 func (all *sentinels) checkRole(w *watch, address string) {
 	if w.check != nil && w.check.address == address || w.check == nil && (w.isReplica || w.chosen == "") && within(w.checkedAt, hurriedEvery) {
 		return
@@ -297,7 +301,11 @@ func (all *sentinels) checkRole(w *watch, address string) {
 			if w.isReplica = role == "slave"; !w.isReplica {
 				all.setMaster(w, address)
 			}
-		case w.chosen == "" && role == "master":
+		case w.chosen == "" && address == w.recalled.Address && role == "slave": // as after a failback by hand
+			all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is a replica now", address, w.name)
+			w.recalled, w.checked, w.checkedAt = NamedMaster{}, false, time.Time{}
+			all.decide()
+		case w.chosen == "" && (role == "master" || address == w.recalled.Address):
 			all.setMaster(w, address)
 		case w.chosen == "" && role == "slave":
 			all.setMaster(w, "")
@@ -317,7 +325,7 @@ func (all *sentinels) setMaster(w *watch, address string) {
 		return
 	case address == "":
 		all.f.logf(logx.LevelWarning, "%s is no longer the master of %s", w.master, w.name)
-	case w.chosen == "" && address == w.recalled:
+	case w.chosen == "" && address == w.recalled.Address:
 		all.f.logf(logx.LevelWarning, "the master of %s stays %s until a Sentinel answers", w.name, address)
 	case w.chosen == "":
 		all.f.logf(logx.LevelWarning, "the master of %s is %s, as the file says, until a Sentinel answers. "+
@@ -338,8 +346,10 @@ func (all *sentinels) findings() findings {
 	found := findings{ready: all.ready, problem: all.problem()}
 	for i, w := range all.watches {
 		found.groups = append(found.groups, group{name: w.name, master: w.master, replicas: w.replicas})
-		if address := cmp.Or(w.chosen, w.recalled); address != "" {
-			found.memory.Masters = append(found.memory.Masters, NamedMaster{all.f.options.Names[i], w.known, w.name, address})
+		if w.chosen != "" {
+			found.memory.Masters = append(found.memory.Masters, NamedMaster{all.f.options.Names[i], w.known, w.name, w.chosen, w.epoch})
+		} else if w.recalled.Address != "" {
+			found.memory.Masters = append(found.memory.Masters, w.recalled)
 		}
 	}
 	found.memory.Sentinels = slices.Clone(all.reserve)

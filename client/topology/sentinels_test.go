@@ -207,7 +207,7 @@ func TestKnownAddressesServeOnlyAsMastersWhileNoSentinelAnswers(t *testing.T) {
 func TestMemoryOutranksTheFileWhileNoSeedAnswers(t *testing.T) {
 	play(t, func(w *world) {
 		w.set(asMaster, "a:1", "b:2", "c:3")
-		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2"}}, Sentinels: []KnownSentinel{{Address: "t:1"}}}
+		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2", 1}}, Sentinels: []KnownSentinel{{Address: "t:1"}}}
 		w.follow(FollowSentinels, Options{Seeds: []string{"s:1"}, Names: []string{"shop"}, Known: []string{"a:1"}, Memory: memory})
 		w.pass(startMax)
 		w.expect("shop=b:2")
@@ -217,6 +217,17 @@ func TestMemoryOutranksTheFileWhileNoSeedAnswers(t *testing.T) {
 		w.set(mind{master: "c:3", epoch: 2}.reply, "t:1")
 		w.pass(2 * idleEvery)
 		w.expect("shop=c:3")
+	})
+}
+
+func TestFileCountsAgainWhenTheRecalledMasterIsAReplica(t *testing.T) {
+	play(t, func(w *world) {
+		w.set(asMaster, "a:1")
+		w.set(asReplica, "b:2")
+		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2", 1}}}
+		w.follow(FollowSentinels, Options{Seeds: []string{"s:1"}, Names: []string{"shop"}, Known: []string{"a:1"}, Memory: memory})
+		w.pass(startMax)
+		w.expect("shop=a:1")
 	})
 }
 

@@ -46,7 +46,8 @@ type Conn struct {
 	waiters     []Waiter    // wait until the connection is ready or broken
 	subscriber  *Subscriber // not nil for a subscriber connection
 
-	cutter order.Cutter // nil for RESP
+	cutter  order.Cutter // nil for RESP
+	scripts scriptNames
 
 	CreatedAt int64 // netloop.Server.Mono when the connection was made
 	readyAt   int64
@@ -353,6 +354,9 @@ func (k *Conn) Refuses(reply []byte) bool {
 	o, now := p.Group.Settings, p.Group.Loop.Net.Now
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
+	if why == NoScript { // somebody has flushed the server's scripts
+		k.scripts = scriptNames{}
+	}
 	if why == Unable {
 		k.refused = true
 		p.NoteFailure(now)

@@ -376,12 +376,27 @@ func (s *Store) learn() error {
 		return errors.New("it belongs to another cluster")
 	}
 	s.learned = time.Now()
-	s.Recall(nodes)
+	s.setMembers(nodes)
 	return nil
 }
 
+// Known is the cluster in which a store has read the entry.
+type Known struct {
+	At    string          `json:"at,omitempty"` // address of the node that has answered
+	Nodes nodetable.Table `json:"nodes,omitempty"`
+}
+
+func (s *Store) known() *Known { return &Known{s.at, s.members} }
+
 // Recall makes the store use a cluster that is known, even if the seeds have left it.
-func (s *Store) Recall(nodes nodetable.Table) {
+func (s *Store) Recall(k Known) {
+	if k.Nodes != nil {
+		s.at, s.nodes = k.At, append([]string{k.At}, s.seeds...) // any of the other nodes may hang
+		s.setMembers(k.Nodes)
+	}
+}
+
+func (s *Store) setMembers(nodes nodetable.Table) {
 	s.members = nodes
 	for _, n := range nodes {
 		if address := client.Address(strings.Trim(n.Host, "[]"), n.Port); n.Host != "" && n.Port != 0 && !slices.Contains(s.nodes, address) {

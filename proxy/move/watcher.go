@@ -10,7 +10,6 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
 )
 
 // Pauses between two looks at the entry.
@@ -66,11 +65,11 @@ type Watcher struct {
 	wake      chan struct{}
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
-	foreign   atomic.Bool                     // the log has the warning about a refusal that stays
-	looked    atomic.Bool                     // a look at these nodes has succeeded, perhaps before a reload
-	inCluster atomic.Bool                     // the keys are in the cluster, so the old servers may be gone
-	server    atomic.Pointer[Process]         // one of the old servers; nil while it does not answer
-	members   atomic.Pointer[nodetable.Table] // see Members
+	foreign   atomic.Bool             // the log has the warning about a refusal that stays
+	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
+	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
+	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
+	members   atomic.Pointer[Known]   // see Cluster
 	backends  backends
 
 	mu      sync.Mutex
@@ -101,7 +100,7 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 	if was := p.Previous; was != nil && was.looked.Load() {
 		w.looked.Store(slices.ContainsFunc(p.Store.seeds, func(node string) bool { return slices.Contains(was.Store.seeds, node) }))
 	}
-	w.members.Store(new(p.Store.members))
+	w.members.Store(p.Store.known())
 	w.Previous = nil // or all earlier ones would stay in memory
 	var end context.CancelFunc
 	w.ctx, end = context.WithCancel(ctx)
@@ -115,8 +114,8 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 	return w
 }
 
-// Members returns the cluster of the newest look that has succeeded, or else what the store has recalled. Any goroutine.
-func (w *Watcher) Members() nodetable.Table { return *w.members.Load() }
+// Cluster returns the cluster of the newest look that has succeeded, or else what the store has recalled. Any goroutine.
+func (w *Watcher) Cluster() Known { return *w.members.Load() }
 
 // Hurry says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
 func (w *Watcher) Hurry() {
@@ -259,7 +258,7 @@ func (w *Watcher) look() error {
 	}
 	w.lookedAt, w.process = began, w.Store.process
 	w.looked.Store(true)
-	w.members.Store(new(w.Store.members))
+	w.members.Store(w.Store.known())
 	if e.Step != "" && (e.InCluster != w.latest.InCluster || e.DecidedMs == 0 || e.DecidedMs >= w.latest.DecidedMs) {
 		w.latest = e
 	}

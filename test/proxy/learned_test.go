@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/base/slot"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 )
@@ -34,6 +35,25 @@ func TestScriptsOutlastAnUpgradeAndAFloodOfOthers(t *testing.T) {
 		must(t, err)
 	}
 	inTransaction()
+}
+
+func TestScriptThatAMasterLacksKeepsItsPlaceInAPipeline(t *testing.T) {
+	t.Parallel()
+	c := behindCluster(t, cluster.Start(t, "kk", ""), patient).client(t)
+	const script = "return(redis.call('SET',KEYS[1],'old'))"
+	first, last := slot.TagOf(0), slot.TagOf(slot.Count-1)
+	for range 2 {
+		c.Want("EVAL "+script+" 1 "+first, "OK")
+		must(t, c.Conn.Send(append(request("EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(script))), "1", last), request("SET", last, "new")...)))
+		for range 2 {
+			reply, err := c.Conn.Reply()
+			if must(t, err); string(reply) != "+OK\r\n" {
+				t.Fatalf("the reply is %q", reply)
+			}
+		}
+		c.Want("GET "+last, "new")
+		c.Want("SCRIPT FLUSH", "OK")
+	}
 }
 
 func TestReloadAndUpgradeKeepAClusterWhoseSeedIsGone(t *testing.T) {
