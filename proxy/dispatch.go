@@ -167,8 +167,8 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		s.Answer(problem)
 		return
 	}
-	if r.byName {
-		s.loadAhead(k, in, scriptName(r, lp.request.Args))
+	if r.script && len(lp.request.Args) > 1 {
+		s.loadAhead(r, k, in)
 	}
 	k.Expect(&s.Client, &request)
 	k.Count(1, len(request.Bytes))

@@ -42,6 +42,7 @@ func (j *job) sendAgain() {
 	for _, a := range j.planAgain() {
 		j.since = max(j.since, a.Since())
 		reply, since := forClient(bytes.Clone(a.Reply()), j.loopPool.layout.settings), a.Since()
+		j.noteMissingScript(a, reply)
 		if !a.giveUp {
 			j.served, j.delayed = nil, j.loop.now()-since
 			reply = j.execute(a.rule, a.args, bytes.Clone(a.Reply()))
@@ -52,6 +53,14 @@ func (j *job) sendAgain() {
 		j.record(a.rule, a.args, since)
 		j.closeIfLost(reply)
 		j.Finish(a.Entry, reply)
+	}
+}
+
+// noteMissingScript has all scripts loaded ahead again if a server lacks one that the proxy has sent.
+func (j *job) noteMissingScript(a *again, reply []byte) {
+	b := j.loopPool
+	if backend.RefusalOf(reply, b.layout.settings) == backend.NoScript && b.findScript(scriptName(a.rule, a.args)) != nil {
+		b.masterOf(j.loop.firstKey(a.rule, a.args)).ForgetScripts()
 	}
 }
 

@@ -36,33 +36,35 @@ type scriptTexts struct {
 	mu     sync.Mutex
 	texts  map[string][]byte // by name
 	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
-	needed map[string]bool   // those of texts that a request has named, and the proxy has had to look up
+	needed map[string]bool   // those of texts that transactions have called
 	size   int
 }
 
 // scriptsSeen keeps an event loop from computing the name of a script at each call.
 type scriptsSeen struct {
-	texts   map[string]struct{} // all are in the pool's scriptTexts
-	reaches map[string]*reach   // by name, of the scripts that EVALSHA has run without keys
-	cleared uint64              // scriptTexts.cleared when texts was begun
+	texts   map[string][]byte // the names by text; all are in the pool's scriptTexts
+	reaches map[string]*reach // by name, of the scripts that EVALSHA has run without keys
+	cleared uint64            // scriptTexts.cleared when texts was begun
 }
 
 // seenScripts returns what the event loop knows of the scripts that the pool has now.
 func (b *loopPool) seenScripts() *scriptsSeen {
 	seen := &b.scripts
 	if cleared := b.pool.scripts.cleared.Load(); seen.texts == nil || seen.cleared != cleared {
-		*seen = scriptsSeen{map[string]struct{}{}, map[string]*reach{}, cleared}
+		*seen = scriptsSeen{map[string][]byte{}, map[string]*reach{}, cleared}
 	}
 	return seen
 }
 
-// noteScript keeps the text of a script.
-func (b *loopPool) noteScript(text []byte) {
+// noteScript keeps the text of a script, and returns its name.
+func (b *loopPool) noteScript(text []byte) []byte {
 	seen := b.seenScripts()
-	if _, known := seen.texts[string(text)]; !known {
-		seen.texts[string(text)] = struct{}{}
-		b.pool.scripts.add(text, false)
+	name, known := seen.texts[string(text)]
+	if !known {
+		name = []byte(b.pool.scripts.add(text, false))
+		seen.texts[string(text)] = name
 	}
+	return name
 }
 
 // findScript returns the text of a script that a client has sent, or that the node of a proxy port has; nil if there is none.
@@ -78,19 +80,22 @@ func (b *loopPool) findScript(name []byte) []byte {
 }
 
 // loadAhead sends the text of a script before its first call on a connection, if the proxy has it.
-func (s *session) loadAhead(k *backend.Conn, in, name []byte) {
-	b := s.loopPool
-	if !k.IsFirstCall(name, b.pool.scripts.cleared.Load()) {
+func (s *session) loadAhead(r *rule, k *backend.Conn, in []byte) {
+	b, script := s.loopPool, s.loop.request.Args[1]
+	if r.byText {
+		k.NoteCall(b.noteScript(script), b.pool.scripts.cleared.Load())
+	}
+	if !r.byName || !k.NoteCall(script, b.pool.scripts.cleared.Load()) {
 		return
 	}
-	if text := b.findScript(name); text != nil {
+	if text := b.findScript(script); text != nil {
 		s.loop.flush(in)
 		k.LoadScript(text)
 	}
 }
 
-// add keeps a text. loaded says that it came with SCRIPT LOAD.
-func (t *scriptTexts) add(text []byte, loaded bool) {
+// add keeps a text, and returns its name. loaded says that it came with SCRIPT LOAD.
+func (t *scriptTexts) add(text []byte, loaded bool) string {
 	sum := sha1.Sum(text)
 	name := hex.EncodeToString(sum[:])
 	t.mu.Lock()
@@ -108,10 +113,11 @@ func (t *scriptTexts) add(text []byte, loaded bool) {
 	if loaded {
 		t.loaded[name] = t.texts[name]
 	}
+	return name
 }
 
 // makeRoom forgets all scripts but the needed ones, and these, too, beyond half of the limit. Clients cope with NOSCRIPT, but not
-// in a transaction, for which the proxy looks up each script. t.mu is held.
+// in a transaction. t.mu is held.
 func (t *scriptTexts) makeRoom() {
 	t.size = 0
 	for name, text := range t.texts {
@@ -140,12 +146,17 @@ func (t *scriptTexts) find(name []byte) []byte {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.texts[ascii.Lower(string(name))]
+}
+
+// need notes that a transaction calls a script.
+func (t *scriptTexts) need(name []byte) {
 	key := ascii.Lower(string(name))
-	text := t.texts[key]
-	if text != nil {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.texts[key] != nil {
 		t.needed[key] = true
 	}
-	return text
 }
 
 func (t *scriptTexts) clear() {
@@ -168,7 +179,7 @@ func scriptName(r *rule, args [][]byte) []byte {
 func (j *job) askAvailable(args [][]byte) (answers [][]byte) {
 	replies, why := j.askMasters(newSubrequest(nil, true, args...))
 	for i, reply := range replies {
-		if why[i] == backend.NotRefused {
+		if why[i] == backend.NotRefused && !backend.CannotWork(reply) {
 			answers = append(answers, reply)
 		}
 	}

@@ -207,6 +207,7 @@ func (j *job) execAtServer(t *transaction) []byte {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
 		if text := j.loopPool.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
+			j.loopPool.pool.scripts.need(c.args[1])
 			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
 		}
 	}

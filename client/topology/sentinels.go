@@ -89,6 +89,8 @@ type watch struct {
 	replicas []string
 	recalled NamedMaster // what the Sentinels have said to an earlier Follower; it counts until they say more
 
+	redirected bool // recalled has been replaced by the master that it follows
+
 	master    string    // address that is told
 	check     *source   // is being asked for its ROLE; else nil
 	checkedAt time.Time // when the newest ROLE was sent
@@ -290,7 +292,8 @@ func (all *sentinels) checkRole(w *watch, address string) {
 	}
 	check := all.f.newSource("", address, all.f.options.DialServer)
 	w.check, w.checkedAt = check, time.Now()
-	conclude := func(role string, _ error) {
+	conclude := func(answer role, _ error) {
+		role := answer.name
 		if w.check != check {
 			return
 		}
@@ -302,9 +305,11 @@ func (all *sentinels) checkRole(w *watch, address string) {
 				all.setMaster(w, address)
 			}
 		case w.chosen == "" && address == w.recalled.Address && role == "slave": // as after a failback by hand
-			all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is a replica now", address, w.name)
-			w.recalled, w.checked, w.checkedAt = NamedMaster{}, false, time.Time{}
-			all.decide()
+			if !w.redirected && answer.master != "" {
+				all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is now a replica of %s", address, w.name, answer.master)
+				w.recalled.Address, w.redirected, w.checked, w.checkedAt = answer.master, true, false, time.Time{}
+				all.decide()
+			}
 		case w.chosen == "" && (role == "master" || address == w.recalled.Address):
 			all.setMaster(w, address)
 		case w.chosen == "" && role == "slave":
@@ -316,7 +321,7 @@ func (all *sentinels) checkRole(w *watch, address string) {
 	if w.chosen == "" || w.isReplica { // nobody waits for this server, so a slow answer is better than none
 		patience = startMax
 	}
-	all.f.after(patience, func() { conclude("", nil) })
+	all.f.after(patience, func() { conclude(role{}, nil) })
 }
 
 func (all *sentinels) setMaster(w *watch, address string) {
@@ -385,11 +390,20 @@ func (all *sentinels) problem() string {
 	return ""
 }
 
-// askRole returns the first word of the reply to ROLE.
-func askRole(c *client.Conn) (string, error) {
+// role is a reply to ROLE.
+type role struct {
+	name   string // its first word
+	master string // address of a replica's master
+}
+
+func askRole(c *client.Conn) (r role, err error) {
 	v, err := c.Call("ROLE")
 	if err != nil || len(v.Elems) == 0 {
-		return "", err
+		return r, err
 	}
-	return string(v.Elems[0].Str), nil
+	r.name = string(v.Elems[0].Str)
+	if r.name == "slave" && len(v.Elems) > 2 {
+		r.master = client.Address(string(v.Elems[1].Str), int(v.Elems[2].Int))
+	}
+	return r, nil
 }

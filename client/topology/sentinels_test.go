@@ -220,14 +220,14 @@ func TestMemoryOutranksTheFileWhileNoSeedAnswers(t *testing.T) {
 	})
 }
 
-func TestFileCountsAgainWhenTheRecalledMasterIsAReplica(t *testing.T) {
+func TestRecalledMasterThatIsAReplicaNamesItsMaster(t *testing.T) {
 	play(t, func(w *world) {
-		w.set(asMaster, "a:1")
-		w.set(asReplica, "b:2")
+		w.set(asMaster, "a:1", "c:3")
+		w.set(always(array(bulk("slave"), bulk("c"), ":3\r\n")), "b:2")
 		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2", 1}}}
 		w.follow(FollowSentinels, Options{Seeds: []string{"s:1"}, Names: []string{"shop"}, Known: []string{"a:1"}, Memory: memory})
 		w.pass(startMax)
-		w.expect("shop=a:1")
+		w.expect("shop=c:3")
 	})
 }
 

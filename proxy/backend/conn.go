@@ -342,6 +342,9 @@ func (k *Conn) Serve(in []byte) (consumed, need int) {
 	} else {
 		p.noteSuccess()
 	}
+	if len(k.scripts.unsure) > 0 && k.Idle() {
+		k.scripts.unsure = k.scripts.unsure[:0]
+	}
 	if k.doomed && k.Idle() {
 		k.hangUp() // a script may have returned the error, and then the server does not close the connection
 	}
@@ -354,9 +357,7 @@ func (k *Conn) Refuses(reply []byte) bool {
 	o, now := p.Group.Settings, p.Group.Loop.Net.Now
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
-	if why == NoScript { // somebody has flushed the server's scripts
-		k.scripts = scriptNames{}
-	}
+	k.scripts.noteError(reply)
 	if why == Unable {
 		k.refused = true
 		p.NoteFailure(now)

@@ -1,3 +1,5 @@
+//go:build linux && !portable
+
 package proxy
 
 import (
@@ -10,6 +12,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
+	"kvorum/test/peer"
 )
 
 // ioredis sends a script once for each connection, and does not recover from NOSCRIPT in a transaction.
@@ -53,6 +56,27 @@ func TestScriptThatAMasterLacksKeepsItsPlaceInAPipeline(t *testing.T) {
 		}
 		c.Want("GET "+last, "new")
 		c.Want("SCRIPT FLUSH", "OK")
+	}
+}
+
+// A script that came with EVAL stays one that the server may evict, and a load that the server refuses is repeated.
+func TestScriptIsLoadedOnlyWhereItMayBeMissing(t *testing.T) {
+	t.Parallel()
+	server := peer.StartKvorum(t)
+	sock, _ := start(t, pool{lines: []string{"servers:", " - " + server.Sock() + ":1"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, server.Sock()))
+	call := func(script string) string { return fmt.Sprintf("EVALSHA %x 1 k", sha1.Sum([]byte(script))) }
+	c.Want("EVAL return(1) 1 k", "1")
+	c.Want(call("return(1)"), "1")
+	if stats := direct.Ask("INFO commandstats"); strings.Contains(stats, "script|load") {
+		t.Errorf("the script was loaded:\n%s", stats)
+	}
+
+	c.Want("EVAL return(2) 2 k", "-ERR Number of keys") // refused before the server keeps the script
+	must(t, c.Conn.Send(append(request(strings.Fields(call("return(2)"))...), request("SET", "k", "v")...)))
+	reply, err := c.Conn.Reply()
+	if must(t, err); string(reply) != ":2\r\n" {
+		t.Errorf("the reply is %q", reply)
 	}
 }
 
