@@ -42,27 +42,35 @@ func (n *node) transact(requests []byte, count int) ([]resp.Value, error) {
 	return v.Elems, err
 }
 
+// uncountedScript counts at one instant. The queue of a transaction would take megabytes, for which a full server would evict keys.
+const uncountedScript = `#!lua flags=no-writes
+local keys = redis.call('DBSIZE')
+for slot = 0, 16383 do keys = keys - redis.call('CLUSTER', 'COUNTKEYSINSLOT', slot) end
+return keys`
+
+// probePiece is how many slots one transaction of probe has.
+const probePiece = 128
+
 // uncounted returns the number of keys that COUNTKEYSINSLOT conceals.
 func (n *node) uncounted() (int64, error) {
 	hides, err := n.hidesStrays()
 	if !hides {
 		return 0, err
 	}
-	replies, err := n.transact(resp.AppendCommandStrings(countRequests(0, slot.Count), "DBSIZE"), slot.Count+1)
-	if err != nil || len(replies) != slot.Count+1 {
+	v, err := n.do("EVAL", uncountedScript, "0")
+	if err != nil {
 		return 0, err
 	}
-	keys := replies[slot.Count].Int
-	for i := range slot.Count {
-		keys -= replies[i].Int
-	}
-	return keys, nil
+	return v.Int, nil
 }
 
 // probe returns, by slot, the keys that COUNTKEYSINSLOT conceals of some slots. Each slot is importing only within a transaction. One
 // that Redis migrates or trims by itself just now refuses that, and counts as empty.
 func (n *node) probe(slots *slot.Set) (map[int]int64, error) {
 	concealed, err := n.uncounted()
+	if client.IsReply(err) { // the user may run no scripts; checkUncounted warns
+		return nil, nil
+	}
 	if concealed == 0 {
 		return nil, err
 	}
@@ -73,25 +81,32 @@ func (n *node) probe(slots *slot.Set) (map[int]int64, error) {
 		return nil, err
 	}
 	var asked []int
-	var requests []byte
 	for number := slots.Next(0); number < slot.Count; number = slots.Next(number + 1) {
 		if !own.Slots.Has(number) && !isOpen(own.Importing, number) && !isOpen(own.Migrating, number) {
 			asked = append(asked, number)
+		}
+	}
+	const each = 3
+	found := map[int]int64{}
+	for piece := range slices.Chunk(asked, probePiece) {
+		var requests []byte
+		for _, number := range piece {
 			text := strconv.Itoa(number)
 			requests = resp.AppendCommandStrings(requests, "CLUSTER", "SETSLOT", text, "IMPORTING", lines[other].ID)
 			requests = resp.AppendCommandStrings(requests, "CLUSTER", "COUNTKEYSINSLOT", text)
 			requests = resp.AppendCommandStrings(requests, "CLUSTER", "SETSLOT", text, "STABLE")
 		}
-	}
-	const each = 3
-	replies, err := n.transact(requests, each*len(asked))
-	found := map[int]int64{}
-	for i := 0; i < len(asked) && each*i+1 < len(replies); i++ {
-		if keys := replies[each*i+1].Int; keys > 0 {
-			found[asked[i]] = keys
+		replies, err := n.transact(requests, each*len(piece))
+		if err != nil {
+			return nil, err
+		}
+		for i := 0; i < len(piece) && each*i+1 < len(replies); i++ {
+			if keys := replies[each*i+1].Int; keys > 0 {
+				found[piece[i]] = keys
+			}
 		}
 	}
-	return found, err
+	return found, nil
 }
 
 // checkUncounted prints which masters conceal keys, and returns errFailed if some do.
@@ -105,7 +120,7 @@ func (s *session) checkUncounted() (failed error) {
 			return err
 		case keys > 0:
 			s.problem("[ERR] Node %s has %d keys that clients do not see, in slots that it does not serve. "+
-				"Unless an atomic migration is running, kvorum cluster fix finds their slots.", n.address(), keys)
+				"kvorum cluster fix finds their slots.", n.address(), keys)
 			failed = errFailed
 		}
 	}

@@ -49,7 +49,7 @@ type clustering struct {
 	holdMu sync.Mutex              // guards changes of held
 
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
-	peerCopies  sync.Map // by name, the *slot.Set of each migration to the Redis or Valkey master that runs according to the present link
+	peerCopies  sync.Map // by name, the peerCopies of each migration to the Redis or Valkey master that runs according to the present link
 
 	moveLagMax atomic.Int64 // slotmover.Options.LagMax
 }

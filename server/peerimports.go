@@ -64,10 +64,16 @@ func (c *clustering) endPeerImports() {
 	})
 }
 
+// peerCopies is an atomic migration to a Redis or Valkey master.
+type peerCopies struct {
+	slots  *slot.Set
+	target *cluster.Place
+}
+
 // NotePeerCopies implements command.ClusterHost.
 func (c *clustering) NotePeerCopies(name string, slots *slot.Set) {
-	if slots != nil {
-		c.peerCopies.Store(name, slots)
+	if master := c.View().Master; slots != nil && master != nil {
+		c.peerCopies.Store(name, peerCopies{slots, master})
 	} else {
 		c.peerCopies.Delete(name)
 	}
@@ -75,18 +81,30 @@ func (c *clustering) NotePeerCopies(name string, slots *slot.Set) {
 
 // deletePeerCopies has a promoted replica delete what its master's unfinished migrations have brought, as Redis and Valkey do. Comparing
 // with the source would keep exactly the keys that clients have deleted there. The keys of slots that this node serves or imports key by
-// key, or that nobody serves, stay.
+// key, or that nobody serves, stay. So do those of slots that the former master has: that migration has ended, and this node has missed it.
 func (c *clustering) deletePeerCopies() {
 	if c.View().Replica {
 		return
 	}
-	c.peerCopies.Range(func(name, slots any) bool {
+	c.peerCopies.Range(func(name, copies any) bool {
 		if _, first := c.peerCopies.LoadAndDelete(name); first {
-			set := slots.(*slot.Set)
-			c.s.log.Noticef("The former master has not finished the atomic migration of slots %s: deleting the copies of other nodes' keys",
-				slotmove.Text(set.Ranges()))
-			c.moves.DeleteCopies(set)
+			c.deleteCopiesIn(copies.(peerCopies))
 		}
 		return true
 	})
+}
+
+func (c *clustering) deleteCopiesIn(m peerCopies) {
+	var foreign slot.Set
+	v := c.View()
+	for s := m.slots.Next(0); s < slot.Count; s = m.slots.Next(s + 1) {
+		if owner := v.Owner(s); owner != nil && owner.ID != v.Self.ID && owner.ID != m.target.ID {
+			foreign.Add(s)
+		}
+	}
+	if foreign.Len() > 0 {
+		c.s.log.Noticef("The former master has not finished the atomic migration of slots %s: deleting the copies of other nodes' keys",
+			slotmove.Text(foreign.Ranges()))
+		c.moves.DeleteCopies(&foreign)
+	}
 }
