@@ -10,6 +10,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -306,8 +307,9 @@ func (all *sentinels) checkRole(w *watch, address string) {
 			}
 		case w.chosen == "" && address == w.recalled.Address && role == "slave": // as after a failback by hand
 			if !w.redirected && answer.master != "" {
-				all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is now a replica of %s", address, w.name, answer.master)
-				w.recalled.Address, w.redirected, w.checked, w.checkedAt = answer.master, true, false, time.Time{}
+				master := namedBy(address, answer.master)
+				all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is now a replica of %s", address, w.name, master)
+				w.recalled.Address, w.redirected, w.checked, w.checkedAt = master, true, false, time.Time{}
 				all.decide()
 			}
 		case w.chosen == "" && (role == "master" || address == w.recalled.Address):
@@ -322,6 +324,17 @@ func (all *sentinels) checkRole(w *watch, address string) {
 		patience = startMax
 	}
 	all.f.after(patience, func() { conclude(role{}, nil) })
+}
+
+// namedBy returns where an address that a server has named is reached: a loopback address means that server's host.
+func namedBy(server, address string) string {
+	own, _, _ := net.SplitHostPort(server)
+	host, port, _ := net.SplitHostPort(address)
+	isLoopback := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+	if isLoopback(host) && !isLoopback(own) {
+		return net.JoinHostPort(own, port)
+	}
+	return address
 }
 
 func (all *sentinels) setMaster(w *watch, address string) {

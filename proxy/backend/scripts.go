@@ -37,10 +37,12 @@ func (k *Conn) NoteCall(name []byte, generation uint64) (first bool) {
 }
 
 // noteError forgets the scripts that an error reply, such as LOADING, may have kept from the server. Sending them again does not help
-// a user without the permission.
+// a user without the permission, and ERR and WRONGTYPE are about the request itself, mostly another client's.
 func (s *scriptNames) noteError(reply []byte) {
-	if bytes.HasPrefix(reply, []byte("-NOPERM")) {
-		return
+	for _, code := range [...]string{"-NOPERM ", "-ERR ", "-WRONGTYPE "} {
+		if bytes.HasPrefix(reply, []byte(code)) {
+			return
+		}
 	}
 	for _, name := range s.unsure {
 		delete(s.names, name)
