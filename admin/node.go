@@ -25,6 +25,9 @@ type node struct {
 	repairs  bool // a repair: counts include the keys that only probe finds
 
 	refuses bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
+
+	untold         error // the reply with which it has refused to count concealed keys
+	warnedOfUntold bool
 }
 
 // address is the HOST:PORT of messages.

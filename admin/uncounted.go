@@ -68,7 +68,8 @@ func (n *node) uncounted() (int64, error) {
 // that Redis migrates or trims by itself just now refuses that, and counts as empty.
 func (n *node) probe(slots *slot.Set) (map[int]int64, error) {
 	concealed, err := n.uncounted()
-	if client.IsReply(err) { // the user may run no scripts; checkUncounted warns
+	if client.IsReply(err) { // the user may run no scripts
+		n.untold = err
 		return nil, nil
 	}
 	if concealed == 0 {
@@ -115,7 +116,8 @@ func (s *session) checkUncounted() (failed error) {
 		keys, err := n.uncounted()
 		switch {
 		case client.IsReply(err):
-			s.warn("*** Node %s does not tell whether it has keys in slots of other nodes: %v\n", n.address(), err)
+			n.untold = err
+			s.warnOfUntold(n)
 		case err != nil:
 			return err
 		case keys > 0:
@@ -125,4 +127,12 @@ func (s *session) checkUncounted() (failed error) {
 		}
 	}
 	return failed
+}
+
+// warnOfUntold says, once for a node, that it has refused the search for concealed keys.
+func (s *session) warnOfUntold(n *node) {
+	if n.untold != nil && !n.warnedOfUntold {
+		n.warnedOfUntold = true
+		s.warn("*** Node %s does not tell whether it has keys in slots of other nodes: %v\n", n.address(), n.untold)
+	}
 }
