@@ -1,7 +1,7 @@
 //go:build linux
 
-// Slotmove measures how fast slots move from one node of a cluster to another while clients go on: in kvorum
-// by CLUSTER MIGRATESLOTS, in Redis by redis-cli --cluster reshard.
+// Slotmove measures how fast slots move from one node of a cluster to another while clients go on: in kvorum and Valkey 9
+// by CLUSTER MIGRATESLOTS, in Redis from 8.4 on by CLUSTER MIGRATION, in older ones by redis-cli --cluster reshard.
 //
 //	go run ./bench/slotmove -keys 2000000
 package main
@@ -52,15 +52,14 @@ func main() {
 		name   string
 		binary string
 		keys   int
-		move   func(ring *launch.Ring) error
 	}{
-		{"kvorum", *ours, *keys, migrateSlots},
-		{"redis-server", *peer, *peerKeys, reshard},
+		{"kvorum", *ours, *keys},
+		{"peer", *peer, *peerKeys},
 	} {
 		if side.binary == "" {
 			continue
 		}
-		f, err := measure(ctx, launch.Program{Name: side.name, Binary: side.binary}, side.keys, side.move)
+		f, err := measure(ctx, launch.Program{Name: side.name, Binary: side.binary}, side.keys)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
@@ -70,7 +69,7 @@ func main() {
 }
 
 // measure moves the slots between two new nodes.
-func measure(ctx context.Context, program launch.Program, count int, move func(ring *launch.Ring) error) (f figures, err error) {
+func measure(ctx context.Context, program launch.Program, count int) (f figures, err error) {
 	timeout := []string{"--cluster-node-timeout", "5000"}
 	ring, err := launch.StartRing(ctx, program, 1, timeout...)
 	if err != nil {
@@ -104,19 +103,31 @@ func reshard(ring *launch.Ring) error {
 	return nil
 }
 
-// migrateSlots has the nodes move the slots.
-func migrateSlots(ring *launch.Ring) error {
-	from := ring.Nodes[0]
-	if _, err := from.Do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(slots-1), "NODE", ring.IDs[1]); err != nil {
+// move has the slots moved by the fastest way that the nodes know.
+func move(ring *launch.Ring) error {
+	from, to, last := ring.Nodes[0], ring.Nodes[1], strconv.Itoa(slots-1)
+	if _, err := from.Do("CLUSTER", "GETSLOTMIGRATIONS"); err == nil {
+		return migrate(from, []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", last, "NODE", ring.IDs[1]}, []string{"CLUSTER", "GETSLOTMIGRATIONS"}, "success")
+	}
+	status := []string{"CLUSTER", "MIGRATION", "STATUS", "ALL"}
+	if _, err := to.Do(status...); err == nil {
+		return migrate(to, []string{"CLUSTER", "MIGRATION", "IMPORT", "0", last}, status, "completed")
+	}
+	return reshard(ring)
+}
+
+// migrate begins an atomic migration at a node, and waits until the reply to status has the word done.
+func migrate(node *launch.Server, begin, status []string, done string) error {
+	if _, err := node.Do(begin...); err != nil {
 		return err
 	}
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		text, err := from.Do("CLUSTER", "GETSLOTMIGRATIONS")
+		text, err := node.Do(status...)
 		if err != nil {
 			return err
 		}
 		switch {
-		case strings.Contains(text, "success"):
+		case strings.Contains(text, done):
 			return nil
 		case strings.Contains(text, "failed"):
 			return errors.New(text)
