@@ -115,6 +115,7 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 		wait = time.Duration(state.worker.Tick(nowMono))
 	}
 	state.cycle(l, nowMono)
+	l.Crowded = h.f.eng.Loading() // or clients that poll until the data are loaded would halve the loader's speed
 	if state.worker.Broadcasts() {
 		state.worker.Broadcast()
 	}

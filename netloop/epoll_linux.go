@@ -107,7 +107,7 @@ type sysLoop struct {
 	rbuf      []byte // read buffer
 	iov       [batchMax]syscall.Iovec
 	gather    [][]byte
-	idle      bool     // the last sleep was longer than idleNs
+	idle      bool     // the last sleep was longer than idleNs, or the loop is crowded
 	pauser    pauser   // decides about pauses before the loop sleeps
 	linger    lingerer // decides whether the loop polls for an answer before it sleeps
 	yielded   int64    // Mono at which the loop yielded last
@@ -276,6 +276,7 @@ func (l *Loop) run() {
 		delay := l.handler.Tick(l, now)
 		l.settle()
 		timeoutMs = l.timeout(delay, now)
+		l.idle = l.idle || l.Crowded // a goroutine in epoll_wait keeps its processor from others for up to 10 ms
 	}
 	l.teardown()
 }

@@ -23,6 +23,7 @@ type Loop struct {
 	User            any    // the handler's state of this loop
 	ReplyAfterFlush bool   // set by the handler in Serve: Out is written after the next call of Config.Flush
 	AwaitsAnswer    bool   // set by the handler in Tick: another program is about to answer, so the loop may poll a little longer before it sleeps
+	Crowded         bool   // set by the handler in Tick: other goroutines have more urgent work for all processors, so the loop sleeps as an idle one
 	Now             int64  // Server.Mono at the beginning of the current batch, nanoseconds
 
 	// Blocking is set by the handler and called once, on Linux only, after the replies of the
