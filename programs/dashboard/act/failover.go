@@ -39,7 +39,8 @@ func (p *planner) failover() error {
 		p.request.To = heir.Address // Recheck must assess this replica, even if another is the best by then
 	}
 	alive := old.State != survey.Silent && !old.Failed
-	if err := p.risksOfFailover(g, heir, alive); err != nil {
+	emptied := alive && len(g.Sentinels) == 0 && !p.picture.Cluster && p.hasLastCopy(old, heir)
+	if err := p.risksOfFailover(g, heir, alive && !emptied); err != nil { // an empty master hands nothing over
 		return err
 	}
 	promoted := func(ctx context.Context) (bool, error) {
@@ -53,8 +54,14 @@ func (p *planner) failover() error {
 		if err := p.failoverInCluster(old, heir, alive); err != nil {
 			return err
 		}
-	case alive && p.hasLastCopy(old, heir):
+	case emptied && (old.Promises || heir.Promises): // REPLICAOF NO ONE may begin an election, which another member wins
 		return text.Say("error.heir.last", old.Address, heir.Address)
+	case emptied:
+		p.risk("risk.emptied", old.Address, heir.Address)
+		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
+		if err := p.follow(old.Address, heir.Address); err != nil {
+			return err
+		}
 	case alive:
 		if err := p.checkHandover(old, heir); err != nil {
 			return err
@@ -127,10 +134,11 @@ func (p *planner) checkHandover(old, heir *survey.Node) error {
 }
 
 // hasLastCopy reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
+// The link may still seem to be up. A master that was flushed has kept its replication ID.
 func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
-	had, known := p.keysOf(master)
+	own, ownErr := p.info(p.ctx, master.Address)
 	info, err := p.info(p.ctx, replica.Address)
-	return err == nil && known && had == 0 && info.Keys() > 0 && info["master_link_status"] != "up" && !master.HasMember(replica)
+	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
 }
 
 // unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that
@@ -179,6 +187,25 @@ func (p *planner) listedAs(master, replica string) string {
 func (p *planner) mustReach(from, to string) error {
 	if host, _ := reach.Split(to); reach.IsLoopback(host) && reach.IsRemote(p.ctx, from) {
 		return text.Say("error.loopback", from, to)
+	}
+	return nil
+}
+
+// mustSuitSentinels returns an error if the Sentinels of a group know its master by a loopback address, and a new server is on another
+// host. They would pass that address on to it.
+func (p *planner) mustSuitSentinels(g *survey.Group, address string) error {
+	hostOf := func(address string) string {
+		if !reach.IsRemote(p.ctx, address) {
+			return ""
+		}
+		host, _ := reach.Split(address)
+		return host
+	}
+	for _, sentinel := range p.answering(g.Sentinels) {
+		host, _, _ := topology.AskMaster(p.at(p.ctx, sentinel), watchedName(g)) // "" is no loopback address
+		if reach.IsLoopback(host) && hostOf(sentinel) != hostOf(address) {
+			return text.Say("error.loopback.sentinel", address, sentinel, host)
+		}
 	}
 	return nil
 }

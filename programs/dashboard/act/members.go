@@ -44,10 +44,15 @@ func (p *planner) add() error {
 	switch {
 	case err != nil:
 		return err
+	case p.Role != survey.Replica && p.Role != survey.Sentinel:
+		return text.Say("error.unknown", p.Role)
+	}
+	if err := p.mustSuitSentinels(g, address); err != nil {
+		return err
+	}
+	switch {
 	case p.Role == survey.Sentinel:
 		return p.addSentinel(g, address)
-	case p.Role != survey.Replica:
-		return text.Say("error.unknown", p.Role)
 	case !p.picture.Cluster:
 		return p.addReplica(g, address)
 	}
@@ -121,7 +126,12 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if info.Keys() > 0 {
 		p.risk("risk.replace", address, p.counted(address, info.Keys()))
 	}
-	if replicas := replicasIn(info); len(replicas) > 0 {
+	// INFO lacks the replicas whose link is down.
+	replicas := slices.DeleteFunc(p.picture.ReplicasOf(address), func(replica string) bool { return replica == g.Master })
+	replicas = append(replicas, replicasIn(info)...)
+	slices.Sort(replicas)
+	replicas = slices.Compact(replicas)
+	if len(replicas) > 0 {
 		p.risk("risk.replace.replicas", address, strings.Join(replicas, ", "))
 	}
 	if master := reach.Join(info["master_host"], info["master_port"]); master != "" && master != g.Master {

@@ -71,11 +71,6 @@ func (m *member) isMisled(master *member) bool {
 	return d.certain
 }
 
-// waitsForData reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
-func (m *member) waitsForData() bool {
-	return m.info["master_link_status"] == "down" && strings.Contains(m.info["master_sync_last_error"], "the master is empty")
-}
-
 // ReachableAt returns an address of a server that is no loopback address, if one is known; else the given one.
 func (p *Picture) ReachableAt(address string) string {
 	if host, _ := reach.Split(address); !reach.IsLoopback(host) {

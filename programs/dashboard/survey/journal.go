@@ -66,6 +66,9 @@ func (j *journal) compareNodes(before, now *Picture) {
 			j.add(now, Note, text.Say("event.follows", n.Address, n.Master))
 		}
 	}
+	for _, n := range now.Where(func(n *Node) bool { return n.replaced }) {
+		j.add(now, Bad, text.Say("event.replaced", n.Address, n.follows))
+	}
 	for _, old := range before.Nodes {
 		if now.Node(old.Address) == nil {
 			j.add(now, Note, text.Say("event.left", old.Address))

@@ -97,11 +97,13 @@ type Node struct {
 	LastOffset  int64         `json:"-"`                   // replication offset in that answer
 	HadAOF      bool          `json:"-"`                   // the AOF was on in that answer
 
-	offset  int64    // how far a replica has followed its master
-	masters []string // those of a proxy's Backends that are masters
-	pinned  []string // the masters of a proxy's fixed pool, which no failover changes
-	misled  bool     // see Misled
-	member  *member  // only the owner's goroutine may use the member
+	offset   int64    // how far a replica has followed its master
+	masters  []string // those of a proxy's Backends that are masters
+	pinned   []string // the masters of a proxy's fixed pool, which no failover changes
+	misled   bool     // see Misled
+	follows  string   // the master that a replica names itself, outside of a cluster; Sentinels may list it under another
+	replaced bool     // the replica has just replaced its data with those of a master that had come back empty
+	member   *member  // only the owner's goroutine may use the member
 
 	syncID      string   // ID of the server in a min-sync-replicas group
 	syncMembers []string // IDs of the members of that group

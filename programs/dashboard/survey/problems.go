@@ -47,12 +47,13 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
-	"problem.circle", "problem.empty",
+	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.promoted",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
-	"problem.link", "problem.replica.master", "problem.behind", "problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
+	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind",
+	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
 }
 
@@ -206,13 +207,14 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	if good, asked := m.info["min_slaves_good_slaves"]; good == "0" || asked && m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0 {
 		d.add(Bad, n, text.Say("problem.few", n.Address), "")
 	}
+	d.emptied(g, n)
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
-	waits := slices.ContainsFunc(g.Replicas, func(address string) bool { return d.Node(address).member.waitsForData() }) // its attempts are no loop
+	span := min(syncsWithin, m.at.Sub(m.refusedAt)) // the attempts of replicas that refuse an empty dataset are no loop
 	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync each time.
-	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(syncsWithin, func(k *mark) int64 { return k.badPsyncs }) > 1
+	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(span, func(k *mark) int64 { return k.badPsyncs }) > 1
 	// Each new replica needs one synchronization, and may need a second one after a restart.
-	if count := m.grown(syncsWithin, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || recurs) && !waits {
+	if count := m.grown(span, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || recurs) {
 		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20
 		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info["sync_full_last_err"], m.info["sync_partial_last_err"]),
 			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))
@@ -321,12 +323,13 @@ func (d *diagnosis) replica(n *Node) {
 	switch info := n.member.info; {
 	case info["role"] == "master":
 		d.add(Warning, n, text.Say("problem.replica.master", n.Address), "")
-	case n.member.waitsForData() && !d.Cluster:
-		d.add(Bad, n, text.Say("problem.empty", n.Master, n.Address), "")
+	case n.member.waitsForData() && !d.Cluster && n.follows == n.Master: // see emptied
 	case n.Link == "down":
 		d.add(Warning, n, text.Say("problem.link", n.Address, n.Master), info["master_sync_last_error"])
 	case n.Link == "sync":
 		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info["master_sync_last_full_reason"])
+	case n.follows != "" && n.follows != n.Master && !slices.ContainsFunc(d.Groups, func(g *Group) bool { return g.FailingOver }):
+		d.add(Warning, n, text.Say("problem.replica.other", n.Address, n.follows, n.Master), "")
 	case n.BehindMs >= behindWarnMs:
 		d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
 	}

@@ -158,3 +158,22 @@ func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 		}
 	}
 }
+
+// The advice for an empty master names the newest data, and the attempts of its replicas are no resync loop.
+func TestEmptyMaster(t *testing.T) {
+	const waits = "role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
+	master := []string{"role:master;master_replid:new", "role:master;master_replid:new;sync_full:9;sync_partial_err:9"}
+	for other, want := range map[string]string{
+		waits + "slave_repl_offset:90":                      "problem.empty [a:1 c:1]",
+		waits + "slave_repl_offset:10":                      "problem.empty [a:1 b:1]",
+		"role:master;master_replid:next;master_replid2:old": "problem.empty.promoted [a:1 c:1]",
+	} {
+		have := ""
+		for _, p := range pictureOf(map[string][]string{"a:1": master, "b:1": {waits + "slave_repl_offset:50"}, "c:1": {other}}).Problems {
+			have += fmt.Sprint(p.Says.Key, " ", p.Says.Args)
+		}
+		if have != want {
+			t.Errorf("%s: have %q, want %q", other, have, want)
+		}
+	}
+}

@@ -76,7 +76,9 @@ type member struct {
 
 	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
-	doubt doubt // of a replica
+	doubt     doubt     // of a replica
+	waitedFor *member   // of a replica: the empty master whose data it has refused, until it has a link again
+	refusedAt time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
 
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
