@@ -110,7 +110,7 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 	place := s.layout.placeOf(key)
 	if !r.oneKey && len(args) > 1 {
 		if r.byText {
-			s.loopPool.noteScript(args[1])
+			s.noteEval(r, args[1])
 		}
 		if r.way == toKeys {
 			s.noteSlots("", r, args, key)
@@ -167,13 +167,16 @@ func (s *session) forward(r *rule, place int, in []byte, from, to int) {
 		s.Answer(problem)
 		return
 	}
+	rewritten := lp.request.Inline
 	if r.script && len(lp.request.Args) > 1 {
-		s.loadAhead(r, k, in)
+		if eval := s.bringScript(r, k, in); eval != nil {
+			request.Bytes, rewritten = resp.AppendCommand(nil, eval...), true
+		}
 	}
 	k.Expect(&s.Client, &request)
 	k.Count(1, len(request.Bytes))
 	switch run := &lp.run; {
-	case lp.request.Inline:
+	case rewritten:
 		lp.flush(in)
 		k.Send(request.Bytes)
 	case run.conn == k && run.to == from:

@@ -119,7 +119,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 		key = j.liveOutletFor(r, key)
 	}
 	e := newSubrequest(key, r.reads, args...)
-	e.script, e.message = scriptName(r, args), r.way == published
+	e.rule, e.args, e.message = r, args, r.way == published
 	why := backend.RefusalOf(refused, b.layout.settings)
 	switch {
 	case len(refused) == 0:

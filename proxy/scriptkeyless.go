@@ -73,7 +73,7 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 		return refusal
 	}
 	if r.byText {
-		j.loopPool.noteScript(args[1])
+		j.noteEval(r, args[1])
 	}
 	if r.reads && isFunctionCall(r) { // as in toKeys, a read avoids a master that is down
 		return j.run(newSubrequest(j.loopPool.anyKey(), true, args...))

@@ -2,9 +2,11 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
 	"maps"
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,7 +19,7 @@ import (
 )
 
 // A client that has run or loaded a script expects EVALSHA to work for any key, but the server of this key may never have seen the
-// script. So the proxy keeps the texts of scripts, and loads one ahead, or else after NOSCRIPT. scriptspread.go is for the clients of
+// script. So the proxy keeps the texts of scripts, and sends one with its first call, or else after NOSCRIPT. scriptspread.go is for the clients of
 // other proxies, which do not have the text.
 
 // scriptBytesMax is how many bytes of scripts a pool keeps. See scriptTexts.makeRoom.
@@ -36,7 +38,7 @@ type scriptTexts struct {
 	mu     sync.Mutex
 	texts  map[string][]byte // by name
 	loaded map[string][]byte // those of texts that came with SCRIPT LOAD
-	needed map[string]bool   // those of texts that transactions have called
+	uses   map[string]int    // of those of texts that have been called by name: grows with the number of calls
 	size   int
 }
 
@@ -79,19 +81,52 @@ func (b *loopPool) findScript(name []byte) []byte {
 	return text
 }
 
-// loadAhead sends the text of a script before its first call on a connection, if the proxy has it.
-func (s *session) loadAhead(r *rule, k *backend.Conn, in []byte) {
-	b, script := s.loopPool, s.loop.request.Args[1]
+// noteEval keeps the text of the client's EVAL or EVAL_RO, and returns its name.
+func (s *session) noteEval(r *rule, text []byte) []byte {
+	s.evals, s.evalsRO = s.evals || !r.reads, s.evalsRO || r.reads
+	return s.loopPool.noteScript(text)
+}
+
+// asEval returns the EVAL that does what an EVALSHA does, or nil if the script has to go ahead with SCRIPT LOAD. A server never evicts a
+// script that was loaded, and some applications generate scripts without end. But a client that sends no EVAL may lack the permission.
+func (s *session) asEval(r *rule, args [][]byte, text []byte) [][]byte {
+	name, uses := "EVAL", s.evals
+	if r.reads {
+		name, uses = "EVAL_RO", s.evalsRO
+	}
+	if !uses || s.loopPool.pool.scripts.isLoaded(args[1]) {
+		return nil
+	}
+	return append([][]byte{[]byte(name), text}, args[2:]...)
+}
+
+// bringScript sees to it that the first call of a script on a connection has its text, if the proxy has it. It returns the words that
+// are to be sent instead of loop.request, or nil.
+func (s *session) bringScript(r *rule, k *backend.Conn, in []byte) [][]byte {
+	b, args := s.loopPool, s.loop.request.Args
 	if r.byText {
-		k.NoteCall(b.noteScript(script), b.pool.scripts.cleared.Load())
+		k.NoteCall(s.noteEval(r, args[1]), false, b.pool.scripts.cleared.Load())
 	}
-	if !r.byName || !k.NoteCall(script, b.pool.scripts.cleared.Load()) {
-		return
+	if !r.byName {
+		return nil
 	}
-	if text := b.findScript(script); text != nil {
+	first, calls := k.NoteCall(args[1], true, b.pool.scripts.cleared.Load())
+	if bits.OnesCount64(calls) == 1 { // ever more rarely, since it takes a lock
+		b.pool.scripts.noteUse(args[1])
+	}
+	if !first {
+		return nil
+	}
+	text := b.findScript(args[1])
+	if text == nil {
+		return nil
+	}
+	eval := s.asEval(r, args, text)
+	if eval == nil {
 		s.loop.flush(in)
 		k.LoadScript(text)
 	}
+	return eval
 }
 
 // add keeps a text, and returns its name. loaded says that it came with SCRIPT LOAD.
@@ -105,7 +140,7 @@ func (t *scriptTexts) add(text []byte, loaded bool) string {
 			t.makeRoom()
 		}
 		if t.texts == nil {
-			t.texts, t.loaded, t.needed = map[string][]byte{}, map[string][]byte{}, map[string]bool{}
+			t.reset()
 		}
 		t.size += len(text) + scriptOverhead
 		t.texts[name] = append([]byte{}, text...)
@@ -116,20 +151,28 @@ func (t *scriptTexts) add(text []byte, loaded bool) string {
 	return name
 }
 
-// makeRoom forgets all scripts but the needed ones, and these, too, beyond half of the limit. Clients cope with NOSCRIPT, but not
-// in a transaction. t.mu is held.
+// makeRoom forgets all scripts but those that are called most by their names, up to half of the limit. After NOSCRIPT, a client
+// repeats a call out of order, or not at all in a transaction. t.mu is held.
 func (t *scriptTexts) makeRoom() {
-	t.size = 0
-	for name, text := range t.texts {
-		if size := len(text) + scriptOverhead; t.needed[name] && t.size+size <= scriptBytesMax/2 {
-			t.size += size
+	texts, loaded, uses := t.texts, t.loaded, t.uses
+	t.reset()
+	for _, name := range slices.SortedFunc(maps.Keys(uses), func(a, b string) int { return cmp.Compare(uses[b], uses[a]) }) {
+		size := len(texts[name]) + scriptOverhead
+		if t.size+size > scriptBytesMax/2 {
 			continue
 		}
-		delete(t.texts, name)
-		delete(t.loaded, name)
-		delete(t.needed, name)
+		t.size += size
+		t.texts[name], t.uses[name] = texts[name], uses[name]-uses[name]/4 // what was used long ago makes way for what is used now
+		if loaded[name] != nil {
+			t.loaded[name] = loaded[name]
+		}
 	}
 	t.cleared.Add(1)
+}
+
+// reset forgets all scripts. t.mu is held.
+func (t *scriptTexts) reset() {
+	t.texts, t.loaded, t.uses, t.size = map[string][]byte{}, map[string][]byte{}, map[string]int{}, 0
 }
 
 // allLoaded returns the texts that came with SCRIPT LOAD.
@@ -149,20 +192,27 @@ func (t *scriptTexts) find(name []byte) []byte {
 	return t.texts[ascii.Lower(string(name))]
 }
 
-// need notes that a transaction calls a script.
-func (t *scriptTexts) need(name []byte) {
+// isLoaded reports whether a script came with SCRIPT LOAD.
+func (t *scriptTexts) isLoaded(name []byte) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.loaded[ascii.Lower(string(name))] != nil
+}
+
+// noteUse notes that a script is called by its name.
+func (t *scriptTexts) noteUse(name []byte) {
 	key := ascii.Lower(string(name))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.texts[key] != nil {
-		t.needed[key] = true
+		t.uses[key]++
 	}
 }
 
 func (t *scriptTexts) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.texts, t.loaded, t.needed, t.size = nil, nil, nil, 0
+	t.reset()
 	t.cleared.Add(1)
 }
 

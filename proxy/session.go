@@ -35,6 +35,8 @@ type session struct {
 	writes    bool   // a request without a reply may change data
 	atReplica bool   // a request without a reply may be at a replica
 	resends   bool   // a request without a reply may have to be sent again
+	evals     bool   // the client has sent EVAL
+	evalsRO   bool   // the client has sent EVAL_RO
 	header    bool   // the header of the PROXY protocol is still to come
 	last      uint16 // rule.id of the newest command
 	replies   replyMode

@@ -14,12 +14,13 @@ import (
 type subrequest struct {
 	key     []byte
 	request []byte
-	count   int    // requests in request; the reply to the last one is the result
-	reads   bool   // the requests change nothing
-	message bool   // a request publishes a message, which a withheld reply does not take back
-	script  []byte // name of the script that the request runs, or nil
-	before  []byte // further requests whose replies do not matter; they go first
-	extra   int    // requests in before
+	count   int      // requests in request; the reply to the last one is the result
+	reads   bool     // the requests change nothing
+	message bool     // a request publishes a message, which a withheld reply does not take back
+	rule    *rule    // of a request that is the client's own; else nil
+	args    [][]byte // its words
+	before  []byte   // further requests whose replies do not matter; they go first
+	extra   int      // requests in before
 
 	// own is set for requests that need a connection for themselves. It gets the connection, and returns the question that it has asked.
 	own func(k *backend.Conn) *order.Question
@@ -85,12 +86,7 @@ func (j *job) runOrGiveUp(e *subrequest) ([]byte, backend.Refusal) {
 func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why backend.Refusal, try int, tried *layout) bool {
 	b := j.loopPool
 	if why == backend.NoScript {
-		text := b.findScript(e.script)
-		if text == nil || e.extra > 0 {
-			return false
-		}
-		e.before, e.extra = resp.AppendCommand(nil, []byte("SCRIPT"), []byte("LOAD"), text), 1
-		return true
+		return j.addScript(e)
 	}
 	if !b.layout.options.follows() {
 		return false
@@ -113,6 +109,28 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 	}
 	j.pause(try, until, tried)
 	return !j.gone
+}
+
+// addScript gives a subrequest the text of the script that it calls, once. It reports false if there is none to give.
+func (j *job) addScript(e *subrequest) bool {
+	if e.rule == nil {
+		return false
+	}
+	text := j.loopPool.findScript(scriptName(e.rule, e.args))
+	if text == nil {
+		return false
+	}
+	if eval := j.asEval(e.rule, e.args, text); eval != nil {
+		e.request = resp.AppendCommand(nil, eval...)
+	} else {
+		e.loadFirst(text)
+	}
+	e.rule = nil
+	return true
+}
+
+func (e *subrequest) loadFirst(text []byte) {
+	e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
 }
 
 // attempt sends a subrequest to a server once.

@@ -94,7 +94,7 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 		t.key = keys[0]
 	}
 	if r.byText {
-		s.loopPool.noteScript(args[1])
+		s.noteEval(r, args[1])
 	} else if r.spec.FullName() == "script|load" {
 		s.loopPool.noteScript(args[2]) // a later command of the transaction may run it
 	}
@@ -201,14 +201,10 @@ func (j *job) execAtServer(t *transaction) []byte {
 		if c.rule.txn == beside {
 			continue
 		}
-		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
+		e.request, e.reads, own = resp.AppendCommand(e.request, j.withScript(e, c)...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
-		}
-		if text := j.loopPool.findScript(scriptName(c.rule, c.args)); text != nil { // the server may not have the script yet
-			j.loopPool.pool.scripts.need(c.args[1])
-			e.before, e.extra = resp.AppendCommand(e.before, []byte("SCRIPT"), []byte("LOAD"), text), e.extra+1
 		}
 	}
 	e.request = append(e.request, execRequest...)
@@ -224,6 +220,21 @@ func (j *job) execAtServer(t *transaction) []byte {
 		return j.runAlone(e)
 	}
 	return j.run(e)
+}
+
+// withScript returns the words to send for a command of the transaction e. If it calls a script that the server may lack, they have
+// its text, or e loads it first.
+func (j *job) withScript(e *subrequest, c queued) [][]byte {
+	text := j.loopPool.findScript(scriptName(c.rule, c.args))
+	if text == nil {
+		return c.args
+	}
+	j.loopPool.pool.scripts.noteUse(c.args[1])
+	if eval := j.asEval(c.rule, c.args, text); eval != nil {
+		return eval
+	}
+	e.loadFirst(text)
+	return c.args
 }
 
 // runAlone does what run does on a private connection, which is closed afterwards: the requests may have changed it.

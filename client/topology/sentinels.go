@@ -90,7 +90,7 @@ type watch struct {
 	replicas []string
 	recalled NamedMaster // what the Sentinels have said to an earlier Follower; it counts until they say more
 
-	redirected bool // recalled has been replaced by the master that it follows
+	redirected bool // recalled has said that it is a replica of known, which has not answered since
 
 	master    string    // address that is told
 	check     *source   // is being asked for its ROLE; else nil
@@ -227,6 +227,8 @@ func (all *sentinels) decide() {
 		switch {
 		case w.chosen != "" && w.chosen != w.master:
 			all.checkRole(w, w.chosen)
+		case w.chosen == "" && w.redirected:
+			all.checkRole(w, w.known)
 		case w.chosen == "" && w.recalled.Address != "":
 			if w.master != w.recalled.Address {
 				all.checkRole(w, w.recalled.Address)
@@ -268,7 +270,7 @@ func (all *sentinels) choose(w *watch, reports []report) {
 
 func (w *watch) adopt(r report) {
 	w.isReplica = w.isReplica && r.master == w.chosen
-	w.epoch, w.chosen, w.doubted = r.epoch, r.master, time.Time{}
+	w.epoch, w.chosen, w.doubted, w.redirected = r.epoch, r.master, time.Time{}, false
 }
 
 // doubt records whether the Sentinels contradict the chosen master now, and reports whether they have done so for
@@ -305,12 +307,18 @@ func (all *sentinels) checkRole(w *watch, address string) {
 			if w.isReplica = role == "slave"; !w.isReplica {
 				all.setMaster(w, address)
 			}
-		case w.chosen == "" && address == w.recalled.Address && role == "slave": // as after a failback by hand
-			if !w.redirected && answer.master != "" {
-				master := namedBy(address, answer.master)
-				all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is now a replica of %s", address, w.name, master)
-				w.recalled.Address, w.redirected, w.checked, w.checkedAt = master, true, false, time.Time{}
+		case w.chosen == "" && address == w.recalled.Address && role == "slave":
+			// As after a failback by hand. Any other server may be another application's.
+			if address != w.known && namedBy(address, answer.master) == w.known {
+				w.redirected, w.checked, w.checkedAt = true, false, time.Time{}
 				all.decide()
+			}
+		case w.chosen == "" && w.redirected:
+			w.redirected = false
+			if role == "master" {
+				all.f.logf(logx.LevelWarning, "%s, the last known master of %s, is now a replica of %s", w.recalled.Address, w.name, address)
+				w.recalled.Address = address
+				all.setMaster(w, address)
 			}
 		case w.chosen == "" && (role == "master" || address == w.recalled.Address):
 			all.setMaster(w, address)

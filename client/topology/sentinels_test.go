@@ -220,14 +220,18 @@ func TestMemoryOutranksTheFileWhileNoSeedAnswers(t *testing.T) {
 	})
 }
 
-func TestRecalledMasterThatIsAReplicaNamesItsMaster(t *testing.T) {
+// The server may have been reused for another application, or by mistake.
+func TestRecalledMasterThatIsAReplicaLeadsOnlyToTheFile(t *testing.T) {
 	play(t, func(w *world) {
 		w.set(asMaster, "a:1", "c:3")
 		w.set(always(array(bulk("slave"), bulk("c"), ":3\r\n")), "b:2")
 		memory := Memory{Seeds: []string{"s:1"}, Masters: []NamedMaster{{"shop", "a:1", "shop", "b:2", 1}}}
 		w.follow(FollowSentinels, Options{Seeds: []string{"s:1"}, Names: []string{"shop"}, Known: []string{"a:1"}, Memory: memory})
 		w.pass(startMax)
-		w.expect("shop=c:3")
+		w.expect("shop=")
+		w.set(always(array(bulk("slave"), bulk("a"), ":1\r\n")), "b:2")
+		w.pass(2 * idleEvery)
+		w.expect("shop=a:1")
 	})
 }
 

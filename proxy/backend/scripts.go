@@ -8,38 +8,46 @@ import (
 )
 
 // A script has to be at its server before EVALSHA is: after NOSCRIPT the requests behind it have run, and it would run out of order.
-// So the first call of a script on a connection has SCRIPT LOAD in front of it, unless it is EVAL: a server never evicts a script that
-// was loaded, and some applications generate scripts without end. A server that restarts gets new connections.
+// So the first call of a script on a connection brings its text. A server that restarts gets new connections.
 
 // scriptsMax is how many names a connection remembers.
 const scriptsMax = 4096
 
 // scriptNames are the scripts that a connection has called.
 type scriptNames struct {
-	names      map[string]struct{}
-	unsure     []string // those of names whose first call may have no reply yet
+	names      map[string]*uint64 // with the number of calls by name
+	unsure     []string           // those of names whose first call may have no reply yet
 	generation uint64
 }
 
-// NoteCall reports whether a script is called for the first time on the connection. A new generation says that scripts were flushed.
-func (k *Conn) NoteCall(name []byte, generation uint64) (first bool) {
+// NoteCall reports whether a script is called for the first time on the connection, and how often it has been called by its name. A new
+// generation says that scripts were flushed.
+func (k *Conn) NoteCall(name []byte, byName bool, generation uint64) (first bool, callsByName uint64) {
 	const nameSize = 40
+	if len(name) != nameSize {
+		return false, 0
+	}
 	s := &k.scripts
-	if _, known := s.names[string(name)]; known && s.generation == generation || len(name) != nameSize {
-		return false
+	calls := s.names[string(name)]
+	first = calls == nil || s.generation != generation
+	if first {
+		if s.names == nil || s.generation != generation || len(s.names) >= scriptsMax {
+			*s = scriptNames{names: map[string]*uint64{}, generation: generation}
+		}
+		kept := string(name)
+		calls = new(uint64)
+		s.names[kept], s.unsure = calls, append(s.unsure, kept)
 	}
-	if s.names == nil || s.generation != generation || len(s.names) >= scriptsMax {
-		*s = scriptNames{names: map[string]struct{}{}, generation: generation}
+	if byName {
+		*calls++
 	}
-	kept := string(name)
-	s.names[kept], s.unsure = struct{}{}, append(s.unsure, kept)
-	return true
+	return first, *calls
 }
 
 // noteError forgets the scripts that an error reply, such as LOADING, may have kept from the server. Sending them again does not help
-// a user without the permission, and ERR and WRONGTYPE are about the request itself, mostly another client's.
+// a user without the permission, and WRONGTYPE is about a request that was executed.
 func (s *scriptNames) noteError(reply []byte) {
-	for _, code := range [...]string{"-NOPERM ", "-ERR ", "-WRONGTYPE "} {
+	for _, code := range [...]string{"-NOPERM ", "-WRONGTYPE "} {
 		if bytes.HasPrefix(reply, []byte(code)) {
 			return
 		}

@@ -111,3 +111,21 @@ func TestCursorsOfAKeyStayAtTheMaster(t *testing.T) {
 		}
 	}
 }
+
+// A master that has not seen a client's EVAL gets the text with the call, so that it may evict the script.
+func TestGeneratedScriptsAreNeverLoaded(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.Start(t, "kk", "")
+	c := behindCluster(t, nodes, patient).client(t)
+	first, last := slot.TagOf(0), slot.TagOf(slot.Count-1)
+	call := func(script string) string { return fmt.Sprintf("EVALSHA %x 1 %s", sha1.Sum([]byte(script)), last) }
+	c.Want("EVAL return(1) 1 "+first, "1")
+	c.Want(call("return(1)"), "1")
+	c.Want("EVAL return(2) 1 "+first, "2")
+	c.Want("MULTI", "OK")
+	c.Want(call("return(2)"), "QUEUED")
+	c.Want("EXEC", "[2]")
+	if stats := nodes.Masters[1].Ask("INFO", "commandstats"); strings.Contains(stats, "script|load") {
+		t.Errorf("a script was loaded:\n%s", stats)
+	}
+}
