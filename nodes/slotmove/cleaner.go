@@ -27,6 +27,7 @@ const (
 //	hidden slot that a move brings    left alone
 //	hidden slot that this node serves shown
 //	hidden slot of another node       keys deleted, then shown
+//	hidden slot of the failed master  shown, then as a claimed slot: its keys may be the last ones
 //	hidden slot that nobody serves    left alone: its keys may be the last ones
 //
 // Slots that other nodes have claimed are not hidden: rules.Lost says what becomes of their keys.

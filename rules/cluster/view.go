@@ -26,6 +26,7 @@ type View struct {
 	Importing map[int]*Place // slots whose keys are coming from another node
 	Held      *slot.Set      // own slots whose requests wait; nil: none
 	Aliased   []*Place       // nodes that have another address for clients
+	Fallen    []*Place       // other masters of Shard that are down: Self has replaced them, but perhaps not for all slots (lacks.go)
 
 	parts *parts // the node that serves each slot
 }
@@ -138,6 +139,9 @@ func (m *Machine) View() *View {
 	for _, n := range m.list {
 		if n.Client != (bus.ClientAddress{Zone: n.Client.Zone}) {
 			v.Aliased = append(v.Aliased, n.shown)
+		}
+		if n != m.self && n.Shard == m.self.Shard && n.is(bus.Master) && n.IsDown() {
+			v.Fallen = append(v.Fallen, n.shown)
 		}
 	}
 	for s, n := range m.slots.migrating {

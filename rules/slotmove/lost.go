@@ -1,6 +1,8 @@
 package slotmove
 
 import (
+	"slices"
+
 	"kvorum/base/slot"
 	"kvorum/rules/cluster"
 )
@@ -42,7 +44,7 @@ func (l *Lost) Fate(s int) Fate {
 
 // Chores are what there is to do with the keys of hidden and lost slots, in the order of the fields.
 type Chores struct {
-	Show    Slots // hidden slots that this node serves
+	Show    Slots // hidden slots that this node serves, or that its failed predecessor does
 	Hide    Slots // lost slots that clients must not see any more, because their keys go
 	Delete  Slots // hidden slots whose keys go; afterwards the slots are shown
 	Compare Slots // lost slots of which only the keys go that the new owner has
@@ -66,7 +68,14 @@ func (l *Lost) Chores(filled func(s int) bool) (c Chores) {
 	}
 	c.Show = Veiled(l.View, &l.Hidden, &l.Moves)
 	for s := l.Hidden.Next(0); s < slot.Count; s = l.Hidden.Next(s + 1) {
-		if owner := l.View.Owner(s); owner != nil && owner != l.View.Self && !l.Moves.Coming.Has(s) { // else the keys may be the last ones
+		switch owner := l.View.Owner(s); {
+		case owner == nil, owner == l.View.Self, l.Moves.Coming.Has(s): // the keys may be the last ones
+		case slices.Contains(l.View.Fallen, owner) && !l.Given.Has(s):
+			// This node has missed the end of a move to its former master. If that never returns, a repair must find the keys.
+			c.Show.Add(s)
+			c.Later.Add(s)
+			c.Compare.Add(s)
+		default:
 			c.Delete.Add(s)
 		}
 	}

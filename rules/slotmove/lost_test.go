@@ -45,3 +45,20 @@ func TestKeysStayUntilTheNewOwnerHasThem(t *testing.T) {
 		t.Errorf("the chores are %+v while nothing can be saved", c)
 	}
 }
+
+// A promoted replica has the last copies of a slot whose arrival at its master it has missed.
+func TestCopiesForAFailedMasterStay(t *testing.T) {
+	a, b, shard := strings.Repeat("a", 40), strings.Repeat("b", 40), ",,shard-id="+strings.Repeat("c", 40)
+	for flags, stay := range map[string]bool{"master,fail": true, "master": false} {
+		m := cluster.New(cluster.Settings{Timeout: 1000}, 1)
+		if err := m.Load([]byte(a + " 127.0.0.1:1@11" + shard + " myself,master - 0 0 5 connected 0-9\n" +
+			b + " 127.0.0.1:2@12" + shard + " " + flags + " - 0 0 4 connected 20\nvars currentEpoch 5 lastVoteEpoch 0\n")); err != nil {
+			t.Fatal(err)
+		}
+		lost := Lost{View: m.View(), Hidden: *Set([]slot.Range{{First: 20, Last: 20}})}
+		c := lost.Chores(func(int) bool { return true })
+		if c.Delete.Has(20) == stay || c.Show.Has(20) != stay || c.Compare.Has(20) != stay {
+			t.Errorf("%s: deleted %v, shown %v, compared %v", flags, c.Delete.Has(20), c.Show.Has(20), c.Compare.Has(20))
+		}
+	}
+}
