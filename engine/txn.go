@@ -291,15 +291,15 @@ func replyLate(s *command.Session, replies []byte, from int, late []lateReply) c
 // lacksMemory reports whether a request is to be refused because memory is short, after it has had
 // keys evicted. Scripts find room before they take locks, too: nothing is evicted while they run.
 func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
-	denied := deniedOOM(s, spec, flags)
+	denied := deniedOOM(s, spec, flags, w.e.Settings().AsRedis8)
 	scripts := spec.RunsScripts || spec.Mode == command.Transaction && s.Txn != nil && s.Txn.Scripts
 	return (denied || scripts) && w.keeper.OutOfMemory(s, args) && denied
 }
 
 // deniedOOM reports whether a command must not run while memory is short: one that
 // needs more of it, one of a transaction, as a queue takes memory, too, and EXEC if it
-// would run one that does. flags are those of the request.
-func deniedOOM(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+// would run one that does. flags are those of the request. Redis 8 and Valkey 9 queue the others.
+func deniedOOM(s *command.Session, spec *command.Spec, flags command.Flags, asRedis8 bool) bool {
 	switch {
 	case flags&command.DenyOOM != 0:
 		return true
@@ -308,5 +308,5 @@ func deniedOOM(s *command.Session, spec *command.Spec, flags command.Flags) bool
 	case spec.Mode == command.Transaction:
 		return s.Txn.Flags&command.DenyOOM != 0
 	}
-	return !spec.AtOnce
+	return !spec.AtOnce && !asRedis8
 }

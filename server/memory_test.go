@@ -309,3 +309,18 @@ func TestInputOfStoredValueIsNotUsedMemory(t *testing.T) {
 		}
 	}
 }
+
+// What frees memory, or renews a lease, works on a full server, as in Redis 8.8 and Valkey 9.1.
+func TestFullServerTakesDeletingTransactionsAndFieldTTLs(t *testing.T) {
+	c := servertest.Start(t, "announce-version 8.0.0").Dial()
+	c.Want(":1", "HSET", "h", "f", "v")
+	c.Want("+OK", "CONFIG", "SET", "maxmemory", "1")
+	c.Want("*1\n  :1", "HEXPIRE", "h", "600", "FIELDS", "1", "f")
+	c.Want("+OK", "MULTI")
+	c.Want("+QUEUED", "DEL", "h")
+	c.Want("*1\n  :1", "EXEC")
+	c.Want("+OK", "MULTI")
+	if reply := c.Do("SET", "k", "v"); !strings.HasPrefix(reply, "-OOM") {
+		t.Errorf("SET: %s", reply)
+	}
+}

@@ -14,7 +14,7 @@ func hexpireRow(name, summary string, arg command.Arg, handler command.Handler) 
 		Name: name, Since: "7.4.0", Group: "hash",
 		Complexity: fieldsComplexity,
 		Summary:    summary,
-		Arity:      -6, Flags: command.Write | command.DenyOOM | command.Fast, Categories: command.CatHash,
+		Arity:      -6, Flags: command.Write | command.Fast, Categories: command.CatHash,
 		Keys:    []command.KeySpec{{Flags: command.RW | command.Update, Index: 1, Step: 1}},
 		Args:    []command.Arg{argKey, arg, argCondition, argFields},
 		Handler: handler,
