@@ -28,12 +28,16 @@ func (m *member) noteWait(master *member) (replaced bool) {
 	return replaced
 }
 
+// keepsLastCopy reports whether a replica waits for the data of its master, which is a group's and still empty.
+func (d *diagnosis) keepsLastCopy(n *Node) bool {
+	master := d.Node(n.follows)
+	return n.State == Answers && n.member.waitsForData() && master != nil && master.Address == n.Master && master.Role == Master && master.Keys == 0
+}
+
 // emptied finds a master whose replicas wait for its data. The advice names the server with the newest of their data.
 func (d *diagnosis) emptied(g *Group, master *Node) {
-	waiting := d.Where(func(n *Node) bool {
-		return n.State == Answers && slices.Contains(g.Replicas, n.Address) && n.member.waitsForData()
-	})
-	if len(waiting) == 0 || d.Cluster {
+	waiting := d.Where(func(n *Node) bool { return n.Master == g.Master && d.keepsLastCopy(n) })
+	if len(waiting) == 0 {
 		return
 	}
 	if len(g.Sentinels) > 0 {
@@ -43,7 +47,8 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 	newest := slices.MaxFunc(waiting, func(a, b *Node) int { return cmp.Compare(a.offset, b.offset) })
 	for _, other := range d.Groups {
 		heir := d.Node(other.Master)
-		if other != g && heir.State == Answers && SameHistory(heir.member.info, newest.member.info) {
+		info := heir.member.info
+		if heir.State == Answers && info["master_replid2"] == newest.member.info["master_replid"] && info.Number("second_repl_offset") > newest.offset {
 			d.add(Bad, master, text.Say("problem.empty.promoted", master.Address, heir.Address), "",
 				Fix{"action": "add", "role": Replica, "group": other.Name, "address": master.Address})
 			return

@@ -323,7 +323,7 @@ func (d *diagnosis) replica(n *Node) {
 	switch info := n.member.info; {
 	case info["role"] == "master":
 		d.add(Warning, n, text.Say("problem.replica.master", n.Address), "")
-	case n.member.waitsForData() && !d.Cluster && n.follows == n.Master: // see emptied
+	case d.keepsLastCopy(n): // see emptied
 	case n.Link == "down":
 		d.add(Warning, n, text.Say("problem.link", n.Address, n.Master), info["master_sync_last_error"])
 	case n.Link == "sync":
