@@ -109,7 +109,7 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 		if j.loopPool.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
 			return j.logIn(who)
 		}
-		j.kind.Login = accepted
+		j.kind.Login, j.evals, j.evalsRO = accepted, false, false
 	}
 	j.known, j.anonymous = true, false
 	j.become(name)

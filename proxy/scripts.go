@@ -88,13 +88,15 @@ func (s *session) noteEval(r *rule, text []byte) []byte {
 }
 
 // asEval returns the EVAL that does what an EVALSHA does, or nil if the script has to go ahead with SCRIPT LOAD. A server never evicts a
-// script that was loaded, and some applications generate scripts without end. But a client that sends no EVAL may lack the permission.
+// script that was loaded, and some applications generate scripts without end. But a client with a login of its own that sends no
+// EVAL may lack the permission.
 func (s *session) asEval(r *rule, args [][]byte, text []byte) [][]byte {
 	name, uses := "EVAL", s.evals
 	if r.reads {
 		name, uses = "EVAL_RO", s.evalsRO
 	}
-	if !uses || s.loopPool.pool.scripts.isLoaded(args[1]) {
+	asPool := s.kind.Login == nil && s.loop.proxy.node == nil
+	if !uses && !asPool || s.loopPool.pool.scripts.isLoaded(args[1]) {
 		return nil
 	}
 	return append([][]byte{[]byte(name), text}, args[2:]...)
@@ -127,6 +129,40 @@ func (s *session) bringScript(r *rule, k *backend.Conn, in []byte) [][]byte {
 		k.LoadScript(text)
 	}
 	return eval
+}
+
+// evalsMax is how many scripts a transaction may have so that none is evicted before its end. Servers keep 500.
+const evalsMax = 256
+
+// withScripts returns the commands to send for the transaction e. The server may lack the scripts that they call: the first call of each
+// has its text, or e loads it first. A text is sent only once, for a bulk of jobs calls one long script thousands of times.
+func (j *job) withScripts(e *subrequest, queue []queued) []queued {
+	var firsts []int
+	seen, evals := map[string]bool{}, 0
+	for i, c := range queue {
+		if name := scriptName(c.rule, c.args); name != nil && !seen[ascii.Lower(string(name))] {
+			seen[ascii.Lower(string(name))], firsts = true, append(firsts, i)
+		} else if c.rule.byText {
+			evals++
+		}
+	}
+	if len(firsts) > 0 {
+		queue = slices.Clone(queue)
+	}
+	for _, i := range firsts {
+		c := &queue[i]
+		text := j.loopPool.findScript(c.args[1])
+		if text == nil {
+			continue
+		}
+		j.loopPool.pool.scripts.noteUse(c.args[1])
+		if eval := j.asEval(c.rule, c.args, text); eval != nil && len(firsts)+evals <= evalsMax {
+			c.args = eval
+		} else {
+			e.loadFirst(text)
+		}
+	}
+	return queue
 }
 
 // add keeps a text, and returns its name. loaded says that it came with SCRIPT LOAD.

@@ -197,11 +197,11 @@ func (j *job) exec(*rule, [][]byte) []byte {
 func (j *job) execAtServer(t *transaction) []byte {
 	e := &subrequest{key: t.key, request: bytes.Clone(multiRequest), count: 2, reads: true}
 	own := false
-	for _, c := range t.queue {
+	for _, c := range j.withScripts(e, t.queue) {
 		if c.rule.txn == beside {
 			continue
 		}
-		e.request, e.reads, own = resp.AppendCommand(e.request, j.withScript(e, c)...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
+		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
@@ -220,21 +220,6 @@ func (j *job) execAtServer(t *transaction) []byte {
 		return j.runAlone(e)
 	}
 	return j.run(e)
-}
-
-// withScript returns the words to send for a command of the transaction e. If it calls a script that the server may lack, they have
-// its text, or e loads it first.
-func (j *job) withScript(e *subrequest, c queued) [][]byte {
-	text := j.loopPool.findScript(scriptName(c.rule, c.args))
-	if text == nil {
-		return c.args
-	}
-	j.loopPool.pool.scripts.noteUse(c.args[1])
-	if eval := j.asEval(c.rule, c.args, text); eval != nil {
-		return eval
-	}
-	e.loadFirst(text)
-	return c.args
 }
 
 // runAlone does what run does on a private connection, which is closed afterwards: the requests may have changed it.

@@ -129,3 +129,24 @@ func TestGeneratedScriptsAreNeverLoaded(t *testing.T) {
 		t.Errorf("a script was loaded:\n%s", stats)
 	}
 }
+
+// A bulk of BullMQ's jobs calls one long script thousands of times, and the server holds the whole transaction in memory.
+func TestTransactionSendsAScriptOnce(t *testing.T) {
+	t.Parallel()
+	server := peer.StartKvorum(t)
+	sock, _ := start(t, pool{lines: []string{"servers:", " - " + server.Sock() + ":1"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, server.Sock()))
+	c.Want("EVAL return(1) 1 k", "1")
+	c.Want("SCRIPT LOAD return(2)", fmt.Sprintf("%x", sha1.Sum([]byte("return(2)"))))
+	direct.Want("SCRIPT FLUSH", "OK")
+	direct.Want("CONFIG RESETSTAT", "OK")
+	c.Want("MULTI", "OK")
+	for _, script := range []string{"return(1)", "return(2)", "return(1)", "return(2)"} {
+		c.Want(fmt.Sprintf("EVALSHA %x 1 k", sha1.Sum([]byte(script))), "QUEUED")
+	}
+	c.Want("EXEC", "[1 2 1 2]")
+	stats := direct.Ask("INFO commandstats")
+	if !strings.Contains(stats, "cmdstat_eval:calls=1,") || !strings.Contains(stats, "cmdstat_script|load:calls=1,") {
+		t.Errorf("a text was not sent exactly once:\n%s", stats)
+	}
+}
