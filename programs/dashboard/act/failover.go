@@ -57,7 +57,7 @@ func (p *planner) failover() error {
 	case emptied && (old.Promises || heir.Promises): // REPLICAOF NO ONE may begin an election, which another member wins
 		return text.Say("error.heir.last", old.Address, heir.Address)
 	case emptied:
-		p.risk("risk.emptied", old.Address, heir.Address)
+		p.risksOfLastCopy(g, old, heir)
 		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 		if err := p.follow(old.Address, heir.Address); err != nil {
 			return err
@@ -141,6 +141,25 @@ func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
 	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
 }
 
+// risksOfLastCopy names all data that may be newer than those of a replica that replaces an empty master.
+func (p *planner) risksOfLastCopy(g *survey.Group, old, heir *survey.Node) {
+	p.risk("risk.revived", old.Address, heir.Address)
+	if other := p.picture.PromotedFrom(old, heir); other != nil {
+		p.risk("risk.promoted", other.Address, old.Address, heir.Address)
+	}
+	own, _ := p.info(p.ctx, heir.Address) // it has just answered
+	for _, address := range g.Replicas {
+		if p.picture.Node(address).State != survey.Answers {
+			p.risk("risk.overwritten", address, heir.Address) // the old master passes the new one's data on
+			continue
+		}
+		other, err := p.info(p.ctx, address) // risksOfOlderData reports an error
+		if err == nil && other.Keys() > 0 && !survey.SameHistory(other, own) {
+			p.risk("risk.history", address, other.Keys(), heir.Address)
+		}
+	}
+}
+
 // unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that
 // succeeds leaves it a replica.
 func (p *planner) unlessAborted(master string, promoted func(context.Context) (bool, error)) func(context.Context) (bool, error) {
@@ -191,8 +210,8 @@ func (p *planner) mustReach(from, to string) error {
 	return nil
 }
 
-// mustSuitSentinels returns an error if the Sentinels of a group know its master by a loopback address, and a new server is on another
-// host. They would pass that address on to it.
+// mustSuitSentinels returns an error if the Sentinels of a group know one of its servers by a loopback address, and a new server is on
+// another host. They would pass that address on to it.
 func (p *planner) mustSuitSentinels(g *survey.Group, address string) error {
 	hostOf := func(address string) string {
 		if !reach.IsRemote(p.ctx, address) {
@@ -202,9 +221,17 @@ func (p *planner) mustSuitSentinels(g *survey.Group, address string) error {
 		return host
 	}
 	for _, sentinel := range p.answering(g.Sentinels) {
-		host, _, _ := topology.AskMaster(p.at(p.ctx, sentinel), watchedName(g)) // "" is no loopback address
-		if reach.IsLoopback(host) && hostOf(sentinel) != hostOf(address) {
-			return text.Say("error.loopback.sentinel", address, sentinel, host)
+		if hostOf(sentinel) == hostOf(address) {
+			continue
+		}
+		master, _, _ := topology.AskMaster(p.at(p.ctx, sentinel), watchedName(g)) // "" is no loopback address
+		hosts := []string{master}
+		replicas, _ := reach.Once(p.ctx, sentinel, p.Login, "SENTINEL", "SLAVES", watchedName(g)) // the person may lack the permission
+		for _, e := range replicas.Elems {
+			hosts = append(hosts, client.Fields(e)["ip"])
+		}
+		if at := slices.IndexFunc(hosts, reach.IsLoopback); at >= 0 {
+			return text.Say("error.loopback.sentinel", address, sentinel, hosts[at])
 		}
 	}
 	return nil
@@ -303,7 +330,8 @@ func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset 
 		}
 		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
 		unrelated := other["master_replid"] != own["master_replid"]
-		if byOffset && other.Number("slave_repl_offset") > own.Number("slave_repl_offset") || unrelated && other.Keys() > own.Keys() {
+		ahead := other.Number("slave_repl_offset") > own.Number("slave_repl_offset") && (other.Keys() > 0 || survey.SameHistory(other, own))
+		if byOffset && ahead || unrelated && other.Keys() > own.Keys() {
 			p.risk("risk.heir.behind", address, other.Keys(), heir.Address, own.Keys())
 		}
 	}

@@ -39,7 +39,9 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		// Sentinels may list a replica under another master than it names itself.
 		if master := p.Resolve(reach.Join(n.member.info["master_host"], n.member.info["master_port"])); master != nil && !p.Cluster {
 			n.misled = n.member.isMisled(master.member) && master.Address == n.Master
-			n.replaced, n.follows = n.member.noteWait(master.member), master.Address
+			n.replaced, n.follows = n.member.noteMaster(master.member), master.Address
+		} else {
+			n.member.waitedFor = nil
 		}
 		if n.HasData() {
 			p.Total.addLoad(&n.Figures)

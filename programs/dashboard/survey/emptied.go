@@ -15,8 +15,9 @@ func (m *member) waitsForData() bool {
 	return m.info["master_link_status"] == "down" && strings.Contains(m.info["master_sync_last_error"], "the master is empty")
 }
 
-// noteWait remembers that a replica waits for its master's data, and reports whether it has now replaced its own with them.
-func (m *member) noteWait(master *member) (replaced bool) {
+// noteMaster remembers a replica's master and whether it waits for its data. It reports whether it has now replaced its own with them.
+func (m *member) noteMaster(master *member) (replaced bool) {
+	m.followed = master
 	switch {
 	case m.state != Answers:
 	case m.waitsForData():
@@ -45,14 +46,25 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 		return
 	}
 	newest := slices.MaxFunc(waiting, func(a, b *Node) int { return cmp.Compare(a.offset, b.offset) })
-	for _, other := range d.Groups {
-		heir := d.Node(other.Master)
-		info := heir.member.info
-		if heir.State == Answers && info["master_replid2"] == newest.member.info["master_replid"] && info.Number("second_repl_offset") > newest.offset {
-			d.add(Bad, master, text.Say("problem.empty.promoted", master.Address, heir.Address), "",
-				Fix{"action": "add", "role": Replica, "group": other.Name, "address": master.Address})
-			return
+	isOther := func(n *Node) bool { return !SameHistory(n.member.info, newest.member.info) }
+	if heir := d.PromotedFrom(master, newest); heir != nil {
+		d.add(Bad, master, text.Say("problem.empty.promoted", master.Address, heir.Address, heir.Keys, newest.Address, newest.Keys), "",
+			Fix{"action": "add", "role": Replica, "group": d.GroupOf(heir.Address).Name, "address": master.Address})
+	} else if slices.ContainsFunc(waiting, isOther) { // their offsets cannot be compared
+		d.add(Bad, master, text.Say("problem.empty.mixed", master.Address), "")
+	} else {
+		d.add(Bad, master, text.Say("problem.empty", master.Address, newest.Address), "", Fix{"action": "failover", "group": g.Name, "to": newest.Address})
+	}
+}
+
+// PromotedFrom returns another master that has been a replica of master, or that continues the history of one of its replicas; or nil.
+func (p *Picture) PromotedFrom(master, replica *Node) *Node {
+	for _, g := range p.Groups {
+		n := p.Node(g.Master)
+		continues := replica.member.info["master_replid"] != "" && n.member.info["master_replid2"] == replica.member.info["master_replid"]
+		if n != master && (n.member.followed == master.member || continues) {
+			return n
 		}
 	}
-	d.add(Bad, master, text.Say("problem.empty", master.Address, newest.Address), "", Fix{"action": "failover", "group": g.Name, "to": newest.Address})
+	return nil
 }

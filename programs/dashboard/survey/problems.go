@@ -47,7 +47,7 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
-	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.promoted",
+	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.promoted", "problem.empty.mixed", "problem.empty.refused",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
@@ -214,7 +214,12 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync each time.
 	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(span, func(k *mark) int64 { return k.badPsyncs }) > 1
 	// Each new replica needs one synchronization, and may need a second one after a restart.
-	if count := m.grown(span, fullSyncs); count >= int64(len(g.Replicas))+2 && (lagging >= 0 || recurs) {
+	count := m.grown(span, fullSyncs)
+	switch {
+	case count < int64(len(g.Replicas))+2 || lagging < 0 && !recurs:
+	case n.Keys == 0 && m.info["sync_partial_last_err"] == "other_history": // the master does not list replicas that wait for its data
+		d.add(Bad, n, text.Say("problem.empty.refused", n.Address), "")
+	default:
 		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20
 		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info["sync_full_last_err"], m.info["sync_partial_last_err"]),
 			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))

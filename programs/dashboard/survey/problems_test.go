@@ -49,8 +49,9 @@ func TestProblemsOfAMaster(t *testing.T) {
 		"sync_full:500":                                          "",
 		"sync_full:5|sync_full:6|sync_full:7":                    "", // backups
 		"sync_full:5|sync_full:6|sync_full:7;sync_partial_err:2": "problem.syncs",
-		"run_id:a|run_id:b;sync_full:3":                          "", // the server has restarted
-		"loading:1;loading_loaded_perc:40.00":                    "problem.loading",
+		"sync_full:5|sync_full:7;sync_partial_err:2;sync_partial_last_err:other_history": "problem.empty.refused",
+		"run_id:a|run_id:b;sync_full:3":       "", // the server has restarted
+		"loading:1;loading_loaded_perc:40.00": "problem.loading",
 	} {
 		var list []string
 		for reply := range strings.SplitSeq(replies, "|") {
@@ -164,10 +165,10 @@ func TestEmptyMaster(t *testing.T) {
 	const waits = "role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
 	master := []string{"role:master;master_replid:new", "role:master;master_replid:new;sync_full:9;sync_partial_err:9"}
 	for other, want := range map[string]string{
-		waits + "slave_repl_offset:90":                                            "problem.empty [a:1 c:1]",
-		waits + "slave_repl_offset:10":                                            "problem.empty [a:1 b:1]",
-		"role:master;master_replid:next;master_replid2:old;second_repl_offset:51": "problem.empty.promoted [a:1 c:1]",
-		"role:master;master_replid:next;master_replid2:old;second_repl_offset:11": "problem.empty [a:1 b:1]",
+		waits + "slave_repl_offset:90":                                 "problem.empty [a:1 c:1]",
+		waits + "slave_repl_offset:10":                                 "problem.empty [a:1 b:1]",
+		"role:master;master_replid:next;master_replid2:old;db0:keys=7": "problem.empty.promoted [a:1 c:1 7 b:1 0]",
+		waits + "slave_repl_offset:90;master_replid:older":             "problem.empty.mixed [a:1]",
 	} {
 		have := ""
 		for _, p := range pictureOf(map[string][]string{"a:1": master, "b:1": {waits + "slave_repl_offset:50"}, "c:1": {other}}).Problems {

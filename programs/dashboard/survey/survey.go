@@ -77,6 +77,7 @@ type member struct {
 	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
 	doubt     doubt     // of a replica
+	followed  *member   // the master that the server has named last, even if it has been promoted since
 	waitedFor *member   // of a replica: the empty master whose data it has refused, until it has a link again
 	refusedAt time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
 

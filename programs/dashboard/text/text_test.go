@@ -37,6 +37,9 @@ func dictionary(t *testing.T, name string) (sentences map[string]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if lines := strings.Count(string(file), "\n\""); lines != len(sentences) {
+		t.Fatalf("%s has %d sentences on %d lines: a key is there twice", name, len(sentences), lines)
+	}
 	return sentences
 }
 
