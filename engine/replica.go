@@ -68,6 +68,7 @@ func (w *Worker) Replicate(s *command.Session, in []byte) (used, need int, err e
 	w.begin()
 	used, need, err = w.master.executeAll(s, in)
 	w.end()
+	w.Broadcast()
 	w.out.B = nil
 	if w.master.works {
 		w.master.works = false

@@ -210,7 +210,7 @@ func (w *Worker) Broadcasts() bool { return !w.tracker.batch.Empty() && !w.apart
 
 // Broadcast tells the clients that listen to prefixes what has changed since the last
 // call, in one message for each prefix. Called before the replies to the commands that
-// did it are written, at the end of the loop's round.
+// did it are written, at the end of the loop's round. Do and Replicate, which run outside of loops, call it themselves.
 //
 // COMPAT: tracking-bcast: loops tell of their own changes.
 func (w *Worker) Broadcast() {

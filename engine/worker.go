@@ -373,6 +373,7 @@ func (w *Worker) Do(s *command.Session, args ...[]byte) []byte {
 		seq := w.e.KS.Pins.Seq()
 		reply := w.do(s, args)
 		if s.PinWait == nil {
+			w.Broadcast()
 			return reply
 		}
 		s.Flags &^= command.Postponed

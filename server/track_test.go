@@ -330,3 +330,17 @@ func TestLoadingTellsClientsThatCacheOnce(t *testing.T) {
 		listener.Close()
 	}
 }
+
+// The master's stream is not executed by an event loop.
+func TestReplicaBroadcastsTheChangesOfItsMaster(t *testing.T) {
+	m := newScripted(t)
+	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port()).Dial()
+	m.giveAll(0)
+	await(t, func() bool { return c.Info("master_link_status") == "up" })
+	c.Do("HELLO", "3")
+	c.Want("+OK", "CLIENT", "TRACKING", "ON", "BCAST")
+	fmt.Fprint(m.conn, command("SET", "k", "v"))
+	if v := c.Read(); len(v.Elems) != 2 || len(v.Elems[1].Elems) != 1 || string(v.Elems[1].Elems[0].Str) != "k" {
+		t.Errorf("the message is %v", v)
+	}
+}
