@@ -219,8 +219,9 @@ func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
 
 // begin makes the configuration fit the data that loadedSlots has found, and begins to talk to the other nodes.
 func (c *clustering) begin(loaded bool, filled *slot.Set) {
-	var stale slot.Set
+	var stale, inherited slot.Set
 	_ = c.Change(func(m *cluster.Machine) error {
+		inherited = takeInherited(m.View(), filled)
 		stale = takeLeftovers(m.View(), filled, c.s.files.Dumps().MadeBy.Load())
 		m.Adopt(loaded, filled.Has)
 		if !c.s.files.LogWanted() { // a log has all changes until the end of the server
@@ -229,6 +230,7 @@ func (c *clustering) begin(loaded bool, filled *slot.Set) {
 		return nil
 	}, false) // the function returns no error
 	c.deleteLeftovers(&stale)
+	c.moves.DeleteLost(&inherited)
 	c.moves.Start()
 	c.s.done.Add(1)
 	go c.s.guard(nil, func() {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"kvorum/base/slot"
 	"kvorum/rules/cluster"
 	"kvorum/rules/slotmove"
@@ -30,6 +32,18 @@ func takeLeftovers(v *cluster.View, filled *slot.Set, madeBy int64) (stale slot.
 		filled[i] &^= stale[i]
 	}
 	return stale
+}
+
+// takeInherited takes from filled, and returns, the slots that have stayed with the failed master which this node has replaced. Their keys
+// are copies from a migration. They go when that master is back; as an import, they would outlast the keys that clients delete there.
+func takeInherited(v *cluster.View, filled *slot.Set) (inherited slot.Set) {
+	for s := filled.Next(0); s < slot.Count && !v.Replica; s = filled.Next(s + 1) {
+		if slices.Contains(v.Fallen, v.Owner(s)) && v.Importing[s] == nil {
+			inherited.Add(s)
+			filled.Remove(s)
+		}
+	}
+	return inherited
 }
 
 // deleteLeftovers has the keys of the slots deleted that takeLeftovers has returned.

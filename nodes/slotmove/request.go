@@ -29,6 +29,7 @@ func (m *Mover) Import(r rules.Request) (name bus.ID, err error) {
 	answer, err := l.status(r.Export(name, m.self())...)
 	switch {
 	case err == nil && answer == rules.Started:
+		m.copyFunctions(l, r.Source)
 		return name, nil
 	case err != nil && !client.IsReply(err):
 		m.CancelNamed(name.String())
@@ -41,6 +42,17 @@ func (m *Mover) Import(r rules.Request) (name bus.ID, err error) {
 	}
 	return name, fmt.Errorf("the source node %s cannot take part: it is another server or an older kvorum, or denies the request (%s). %s",
 		r.Source, answer, rules.KeyByKey)
+}
+
+// copyFunctions loads the function libraries of an import's source, as Redis does. If this node has one of them, it keeps its own.
+func (m *Mover) copyFunctions(l *targetConn, source bus.ID) {
+	const footerSize = 10 // of a payload: its version and checksum
+	payload, err := l.status("FUNCTION", "DUMP")
+	if err != nil {
+		m.Log.Warningf("The function libraries of node %s are not imported with its slots: %v", source, err)
+	} else if len(payload) > footerSize {
+		m.cleaner.do(0, []byte("FUNCTION"), []byte("RESTORE"), []byte(payload), []byte("APPEND"))
+	}
 }
 
 // Export implements command.MoveHost.

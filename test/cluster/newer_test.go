@@ -96,7 +96,11 @@ func TestTargetImportsSlots(t *testing.T) {
 	}
 
 	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	source.Must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)")
 	id := string(target.Must("CLUSTER", "MIGRATION", "IMPORT", "0", "9").Str)
+	if n := target.Must("FCALL", "seven", "0").Int; n != 7 {
+		t.Errorf("the source's function returns %d on the target", n)
+	}
 	says(t, target, "already migrating slot 5", "CLUSTER", "MIGRATION", "IMPORT", "5", "20")
 	if n := target.Must("CLUSTER", "MIGRATION", "CANCEL", "ID", id).Int; n != 1 {
 		t.Fatalf("%d migrations are cancelled", n)
