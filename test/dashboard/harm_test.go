@@ -280,7 +280,7 @@ func TestFailoverOfAnEmptyMasterNamesTheLastCopy(t *testing.T) {
 	failover := act.Request{Action: "failover", Group: master.address(), To: empty.address()}
 	p.awaitRisk(failover, "risk.heir.behind", full.address(), "1", empty.address(), "0")
 	failover.To = full.address()
-	p.awaitRisk(failover, "risk.revived", master.address(), full.address())
+	p.awaitRisk(failover, "risk.revived", master.address())
 	p.act(failover)
 	for _, s := range []*server{master, empty} {
 		wait.For(t, "the last copy on "+s.address(), func() bool { return s.ask("GET", "a") == "1" })

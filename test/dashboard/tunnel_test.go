@@ -67,6 +67,6 @@ func TestMasterThatComesBackEmptyIsNamed(t *testing.T) {
 	if err := master.StartAgain(); err != nil {
 		t.Fatal(err)
 	}
-	p.awaitProblem("is empty, and its replica")
+	p.awaitProblem("is empty, and its replicas")
 	p.awaitRiskOfKind(act.Request{Action: "backup"}, "risk.backup.empty")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -43,6 +44,9 @@ func (p *planner) failover() error {
 	if err := p.risksOfFailover(g, heir, alive && !emptied); err != nil { // an empty master hands nothing over
 		return err
 	}
+	if alive && !p.picture.Cluster {
+		p.risksOfLastCopy(g, old)
+	}
 	promoted := func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, heir.Address)
 		return info["role"] == "master", err
@@ -57,7 +61,6 @@ func (p *planner) failover() error {
 	case emptied && (old.Promises || heir.Promises): // REPLICAOF NO ONE may begin an election, which another member wins
 		return text.Say("error.heir.last", old.Address, heir.Address)
 	case emptied:
-		p.risksOfLastCopy(g, old, heir)
 		p.send(text.Say("step.promote", heir.Address), heir.Address, []string{"REPLICAOF", "NO", "ONE"})
 		if err := p.follow(old.Address, heir.Address); err != nil {
 			return err
@@ -141,22 +144,27 @@ func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
 	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
 }
 
-// risksOfLastCopy names all data that may be newer than those of a replica that replaces an empty master.
-func (p *planner) risksOfLastCopy(g *survey.Group, old, heir *survey.Node) {
-	p.risk("risk.revived", old.Address, heir.Address)
-	if other := p.picture.PromotedFrom(old, heir); other != nil {
-		p.risk("risk.promoted", other.Address, old.Address, heir.Address)
+// risksOfLastCopy names what is lost and what comes back when a replica replaces an empty master, if that is the case.
+func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
+	if !slices.ContainsFunc(p.answering(g.Replicas), func(address string) bool { return p.hasLastCopy(old, p.picture.Node(address)) }) {
+		return
 	}
-	own, _ := p.info(p.ctx, heir.Address) // it has just answered
+	var copies []string
 	for _, address := range g.Replicas {
-		if p.picture.Node(address).State != survey.Answers {
-			p.risk("risk.overwritten", address, heir.Address) // the old master passes the new one's data on
-			continue
+		keys := "?"
+		if n := p.picture.Node(address); n.State == survey.Answers {
+			count, _ := p.keysOf(n) // it answers
+			keys = strconv.FormatInt(count, 10)
 		}
-		other, err := p.info(p.ctx, address) // risksOfOlderData reports an error
-		if err == nil && other.Keys() > 0 && !survey.SameHistory(other, own) {
-			p.risk("risk.history", address, other.Keys(), heir.Address)
-		}
+		copies = append(copies, address+": "+keys)
+	}
+	p.risk("risk.revived", old.Address)
+	p.risk("risk.copies", old.Address, strings.Join(copies, ", "))
+	if len(g.Sentinels) > 0 {
+		p.risk("risk.copies.choice")
+	}
+	for _, n := range p.picture.FormerReplicas(g) {
+		p.risk("risk.former", n.Address, old.Address)
 	}
 }
 

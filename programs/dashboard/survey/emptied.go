@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -35,36 +36,36 @@ func (d *diagnosis) keepsLastCopy(n *Node) bool {
 	return n.State == Answers && n.member.waitsForData() && master != nil && master.Address == n.Master && master.Role == Master && master.Keys == 0
 }
 
-// emptied finds a master whose replicas wait for its data. The advice names the server with the newest of their data.
+// emptied finds a master whose replicas wait for its data. Which copy is the right one cannot be known here: a replica may be down or
+// unseen, may have missed a FLUSHALL, or may have been promoted. So the problem lists them, and offers no fix.
 func (d *diagnosis) emptied(g *Group, master *Node) {
-	waiting := d.Where(func(n *Node) bool { return n.Master == g.Master && d.keepsLastCopy(n) })
-	if len(waiting) == 0 {
+	if !slices.ContainsFunc(d.Nodes, func(n *Node) bool { return n.Master == g.Master && d.keepsLastCopy(n) }) {
 		return
 	}
+	says := text.Say("problem.empty", master.Address)
 	if len(g.Sentinels) > 0 {
-		d.add(Bad, master, text.Say("problem.empty.watched", master.Address), "", d.failover(master))
-		return
+		says = text.Say("problem.empty.watched", master.Address)
 	}
-	newest := slices.MaxFunc(waiting, func(a, b *Node) int { return cmp.Compare(a.offset, b.offset) })
-	isOther := func(n *Node) bool { return !SameHistory(n.member.info, newest.member.info) }
-	if heir := d.PromotedFrom(master, newest); heir != nil {
-		d.add(Bad, master, text.Say("problem.empty.promoted", master.Address, heir.Address, heir.Keys, newest.Address, newest.Keys), "",
-			Fix{"action": "add", "role": Replica, "group": d.GroupOf(heir.Address).Name, "address": master.Address})
-	} else if slices.ContainsFunc(waiting, isOther) { // their offsets cannot be compared
-		d.add(Bad, master, text.Say("problem.empty.mixed", master.Address), "")
-	} else {
-		d.add(Bad, master, text.Say("problem.empty", master.Address, newest.Address), "", Fix{"action": "failover", "group": g.Name, "to": newest.Address})
+	var copies []string
+	for _, n := range append(d.Where(func(n *Node) bool { return n.Master == g.Master }), d.FormerReplicas(g)...) {
+		info := n.member.info
+		if n.State != Answers {
+			copies = append(copies, n.Address+" ?")
+			continue
+		}
+		copies = append(copies, fmt.Sprintf("%s role=%s keys=%d offset=%d replid=%.8s", n.Address, info["role"], info.Keys(),
+			cmp.Or(info.Number("slave_repl_offset"), info.Number("master_repl_offset")), info["master_replid"]))
 	}
+	d.add(Bad, master, says, strings.Join(copies, "; "))
 }
 
-// PromotedFrom returns another master that has been a replica of master, or that continues the history of one of its replicas; or nil.
-func (p *Picture) PromotedFrom(master, replica *Node) *Node {
-	for _, g := range p.Groups {
-		n := p.Node(g.Master)
-		continues := replica.member.info["master_replid"] != "" && n.member.info["master_replid2"] == replica.member.info["master_replid"]
-		if n != master && (n.member.followed == master.member || continues) {
-			return n
+// FormerReplicas returns the masters that have been replicas of a group's master, or that continue the history of one of its replicas.
+func (p *Picture) FormerReplicas(g *Group) []*Node {
+	return p.Where(func(n *Node) bool {
+		before := n.member.info["master_replid2"]
+		continues := func(replica string) bool {
+			return before != "" && p.Node(replica).member.info["master_replid"] == before
 		}
-	}
-	return nil
+		return n.Role == Master && n.Address != g.Master && (n.member.followed == p.Node(g.Master).member || slices.ContainsFunc(g.Replicas, continues))
+	})
 }

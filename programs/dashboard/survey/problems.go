@@ -47,7 +47,7 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
-	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.promoted", "problem.empty.mixed", "problem.empty.refused",
+	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",

@@ -160,22 +160,17 @@ func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 	}
 }
 
-// The advice for an empty master names the newest data, and the attempts of its replicas are no resync loop.
+// The problem of an empty master lists all copies of its data, and the attempts of its replicas are no resync loop.
 func TestEmptyMaster(t *testing.T) {
 	const waits = "role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
-	master := []string{"role:master;master_replid:new", "role:master;master_replid:new;sync_full:9;sync_partial_err:9"}
-	for other, want := range map[string]string{
-		waits + "slave_repl_offset:90":                                 "problem.empty [a:1 c:1]",
-		waits + "slave_repl_offset:10":                                 "problem.empty [a:1 b:1]",
-		"role:master;master_replid:next;master_replid2:old;db0:keys=7": "problem.empty.promoted [a:1 c:1 7 b:1 0]",
-		waits + "slave_repl_offset:90;master_replid:older":             "problem.empty.mixed [a:1]",
-	} {
-		have := ""
-		for _, p := range pictureOf(map[string][]string{"a:1": master, "b:1": {waits + "slave_repl_offset:50"}, "c:1": {other}}).Problems {
-			have += fmt.Sprint(p.Says.Key, " ", p.Says.Args)
-		}
-		if have != want {
-			t.Errorf("%s: have %q, want %q", other, have, want)
-		}
+	p := pictureOf(map[string][]string{
+		"a:1": {"role:master;master_replid:new", "role:master;master_replid:new;sync_full:9;sync_partial_err:9"},
+		"b:1": {waits + "slave_repl_offset:50;db0:keys=5"},
+		"c:1": {"role:master;master_replid:next;master_replid2:old;master_repl_offset:90;db0:keys=7"},
+		"d:1": {"role:master;master_replid:other;db0:keys=9"},
+	})
+	const want = "b:1 role=slave keys=5 offset=50 replid=old; c:1 role=master keys=7 offset=90 replid=next"
+	if len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.empty" || p.Problems[0].Reason != want {
+		t.Errorf("the problems are %v", p.Problems)
 	}
 }
