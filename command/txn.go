@@ -48,6 +48,16 @@ func (t *Txn) Add(spec *Spec, flags Flags, args [][]byte) {
 // argBytes is what an argument takes besides its bytes.
 const argBytes = 24
 
+// commandBytes is what a queued command takes besides its arguments, until EXEC is done: its entries in the queue and among
+// the keys, its reply, and the garbage of these lists' growth.
+const commandBytes = 160
+
+// TxnPeak returns the most memory that a transaction takes until it is executed. size is that of all its arguments.
+func TxnPeak(size, commands, args int) int { return size + commands*commandBytes + args*argBytes }
+
+// Peak is TxnPeak of the commands that are queued.
+func (t *Txn) Peak() int { return TxnPeak(t.Bytes, len(t.Queue), 0) }
+
 // Discard ends the transaction of the session, if there is one, and stops watching its keys. The
 // caller holds no shard's lock.
 func (c *Ctx) Discard() {

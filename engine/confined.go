@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"runtime"
+	"strings"
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -38,6 +39,9 @@ type knownScripts struct {
 	*conditions
 	e    *Engine
 	last *script.Script // script that was looked up last
+
+	// kept has the scripts of the running transaction, by name, if other workers may evict or flush them meanwhile; else it is nil.
+	kept map[string]*script.Script
 }
 
 // isConfined reports whether a request runs a script that keeps to its declared keys.
@@ -51,6 +55,19 @@ func (ks *knownScripts) isConfined(spec *command.Spec, args [][]byte) bool {
 
 // scriptOf returns the script that an argument of a command means: Ctx.FindScript.
 func (ks *knownScripts) scriptOf(spec *command.Spec, arg []byte) (*script.Script, error) {
+	s, err := ks.cached(spec, arg)
+	switch {
+	case ks.kept == nil:
+	case s != nil:
+		ks.kept[s.SHA] = s
+	case spec.Script == command.ScriptByName:
+		s = ks.kept[strings.ToLower(string(arg))]
+	}
+	return s, err
+}
+
+// cached is scriptOf by the cache of scripts alone.
+func (ks *knownScripts) cached(spec *command.Spec, arg []byte) (*script.Script, error) {
 	if spec.Script == command.ScriptByName {
 		if s := ks.e.Scripts.Named(ks.last, arg); s != nil {
 			return s, nil

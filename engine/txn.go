@@ -1,12 +1,14 @@
 package engine
 
 import (
+	"slices"
 	"strings"
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/internal/lockorder"
 	"kvorum/resp"
+	"kvorum/script"
 )
 
 // Transactions. EXEC takes the locks of all keys of all queued commands, and of
@@ -105,13 +107,21 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 // the transaction has to wait for long commands, or was refused because of a script.
 func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.Txn) bool {
 	alone := false
-	tx.keys, tx.ends = tx.keys[:0], tx.ends[:0]
+	tx.keys, tx.ends = slices.Grow(tx.keys[:0], len(txn.Queue)), slices.Grow(tx.ends[:0], len(txn.Queue))
+	known := &tx.w.scripting.known
+	if txn.Scripts {
+		known.kept = map[string]*script.Script{}
+	}
 	for i := range txn.Queue {
 		q := &txn.Queue[i]
-		alone = alone || mustBeAlone(q) && !tx.w.scripting.known.isConfined(q.Spec, q.Args)
+		alone = alone || mustBeAlone(q) && !known.isConfined(q.Spec, q.Args)
 		tx.keys = tx.w.finder.append(tx.keys, q.Spec, q.Args)
 		tx.ends = append(tx.ends, len(tx.keys))
 	}
+	if alone { // only the transaction itself can flush scripts
+		known.kept = nil
+	}
+	defer tx.forget()
 	named := len(tx.keys)
 	if s.Watcher != nil {
 		tx.keys = s.Watcher.AppendKeys(tx.keys)
@@ -136,6 +146,15 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	tx.unlock(alone)
 	clear(tx.keys)
 	return true
+}
+
+// forget lets go of the scripts of a transaction, and of the lists of a long one.
+func (tx *transaction) forget() {
+	const keysKept = 4096
+	tx.w.scripting.known.kept = nil
+	if cap(tx.keys) > keysKept {
+		tx.keys, tx.ends = nil, nil
+	}
 }
 
 func (tx *transaction) unlock(alone bool) {

@@ -37,6 +37,7 @@ type Guest interface {
 	Busy() bool
 	Alone() bool
 	Subscribed() bool
+	Queued() (bytes, toExecute int)
 	Choices() (db int, proto uint8, noTouch bool)
 	Closed()
 

@@ -82,10 +82,14 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 }
 
 // closeOverMemory updates the memory of a client if there is a limit, and closes the client if it exceeds maxmemory-clients
-// alone. It reports whether it has closed the client.
+// alone, or if there is no memory for its transaction. It reports whether it has closed the client.
 func (cl *Client) closeOverMemory() bool {
 	f := cl.state.f
 	if f.Memory.limit.Load() != 0 && cl.overMemory() {
+		return true
+	}
+	if (cl.Txn != nil || cl.guest != nil) && cl.queuesTooMuch() {
+		cl.evict()
 		return true
 	}
 	if cl.Conn.PendingOut() > replyFree && f.eng.Settings().Memory.Max > 0 { // maxmemory counts the memory of clients too

@@ -128,7 +128,7 @@ func (pool *Pool) keyVersions() *cache.Versions {
 func (s *session) noteKeys(r *rule, args [][]byte) {
 	switch name := r.spec.Name; {
 	case name == "exec" && s.txn != nil:
-		for _, q := range s.txn.queue {
+		for _, q := range s.txn.queue.all() {
 			s.noteKeys(q.rule, q.args)
 		}
 	case name == "flushall" || name == "flushdb" || name == "swapdb":

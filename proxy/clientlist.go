@@ -52,7 +52,7 @@ func (s *session) flags() string {
 func (s *session) line() string {
 	now, queued, last := s.loop.now(), -1, "NULL"
 	if s.txn != nil {
-		queued = len(s.txn.queue)
+		queued = len(s.txn.queue.rules)
 	}
 	if s.requests > 0 {
 		last = s.loop.names[s.last]

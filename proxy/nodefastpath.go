@@ -1,8 +1,11 @@
 package proxy
 
 import (
+	"cmp"
+
 	"kvorum/acl"
 	"kvorum/base/slot"
+	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
@@ -109,6 +112,15 @@ func (g *Guest) Closed() {
 
 // Subscribed reports whether the client has subscriptions.
 func (g *Guest) Subscribed() bool { return g.session.topics != nil }
+
+// Queued returns the memory of the client's transaction in the proxy, and how much more a node needs to execute it.
+func (g *Guest) Queued() (bytes, toExecute int) {
+	t := cmp.Or(g.session.txn, g.session.executing)
+	if t == nil {
+		return 0, 0
+	}
+	return t.queue.bytes(), command.TxnPeak(t.queue.size, len(t.queue.rules), t.queue.words)
+}
 
 // Busy reports whether a request of the client has no reply yet.
 func (g *Guest) Busy() bool { return !g.session.Idle() || g.session.job != nil }

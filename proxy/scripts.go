@@ -95,7 +95,7 @@ func (s *session) asEval(r *rule, args [][]byte, text []byte) [][]byte {
 	if r.reads {
 		name, uses = "EVAL_RO", s.evalsRO
 	}
-	asPool := s.kind.Login == nil && s.loop.proxy.node == nil
+	asPool := s.kind.Login == nil && s.loop.proxy.node == nil && !s.loopPool.group.DeniesEval
 	if !uses && !asPool || s.loopPool.pool.scripts.isLoaded(args[1]) {
 		return nil
 	}
@@ -132,37 +132,43 @@ func (s *session) bringScript(r *rule, k *backend.Conn, in []byte) [][]byte {
 }
 
 // evalsMax is how many scripts a transaction may have so that none is evicted before its end. Servers keep 500.
-const evalsMax = 256
+const evalsMax = 400
 
-// withScripts returns the commands to send for the transaction e. The server may lack the scripts that they call: the first call of each
-// has its text, or e loads it first. A text is sent only once, for a bulk of jobs calls one long script thousands of times.
-func (j *job) withScripts(e *subrequest, queue []queued) []queued {
-	var firsts []int
-	seen, evals := map[string]bool{}, 0
-	for i, c := range queue {
-		if name := scriptName(c.rule, c.args); name != nil && !seen[ascii.Lower(string(name))] {
-			seen[ascii.Lower(string(name))], firsts = true, append(firsts, i)
-		} else if c.rule.byText {
-			evals++
+// supplyScripts sees to the scripts that the transaction e calls by name, which the server may lack. It returns the calls, by their
+// numbers, that are to be sent with the text; other scripts e loads first. A text is sent only once, for a bulk of jobs calls one long
+// script thousands of times.
+func (j *job) supplyScripts(e *subrequest, queue *txnQueue) (evals map[int][][]byte) {
+	if !slices.ContainsFunc(queue.rules, func(r *rule) bool { return r.byName }) {
+		return nil
+	}
+	seen, evals := map[string]bool{}, map[int][][]byte{}
+	for i, c := range queue.all() {
+		if c.rule.byText {
+			seen[string(j.loopPool.noteScript(c.args[1]))] = true
 		}
-	}
-	if len(firsts) > 0 {
-		queue = slices.Clone(queue)
-	}
-	for _, i := range firsts {
-		c := &queue[i]
-		text := j.loopPool.findScript(c.args[1])
+		name := scriptName(c.rule, c.args)
+		if name == nil || seen[ascii.Lower(string(name))] {
+			continue
+		}
+		seen[ascii.Lower(string(name))] = true
+		text := j.loopPool.findScript(name)
 		if text == nil {
 			continue
 		}
-		j.loopPool.pool.scripts.noteUse(c.args[1])
-		if eval := j.asEval(c.rule, c.args, text); eval != nil && len(firsts)+evals <= evalsMax {
-			c.args = eval
+		j.loopPool.pool.scripts.noteUse(name)
+		if eval := j.asEval(c.rule, c.args, text); eval != nil {
+			evals[i] = eval
 		} else {
 			e.loadFirst(text)
 		}
 	}
-	return queue
+	if len(seen) <= evalsMax {
+		return evals
+	}
+	for _, eval := range evals {
+		e.loadFirst(eval[1])
+	}
+	return nil
 }
 
 // add keeps a text, and returns its name. loaded says that it came with SCRIPT LOAD.

@@ -48,14 +48,15 @@ type session struct {
 	wrote    []*backend.Conn // backend connections that have carried writes since the last WAIT that succeeded
 	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
-	txn      *transaction    // not nil between MULTI and EXEC
-	watch    *watch          // not nil while the client watches keys
-	topics   *topics         // not nil while the client is subscribed
-	tracking *clientTracking // not nil with CLIENT TRACKING
-	user     *acl.User       // nil in a pool without an ACL file
-	quota    *quota          // nil if the client's user has no limits
-	throttle *throttle       // nil until a request of the client counts for a rate of the pool
-	spool    *spool          // not nil while replies wait in a file
+	txn       *transaction    // not nil between MULTI and EXEC
+	executing *transaction    // not nil during EXEC
+	watch     *watch          // not nil while the client watches keys
+	topics    *topics         // not nil while the client is subscribed
+	tracking  *clientTracking // not nil with CLIENT TRACKING
+	user      *acl.User       // nil in a pool without an ACL file
+	quota     *quota          // nil if the client's user has no limits
+	throttle  *throttle       // nil until a request of the client counts for a rate of the pool
+	spool     *spool          // not nil while replies wait in a file
 
 	publisher publisher
 

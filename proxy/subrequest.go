@@ -19,6 +19,7 @@ type subrequest struct {
 	message bool     // a request publishes a message, which a withheld reply does not take back
 	rule    *rule    // of a request that is the client's own; else nil
 	args    [][]byte // its words
+	rest    [][]byte // what follows request; it never changes
 	before  []byte   // further requests whose replies do not matter; they go first
 	extra   int      // requests in before
 
@@ -210,8 +211,13 @@ func (j *job) send(k *backend.Conn, e *subrequest) *order.Question {
 		count++
 	}
 	k.Send(e.request)
-	k.Ask(q, count, len(e.request), j.loop.now())
-	k.Count(count, len(e.before)+len(e.request))
+	size := len(e.request)
+	for _, piece := range e.rest {
+		k.Share(piece)
+		size += len(piece)
+	}
+	k.Ask(q, count, size, j.loop.now())
+	k.Count(count, len(e.before)+size)
 	return q
 }
 

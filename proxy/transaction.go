@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 
@@ -22,16 +21,9 @@ import (
 
 // transaction is the commands between MULTI and EXEC.
 type transaction struct {
-	queue  []queued
+	queue  txnQueue
 	key    []byte // the first key; nil if no command names one
-	size   int    // bytes of all arguments
 	failed bool   // a command was refused
-}
-
-// queued is a command of a transaction.
-type queued struct {
-	rule *rule
-	args [][]byte
 }
 
 // watch is the keys that a client watches.
@@ -82,23 +74,19 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 		s.refuse(r, problem)
 		return
 	}
-	for _, a := range args {
-		t.size += len(a)
-	}
-	if int64(t.size) > s.loop.proxy.inputMax {
+	if int64(t.queue.bytes()+resp.CommandRoom(args)) > s.loop.proxy.inputMax {
 		s.conn.Close()
 		return
 	}
-	args = cloneArgs(args)
 	if keys := s.loop.keysOf(r, args); t.key == nil && s.loopPool.layout.pins(r) && len(keys) > 0 {
-		t.key = keys[0]
+		t.key = append([]byte{}, keys[0]...)
 	}
 	if r.byText {
 		s.noteEval(r, args[1])
 	} else if r.spec.FullName() == "script|load" {
 		s.loopPool.noteScript(args[2]) // a later command of the transaction may run it
 	}
-	t.queue = append(t.queue, queued{r, args})
+	t.queue.add(r, args)
 	s.Answer(queuedReply)
 }
 
@@ -146,13 +134,14 @@ func (j *job) exec(*rule, [][]byte) []byte {
 	if t == nil {
 		return wire.Line("-ERR EXEC without MULTI")
 	}
-	j.txn = nil
+	j.txn, j.executing = nil, t
+	defer func() { j.executing = nil }()
 	j.review()
 	defer j.unwatch()
 	if t.failed {
 		return wire.Line("-EXECABORT Transaction discarded because of previous errors.")
 	}
-	for _, c := range t.queue {
+	for _, c := range t.queue.all() {
 		if refusal := j.revoked(c); refusal != "" {
 			return wire.Line(wire.ExecRefused + refusal[1:])
 		}
@@ -163,24 +152,24 @@ func (j *job) exec(*rule, [][]byte) []byte {
 			return append([]byte(wire.ExecRefused), refusal[1:]...)
 		}
 	}
-	for _, c := range t.queue {
-		if j.tracking != nil {
+	if j.tracking != nil {
+		for _, c := range t.queue.all() {
 			j.loopPool.trackers.note(j.session, c.rule, c.args)
 		}
 	}
 	reply := j.execAtServer(t)
-	if wire.IsError(reply) || wire.IsNull(reply) || !slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.txn == beside || c.rule.spec.Name == "select" }) {
+	if wire.IsError(reply) || wire.IsNull(reply) || !slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.txn == beside || r.spec.Name == "select" }) {
 		return reply
 	}
-	results, all := wire.Elements(reply), resp.AppendArrayHead(nil, len(t.queue))
-	for _, c := range t.queue {
+	results, all := wire.Elements(reply), resp.AppendArrayHead(nil, len(t.queue.rules))
+	for _, c := range t.queue.all() {
 		switch {
 		case j.gone:
 			return errGone
 		case c.rule.spec.Name == "ssubscribe":
 			all = append(all, wire.Line("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
 		case c.rule.txn == beside:
-			all = append(all, j.perform(c.rule, c.args)...)
+			all = append(all, j.perform(c.rule, cloneArgs(c.args))...)
 		case len(results) == 0:
 			return wire.Line("-ERR the server has sent too few replies to the transaction")
 		default:
@@ -195,19 +184,29 @@ func (j *job) exec(*rule, [][]byte) []byte {
 
 // execAtServer has the server of a transaction execute the commands that the proxy does not serve, and returns the reply to EXEC.
 func (j *job) execAtServer(t *transaction) []byte {
-	e := &subrequest{key: t.key, request: bytes.Clone(multiRequest), count: 2, reads: true}
-	own := false
-	for _, c := range j.withScripts(e, t.queue) {
+	e := &subrequest{key: t.key, request: multiRequest, count: 2, reads: true}
+	evals := j.supplyScripts(e, &t.queue)
+	own, sent := false, &t.queue
+	if len(evals) > 0 || slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.txn == beside }) {
+		sent = &txnQueue{}
+	}
+	for i, c := range t.queue.all() {
 		if c.rule.txn == beside {
 			continue
 		}
-		e.request, e.reads, own = resp.AppendCommand(e.request, c.args...), e.reads && c.rule.reads, own || c.rule.txn == ownConn
+		if evals[i] != nil {
+			c.args = evals[i]
+		}
+		if sent != &t.queue {
+			sent.add(c.rule, c.args)
+		}
+		e.reads, own = e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
 	}
-	e.request = append(e.request, execRequest...)
+	e.rest = append(sent.pieces, execRequest)
 	if e.key == nil {
 		e.key = j.loopPool.anyKey()
 	}
@@ -255,7 +254,7 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	j.watch, e.asking = nil, w.asking
 	q := j.send(k, e)
 	j.awaitReply(k, q)
-	if slices.ContainsFunc(t.queue, func(c queued) bool { return c.rule.spec.Name == "select" }) {
+	if slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.spec.Name == "select" }) {
 		k.Close()
 	} else {
 		k.Release()

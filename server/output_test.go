@@ -170,3 +170,27 @@ func TestClientListTellsOwnRequest(t *testing.T) {
 		}
 	}
 }
+
+// The arguments of small commands are the lesser part of what their transaction takes.
+func TestTransactionThatWouldTakeAllMemoryIsRefused(t *testing.T) {
+	s := servertest.Start(t)
+	s.Server.SetAvailable(16 << 20)
+	wait.For(t, "the transaction is refused", func() bool {
+		conn, err := net.Dial("unix", s.Socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		c := servertest.NewConn(t, conn)
+		for _, requests := range []string{"MULTI\r\n", strings.Repeat("PING\r\n", 100_000), "EXEC\r\n"} {
+			_, _ = conn.Write([]byte(requests)) // the server may close before the end
+			for range strings.Count(requests, "\n") {
+				if _, err := c.TryRead(); err != nil {
+					return true
+				}
+			}
+		}
+		return false
+	})
+	s.Dial().Want("+PONG", "PING")
+}

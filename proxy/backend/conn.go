@@ -358,6 +358,9 @@ func (k *Conn) Refuses(reply []byte) bool {
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
 	k.scripts.noteError(reply)
+	if bytes.HasPrefix(reply, []byte("-NOPERM ")) && (bytes.Contains(reply, []byte("'eval'")) || bytes.Contains(reply, []byte("'eval_ro'"))) {
+		p.Group.DeniesEval = true
+	}
 	if why == Unable {
 		k.refused = true
 		p.NoteFailure(now)
@@ -389,6 +392,15 @@ func (k *Conn) Send(b []byte) {
 		k.sendCoalesced()
 	}
 	k.write(b)
+}
+
+// Share does what Send does for requests that never change any more. It avoids the copy if it can.
+func (k *Conn) Share(b []byte) {
+	if k.state != ready || k.socket == nil || len(k.coalesced) > 0 {
+		k.Send(b)
+		return
+	}
+	k.socket.Share(b, 1)
 }
 
 // Give does what Coalesce does for large requests whose memory belongs to the connection from now on. It avoids the copy if it can.
