@@ -69,4 +69,7 @@ func TestMasterThatComesBackEmptyIsNamed(t *testing.T) {
 	}
 	p.awaitProblem("is empty, and its replicas")
 	p.awaitRiskOfKind(act.Request{Action: "backup"}, "risk.backup.empty")
+	master.kill()
+	p.awaitProblem("is unreachable")
+	p.awaitRisk(act.Request{Action: "failover", Group: master.address()}, "risk.revived", master.address())
 }

@@ -44,7 +44,7 @@ func (p *planner) failover() error {
 	if err := p.risksOfFailover(g, heir, alive && !emptied); err != nil { // an empty master hands nothing over
 		return err
 	}
-	if alive && !p.picture.Cluster {
+	if !p.picture.Cluster {
 		p.risksOfLastCopy(g, old)
 	}
 	promoted := func(ctx context.Context) (bool, error) {
@@ -144,9 +144,17 @@ func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
 	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
 }
 
-// risksOfLastCopy names what is lost and what comes back when a replica replaces an empty master, if that is the case.
+// risksOfLastCopy names what is lost and what comes back when a replica replaces a master that is empty, or was when it was last seen.
 func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
-	if !slices.ContainsFunc(p.answering(g.Replicas), func(address string) bool { return p.hasLastCopy(old, p.picture.Node(address)) }) {
+	keeps := func(address string) bool {
+		if old.State != survey.Silent {
+			return p.hasLastCopy(old, p.picture.Node(address))
+		}
+		had, known := p.keysOf(old)
+		has, _ := p.keysOf(p.picture.Node(address)) // it answers
+		return has > 0 && (known && had == 0 || p.picture.Node(address).Waited())
+	}
+	if !slices.ContainsFunc(p.answering(g.Replicas), keeps) {
 		return
 	}
 	var copies []string

@@ -40,6 +40,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		if master := p.Resolve(reach.Join(n.member.info["master_host"], n.member.info["master_port"])); master != nil && !p.Cluster {
 			n.misled = n.member.isMisled(master.member) && master.Address == n.Master
 			n.replaced, n.follows = n.member.noteMaster(master.member), master.Address
+			n.waited = n.member.waitedFor != nil
 		} else {
 			n.member.waitedFor = nil
 		}

@@ -24,22 +24,23 @@ func (m *member) noteMaster(master *member) (replaced bool) {
 	case m.waitsForData():
 		m.waitedFor, master.refusedAt = master, master.at
 	case m.info["master_link_status"] == "up":
-		replaced = m.waitedFor == master && master.info["role"] == "master"
+		replaced = m.waitedFor == master && !master.followsSince.After(master.refusedAt) // not if it has since been made a replica of a copy
 		m.waitedFor = nil
 	}
 	return replaced
 }
 
-// keepsLastCopy reports whether a replica waits for the data of its master, which is a group's and still empty.
+// keepsLastCopy reports whether a replica waits for data, and the master of its group is still empty. It may be a replica's replica.
 func (d *diagnosis) keepsLastCopy(n *Node) bool {
-	master := d.Node(n.follows)
-	return n.State == Answers && n.member.waitsForData() && master != nil && master.Address == n.Master && master.Role == Master && master.Keys == 0
+	g := d.GroupOf(n.Address)
+	return n.State == Answers && n.member.waitsForData() && n.follows == n.Master && g != nil && d.Node(g.Master).Keys == 0
 }
 
 // emptied finds a master whose replicas wait for its data. Which copy is the right one cannot be known here: a replica may be down or
 // unseen, may have missed a FLUSHALL, or may have been promoted. So the problem lists them, and offers no fix.
 func (d *diagnosis) emptied(g *Group, master *Node) {
-	if !slices.ContainsFunc(d.Nodes, func(n *Node) bool { return n.Master == g.Master && d.keepsLastCopy(n) }) {
+	replicas := d.Where(func(n *Node) bool { return slices.Contains(g.Replicas, n.Address) })
+	if !slices.ContainsFunc(replicas, d.keepsLastCopy) {
 		return
 	}
 	says := text.Say("problem.empty", master.Address)
@@ -47,7 +48,7 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 		says = text.Say("problem.empty.watched", master.Address)
 	}
 	var copies []string
-	for _, n := range append(d.Where(func(n *Node) bool { return n.Master == g.Master }), d.FormerReplicas(g)...) {
+	for _, n := range append(replicas, d.FormerReplicas(g)...) {
 		info := n.member.info
 		if n.State != Answers {
 			copies = append(copies, n.Address+" ?")
@@ -69,3 +70,6 @@ func (p *Picture) FormerReplicas(g *Group) []*Node {
 		return n.Role == Master && n.Address != g.Master && (n.member.followed == p.Node(g.Master).member || slices.ContainsFunc(g.Replicas, continues))
 	})
 }
+
+// Waited reports whether a replica has refused the empty dataset of its master, and has had no link since.
+func (n *Node) Waited() bool { return n.waited }

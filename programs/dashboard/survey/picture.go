@@ -103,6 +103,7 @@ type Node struct {
 	misled   bool     // see Misled
 	follows  string   // the master that a replica names itself, outside of a cluster; Sentinels may list it under another
 	replaced bool     // the replica has just replaced its data with those of a master that had come back empty
+	waited   bool     // see Waited
 	member   *member  // only the owner's goroutine may use the member
 
 	syncID      string   // ID of the server in a min-sync-replicas group

@@ -162,15 +162,18 @@ func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 
 // The problem of an empty master lists all copies of its data, and the attempts of its replicas are no resync loop.
 func TestEmptyMaster(t *testing.T) {
-	const waits = "role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
-	p := pictureOf(map[string][]string{
-		"a:1": {"role:master;master_replid:new", "role:master;master_replid:new;sync_full:9;sync_partial_err:9"},
-		"b:1": {waits + "slave_repl_offset:50;db0:keys=5"},
-		"c:1": {"role:master;master_replid:next;master_replid2:old;master_repl_offset:90;db0:keys=7"},
-		"d:1": {"role:master;master_replid:other;db0:keys=9"},
-	})
-	const want = "b:1 role=slave keys=5 offset=50 replid=old; c:1 role=master keys=7 offset=90 replid=next"
-	if len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.empty" || p.Problems[0].Reason != want {
-		t.Errorf("the problems are %v", p.Problems)
+	const waits = "role:slave;master_host:a;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
+	for upstream, counters := range map[string]string{"1": ";sync_full:9;sync_partial_err:9", "2": ""} { // a:2 is a replica itself
+		p := pictureOf(map[string][]string{
+			"a:1": {"role:master;master_replid:new", "role:master;master_replid:new" + counters},
+			"a:2": {"role:slave;master_host:a;master_port:1;master_link_status:up;master_replid:new"},
+			"b:1": {waits + "slave_repl_offset:50;db0:keys=5;master_port:" + upstream},
+			"c:1": {"role:master;master_replid:next;master_replid2:old;master_repl_offset:90;db0:keys=7"},
+			"d:1": {"role:master;master_replid:other;db0:keys=9"},
+		})
+		const want = "a:2 role=slave keys=0 offset=0 replid=new; b:1 role=slave keys=5 offset=50 replid=old; c:1 role=master keys=7 offset=90 replid=next"
+		if len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.empty" || p.Problems[0].Reason != want {
+			t.Errorf("the problems are %v", p.Problems)
+		}
 	}
 }
