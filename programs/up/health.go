@@ -151,12 +151,14 @@ func (n *node) look(d *deployment) state {
 	return s
 }
 
-// promotionStep says how an operator makes the replica with the most keys the master.
+// promotionStep says how an operator makes the replica with the newest data the master.
 func promotionStep(d *deployment) string {
+	const loss = ", which undoes the writes and deletions that it has missed"
 	if d.Kind == sentinel {
-		return "set replica-priority 0 on all replicas but the one with the most keys, and send a Sentinel SENTINEL FAILOVER " + masterName
+		return "set replica-priority 0 on all replicas but the one with the highest slave_repl_offset for the moment, and send a Sentinel " +
+			"SENTINEL FAILOVER " + masterName + loss
 	}
-	return "send the replica with the most keys REPLICAOF NO ONE, and point all other servers to it"
+	return "send the replica with the highest slave_repl_offset REPLICAOF NO ONE, and point all other servers to it" + loss
 }
 
 // lookAtCluster adds what a node says about its cluster.

@@ -144,7 +144,8 @@ func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
 	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
 }
 
-// risksOfLastCopy names what is lost and what comes back when a replica replaces a master that is empty, or was when it was last seen.
+// risksOfLastCopy names what is lost and what comes back when a replica replaces a master that is empty, or was when it was last seen,
+// or whose replicas have unrelated data.
 func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
 	keeps := func(address string) bool {
 		if old.State != survey.Silent {
@@ -154,7 +155,8 @@ func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
 		has, _ := p.keysOf(p.picture.Node(address)) // it answers
 		return has > 0 && (known && had == 0 || p.picture.Node(address).Waited())
 	}
-	if !slices.ContainsFunc(p.answering(g.Replicas), keeps) {
+	revives := slices.ContainsFunc(p.answering(g.Replicas), keeps)
+	if !revives && (old.State != survey.Silent || !p.haveSeveralHistories(p.answering(g.Replicas))) {
 		return
 	}
 	var copies []string
@@ -166,7 +168,9 @@ func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
 		}
 		copies = append(copies, address+": "+keys)
 	}
-	p.risk("risk.revived", old.Address)
+	if revives {
+		p.risk("risk.revived", old.Address)
+	}
 	p.risk("risk.copies", old.Address, strings.Join(copies, ", "))
 	if len(g.Sentinels) > 0 {
 		p.risk("risk.copies.choice")
@@ -174,6 +178,22 @@ func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
 	for _, n := range p.picture.FormerReplicas(g) {
 		p.risk("risk.former", n.Address, old.Address)
 	}
+}
+
+// haveSeveralHistories reports whether some servers have keys from replication histories whose offsets cannot be compared.
+func (p *planner) haveSeveralHistories(addresses []string) bool {
+	var first client.Info
+	for _, address := range addresses {
+		info, _ := p.info(p.ctx, address) // no keys after an error
+		switch {
+		case info.Keys() == 0:
+		case first == nil:
+			first = info
+		case !survey.SameHistory(first, info):
+			return true
+		}
+	}
+	return false
 }
 
 // unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that

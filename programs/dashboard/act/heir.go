@@ -65,6 +65,9 @@ func (p *planner) sentinelHeirs(g *survey.Group) (heirs []*survey.Node, first *s
 	var lowest, highest int64 // priority and offset of first
 	for _, address := range p.answering(g.Replicas) {
 		n := p.picture.Node(address)
+		if n.Master != g.Master { // Sentinels do not know a replica's replica
+			continue
+		}
 		info, _ := p.info(p.ctx, address) // empty after an error
 		priority, offset := info.Number("slave_priority"), info.Number("slave_repl_offset")
 		if info["slave_priority"] == "" && n.Works() && !n.Unwanted { // it refuses the person, or is a former master

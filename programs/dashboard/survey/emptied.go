@@ -22,9 +22,12 @@ func (m *member) noteMaster(master *member) (replaced bool) {
 	switch {
 	case m.state != Answers:
 	case m.waitsForData():
-		m.waitedFor, master.refusedAt = master, master.at
+		if m.waitedFor != master {
+			m.waitedFor, m.waitsSince = master, master.at
+		}
+		master.refusedAt = master.at
 	case m.info["master_link_status"] == "up":
-		replaced = m.waitedFor == master && !master.followsSince.After(master.refusedAt) // not if it has since been made a replica of a copy
+		replaced = m.waitedFor == master && !master.followsSince.After(m.waitsSince) // not if it has since been made a replica of a copy
 		m.waitedFor = nil
 	}
 	return replaced

@@ -76,10 +76,11 @@ type member struct {
 
 	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
-	doubt     doubt     // of a replica
-	followed  *member   // the master that the server has named last, even if it has been promoted since
-	waitedFor *member   // of a replica: the empty master whose data it has refused, until it has a link again
-	refusedAt time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
+	doubt      doubt     // of a replica
+	followed   *member   // the master that the server has named last, even if it has been promoted since
+	waitedFor  *member   // of a replica: the empty master whose data it has refused, until it has a link again
+	waitsSince time.Time // time of the answer of waitedFor at which that was first seen
+	refusedAt  time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
 
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
