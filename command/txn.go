@@ -10,6 +10,9 @@ type Txn struct {
 	Selects bool  // a queued command is SELECT
 	DB      int   // database that the next queued command will run in
 	Bytes   int   // memory of the queued arguments
+	Args    int   // their number
+	Checked int   // Bytes when there was last found to be memory for the transaction
+	Dropped bool  // there was none: the transaction has failed, and its commands are not kept
 }
 
 // Queued is one command of a transaction. The arguments are its own.
@@ -43,20 +46,11 @@ func (t *Txn) Add(spec *Spec, flags Flags, args [][]byte) {
 	t.Lacks |= ^flags
 	t.Scripts = t.Scripts || spec.RunsScripts
 	t.Bytes += size + len(args)*argBytes
+	t.Args += len(args)
 }
 
 // argBytes is what an argument takes besides its bytes.
 const argBytes = 24
-
-// commandBytes is what a queued command takes besides its arguments, until EXEC is done: its entries in the queue and among
-// the keys, its reply, and the garbage of these lists' growth.
-const commandBytes = 160
-
-// TxnPeak returns the most memory that a transaction takes until it is executed. size is that of all its arguments.
-func TxnPeak(size, commands, args int) int { return size + commands*commandBytes + args*argBytes }
-
-// Peak is TxnPeak of the commands that are queued.
-func (t *Txn) Peak() int { return TxnPeak(t.Bytes, len(t.Queue), 0) }
 
 // Discard ends the transaction of the session, if there is one, and stops watching its keys. The
 // caller holds no shard's lock.

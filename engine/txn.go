@@ -21,6 +21,7 @@ const (
 	errExecWithoutMulti = "-ERR EXEC without MULTI"
 	errExecAbort        = "-EXECABORT Transaction discarded because of previous errors."
 	errExecRefused      = "-EXECABORT Transaction discarded because of: "
+	errTxnMemory        = "-ERR The server has not enough memory for this transaction: send it in smaller parts"
 	errNoMulti          = "-ERR Command not allowed inside a transaction"
 )
 
@@ -42,10 +43,35 @@ func (w *Worker) queue(s *command.Session, spec *command.Spec, flags command.Fla
 			s.Txn.DB = int(db)
 		}
 	}
-	s.Txn.Add(spec, flags, args)
+	if !s.Txn.Dropped {
+		s.Txn.Add(spec, flags, args)
+	}
+	if s.Txn.Bytes-s.Txn.Checked >= txnCheckEvery && !w.hasRoomFor(s) {
+		*s.Txn = command.Txn{Dropped: true}
+		w.admission.refuse(s, spec, errTxnMemory)
+		return true
+	}
 	s.LastCmd = spec
 	w.out.Simple("QUEUED")
 	return true
+}
+
+const (
+	txnCheckEvery = 1 << 20 // bytes by which a transaction grows between two looks at the memory
+	// What a transaction needs besides its queue: for each argument an entry among the keys, and for each command the growth of the
+	// queue and a reply.
+	txnArgBytes, txnCommandBytes = 32, 64
+)
+
+// hasRoomFor reports whether the process has the memory to go on queueing a client's transaction, and to execute it. Closing the client
+// would not do: it may be a proxy's connection, which many share.
+func (w *Worker) hasRoomFor(s *command.Session) bool {
+	t, full := s.Txn, w.e.hooks.HeapFull
+	t.Checked = t.Bytes
+	if full == nil || s.Flags&(command.Internal|command.MasterLink) != 0 {
+		return true
+	}
+	return !full(0) && !full(int64(t.Args*txnArgBytes+len(t.Queue)*txnCommandBytes))
 }
 
 // abort ends a transaction whose EXEC is refused, and returns the error.
@@ -107,7 +133,7 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 // the transaction has to wait for long commands, or was refused because of a script.
 func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.Txn) bool {
 	alone := false
-	tx.keys, tx.ends = slices.Grow(tx.keys[:0], len(txn.Queue)), slices.Grow(tx.ends[:0], len(txn.Queue))
+	tx.keys, tx.ends = slices.Grow(tx.keys[:0], max(len(txn.Queue), txn.Args-2*len(txn.Queue))), slices.Grow(tx.ends[:0], len(txn.Queue))
 	known := &tx.w.scripting.known
 	if txn.Scripts {
 		known.kept = map[string]*script.Script{}

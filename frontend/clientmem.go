@@ -58,25 +58,9 @@ const clientLimitMin = 128 << 10
 func (cl *Client) Memory() int64 {
 	queued := 0
 	if cl.guest != nil {
-		queued, _ = cl.guest.Queued()
+		queued = cl.guest.Queued()
 	}
 	return int64(conncmd.ClientBytes + cl.Conn.BufferBytes() + cl.Session.Bytes() + cl.held.bytes() + queued)
-}
-
-// queuesTooMuch reports whether a client's transaction needs more memory, by the time it is executed, than all clients may take.
-func (cl *Client) queuesTooMuch() bool {
-	peak := 0
-	if cl.Txn != nil {
-		peak = cl.Txn.Peak()
-	} else if cl.guest != nil {
-		queued, toExecute := cl.guest.Queued()
-		peak = queued + toExecute // this node may be the one
-	}
-	if peak < urgentMin {
-		return false
-	}
-	share := cl.state.f.Memory.Share.Load()
-	return share != 0 && int64(peak) > share && evictable(cl.Session)
 }
 
 // noteMemory updates the memory of a client in the sum of its loop. On its loop. Replicas are not

@@ -37,7 +37,7 @@ type Guest interface {
 	Busy() bool
 	Alone() bool
 	Subscribed() bool
-	Queued() (bytes, toExecute int)
+	Queued() (bytes int)
 	Choices() (db int, proto uint8, noTouch bool)
 	Closed()
 

@@ -82,15 +82,18 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 }
 
 // closeOverMemory updates the memory of a client if there is a limit, and closes the client if it exceeds maxmemory-clients
-// alone, or if there is no memory for its transaction. It reports whether it has closed the client.
+// alone. It reports whether it has closed the client.
 func (cl *Client) closeOverMemory() bool {
 	f := cl.state.f
 	if f.Memory.limit.Load() != 0 && cl.overMemory() {
 		return true
 	}
-	if (cl.Txn != nil || cl.guest != nil) && cl.queuesTooMuch() {
-		cl.evict()
-		return true
+	if cl.guest != nil && cl.guest.Queued() >= urgentMin { // the transaction grows faster than cron looks
+		cl.state.noteMemory(cl, cl.Memory())
+		if limit := f.Memory.ceiling(); limit != 0 {
+			cl.state.relieve(limit)
+		}
+		return cl.Conn.Closing()
 	}
 	if cl.Conn.PendingOut() > replyFree && f.eng.Settings().Memory.Max > 0 { // maxmemory counts the memory of clients too
 		cl.state.noteMemory(cl, cl.Memory())

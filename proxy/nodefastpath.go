@@ -5,7 +5,6 @@ import (
 
 	"kvorum/acl"
 	"kvorum/base/slot"
-	"kvorum/command"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
@@ -113,13 +112,13 @@ func (g *Guest) Closed() {
 // Subscribed reports whether the client has subscriptions.
 func (g *Guest) Subscribed() bool { return g.session.topics != nil }
 
-// Queued returns the memory of the client's transaction in the proxy, and how much more a node needs to execute it.
-func (g *Guest) Queued() (bytes, toExecute int) {
+// Queued returns the memory of the client's transaction in the proxy.
+func (g *Guest) Queued() (bytes int) {
 	t := cmp.Or(g.session.txn, g.session.executing)
 	if t == nil {
-		return 0, 0
+		return 0
 	}
-	return t.queue.bytes(), command.TxnPeak(t.queue.size, len(t.queue.rules), t.queue.words)
+	return t.queue.bytes()
 }
 
 // Busy reports whether a request of the client has no reply yet.

@@ -84,6 +84,7 @@ func (b *loopPool) findScript(name []byte) []byte {
 // noteEval keeps the text of the client's EVAL or EVAL_RO, and returns its name.
 func (s *session) noteEval(r *rule, text []byte) []byte {
 	s.evals, s.evalsRO = s.evals || !r.reads, s.evalsRO || r.reads
+	s.loopPool.group.DeniesEval = false // the reply tells whether this is still so
 	return s.loopPool.noteScript(text)
 }
 

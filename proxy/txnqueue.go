@@ -12,7 +12,7 @@ type txnQueue struct {
 	pieces [][]byte // each has whole commands
 	rules  []*rule
 	size   int // bytes of the pieces
-	words  int // arguments of all commands
+	grown  int // size of the last piece, if it is for several commands
 }
 
 // queued is a command of a transaction.
@@ -21,20 +21,24 @@ type queued struct {
 	args [][]byte
 }
 
-const txnPiece = 256 << 10 // most bytes of a piece with several commands
+// The least and the most bytes of a piece for several commands.
+const txnPieceMin, txnPiece = 256, 256 << 10
 
 // add appends a command. args are borrowed.
 func (q *txnQueue) add(r *rule, args [][]byte) {
 	last, room := len(q.pieces)-1, resp.CommandRoom(args)
 	if last < 0 || cap(q.pieces[last])-len(q.pieces[last]) < room {
 		size := room
-		if room < txnPiece/8 { // larger commands would leave much of a piece unused
-			size = min(max(q.size, 4*room), txnPiece)
+		if room < txnPiece/8 {
+			size = min(max(2*q.grown, room, txnPieceMin), txnPiece)
+			q.grown = size
+		} else { // it would leave much of a piece unused, and so would a small command between two such
+			q.grown = 0
 		}
 		q.pieces, q.size, last = append(q.pieces, make([]byte, 0, size)), q.size+size, last+1
 	}
 	q.pieces[last] = resp.AppendCommand(q.pieces[last], args...)
-	q.rules, q.words = append(q.rules, r), q.words+len(args)
+	q.rules = append(q.rules, r)
 }
 
 // bytes returns the memory of the queue.

@@ -14,7 +14,7 @@ func TestTransactionIsHeldOnce(t *testing.T) {
 	var encoded []byte
 	for i := range 20_000 {
 		size := i % 300
-		if i%1000 == 7 {
+		if i%1000 == 7 || i > 19_900 && i%2 == 0 {
 			size = 100_000
 		}
 		args := [][]byte{[]byte("SET"), {}, bytes.Repeat([]byte("\r\n*$"), size)}

@@ -171,26 +171,30 @@ func TestClientListTellsOwnRequest(t *testing.T) {
 	}
 }
 
-// The arguments of small commands are the lesser part of what their transaction takes.
+// The arguments of small commands are the lesser part of what their transaction takes. Its client may be a proxy, and stays connected.
 func TestTransactionThatWouldTakeAllMemoryIsRefused(t *testing.T) {
 	s := servertest.Start(t)
-	s.Server.SetAvailable(16 << 20)
-	wait.For(t, "the transaction is refused", func() bool {
-		conn, err := net.Dial("unix", s.Socket)
-		if err != nil {
-			t.Fatal(err)
+	s.Server.SetAvailable(16 << 20) // less than the process has already
+	conn, err := net.Dial("unix", s.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	c := servertest.NewConn(t, conn)
+	const commands = 50_000
+	c.Want("+OK", "CLIENT", "NO-EVICT", "on")
+	c.Want("+OK", "MULTI")
+	if _, err := conn.Write([]byte(strings.Repeat("PING\r\n", commands))); err != nil {
+		t.Fatal(err)
+	}
+	refusals := 0
+	for range commands {
+		if v := c.Read(); v.IsError() {
+			refusals++
 		}
-		defer conn.Close()
-		c := servertest.NewConn(t, conn)
-		for _, requests := range []string{"MULTI\r\n", strings.Repeat("PING\r\n", 100_000), "EXEC\r\n"} {
-			_, _ = conn.Write([]byte(requests)) // the server may close before the end
-			for range strings.Count(requests, "\n") {
-				if _, err := c.TryRead(); err != nil {
-					return true
-				}
-			}
-		}
-		return false
-	})
-	s.Dial().Want("+PONG", "PING")
+	}
+	if reply := c.Do("EXEC"); refusals != 1 || !strings.HasPrefix(reply, "-EXECABORT") {
+		t.Errorf("%d commands are refused, and EXEC replies %.60s", refusals, reply)
+	}
+	c.Want("+PONG", "PING")
 }

@@ -74,7 +74,7 @@ type Group struct {
 	Nobody       *Backend // stands for masters that are not known
 	ErrorReplies int64    // errors that servers have replied
 
-	DeniesEval bool // a server has refused EVAL for lack of the permission
+	DeniesEval bool // a server has refused the newest EVAL for lack of the permission
 
 	owner       Owner
 	multiplexer *Multiplexer
