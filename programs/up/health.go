@@ -153,10 +153,10 @@ func (n *node) look(d *deployment) state {
 
 // promotionStep says how an operator makes the replica with the newest data the master.
 func promotionStep(d *deployment) string {
-	const loss = ", which undoes the writes and deletions that it has missed"
+	const loss = ", which undoes the writes and deletions that it has missed; offsets compare only within one master_replid"
 	if d.Kind == sentinel {
-		return "set replica-priority 0 on all replicas but the one with the highest slave_repl_offset for the moment, and send a Sentinel " +
-			"SENTINEL FAILOVER " + masterName + loss
+		return "set replica-priority 0 on all replicas but the one with the highest slave_repl_offset, and send a Sentinel " +
+			"SENTINEL FAILOVER " + masterName + loss + "; then set the priorities back"
 	}
 	return "send the replica with the highest slave_repl_offset REPLICAOF NO ONE, and point all other servers to it" + loss
 }

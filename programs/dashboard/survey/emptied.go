@@ -22,7 +22,7 @@ func (m *member) noteMaster(master *member) (replaced bool) {
 	switch {
 	case m.state != Answers:
 	case m.waitsForData():
-		if m.waitedFor != master {
+		if m.waitedFor != master || master.info["role"] == "master" {
 			m.waitedFor, m.waitsSince = master, master.at
 		}
 		master.refusedAt = master.at

@@ -67,7 +67,7 @@ func (j *journal) compareNodes(before, now *Picture) {
 		}
 	}
 	for _, n := range now.Where(func(n *Node) bool { return n.replaced }) {
-		j.add(now, Bad, text.Say("event.replaced", n.Address, n.follows))
+		j.add(now, Bad, text.Say("event.replaced", n.Address, n.follows, n.Keys))
 	}
 	for _, old := range before.Nodes {
 		if now.Node(old.Address) == nil {

@@ -79,7 +79,7 @@ type member struct {
 	doubt      doubt     // of a replica
 	followed   *member   // the master that the server has named last, even if it has been promoted since
 	waitedFor  *member   // of a replica: the empty master whose data it has refused, until it has a link again
-	waitsSince time.Time // time of the answer of waitedFor at which that was first seen
+	waitsSince time.Time // time of the answer of waitedFor at which that was first seen, or last seen while it was a master
 	refusedAt  time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
 
 	historySince time.Time // time of the first answer with the current replication ID
