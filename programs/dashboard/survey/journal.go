@@ -60,7 +60,7 @@ func (j *journal) compareNodes(before, now *Picture) {
 			j.add(now, Note, text.Say("event.joined", n.Address))
 		case old.State == Silent && n.State == Answers:
 			j.add(now, Good, text.Say("event.back", n.Address))
-		case old.Role == Replica && n.Role == Master && old.Master != "":
+		case old.Role == Replica && n.Role == Master && old.Master != "" && old.Master != n.Address:
 			j.add(now, Good, text.Say("event.promoted", n.Address, old.Master))
 		case n.Role == Replica && n.Master != old.Master && n.Master != "" && old.Role != "":
 			j.add(now, Note, text.Say("event.follows", n.Address, n.Master))
