@@ -71,6 +71,8 @@ type Hooks struct {
 	// take more than they may. It is called by executing goroutines when memory is
 	// short.
 	ClientExcess func() int64
+	// ClientShare returns the memory beyond which clients are closed although no directive says so; 0: there is no such limit.
+	ClientShare func() int64
 	// OnAttack is told of a client that speaks HTTP, which is then closed: a page
 	// in a browser may be trying to reach a server that trusts its neighbours.
 	OnAttack func(*command.Session)

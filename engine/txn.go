@@ -57,7 +57,8 @@ func (w *Worker) queue(s *command.Session, spec *command.Spec, flags command.Fla
 }
 
 const (
-	txnCheckEvery = 1 << 20 // bytes by which a transaction grows between two looks at the memory
+	txnCheckEvery = 1 << 20  // bytes by which a transaction grows between two looks at the memory
+	txnHeapFree   = 32 << 20 // size that the heap may always have: a full cache leaves it no room, and must serve usual transactions
 	// What a transaction needs besides its queue: for each argument an entry among the keys, and for each command the growth of the
 	// queue and a reply.
 	txnArgBytes, txnCommandBytes = 32, 64
@@ -66,12 +67,17 @@ const (
 // hasRoomFor reports whether the process has the memory to go on queueing a client's transaction, and to execute it. Closing the client
 // would not do: it may be a proxy's connection, which many share.
 func (w *Worker) hasRoomFor(s *command.Session) bool {
-	t, full := s.Txn, w.e.hooks.HeapFull
+	t, hooks := s.Txn, &w.e.hooks
 	t.Checked = t.Bytes
-	if full == nil || s.Flags&(command.Internal|command.MasterLink) != 0 {
+	if hooks.ClientShare == nil || s.Flags&(command.Internal|command.MasterLink) != 0 {
 		return true
 	}
-	return !full(0) && !full(int64(t.Args*txnArgBytes+len(t.Queue)*txnCommandBytes))
+	if share := hooks.ClientShare(); share != 0 && int64(t.Bytes+2*txnCheckEvery) > share && s.Flags&command.NoEvict == 0 {
+		return false
+	}
+	need := int64(t.Args*txnArgBytes + len(t.Queue)*txnCommandBytes)
+	isSmall := func() bool { return hooks.HeapBytes()+need <= txnHeapFree }
+	return isSmall() || !hooks.HeapFull(0) && !hooks.HeapFull(need) || isSmall() // HeapFull has collected the garbage
 }
 
 // abort ends a transaction whose EXEC is refused, and returns the error.

@@ -58,9 +58,35 @@ const clientLimitMin = 128 << 10
 func (cl *Client) Memory() int64 {
 	queued := 0
 	if cl.guest != nil {
-		queued = cl.guest.Queued()
+		queued, _ = cl.guest.Queued()
 	}
 	return int64(conncmd.ClientBytes + cl.Conn.BufferBytes() + cl.Session.Bytes() + cl.held.bytes() + queued)
+}
+
+// queuesTooMuch closes a client of the plain port whose transaction outgrows the memory for clients, and reports whether it has. The
+// transaction grows faster than cron looks. On its loop.
+func (cl *Client) queuesTooMuch() bool {
+	const replyBytes = 150 // for each command: a node's QUEUED or error, its result, and the growth of their buffer
+	bytes, commands := cl.guest.Queued()
+	if bytes < urgentMin {
+		return false
+	}
+	m := &cl.state.f.Memory
+	cl.state.noteMemory(cl, cl.Memory())
+	if share := m.Share.Load(); share != 0 && int64(bytes+commands*replyBytes) > share && evictable(cl.Session) {
+		cl.evict()
+	} else if limit := m.ceiling(); limit != 0 {
+		cl.state.relieve(limit)
+	}
+	return cl.Conn.Closing()
+}
+
+// DefaultLimit returns the memory that all clients may take, if maxmemory-clients is not set; else 0.
+func (m *ClientMemory) DefaultLimit() int64 {
+	if m.limit.Load() != 0 {
+		return 0
+	}
+	return m.Share.Load()
 }
 
 // noteMemory updates the memory of a client in the sum of its loop. On its loop. Replicas are not
@@ -255,7 +281,9 @@ func (m *ClientMemory) Evict() {
 	for _, state := range m.f.loops { // one visit for all clients of a loop: others ask for more memory between two visits
 		state.run(func() {
 			for _, c := range list[:n] {
-				if cl := state.sessions[c.id]; cl != nil && c.state == state && evictable(cl.Session) {
+				cl := state.sessions[c.id]
+				// It may have given the memory back meanwhile, as at the end of a transaction.
+				if cl != nil && c.state == state && evictable(cl.Session) && cl.Memory()+cl.unfinished.Load() >= c.bytes/2 {
 					cl.evict()
 				}
 			}

@@ -37,7 +37,7 @@ type Guest interface {
 	Busy() bool
 	Alone() bool
 	Subscribed() bool
-	Queued() (bytes int)
+	Queued() (bytes, commands int)
 	Choices() (db int, proto uint8, noTouch bool)
 	Closed()
 

@@ -88,12 +88,8 @@ func (cl *Client) closeOverMemory() bool {
 	if f.Memory.limit.Load() != 0 && cl.overMemory() {
 		return true
 	}
-	if cl.guest != nil && cl.guest.Queued() >= urgentMin { // the transaction grows faster than cron looks
-		cl.state.noteMemory(cl, cl.Memory())
-		if limit := f.Memory.ceiling(); limit != 0 {
-			cl.state.relieve(limit)
-		}
-		return cl.Conn.Closing()
+	if cl.guest != nil && cl.queuesTooMuch() {
+		return true
 	}
 	if cl.Conn.PendingOut() > replyFree && f.eng.Settings().Memory.Max > 0 { // maxmemory counts the memory of clients too
 		cl.state.noteMemory(cl, cl.Memory())

@@ -112,13 +112,13 @@ func (g *Guest) Closed() {
 // Subscribed reports whether the client has subscriptions.
 func (g *Guest) Subscribed() bool { return g.session.topics != nil }
 
-// Queued returns the memory of the client's transaction in the proxy.
-func (g *Guest) Queued() (bytes int) {
+// Queued returns the memory of the client's transaction in the proxy, and the number of its commands.
+func (g *Guest) Queued() (bytes, commands int) {
 	t := cmp.Or(g.session.txn, g.session.executing)
 	if t == nil {
-		return 0
+		return 0, 0
 	}
-	return t.queue.bytes()
+	return t.queue.bytes(), len(t.queue.rules)
 }
 
 // Busy reports whether a request of the client has no reply yet.

@@ -84,7 +84,8 @@ func (b *loopPool) findScript(name []byte) []byte {
 // noteEval keeps the text of the client's EVAL or EVAL_RO, and returns its name.
 func (s *session) noteEval(r *rule, text []byte) []byte {
 	s.evals, s.evalsRO = s.evals || !r.reads, s.evalsRO || r.reads
-	s.loopPool.group.DeniesEval = false // the reply tells whether this is still so
+	g := s.loopPool.group // the reply tells whether the command is still denied
+	g.DeniesEval, g.DeniesEvalRO = g.DeniesEval && r.reads, g.DeniesEvalRO && !r.reads
 	return s.loopPool.noteScript(text)
 }
 
@@ -92,11 +93,11 @@ func (s *session) noteEval(r *rule, text []byte) []byte {
 // script that was loaded, and some applications generate scripts without end. But a client with a login of its own that sends no
 // EVAL may lack the permission.
 func (s *session) asEval(r *rule, args [][]byte, text []byte) [][]byte {
-	name, uses := "EVAL", s.evals
+	name, uses, denied := "EVAL", s.evals, s.loopPool.group.DeniesEval
 	if r.reads {
-		name, uses = "EVAL_RO", s.evalsRO
+		name, uses, denied = "EVAL_RO", s.evalsRO, s.loopPool.group.DeniesEvalRO
 	}
-	asPool := s.kind.Login == nil && s.loop.proxy.node == nil && !s.loopPool.group.DeniesEval
+	asPool := s.kind.Login == nil && s.loop.proxy.node == nil && !denied
 	if !uses && !asPool || s.loopPool.pool.scripts.isLoaded(args[1]) {
 		return nil
 	}

@@ -257,29 +257,45 @@ func (j *job) result(e *subrequest, k *backend.Conn, q *order.Question) (reply [
 	if e.count == 1 && e.extra == 0 && !e.asking {
 		return q.Reply, e.refusalOf(q.Reply, o)
 	}
-	all := wire.Cut(q.Reply)
-	all = all[len(all)-e.count:]
-	last := all[len(all)-1]
-	if e.count == 1 || last[0] != '-' {
-		return last, e.refusalOf(last, o)
+	return e.resultOf(q.Reply, o)
+}
+
+// resultOf is job.result for the replies to several requests. It makes no list of them: a transaction may have a million.
+func (e *subrequest) resultOf(replies []byte, o *backend.Settings) (reply []byte, why backend.Refusal) {
+	var first, last, refusal, failure []byte // failure is the first error in front of last
+	skip := -e.count
+	for range wire.Each(replies) {
+		skip++
 	}
-	if backend.IsWithheld(last) && (all[0][0] != '-' || backend.IsWithheld(all[0])) { // the error stands for the whole transaction
-		return last, e.refusalOf(last, o)
-	}
-	if all[0][0] == '-' { // MULTI was refused, so the server may have executed the commands one by one
-		return all[0], backend.NotRefused
-	}
-	for _, r := range all {
-		if why := backend.RefusalOf(r, o); why != backend.NotRefused {
-			return r, why
+	for r := range wire.Each(replies) {
+		if skip > 0 {
+			skip--
+			continue
 		}
-	}
-	for _, r := range all[:len(all)-1] {
-		if r[0] == '-' { // the proxy has said QUEUED to this command, so only the reply to EXEC can tell the reason
-			return append([]byte(wire.ExecRefused), r[1:]...), backend.NotRefused
+		if first == nil {
+			first = r
 		}
+		if failure == nil && last != nil && last[0] == '-' {
+			failure = last
+		}
+		if refusal == nil && r[0] == '-' && backend.RefusalOf(r, o) != backend.NotRefused {
+			refusal = r
+		}
+		last = r
 	}
-	return last, backend.NotRefused
+	switch {
+	case e.count == 1 || last[0] != '-':
+	case backend.IsWithheld(last) && (first[0] != '-' || backend.IsWithheld(first)): // the error stands for the whole transaction
+	case first[0] == '-': // MULTI was refused, so the server may have executed the commands one by one
+		return first, backend.NotRefused
+	case refusal != nil:
+		return refusal, backend.RefusalOf(refusal, o)
+	case failure != nil: // the proxy has said QUEUED to this command, so only the reply to EXEC can tell the reason
+		return append([]byte(wire.ExecRefused), failure[1:]...), backend.NotRefused
+	default:
+		return last, backend.NotRefused
+	}
+	return last, e.refusalOf(last, o)
 }
 
 // refusalOf returns what the reply to a subrequest's last request means.

@@ -171,30 +171,30 @@ func TestClientListTellsOwnRequest(t *testing.T) {
 	}
 }
 
-// The arguments of small commands are the lesser part of what their transaction takes. Its client may be a proxy, and stays connected.
+// The client of a transaction may be a proxy, whose connection many share.
 func TestTransactionThatWouldTakeAllMemoryIsRefused(t *testing.T) {
 	s := servertest.Start(t)
-	s.Server.SetAvailable(16 << 20) // less than the process has already
-	conn, err := net.Dial("unix", s.Socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	c := servertest.NewConn(t, conn)
-	const commands = 50_000
-	c.Want("+OK", "CLIENT", "NO-EVICT", "on")
-	c.Want("+OK", "MULTI")
-	if _, err := conn.Write([]byte(strings.Repeat("PING\r\n", commands))); err != nil {
-		t.Fatal(err)
-	}
-	refusals := 0
-	for range commands {
-		if v := c.Read(); v.IsError() {
-			refusals++
+	s.Server.SetAvailable(16 << 20)
+	request := resp.AppendCommandStrings(nil, "ECHO", strings.Repeat("x", 100_000))
+	wait.For(t, "an error instead of the end of the connection", func() bool { // the limit changes a moment later
+		conn, err := net.Dial("unix", s.Socket)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if reply := c.Do("EXEC"); refusals != 1 || !strings.HasPrefix(reply, "-EXECABORT") {
-		t.Errorf("%d commands are refused, and EXEC replies %.60s", refusals, reply)
-	}
-	c.Want("+PONG", "PING")
+		defer conn.Close()
+		c := servertest.NewConn(t, conn)
+		c.Want("+OK", "MULTI")
+		for range 100 {
+			_, _ = conn.Write(request) // the reply tells
+			v, err := c.TryRead()
+			if err != nil {
+				return false
+			}
+			if v.IsError() {
+				c.Want("-EXECABORT Transaction discarded because of previous errors.", "EXEC")
+				return true
+			}
+		}
+		return false
+	})
 }

@@ -162,7 +162,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
 	s.parts = parts
 	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, Hurry: s.targets.Hurry}
-	hooks.HeapBytes, hooks.HeapFull = goHeapBytes, s.heapFull
+	hooks.HeapBytes, hooks.HeapFull, hooks.ClientShare = goHeapBytes, s.heapFull, s.front.Memory.DefaultLimit
 	hooks.OnStreamError = func(e engine.StreamError) { s.repl.StreamError(e) }
 	hooks.OnFailedWrite = func(w engine.FailedWrite) { s.repl.WriteFailed(w) }
 	s.front.Hook(&hooks)

@@ -358,8 +358,9 @@ func (k *Conn) Refuses(reply []byte) bool {
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
 	k.scripts.noteError(reply)
-	if bytes.HasPrefix(reply, []byte("-NOPERM ")) && (bytes.Contains(reply, []byte("'eval'")) || bytes.Contains(reply, []byte("'eval_ro'"))) {
-		p.Group.DeniesEval = true
+	if g := p.Group; bytes.HasPrefix(reply, []byte("-NOPERM ")) {
+		g.DeniesEval = g.DeniesEval || bytes.Contains(reply, []byte("'eval'"))
+		g.DeniesEvalRO = g.DeniesEvalRO || bytes.Contains(reply, []byte("'eval_ro'"))
 	}
 	if why == Unable {
 		k.refused = true

@@ -74,7 +74,8 @@ type Group struct {
 	Nobody       *Backend // stands for masters that are not known
 	ErrorReplies int64    // errors that servers have replied
 
-	DeniesEval bool // a server has refused the newest EVAL for lack of the permission
+	DeniesEval   bool // a server has refused the newest EVAL for lack of the permission
+	DeniesEvalRO bool // the same for EVAL_RO
 
 	owner       Owner
 	multiplexer *Multiplexer

@@ -6,6 +6,8 @@ package wire
 
 import (
 	"bytes"
+	"iter"
+	"slices"
 
 	"kvorum/base/ascii"
 	"kvorum/resp"
@@ -20,18 +22,22 @@ func Words(texts ...string) [][]byte {
 	return args
 }
 
-// Cut returns the replies that lie one behind the other in b.
-func Cut(b []byte) (all [][]byte) {
-	for len(b) > 0 {
-		var c resp.ReplyCutter
-		n, ended, _ := c.Next(b) // the link has checked the replies
-		if !ended {
-			break
+// Each yields the replies that lie one behind the other in b.
+func Each(b []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for rest := b; len(rest) > 0; {
+			var c resp.ReplyCutter
+			n, ended, _ := c.Next(rest) // the link has checked the replies
+			if !ended || !yield(rest[:n:n]) {
+				return
+			}
+			rest = rest[n:]
 		}
-		all, b = append(all, b[:n:n]), b[n:]
 	}
-	return all
 }
+
+// Cut returns what Each yields.
+func Cut(b []byte) [][]byte { return slices.Collect(Each(b)) }
 
 // Elements returns the elements of a reply that is an array, a set or a map; nil for any other reply.
 func Elements(reply []byte) [][]byte {
