@@ -125,6 +125,9 @@ func (n *node) checkFiles() (warning string, err error) {
 		return "", nil
 	}
 	f := n.nextFiles()
+	if err := n.checkSavedDir(f); err != nil {
+		return "", err
+	}
 	aof, rdb := f.written()
 	switch {
 	case aof.IsZero():

@@ -240,3 +240,15 @@ func TestCommentAfterReplicaofIsNoChangeOfRole(t *testing.T) {
 		t.Errorf("the file was rewritten:\n%s", have)
 	}
 }
+
+// A node that was started by hand has worked in the current directory, and has saved that in its file.
+func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
+	t.Parallel()
+	port, dir, elsewhere := reserve(t, 1), t.TempDir(), t.TempDir()
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, args...).stop()
+	p := started(t, append(args, "--", "--dir", elsewhere)...)
+	wantReply(t, ask(t, port, "SET", "a", "1")+ask(t, port, "CONFIG", "REWRITE"), "OKOK")
+	p.stop()
+	start(t, args...).await("has run with its data in " + elsewhere)
+}

@@ -330,7 +330,7 @@ func (r *run) revive() (allDown bool) {
 			n.stays = n.cmd.ProcessState.Success()
 			then, later := fmt.Sprintf("restarting in %.0f s", returnAfter.Seconds()), "restarting soon"
 			if n.stays {
-				then = "it stays down until the next start"
+				then = "it stays down until the next start of the whole deployment"
 				later = then
 			}
 			r.event("%d %s: %s", n.port, n.how(), then)

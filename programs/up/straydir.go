@@ -1,0 +1,35 @@
+package up
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// checkSavedDir returns an error if a node has newer data in the dir of its configuration file, which up overrides. A node that was
+// started by hand works in the current directory, and CONFIG REWRITE saves that.
+func (n *node) checkSavedDir(own dataFiles) error {
+	saved := ""
+	for _, words := range directivesIn(n.configPath()) {
+		if words[0] == "dir" {
+			saved = within(n.dir, words[1])
+		}
+	}
+	if _, err := os.Stat(filepath.Join(saved, configFile)); saved == "" || err == nil { // a node's own, or its original if it is a copy
+		return nil
+	}
+	other := own
+	other.aofDir, other.rdb = filepath.Join(saved, filepath.Base(own.aofDir)), filepath.Join(saved, filepath.Base(own.rdb))
+	ownAOF, ownRDB := own.written()
+	aof, rdb := other.written()
+	if rdb.After(aof) {
+		aof = rdb
+	}
+	if !aof.After(ownAOF) || !aof.After(ownRDB) {
+		return nil
+	}
+	return fmt.Errorf("node %d has run with its data in %s, and the files there are newer than those in %s, which it would load. Choose one:\n"+
+		"  keep the newer data:  replace %s and %s with the files of those names in %[2]s\n"+
+		"  discard them:         delete the dir line in %[6]s",
+		n.port, saved, filepath.Dir(own.rdb), own.aofDir, own.rdb, n.configPath())
+}
