@@ -119,12 +119,13 @@ func TestOneAddressFollowsTheSentinels(t *testing.T) {
 	do := following(t, p, port)
 	awaitWritesAt(t, do, port)
 	wait.For(t, "that the failover begins", func() bool { return ask(t, port+20000, "SENTINEL", "FAILOVER", "mymaster") == "OK" })
-	// A Sentinel disconnects the clients of the servers that it reconfigures. A write in flight then would close this connection, too.
-	wait.For(t, "that the failover ends", func() bool {
-		return strings.Contains(ask(t, port+20000, "INFO", "sentinel"), fmt.Sprintf("address=127.0.0.1:%d,", port+1)) &&
-			strings.Contains(ask(t, port, "INFO", "replication"), "master_link_status:up")
+	// Each Sentinel may reconfigure the old master, also after another one has, and disconnects its clients then. A write in flight
+	// closes the connection to the proxy, too. Until the old master is a replica, it would take writes and lose them.
+	wait.For(t, "that the old master is a replica", func() bool {
+		return strings.Contains(ask(t, port, "INFO", "replication"), "master_link_status:up")
 	})
-	awaitWritesAt(t, do, port+1)
+	reconnecting := func(words ...string) string { return ask(t, port+plainOffset, words...) }
+	awaitWritesAt(t, reconnecting, port+1)
 	p.stop()
 
 	port, dir = reserve(t, 2), t.TempDir()
