@@ -3,6 +3,7 @@ package up_test
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -247,6 +248,9 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 	port, dir, elsewhere := reserve(t, 1), t.TempDir(), t.TempDir()
 	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
 	started(t, args...).stop()
+	if err := os.WriteFile(filepath.Join(elsewhere, "kvorum.conf"), nil, 0o600); err != nil { // as where the package was unpacked
+		t.Fatal(err)
+	}
 	p := started(t, append(args, "--", "--dir", elsewhere)...)
 	wantReply(t, ask(t, port, "SET", "a", "1")+ask(t, port, "CONFIG", "REWRITE"), "OKOK")
 	p.stop()

@@ -15,7 +15,7 @@ func (n *node) checkSavedDir(own dataFiles) error {
 			saved = within(n.dir, words[1])
 		}
 	}
-	if _, err := os.Stat(filepath.Join(saved, configFile)); saved == "" || err == nil { // a node's own, or its original if it is a copy
+	if saved == "" || n.isCopyOf(saved) {
 		return nil
 	}
 	other := own
@@ -32,4 +32,10 @@ func (n *node) checkSavedDir(own dataFiles) error {
 		"  keep the newer data:  replace %s and %s with the files of those names in %[2]s\n"+
 		"  discard them:         delete the dir line in %[6]s",
 		n.port, saved, filepath.Dir(own.rdb), own.aofDir, own.rdb, n.configPath())
+}
+
+// isCopyOf reports whether a directory is this node's in a deployment, which may be the one that this deployment was copied from.
+func (n *node) isCopyOf(dir string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(dir), stateFile))
+	return err == nil && filepath.Base(dir) == n.name()
 }
