@@ -186,27 +186,22 @@ func (j *job) exec(*rule, [][]byte) []byte {
 func (j *job) execAtServer(t *transaction) []byte {
 	e := &subrequest{key: t.key, request: multiRequest, count: 2, reads: true}
 	evals := j.supplyScripts(e, &t.queue)
-	own, sent := false, &t.queue
-	if len(evals) > 0 || slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.txn == beside }) {
-		sent = &txnQueue{}
-	}
+	own := false
 	for i, c := range t.queue.all() {
 		if c.rule.txn == beside {
 			continue
 		}
 		if evals[i] != nil {
-			c.args = evals[i]
+			c.request = resp.AppendCommand(nil, evals[i]...)
 		}
-		if sent != &t.queue {
-			sent.add(c.rule, c.args)
-		}
+		e.rest = appendRequest(e.rest, c.request)
 		e.reads, own = e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
 		if e.count++; e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
 	}
-	e.rest = append(sent.pieces, execRequest)
+	e.rest = append(e.rest, execRequest)
 	if e.key == nil {
 		e.key = j.loopPool.anyKey()
 	}

@@ -17,8 +17,9 @@ type txnQueue struct {
 
 // queued is a command of a transaction.
 type queued struct {
-	rule *rule
-	args [][]byte
+	rule    *rule
+	args    [][]byte
+	request []byte // the command in its piece
 }
 
 // The least and the most bytes of a piece for several commands.
@@ -52,18 +53,31 @@ func (q *txnQueue) all() iter.Seq2[int, queued] {
 		for _, piece := range q.pieces {
 			for ; len(piece) > 0; at++ {
 				var count, size int
+				request := piece
 				count, piece = cutHead(piece)
 				args = args[:0]
 				for range count {
 					size, piece = cutHead(piece)
 					args, piece = append(args, piece[:size:size]), piece[size+len("\r\n"):]
 				}
-				if !yield(at, queued{q.rules[at], args}) {
+				if !yield(at, queued{q.rules[at], args, request[:len(request)-len(piece)]}) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// appendRequest adds a request to a list of pieces without a copy. If it follows the last piece in memory, that piece grows.
+func appendRequest(pieces [][]byte, request []byte) [][]byte {
+	if len(pieces) > 0 {
+		last := &pieces[len(pieces)-1]
+		if after := (*last)[len(*last):cap(*last)]; len(after) >= len(request) && &after[0] == &request[0] {
+			*last = (*last)[:len(*last)+len(request)]
+			return pieces
+		}
+	}
+	return append(pieces, request)
 }
 
 // cutHead returns the number in the head of an array or a bulk string that the proxy has written, and what follows the head.
