@@ -132,9 +132,15 @@ func (m *Mover) Look() {
 // allSlots has every slot. Nobody changes it.
 var allSlots = *rules.Set([]slot.Range{{First: 0, Last: slot.Count - 1}})
 
-// do executes a command of no client in a database, as soon as the data may change. It reports false, and does nothing, on a
-// replica and when the server ends.
+// do is ask for a command that cannot fail. It reports whether the command was executed.
 func (cl *cleaner) do(db int, args ...[]byte) bool {
+	_, done := cl.ask(db, args...)
+	return done
+}
+
+// ask executes a command of no client in a database, as soon as the data may change, and returns the reply. It reports false, and
+// does nothing, on a replica and when the server ends.
+func (cl *cleaner) ask(db int, args ...[]byte) (reply []byte, done bool) {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	for cl.frozen != 0 && !cl.replica {
@@ -147,23 +153,22 @@ func (cl *cleaner) do(db int, args ...[]byte) bool {
 		}
 		cl.mu.Lock()
 		if ended {
-			return false
+			return nil, false
 		}
 	}
 	if cl.replica {
-		return false
+		return nil, false
 	}
-	cl.execute(db, args...)
-	return true
+	return cl.execute(db, args...), true
 }
 
 // execute executes a command of no client in a database. The caller holds mu.
-func (cl *cleaner) execute(db int, args ...[]byte) {
+func (cl *cleaner) execute(db int, args ...[]byte) (reply []byte) {
 	if cl.work == nil {
 		cl.work, cl.named = cl.m.Engine.NewWorker(), cl.m.Engine.NewInternal()
 	}
 	cl.named.DB = cl.m.Engine.KS.DB(db)
-	cl.work.Do(cl.named, args...)
+	return cl.work.Do(cl.named, args...)
 }
 
 // isReplica reports whether the data are those of a master.

@@ -44,14 +44,18 @@ func (m *Mover) Import(r rules.Request) (name bus.ID, err error) {
 		r.Source, answer, rules.KeyByKey)
 }
 
-// copyFunctions loads the function libraries of an import's source, as Redis does. If this node has one of them, it keeps its own.
+// copyFunctions loads the function libraries of an import's source, as Redis does. If this node has one of them, it loads none.
 func (m *Mover) copyFunctions(l *targetConn, source bus.ID) {
 	const footerSize = 10 // of a payload: its version and checksum
 	payload, err := l.status("FUNCTION", "DUMP")
+	if err == nil && len(payload) > footerSize {
+		reply, _ := m.cleaner.ask(0, []byte("FUNCTION"), []byte("RESTORE"), []byte(payload), []byte("APPEND"))
+		if refusal, refused := strings.CutPrefix(string(reply), "-"); refused {
+			err = errors.New(strings.TrimSpace(refusal))
+		}
+	}
 	if err != nil {
 		m.Log.Warningf("The function libraries of node %s are not imported with its slots: %v", source, err)
-	} else if len(payload) > footerSize {
-		m.cleaner.do(0, []byte("FUNCTION"), []byte("RESTORE"), []byte(payload), []byte("APPEND"))
 	}
 }
 

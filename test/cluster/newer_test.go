@@ -116,6 +116,9 @@ func TestTargetImportsSlots(t *testing.T) {
 		state, _ := newestMove(t, target)
 		return state == "success"
 	})
+	c.Until("that the log says why the second import brought no library", func() bool {
+		return strings.Contains(target.Log(), "not imported with its slots: ERR Library lib already exists")
+	})
 	awaitTask(c, target, id, "completed")
 	awaitTask(c, source, id, "completed")
 	if have := sizes(target); have != "db0:200" {
