@@ -85,10 +85,11 @@ func (f *dataFiles) offPath() string { return filepath.Join(f.aofDir, aofOffFile
 // written returns when the AOF and the RDB file were last written; the zero time for one that does not exist.
 func (f *dataFiles) written() (aof, rdb time.Time) {
 	entries, _ := os.ReadDir(f.aofDir) // the server reports a directory that it cannot read
+	manifest := f.manifest()           // if only it was renamed, its files have another prefix
 	for _, e := range entries {
-		ext := filepath.Ext(e.Name())
+		ext, isOwn := filepath.Ext(e.Name()), strings.HasPrefix(e.Name(), f.aofName) || strings.Contains(manifest, e.Name())
 		info, err := e.Info()
-		if err == nil && strings.HasPrefix(e.Name(), f.aofName) && (ext == ".aof" || ext == ".rdb") && info.ModTime().After(aof) {
+		if err == nil && isOwn && (ext == ".aof" || ext == ".rdb") && info.ModTime().After(aof) {
 			aof = info.ModTime()
 		}
 	}
@@ -98,10 +99,14 @@ func (f *dataFiles) written() (aof, rdb time.Time) {
 	return aof, rdb
 }
 
+func (f *dataFiles) manifest() string {
+	text, _ := os.ReadFile(filepath.Join(f.aofDir, f.aofName+".manifest")) // the server reports a file that it cannot read
+	return string(text)
+}
+
 // base returns the manifest's line about the base file, which changes when a rewrite of the AOF is complete.
 func (f *dataFiles) base() string {
-	manifest, _ := os.ReadFile(filepath.Join(f.aofDir, f.aofName+".manifest")) // the server reports a file that it cannot read
-	for line := range strings.Lines(string(manifest)) {
+	for line := range strings.Lines(f.manifest()) {
 		if strings.Contains(line, " type b") {
 			return line
 		}
@@ -125,9 +130,6 @@ func (n *node) checkFiles() (warning string, err error) {
 		return "", nil
 	}
 	f := n.nextFiles()
-	if err := n.checkSavedDir(f); err != nil {
-		return "", err
-	}
 	aof, rdb := f.written()
 	switch {
 	case aof.IsZero():
@@ -149,6 +151,9 @@ func (n *node) checkFiles() (warning string, err error) {
 // checkFiles checks the files of all servers before a start, and prints the warnings. An outdated AOF does not stop the start if only
 // replicas have one, because they get the data of their masters.
 func (r *run) checkFiles(nodes []*node) error {
+	if err := r.checkSavedDirs(nodes); err != nil {
+		return err
+	}
 	r.warnOfSharedSnapshot(nodes)
 	r.warnOfSavedSettings(nodes)
 	var errs []error
@@ -195,6 +200,7 @@ func (r *run) warnOfSharedSnapshot(nodes []*node) {
 // nothing if one of them has taken over or stays the master, and a rollback of all that still replicate from this node.
 func (r *run) checkRestart(n *node) error {
 	warning, err := n.checkFiles()
+	err = cmp.Or(r.checkSavedDirs([]*node{n}), err)
 	hasSource := false
 	for _, other := range r.nodes {
 		if !n.sharesDataWith(other) || other.ended() || other.isRemoved() || n.isRemoved() {

@@ -3,7 +3,6 @@ package up_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -240,19 +239,4 @@ func TestCommentAfterReplicaofIsNoChangeOfRole(t *testing.T) {
 	if have := editFile(t, file, func(old string) string { return old }); have != want {
 		t.Errorf("the file was rewritten:\n%s", have)
 	}
-}
-
-// A node that was started by hand has worked in the current directory, and has saved that in its file.
-func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
-	t.Parallel()
-	port, dir, elsewhere := reserve(t, 1), t.TempDir(), t.TempDir()
-	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
-	started(t, args...).stop()
-	if err := os.WriteFile(filepath.Join(elsewhere, "kvorum.conf"), nil, 0o600); err != nil { // as where the package was unpacked
-		t.Fatal(err)
-	}
-	p := started(t, append(args, "--", "--dir", elsewhere)...)
-	wantReply(t, ask(t, port, "SET", "a", "1")+ask(t, port, "CONFIG", "REWRITE"), "OKOK")
-	p.stop()
-	start(t, args...).await("has run with its data in " + elsewhere)
 }

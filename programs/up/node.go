@@ -98,7 +98,7 @@ func (n *node) start(s child.Starter) error {
 
 // commandLine returns the words that start the process of a node.
 func (n *node) commandLine() []string {
-	// The folder is an argument, so that a deployment still works after somebody has moved it.
+	// The directory is an argument, too: an included file may name another one.
 	own := []string{n.configPath(), "--dir", n.dir}
 	var ring []string // io-uring is about the machine, so it holds for all programs
 	for i := 1; i < len(n.args); i++ {

@@ -116,12 +116,16 @@ func (r *run) warnOfSavedSettings(nodes []*node) {
 	}
 }
 
-// prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them.
+// prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them, and name the
+// directory in which the node works.
 func (n *node) prepareConfig() error {
 	if n.rewritten() {
 		return nil
 	}
 	path := n.configPath()
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
 	_ = os.Chmod(path, secretMode) // CONFIG REWRITE may add a password at any time, and keeps the mode; the file may be another user's
 	old, _ := os.ReadFile(path)    // the node reports a file that it cannot read
 	old = config.Decode(old)
@@ -133,10 +137,16 @@ func (n *node) prepareConfig() error {
 		}
 	}
 	var text, tail strings.Builder
+	dirLine := configLine([]string{"dir", n.workDir()})
+	if _, found := directiveOf("dir", path, nil); !found && len(old) > 0 {
+		tail.WriteString(dirLine)
+	}
 	for line := range strings.Lines(string(old)) {
 		words := wordsOf(line)
 		isUser := words[0] == "user" && n.hasData()
 		switch {
+		case words[0] == "dir":
+			text.WriteString(dirLine)
 		case isUser && typedUsers[words[1]]: // a server refuses a user that is declared twice
 		case isUser && words[1] == "default" && hasPassword && !hasOnlyPassword(words[2:], password):
 			rules := slices.DeleteFunc(words[2:], isPasswordRule)

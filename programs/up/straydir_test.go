@@ -1,0 +1,72 @@
+package up_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// single returns the arguments for a deployment of one node.
+func single(port int, dir string) []string {
+	return []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+}
+
+func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
+	t.Parallel()
+	port, dir, elsewhere := reserve(t, 1), t.TempDir(), t.TempDir()
+	args := single(port, dir)
+	p := started(t, args...)
+	wantReply(t, ask(t, port, "SET", "older", "1"), "OK")
+	p.stop()
+	if err := os.WriteFile(filepath.Join(elsewhere, "kvorum.conf"), nil, 0o600); err != nil { // as where the package was unpacked
+		t.Fatal(err)
+	}
+	p = started(t, append(args, "--", "--dir", elsewhere)...)
+	p.await("are not loaded")
+	wantReply(t, ask(t, port, "SET", "newer", "2"), "OK")
+	p.stop()
+
+	// A newer snapshot does not make up for the AOF.
+	editFile(t, nodeFile(dir, port, "dump.rdb"), func(old string) string { return old })
+	choose(t, refusedStart(t, "has run with its data in "+elsewhere, args...), "load the newer files")
+	started(t, args...)
+	wantReply(t, ask(t, port, "GET", "newer"), "2")
+	if kept, _ := filepath.Glob(nodeFile(dir, port, "replaced-*/appendonlydir/*.incr.aof")); len(kept) == 0 {
+		t.Error("the older files are not kept")
+	}
+}
+
+// The file names the node's directory, so that a start by hand finds the data. That holds after a move, and in a copy.
+func TestFileNamesTheDirectoryOfItsNode(t *testing.T) {
+	t.Parallel()
+	port, base := reserve(t, 1), t.TempDir()
+	first, moved, copied := filepath.Join(base, "first"), filepath.Join(base, "moved"), filepath.Join(base, "copied")
+	startIn := func(dir string) string {
+		t.Helper()
+		p := started(t, single(port, dir)...)
+		ask(t, port, "INCR", "starts")
+		p.stop()
+		text, err := os.ReadFile(nodeFile(dir, port, "kvorum.conf"))
+		if err != nil || strings.Count(string(text), "\ndir ") != 1 || !strings.Contains(string(text), nodeFile(dir, port, "")) {
+			t.Fatalf("the file in %s: %v\n%s", dir, err, text)
+		}
+		return p.output()
+	}
+	startIn(first)
+	if err := os.Rename(first, moved); err != nil {
+		t.Fatal(err)
+	}
+	startIn(moved)
+	if text, err := exec.Command("cp", "-a", moved, copied).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	startIn(moved)
+	if text := startIn(copied); !strings.Contains(text, "names dir "+nodeFile(moved, port, "")) {
+		t.Errorf("no warning names the original:\n%s", text)
+	}
+	started(t, single(port, copied)...)
+	wantReply(t, ask(t, port, "GET", "starts"), "3")
+}
