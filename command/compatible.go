@@ -13,7 +13,7 @@ func ErrNewer(name, server string, came, compatible int) string {
 // RefusesNewer replies an error and returns true if compatible-with forbids an option that came with a version of Redis.
 // A master and an AOF may use all options.
 func (c *Ctx) RefusesNewer(option string, came int) bool {
-	if c.CompatibleWith == 0 || came <= c.CompatibleWith || c.Sess.Flags&Internal != 0 {
+	if c.CompatibleWith == 0 || came <= c.CompatibleWith || c.Sess.Replays() {
 		return false
 	}
 	c.Err(ErrNewer(option, "Redis", came, c.CompatibleWith))

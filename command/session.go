@@ -259,3 +259,7 @@ func (s *Session) Bytes() (n int) {
 	}
 	return n
 }
+
+// Replays reports whether the session's commands were accepted before, as those of a log or a master were. Those of a slot migration
+// are new to this node.
+func (s *Session) Replays() bool { return s.Flags&Internal != 0 && s.Import == nil }

@@ -12,7 +12,7 @@ const (
 	noDHParams    = "only elliptic-curve key exchange is offered"
 	goSessions    = "resumption uses session tickets, which clients store"
 	noMemoryTest  = "crash reports run no memory test; use kvorum server --test-memory"
-	noUserData    = "keys, values and requests are never logged, except the key at which a file is corrupt"
+	noUserData    = "keys, values and requests are never logged, except the name of a key that cannot be loaded"
 	noForkBug     = "the only warning it suppresses is about fork, and the server never forks"
 	ownAllocator  = "memory comes from the server's own arenas, not from jemalloc"
 	ownTables     = "hash tables grow one bucket at a time and need no rehashing"

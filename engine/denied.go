@@ -99,13 +99,10 @@ func (ad *admission) denial(s *command.Session, spec *command.Spec, flags comman
 	if spec.Mode == command.Transaction && s.Txn != nil {
 		writes, lacks = writes || s.Txn.Flags&command.Write != 0, lacks|s.Txn.Lacks
 	}
+	if text := ad.tooNew(spec); text != "" {
+		return text
+	}
 	switch {
-	case ad.unusual&older != 0 && ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith:
-		server := "Redis"
-		if spec.OfValkey {
-			server = "Valkey"
-		}
-		return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), server, spec.Came, ad.settings.CompatibleWith)
 	case ad.unusual&noWrites != 0 && (writes || spec.Name == "ping"):
 		return *ad.e.noWrite.Load()
 	case ad.unusual&fewReplicas != 0 && writes:
@@ -120,4 +117,16 @@ func (ad *admission) denial(s *command.Session, spec *command.Spec, flags comman
 		return ad.e.busyText()
 	}
 	return ""
+}
+
+// tooNew returns the error for a command that compatible-with forbids, "" for others.
+func (ad *admission) tooNew(spec *command.Spec) string {
+	if ad.unusual&older == 0 || ad.settings.CompatibleWith == 0 || spec.Came <= ad.settings.CompatibleWith {
+		return ""
+	}
+	server := "Redis"
+	if spec.OfValkey {
+		server = "Valkey"
+	}
+	return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), server, spec.Came, ad.settings.CompatibleWith)
 }

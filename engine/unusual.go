@@ -134,6 +134,8 @@ func (w *Worker) look() {
 func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags command.Flags) bool {
 	const writes = command.Write | command.MayReplicate | command.Relays
 	switch {
+	case s.Import != nil:
+		return ad.forbidsImport(s, spec, flags)
 	case s.Flags&command.Internal != 0:
 		return false
 	case s.Flags&(command.Monitor|command.Replica) != 0:
@@ -153,6 +155,22 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
 		return true
 	case ad.unusual&halted == 0, deaf(s, spec), ad.unusual&pausedAll == 0 && !ad.mustWait(s, spec, flags):
+		return false
+	}
+	s.Flags |= command.Postponed
+	s.LastCmd = spec
+	return true
+}
+
+// forbidsImport does what forbids does for the connection that brings the keys of slots. Its writes are new to this node, unlike those
+// of a log or a master, so CLIENT PAUSE and compatible-with hold for them. An error ends the migration.
+func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	if text := ad.tooNew(spec); text != "" {
+		s.LastCmd = spec
+		ad.refuse(s, spec, text)
+		return true
+	}
+	if ad.unusual&paused == 0 || !ad.mustWait(s, spec, flags) {
 		return false
 	}
 	s.Flags |= command.Postponed

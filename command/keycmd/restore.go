@@ -137,7 +137,7 @@ func restore(c *command.Ctx) {
 // incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
 func incompatible(c *command.Ctx, rec mem.Handle) string {
 	switch {
-	case c.CompatibleWith == 0 || c.Sess.Flags&command.Internal != 0:
+	case c.CompatibleWith == 0 || c.Sess.Replays():
 	case object.Load(rec).Timed():
 		return errTimedFields
 	case object.NewerStream(rec):

@@ -120,7 +120,7 @@ func (k *Keeper) CheckMemory() {
 // OutOfMemory reports whether a command that may need memory is to be refused,
 // after having evicted what it may. The caller holds no lock.
 func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
-	if s.Flags&command.Internal != 0 && s.Import == nil {
+	if s.Replays() {
 		return false // a log or a master decides for itself
 	}
 	ev := &k.evictor
