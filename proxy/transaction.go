@@ -211,17 +211,29 @@ func (j *job) execAtServer(t *transaction) []byte {
 	case e.count == 2:
 		return []byte("*0\r\n")
 	case own:
-		return j.runAlone(e)
+		return j.runPrivately(e, t.release)
 	}
 	return j.run(e)
 }
 
+// release gives up the private connection on which the transaction has run. SELECT has changed it.
+func (t *transaction) release(k *backend.Conn) {
+	if slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.spec.Name == "select" }) {
+		k.Close()
+	} else {
+		k.Release()
+	}
+}
+
 // runAlone does what run does on a private connection, which is closed afterwards: the requests may have changed it.
-func (j *job) runAlone(e *subrequest) []byte {
+func (j *job) runAlone(e *subrequest) []byte { return j.runPrivately(e, (*backend.Conn).Close) }
+
+// runPrivately does what run does on a private connection, and has release give that up.
+func (j *job) runPrivately(e *subrequest, release func(*backend.Conn)) []byte {
 	e.own = func(k *backend.Conn) *order.Question {
 		q := j.send(k, e)
 		j.awaitReply(k, q)
-		k.Close()
+		release(k)
 		return q
 	}
 	return j.run(e)
@@ -249,11 +261,7 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	j.watch, e.asking = nil, w.asking
 	q := j.send(k, e)
 	j.awaitReply(k, q)
-	if slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.spec.Name == "select" }) {
-		k.Close()
-	} else {
-		k.Release()
-	}
+	t.release(k)
 	reply, why := j.result(e, k, q)
 	if why == backend.NotRefused {
 		return reply

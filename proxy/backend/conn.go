@@ -3,7 +3,9 @@ package backend
 import (
 	"bytes"
 	"context"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/client"
@@ -151,12 +153,19 @@ func (k *Conn) unreachable(why string) {
 // closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.
 const closedByServer = "it has closed the connection (Broken pipe)"
 
-// turnedAway reports whether a handshake has failed because the server takes no further client: it is at maxclients, or has
-// another password by now. A server that has failed would have closed the other connections, too, and one that hangs closes none.
+// turnedAway reports whether a working server has only no further connection: it is at maxclients, or has another password by now,
+// or this host has run out of ports or descriptors. A server that has failed would have closed the other connections, too, and one that
+// hangs closes none.
 func (k *Conn) turnedAway(why string) bool {
 	refuses := k.Refusal != nil || why == closedByServer || strings.HasSuffix(why, "reset by peer") || strings.HasSuffix(why, "EOF") ||
 		strings.HasSuffix(why, "Broken pipe") // with TLS
-	return isFull(k.Refusal) || refuses && k.Backend.Server.working.Load() > 0
+	return isFull(k.Refusal) || (refuses || isLocalShortage(why)) && k.Backend.Server.working.Load() > 0
+}
+
+// isLocalShortage reports whether connecting has failed for a lack of resources on this host.
+func isLocalShortage(why string) bool {
+	shortages := []syscall.Errno{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
+	return slices.ContainsFunc(shortages, func(e syscall.Errno) bool { return strings.HasSuffix(why, client.Reason(e)) })
 }
 
 // isFull reports whether a reply is the error of a server at maxclients.
@@ -395,9 +404,10 @@ func (k *Conn) Send(b []byte) {
 	k.write(b)
 }
 
-// Share does what Send does for requests that never change any more. It avoids the copy if it can.
+// Share does what Send does for requests that never change any more. It avoids the copy if it can. Short ones are copied
+// all the same: what follows shared bytes needs a new buffer, which would be mostly empty.
 func (k *Conn) Share(b []byte) {
-	if k.state != ready || k.socket == nil || len(k.coalesced) > 0 {
+	if len(b) < sendNowMin || k.state != ready || k.socket == nil || len(k.coalesced) > 0 {
 		k.Send(b)
 		return
 	}

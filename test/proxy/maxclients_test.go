@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,5 +27,24 @@ func TestBackendAtMaxclientsKeepsItsKeysAndTransactionsStaySafe(t *testing.T) {
 	other.Want("GET balance", "10")
 	if strings.Contains(log.Text(), "times in a row") {
 		t.Error("the backend was ejected")
+	}
+}
+
+// A new connection for each such transaction would use up the host's ports within a minute.
+func TestTransactionsWithBlockingCommandsReuseTheirConnection(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	const rounds = 100
+	for range rounds {
+		c.Want("MULTI", "OK")
+		c.Want("RPUSH list a", "QUEUED")
+		c.Want("BLPOP list 0", "QUEUED")
+		c.Want("EXEC", "[1 [list a]]")
+	}
+	stats := direct.Ask("INFO stats")
+	if !regexp.MustCompile(`total_connections_received:\d{1,2}\s`).MatchString(stats) {
+		t.Errorf("%d transactions have made as many connections:\n%s", rounds, stats)
 	}
 }
