@@ -472,6 +472,42 @@ func TestServersSeeTheNamesOfClients(t *testing.T) {
 	wait.For(t, "the server sees no name", func() bool { return nameOf(shop) == "" })
 }
 
+// memoryKB returns a field of the proxy's status in /proc.
+func (r *running) memoryKB(field string) int {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.pid))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	n, _ := strconv.Atoi(string(regexp.MustCompile(field + `:\s*(\d+)`).FindSubmatch(status)[1]))
+	return n
+}
+
+// The commands that the proxy serves itself cut a transaction into short runs. A buffer of 16 KB for each would make 160 MB.
+func TestTransactionOfShortRunsNeedsLittleMemory(t *testing.T) {
+	t.Parallel()
+	r := startChangeable(t, servers(t, 1))
+	c, value := r.client(t), strings.Repeat("v", 600)
+	c.Want("SET k v", "OK")
+	before := r.memoryKB("VmData")
+	const rounds, mostKB = 10_000, 100 << 10
+	c.Want("MULTI", "OK")
+	for range rounds {
+		lines := []string{"SET k " + value, "ECHO a", "INCR n", "ECHO b"}
+		for _, line := range lines {
+			c.Say(line)
+		}
+		for range lines {
+			c.Next() // EXEC tells whether all were queued
+		}
+	}
+	if v, err := c.Must("EXEC"); err != nil || len(v.Elems) != 4*rounds {
+		t.Fatalf("%d replies: %v", len(v.Elems), err)
+	}
+	if grown := r.memoryKB("VmData") - before; grown > mostKB {
+		t.Errorf("the proxy has needed %d KB more", grown)
+	}
+}
+
 // A long reply to KEYS waits in a file and not in the proxy's memory, and has every key once.
 func TestKeysWaitInAFile(t *testing.T) {
 	t.Parallel()
@@ -484,17 +520,9 @@ func TestKeysWaitInAFile(t *testing.T) {
 		}
 	}
 	r := startChangeable(t, all)
-	peakKB := func() int {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.pid))
-		if err != nil {
-			t.Fatal(err)
-		}
-		n, _ := strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]))
-		return n
-	}
 	c, leaver := r.client(t), r.client(t)
 	c.Want("KEYS none", "[]")
-	before := peakKB()
+	before := r.memoryKB("VmHWM")
 	leaver.Say("KEYS *")
 	leaver.Close()
 	v, err := c.Must("KEYS", "*")
@@ -509,7 +537,7 @@ func TestKeysWaitInAFile(t *testing.T) {
 		t.Errorf("%d keys have come, of which %d differ", len(v.Elems), len(keys))
 	}
 	c.Want("PING", "PONG")
-	if grown, size := peakKB()-before, 2*keysEach*keySize>>10; grown > size/2 {
+	if grown, size := r.memoryKB("VmHWM")-before, 2*keysEach*keySize>>10; grown > size/2 {
 		t.Errorf("the proxy has needed %d KB more for a reply of %d KB", grown, size)
 	}
 }
