@@ -220,7 +220,9 @@ func (w *Watch) judgeRestart() {
 	}
 	lost := kept > 1 && !n.hasKeys
 	if n.replID == n.lostHistory || n.olderID == n.lostHistory {
-		lost, awaited = kept > n.offset, false // a later offset of a replica may come from new writes
+		// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
+		// restored from a backup, which a failover would undo.
+		lost, awaited = kept > n.offset && n.members <= 1, false
 	}
 	if n.lostData != lost {
 		n.lostData = lost
