@@ -116,8 +116,8 @@ func (r *run) warnOfSavedSettings(nodes []*node) {
 	}
 }
 
-// prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them, and name the
-// directory in which the node works.
+// prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them. A dir line
+// that this start does not use gets the node's own directory.
 func (n *node) prepareConfig() error {
 	if n.rewritten() {
 		return nil
@@ -137,16 +137,12 @@ func (n *node) prepareConfig() error {
 		}
 	}
 	var text, tail strings.Builder
-	dirLine := configLine([]string{"dir", n.workDir()})
-	if _, found := directiveOf("dir", path, nil); !found && len(old) > 0 {
-		tail.WriteString(dirLine)
-	}
 	for line := range strings.Lines(string(old)) {
 		words := wordsOf(line)
 		isUser := words[0] == "user" && n.hasData()
 		switch {
-		case words[0] == "dir":
-			text.WriteString(dirLine)
+		case words[0] == "dir" && !n.worksIn(words[1]):
+			text.WriteString(configLine([]string{"dir", n.dir}))
 		case isUser && typedUsers[words[1]]: // a server refuses a user that is declared twice
 		case isUser && words[1] == "default" && hasPassword && !hasOnlyPassword(words[2:], password):
 			rules := slices.DeleteFunc(words[2:], isPasswordRule)

@@ -10,34 +10,37 @@ import (
 	"time"
 )
 
-// Every start writes the directory in which a node works into the dir line of its file, so a node that is started by hand finds its data
-// from anywhere. The line can still name another directory: after CONFIG SET dir, a start with -- --dir, a copy of the deployment, or
-// a start by hand of a file that an earlier version wrote. The data there may be the newer ones.
+// CONFIG REWRITE saves the directory in which a node works, and up overrides that line with the node's own directory. They differ after
+// a start by hand, CONFIG SET dir or a start with -- --dir, and in a deployment that was copied or moved. The saved directory may have
+// the newer data, so it is checked before a start corrects the line. A file without the line gets none: a server that is started by
+// hand in a copy would work on the original's files.
 
 // workDir returns the directory in which the next start of a node has its files.
 func (n *node) workDir() string { return within(n.dir, n.nextSettings()["dir"]) }
 
-// otherDir returns the directory that the node's file names, if it exists and the next start does not use it; otherwise "".
-func (n *node) otherDir() string {
-	saved, found := directiveOf("dir", n.configPath(), nil)
-	if !found || !n.hasData() {
-		return ""
-	}
-	saved = within(n.dir, saved)
-	other, err := os.Stat(saved)
-	own, _ := os.Stat(n.workDir()) // the server reports a directory that does not exist
-	if err != nil || os.SameFile(other, own) {
-		return ""
-	}
-	return saved
+// worksIn reports whether the value of a dir line names workDir.
+func (n *node) worksIn(dir string) bool {
+	other, _ := os.Stat(within(n.dir, dir)) // one that does not exist is the same as no other
+	own, _ := os.Stat(n.workDir())
+	return within(n.dir, dir) == n.workDir() || os.SameFile(other, own)
 }
 
-// checkSavedDir returns an error if a node has newer data in the dir of its configuration file, which up overrides, and a warning if
-// they are older, or the user has chosen the directory.
+// checkSavedDir returns an error if the dir of a node's file, which up overrides, has newer data or cannot be read. It returns a warning
+// if the data are older, the deployment was copied or moved, or the user has chosen the directory.
 func (n *node) checkSavedDir() (warning string, err error) {
-	saved, dir := n.otherDir(), n.workDir()
-	if saved == "" {
+	saved, found := directiveOf("dir", n.configPath(), nil)
+	if !found || !n.hasData() || n.worksIn(saved) {
 		return "", nil
+	}
+	saved, dir := within(n.dir, saved), n.workDir()
+	_, isChosen := directiveOf("dir", "", n.args)
+	warning = fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
+		n.configPath(), saved, n.port, dir)
+	if _, err := os.ReadDir(saved); err != nil && !isChosen && filepath.Base(saved) != n.name() {
+		return "", fmt.Errorf("%s names dir %s, which may have the newest data of node %d: %w.\nMount it and add -- --dir %[2]s, "+
+			"or delete that line to load the files in %[5]s", n.configPath(), saved, n.port, err, dir)
+	} else if err != nil {
+		return warning, nil
 	}
 	own := n.nextFiles()
 	other := own
@@ -45,10 +48,11 @@ func (n *node) checkSavedDir() (warning string, err error) {
 	ownAOF, ownRDB := own.written()
 	aof, rdb := other.written()
 	isNewer := aof.After(ownAOF) || rdb.After(ownRDB) && rdb.After(ownAOF)
-	_, isChosen := directiveOf("dir", "", n.args)
-	if !isNewer || isChosen || n.isCopyOf(saved) {
-		return fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
-			n.configPath(), saved, n.port, dir), nil
+	switch {
+	case aof.Equal(ownAOF) && rdb.Equal(ownRDB): // the files were copied
+		return "", nil
+	case !isNewer || isChosen || n.isCopyOf(saved):
+		return warning, nil
 	}
 	aside := shellWord(dated(filepath.Join(dir, "replaced"), time.Now()))
 	load := fmt.Sprintf("cp -a %s %s", n.stateIn(saved), shellWord(dir))
@@ -56,7 +60,8 @@ func (n *node) checkSavedDir() (warning string, err error) {
 		load = fmt.Sprintf("mkdir %s && mv %s %[1]s && %[3]s", aside, files, load)
 	}
 	return "", fmt.Errorf("node %d has run with its data in %s, and the files there are newer than those in %s, which it would load.\n"+
-		"Either may have keys that the other lacks; kvorum check-rdb counts the keys of a snapshot. Its replicas get what it loads. Choose one:\n"+
+		"Either may have keys that the other lacks; kvorum check-rdb counts the keys of a snapshot. Its replicas get what it loads.\n"+
+		"A group or cluster that has met the node with the newer files may not know it with the older ones. Choose one:\n"+
 		"  load the newer files:  %s\n  load the older files:  delete the dir line in %s",
 		n.port, saved, dir, load, n.configPath())
 }

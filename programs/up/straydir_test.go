@@ -25,9 +25,17 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	p = started(t, append(args, "--", "--dir", elsewhere)...)
-	p.await("are not loaded")
-	wantReply(t, ask(t, port, "SET", "newer", "2"), "OK")
+	wantReply(t, ask(t, port, "SET", "newer", "2")+ask(t, port, "CONFIG", "REWRITE"), "OKOK")
 	p.stop()
+
+	// The directory is not mounted.
+	if err := os.Rename(elsewhere, dir+"/away"); err != nil {
+		t.Fatal(err)
+	}
+	refusedStart(t, "may have the newest data", args...)
+	if err := os.Rename(dir+"/away", elsewhere); err != nil {
+		t.Fatal(err)
+	}
 
 	// A newer snapshot does not make up for the AOF.
 	editFile(t, nodeFile(dir, port, "dump.rdb"), func(old string) string { return old })
@@ -39,7 +47,7 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 	}
 }
 
-// The file names the node's directory, so that a start by hand finds the data. That holds after a move, and in a copy.
+// The dir that CONFIG REWRITE has saved is corrected after a move, and in a copy.
 func TestFileNamesTheDirectoryOfItsNode(t *testing.T) {
 	t.Parallel()
 	port, base := reserve(t, 1), t.TempDir()
@@ -48,9 +56,12 @@ func TestFileNamesTheDirectoryOfItsNode(t *testing.T) {
 		t.Helper()
 		p := started(t, single(port, dir)...)
 		ask(t, port, "INCR", "starts")
+		if dir == first {
+			wantReply(t, ask(t, port, "CONFIG", "REWRITE"), "OK")
+		}
 		p.stop()
 		text, err := os.ReadFile(nodeFile(dir, port, "kvorum.conf"))
-		if err != nil || strings.Count(string(text), "\ndir ") != 1 || !strings.Contains(string(text), nodeFile(dir, port, "")) {
+		if err != nil || strings.Count(string(text), "\ndir ") != 1 || !strings.Contains(string(text), filepath.Join(filepath.Base(dir), strconv.Itoa(port))) {
 			t.Fatalf("the file in %s: %v\n%s", dir, err, text)
 		}
 		return p.output()
@@ -63,7 +74,7 @@ func TestFileNamesTheDirectoryOfItsNode(t *testing.T) {
 	if text, err := exec.Command("cp", "-a", moved, copied).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
-	startIn(moved)
+	startIn(moved) // the original is newer now
 	if text := startIn(copied); !strings.Contains(text, "names dir "+nodeFile(moved, port, "")) {
 		t.Errorf("no warning names the original:\n%s", text)
 	}
