@@ -46,6 +46,7 @@ type session struct {
 	skipped  uint64          // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64          // 1 + number of the newest request about whose command a server was asked
 	wrote    []*backend.Conn // backend connections that have carried writes since the last WAIT that succeeded
+	doubted  bool            // the last WAIT has failed because a master had, and the client has not written since
 	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn       *transaction    // not nil between MULTI and EXEC

@@ -216,9 +216,10 @@ func (j *job) execAtServer(t *transaction) []byte {
 	return j.run(e)
 }
 
-// release gives up the private connection on which the transaction has run. SELECT has changed it.
-func (t *transaction) release(k *backend.Conn) {
-	if slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.spec.Name == "select" }) {
+// release gives up the private connection on which the transaction has run. SELECT has changed it, and if the server has refused
+// MULTI, the connection still watches its keys.
+func (t *transaction) release(k *backend.Conn, q *order.Question) {
+	if len(q.Reply) == 0 || wire.IsError(q.Reply) || slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.spec.Name == "select" }) {
 		k.Close()
 	} else {
 		k.Release()
@@ -226,14 +227,16 @@ func (t *transaction) release(k *backend.Conn) {
 }
 
 // runAlone does what run does on a private connection, which is closed afterwards: the requests may have changed it.
-func (j *job) runAlone(e *subrequest) []byte { return j.runPrivately(e, (*backend.Conn).Close) }
+func (j *job) runAlone(e *subrequest) []byte {
+	return j.runPrivately(e, func(k *backend.Conn, _ *order.Question) { k.Close() })
+}
 
 // runPrivately does what run does on a private connection, and has release give that up.
-func (j *job) runPrivately(e *subrequest, release func(*backend.Conn)) []byte {
+func (j *job) runPrivately(e *subrequest, release func(*backend.Conn, *order.Question)) []byte {
 	e.own = func(k *backend.Conn) *order.Question {
 		q := j.send(k, e)
 		j.awaitReply(k, q)
-		release(k)
+		release(k, q)
 		return q
 	}
 	return j.run(e)
@@ -261,7 +264,7 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	j.watch, e.asking = nil, w.asking
 	q := j.send(k, e)
 	j.awaitReply(k, q)
-	t.release(k)
+	t.release(k, q)
 	reply, why := j.result(e, k, q)
 	if why == backend.NotRefused {
 		return reply

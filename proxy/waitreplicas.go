@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/proxy/backend"
+	"kvorum/proxy/move"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
@@ -17,16 +18,18 @@ import (
 //
 // COMPAT: proxy-wait: the servers see this change.
 
-// markPrefix begins the name of that key.
-const markPrefix = "__kvorum_wait__:"
-
 // noteWrite remembers that a connection has carried a write of the client.
 func (s *session) noteWrite(k *backend.Conn) {
 	const connsMax = 64 // beyond it, connections that have ended in order make room
 	if slices.Contains(s.wrote, k) {
 		return
 	}
-	if i := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend && !old.Lost }); i >= 0 {
+	s.doubted = false
+	// A private connection may be closed in order, and then shows no later failure of its server. So it replaces no shared one.
+	isReplaced := func(old *backend.Conn) bool {
+		return old.Backend == k.Backend && !old.Lost && (k.Kind.Use != backend.Private || old.Kind.Use == backend.Private)
+	}
+	if i := slices.IndexFunc(s.wrote, isReplaced); i >= 0 {
 		last := len(s.wrote) - 1
 		s.wrote[i], s.wrote[last] = s.wrote[last], k
 		return
@@ -42,6 +45,10 @@ func (s *session) noteWrite(k *backend.Conn) {
 
 // waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
 func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
+	if j.doubted { // no answer will ever confirm those writes; a server that has failed would have closed the connection, too
+		j.final = true
+		return noAcknowledgements(r)
+	}
 	b, t := j.loopPool, j.timeoutOf(r, args)
 	j.awaitRelease()
 	wrote, tried := j.wrote, b.layout
@@ -86,7 +93,9 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 		reply = resp.AppendArrayHead(nil, len(least))
 	}
 	for i, n := range least {
-		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted && !unsure {
+		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted && unsure {
+			j.doubted = true
+		} else if n < wanted {
 			j.wrote = wrote // the client may ask again
 		}
 		reply = append(reply, intReply(n)...)
@@ -146,7 +155,7 @@ func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
 	problem = wire.Error("server " + k.Backend.Server.Title + " is not the master any more")
 	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
-		key := []byte(markPrefix + strconv.Itoa(n))
+		key := []byte(move.WaitKeyPrefix + strconv.Itoa(n))
 		if j.loopPool.layout.options.Kind == Cluster && j.loopPool.masterOf(key) != k.Backend {
 			continue
 		}
@@ -169,4 +178,4 @@ func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 }
 
 // isMark reports whether a key, or the channel or the text of a keyspace event, is about the change that WAIT makes.
-func isMark(b []byte) bool { return bytes.Contains(b, []byte(markPrefix)) }
+func isMark(b []byte) bool { return bytes.Contains(b, []byte(move.WaitKeyPrefix)) }

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/proxy/move"
 )
 
 // Stray is a key that an old server has although the proxies look for it on another one, which does not have it. An ejection, a change of
@@ -129,7 +131,9 @@ func (p *Pool) BringHome(strays []Stray) error {
 }
 
 // refusesStray reports whether a key of a server is not copied although nobody has agreed to leave such keys behind.
-func (s *Server) refusesStray(key []byte) bool { return s.outdated != nil && !s.has(key) }
+func (s *Server) refusesStray(key []byte) bool {
+	return s.outdated != nil && !s.has(key) && !bytes.HasPrefix(key, []byte(move.WaitKeyPrefix))
+}
 
 // errNewStray returns the error for a key that a client has written, since the search for strays, on a server that it does not hash to.
 func (s *Server) errNewStray(db int, key []byte) error {

@@ -3,6 +3,8 @@ package backend
 import (
 	"bytes"
 	"context"
+	"errors"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -56,6 +58,7 @@ type Conn struct {
 	usedAt    int64
 	RepliedAt int64  // when the server has last sent a reply after the handshake; 0 if never
 	problem   string // why the connection is being closed
+	dialError error  // why it could not be made; nil if it was, or if it was given up
 	Refusal   []byte // error by which the server has refused the handshake
 	Ending    []byte // error for requests when the connection is broken
 }
@@ -94,7 +97,10 @@ func newConn(p *Backend, kind Kind) *Conn {
 			err = lp.Net.AdoptTLS(conn, k, config, limit)
 		}
 		if err != nil {
-			lp.Net.Post(func() { k.unreachable(client.Reason(err)) })
+			lp.Net.Post(func() {
+				k.dialError = err
+				k.unreachable(client.Reason(err))
+			})
 		}
 	}()
 	return k
@@ -140,7 +146,7 @@ func (k *Conn) unreachable(why string) {
 		p.NoteFailure(k.CreatedAt)
 		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server at
 		// maxclients still serves the connections that it has.
-		if !k.demoted && !k.turnedAway(why) {
+		if !k.demoted && !k.turnedAway(why) && !k.notItsFault(k.dialError) {
 			p.Server.Health.Failed(k.CreatedAt)
 		}
 	}
@@ -153,19 +159,29 @@ func (k *Conn) unreachable(why string) {
 // closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.
 const closedByServer = "it has closed the connection (Broken pipe)"
 
-// turnedAway reports whether a working server has only no further connection: it is at maxclients, or has another password by now,
-// or this host has run out of ports or descriptors. A server that has failed would have closed the other connections, too, and one that
-// hangs closes none.
+// turnedAway reports whether a handshake has failed because the server takes no further client: it is at maxclients, or has
+// another password by now. A server that has failed would have closed the other connections, too, and one that hangs closes none.
 func (k *Conn) turnedAway(why string) bool {
 	refuses := k.Refusal != nil || why == closedByServer || strings.HasSuffix(why, "reset by peer") || strings.HasSuffix(why, "EOF") ||
 		strings.HasSuffix(why, "Broken pipe") // with TLS
-	return isFull(k.Refusal) || (refuses || isLocalShortage(why)) && k.Backend.Server.working.Load() > 0
+	return isFull(k.Refusal) || refuses && k.Backend.Server.working.Load() > 0
 }
 
-// isLocalShortage reports whether connecting has failed for a lack of resources on this host.
-func isLocalShortage(why string) bool {
-	shortages := []syscall.Errno{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
-	return slices.ContainsFunc(shortages, func(e syscall.Errno) bool { return strings.HasSuffix(why, client.Reason(e)) })
+// notItsFault reports whether an error of connecting says nothing about the server: this host has run out of ports or descriptors, or
+// the resolver has failed. A name that does not exist counts only if no connection to its server is left.
+func (k *Conn) notItsFault(err error) bool {
+	if lookup, is := errors.AsType[*net.DNSError](err); is {
+		return !lookup.IsNotFound || k.Backend.Server.working.Load() > 0
+	}
+	shortages := []error{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
+	return slices.ContainsFunc(shortages, func(shortage error) bool { return errors.Is(err, shortage) })
+}
+
+// closeIsFailure reports whether the end of a connection that was ready counts towards the ejection of its server. A server that works
+// closes idle connections after its timeout, and single ones at their buffer limit. One that has failed refuses the next connection,
+// or closes it without a reply.
+func (k *Conn) closeIsFailure() bool {
+	return k.Kind.CarriesRequests() && (k.problem != closedByServer || !k.Idle() && k.RepliedAt == 0)
 }
 
 // isFull reports whether a reply is the error of a server at maxclients.
@@ -314,7 +330,7 @@ func (k *Conn) Closed() {
 		g.Loop.Log.Warningf("Pool %s: connection to server %s lost: %s", g.Settings.Pool, p.Server.Title, k.problem)
 	}
 	p.Group.owner.Refresh()
-	if k.Kind.CarriesRequests() {
+	if k.closeIsFailure() {
 		p.Server.Health.Failed(k.CreatedAt)
 	}
 	k.end(p.Group.Settings.Dialect.ServerError("server " + p.Server.Title + wire.NotAnswered + k.problem))

@@ -5,23 +5,30 @@ import (
 	"os"
 	"syscall"
 	"testing"
-
-	"kvorum/client"
 )
 
-// An ejection gives a server's keys to others, so it must not follow from a shortage on the proxy's host.
-func TestLocalShortageIsNoFailureOfAWorkingServer(t *testing.T) {
-	k := &Conn{Backend: &Backend{Server: &Server{}}}
-	turnedAway := func(e syscall.Errno) bool {
-		return k.turnedAway(client.Reason(&net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", e)}))
-	}
-	if turnedAway(syscall.EADDRNOTAVAIL) {
-		t.Error("a server without any connection may be out of reach for good")
-	}
-	k.Backend.Server.working.Add(1)
-	for e, want := range map[syscall.Errno]bool{syscall.EADDRNOTAVAIL: true, syscall.EMFILE: true, syscall.ECONNREFUSED: false, syscall.EHOSTUNREACH: false} {
-		if turnedAway(e) != want {
-			t.Errorf("%v: want %v", e, want)
+// An ejection gives a server's keys to others, so it must not follow from a fault of the proxy's host or of its resolver.
+func TestFaultsOfOthersAreNoFailuresOfTheServer(t *testing.T) {
+	for _, test := range []struct {
+		err     error
+		working int
+		want    bool
+	}{
+		{os.NewSyscallError("connect", syscall.EADDRNOTAVAIL), 0, true},
+		{os.NewSyscallError("socket", syscall.EMFILE), 1, true},
+		{os.NewSyscallError("connect", syscall.ECONNREFUSED), 1, false},
+		{os.ErrDeadlineExceeded, 1, false},
+		{&net.DNSError{IsTimeout: true}, 0, true},
+		{&net.DNSError{IsTemporary: true}, 0, true},
+		{&net.DNSError{IsNotFound: true}, 1, true},
+		{&net.DNSError{IsNotFound: true}, 0, false},
+	} {
+		k := &Conn{Backend: &Backend{Server: &Server{}}}
+		for range test.working {
+			k.Backend.Server.working.Add(1)
+		}
+		if have := k.notItsFault(&net.OpError{Op: "dial", Net: "tcp", Err: test.err}); have != test.want {
+			t.Errorf("%#v with %d connections: %v", test.err, test.working, have)
 		}
 	}
 }

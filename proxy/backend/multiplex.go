@@ -97,6 +97,7 @@ func (m *membership) Ended(err error) {
 			k.problem = client.Reason(err)
 		}
 		if k.state == connecting {
+			k.dialError = err
 			k.unreachable(k.problem)
 		} else {
 			k.Closed()

@@ -105,3 +105,22 @@ func TestWriteOnAServerThatTheKeyDoesNotHashToAbortsTheMigration(t *testing.T) {
 		})
 	}
 }
+
+// For WAIT the proxy writes one key on every old server.
+func TestWaitDoesNotAbortTheMigration(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "")
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...), peer.StartKvorum(t, oldArgs...)}
+	w.addPool(1)
+	w.connect(w.proxies[0].sock).writeSamples()
+	w.trap.set("ACK", "0")
+	p := w.startImport("--yes")
+	w.trap.await(t, p)
+	if reply := w.connect(w.proxies[0].sock).Ask("WAIT 0 1"); reply[0] == '-' {
+		t.Fatal(reply)
+	}
+	w.trap.release()
+	if p.end(t) != 0 {
+		t.Error("the import has failed")
+	}
+}

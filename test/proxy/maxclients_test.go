@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -46,5 +47,37 @@ func TestTransactionsWithBlockingCommandsReuseTheirConnection(t *testing.T) {
 	stats := direct.Ask("INFO stats")
 	if !regexp.MustCompile(`total_connections_received:\d{1,2}\s`).MatchString(stats) {
 		t.Errorf("%d transactions have made as many connections:\n%s", rounds, stats)
+	}
+}
+
+// A server with a timeout closes idle connections.
+func TestClosedIdleConnectionEjectsNoServer(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("SET k v", "OK")
+	direct.Ask("CLIENT KILL TYPE normal")
+	c.AwaitIs("GET k", "v")
+	if strings.Contains(log.Text(), "times in a row") {
+		t.Error("the backend was ejected")
+	}
+}
+
+// A client that repeats WAIT until it succeeds must not get a confirmation from a server that has lost its write.
+func TestRepeatedWaitConfirmsNoLostWrite(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("SET k v", "OK")
+	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitIs("EXISTS k", "0")
+	c.Want("WAIT 1 1", "0")
+	c.Want("WAIT 1 1", "0")
+	if _, err := c.Do("PING"); err == nil {
+		t.Error("the client can go on asking")
 	}
 }
