@@ -25,7 +25,7 @@ func (n *node) worksIn(dir string) bool {
 	return within(n.dir, dir) == n.workDir() || os.SameFile(other, own)
 }
 
-// checkSavedDir returns an error if the dir of a node's file, which up overrides, has newer data or cannot be read. It returns a warning
+// checkSavedDir returns an error if the dir of a node's file, which up overrides, has newer data or none. It returns a warning
 // if the data are older, the deployment was copied or moved, or the user has chosen the directory.
 func (n *node) checkSavedDir() (warning string, err error) {
 	saved, found := directiveOf("dir", n.configPath(), nil)
@@ -34,25 +34,26 @@ func (n *node) checkSavedDir() (warning string, err error) {
 	}
 	saved, dir := within(n.dir, saved), n.workDir()
 	_, isChosen := directiveOf("dir", "", n.args)
-	warning = fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
-		n.configPath(), saved, n.port, dir)
-	if _, err := os.ReadDir(saved); err != nil && !isChosen && filepath.Base(saved) != n.name() {
-		return "", fmt.Errorf("%s names dir %s, which may have the newest data of node %d: %w.\nMount it and add -- --dir %[2]s, "+
-			"or delete that line to load the files in %[5]s", n.configPath(), saved, n.port, err, dir)
-	} else if err != nil {
-		return warning, nil
-	}
 	own := n.nextFiles()
 	other := own
 	other.aofDir, other.rdb = filepath.Join(saved, filepath.Base(own.aofDir)), filepath.Join(saved, filepath.Base(own.rdb))
 	ownAOF, ownRDB := own.written()
 	aof, rdb := other.written()
 	isNewer := aof.After(ownAOF) || rdb.After(ownRDB) && rdb.After(ownAOF)
+	isEmpty := aof.IsZero() && rdb.IsZero()
+	_, missing := os.Stat(saved)
 	switch {
+	case missing != nil && filepath.Base(saved) == n.name():
+		return fmt.Sprintf("%s names dir %s, which does not exist, so %d works in %s. That is right if you have moved the deployment. "+
+			"If a disk is not mounted, the node lacks the writes on it.", n.configPath(), saved, n.port, dir), nil
+	case isEmpty && !isChosen && !n.isCopyOf(saved):
+		return "", fmt.Errorf("%s names dir %s, which has no data files. If it is not mounted, it may have the newest data of node %d.\n"+
+			"Mount it and start again, or delete that line to load the files in %s", n.configPath(), saved, n.port, dir)
 	case aof.Equal(ownAOF) && rdb.Equal(ownRDB): // the files were copied
 		return "", nil
 	case !isNewer || isChosen || n.isCopyOf(saved):
-		return warning, nil
+		return fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
+			n.configPath(), saved, n.port, dir), nil
 	}
 	aside := shellWord(dated(filepath.Join(dir, "replaced"), time.Now()))
 	load := fmt.Sprintf("cp -a %s %s", n.stateIn(saved), shellWord(dir))

@@ -1,6 +1,7 @@
 package up_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,7 +34,11 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	refusedStart(t, "may have the newest data", args...)
-	if err := os.Rename(dir+"/away", elsewhere); err != nil {
+	if err := os.Mkdir(elsewhere, 0o700); err != nil { // the mount point
+		t.Fatal(err)
+	}
+	refusedStart(t, "may have the newest data", args...)
+	if err := errors.Join(os.Remove(elsewhere), os.Rename(dir+"/away", elsewhere)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -62,8 +62,13 @@ func TestBrowserCharts(t *testing.T) {
 	b.click("Edit: maxmemory")
 	b.fill("Value", "1kb")
 	b.until("only this node is selected", "control('Apply to').value === args[0]", master.address())
-	b.click("Show plan")
+	const clickAt = `String(named(args[0]).dispatchEvent(Object.defineProperty(
+		new MouseEvent('click', { bubbles: true, cancelable: true, detail: 1 }), 'timeStamp', { value: Number(args[1]) })))`
+	b.eval(clickAt, "Show plan", "1000")
 	b.sees("will evict keys or reject writes")
+	if b.eval(clickAt, "Apply", "1200") != "false" {
+		t.Fatal("a double click has applied the plan")
+	}
 	b.reviewBoth("plan-of-a-setting")
 	b.click("Cancel")
 

@@ -39,7 +39,7 @@ func (p *planner) usersOf(n *survey.Node, cache rulesCache) map[string][]string 
 // whether they print defaults, so between versions only the state, passwords, keys and channels are compared.
 func sameRules(a, b []string, sameVersion bool) bool {
 	ignored := func(rule string) bool {
-		return rule == "sanitize-payload" || rule == "resetchannels" || !sameVersion && (rule[0] == '+' || rule[0] == '-')
+		return rule == "sanitize-payload" || rule == "resetchannels" || rule == "alldbs" || !sameVersion && (rule[0] == '+' || rule[0] == '-')
 	}
 	return slices.Equal(slices.DeleteFunc(slices.Clone(a), ignored), slices.DeleteFunc(slices.Clone(b), ignored))
 }

@@ -60,6 +60,20 @@ export function dialog() {
     h('h2', { id: 'dialog-title' }, own.title), own.view());
 }
 
+// The first click of a double click may put a dialog, or a plan, under the pointer. The second one must not confirm that unread.
+const doubleClick = { ms: 700, px: 12 };
+let lastClick = null;
+
+addEventListener('click', (e) => {
+  if (!e.detail) return; // the keyboard
+  const pressed = e.target.closest('button');
+  const again = lastClick && e.timeStamp - lastClick.at < doubleClick.ms && Math.hypot(e.clientX - lastClick.x, e.clientY - lastClick.y) < doubleClick.px;
+  lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY };
+  if (!again || !pressed?.matches('dialog .buttons button')) return;
+  e.preventDefault();
+  e.stopPropagation();
+}, { capture: true });
+
 // askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase.
 export function askFor(title, fields, verb, submit, grave = false) {
   let error = null;
