@@ -22,6 +22,9 @@ import (
 func (s *session) noteWrite(k *backend.Conn) {
 	const connsMax = 64 // beyond it, connections that have ended in order make room
 	if slices.Contains(s.wrote, k) {
+		if k.Kind.Use != backend.Private { // it has outlasted those, which the server may close as idle
+			s.wrote = slices.DeleteFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend && old.Kind.Use == backend.Private })
+		}
 		return
 	}
 	s.doubted = false
@@ -95,8 +98,8 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	for i, n := range least {
 		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted && unsure {
 			j.doubted = true
-		} else if n < wanted {
-			j.wrote = wrote // the client may ask again
+		} else if n < wanted || wanted == 0 && i == len(least)-1 && !j.doubted {
+			j.wrote = wrote // the client may ask again, or for replicas
 		}
 		reply = append(reply, intReply(n)...)
 	}

@@ -167,11 +167,13 @@ func (k *Conn) turnedAway(why string) bool {
 	return isFull(k.Refusal) || refuses && k.Backend.Server.working.Load() > 0
 }
 
-// notItsFault reports whether an error of connecting says nothing about the server: this host has run out of ports or descriptors, or
-// the resolver has failed. A name that does not exist counts only if no connection to its server is left.
+// notItsFault reports whether a connection that could not be made says nothing about the server. This host may have run out of ports or
+// descriptors. And while other connections work, the resolver may have failed, or the server may take no more blocked clients.
 func (k *Conn) notItsFault(err error) bool {
-	if lookup, is := errors.AsType[*net.DNSError](err); is {
-		return !lookup.IsNotFound || k.Backend.Server.working.Load() > 0
+	s := k.Backend.Server
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	if (unresolved || k.Kind.Use == Private) && s.working.Load() > 0 && !s.Failing.Load() {
+		return true
 	}
 	shortages := []error{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
 	return slices.ContainsFunc(shortages, func(shortage error) bool { return errors.Is(err, shortage) })

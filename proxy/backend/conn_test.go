@@ -18,8 +18,8 @@ func TestFaultsOfOthersAreNoFailuresOfTheServer(t *testing.T) {
 		{os.NewSyscallError("socket", syscall.EMFILE), 1, true},
 		{os.NewSyscallError("connect", syscall.ECONNREFUSED), 1, false},
 		{os.ErrDeadlineExceeded, 1, false},
-		{&net.DNSError{IsTimeout: true}, 0, true},
-		{&net.DNSError{IsTemporary: true}, 0, true},
+		{&net.DNSError{IsTimeout: true}, 1, true},
+		{&net.DNSError{IsTemporary: true}, 0, false}, // the name of a container may go with it
 		{&net.DNSError{IsNotFound: true}, 1, true},
 		{&net.DNSError{IsNotFound: true}, 0, false},
 	} {
@@ -30,5 +30,15 @@ func TestFaultsOfOthersAreNoFailuresOfTheServer(t *testing.T) {
 		if have := k.notItsFault(&net.OpError{Op: "dial", Net: "tcp", Err: test.err}); have != test.want {
 			t.Errorf("%#v with %d connections: %v", test.err, test.working, have)
 		}
+	}
+
+	k := &Conn{Backend: &Backend{Server: &Server{}}, Kind: Kind{Use: Private}}
+	k.Backend.Server.working.Add(1)
+	if !k.notItsFault(os.ErrDeadlineExceeded) {
+		t.Error("a server that takes no further blocked client has failed")
+	}
+	k.Backend.Server.Failing.Store(true)
+	if k.notItsFault(os.ErrDeadlineExceeded) || k.notItsFault(&net.DNSError{IsNotFound: true}) {
+		t.Error("an idle connection keeps a server that hangs in the pool")
 	}
 }

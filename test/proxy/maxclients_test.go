@@ -81,3 +81,24 @@ func TestRepeatedWaitConfirmsNoLostWrite(t *testing.T) {
 		t.Error("the client can go on asking")
 	}
 }
+
+// The server closes the private connection of a transaction as idle, while the shared one goes on working.
+func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("SET k v", "OK")
+	c.Want("WATCH k", "OK")
+	c.Want("MULTI", "OK")
+	c.Want("INCR n", "QUEUED")
+	c.Want("EXEC", "[1]")
+	c.Want("INCR n", "2")
+	id := regexp.MustCompile(`id=(\d+) addr[^\n]* cmd=exec `).FindStringSubmatch(direct.Ask("CLIENT LIST"))
+	if id == nil {
+		t.Fatal("the private connection is gone")
+	}
+	direct.Want("CLIENT KILL ID "+id[1], "1")
+	c.Want("GET n", "2") // the proxy notices the end meanwhile
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
