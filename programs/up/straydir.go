@@ -48,7 +48,7 @@ func (n *node) checkSavedDir() (warning string, err error) {
 			"If a disk is not mounted, the node lacks the writes on it.", n.configPath(), saved, n.port, dir), nil
 	case isEmpty && !isChosen && !n.isCopyOf(saved):
 		return "", fmt.Errorf("%s names dir %s, which has no data files. If it is not mounted, it may have the newest data of node %d.\n"+
-			"Mount it and start again, or delete that line to load the files in %s", n.configPath(), saved, n.port, dir)
+			"Mount it and start again. If you have moved the data to %s, or want the files there, delete that line", n.configPath(), saved, n.port, dir)
 	case aof.Equal(ownAOF) && rdb.Equal(ownRDB): // the files were copied
 		return "", nil
 	case !isNewer || isChosen || n.isCopyOf(saved):

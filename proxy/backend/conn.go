@@ -175,6 +175,9 @@ func (k *Conn) notItsFault(err error) bool {
 	if (unresolved || k.Kind.Use == Private) && s.working.Load() > 0 && !s.Failing.Load() {
 		return true
 	}
+	if k.Kind.Use == Private && errors.Is(err, syscall.EAGAIN) { // the backlog of a Unix socket is full
+		return true
+	}
 	shortages := []error{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
 	return slices.ContainsFunc(shortages, func(shortage error) bool { return errors.Is(err, shortage) })
 }

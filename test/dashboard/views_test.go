@@ -66,6 +66,7 @@ func TestBrowserCharts(t *testing.T) {
 		new MouseEvent('click', { bubbles: true, cancelable: true, detail: 1 }), 'timeStamp', { value: Number(args[1]) })))`
 	b.eval(clickAt, "Show plan", "1000")
 	b.sees("will evict keys or reject writes")
+	b.until("Apply is enabled", "Boolean(named('Apply'))")
 	if b.eval(clickAt, "Apply", "1200") != "false" {
 		t.Fatal("a double click has applied the plan")
 	}

@@ -1,5 +1,5 @@
 // The dialog of an action: its form, then what it would do, then how far it is.
-import { h } from './dom.js';
+import { h, redraw } from './dom.js';
 import { ask, live, pause } from './api.js';
 import { button, check, choice, closeDialog, failure, field, form, openDialog } from './parts.js';
 import { t, phrase, whole } from './words.js';
@@ -55,6 +55,9 @@ export function showJob() {
   watch(s);
 }
 
+// Apply may appear under a pointer that is about to click, so it is disabled at first.
+const unreadMs = 700;
+
 function begin(given, ended) {
   const request = { ...given };
   const s = { plan: null, runs: false, busy: false, error: null };
@@ -64,7 +67,12 @@ function begin(given, ended) {
     try { await work(); } catch (error) { s.error = error; }
     s.busy = false;
   };
-  const plan = attempt(async () => { s.plan = null; s.plan = await ask('plan', request); });
+  const plan = attempt(async () => {
+    s.plan = null;
+    const made = await ask('plan', request);
+    s.plan = made;
+    pause(unreadMs).then(() => { s.read = made; redraw(); });
+  });
   const run = attempt(async () => { await ask('run', { id: s.plan.id }); s.runs = true; watch(s, ended); });
   const fields = forms[request.action];
   if (!fields) plan();
@@ -75,12 +83,14 @@ function begin(given, ended) {
       return form(plan, fields?.(request), s.busy && h('progress', { 'aria-label': t('job.working') }), failure(s.error),
         h('div.buttons', cancel, h('button.main', t('plan.show'))));
     }
+    // Once the request to run is sent, closing the dialog cancels nothing.
+    if (s.busy) return h('div', { key: 'starting' }, h('progress', { 'aria-label': t('job.working') }), h('div.buttons', button(t('close'), closeDialog)));
     // The focus is on the plan, not on its button: a second Enter must not carry it out unread.
     return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
       h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))),
       s.plan.changes && h('ul.steps.changes', s.plan.changes.map((change) => h('li', phrase(change)))),
       s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun), failure(s.error),
-      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main' })));
+      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan })));
   });
 }
 

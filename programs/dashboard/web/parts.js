@@ -66,12 +66,19 @@ let lastClick = null;
 
 addEventListener('click', (e) => {
   if (!e.detail) return; // the keyboard
-  const pressed = e.target.closest('button');
+  if (e.target === lastClick?.passedTo) { // a label passes its click on to its checkbox
+    lastClick.passedTo = null;
+    return;
+  }
+  const pressed = e.target.closest('dialog .buttons button, dialog label.check');
   const again = lastClick && e.timeStamp - lastClick.at < doubleClick.ms && Math.hypot(e.clientX - lastClick.x, e.clientY - lastClick.y) < doubleClick.px;
   lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY };
-  if (!again || !pressed?.matches('dialog .buttons button')) return;
-  e.preventDefault();
-  e.stopPropagation();
+  if (again && pressed) {
+    e.preventDefault();
+    e.stopPropagation();
+  } else if (pressed?.control !== e.target) {
+    lastClick.passedTo = pressed?.control;
+  }
 }, { capture: true });
 
 // askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase.
@@ -86,5 +93,5 @@ export function askFor(title, fields, verb, submit, grave = false) {
     busy = false;
   };
   const own = openDialog(title, () => form(send, fields(), failure(error),
-    h('div.buttons', button(t('cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
+    h('div.buttons', button(t(busy ? 'close' : 'cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
 }
