@@ -168,14 +168,12 @@ func (k *Conn) turnedAway(why string) bool {
 }
 
 // notItsFault reports whether a connection that could not be made says nothing about the server. This host may have run out of ports or
-// descriptors. And while other connections work, the resolver may have failed, or the server may take no more blocked clients.
+// descriptors. And while other connections work, the resolver may have failed, or the server may only take no further one.
 func (k *Conn) notItsFault(err error) bool {
 	s := k.Backend.Server
 	_, unresolved := errors.AsType[*net.DNSError](err)
-	if (unresolved || k.Kind.Use == Private) && s.working.Load() > 0 && !s.Failing.Load() {
-		return true
-	}
-	if k.Kind.Use == Private && errors.Is(err, syscall.EAGAIN) { // the backlog of a Unix socket is full
+	isFurther := k.Kind.Use != Light || errors.Is(err, syscall.EAGAIN) // EAGAIN: the backlog of a Unix socket is full
+	if (unresolved || isFurther) && s.working.Load() > 0 && !s.Failing.Load() {
 		return true
 	}
 	shortages := []error{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
