@@ -88,7 +88,8 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 			least[i] = min(least[i], counts[i])
 		}
 	}
-	if j.wrote = nil; unsure {
+	j.wrote, j.doubted = nil, unsure
+	if unsure {
 		clear(least)
 	}
 	reply := []byte(nil)
@@ -96,9 +97,8 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 		reply = resp.AppendArrayHead(nil, len(least))
 	}
 	for i, n := range least {
-		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted && unsure {
-			j.doubted = true
-		} else if n < wanted || wanted == 0 && i == len(least)-1 && !j.doubted {
+		wanted, _ := num.ParseInt64(args[1+i])
+		if !unsure && (n < wanted || wanted == 0 && i == len(least)-1) {
 			j.wrote = wrote // the client may ask again, or for replicas
 		}
 		reply = append(reply, intReply(n)...)

@@ -102,3 +102,19 @@ func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
 	c.Want("GET n", "2") // the proxy notices the end meanwhile
 	c.Want("WAITAOF 1 0 0", "[1 0]")
 }
+
+// A wait for no replicas keeps the client's writes for a later WAIT, but not beyond the failure that it has reported.
+func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("SET k v", "OK")
+	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitIs("EXISTS none", "0")
+	c.Want("WAIT 0 0", "0")
+	c.Want("SET k w", "OK")
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
