@@ -15,6 +15,9 @@ import (
 // Cost: no allocation for up to 32 bytes; longer decimals may take one.
 // Source: Redis string2d (strtod and its error checks).
 func ParseFloat(b []byte) (float64, bool) {
+	if n, ok := ParseInt64(b); ok { // most scores; the conversion rounds as strtod does
+		return float64(n), true
+	}
 	if len(b) == 0 || isSpace(b[0]) {
 		return 0, false
 	}

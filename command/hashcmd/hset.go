@@ -63,12 +63,7 @@ func setAll(c *command.Ctx) (created int, ok bool) {
 	}
 	orNew(c, &e, &h)
 	pairs := c.Args[2:]
-	h.Prepare(pairs, c.Packing.Hash)
-	for i := 0; i < len(pairs); i += 2 {
-		if h.Set(pairs[i], pairs[i+1], c.Packing.Hash, &c.Buf) {
-			created++
-		}
-	}
+	created = h.SetAll(pairs, c.Packing.Hash, &c.Buf)
 	notePairs(c, pairs)
 	changed(c, "hset", len(pairs)/2)
 	return created, true

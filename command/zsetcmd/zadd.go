@@ -156,6 +156,7 @@ func add(c *command.Ctx, flags addFlags) {
 		s.Unpack()
 	}
 	a := adding{flags: flags}
+	reserved := !e.OK() && s.Reserve(c.Args[at:])
 	var next uint64
 	if c.Next != nil {
 		next = s.PrefetchBucket(c.Next)
@@ -169,6 +170,9 @@ func add(c *command.Ctx, flags addFlags) {
 			c.Err(errNaN)
 			return
 		}
+	}
+	if reserved {
+		s.Fit()
 	}
 	a.finish(c)
 	if c.Next != nil {

@@ -104,7 +104,7 @@ func SplicePacked(a *mem.Arena, h mem.Handle, lp []byte, from, to int, entries [
 // splice is SplicePacked for a listpack that does not begin its block: head bytes stand before it.
 func splice(a *mem.Arena, h mem.Handle, lp []byte, from, to int, entries []byte, change, head int) []byte {
 	need := len(lp) + len(entries) - (to - from)
-	if need <= cap(lp) && mem.RoundSize(need+head)*packedSlack >= cap(lp)+head {
+	if need <= cap(lp) && (need > len(lp) || mem.RoundSize(need+head)*packedSlack >= cap(lp)+head) {
 		return listpack.Splice(lp[:cap(lp)], lp, from, to, entries, change)
 	}
 	root := Root(h)
@@ -122,8 +122,47 @@ func splice(a *mem.Arena, h mem.Handle, lp []byte, from, to int, entries []byte,
 }
 
 // packedSlack bounds how much larger than needed the block of a listpack may be: above packedSlack
-// times the needed size, the listpack moves to a smaller block.
+// times the needed size, a listpack that does not grow moves to a smaller block.
 const packedSlack = 2
+
+// ReservePacked makes room for values in the listpack of the collection h, so that it need not move to a larger block for each. It
+// does so only for several elements of a new collection, and reports whether it did. The caller then ends with FitPacked.
+func ReservePacked(a *mem.Arena, h mem.Handle, values [][]byte) bool {
+	const reserveMax = 64 << 10 // bytes; with more, the collection is unlikely to stay packed
+	if len(values) <= 2 || Load(h).Encoding() != EncListpack || len(Packed(h)) != listpack.EmptySize {
+		return false
+	}
+	size := listpack.EmptySize
+	for _, v := range values {
+		size += listpack.EntrySize(listpack.Of(v))
+	}
+	if size > reserveMax {
+		return false
+	}
+	resizePacked(a, h, size)
+	return true
+}
+
+// FitPacked gives back the room that ReservePacked made in vain, as for an element that came twice. The collection may have been
+// unpacked since.
+func FitPacked(a *mem.Arena, h mem.Handle) {
+	if Load(h).Encoding() == EncListpack {
+		resizePacked(a, h, len(Packed(h)))
+	}
+}
+
+// resizePacked moves the listpack of h to the smallest block that has size bytes, unless it is in one.
+func resizePacked(a *mem.Arena, h mem.Handle, size int) {
+	lp, old := Packed(h), Root(h)
+	size = mem.RoundSize(max(size, packedFirst))
+	if size == cap(lp) {
+		return
+	}
+	root := a.Alloc(size, mem.KindNode)
+	copy(mem.View(root, len(lp)), lp)
+	mem.Free(old, mem.KindNode)
+	SetRoot(h, root, EncListpack)
+}
 
 // freeStep is the budget of freeCollection for callers that free everything at once.
 const freeStep = 1 << 20

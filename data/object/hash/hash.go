@@ -162,6 +162,21 @@ func (h *Hash) Prepare(pairs [][]byte, lim Limits) {
 	}
 }
 
+// SetAll is Prepare, and Set for each of the pairs. It returns how many fields are new.
+func (h *Hash) SetAll(pairs [][]byte, lim Limits, buf *[]byte) (created int) {
+	h.Prepare(pairs, lim)
+	reserved := object.ReservePacked(h.arena, h.rec, pairs)
+	for i := 0; i < len(pairs); i += 2 {
+		if h.Set(pairs[i], pairs[i+1], lim, buf) {
+			created++
+		}
+	}
+	if reserved {
+		object.FitPacked(h.arena, h.rec)
+	}
+	return created
+}
+
 // packed returns the listpack of a packed hash, borrowed.
 func (h *Hash) packed() []byte {
 	if h.timed {

@@ -1,6 +1,7 @@
 package hash
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -86,5 +87,28 @@ func compare(t *testing.T, rec mem.Handle, model map[string]string) {
 	}
 	if seen != len(model) {
 		t.Fatalf("%d fields, want %d", seen, len(model))
+	}
+}
+
+// A hash that gets its fields at once must take the memory of its listpack and no more, also if fields come twice.
+func TestSetAllLeavesNoRoomUnused(t *testing.T) {
+	a := mem.NewArena()
+	defer a.Close()
+	var buf []byte
+	for _, text := range []string{"a 1 b 2", "name Ada city London born 1815 field mathematics", "f x f xx f xxx f xxxx f xxxxx f xxxxxx f xxxxxxx f xxxxxxxx"} {
+		pairs := bytes.Fields([]byte(text))
+		rec, oneByOne := New(a, []byte("key"), 0), New(a, []byte("key"), 0)
+		h, other := Open(rec), Open(oneByOne)
+		lim := Limits{Entries: 128, Value: 64}
+		created := h.SetAll(pairs, lim, &buf)
+		for i := 0; i < len(pairs); i += 2 {
+			other.Set(pairs[i], pairs[i+1], lim, &buf)
+		}
+		got, want := object.Packed(rec), object.Packed(oneByOne)
+		if !bytes.Equal(got, want) || cap(got) != cap(want) || created != other.Len() {
+			t.Errorf("%s: %d fields, %q in %d bytes; want %q in %d", text, created, got, cap(got), want, cap(want))
+		}
+		object.Free(rec)
+		object.Free(oneByOne)
 	}
 }

@@ -12,6 +12,12 @@ import (
 // Packed reports whether the set is one listpack.
 func (s *Set) Packed() bool { return s.pack }
 
+// Reserve prepares a new set for the scores and members in pairs, and reports whether Fit must be called after they were put.
+func (s *Set) Reserve(pairs [][]byte) bool { return object.ReservePacked(s.arena, s.rec, pairs) }
+
+// Fit gives back the room that Reserve made in vain.
+func (s *Set) Fit() { object.FitPacked(s.arena, s.rec) }
+
 // Pack turns the set into a listpack if it is within the limits, as Redis does with results of set
 // operations. The set must not be empty.
 func (s *Set) Pack(lim Limits, buf *[]byte) {

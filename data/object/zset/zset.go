@@ -206,23 +206,35 @@ func (s *Set) removePacked(lp []byte, p int) {
 
 // insertPacked inserts a new member at its place in the listpack of the set.
 func (s *Set) insertPacked(member []byte, score float64, buf *[]byte) {
-	if score == 0 {
-		score = 0 // drops the sign of -0, as Redis does in listpacks
-	}
 	lp := object.Packed(s.rec)
-	p := listpack.HeaderSize
-	for p < listpack.End(lp) {
-		after := listpack.Next(lp, p)
-		have, next := scoreOf(lp, after)
+	p := placeOf(lp, member, score)
+	*buf = listpack.AppendEntry((*buf)[:0], listpack.Of(member))
+	if whole, ok := num.FloatToInt(score); ok { // drops the sign of -0, as Redis does in listpacks
+		*buf = listpack.AppendEntry(*buf, listpack.Value{Int: whole})
+	} else {
+		var digits [32]byte
+		*buf = listpack.AppendEntry(*buf, listpack.Of(num.AppendFloat(digits[:0], score)))
+	}
+	object.SplicePacked(s.arena, s.rec, lp, p, p, *buf, 2)
+}
+
+// placeOf returns the position in a listpack at which a new member belongs.
+func placeOf(lp, member []byte, score float64) int {
+	p, end := listpack.HeaderSize, listpack.End(lp)
+	if p == end {
+		return end
+	}
+	if last, _ := scoreOf(lp, listpack.Prev(lp, end)); last < score { // scores are often times
+		return end
+	}
+	for p < end {
+		have, next := scoreOf(lp, listpack.Next(lp, p))
 		if have > score || have == score && compareAt(lp, p, member) > 0 {
 			break
 		}
 		p = next
 	}
-	var digits [32]byte
-	*buf = listpack.AppendEntry((*buf)[:0], listpack.Of(member))
-	*buf = listpack.AppendEntry(*buf, listpack.Of(num.AppendFloat(digits[:0], score)))
-	object.SplicePacked(s.arena, s.rec, lp, p, p, *buf, 2)
+	return p
 }
 
 // compareAt compares the member at position p of a listpack with another member: -1, 0 or 1.
