@@ -53,7 +53,7 @@ func clusterScenario(depth int, minRate, maxCPU float64) *scenario {
 	s := &scenario{
 		name: fmt.Sprintf("cluster-p%d", depth),
 		doc:  fmt.Sprintf("redis-benchmark --cluster with %d masters, %d clients, %d keys, pipeline %d; server CPU is that of all masters", masters, stdClients, smallKeys, depth),
-		secs: 14,
+		secs: 14, defaultsOnly: true,
 	}
 	tests := []string{"set", "get"}
 	for _, test := range tests {
@@ -85,7 +85,7 @@ func clusterModeScenario() *scenario {
 	s := &scenario{
 		name: "cluster-mode",
 		doc:  fmt.Sprintf("a node that serves all slots, and a server without cluster mode, in %d short bursts in turn, %d clients, pipeline %d; medians of the ratios", bursts, stdClients, depth),
-		secs: 25,
+		secs: 25, defaultsOnly: true,
 	}
 	compared := []string{"set", "get"}
 	for _, name := range compared {
@@ -120,7 +120,7 @@ func askSlotsScenario() *scenario {
 		name: "ask-slots",
 		doc: fmt.Sprintf("%d clients (quick: a tenth) ask one of 3 masters for CLUSTER SLOTS once a second each; %d GETs a second by others in an open loop, before and meanwhile",
 			askingClients, clusterRate),
-		secs: 15,
+		secs: 15, defaultsOnly: true,
 		rows: []row{
 			{"idle-p99", "GET p99 before", "µs", nil},
 			{"p99", "GET p99 while clients ask for CLUSTER SLOTS", "µs", nil},
@@ -221,7 +221,7 @@ func moveBigScenario() *scenario {
 		name: "move-big",
 		doc: fmt.Sprintf("MIGRATE of a hash with %d fields, and of other values of %d MB (quick: a tenth), between 2 masters; GET of other keys in an open loop on both, %d a second each, until the key has moved",
 			movedFields, movedMegabytes, clusterRate),
-		secs: 60,
+		secs: 60, defaultsOnly: true,
 	}
 	for _, v := range bigValues {
 		s.rows = append(s.rows,
@@ -281,7 +281,7 @@ func reshardScenario() *scenario {
 		name: "reshard",
 		doc: fmt.Sprintf("redis-cli moves %d slots with %d keys (quick: a tenth of both), whose values have 100 bytes, between 2 masters; meanwhile %d GETs of other keys a second on each",
 			reshardSlots, reshardKeys, clusterRate),
-		secs: 90,
+		secs: 90, defaultsOnly: true,
 		rows: []row{
 			{"keys", "keys moved", "keys/s", []must{{kind: ratioAtLeast, bound: 1.5}}},
 			{"source-p99", "GET p99 on the source meanwhile", "ms", nil},

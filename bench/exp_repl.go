@@ -13,6 +13,7 @@ import (
 	"kvorum/bench/launch"
 	"kvorum/bench/load"
 	"kvorum/bench/proc"
+	"kvorum/internal/child"
 	"kvorum/programs/loadgen/drive"
 )
 
@@ -169,7 +170,7 @@ func (r *run) follow(replica *launch.Server) error {
 	if _, err := c.Do("REPLICAOF", "127.0.0.1", r.srv.Port); err != nil {
 		return err
 	}
-	for end := time.Now().Add(replLimit); time.Now().Before(end); time.Sleep(askPoll) {
+	for began := time.Now(); time.Since(began) < replLimit; time.Sleep(child.PollGap(time.Since(began))) {
 		fields, err := c.Info("replication")
 		if err == nil && fields["master_link_status"] == "up" {
 			return nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/bench/launch"
+	"kvorum/programs/loadgen/drive"
 	"kvorum/resp"
 )
 
@@ -24,6 +25,7 @@ const (
 	quickRestartKeys = 100_000
 	restartDigits    = 100 // of the values of one key
 	restartElements  = 5   // of a hash or sorted set
+	rdbStarts        = 3   // one is too short: on a virtual machine, the first use of its memory can double it
 )
 
 // restartScenario measures keys that one command makes: SET, HSET or ZADD. rdb and sync are the targets of the two ratios.
@@ -32,7 +34,7 @@ func restartScenario(name, command string, rdb, sync float64) *scenario {
 		name: "restart-" + name,
 		doc: fmt.Sprintf("%d keys (quick: a thirtieth) with %d random hex digits each, in a collection as %d elements; an AOF with one %s for each",
 			restartKeys, restartDigits, restartElements, command),
-		secs: 40,
+		secs: 60, defaultsOnly: true,
 		rows: []row{
 			{"rdb", "start from an RDB file", "s", []must{{kind: ratioAtMost, bound: rdb}}},
 			{"sync", "full resync until the replica is online", "s", []must{{kind: ratioAtMost, bound: sync}}},
@@ -53,13 +55,13 @@ func (r *run) restart(dir, command string) error {
 	if err := writeAOF(dir, command, keys); err != nil {
 		return err
 	}
-	if err := r.timeStart("aof", keys, "--dir", dir, "--appendonly", "yes"); err != nil {
+	if err := r.timeStarts("aof", 1, keys, "--dir", dir, "--appendonly", "yes"); err != nil {
 		return err
 	}
 	if _, err := r.command("SAVE"); err != nil {
 		return err
 	}
-	if err := r.timeStart("rdb", keys, append([]string{"--dir", dir}, replFlags...)...); err != nil || !r.wants("sync") {
+	if err := r.timeStarts("rdb", rdbStarts, keys, append([]string{"--dir", dir}, replFlags...)...); err != nil || !r.wants("sync") {
 		return err
 	}
 	replica, err := launch.StartServer(r.ctx, r.side, replFlags)
@@ -72,18 +74,25 @@ func (r *run) restart(dir, command string) error {
 	return errors.Join(err, hasKeys(replica, keys), replica.Stop())
 }
 
-// timeStart measures the time from the start of a server's process until it answers PING.
-func (r *run) timeStart(figure string, keys int, flags ...string) (err error) {
-	if err := r.stop(); err != nil {
-		return err
+// timeStarts measures the median time from the start of a server's process until it answers PING.
+func (r *run) timeStarts(figure string, starts, keys int, flags ...string) (err error) {
+	var times []float64
+	for range starts {
+		if err := r.stop(); err != nil {
+			return err
+		}
+		began := time.Now()
+		r.srv, err = launch.StartServer(r.ctx, r.side, flags)
+		if err != nil {
+			return err
+		}
+		times = append(times, time.Since(began).Seconds())
+		if err := hasKeys(r.srv, keys); err != nil {
+			return err
+		}
 	}
-	began := time.Now()
-	r.srv, err = launch.StartServer(r.ctx, r.side, flags)
-	if err != nil {
-		return err
-	}
-	r.set(figure, time.Since(began).Seconds())
-	return hasKeys(r.srv, keys)
+	r.set(figure, drive.Median(times))
+	return nil
 }
 
 func hasKeys(s *launch.Server, want int) error {

@@ -26,7 +26,9 @@ type scenario struct {
 	secs int // approximate duration of one run in seconds, for the budget
 	run  func(*run) error
 
-	defaultsOnly bool // I/O threads have no part in what is measured, so the peers run only with their defaults
+	// defaultsOnly has the peers run only with their defaults: I/O threads have no part in what is measured, or there are several
+	// nodes, whose spinning I/O threads would starve each other on a small machine.
+	defaultsOnly bool
 }
 
 func (s *scenario) rowName(i int) string { return s.name + "/" + s.rows[i].figure }

@@ -4,7 +4,9 @@ package scripts
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -152,13 +154,19 @@ func (s *Script) Check(ctx context.Context, addrs []string) error {
 			if err != nil {
 				return err
 			}
-			if k > 0 && reply != replies[i] {
+			if k > 0 && !same(reply, replies[i]) {
 				return fmt.Errorf("different replies: %q and %q", replies[i], reply)
 			}
 			replies[i] = reply
 		}
 	}
 	return nil
+}
+
+// same reports whether two replies are equal, or are the same JSON document: Valkey's Lua tables have another order than Redis's.
+func same(a, b string) bool {
+	var x, y any
+	return a == b || json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
 }
 
 // Burst runs the script on one server for a moment, and returns how often in a second.

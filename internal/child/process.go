@@ -92,18 +92,22 @@ func (p *Process) ExitCode() int { return p.cmd.ProcessState.ExitCode() }
 
 // Await waits until ready returns nil. It is an error if the process ends before, or if this takes longer than limit.
 func (p *Process) Await(ctx context.Context, limit time.Duration, ready func() error) error {
-	deadline := time.Now().Add(limit)
+	began := time.Now()
 	for {
 		err := ready()
 		if err == nil {
 			return nil
 		}
-		if err = errors.Join(err, ctx.Err()); ctx.Err() != nil || time.Now().After(deadline) || !p.Alive() {
+		if err = errors.Join(err, ctx.Err()); ctx.Err() != nil || time.Since(began) > limit || !p.Alive() {
 			return fmt.Errorf("%s does not start: %w\n%s", p.cmd.Path, err, p.log.Tail())
 		}
-		time.Sleep(pollEvery)
+		time.Sleep(PollGap(time.Since(began)))
 	}
 }
+
+// PollGap returns the time until the next look at a process that has been awaited so long. It grows, because 200 looks a second
+// take a noticeable share of the CPU from a server that loads its data.
+func PollGap(awaited time.Duration) time.Duration { return max(pollEvery, awaited/50) }
 
 // Kill ends the process by SIGKILL, without any warning.
 func (p *Process) Kill() error {
