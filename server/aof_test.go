@@ -146,19 +146,22 @@ func TestMessagesStayBehindHeldReplies(t *testing.T) {
 	c.Want("+OK", "CLIENT", "TRACKING", "ON")
 	c.Do("SUBSCRIBE", "news")
 	d.stop()
-	c.Write(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, "SET", "a", "1"), "GET", "x"))
-	await(t, func() bool { return other.Do("EXISTS", "a") == ":1" })
+	// One write, because nothing more is read from a client with held replies. Key b shows that GET has run.
+	batch := resp.AppendCommandStrings(nil, "SET", "a", "1")
+	batch = resp.AppendCommandStrings(batch, "GET", "x")
+	c.Write(resp.AppendCommandStrings(batch, "SET", "b", "1"))
+	await(t, func() bool { return other.Do("EXISTS", "b") == ":1" })
 	other.Want(":1", "PUBLISH", "news", "hello")
 	writer.Send("SET", "x", "new")
 	await(t, func() bool { return other.Do("GET", "x") == `"new"` })
 	wantNothing(t, c)
 	d.goOn()
 	var got []string
-	for range 4 {
+	for range 5 {
 		v := c.Read()
 		got = append(got, strings.ReplaceAll(v.Text(), "\n", ""))
 	}
-	want := []string{"+OK", `"old"`, `>3  "message"  "news"  "hello"`, `>2  "invalidate"  *1    "x"`}
+	want := []string{"+OK", `"old"`, "+OK", `>3  "message"  "news"  "hello"`, `>2  "invalidate"  *1    "x"`}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
