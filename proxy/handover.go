@@ -88,7 +88,7 @@ func (s *session) pack(socket int, input []byte) *Carried {
 		c.Login = &carriedLogin{[]byte(l.User), []byte(l.Password)}
 	}
 	for _, k := range s.wrote {
-		if k.Lost || !slices.Contains(s.loopPool.masters, k.Backend) {
+		if s.loopPool.mayBeLost(k) {
 			c.Wrote = append(c.Wrote, "")
 		} else {
 			c.Wrote = append(c.Wrote, k.Backend.Address())

@@ -7,7 +7,6 @@ import (
 
 	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
-	"kvorum/resp"
 )
 
 // A server that hangs looks like an idle one until somebody asks it. A request that changes something cannot be taken back once it is
@@ -20,11 +19,6 @@ const (
 
 	// After silenceLong the proxy goes on without the server, where a false alarm can change what a client sees.
 	silenceLong = 2 * time.Second
-)
-
-var (
-	pingRequest  = resp.AppendCommandStrings(nil, "PING")
-	helloRequest = resp.AppendCommandStrings(nil, "HELLO")
 )
 
 // isOwnNode reports whether the server is the node that the proxy is a part of. It cannot hang unless the proxy does.
@@ -76,11 +70,7 @@ func (j *job) responsive(p *backend.Backend, kind backend.Kind, limit time.Durat
 
 // probe sends a request that only shows whether the server of a connection answers.
 func (j *job) probe(k *backend.Conn) *order.Question {
-	e := &subrequest{request: pingRequest, count: 1}
-	if k.Credentials().User != "" { // no ACL rule can deny HELLO, so the probe never enters the server's ACL log
-		e.request = helloRequest
-	}
-	return j.send(k, e)
+	return j.send(k, &subrequest{request: k.ProbeRequest(), count: 1})
 }
 
 // hasChoice reports whether a request that any master can serve has several to choose from.

@@ -45,7 +45,7 @@ type session struct {
 	received uint64          // bytes of the requests that were served
 	skipped  uint64          // number of the request whose reply CLIENT REPLY SKIP drops
 	learned  uint64          // 1 + number of the newest request about whose command a server was asked
-	wrote    []*backend.Conn // backend connections that have carried writes since the last WAIT that succeeded
+	wrote    []*backend.Conn // one connection of each backend that has got writes since the last WAIT that succeeded
 	doubted  bool            // the last WAIT has failed because a master had, and the client has not written since
 	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 

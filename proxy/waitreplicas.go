@@ -18,32 +18,42 @@ import (
 //
 // COMPAT: proxy-wait: the servers see this change.
 
-// noteWrite remembers that a connection has carried a write of the client.
+// noteWrite remembers that a connection has carried a write of the client. It takes the place of the server's earlier connection
+// only if that one shows no failure so far.
 func (s *session) noteWrite(k *backend.Conn) {
-	const connsMax = 64 // beyond it, connections that have ended in order make room
-	if slices.Contains(s.wrote, k) {
-		if k.Kind.Use != backend.Private { // it has outlasted those, which the server may close as idle
-			s.wrote = slices.DeleteFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend && old.Kind.Use == backend.Private })
-		}
-		return
-	}
 	s.doubted = false
-	// A private connection may be closed in order, and then shows no later failure of its server. So it replaces no shared one.
-	isReplaced := func(old *backend.Conn) bool {
-		return old.Backend == k.Backend && !old.Lost && (k.Kind.Use != backend.Private || old.Kind.Use == backend.Private)
-	}
-	if i := slices.IndexFunc(s.wrote, isReplaced); i >= 0 {
-		last := len(s.wrote) - 1
-		s.wrote[i], s.wrote[last] = s.wrote[last], k
+	i := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend })
+	if i < 0 {
+		s.wrote = append(s.loopPool.withoutFormerMasters(s.wrote), k)
 		return
 	}
-	if len(s.wrote) >= connsMax { // one lost connection says all that WAIT has to know
-		first := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Lost })
-		if first >= 0 {
-			s.wrote = append(s.wrote[:first+1], slices.DeleteFunc(s.wrote[first+1:], func(old *backend.Conn) bool { return old.Lost })...)
-		}
+	if witness := s.wrote[i].Witness(); witness == nil {
+		k = s.wrote[i]
+	} else if witness.Ready() && !k.Ready() {
+		k = witness
 	}
-	s.wrote = append(s.wrote, k)
+	last := len(s.wrote) - 1
+	s.wrote[i], s.wrote[last] = s.wrote[last], k // the next write looks at the last one first
+}
+
+// withoutFormerMasters bounds the connections that a client has written through: one of a former master says all that WAIT has to know.
+func (b *loopPool) withoutFormerMasters(wrote []*backend.Conn) []*backend.Conn {
+	if len(wrote) <= 2*len(b.masters) {
+		return wrote
+	}
+	former := 0
+	return slices.DeleteFunc(wrote, func(k *backend.Conn) bool {
+		if slices.Contains(b.masters, k.Backend) {
+			return false
+		}
+		former++
+		return former > 1
+	})
+}
+
+// mayBeLost reports whether the server of a connection may have lost the writes that the connection has carried.
+func (b *loopPool) mayBeLost(k *backend.Conn) bool {
+	return k.Witness() == nil || !slices.Contains(b.masters, k.Backend)
 }
 
 // waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
@@ -59,9 +69,9 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	var backends []*backend.Backend
 	unsure := false // a master has failed since a write: its successor may not have the write
 	for _, k := range wrote {
-		if k.Lost || !slices.Contains(b.masters, k.Backend) {
+		if b.mayBeLost(k) {
 			unsure = true
-		} else if !slices.Contains(backends, k.Backend) {
+		} else {
 			backends = append(backends, k.Backend)
 		}
 	}
@@ -88,6 +98,7 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 			least[i] = min(least[i], counts[i])
 		}
 	}
+	unsure = unsure || slices.ContainsFunc(wrote, func(k *backend.Conn) bool { return k.Witness() == nil }) // the reply may be a restarted server's
 	j.wrote, j.doubted = nil, unsure
 	if unsure {
 		clear(least)

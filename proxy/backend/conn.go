@@ -3,11 +3,6 @@ package backend
 import (
 	"bytes"
 	"context"
-	"errors"
-	"net"
-	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"kvorum/client"
@@ -39,7 +34,7 @@ type Conn struct {
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
-	counted     bool        // the connection counts in Server.working
+	counted     bool        // the connection is in Server.working
 	Lost        bool        // the connection has ended by a fault
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
@@ -49,12 +44,14 @@ type Conn struct {
 	coalesced   []byte      // requests that wait for those of the next rounds
 	waiters     []Waiter    // wait until the connection is ready or broken
 	subscriber  *Subscriber // not nil for a subscriber connection
+	successor   *Conn       // see Witness
 
 	cutter  order.Cutter // nil for RESP
 	scripts scriptNames
 
 	CreatedAt int64 // netloop.Server.Mono when the connection was made
 	readyAt   int64
+	endedAt   int64
 	usedAt    int64
 	RepliedAt int64  // when the server has last sent a reply after the handshake; 0 if never
 	problem   string // why the connection is being closed
@@ -144,11 +141,7 @@ func (k *Conn) unreachable(why string) {
 		a.reply, a.until, a.slow = reply, now+int64(ReconnectPause), k.state == connecting && now-k.CreatedAt > int64(attemptSlow)
 		a.rejects = k.Refusal != nil && !loading
 		p.NoteFailure(k.CreatedAt)
-		// An ejection gives the keys to other shards. Those of a former master wait for its successor, and a server at
-		// maxclients still serves the connections that it has.
-		if !k.demoted && !k.turnedAway(why) && !k.notItsFault(k.dialError) {
-			p.Server.Health.Failed(k.CreatedAt)
-		}
+		k.noteUnreachable()
 	}
 	if k.Kind.Login != nil && rejectsCredentials(k.Refusal) {
 		g.owner.Rejected(k)
@@ -159,37 +152,6 @@ func (k *Conn) unreachable(why string) {
 // closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.
 const closedByServer = "it has closed the connection (Broken pipe)"
 
-// turnedAway reports whether a handshake has failed because the server takes no further client: it is at maxclients, or has
-// another password by now. A server that has failed would have closed the other connections, too, and one that hangs closes none.
-func (k *Conn) turnedAway(why string) bool {
-	refuses := k.Refusal != nil || why == closedByServer || strings.HasSuffix(why, "reset by peer") || strings.HasSuffix(why, "EOF") ||
-		strings.HasSuffix(why, "Broken pipe") // with TLS
-	return isFull(k.Refusal) || refuses && k.Backend.Server.working.Load() > 0
-}
-
-// notItsFault reports whether a connection that could not be made says nothing about the server. This host may have run out of ports or
-// descriptors. And while other connections work, the resolver may have failed, or the server may only take no further one.
-func (k *Conn) notItsFault(err error) bool {
-	s := k.Backend.Server
-	_, unresolved := errors.AsType[*net.DNSError](err)
-	isFurther := k.Kind.Use != Light || errors.Is(err, syscall.EAGAIN) // EAGAIN: the backlog of a Unix socket is full
-	if (unresolved || isFurther) && s.working.Load() > 0 && !s.Failing.Load() {
-		return true
-	}
-	shortages := []error{syscall.EADDRNOTAVAIL, syscall.EADDRINUSE, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
-	return slices.ContainsFunc(shortages, func(shortage error) bool { return errors.Is(err, shortage) })
-}
-
-// closeIsFailure reports whether the end of a connection that was ready counts towards the ejection of its server. A server that works
-// closes idle connections after its timeout, and single ones at their buffer limit. One that has failed refuses the next connection,
-// or closes it without a reply.
-func (k *Conn) closeIsFailure() bool {
-	return k.Kind.CarriesRequests() && (k.problem != closedByServer || !k.Idle() && k.RepliedAt == 0)
-}
-
-// isFull reports whether a reply is the error of a server at maxclients.
-func isFull(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) }
-
 // end sets all requests of the connection aside or answers them with an error, and gives up the connection's place.
 func (k *Conn) end(reply []byte) {
 	lp, unsent := k.Backend.Group.Loop, k.state != ready
@@ -198,10 +160,13 @@ func (k *Conn) end(reply []byte) {
 	}
 	if k.counted {
 		k.counted = false
-		k.Backend.Server.working.Add(-1)
+		k.Backend.Server.working.remove(k)
 	}
 	k.state, k.waiting, k.Ending = broken, nil, reply
 	k.Backend.forget(k)
+	if !unsent {
+		k.chooseSuccessor()
+	}
 	if k.Kind.Use != Private {
 		lp.timed = without(lp.timed, k)
 	}
@@ -333,9 +298,7 @@ func (k *Conn) Closed() {
 		g.Loop.Log.Warningf("Pool %s: connection to server %s lost: %s", g.Settings.Pool, p.Server.Title, k.problem)
 	}
 	p.Group.owner.Refresh()
-	if k.closeIsFailure() {
-		p.Server.Health.Failed(k.CreatedAt)
-	}
+	k.noteClosed()
 	k.end(p.Group.Settings.Dialect.ServerError("server " + p.Server.Title + wire.NotAnswered + k.problem))
 }
 

@@ -107,7 +107,7 @@ func (k *Conn) Admit() {
 	}
 	if k.Kind.CarriesRequests() && !k.counted {
 		k.counted = true
-		k.Backend.Server.working.Add(1)
+		k.Backend.Server.working.add(k)
 	}
 	a := &k.Backend.away
 	k.state, k.readyAt = ready, k.Backend.Group.Loop.Now()

@@ -93,7 +93,8 @@ func (m *membership) Ended(err error) {
 	m.post(func() {
 		k := m.conn
 		m.closing = true
-		if err != nil && k.problem == "" {
+		closed := k.state != connecting && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) // closedByServer
+		if err != nil && !closed && k.problem == "" {
 			k.problem = client.Reason(err)
 		}
 		if k.state == connecting {

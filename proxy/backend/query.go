@@ -12,14 +12,17 @@ type query struct {
 // Query sends count requests on a shared connection of the server. done, unless it is nil, is called later on the event loop with all
 // replies, or with nil if the server has not answered. Nothing is sent again.
 func (p *Backend) Query(kind Kind, requests []byte, count int, done func(reply []byte)) {
-	q := &query{loop: p.Group.Loop, done: done}
-	q.Asker = q
-	k, _ := p.Conn(kind)
-	if k == nil {
-		q.Lost = true
-		q.Wake()
-		return
+	if k, _ := p.Conn(kind); k != nil {
+		k.query(0, requests, count, done)
+	} else if done != nil {
+		p.Group.Loop.Net.Post(func() { done(nil) })
 	}
+}
+
+// query does what Backend.Query does on one connection. command is order.Question.Command.
+func (k *Conn) query(command uint16, requests []byte, count int, done func(reply []byte)) {
+	q := &query{loop: k.Backend.Group.Loop, done: done}
+	q.Asker, q.Command = q, command
 	k.Send(requests)
 	k.Ask(&q.Question, count, len(requests), q.loop.Now())
 	k.Count(count, len(requests))

@@ -22,8 +22,8 @@ type Server struct {
 	InCluster bool // the server is a node of a cluster
 
 	Health  Health
-	Failing atomic.Bool  // Health has counted a failure, and wants to hear of the next success
-	working atomic.Int32 // connections for ordinary requests that are ready
+	Failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
+	working workingConns
 }
 
 // Health counts the failures of a server on all event loops, in order to eject it.

@@ -57,6 +57,7 @@ type Protocol struct {
 
 	// Probe is the line that an ejected server is sent instead of PING. The server is back when its reply begins with ProbeReply.
 	Probe, ProbeReply string
+	ProbeCommand      uint16 // order.Request.Command of Probe
 }
 
 // Commands says how a dialect changes the proxy's rules for commands.

@@ -14,6 +14,7 @@ var Memcached = Dialect{Protocol: &Protocol{
 	Error:          memcachedError,
 	TooManyClients: "ERROR Too many open connections\r\n",
 	Probe:          "version",
+	ProbeCommand:   uint16(memcache.Version),
 	ProbeReply:     "VERSION ",
 }}
 

@@ -2,6 +2,7 @@ package order
 
 // Question is a series of requests whose replies the proxy itself wants.
 type Question struct {
+	Command uint16 // what a Cutter is told of the requests
 	// Reply has all replies, one behind the other; after the end of the connection only the error that Link.Fail was given.
 	Reply  []byte
 	Done   bool // Reply is whole
@@ -18,6 +19,7 @@ type Question struct {
 func (k *Link) Ask(q *Question, count, size int, now int64) {
 	c := k.calls.take()
 	c.left, c.size, c.since, c.question = int32(count), size, now, q
+	c.command = q.Command
 	k.append(c)
 }
 

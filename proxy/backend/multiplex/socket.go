@@ -45,7 +45,14 @@ const (
 	unknownDB      = -1
 )
 
-var errUnasked = errors.New("the server sent an unsolicited reply")
+// FullReply begins what a server at maxclients sends to a new connection, without a request.
+const FullReply = "-ERR max number of clients"
+
+var (
+	// ErrFull ends a socket that has got FullReply.
+	ErrFull    = errors.New("max number of clients reached")
+	errUnasked = errors.New("the server sent an unsolicited reply")
+)
 
 func newSocket() *socket {
 	t := &socket{}
@@ -243,6 +250,9 @@ func (t *socket) divide(cutter *resp.ReplyCutter, in []byte) (consumed int, err 
 		t.mu.Lock()
 		if len(t.owed) == 0 {
 			t.mu.Unlock()
+			if bytes.HasPrefix(in[consumed:], []byte(FullReply)) {
+				return consumed, ErrFull
+			}
 			return consumed, errUnasked
 		}
 		d := t.owed[0]

@@ -1,0 +1,82 @@
+package proxy
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"kvorum/internal/wait"
+	"kvorum/test/peer"
+	"kvorum/test/talk"
+)
+
+// hideSocket makes new connections to a Unix socket fail until the end of the test, and leaves the open ones alone.
+func hideSocket(t *testing.T, sock string) {
+	t.Helper()
+	if err := os.Rename(sock, sock+"~"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Rename(sock+"~", sock) }) // the server may have ended
+}
+
+func TestServerThatTakesNoFurtherConnectionIsNotEjected(t *testing.T) {
+	t.Parallel()
+	for _, shared := range []string{"shared_connections: 0", "shared_connections: 1"} {
+		for _, fault := range []string{"maxclients", "no listener"} {
+			t.Run(shared+", "+fault, func(t *testing.T) {
+				t.Parallel()
+				s := peer.StartKvorum(t)
+				sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, shared, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+				c, other, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock)), talk.Dial(t, s)
+				other.Ask("HELLO 3") // its requests need another connection
+				c.Want("SET k v", "OK")
+				if fault == "maxclients" {
+					direct.Must("CONFIG", "SET", "maxclients", "1")
+				} else {
+					hideSocket(t, s.Sock())
+				}
+				for range 20 {
+					other.Ask("GET k")
+					c.Want("GET k", "v")
+				}
+				if strings.Contains(log.Text(), "times in a row") {
+					t.Error("the backend was ejected")
+				}
+			})
+		}
+	}
+}
+
+// Scripts need a connection of their own, and no request shows that the open one is dead.
+func TestIdleConnectionKeepsNoFailedServerInThePool(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{"timeout: 1000", "auto_eject_hosts: true", "server_failure_limit: 2"}})
+	c := clientOn(t, connect(t, sock))
+	c.AwaitIs("EXISTS k", "0")
+	hideSocket(t, s.Sock())
+	if err := s.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "the server is ejected", func() bool {
+		c.Ask("EVAL return 1 k")
+		return strings.Contains(log.Text(), "times in a row")
+	})
+	if err := s.Resume(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A server with a timeout closes idle connections.
+func TestClosedIdleConnectionEjectsNoServer(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("SET k v", "OK")
+	direct.Ask("CLIENT KILL TYPE normal")
+	c.AwaitIs("GET k", "v")
+	if strings.Contains(log.Text(), "times in a row") {
+		t.Error("the backend was ejected")
+	}
+}

@@ -1,0 +1,116 @@
+package proxy
+
+import (
+	"errors"
+	"regexp"
+	"testing"
+
+	"kvorum/test/peer"
+)
+
+// WAITAOF stands for WAIT in these tests: it needs no replica.
+
+func TestWaitNoticesARestartAfterAnyKindOfWrite(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string][]string{
+		"shared connection":  {"SET k v"},
+		"private connection": {"WATCH k", "MULTI", "SET k v", "EXEC"},
+		"closed connection":  {"MULTI", "SELECT 1", "SET k v", "EXEC", "SELECT 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := peer.StartKvorum(t, "--appendonly", "yes")
+			sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+			c := clientOn(t, connect(t, sock))
+			run := func(requests ...string) {
+				for _, request := range requests {
+					c.Ask(request)
+				}
+			}
+			run(write...)
+			c.Want("WAITAOF 1 0 0", "[1 0]")
+			run("WAIT 0 0")
+			run(write...)
+			c.AwaitIs("EXISTS none", "0")
+			if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+				t.Fatal(err)
+			}
+			c.AwaitIs("EXISTS none", "0")
+			run("SET a 1", "MULTI", "SET b 1", "EXEC")
+			c.Want("WAITAOF 1 0 0", "[0 0]")
+		})
+	}
+}
+
+// The server closes the connection for scripts as idle, while the ordinary one goes on working.
+func TestWaitIgnoresAClosedConnectionOfAWorkingServer(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("EXISTS k", "0")
+	c.Want("EVAL return(redis.call('incr',KEYS[1])) 1 k", "1")
+	id := regexp.MustCompile(`id=(\d+) addr[^\n]* cmd=eval`).FindStringSubmatch(direct.Ask("CLIENT LIST"))
+	if id == nil {
+		t.Fatal("the connection for scripts is gone")
+	}
+	direct.Want("CLIENT KILL ID "+id[1], "1")
+	c.Await("INFO all", "faults=1,")
+	c.Want("GET k", "1")
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
+
+// A client that repeats WAIT until it succeeds must not get a confirmation from a server that has lost its write.
+func TestRepeatedWaitConfirmsNoLostWrite(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("SET k v", "OK")
+	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitIs("EXISTS k", "0")
+	c.Want("WAIT 1 1", "0")
+	c.Want("WAIT 1 1", "0")
+	if _, err := c.Do("PING"); err == nil {
+		t.Error("the client can go on asking")
+	}
+}
+
+// The server closes the private connection of a transaction as idle, while the shared one goes on working.
+func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("SET k v", "OK")
+	c.Want("WATCH k", "OK")
+	c.Want("MULTI", "OK")
+	c.Want("INCR n", "QUEUED")
+	c.Want("EXEC", "[1]")
+	c.Want("INCR n", "2")
+	id := regexp.MustCompile(`id=(\d+) addr[^\n]* cmd=exec `).FindStringSubmatch(direct.Ask("CLIENT LIST"))
+	if id == nil {
+		t.Fatal("the private connection is gone")
+	}
+	direct.Want("CLIENT KILL ID "+id[1], "1")
+	c.Want("GET n", "2") // the proxy notices the end meanwhile
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
+
+// A wait for no replicas keeps the client's writes for a later WAIT, but not beyond the failure that it has reported.
+func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("SET k v", "OK")
+	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitIs("EXISTS none", "0")
+	c.Want("WAIT 0 0", "0")
+	c.Want("SET k w", "OK")
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
