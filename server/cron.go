@@ -28,7 +28,11 @@ var processStart = time.Now()
 // cron maintains the memory, samples counters and starts automatic saves until the server ends.
 func (s *Server) cron() {
 	defer s.done.Done()
-	limit := newHeapLimit(s.ownsProcess)
+	percent := gcPercent
+	if s.watches() {
+		percent = sentinelGCPercent
+	}
+	limit := newHeapLimit(s.ownsProcess, percent)
 	var spare spareHeap
 	pace := pace{clock: &s.clock, step: 1}
 	timer := time.NewTimer(pace.pause())

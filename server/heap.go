@@ -22,6 +22,8 @@ const (
 	// gcPercent lets the Go heap grow to five times its live part between collections. The heap
 	// is small, because the data are not in it (docs/design/0003).
 	gcPercent = 400
+	// sentinelGCPercent is for a Sentinel, which has all its state in the heap.
+	sentinelGCPercent = 50
 	// heapLimitMin is the size above which the Go heap may only grow to heapLimitTimes its live
 	// part, so that many clients with large buffers do not cost five times as much. The limit
 	// changes in steps of heapLimitStep, or of heapLimitFine below heapLimitMin.
@@ -152,10 +154,10 @@ type heapLimit struct {
 	now int64
 }
 
-func newHeapLimit(ownsProcess bool) *heapLimit {
+func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
 	l := &heapLimit{off: !ownsProcess || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
 	if !l.off {
-		debug.SetGCPercent(gcPercent)
+		debug.SetGCPercent(percent)
 	}
 	return l
 }

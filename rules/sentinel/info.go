@@ -42,7 +42,7 @@ func (n *Node) infoPeriod() int64 {
 }
 
 // parseInfo reads the fields of an INFO reply that a Sentinel uses, and the addresses of the replicas that a master
-// names.
+// names. The run ID and the addresses outlive the next reply, so they are copies: a substring would keep the whole text in memory.
 func parseInfo(info string) (r report, runID string, replicas []Address) {
 	r.priority = defaultPriority
 	var slaveOffset, masterOffset int64
@@ -53,7 +53,7 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 		}
 		switch key {
 		case "run_id":
-			runID = value
+			runID = strings.Clone(value)
 		case "role":
 			r.saysReplica = value == "slave"
 		case "master_host":
@@ -103,6 +103,7 @@ func parseInfo(info string) (r report, runID string, replicas []Address) {
 			r.olderTo, _ = strconv.ParseInt(value, 10, 64)
 		default:
 			if a, ok := parseSlave(key, value); ok {
+				a.Host = strings.Clone(a.Host)
 				replicas = append(replicas, a)
 			}
 			r.hasKeys = r.hasKeys || strings.HasPrefix(key, "db") && strings.HasPrefix(value, "keys=")
