@@ -135,7 +135,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	const writes = command.Write | command.MayReplicate | command.Relays
 	switch {
 	case s.Import != nil:
-		return ad.forbidsImport(s, spec, flags)
+		return ad.forbidsImport(s, spec)
 	case s.Flags&command.Internal != 0:
 		return false
 	case s.Flags&(command.Monitor|command.Replica) != 0:
@@ -163,14 +163,15 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 }
 
 // forbidsImport does what forbids does for the connection that brings the keys of slots. Its writes are new to this node, unlike those
-// of a log or a master, so CLIENT PAUSE and compatible-with hold for them. An error ends the migration.
-func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+// of a log or a master, so CLIENT PAUSE and compatible-with hold for them. An error ends the migration. The requests of the cutover
+// wait for the end of a pause, too: they make keys visible here, and have the source delete its own.
+func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec) bool {
 	if text := ad.tooNew(spec); text != "" {
 		s.LastCmd = spec
 		ad.refuse(s, spec, text)
 		return true
 	}
-	if ad.unusual&paused == 0 || !ad.mustWait(s, spec, flags) {
+	if ad.unusual&paused == 0 {
 		return false
 	}
 	s.Flags |= command.Postponed

@@ -34,7 +34,11 @@ func (f *Frontend) ResumeAll() {
 // postpone lets a client wait whose next request is forbidden by CLIENT PAUSE. Its input is kept
 // and served again when the pause is over.
 func (state *loopState) postpone(cl *Client) {
-	cl.Conn.Pause()
+	if cl.Import != nil {
+		cl.Conn.Park() // the source sends keys as fast as they are read, and buffered input counts towards maxmemory
+	} else {
+		cl.Conn.Pause()
+	}
 	state.postponed = append(state.postponed, cl)
 	state.f.blocked.Add(1)
 }

@@ -143,10 +143,10 @@ func (o *options) check(c *command.Ctx, add bool) (ok bool) {
 	case !add && !o.given:
 		c.Err(errNoStrategy)
 		return false
-	case c.Sess.Flags&command.Internal != 0:
-		return true // for a master or a log any options are right
 	case o.refs == refsNone && c.RefusesNewer("ACKED", versionReferences):
 		return false
+	case c.Sess.Flags&command.Internal != 0:
+		return true // for a master or a log any options are right
 	case o.limitGiven && !o.trim.Approx:
 		c.Err(errLimitExact)
 		return false

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -30,6 +31,68 @@ func TestPausedTargetTakesNoKeys(t *testing.T) {
 	c.Until("that the slot has moved", hasMoved)
 	if have := sizes(target); have != "db0:20" {
 		t.Errorf("the target has %q", have)
+	}
+}
+
+// The keys have been copied when the pause begins.
+func TestPausedTargetTakesNoSlots(t *testing.T) {
+	c := Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	put(t, source, []int{0}, "06S", "", 20)
+	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
+	migrate := func() { source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "0", "NODE", target.ID) }
+	migrate()
+	c.Until("that the keys are copied", func() bool {
+		state, _ := newestMove(t, source)
+		if state == "failed" { // on a busy machine a migration may time out
+			migrate()
+		}
+		return state == "waiting-to-pause"
+	})
+	target.Must("CLIENT", "PAUSE", "600000", "WRITE")
+	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "0")
+	c.Until("that the cutover waits", func() bool {
+		if state, _ := newestMove(t, source); state == "success" {
+			t.Fatal("the slot has moved during the pause")
+		}
+		return strings.Contains(target.Ask("INFO", "clients"), "blocked_clients:1")
+	})
+	source.Must("SET", "{06S}later", "v")
+	target.Must("CLIENT", "UNPAUSE")
+	c.Until("that the slot has moved", func() bool {
+		state, _ := newestMove(t, source)
+		if state == "failed" {
+			migrate()
+		}
+		return state == "success"
+	})
+	if have := sizes(target); have != "db0:21" {
+		t.Errorf("the target has %q", have)
+	}
+}
+
+// Input that a paused target had buffered would count towards maxmemory, and evict keys.
+func TestPausedTargetBuffersNoKeys(t *testing.T) {
+	c := Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	const keys, size = 400, 100_000
+	for i := range keys {
+		source.Must("SETRANGE", "{06S}"+strconv.Itoa(i), strconv.Itoa(size), "x")
+	}
+	source.Must("CONFIG", "SET", "rdbcompression", "no")
+	target.Must("CONFIG", "SET", "client-query-buffer-limit", "8mb")
+	target.Must("CLIENT", "PAUSE", "1000", "WRITE")
+	migrate := func() { source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "0", "NODE", target.ID) }
+	migrate()
+	c.Until("that the slot has moved", func() bool {
+		state, _ := newestMove(t, source)
+		if state == "failed" {
+			migrate()
+		}
+		return state == "success"
+	})
+	if stats := target.Ask("INFO", "everything"); !strings.Contains(stats, "client_query_buffer_limit_disconnections:0") {
+		t.Errorf("the target has buffered the keys:\n%s", stats)
 	}
 }
 
