@@ -117,7 +117,7 @@ func (r *run) warnOfSavedSettings(nodes []*node) {
 }
 
 // prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them. A dir line
-// that this start does not use gets the node's own directory.
+// that this start does not use gets the directory that it uses.
 func (n *node) prepareConfig() error {
 	if n.rewritten() {
 		return nil
@@ -142,7 +142,7 @@ func (n *node) prepareConfig() error {
 		isUser := words[0] == "user" && n.hasData()
 		switch {
 		case words[0] == "dir" && !n.worksIn(words[1]):
-			text.WriteString(configLine([]string{"dir", n.dir}))
+			text.WriteString(configLine([]string{"dir", n.workDir()}))
 		case isUser && typedUsers[words[1]]: // a server refuses a user that is declared twice
 		case isUser && words[1] == "default" && hasPassword && !hasOnlyPassword(words[2:], password):
 			rules := slices.DeleteFunc(words[2:], isPasswordRule)

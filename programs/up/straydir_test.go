@@ -52,6 +52,27 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 	}
 }
 
+// After a start in another directory, a plain start must not load older data.
+func TestFileFollowsAChosenDirectory(t *testing.T) {
+	t.Parallel()
+	port, dir, base := reserve(t, 1), t.TempDir(), t.TempDir()
+	args, first, second := single(port, dir), filepath.Join(base, "first"), filepath.Join(base, "second")
+	started(t, args...).stop()
+	if err := os.Mkdir(first, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	p := started(t, append(args, "--", "--dir", first)...)
+	wantReply(t, ask(t, port, "SET", "newer", "1")+ask(t, port, "CONFIG", "REWRITE"), "OKOK")
+	p.stop()
+	if err := os.Rename(first, second); err != nil {
+		t.Fatal(err)
+	}
+	p = started(t, append(args, "--", "--dir", second)...)
+	wantReply(t, ask(t, port, "SET", "newest", "1"), "OK")
+	p.stop()
+	refusedStart(t, "has run with its data in "+second, args...)
+}
+
 // The dir that CONFIG REWRITE has saved is corrected after a move, and in a copy.
 func TestFileNamesTheDirectoryOfItsNode(t *testing.T) {
 	t.Parallel()
