@@ -131,7 +131,7 @@ func (d *Dashboard) runnable(who *person, id string) (*offer, error) {
 }
 
 // run begins to carry out a plan that the person has been shown. The action goes on if the browser is closed.
-func (d *Dashboard) run(asking context.Context, who *person, r struct{ ID string }) (any, error) {
+func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (any, error) {
 	js := &d.jobs
 	js.mu.Lock()
 	o, err := d.runnable(who, r.ID)
@@ -139,8 +139,9 @@ func (d *Dashboard) run(asking context.Context, who *person, r struct{ ID string
 	if err != nil {
 		return nil, err
 	}
-	// The recheck waits for servers, so it runs without the lock, and another action may begin meanwhile.
-	if err := o.plan.Recheck(asking); err != nil {
+	// The recheck waits for servers, so it runs without the lock, and another action may begin meanwhile. It outlives the request:
+	// queries that a closed browser has canceled would find no risk.
+	if err := o.plan.Recheck(d.ctx); err != nil {
 		return nil, err
 	}
 	js.mu.Lock()

@@ -2,6 +2,8 @@ package dashboard
 
 import (
 	"errors"
+	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -106,6 +108,28 @@ func TestApplyStopsAtANewRisk(t *testing.T) {
 	added.want("OK", "SET", "b", "1") // only the number changes
 	p.must("run", fields{"id": plan.ID}, nil)
 	wait.For(t, "the server is a replica", func() bool { return added.follows(master) })
+}
+
+// A browser that goes away does not cancel the queries of the recheck, which would then find no risk.
+func TestRecheckOutlivesItsRequest(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	p := startPage(t, "--connect", s.address())
+	p.awaitWell(group(s.address()))
+	s.want("OK", "SET", "a", "1")
+	var plan shownPlan
+	p.must("plan", act.Request{Action: "purge", Prefix: "a"}, &plan)
+	s.want("OK", "CLIENT", "PAUSE", "200")
+	host, body := strings.TrimPrefix(p.origin, "http://"), `{"id":"`+plan.ID+`"}`
+	conn, err := net.Dial("tcp", host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = fmt.Fprintf(conn, "POST /api/run HTTP/1.1\r\nHost: %s\r\nOrigin: %s\r\nContent-Length: %d\r\n\r\n%s", host, p.origin, len(body), body)
+	if err := errors.Join(err, conn.Close()); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "the key is deleted", func() bool { return s.ask("DBSIZE") == "0" })
 }
 
 func TestAddingABackendAsAReplicaNamesItsProxy(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/internal/wait"
 )
 
 // reviewBoth reviews a view in a wide window and on a phone.
@@ -236,4 +238,35 @@ func TestBrowserShowsOnlyWhatCanBeRead(t *testing.T) {
 	b.sees("AOF off")
 	s.kill()
 	b.until("no tile has a value", `all('.big').length === 12 && all('.big').every((e) => !/\d|AOF/.test(e.textContent))`)
+}
+
+// The outcome of Apply reaches the user even if the dialog is closed, or the reply is lost.
+func TestBrowserReportsLateOutcomes(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	b := openBrowser(t, startPage(t, "--connect", s.address()))
+	b.eval(`window.fetch = ((send) => (url, o) => url === 'api/run' ? window.run(() => send(url, o)) : send(url, o))(fetch)`)
+	b.click("Keys")
+	apply := func() {
+		b.click("Delete by prefix…")
+		b.fill("Delete all keys that start with", "a")
+		b.click("Show plan")
+		b.click("Apply")
+	}
+	s.want("OK", "SET", "a", "1")
+	b.eval(`window.run = (send) => send().then(() => { throw new Error(); })`)
+	apply()
+	b.sees("The action may have started")
+	wait.For(t, "the key is deleted", func() bool { return s.ask("DBSIZE") == "0" })
+	b.click("Close")
+
+	s.want("OK", "SET", "a", "1")
+	b.eval(`window.run = (send) => new Promise((goOn) => { window.goOn = goOn; }).then(send)`)
+	apply()
+	b.until("the request is under way", "!!window.goOn")
+	b.click("Close")
+	s.want("OK", "DEBUG", "POPULATE", "10000", "a")
+	b.eval("window.goOn()")
+	b.until("the refusal is on the page", "!!document.querySelector('.job .failure')")
+	b.reviewBoth("missed")
 }

@@ -169,6 +169,9 @@ func (p *Plan) Outdated() bool {
 // are compared by kind, and key counts by their order of magnitude, because numbers change all the time.
 func (p *Plan) Recheck(ctx context.Context) error {
 	now, err := Prepare(ctx, p.scene, p.request)
+	if ctx.Err() != nil { // the plan lacks the risks that the canceled queries would have shown
+		return text.Say("error.stopped")
+	}
 	if err != nil {
 		return err
 	}

@@ -353,7 +353,8 @@ func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
 func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset bool) {
 	own, err := p.info(p.ctx, heir.Address)
 	if err != nil {
-		return // the failover's own steps report this
+		p.risk("risk.heir.unread", heir.Address)
+		return
 	}
 	for _, address := range p.answering(g.Replicas) {
 		if address == heir.Address {

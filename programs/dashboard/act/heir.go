@@ -29,7 +29,7 @@ func (p *planner) risksOfOtherData(old, heir *survey.Node) {
 	}
 	own, err := p.info(p.ctx, heir.Address)
 	if err != nil {
-		return // the failover's own steps report this
+		return // risksOfOlderData reports this
 	}
 	linked := own["master_link_status"] == "up"
 	switch lag := offset - own.Number("slave_repl_offset"); {

@@ -1,7 +1,7 @@
 // The dialog of an action: its form, then what it would do, then how far it is.
 import { h, redraw } from './dom.js';
 import { ask, live, pause } from './api.js';
-import { button, check, choice, closeDialog, failure, field, form, openDialog } from './parts.js';
+import { button, check, choice, closeDialog, failure, field, form, openDialog, reportIfClosed } from './parts.js';
 import { t, phrase, whole } from './words.js';
 
 const groups = () => live.picture.groups.map((g) => [g.name, g.name]);
@@ -40,12 +40,16 @@ function jobView(s) {
       button(t('close'), closeDialog, { class: 'main', mount: (e) => e.focus() })));
 }
 
+// watch follows the running action to its end, also while the dashboard is unreachable.
 async function watch(s, ended) {
-  try {
-    for (s.job = await ask('job'); s.job.runs; s.job = await ask('job')) await pause(300);
-    ended?.();
-  } catch (error) {
-    s.error = error;
+  for (;; await pause(300)) {
+    try {
+      [s.job, s.error] = [await ask('job'), s.error?.key === 'error.network' ? null : s.error];
+      if (!s.job.runs) return ended?.();
+    } catch (error) {
+      s.error = error;
+      if (error.key !== 'error.network') return undefined;
+    }
   }
 }
 
@@ -73,10 +77,21 @@ function begin(given, ended) {
     s.plan = made;
     pause(unreadMs).then(() => { s.read = made; redraw(); });
   });
-  const run = attempt(async () => { await ask('run', { id: s.plan.id }); s.runs = true; watch(s, ended); });
+  const run = attempt(async () => {
+    try {
+      await ask('run', { id: s.plan.id });
+    } catch (error) {
+      s.runs = error.key === 'error.network' || Boolean(error.gateway); // the request may have arrived
+      const told = s.runs ? { key: 'job.unknown' } : error;
+      reportIfClosed(own, told);
+      throw told;
+    }
+    s.runs = true;
+    watch(s, ended).then(() => { reportIfClosed(own, s.error ?? s.job.failed); redraw(); });
+  });
   const fields = forms[request.action];
   if (!fields) plan();
-  openDialog(t(`action.${request.action}`), () => {
+  const own = openDialog(t(`action.${request.action}`), () => {
     if (s.runs) return jobView(s);
     const cancel = button(t('cancel'), closeDialog);
     if (!s.plan) {

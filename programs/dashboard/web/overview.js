@@ -4,7 +4,7 @@ import { live } from './api.js';
 import { actionButton, showJob } from './actions.js';
 import { charts } from './charts.js';
 import { ofServers } from './figures.js';
-import { button, nodeLink } from './parts.js';
+import { button, missedErrors, nodeLink } from './parts.js';
 import { t, phrase, whole, short, bytes, duration, clock } from './words.js';
 
 const slotCount = 16384;
@@ -48,7 +48,8 @@ export function status(full) {
     full && others.length > 0 && h('ul', others.slice(0, allProblems ? Infinity : problemsShown).map((problem) =>
       h('li', { key: problem.says.key + problem.node }, sign(problem.level), h('div', h('h2', phrase(problem.says)), advice(problem)))),
     !allProblems && others.length > problemsShown && h('li', button(t('problems.more', others.length - problemsShown), () => { allProblems = true; }))),
-    p?.job && h('p.job', t('job.runs', t(`action.${p.job.action}`), p.job.user), button(t('job.show'), showJob)));
+    p?.job && h('p.job', t('job.runs', t(`action.${p.job.action}`), p.job.user), button(t('job.show'), showJob)),
+    missedErrors());
 }
 
 const down = (n) => n.state === 'silent' || n.failed;

@@ -49,10 +49,22 @@ export function openDialog(title, view) {
   return shown;
 }
 
+export const isShown = (own) => shown === own;
+
 export function closeDialog() {
   document.querySelector('dialog')?.close();
   shown = null;
 }
+
+// A request goes on when its dialog is closed. Its error then stays on the page until it is dismissed.
+let missed = [];
+
+export function reportIfClosed(own, error) {
+  if (error && shown !== own) missed.push({ title: own.title, error });
+}
+
+export const missedErrors = () => missed.map((m) => h('div.job', { key: m }, h('h2', m.title), failure(m.error),
+  button(t('close'), () => { missed = missed.filter((other) => other !== m); })));
 
 export function dialog() {
   const own = shown;
@@ -72,13 +84,14 @@ addEventListener('click', (e) => {
   }
   const pressed = e.target.closest('dialog .buttons button, dialog label.check');
   const again = lastClick && e.timeStamp - lastClick.at < doubleClick.ms && Math.hypot(e.clientX - lastClick.x, e.clientY - lastClick.y) < doubleClick.px;
-  lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY };
   if (again && pressed) {
     e.preventDefault();
     e.stopPropagation();
-  } else if (pressed?.control !== e.target) {
-    lastClick.passedTo = pressed?.control;
+    // A checkbox changes nothing by itself, so clicks that go on may reach it. They never reach a button.
+    if (!pressed.control) lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY };
+    return;
   }
+  lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY, passedTo: pressed?.control !== e.target ? pressed?.control : null };
 }, { capture: true });
 
 // askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase.
@@ -90,8 +103,10 @@ export function askFor(title, fields, verb, submit, grave = false) {
     [busy, error] = [true, null];
     try { await submit(); } catch (e) { error = e; }
     if (!error && shown === own) closeDialog(); // another dialog may have been opened meanwhile
+    reportIfClosed(own, error);
     busy = false;
   };
   const own = openDialog(title, () => form(send, fields(), failure(error),
     h('div.buttons', button(t(busy ? 'close' : 'cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
+  return own;
 }

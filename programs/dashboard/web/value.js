@@ -2,7 +2,7 @@
 import { h } from './dom.js';
 import { ask, live } from './api.js';
 import { groupsView, reloadGroup, streamID } from './groups.js';
-import { area, askFor, button, check, choice, failure, field, form, nodeLink, switches } from './parts.js';
+import { area, askFor, button, check, choice, failure, field, form, isShown, nodeLink, switches } from './parts.js';
 import { t, phrase, whole, bytes, duration } from './words.js';
 
 export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
@@ -65,19 +65,20 @@ async function load() {
 function askForChange(title, fields, verb, what, { grave, done } = {}) {
   const own = open;
   const key = { ...own.place, type: own.page.type };
+  let asking = null; // the dialog
   const send = async (change) => {
     try {
       const place = await ask('change', { ...key, ...change });
       if (done && open === own) done({ ...own.place, ...place }, own.listChanged);
       if (done) own.listChanged();
     } catch (error) {
-      if (!error.key?.startsWith('ask.') || open !== own) throw error;
-      askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: error.key }), true);
+      if (!error.key?.startsWith('ask.') || open !== own || !isShown(asking)) throw error;
+      asking = askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: error.key }), true);
     } finally {
       if (!done && open === own) load();
     }
   };
-  askFor(title, fields, verb, () => send(what()), grave);
+  asking = askFor(title, fields, verb, () => send(what()), grave);
 }
 
 // bare returns the parts of a datum that the dashboard needs for a change.
