@@ -277,7 +277,7 @@ func (s *session) restoreWrites(addresses []string) (complete bool) {
 	for _, address := range addresses {
 		k := &backend.Conn{Backend: b.group.Nobody, Lost: true} // stands for a connection of the other process
 		if at := slices.IndexFunc(b.masters, func(p *backend.Backend) bool { return p.Server != nil && p.Address() == address }); at >= 0 {
-			k.Backend, k.Lost = b.masters[at], false
+			k = b.masters[at].Inherit(s.kind)
 		} else if address != "" && b.layout.options.follows() {
 			complete = false
 		}

@@ -19,7 +19,7 @@ import (
 // COMPAT: proxy-wait: the servers see this change.
 
 // noteWrite remembers that a connection has carried a write of the client. It takes the place of the server's earlier connection
-// only if that one shows no failure so far.
+// only if both are known to be to the same process.
 func (s *session) noteWrite(k *backend.Conn) {
 	s.doubted = false
 	i := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend })
@@ -29,7 +29,7 @@ func (s *session) noteWrite(k *backend.Conn) {
 	}
 	if witness := s.wrote[i].Witness(); witness == nil {
 		k = s.wrote[i]
-	} else if witness.Ready() && !k.Ready() {
+	} else if !witness.Unused() && !witness.Overlaps(k) {
 		k = witness
 	}
 	last := len(s.wrote) - 1
@@ -67,12 +67,13 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	wrote, tried := j.wrote, b.layout
 	j.wrote = nil
 	var backends []*backend.Backend
+	written := map[*backend.Backend]*backend.Conn{}
 	unsure := false // a master has failed since a write: its successor may not have the write
 	for _, k := range wrote {
 		if b.mayBeLost(k) {
 			unsure = true
 		} else {
-			backends = append(backends, k.Backend)
+			backends, written[k.Backend] = append(backends, k.Backend), k
 		}
 	}
 	if backends == nil {
@@ -81,7 +82,7 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	}
 	var least []int64
 	for _, p := range backends {
-		counts, problem, failed := j.waitAt(p, args, &t)
+		counts, problem, failed := j.waitAt(p, args, &t, func(k *backend.Conn) { unsure = unsure || !j.sameProcess(written[p], k) })
 		if problem != nil {
 			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
 				return j.waitForReplicas(r, args)
@@ -98,7 +99,6 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 			least[i] = min(least[i], counts[i])
 		}
 	}
-	unsure = unsure || slices.ContainsFunc(wrote, func(k *backend.Conn) bool { return k.Witness() == nil }) // the reply may be a restarted server's
 	j.wrote, j.doubted = nil, unsure
 	if unsure {
 		clear(least)
@@ -117,6 +117,25 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	return reply
 }
 
+// sameProcess reports whether a connection that has just been answered is to the process that has got the writes of another one.
+// wrote is nil if there were none.
+func (j *job) sameProcess(wrote, k *backend.Conn) bool {
+	if wrote == nil {
+		return true
+	}
+	witness := wrote.Witness()
+	switch {
+	case witness == nil:
+		return false
+	case witness.Unused() || witness.Overlaps(k):
+		return true
+	case witness.Kind.Use == backend.Private: // another client may have it now
+		return true
+	}
+	q := j.probe(witness)
+	return j.await(j.loopPool.group.PatientUntil(j.loop.now()), func() bool { return q.Done }) && !q.Lost
+}
+
 // noAcknowledgements returns the reply to WAIT or WAITAOF when a master has failed: its successor may not have the client's writes.
 func noAcknowledgements(r *rule) []byte {
 	if r.spec.Name == "waitaof" {
@@ -126,8 +145,8 @@ func noAcknowledgements(r *rule) []byte {
 }
 
 // waitAt sends WAIT or WAITAOF to one master, and returns the numbers of its reply, or an error reply. failed says that the reason for
-// the error is a master that is down or has been demoted.
-func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []int64, problem []byte, failed bool) {
+// the error is a master that is down or has been demoted. answered is given the connection if there are numbers.
+func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout, answered func(*backend.Conn)) (counts []int64, problem []byte, failed bool) {
 	k, problem, why := j.readyConn(p, j.kind, true)
 	if k == nil {
 		return nil, problem, why == backend.Unable && !p.Rejects()
@@ -161,6 +180,7 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout) (counts []in
 		n, _ := num.ParseInt64(wire.Text(text)) // what is no number counts as no replica
 		counts = append(counts, n)
 	}
+	answered(k)
 	return counts, nil, false
 }
 

@@ -102,7 +102,8 @@ func (p *Backend) unreadyConn(kind Kind) (k *Conn, problem []byte) {
 		p.Shared = append(p.Shared, k)
 		p.ReserveFiles()
 	}
-	if k.state == connecting && p.away.slow || p.away.reply != nil && p.givenUp() {
+	rejoined := p.Group.Settings.Eject && k.CreatedAt-p.away.until > int64(time.Second) // an ejected server gets no attempts
+	if k.state == connecting && p.away.slow && !rejoined || p.away.reply != nil && p.givenUp() {
 		return nil, p.away.reply
 	}
 	return k, nil
@@ -122,6 +123,9 @@ func (p *Backend) Connect(kind Kind) (k *Conn, problem []byte) {
 		p.Open = map[*Conn]struct{}{}
 	}
 	p.Open[k] = struct{}{}
+	if len(p.Open) == 1 {
+		p.Server.open.add(p)
+	}
 	p.Group.Backends[p.Server] = p // a job may have kept a server that the Group has forgotten
 	lp.Timers.Soon(&p.Group.sweep, SweepEvery)
 	return k, nil
@@ -155,6 +159,9 @@ func (k *Conn) Release() {
 // forget removes a connection that has ended.
 func (p *Backend) forget(k *Conn) {
 	delete(p.Open, k)
+	if len(p.Open) == 0 {
+		p.Server.open.remove(p)
+	}
 	p.Shared, p.spare = without(p.Shared, k), without(p.spare, k)
 	p.ReserveFiles()
 }

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/client"
 	"kvorum/netloop"
+	"kvorum/proxy/backend/multiplex"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 )
@@ -34,7 +35,7 @@ type Conn struct {
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
-	counted     bool        // the connection is in Server.working
+	timedOut    bool        // the connection is being closed because a reply is late
 	Lost        bool        // the connection has ended by a fault
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
@@ -51,7 +52,6 @@ type Conn struct {
 
 	CreatedAt int64 // netloop.Server.Mono when the connection was made
 	readyAt   int64
-	endedAt   int64
 	usedAt    int64
 	RepliedAt int64  // when the server has last sent a reply after the handshake; 0 if never
 	problem   string // why the connection is being closed
@@ -157,10 +157,6 @@ func (k *Conn) end(reply []byte) {
 	lp, unsent := k.Backend.Group.Loop, k.state != ready
 	if protocol := k.Backend.Group.Settings.Dialect.Protocol; protocol != nil {
 		reply = protocol.Error(reply)
-	}
-	if k.counted {
-		k.counted = false
-		k.Backend.Server.working.remove(k)
 	}
 	k.state, k.waiting, k.Ending = broken, nil, reply
 	k.Backend.forget(k)
@@ -276,6 +272,7 @@ func (k *Conn) TimeOut(since int64) {
 	if p.NoteFailure(since); p.Group.Settings.Follows && k.state == ready {
 		p.away.reply = wire.Error(wire.NoConnection + p.Server.Title + ": " + why)
 	}
+	k.timedOut = true
 	k.Abort(why)
 }
 
@@ -325,6 +322,9 @@ func (k *Conn) Serve(in []byte) (consumed, need int) {
 	p.Counts.ResponseBytes += int64(n)
 	k.usedAt, k.RepliedAt = p.Group.Loop.Net.Now, p.Group.Loop.Net.Now
 	if err != nil {
+		if isFull(in[consumed+n:]) { // it has come before the first request
+			err = multiplex.ErrFull
+		}
 		p.Counts.Errors++
 		k.Abort(err.Error())
 	}

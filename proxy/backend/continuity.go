@@ -10,35 +10,42 @@ import "slices"
 //	heavy         ├──────────── reply ───┤ closed by the server
 //	light               ├───────────────────── reply ───── WAIT
 
-// Witness returns a connection that shows that the server has been running since k carried its requests: k, or one of its successors.
-// It returns nil if nothing shows this, or not yet.
+// Witness returns a connection that is to the same server process as k was: k, or the open one of its successors; nil if there is
+// none. A host that fails without a word leaves its connections open, so only a reply of the witness shows that the process still runs.
 func (k *Conn) Witness() *Conn {
 	if k.readyAt == 0 && !k.Lost { // it has carried nothing so far
 		return k
 	}
-	lostAt := int64(-1)
-	for ; k != nil && (k.state == broken || k.Lost); k = k.successor {
-		if k.Lost {
-			lostAt = k.endedAt
-		}
-	}
-	if k == nil || k.RepliedAt <= lostAt { // without a later reply, it may be just as dead
-		return nil
+	for k != nil && (k.state == broken || k.Lost) {
+		k = k.successor
 	}
 	return k
+}
+
+// Overlaps reports whether a witness has had a reply since another connection became ready, so that both are to the same process.
+func (k *Conn) Overlaps(other *Conn) bool {
+	return k == other || other.readyAt != 0 && other.readyAt <= k.RepliedAt
+}
+
+// Unused reports whether a connection has carried no request, and never will: it could not be made, or has no socket.
+func (k *Conn) Unused() bool { return k.readyAt == 0 && (k.state == broken || k.CreatedAt == 0) }
+
+// Inherit stands for a connection that another process of the proxy has just closed. Its successor is the one of a kind.
+func (p *Backend) Inherit(kind Kind) *Conn {
+	successor, _ := p.Conn(kind)
+	return &Conn{Backend: p, Lost: true, successor: successor}
 }
 
 // chooseSuccessor finds the successor of a connection that was ready and has just ended.
 func (k *Conn) chooseSuccessor() {
 	p := k.Backend
 	g := p.Group
-	k.endedAt = g.Loop.Net.Now
 	mayHaveWritten := (k.Kind.CarriesRequests() || k.Kind.Use == Private) && g.Settings.Dialect.Protocol == nil
 	if !mayHaveWritten || k.Lost && k.problem != closedByServer {
 		return
 	}
 	for _, c := range p.Shared {
-		overlaps := !k.Lost || c.state == ready && c.readyAt <= k.RepliedAt
+		overlaps := !k.Lost || k.Overlaps(c)
 		if overlaps && c.Kind.CarriesRequests() && (k.successor == nil || c.RepliedAt > k.successor.RepliedAt) {
 			k.successor = c
 		}

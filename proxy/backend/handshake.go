@@ -105,10 +105,6 @@ func (k *Conn) Admit() {
 		k.Abort("it is a replica, and the Sentinels name no other master yet")
 		return
 	}
-	if k.Kind.CarriesRequests() && !k.counted {
-		k.counted = true
-		k.Backend.Server.working.add(k)
-	}
 	a := &k.Backend.away
 	k.state, k.readyAt = ready, k.Backend.Group.Loop.Now()
 	a.reply, a.slow, a.rejects = nil, false, false

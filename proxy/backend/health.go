@@ -5,44 +5,41 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"kvorum/proxy/backend/multiplex"
+	"kvorum/proxy/timer"
 	"kvorum/resp"
 )
 
 // An ejection gives a server's keys to other shards, and what clients write there is hidden when the server rejoins. So only a failure of
-// the server may count, and a connection that cannot be made does not prove one: the server may be at maxclients or have a full backlog,
-// or the resolver may be down. If another connection is open, a PING on that one decides.
+// the server may count, and the fault of one connection seldom proves one: the server may be at maxclients or have a full backlog, or
+// the resolver may be down. A timeout on a connection that has worked counts at once. After any other fault, each event loop sends a
+// PING on a connection that has worked, and the fault counts if none is answered.
 
-// workingConns are the ready connections for ordinary requests that all event loops have to a server. Any goroutine may use them.
-type workingConns struct {
+// openBackends are the backends of a server that have connections, one for each event loop at most. Any goroutine may use them.
+type openBackends struct {
 	mu   sync.Mutex
-	list []*Conn // the oldest first
+	list []*Backend
 }
 
-func (w *workingConns) add(k *Conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.list = append(w.list, k)
+func (o *openBackends) add(p *Backend) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = append(o.list, p)
 }
 
-func (w *workingConns) remove(k *Conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.list = without(w.list, k)
+func (o *openBackends) remove(p *Backend) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = without(o.list, p)
 }
 
-// otherThan returns the oldest connection but k, and prefers one whose requests are quick; nil if there is none.
-func (w *workingConns) otherThan(k *Conn) (other *Conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range w.list {
-		if c != k && (other == nil || other.Kind.Use == Heavy && c.Kind.Use == Light) {
-			other = c
-		}
-	}
-	return other
+func (o *openBackends) all() []*Backend {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.list)
 }
 
 // noteUnreachable is told that a connection has not become ready.
@@ -59,46 +56,82 @@ func (k *Conn) noteClosed() {
 	byServer := k.problem == closedByServer
 	switch {
 	case !k.Kind.CarriesRequests(), k.atMaxclients(), byServer && (k.Idle() || k.RepliedAt != 0):
-	case k.RepliedAt == 0: // it may have been in the server's backlog all the time
-		k.suspectServer()
-	default:
+	case k.timedOut && k.RepliedAt != 0:
 		k.Backend.Server.Health.Failed(k.CreatedAt)
+	default: // a connection without a reply may have been in the server's backlog all the time
+		k.suspectServer()
 	}
 }
 
-// suspectServer counts the failure of a connection that has never worked, unless the server answers on another one.
+// suspectServer counts the fault of a connection, unless the server answers on another one.
 func (k *Conn) suspectServer() {
 	s, since := k.Backend.Server, k.CreatedAt
-	if !k.Backend.Group.Settings.Eject {
+	if !k.Backend.Group.Settings.Eject || !s.checking.CompareAndSwap(false, true) { // faults during a check are the same failure
 		return
 	}
-	other := s.working.otherThan(k)
-	if other == nil {
-		s.Health.Failed(since)
-		return
+	backends := s.open.all() // with that of k
+	var left atomic.Int32
+	var works atomic.Bool
+	left.Store(int32(len(backends)))
+	checked := func(answers bool) {
+		if answers {
+			works.Store(true)
+		}
+		if left.Add(-1) > 0 {
+			return
+		}
+		if !works.Load() {
+			s.Health.Failed(since)
+		}
+		s.checking.Store(false)
 	}
-	other.Backend.Group.Loop.Net.Post(func() { other.checkServer(func() { s.Health.Failed(since) }) })
+	for _, p := range backends {
+		if p == k.Backend {
+			p.checkServer(k, checked)
+		} else {
+			p.Group.Loop.Net.Post(func() { p.checkServer(nil, checked) })
+		}
+	}
 }
 
-// checkServer calls failed, now or later, if the server does not answer on a connection that has been ready.
-func (k *Conn) checkServer(failed func()) {
-	switch {
-	case k.Broken() && !k.Lost: // the proxy has closed it meanwhile; the next attempt to connect decides
-	case k.Broken() || k.Closing():
-		failed()
-	case k.Idle():
-		request, command := k.ProbeRequest(), uint16(0)
-		if protocol := k.Backend.Group.Settings.Dialect.Protocol; protocol != nil {
-			request, command = []byte(protocol.Probe+"\r\n"), protocol.ProbeCommand
+// checkServer calls checked once, now or within Settings.Patience, and tells it whether the server answers on a connection that has
+// worked. It does not use the connection faulty.
+func (p *Backend) checkServer(faulty *Conn, checked func(answers bool)) {
+	lp, patience := p.Group.Loop, p.Group.Settings.Patience
+	var k *Conn
+	for _, c := range slices.Concat(p.Shared, p.spare) {
+		if c != faulty && c.RepliedAt != 0 && !c.Closing() && (k == nil || c.RepliedAt > k.RepliedAt) {
+			k = c
 		}
-		k.query(command, request, 1, func(reply []byte) {
-			if reply == nil {
-				failed()
-			}
-		})
-	case k.SilentFor(k.Backend.Group.Settings.Patience): // a pool without a timeout never gives these requests up
-		failed()
 	}
+	if k == nil {
+		checked(p.servesPrivateClient())
+		return
+	}
+	done := false
+	finish := func(answers bool) {
+		if !done {
+			done = true
+			checked(answers)
+		}
+	}
+	request, command := k.ProbeRequest(), uint16(0)
+	if protocol := p.Group.Settings.Dialect.Protocol; protocol != nil {
+		request, command = []byte(protocol.Probe+"\r\n"), protocol.ProbeCommand
+	}
+	k.query(command, request, 1, func(reply []byte) { finish(reply != nil) })
+	lp.Timers.Soon(&timer.Timer{Fn: func() { finish(false) }}, patience) // not all connections have a timeout
+}
+
+// servesPrivateClient reports whether a private connection that a client holds has had a reply lately. Nobody else may send on it.
+func (p *Backend) servesPrivateClient() bool {
+	lately := p.Group.Loop.Now() - int64(p.Group.Settings.Patience)
+	for k := range p.Open {
+		if k.Kind.Use == Private && k.RepliedAt > max(lately, 0) && !k.Closing() {
+			return true
+		}
+	}
+	return false
 }
 
 var (

@@ -12,7 +12,7 @@ import (
 	"kvorum/client"
 )
 
-// Server is a server of a pool. All event loops share it, and only Failing and working change.
+// Server is a server of a pool. All event loops share it, and only Failing, checking and open change.
 type Server struct {
 	Name      string // the server's name in the file; "" in a cluster
 	Address   string // HOST:PORT, or the path of a Unix socket
@@ -21,9 +21,10 @@ type Server struct {
 	DB        int  // database that the clients see as 0
 	InCluster bool // the server is a node of a cluster
 
-	Health  Health
-	Failing atomic.Bool // Health has counted a failure, and wants to hear of the next success
-	working workingConns
+	Health   Health
+	Failing  atomic.Bool // Health has counted a failure, and wants to hear of the next success
+	checking atomic.Bool // see Conn.suspectServer
+	open     openBackends
 }
 
 // Health counts the failures of a server on all event loops, in order to eject it.

@@ -3,6 +3,7 @@ package proxy
 import (
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"kvorum/internal/wait"
@@ -76,6 +77,53 @@ func TestClosedIdleConnectionEjectsNoServer(t *testing.T) {
 	c.Want("SET k v", "OK")
 	direct.Ask("CLIENT KILL TYPE normal")
 	c.AwaitIs("GET k", "v")
+	if strings.Contains(log.Text(), "times in a row") {
+		t.Error("the backend was ejected")
+	}
+}
+
+// The kernel accepts connections for a server that hangs, so one that times out may always find a newer one open.
+func TestConnectionWithoutAReplyVouchesForNoServer(t *testing.T) {
+	t.Parallel()
+	s, clock := peer.StartKvorum(t), talk.Dial(t, peer.StartKvorum(t))
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{"timeout: 1000", "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	if err := s.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	var clients sync.WaitGroup
+	for _, command := range []string{"GET", "HGETALL"} { // on two connections
+		c := connect(t, sock)
+		clients.Go(func() {
+			for range 4 {
+				if v, err := c.Do(command, "k"); err == nil && strings.Contains(string(v.Str), "ejected") {
+					return
+				}
+			}
+			t.Errorf("%s has timed out four times", command)
+		})
+		clock.Must("BLPOP", "none", "0.5") // the connections time out in turn
+	}
+	clients.Wait()
+	if err := s.Resume(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// When the proxy closes its last connection to a server, it opens another one, which gets the error without a request.
+func TestFullServerIsNotEjectedByAConnectionWithoutRequests(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	blocked, c, direct := connect(t, sock), clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	if err := blocked.Send(request("BLPOP", "list", "0")); err != nil {
+		t.Fatal(err)
+	}
+	direct.Await("INFO clients", "blocked_clients:1")
+	direct.Want("CONFIG SET maxclients 1", "OK")
+	blocked.Close()
+	wait.For(t, "a connection is rejected", func() bool { return !strings.Contains(direct.Ask("INFO stats"), "rejected_connections:0") })
+	direct.Want("CONFIG SET maxclients 100", "OK")
+	c.AwaitIs("EXISTS list", "0")
 	if strings.Contains(log.Text(), "times in a row") {
 		t.Error("the backend was ejected")
 	}

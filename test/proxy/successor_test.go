@@ -623,3 +623,22 @@ func TestEndWithRequestsUnderWay(t *testing.T) {
 		wait.For(t, "the server has only one client", func() bool { return strings.Count(do(t, direct, "CLIENT LIST"), " addr=") == 1 })
 	}
 }
+
+func TestWaitNoticesARestartAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t, "--appendonly", "yes")
+	text, sock := (&pool{[]*peer.Server{s}, []string{patient}}).text(t)
+	r := startReplaceable(t, string(text))
+	early, late := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
+	early.Want("SET a 1", "OK")
+	late.Want("SET b 1", "OK")
+	r.replace(r.first)
+	r.awaitRetired()
+	early.Want("WAITAOF 1 0 0", "[1 0]")
+	late.Want("GET b", "1")
+	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
+		t.Fatal(err)
+	}
+	late.AwaitIs("EXISTS none", "0")
+	late.Want("WAITAOF 1 0 0", "[0 0]")
+}

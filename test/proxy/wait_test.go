@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"errors"
+	"os"
 	"regexp"
 	"testing"
 
@@ -113,4 +114,21 @@ func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
 	c.Want("WAIT 0 0", "0")
 	c.Want("SET k w", "OK")
 	c.Want("WAITAOF 1 0 0", "[1 0]")
+}
+
+// The master's host vanishes without closing its connections, and another one takes its address.
+func TestWaitNoticesAnotherServerAtTheAddress(t *testing.T) {
+	t.Parallel()
+	first, second := peer.StartKvorum(t, "--appendonly", "yes"), peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{first}, []string{"timeout: 1000"}})
+	c := clientOn(t, connect(t, sock))
+	c.AwaitIs("SET k v", "OK")
+	hideSocket(t, first.Sock())
+	if err := errors.Join(first.Pause(), os.Symlink(second.Sock(), first.Sock())); err != nil {
+		t.Fatal(err)
+	}
+	c.Want("WAITAOF 1 0 0", "[0 0]")
+	if err := first.Resume(); err != nil {
+		t.Fatal(err)
+	}
 }
