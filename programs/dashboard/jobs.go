@@ -30,6 +30,7 @@ type offer struct {
 type jobTitle struct {
 	Action string `json:"action"`
 	User   string `json:"user"`
+	ID     string `json:"id"` // tells the action from later ones
 }
 
 // job is an action that runs or has ended.
@@ -154,7 +155,7 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 	}
 	delete(js.offers, r.ID)
 	ctx, stop := context.WithCancel(d.ctx)
-	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name())}, loggedIn: who.login.Authenticates(), stop: stop, ended: make(chan struct{})}
+	j := &job{jobTitle: jobTitle{o.request.Action, text.Line(who.name()), rand.Text()}, loggedIn: who.login.Authenticates(), stop: stop, ended: make(chan struct{})}
 	js.newest = j
 	go func() {
 		defer close(j.ended)
@@ -169,12 +170,21 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 			_ = d.record(who, "action done", "action", j.Action) // the page shows the result
 		}
 	}()
-	return struct{}{}, nil
+	return j.jobTitle, nil
+}
+
+// jobRequest asks for an action.
+type jobRequest struct {
+	ID   string // "": the newest one
+	Stop bool
 }
 
 // job tells how far the newest action is, to the user who has begun it, and stops it if that is wanted.
-func (d *Dashboard) job(_ context.Context, who *person, r struct{ Stop bool }) (any, error) {
+func (d *Dashboard) job(_ context.Context, who *person, r jobRequest) (any, error) {
 	j := d.jobs.last()
+	if r.ID != "" && (j == nil || j.ID != r.ID) {
+		return nil, text.Say("error.job.gone")
+	}
 	if j == nil || j.User != text.Line(who.name()) || j.loggedIn && !who.login.Authenticates() {
 		return nil, text.Say("error.job")
 	}

@@ -136,12 +136,14 @@ func (n *node) prepareConfig() error {
 			typedUsers[words[1]] = true
 		}
 	}
+	_, missing := os.Stat(n.workDir())
+	hasWorkDir := missing == nil // otherwise the start fails, and the line must go on naming the data
 	var text, tail strings.Builder
 	for line := range strings.Lines(string(old)) {
 		words := wordsOf(line)
 		isUser := words[0] == "user" && n.hasData()
 		switch {
-		case words[0] == "dir" && !n.worksIn(words[1]):
+		case words[0] == "dir" && !n.worksIn(words[1]) && hasWorkDir:
 			text.WriteString(configLine([]string{"dir", n.workDir()}))
 		case isUser && typedUsers[words[1]]: // a server refuses a user that is declared twice
 		case isUser && words[1] == "default" && hasPassword && !hasOnlyPassword(words[2:], password):

@@ -70,6 +70,7 @@ func TestFileFollowsAChosenDirectory(t *testing.T) {
 	p = started(t, append(args, "--", "--dir", second)...)
 	wantReply(t, ask(t, port, "SET", "newest", "1"), "OK")
 	p.stop()
+	wantRun(t, 1, "typo", append(args, "--", "--dir", filepath.Join(base, "typo"))...)
 	refusedStart(t, "has run with its data in "+second, args...)
 }
 

@@ -132,6 +132,28 @@ func TestRecheckOutlivesItsRequest(t *testing.T) {
 	wait.For(t, "the key is deleted", func() bool { return s.ask("DBSIZE") == "0" })
 }
 
+// A page that has been cut off must not take the result of a later action for that of its own.
+func TestResultBelongsToItsAction(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	p := startPage(t, "--connect", s.address())
+	p.awaitWell(group(s.address()))
+	purge := act.Request{Action: "purge", Prefix: "a"}
+	var plan shownPlan
+	var job struct {
+		ID   string
+		Runs bool
+	}
+	p.must("plan", purge, &plan)
+	p.must("run", fields{"id": plan.ID}, &job)
+	wait.For(t, "the action has ended", func() bool {
+		p.must("job", fields{"id": job.ID}, &job)
+		return !job.Runs
+	})
+	p.act(purge)
+	p.refuses("no longer available", "job", fields{"id": job.ID})
+}
+
 func TestAddingABackendAsAReplicaNamesItsProxy(t *testing.T) {
 	t.Parallel()
 	a, b := startServer(t, here, true), startServer(t, here, true)

@@ -175,14 +175,8 @@ func (p *Plan) Recheck(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kind := func(risk text.Phrase) string { return strings.TrimSuffix(risk.Key, ".least") } // an unfinished count is the same risk
-	named := slices.Clone(p.Risks)
-	for _, risk := range now.Risks {
-		at := slices.IndexFunc(named, func(r text.Phrase) bool { return kind(r) == kind(risk) })
-		if at < 0 {
-			return text.Say("error.riskier")
-		}
-		named = slices.Delete(named, at, at+1) // the same risk at a second node is a further one
+	if !namesAll(p.Risks, now.Risks) {
+		return text.Say("error.riskier")
 	}
 	// The step of a repair does not say what it does.
 	if !slices.EqualFunc(p.Steps, now.Steps, sameStep) || p.request.Action == "repair" && !slices.EqualFunc(p.Changes, now.Changes, sameStep) {
@@ -195,6 +189,20 @@ func (p *Plan) Recheck(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// namesAll reports whether each of some risks has one of its kind among those that were shown.
+func namesAll(shown, risks []text.Phrase) bool {
+	shown = slices.Clone(shown)
+	for _, risk := range risks {
+		// A count may be finished now. One that was finished and is not now can hide any number of keys.
+		at := slices.IndexFunc(shown, func(r text.Phrase) bool { return r.Key == risk.Key || r.Key == risk.Key+".least" })
+		if at < 0 {
+			return false
+		}
+		shown = slices.Delete(shown, at, at+1) // the same risk at a second node is a further one
+	}
+	return true
 }
 
 func sameStep(a, b text.Phrase) bool {

@@ -353,7 +353,7 @@ func (p *planner) risksOfLostKeys(old *survey.Node, heirs ...*survey.Node) {
 func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset bool) {
 	own, err := p.info(p.ctx, heir.Address)
 	if err != nil {
-		p.risk("risk.heir.unread", heir.Address)
+		p.riskOfUnreadHeir(heir)
 		return
 	}
 	for _, address := range p.answering(g.Replicas) {

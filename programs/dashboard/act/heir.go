@@ -29,7 +29,8 @@ func (p *planner) risksOfOtherData(old, heir *survey.Node) {
 	}
 	own, err := p.info(p.ctx, heir.Address)
 	if err != nil {
-		return // risksOfOlderData reports this
+		p.riskOfUnreadHeir(heir)
+		return
 	}
 	linked := own["master_link_status"] == "up"
 	switch lag := offset - own.Number("slave_repl_offset"); {
@@ -41,6 +42,14 @@ func (p *planner) risksOfOtherData(old, heir *survey.Node) {
 		p.risk("risk.heir.lag", heir.Address, old.Address, num.HumanBytes(lag))
 	case !linked && old.Works():
 		p.risk("risk.heir.link", heir.Address, old.Address)
+	}
+}
+
+// riskOfUnreadHeir says, once, that a replica has not told how much data it has.
+func (p *planner) riskOfUnreadHeir(heir *survey.Node) {
+	risk := text.Say("risk.heir.unread", heir.Address)
+	if !slices.ContainsFunc(p.Risks, func(named text.Phrase) bool { return sameStep(named, risk) }) {
+		p.Risks = append(p.Risks, risk)
 	}
 }
 

@@ -36,27 +36,34 @@ function jobView(s) {
     h('ol.steps', job?.steps?.map((step) => h('li', phrase(step)))), output(job?.output, Boolean(job?.failed)),
     h('div', { role: 'status' }, job && !job.runs && !job.failed && h('p.done', t('job.done')), job?.runs && h('progress', { 'aria-label': t('job.working') })),
     failure(s.error ?? job?.failed),
-    h('div.buttons', job?.runs && button(t('stop'), () => ask('job', { stop: true }).catch((e) => { s.error = e; })),
+    // At the end Close gets the focus again, which scrolls the result into view.
+    h('div.buttons', { key: job?.runs ? 'runs' : 'ended' }, job?.runs && button(t('stop'), () => ask('job', { id: s.id, stop: true }).catch((e) => { s.error = e; })),
       button(t('close'), closeDialog, { class: 'main', mount: (e) => e.focus() })));
 }
 
-// watch follows the running action to its end, also while the dashboard is unreachable.
-async function watch(s, ended) {
+const unreachable = (error) => error?.key === 'error.network' || Boolean(error?.gateway);
+
+// watch follows the action s.id to its end, also while the dashboard is unreachable. own is its dialog.
+async function watch(s, own, ended) {
   for (;; await pause(300)) {
     try {
-      [s.job, s.error] = [await ask('job'), s.error?.key === 'error.network' ? null : s.error];
-      if (!s.job.runs) return ended?.();
+      s.job = await ask('job', { id: s.id });
+      if (unreachable(s.error)) s.error = null;
+      if (s.job.runs) continue;
+      ended?.();
     } catch (error) {
       s.error = error;
-      if (error.key !== 'error.network') return undefined;
+      if (unreachable(error)) continue;
+      s.job = null;
     }
+    reportIfClosed(own, s.error ?? s.job.failed);
+    return;
   }
 }
 
 export function showJob() {
-  const s = {};
-  openDialog(t(`action.${live.picture.job.action}`), () => jobView(s));
-  watch(s);
+  const s = { id: live.picture.job.id };
+  watch(s, openDialog(t(`action.${live.picture.job.action}`), () => jobView(s)));
 }
 
 // Apply may appear under a pointer that is about to click, so it is disabled at first.
@@ -79,15 +86,15 @@ function begin(given, ended) {
   });
   const run = attempt(async () => {
     try {
-      await ask('run', { id: s.plan.id });
+      s.id = (await ask('run', { id: s.plan.id })).id;
     } catch (error) {
-      s.runs = error.key === 'error.network' || Boolean(error.gateway); // the request may have arrived
+      s.runs = unreachable(error); // the request may have arrived
       const told = s.runs ? { key: 'job.unknown' } : error;
       reportIfClosed(own, told);
       throw told;
     }
     s.runs = true;
-    watch(s, ended).then(() => { reportIfClosed(own, s.error ?? s.job.failed); redraw(); });
+    watch(s, own, ended);
   });
   const fields = forms[request.action];
   if (!fields) plan();

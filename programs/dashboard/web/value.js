@@ -72,7 +72,8 @@ function askForChange(title, fields, verb, what, { grave, done } = {}) {
       if (done && open === own) done({ ...own.place, ...place }, own.listChanged);
       if (done) own.listChanged();
     } catch (error) {
-      if (!error.key?.startsWith('ask.') || open !== own || !isShown(asking)) throw error;
+      if (!error.key?.startsWith('ask.')) throw error;
+      if (open !== own || !isShown(asking)) throw { key: 'error.unconfirmed' };
       asking = askFor(t('value.sure'), () => h('p.risk', phrase(error)), verb, () => send({ ...change, confirmed: error.key }), true);
     } finally {
       if (!done && open === own) load();
