@@ -291,12 +291,14 @@ suite-src:
 REDIS_LINKS := redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof
 
 # sudo usually takes Go out of PATH. Then a binary of this version is installed as it is, or Go is taken from where its installer puts it.
-# The version does not tell two states of a modified tree apart, so the binary must also be newer than the modified files.
+# The version does not tell two states of a modified tree apart, so the binary must also be newer than the modified files and all sources.
 built:
 	@if command -v '$(firstword $(GO))' >/dev/null; then $(MAKE) --no-print-directory build; \
 	elif bin/kvorum version 2>/dev/null | tr ' =()' '\n' | grep -xF '$(VERSION)' >/dev/null && \
-		[ -z "$$(git diff --name-only HEAD 2>/dev/null | while read -r f; do [ bin/kvorum -nt "$$f" ] || echo "$$f"; done)" ]; then :; \
-	elif [ -x /usr/local/go/bin/go ]; then PATH="$$PATH:/usr/local/go/bin" $(MAKE) --no-print-directory build; \
+		[ -z "$$(git diff --name-only HEAD 2>/dev/null | while read -r f; do [ bin/kvorum -nt "$$f" ] || echo "$$f"; done)" ] && \
+		[ -z "$$(find . -type f -newer bin/kvorum \( -name '*.go' -o -name go.mod -o -path './programs/dashboard/*' \))" ]; then :; \
+	elif [ -x /usr/local/go/bin/go ]; then PATH="$$PATH:/usr/local/go/bin" $(MAKE) --no-print-directory build && \
+		{ [ -z "$${SUDO_UID:-}" ] || chown -R "$$SUDO_UID:$$SUDO_GID" bin; }; \
 	else echo 'Go is not in PATH, and bin/kvorum is missing or outdated. Run "make build" without sudo first.' >&2; exit 1; fi
 
 install: built

@@ -4,6 +4,7 @@
 # Writes manual pages and the completion of shells into DIR, a folder such as /usr/share. bin/kvorum
 # makes them, or the program that BINARY names.
 set -e -u -o pipefail
+umask 022
 cd "$(dirname "$0")/.."
 binary=${BINARY:-bin/kvorum}
 install -d "$1/man/man1" "$1/bash-completion/completions" "$1/zsh/site-functions" "$1/fish/vendor_completions.d"
