@@ -19,6 +19,10 @@ import (
 // lackFreshMs is how long the master may have sent nothing to a replica that follows it. Moves wait longer than this for replicas.
 const lackFreshMs = 20_000
 
+// lackJustMs is how long after the end of its link the offset of a replica still belongs to the master's stream. A master that
+// restarts with another history does not get slots that soon.
+const lackJustMs = 2000
+
 // lacks is what the data of a replica lack.
 type lacks struct {
 	slots slot.Set // slots that the master has got without this replica
@@ -49,10 +53,12 @@ func (m *Machine) noteMasterEnd() {
 	l.upTo = m.packet.Offset
 }
 
-// noteCaughtUp looks whether this replica has caught up with its master.
+// noteCaughtUp looks whether this replica has caught up with its master. A link that has just ended will do: a replica that was slow
+// may notice the master's crash before it reads the master's last packet.
 func (m *Machine) noteCaughtUp() {
 	l, master := &m.data.lacks, m.self.master
-	if l.slots == noSlots || master != nil && (l.upTo < 0 || !m.sight.Linked || m.data.foreign || m.sight.Source != m.AddressOf(master) || m.sight.Offset < l.upTo) {
+	follows := m.sight.Linked || m.sight.SilentMs >= 0 && m.sight.SilentMs <= lackJustMs
+	if l.slots == noSlots || master != nil && (l.upTo < 0 || !follows || m.data.foreign || m.sight.Source != m.AddressOf(master) || m.sight.Offset < l.upTo) {
 		return
 	}
 	*l = lacks{upTo: -1}

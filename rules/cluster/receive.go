@@ -308,6 +308,9 @@ func (m *Machine) compareSlots(n *Node) {
 	claims := (*slot.Set)(p.Claims)
 	if n.is(bus.Master) {
 		m.claim(n, p.ConfigEpoch, claims)
+		if n == m.self.master { // no further packet may come
+			m.noteMasterEnd()
+		}
 	}
 	m.correct(n, p.ConfigEpoch, claims)
 }
