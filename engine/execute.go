@@ -39,7 +39,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	}
 	counted := ^command.Flags(0) // flags that go into s.Ran
 	if w.unusual != 0 || s.Flags&command.Replica != 0 {
-		if w.admission.forbids(s, spec, flags) {
+		if w.admission.forbids(s, spec, flags, args) {
 			return
 		}
 		counted = w.admission.countedFlags(s, spec)

@@ -131,11 +131,11 @@ func (w *Worker) look() {
 
 // forbids deals with what forbids a command now: it reports whether it is refused
 // or postponed. flags are those of the request.
-func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
 	const writes = command.Write | command.MayReplicate | command.Relays
 	switch {
 	case s.Import != nil:
-		return ad.forbidsImport(s, spec)
+		return ad.forbidsImport(s, spec, args)
 	case s.Flags&command.Internal != 0:
 		return false
 	case s.Flags&(command.Monitor|command.Replica) != 0:
@@ -164,9 +164,14 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 
 // forbidsImport does what forbids does for the connection that brings the keys of slots. Its writes are new to this node, unlike those
 // of a log or a master, so CLIENT PAUSE and compatible-with hold for them. An error ends the migration. The requests of the cutover
-// wait for the end of a pause, too: they make keys visible here, and have the source delete its own.
-func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec) bool {
-	if text := ad.tooNew(spec); text != "" {
+// wait for the end of a pause, too: they make keys visible here, and have the source delete its own. Only the last one is refused
+// instead, because the source's clients wait for its answer.
+func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec, args [][]byte) bool {
+	text := ad.tooNew(spec)
+	if ad.unusual&paused != 0 && spec.Name == "syncslots" && len(args) > 2 && string(args[2]) == "TAKE" {
+		text = "ERR The target is paused by CLIENT PAUSE"
+	}
+	if text != "" {
 		s.LastCmd = spec
 		ad.refuse(s, spec, text)
 		return true
