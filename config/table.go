@@ -12,7 +12,6 @@ const (
 	noDHParams    = "only elliptic-curve key exchange is offered"
 	goSessions    = "resumption uses session tickets, which clients store"
 	noMemoryTest  = "crash reports run no memory test; use kvorum server --test-memory"
-	noUserData    = "keys, values and requests are never logged, except the name of a key that cannot be loaded"
 	noForkBug     = "the only warning it suppresses is about fork, and the server never forks"
 	ownAllocator  = "memory comes from the server's own arenas, not from jemalloc"
 	ownTables     = "hash tables grow one bucket at a time and need no rehashing"
@@ -139,7 +138,7 @@ var generalRows = []Directive{
 	{Name: "tracking-table-max-keys", Kind: KindInt, Flags: Unsigned, Max: longMax, Default: "1000000", Unit: "keys"},
 	// Directives of Valkey 8 that its test suite puts into every file.
 	{Name: "enable-debug-assert", Kind: KindBool, Flags: Immutable | Hidden, Default: "no", NoEffect: noAssertions},
-	{Name: "hide-user-data-from-log", Kind: KindBool, Flags: Hidden, Default: "yes", NoEffect: noUserData},
+	{Name: "hide-user-data-from-log", Kind: KindBool, Flags: Hidden, Default: "yes"},
 }
 
 // limitRows: memory policy and lazy freeing.

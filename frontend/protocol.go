@@ -27,6 +27,8 @@ const protocolShown = 128
 
 // logProtocolError is a hook of the engine: a client sent input that is not a request. input
 // begins where the error was found.
+//
+// COMPAT: log-user-data: the input is hidden by default.
 func (f *Frontend) logProtocolError(sess *command.Session, err *resp.ProtocolError, input []byte) {
 	if !f.Log.Enabled(logx.LevelVerbose) {
 		return
@@ -39,7 +41,11 @@ func (f *Frontend) logProtocolError(sess *command.Session, err *resp.ProtocolErr
 	if !known {
 		text = "expected $ but got something else"
 	}
-	f.Log.Verbosef("Protocol error (%s) from client: %s. %s", text, c.Data.(*Client).Describe(), inputShown(input))
+	shown := "*redacted*"
+	if !f.eng.Settings().Config.Bool("hide-user-data-from-log") {
+		shown = inputShown(input)
+	}
+	f.Log.Verbosef("Protocol error (%s) from client: %s. %s", text, c.Data.(*Client).Describe(), shown)
 }
 
 // inputShown returns the text that shows input in the log; bytes that cannot be printed are dots.

@@ -9,9 +9,12 @@ import (
 )
 
 // At level verbose the log says what was wrong with a request, and shows the input from this
-// place on, like Redis.
+// place on, like Redis, unless user data are hidden.
 func TestProtocolErrorIsLogged(t *testing.T) {
 	s := servertest.Start(t, "loglevel verbose")
+	s.Dial().Write([]byte("\"secret\r\n"))
+	awaitLog(t, s.Log.String, `Protocol error .*\. \*redacted\*\n`)
+	s.Dial().Want("+OK", "CONFIG", "SET", "hide-user-data-from-log", "no")
 	for _, c := range []struct{ input, text, shown string }{
 		{"*1\r\n$x\r\n", "invalid bulk length", "'$x..'"},
 		{"PING\r\n*2\r\n$3\r\nGET\r\n+x\r\n", "expected $ but got something else", "'+x..'"},

@@ -57,6 +57,9 @@ func (m *masterConn) logCorrupt(err error, rest []byte) {
 		}
 		return r
 	}, rest[:min(len(rest), corruptShown)])
+	if m.r.eng.Settings().Config.Bool("hide-user-data-from-log") {
+		shown = []byte("*redacted*")
+	}
 	log.Warningf("Protocol error (%s) from client: %s. Query buffer during protocol error: '%s'",
 		strings.TrimPrefix(err.Error(), "Protocol error: "), conncmd.ClientLine(m.session(), m.r.clock.NowMs(), 0), shown)
 }
