@@ -52,7 +52,7 @@ func bgsaveScenario(kind string) *scenario {
 		name: "bgsave-" + kind,
 		doc: "BGSAVE with " + what + " (quick: a sixteenth). Extra memory is the growth of resident memory and, of a server that forks, " +
 			"rdb_last_cow_size; latencies are those during the save; without compression, check sums on",
-		secs: 90,
+		secs: 90, defaultsOnly: true, // I/O threads would compete with the child that saves
 	}
 	memory, p999, maximum := 5.0, 1.0, 0.4
 	if kind == "50k" {

@@ -270,3 +270,21 @@ func TestBrowserReportsLateOutcomes(t *testing.T) {
 	b.until("the refusal is on the page", "!!document.querySelector('.job .failure')")
 	b.reviewBoth("missed")
 }
+
+func TestBrowserRepeatsAStopThatWasLost(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true)
+	s.want("OK", "SET", "a", "1")
+	p := startPage(t, "--connect", s.address())
+	b := openBrowser(t, p)
+	b.eval(`window.fetch = ((send) => (url, o) => o?.body?.includes('"stop":true') && !window.lost ? (window.lost = true, Promise.reject(new Error())) : send(url, o))(fetch)`)
+	b.click("Keys")
+	b.click("Delete by prefix…")
+	b.fill("Delete all keys that start with", "a")
+	b.click("Show plan")
+	s.want("OK", "CLIENT", "PAUSE", "600000", "WRITE")
+	b.click("Apply")
+	b.click("Stop")
+	p.awaitLog("action stopped")
+	s.want("OK", "CLIENT", "UNPAUSE")
+}

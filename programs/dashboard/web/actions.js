@@ -1,7 +1,7 @@
 // The dialog of an action: its form, then what it would do, then how far it is.
 import { h, redraw } from './dom.js';
 import { ask, live, pause } from './api.js';
-import { button, check, choice, closeDialog, failure, field, form, openDialog, reportIfClosed } from './parts.js';
+import { button, check, choice, closeDialog, failure, field, form, openDialog, reportIfClosed, reveal } from './parts.js';
 import { t, phrase, whole } from './words.js';
 
 const groups = () => live.picture.groups.map((g) => [g.name, g.name]);
@@ -34,29 +34,36 @@ function jobView(s) {
   const { job } = s;
   return h('div', { key: 'job' },
     h('ol.steps', job?.steps?.map((step) => h('li', phrase(step)))), output(job?.output, Boolean(job?.failed)),
-    h('div', { role: 'status' }, job && !job.runs && !job.failed && h('p.done', t('job.done')), job?.runs && h('progress', { 'aria-label': t('job.working') })),
+    h('div', { role: 'status' }, job && !job.runs && !job.failed && h('p.done', { mount: reveal }, t('job.done')), job?.runs && h('progress', { 'aria-label': t('job.working') })),
     failure(s.error ?? job?.failed),
-    // At the end Close gets the focus again, which scrolls the result into view.
-    h('div.buttons', { key: job?.runs ? 'runs' : 'ended' }, job?.runs && button(t('stop'), () => ask('job', { id: s.id, stop: true }).catch((e) => { s.error = e; })),
+    h('div.buttons', job?.runs && button(t('stop'), () => { s.stop = true; poll(s).catch(() => {}); }), // watch repeats it, and shows errors
       button(t('close'), closeDialog, { class: 'main', mount: (e) => e.focus() })));
 }
 
 const unreachable = (error) => error?.key === 'error.network' || Boolean(error?.gateway);
 
+// poll asks how far an action is. It repeats a request to stop until one has arrived.
+async function poll(s) {
+  const stop = Boolean(s.stop);
+  const job = await ask('job', { id: s.id, stop });
+  if (stop) s.stop = false;
+  return job;
+}
+
 // watch follows the action s.id to its end, also while the dashboard is unreachable. own is its dialog.
 async function watch(s, own, ended) {
   for (;; await pause(300)) {
     try {
-      s.job = await ask('job', { id: s.id });
-      if (unreachable(s.error)) s.error = null;
+      s.job = await poll(s);
+      s.error = null;
       if (s.job.runs) continue;
       ended?.();
     } catch (error) {
       s.error = error;
       if (unreachable(error)) continue;
-      s.job = null;
+      s.job = s.job && { ...s.job, runs: false, failed: error };
     }
-    reportIfClosed(own, s.error ?? s.job.failed);
+    reportIfClosed(own, s.error ?? s.job.failed, s.id);
     return;
   }
 }

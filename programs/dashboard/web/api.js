@@ -30,7 +30,7 @@ export async function ask(name, body = {}, signal) {
   } finally {
     setTimeout(redraw); // after the caller has used the result
   }
-  if (response.headers.get('Content-Type') !== 'application/json') throw { key: 'verbatim', args: [`${response.status} ${text.slice(0, 300)}`], gateway: true };
+  if (response.headers.get('Content-Type') !== 'application/json') throw { key: 'verbatim', args: [`${response.status} ${text.slice(0, 300)}`], gateway: response.status >= 500 };
   if (response.status === 401) live.asksLogin = true;
   if (!response.ok) throw JSON.parse(text).error;
   return JSON.parse(text);

@@ -5,8 +5,11 @@ import { t, phrase } from './words.js';
 
 export const button = (label, onclick, more = {}) => h('button', { type: 'button', onclick, ...more }, label);
 
+// reveal scrolls a long dialog to an element.
+export const reveal = (e) => e.closest('dialog') && e.scrollIntoView({ block: 'nearest' });
+
 // failure shows a phrase, or an exception of the page's own scripts.
-export const failure = (error) => error && h('p.failure', { role: 'alert' }, error.key ? phrase(error) : String(error));
+export const failure = (error) => error && h('p.failure', { role: 'alert', mount: reveal }, error.key ? phrase(error) : String(error));
 
 export const nodeLink = (address) => h('a.address', { href: `#node/${encodeURIComponent(address)}` }, address);
 
@@ -59,8 +62,8 @@ export function closeDialog() {
 // A request goes on when its dialog is closed. Its error then stays on the page until it is dismissed.
 let missed = [];
 
-export function reportIfClosed(own, error) {
-  if (error && shown !== own) missed.push({ title: own.title, error });
+export function reportIfClosed(own, error, id = own) {
+  if (error && shown !== own) missed = [...missed.filter((m) => m.id !== id), { id, title: own.title, error }];
 }
 
 export const missedErrors = () => missed.map((m) => h('div.job', { key: m }, h('h2', m.title), failure(m.error),
