@@ -27,9 +27,11 @@ func (s *session) noteWrite(k *backend.Conn) {
 		s.wrote = append(s.loopPool.withoutFormerMasters(s.wrote), k)
 		return
 	}
-	if witness := s.wrote[i].Witness(); witness == nil {
+	switch witness := s.wrote[i].Witness(); {
+	case witness != nil && witness.Unused():
+	case witness == nil || !witness.Ready():
 		k = s.wrote[i]
-	} else if !witness.Unused() && !witness.Overlaps(k) {
+	case !witness.Overlaps(k):
 		k = witness
 	}
 	last := len(s.wrote) - 1
@@ -129,8 +131,12 @@ func (j *job) sameProcess(wrote, k *backend.Conn) bool {
 		return false
 	case witness.Unused() || witness.Overlaps(k):
 		return true
-	case witness.Kind.Use == backend.Private: // another client may have it now
-		return true
+	case witness.Kind.Use == backend.Private:
+		deputy, mayHaveFailed := witness.Deputy()
+		if deputy == nil {
+			return !mayHaveFailed
+		}
+		witness = deputy
 	}
 	q := j.probe(witness)
 	return j.await(j.loopPool.group.PatientUntil(j.loop.now()), func() bool { return q.Done }) && !q.Lost

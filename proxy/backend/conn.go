@@ -282,7 +282,7 @@ func (k *Conn) Closed() {
 	if k.state == broken {
 		return
 	}
-	k.Lost = true
+	k.Lost, p.lostAt = true, p.Group.Loop.Net.Now
 	if k.problem == "" {
 		k.problem = closedByServer
 		p.Counts.EOFs++

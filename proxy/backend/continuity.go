@@ -27,6 +27,17 @@ func (k *Conn) Overlaps(other *Conn) bool {
 	return k == other || other.readyAt != 0 && other.readyAt <= k.RepliedAt
 }
 
+// Deputy returns a shared connection that can be asked instead of a private witness, which another client may have by now. Without
+// one, mayHaveFailed says whether a connection to the server has been lost since the witness's last reply.
+func (k *Conn) Deputy() (deputy *Conn, mayHaveFailed bool) {
+	for _, c := range k.Backend.Shared {
+		if c.Kind.CarriesRequests() && k.Overlaps(c) {
+			return c, false
+		}
+	}
+	return nil, k.Backend.lostAt > k.RepliedAt
+}
+
 // Unused reports whether a connection has carried no request, and never will: it could not be made, or has no socket.
 func (k *Conn) Unused() bool { return k.readyAt == 0 && (k.state == broken || k.CreatedAt == 0) }
 

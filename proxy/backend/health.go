@@ -16,7 +16,7 @@ import (
 // An ejection gives a server's keys to other shards, and what clients write there is hidden when the server rejoins. So only a failure of
 // the server may count, and the fault of one connection seldom proves one: the server may be at maxclients or have a full backlog, or
 // the resolver may be down. A timeout on a connection that has worked counts at once. After any other fault, each event loop sends a
-// PING on a connection that has worked, and the fault counts if none is answered.
+// PING on an open connection, and the fault counts if none is answered.
 
 // openBackends are the backends of a server that have connections, one for each event loop at most. Any goroutine may use them.
 type openBackends struct {
@@ -94,13 +94,13 @@ func (k *Conn) suspectServer() {
 	}
 }
 
-// checkServer calls checked once, now or within Settings.Patience, and tells it whether the server answers on a connection that has
-// worked. It does not use the connection faulty.
+// checkServer calls checked once, now or within Settings.Patience, and tells it whether the server answers on the connection with the
+// newest reply. It does not use the connection faulty.
 func (p *Backend) checkServer(faulty *Conn, checked func(answers bool)) {
 	lp, patience := p.Group.Loop, p.Group.Settings.Patience
 	var k *Conn
 	for _, c := range slices.Concat(p.Shared, p.spare) {
-		if c != faulty && c.RepliedAt != 0 && !c.Closing() && (k == nil || c.RepliedAt > k.RepliedAt) {
+		if c != faulty && c.Ready() && !c.Closing() && (k == nil || c.RepliedAt > k.RepliedAt) {
 			k = c
 		}
 	}
@@ -112,7 +112,7 @@ func (p *Backend) checkServer(faulty *Conn, checked func(answers bool)) {
 	finish := func(answers bool) {
 		if !done {
 			done = true
-			checked(answers)
+			checked(answers || p.servesPrivateClient())
 		}
 	}
 	request, command := k.ProbeRequest(), uint16(0)

@@ -48,6 +48,21 @@ func TestServerThatTakesNoFurtherConnectionIsNotEjected(t *testing.T) {
 	}
 }
 
+// With preconnect, the open connection has carried no request yet.
+func TestConnectionWithoutRequestsShowsThatAServerWorks(t *testing.T) {
+	t.Parallel()
+	s := peer.StartKvorum(t)
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "redis_db: 1", "preconnect: true", "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	direct.Await("CLIENT LIST", "cmd=select")
+	hideSocket(t, s.Sock())
+	c.Ask("HGETALL k")
+	c.Ask("EXISTS k")
+	if strings.Contains(log.Text(), "times in a row") {
+		t.Error("the backend was ejected")
+	}
+}
+
 // Scripts need a connection of their own, and no request shows that the open one is dead.
 func TestIdleConnectionKeepsNoFailedServerInThePool(t *testing.T) {
 	t.Parallel()
