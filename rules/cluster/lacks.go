@@ -19,14 +19,21 @@ import (
 // lackFreshMs is how long the master may have sent nothing to a replica that follows it. Moves wait longer than this for replicas.
 const lackFreshMs = 20_000
 
-// lackJustMs is how long after the end of its link the offset of a replica still belongs to the master's stream. A master that
-// restarts with another history does not get slots that soon.
-const lackJustMs = 2000
+// A replica that was slow may notice the crash of its master before it reads the master's last packet. Its offset can be compared with
+// that of the packet only if the master has not restarted in between, with another history. So the replication link must have ended
+// at most lackJustMs ago, and the packet's connection must have been made lackOlderMs before that: those of a restarted master are
+// accepted at about the time when the replica notices the end.
+const (
+	lackJustMs  = 2000
+	lackOlderMs = 500
+)
 
 // lacks is what the data of a replica lack.
 type lacks struct {
 	slots slot.Set // slots that the master has got without this replica
 	upTo  int64    // offset of the master at which it had their keys; -1: not known yet
+	// sameRun says that upTo comes from the process whose link to this replica has just ended.
+	sameRun bool
 }
 
 // noteGain notes that the master of this node's shard gets a slot from another shard. This node may have just started, and learn at
@@ -50,14 +57,14 @@ func (m *Machine) noteMasterEnd() {
 			return
 		}
 	}
-	l.upTo = m.packet.Offset
+	silent := m.sight.SilentMs
+	l.upTo, l.sameRun = m.packet.Offset, !m.sight.Linked && silent >= 0 && silent <= lackJustMs && m.packetVia.since+lackOlderMs <= m.now-silent
 }
 
-// noteCaughtUp looks whether this replica has caught up with its master. A link that has just ended will do: a replica that was slow
-// may notice the master's crash before it reads the master's last packet.
+// noteCaughtUp looks whether this replica has caught up with its master.
 func (m *Machine) noteCaughtUp() {
 	l, master := &m.data.lacks, m.self.master
-	follows := m.sight.Linked || m.sight.SilentMs >= 0 && m.sight.SilentMs <= lackJustMs
+	follows := m.sight.Linked || l.sameRun
 	if l.slots == noSlots || master != nil && (l.upTo < 0 || !follows || m.data.foreign || m.sight.Source != m.AddressOf(master) || m.sight.Offset < l.upTo) {
 		return
 	}

@@ -65,9 +65,9 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 func TestReplicaThatHasJustLostItsLinkGoesByItsOffset(t *testing.T) {
 	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
 	for _, test := range []struct {
-		offset, silentMs int64
-		takes            bool
-	}{{90, 1, true}, {80, 1, false}, {90, 60_000, false}} {
+		offset, silentMs, busLinkMs int64
+		takes                       bool
+	}{{90, 1, 5000, true}, {80, 1, 5000, false}, {90, 3000, 5000, false}, {90, 400, 410, false}} {
 		m := New(Settings{Timeout: 1000}, 1)
 		if err := m.Load([]byte(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" +
 			b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 20-16383\n" +
@@ -78,10 +78,10 @@ func TestReplicaThatHasJustLostItsLinkGoesByItsOffset(t *testing.T) {
 		sight := Sight{UnixMs: 2_000_000, Offset: test.offset, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
 		claims := *m.self.master.slots
 		claims.Add(7)
-		m.Step(100, sight, Accepted{Link: Inbound})
+		m.Step(6000-test.busLinkMs, sight, Accepted{Link: Inbound})
 		p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: m.self.master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: 90})
-		m.Step(100, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
-		m.Tick(200, sight)
+		m.Step(6000, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
+		m.Tick(6100, sight)
 		m.takeOver()
 		if got := m.OwnerOf(7) == m.self; got != test.takes {
 			t.Errorf("%+v: it serves the slot: %t", test, got)

@@ -15,6 +15,7 @@ func (m *Machine) receive(e *Received) {
 		return
 	}
 	p := &m.packet
+	m.packetVia = l
 	ok, err := p.Parse(e.Packet)
 	if p.Type < bus.TypeCount {
 		m.counts.Received[p.Type]++

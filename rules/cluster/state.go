@@ -38,6 +38,7 @@ type Machine struct {
 	lastLink  LinkID
 	gaps      bool       // a node may need a connection, or be in a handshake
 	packet    bus.Packet // the packet that is being handled
+	packetVia *busLink   // connection of packet
 	filter    filter     // packets that are not read
 	roster    roster
 	newcomers []*Node // nodes of which the others have not been told yet
