@@ -282,7 +282,10 @@ func (k *Conn) Closed() {
 	if k.state == broken {
 		return
 	}
-	k.Lost, p.lostAt = true, p.Group.Loop.Net.Now
+	k.Lost = true
+	if k.state == ready && k.Kind.Use != Subscription && !k.atMaxclients() { // a working server may close subscribers and new clients
+		p.lostAt = p.Group.Loop.Net.Now
+	}
 	if k.problem == "" {
 		k.problem = closedByServer
 		p.Counts.EOFs++

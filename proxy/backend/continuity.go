@@ -31,12 +31,15 @@ func (k *Conn) Overlaps(other *Conn) bool {
 // one, mayHaveFailed says whether a connection to the server has been lost since the witness's last reply.
 func (k *Conn) Deputy() (deputy *Conn, mayHaveFailed bool) {
 	for _, c := range k.Backend.Shared {
-		if c.Kind.CarriesRequests() && k.Overlaps(c) {
+		if c.Kind.CarriesRequests() && c.Ready() && (k.Overlaps(c) || !k.outlivedOthers()) {
 			return c, false
 		}
 	}
-	return nil, k.Backend.lostAt > k.RepliedAt
+	return nil, k.outlivedOthers()
 }
+
+// outlivedOthers reports whether a connection to the server has been lost since the last reply on k, which may be just as dead.
+func (k *Conn) outlivedOthers() bool { return k.Backend.lostAt > max(k.RepliedAt, k.readyAt) }
 
 // Unused reports whether a connection has carried no request, and never will: it could not be made, or has no socket.
 func (k *Conn) Unused() bool { return k.readyAt == 0 && (k.state == broken || k.CreatedAt == 0) }
@@ -55,13 +58,14 @@ func (k *Conn) chooseSuccessor() {
 	if !mayHaveWritten || k.Lost && k.problem != closedByServer {
 		return
 	}
+	worksNow := !k.Lost && !k.outlivedOthers()
 	for _, c := range p.Shared {
-		overlaps := !k.Lost || k.Overlaps(c)
+		overlaps := worksNow || k.Overlaps(c)
 		if overlaps && c.Kind.CarriesRequests() && (k.successor == nil || c.RepliedAt > k.successor.RepliedAt) {
 			k.successor = c
 		}
 	}
-	if k.successor == nil && !k.Lost && g.Loop.Context.Err() == nil && slices.Contains(g.Masters, p) {
+	if k.successor == nil && worksNow && g.Loop.Context.Err() == nil && slices.Contains(g.Masters, p) {
 		k.successor, _ = p.Conn(Kind{Proto: 2}) // CloseUnused keeps this one
 	}
 }
