@@ -25,6 +25,8 @@ func (c *clustering) newMover() *slotmover.Mover {
 		TimeoutMs: func() int64 { return c.settings.Load().timeoutMs },
 		JobsMax:   func() int { return c.settings.Load().movesMax },
 		LagMax:    &c.moveLagMax,
+
+		SaveDiverged: s.repl.SaveDiverged, DivergedMax: s.repl.DivergedMax,
 	})
 }
 

@@ -207,3 +207,18 @@ func (l *lostChanges) write(rest string, text []byte, files int) (name string, e
 	}
 	return name, nil
 }
+
+// DivergedMax returns about how many bytes SaveDiverged may be given; 0 if no files are wanted.
+func (r *Node) DivergedMax() int64 {
+	files, most := r.follower.lost.limits()
+	if files == 0 {
+		return 0
+	}
+	return most
+}
+
+// SaveDiverged writes commands to one of these files. rest ends its name. It is for a master, which writes none by itself.
+func (r *Node) SaveDiverged(rest string, commands []byte) (name string, err error) {
+	files, _ := r.follower.lost.limits()
+	return r.follower.lost.write(rest, commands, files)
+}

@@ -12,6 +12,7 @@ import (
 	"kvorum/data/object"
 	"kvorum/engine"
 	"kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	rules "kvorum/rules/slotmove"
 )
 
@@ -41,6 +42,8 @@ type cleaner struct {
 	follows atomic.Bool // the server was a replica in the last View that commands have got
 	still   atomic.Bool // frozen is not 0
 
+	predecessors map[bus.ID]bool // failed masters that this node has replaced, true until saveInherited has run; only for run
+
 	lostMu sync.Mutex
 	lost   slot.Set // slots that other nodes have claimed, or have got by a move; guarded by lostMu
 	given  slot.Set // slots of lost and judged that a move has brought to their new owner with all keys; guarded by lostMu
@@ -56,6 +59,7 @@ type cleaner struct {
 
 func (cl *cleaner) init(m *Mover) {
 	cl.m, cl.wake, cl.changed = m, make(chan struct{}, 1), make(chan struct{})
+	cl.predecessors = map[bus.ID]bool{}
 }
 
 // kick has the cleaner look at the hidden slots soon.

@@ -29,6 +29,11 @@ const (
 
 // compare deletes the keys of slots that the nodes which serve them have, too, and takes these slots from left.
 func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
+	for _, p := range v.Fallen {
+		if _, known := cl.predecessors[p.ID]; !known {
+			cl.predecessors[p.ID] = true
+		}
+	}
 	owners := make(map[bus.ID]*slot.Set)
 	for s := unsure.Next(0); s < slot.Count; s = unsure.Next(s + 1) {
 		id := v.Owner(s).ID
@@ -52,6 +57,7 @@ func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
 				"They are either the only copies, or stale copies of keys that clients have deleted there",
 				kept, rules.Text(slots.Ranges()), id)
 		}
+		delete(cl.predecessors, id)
 		for i := range slots {
 			left[i] &^= slots[i]
 		}
@@ -67,6 +73,13 @@ func (cl *cleaner) compareWith(id bus.ID, slots *slot.Set) (kept int, err error)
 		return 0, err
 	}
 	defer to.close()
+	if cl.predecessors[id] {
+		if err := to.request("PING"); err != nil { // it may still be loading
+			return 0, err
+		}
+		cl.saveInherited(id, slots)
+		cl.predecessors[id] = false
+	}
 	ks := cl.m.Engine.KS
 	for db := range ks.DBCount() {
 		if cl.m.firstUsed(slots, ks.DB(db).SlotLen) < 0 {

@@ -91,7 +91,7 @@ func (m *Machine) inheritsAny() bool {
 // tellLeft logs which slots stay with the old master.
 func (m *Machine) tellLeft(old *Node) {
 	if old.slotCount > 0 {
-		m.log(logx.LevelWarning, "%d slots stay with %s: it received their keys while this node was down or disconnected. If it never "+
+		m.log(logx.LevelWarning, "%d slots stay with %s: this node may lack keys that it received with them. If it never "+
 			"comes back, kvorum cluster fix --fix-with-unreachable-masters assigns the slots to other nodes, with only the keys that have arrived here.", old.slotCount, old.describe())
 	}
 }
