@@ -130,6 +130,7 @@ func TestFullServerIsNotEjectedByAConnectionWithoutRequests(t *testing.T) {
 	s := peer.StartKvorum(t)
 	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
 	blocked, c, direct := connect(t, sock), clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
+	c.Want("WATCH k", "OK") // shows that the server works: the end of a rejected connection may be noticed before its error
 	if err := blocked.Send(request("BLPOP", "list", "0")); err != nil {
 		t.Fatal(err)
 	}
