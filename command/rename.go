@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -32,7 +33,7 @@ func (t *Table) Renamed(from, to string) (*Table, error) {
 	if to != from && t.Lookup([]byte(to)) != nil {
 		return nil, ErrRenameTaken
 	}
-	n := &Table{slots: make([]slot, len(t.slots)), mask: t.mask, all: t.all, servers: t.servers, specs: t.specs}
+	n := &Table{slots: make([]slot, len(t.slots)), mask: t.mask, all: t.all, servers: t.servers, specs: t.specs, unrenamed: t.Unrenamed()}
 	for _, s := range t.slots {
 		if s.spec != nil && s.name != from {
 			n.put(s.name, s.spec)
@@ -45,6 +46,9 @@ func (t *Table) Renamed(from, to string) (*Table, error) {
 	}
 	return n, nil
 }
+
+// Unrenamed returns the table in which every command has its own name.
+func (t *Table) Unrenamed() *Table { return cmp.Or(t.unrenamed, t) }
 
 // AsciiUpper returns a name with its ASCII letters as capitals, as texts about
 // containers show it.

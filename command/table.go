@@ -17,7 +17,10 @@ type Table struct {
 	longest int     // bytes of the longest name
 	all     []*Spec // what clients may send, in the order of the families
 	servers []*Spec // rows marked FromServers
-	specs   []*Spec // every row, subcommands included, by ID
+
+	unrenamed *Table // nil if no command is renamed
+
+	specs []*Spec // every row, subcommands included, by ID
 }
 
 // A slot holds a row under the name that clients call it by: its own, unless it

@@ -381,6 +381,14 @@ func (w *Worker) Do(s *command.Session, args ...[]byte) []byte {
 	}
 }
 
+// DoUnrenamed is Do for a command that only reads, named as it is without rename-command.
+func (w *Worker) DoUnrenamed(s *command.Session, args ...[]byte) []byte {
+	table := w.batch.table
+	w.batch.table = table.Unrenamed()
+	defer func() { w.batch.table = table }()
+	return w.Do(s, args...)
+}
+
 func (w *Worker) do(s *command.Session, args [][]byte) []byte {
 	w.out.begin(nil, s.Proto)
 	pinWait := s.PinWait

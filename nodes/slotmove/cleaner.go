@@ -42,7 +42,7 @@ type cleaner struct {
 	follows atomic.Bool // the server was a replica in the last View that commands have got
 	still   atomic.Bool // frozen is not 0
 
-	predecessors map[bus.ID]bool // failed masters that this node has replaced, true until saveInherited has run; only for run
+	predecessors map[bus.ID]*predecessor // only for run
 
 	lostMu sync.Mutex
 	lost   slot.Set // slots that other nodes have claimed, or have got by a move; guarded by lostMu
@@ -59,7 +59,7 @@ type cleaner struct {
 
 func (cl *cleaner) init(m *Mover) {
 	cl.m, cl.wake, cl.changed = m, make(chan struct{}, 1), make(chan struct{})
-	cl.predecessors = map[bus.ID]bool{}
+	cl.predecessors = map[bus.ID]*predecessor{}
 }
 
 // kick has the cleaner look at the hidden slots soon.
@@ -136,15 +136,19 @@ func (m *Mover) Look() {
 // allSlots has every slot. Nobody changes it.
 var allSlots = *rules.Set([]slot.Range{{First: 0, Last: slot.Count - 1}})
 
-// do is ask for a command that cannot fail. It reports whether the command was executed.
+// do executes a command that cannot fail. It reports whether the command was executed.
 func (cl *cleaner) do(db int, args ...[]byte) bool {
-	_, done := cl.ask(db, args...)
-	return done
+	return cl.whenThawed(func() { cl.execute(db, args...) })
 }
 
-// ask executes a command of no client in a database, as soon as the data may change, and returns the reply. It reports false, and
-// does nothing, on a replica and when the server ends.
+// ask executes a command of no client in a database, and returns the reply. done is as for whenThawed.
 func (cl *cleaner) ask(db int, args ...[]byte) (reply []byte, done bool) {
+	done = cl.whenThawed(func() { reply = cl.execute(db, args...) })
+	return reply, done
+}
+
+// whenThawed calls f under mu as soon as the data may change. It reports false, and does nothing, on a replica and when the server ends.
+func (cl *cleaner) whenThawed(f func()) bool {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	for cl.frozen != 0 && !cl.replica {
@@ -157,22 +161,27 @@ func (cl *cleaner) ask(db int, args ...[]byte) (reply []byte, done bool) {
 		}
 		cl.mu.Lock()
 		if ended {
-			return nil, false
+			return false
 		}
 	}
-	if cl.replica {
-		return nil, false
+	if !cl.replica {
+		f()
 	}
-	return cl.execute(db, args...), true
+	return !cl.replica
 }
 
 // execute executes a command of no client in a database. The caller holds mu.
 func (cl *cleaner) execute(db int, args ...[]byte) (reply []byte) {
+	cl.turnTo(db)
+	return cl.work.Do(cl.named, args...)
+}
+
+// turnTo prepares work and named for a database. The caller holds mu.
+func (cl *cleaner) turnTo(db int) {
 	if cl.work == nil {
 		cl.work, cl.named = cl.m.Engine.NewWorker(), cl.m.Engine.NewInternal()
 	}
 	cl.named.DB = cl.m.Engine.KS.DB(db)
-	return cl.work.Do(cl.named, args...)
 }
 
 // isReplica reports whether the data are those of a master.

@@ -30,8 +30,8 @@ const (
 // compare deletes the keys of slots that the nodes which serve them have, too, and takes these slots from left.
 func (cl *cleaner) compare(v *cluster.View, unsure, left *slot.Set) {
 	for _, p := range v.Fallen {
-		if _, known := cl.predecessors[p.ID]; !known {
-			cl.predecessors[p.ID] = true
+		if cl.predecessors[p.ID] == nil {
+			cl.predecessors[p.ID] = &predecessor{}
 		}
 	}
 	owners := make(map[bus.ID]*slot.Set)
@@ -73,12 +73,13 @@ func (cl *cleaner) compareWith(id bus.ID, slots *slot.Set) (kept int, err error)
 		return 0, err
 	}
 	defer to.close()
-	if cl.predecessors[id] {
+	if p := cl.predecessors[id]; p != nil && !p.saved {
 		if err := to.request("PING"); err != nil { // it may still be loading
 			return 0, err
 		}
-		cl.saveInherited(id, slots)
-		cl.predecessors[id] = false
+		if !cl.saveInherited(id, p, slots) {
+			return 0, errNotSaved
+		}
 	}
 	ks := cl.m.Engine.KS
 	for db := range ks.DBCount() {

@@ -266,6 +266,8 @@ func (m *Machine) takeOver() {
 	for s := old.slots.Next(0); s < slot.Count; s = old.slots.Next(s + 1) {
 		if m.inherits(s) {
 			m.assign(s, m.self)
+		} else {
+			delete(m.slots.importing, s) // see endsImport
 		}
 	}
 	m.claimTaken()

@@ -102,3 +102,29 @@ func TestTakeoverHasANewerEpochThanTheMaster(t *testing.T) {
 		t.Errorf("the new master has the epoch %d, error %v", m.self.ConfigEpoch, err)
 	}
 }
+
+// The replica is promoted before it hears that its master has finished a key-by-key import.
+func TestClaimOfTheFormerMasterEndsAnImport(t *testing.T) {
+	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	for _, released := range []bool{false, true} {
+		m := New(Settings{Timeout: 1000}, 1)
+		if err := m.Load([]byte(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,master - 0 0 7 connected 20-16383 [7-<-" + c + "]\n" +
+			b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 6 connected\n" +
+			c + " 127.0.0.1:3@13,,shard-id=" + c + " master - 0 0 5 connected 0-19\nvars currentEpoch 7 lastVoteEpoch 0\n")); err != nil {
+			t.Fatal(err)
+		}
+		m.Adopt(true, func(int) bool { return false })
+		former, source := m.Find([]byte(b)), m.Find([]byte(c))
+		if released {
+			claims := *source.slots
+			claims.Remove(7)
+			m.claim(source, 5, &claims)
+		}
+		claims := noSlots
+		claims.Add(7)
+		m.claim(former, 6, &claims)
+		if ended := m.slots.importing[7] == nil; ended != released || (m.OwnerOf(7) == former) != released {
+			t.Errorf("the source has released the slot: %t; the import has ended: %t; owner %s", released, ended, m.OwnerOf(7).ID)
+		}
+	}
+}

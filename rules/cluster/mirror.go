@@ -89,7 +89,13 @@ func (o *ownership) keepMoves(master *Node) {
 // may, too.
 func (m *Machine) mayClaim(master *Node, s int) bool {
 	from := m.slots.importing[s]
-	return from == nil || from.Shard == master.Shard || master == m.self.master
+	return from == nil || from.Shard == master.Shard || master == m.self.master || m.endsImport(master, s)
+}
+
+// endsImport reports whether a claim shows that the master which this node has replaced had finished the import of a slot. This node
+// has missed the end. If it kept its copies of the keys as an import, a repair would bring back those that clients delete at the owner.
+func (m *Machine) endsImport(master *Node, s int) bool {
+	return m.slots.importing[s] != nil && m.self.is(bus.Master) && master.Shard == m.self.Shard && !m.sight.Group.On && m.slots.isFree(s)
 }
 
 // redirectMoves has moves of slots go on with a master that has taken the place of the other side. A master without slots

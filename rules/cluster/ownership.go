@@ -114,7 +114,7 @@ func (m *Machine) claim(n *Node, epoch uint64, claims *slot.Set) {
 		return
 	}
 	leader := m.self.leader()
-	lost, claimed := new(slot.Set), 0
+	lost, copies, claimed := new(slot.Set), noSlots, 0
 	for s := claims.Next(0); s < slot.Count; s = claims.Next(s + 1) {
 		claimed++
 		if m.slots.owner[s] == n {
@@ -126,6 +126,9 @@ func (m *Machine) claim(n *Node, epoch uint64, claims *slot.Set) {
 		}
 		if m.slots.owner[s] == leader {
 			lost.Add(s)
+		} else if m.endsImport(n, s) {
+			delete(m.slots.importing, s)
+			copies.Add(s)
 		}
 		if m.slots.owner[s] != nil && m.slots.owner[s] == n.successor {
 			n.successor = nil // n has taken its slots back
@@ -142,6 +145,9 @@ func (m *Machine) claim(n *Node, epoch uint64, claims *slot.Set) {
 		}
 	}
 	m.redirectMoves(n)
+	if copies != noSlots {
+		m.act(DataAction{Kind: DeleteLost, Slots: new(copies)})
+	}
 	if *lost == noSlots {
 		return
 	}
