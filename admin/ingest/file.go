@@ -28,7 +28,11 @@ type File struct {
 }
 
 // Log is the files of an append-only log, in the order in which they are read.
-type Log struct{ Files []string }
+type Log struct {
+	Files []string
+
+	progress func(done, total int64) // see Replay; nil for an import
+}
 
 const (
 	logFolder     = "appendonlydir"

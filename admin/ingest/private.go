@@ -61,8 +61,8 @@ func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
 	return p, nil
 }
 
-// load starts the server, and waits until it has loaded the log.
-func (l *Log) load(ctx context.Context) (*Private, error) {
+// load starts the server with further arguments, and waits until it has loaded the log.
+func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 	program, err := child.Self()
 	if err != nil {
 		return nil, err
@@ -81,6 +81,7 @@ func (l *Log) load(ctx context.Context) (*Private, error) {
 		"--appendonly", "yes", "--appenddirname", logFolder, "--appendfilename", logName, "--appendfsync", "no",
 		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
 	}}
+	p.cmd.Args = append(p.cmd.Args, args...)
 	if err := child.NewStarter().Start(p.cmd); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(p.dir))
 	}
@@ -88,7 +89,7 @@ func (l *Log) load(ctx context.Context) (*Private, error) {
 		_ = p.cmd.Wait() // the log tells why the process has ended
 		close(p.done)
 	}()
-	if err := p.await(ctx); err != nil {
+	if err := p.await(ctx, l.progress); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -119,12 +120,15 @@ func (l *Log) link(folder string) error {
 	return errors.Join(os.WriteFile(filepath.Join(folder, last), nil, 0o600), os.WriteFile(filepath.Join(folder, logName+manifestEnd), text, 0o600))
 }
 
-// await waits until the server has loaded the log.
-func (p *Private) await(ctx context.Context) error {
+// errNotLoaded begins the error about a log that the server has refused.
+const errNotLoaded = "[ERR] The AOF cannot be loaded, and nothing was imported:"
+
+// await waits until the server has loaded the log. progress may be nil.
+func (p *Private) await(ctx context.Context, progress func(done, total int64)) error {
 	for pause := loadEvery; ; pause = min(2*pause, loadMost) {
 		select {
 		case <-p.done:
-			return fmt.Errorf("[ERR] The AOF cannot be loaded, and nothing was imported:\n%s", p.reason())
+			return errors.New(errNotLoaded + "\n" + p.reason())
 		case <-ctx.Done():
 			return errUntouched
 		case <-time.After(pause):
@@ -133,7 +137,10 @@ func (p *Private) await(ctx context.Context) error {
 		if err != nil {
 			continue // the server does not listen yet
 		}
-		_, err = c.Do("PING")
+		if _, err = c.Do("PING"); err != nil && progress != nil {
+			info, _ := client.AskInfo(c.Do, "persistence") // without an answer there is no progress
+			progress(info.Number("loading_loaded_bytes"), info.Number("loading_total_bytes"))
+		}
 		c.Close()
 		if err == nil {
 			return nil

@@ -35,7 +35,7 @@ type sink struct {
 	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
 	release    int  // the server's redis_version as 100 times major plus minor
 	recoder    rdb.Recoder
-	journal    *Journal  // learns of the keys before they are sent
+	journal    *Journal  // learns of the keys before they are sent; nil for a Writer
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
 	next       *batch
 	queue      chan *batch
@@ -47,6 +47,9 @@ type sink struct {
 	// unwritten has the hashes of keys that the journal has, although a key of this name in the cluster is not the import's: the master
 	// had one already, or the request was never sent. It may be read after close.
 	unwritten []uint64
+
+	keepsOthers bool  // a key that the master has is no error
+	kept        int64 // number of these; it may be read after finish
 }
 
 // newSink connects to a master.
@@ -121,6 +124,10 @@ func (k *sink) send(b *batch) error {
 			k.shown.restored(key, k.to.Address, line)
 		}
 		if bytes.HasPrefix(line, []byte("-BUSYKEY")) {
+			if k.keepsOthers {
+				k.kept++
+				continue
+			}
 			k.unwritten = append(k.unwritten, name{b.db, key}.hash())
 		}
 		if first == nil && bytes.HasPrefix(line, []byte("-")) {
@@ -254,8 +261,10 @@ func (k *sink) add(key string, requests []byte) error {
 // flush hands over the requests made so far. It returns the error of an earlier batch.
 func (k *sink) flush() error {
 	if len(k.next.keys) > 0 {
-		if err := k.journal.flush(); err != nil {
-			return err
+		if k.journal != nil {
+			if err := k.journal.flush(); err != nil {
+				return err
+			}
 		}
 		k.wg.Add(1)
 		k.queue <- k.next

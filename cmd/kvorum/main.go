@@ -11,6 +11,7 @@ import (
 	"kvorum/nodes/cluster"
 	"kvorum/nodes/quorum"
 	"kvorum/process"
+	"kvorum/programs/backup"
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
 	"kvorum/programs/dashboard"
@@ -40,7 +41,8 @@ programs:
   benchmark measure throughput and latency (arguments of redis-benchmark)
   check-aof check and repair an AOF (arguments of redis-check-aof)
   check-rdb check or analyze an RDB file (arguments of redis-check-rdb; --report)
-  restore   restore a server from a backup
+  backup    continuous backup and point-in-time recovery of a deployment
+  restore   restore a server from an RDB file
   health    liveness and readiness check; the exit status is the result
   container the entry point of the container image
   pod       the entry point of the containers of the Helm chart
@@ -111,6 +113,8 @@ func run(name, program string, args []string) int {
 		return check.RDB(name, args, server.RedisVersion, os.Stdout, os.Stderr)
 	case "proxy":
 		return proxy.Main(name, args, server.Version, os.Stdout, os.Stderr)
+	case "backup":
+		return backup.Main(args, os.Stdout, os.Stderr)
 	case "restore":
 		parts := restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored,
 			ReadNodes: cluster.ReadFile}

@@ -101,6 +101,7 @@ var layout = []room{
 var dependencies = map[string]string{
 	"github.com/BurntSushi/toml":         "docs/design/0016-moving-pools.md",
 	"github.com/klauspost/compress":      "docs/design/rdb.md",
+	"github.com/minio/minio-go/v7":       "docs/design/backup.md",
 	"github.com/pierrec/lz4/v4":          "docs/design/rdb.md",
 	"github.com/nyaosorg/go-readline-ny": "docs/design/0011-line-editing.md",
 	"go.yaml.in/yaml/v4":                 "docs/design/yaml.md",

@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"kvorum/data/rdb"
+)
+
+const (
+	partBytes    = 8 << 20
+	basesAtOnce  = 2                // transfers of RDB files: each needs memory here, and a fork in Redis
+	partPatience = 45 * time.Second // how long a part is retried; a server gives up a transfer that stalls for its repl-timeout
+	probeName    = "probe"
+)
+
+// storeBase stores the RDB file of a position, which it reads to its end. server is for messages.
+func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, server string) error {
+	began := time.Now()
+	w := &partWriter{ctx: ctx, a: a, part: part{baseID: baseID{at, began.UnixMilli(), a.writer}}, buffer: make([]byte, 0, partBytes)}
+	in := &firstError{Reader: io.TeeReader(data, w)}
+	unusable := checkRDB(in)
+	_, _ = io.Copy(io.Discard, in) // in keeps the error
+	if in.err != nil {
+		return in.err
+	}
+	if w.last = true; w.flush() != nil {
+		return w.err
+	}
+	a.mu.Lock()
+	for _, name := range w.stored {
+		a.note(name)
+	}
+	a.mu.Unlock()
+	a.stats.Bases.Add(1)
+	a.log.Noticef("Stored a base of %s: %d bytes in %.1f seconds", server, w.size, time.Since(began).Seconds())
+	if unusable != nil {
+		a.stats.Unsupported.Add(1)
+		a.log.Warningf("This version of kvorum cannot restore the base of %s: %v", server, unusable)
+	}
+	return nil
+}
+
+// checkRDB returns why a restore would fail at an RDB file, as far as a scanner can tell.
+func checkRDB(data io.Reader) error {
+	in := rdb.NewScanner(data, true)
+	for {
+		it, err := in.Next()
+		switch {
+		case err != nil || it.Kind == rdb.KindEnd:
+			return err
+		case it.Kind == rdb.KindKey:
+			if err := cmp.Or(it.Lacks(), in.PassLarge(it)); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// firstError is a reader that ends for good with its first error, and keeps it unless it is io.EOF.
+type firstError struct {
+	io.Reader
+	err   error
+	ended bool
+}
+
+func (r *firstError) Read(p []byte) (int, error) {
+	if r.ended {
+		return 0, cmp.Or(r.err, io.EOF)
+	}
+	n, err := r.Reader.Read(p)
+	if r.ended = err != nil; !errors.Is(err, io.EOF) {
+		r.err = err
+	}
+	return n, err
+}
+
+// partWriter stores what is written to it as parts of a base.
+type partWriter struct {
+	ctx context.Context
+	a   *archive
+	part
+	buffer []byte
+	stored []string
+	size   int64
+	err    error
+}
+
+func (w *partWriter) Write(p []byte) (n int, err error) {
+	for n < len(p) && w.err == nil {
+		if len(w.buffer) == partBytes && w.flush() != nil {
+			break
+		}
+		some := min(len(p)-n, partBytes-len(w.buffer))
+		w.buffer, n = append(w.buffer, p[n:n+some]...), n+some
+	}
+	return n, w.err
+}
+
+func (w *partWriter) flush() error {
+	name, began := w.name(), time.Now()
+	data := seal(name, w.buffer)
+	for wait := retryPauseFirst; ; wait = min(2*wait, retryPauseMax) {
+		if w.err = w.a.put(w.ctx, name, data); w.err == nil {
+			break
+		}
+		w.a.stats.StoreErrors.Add(1)
+		if time.Since(began) > partPatience || !pause(w.ctx, wait) {
+			return w.err
+		}
+	}
+	w.stored, w.size = append(w.stored, name), w.size+int64(len(w.buffer))
+	w.number, w.buffer = w.number+1, w.buffer[:0]
+	return nil
+}
+
+// probe writes an object without meaning. A server is spared a snapshot that the store would not take.
+func (a *archive) probe(ctx context.Context) error {
+	err := a.put(ctx, probeName, seal(probeName, nil))
+	if err != nil {
+		a.stats.StoreErrors.Add(1)
+	}
+	return err
+}

@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// When says which recovery point is restored. The zero value stands for the newest one.
+type When struct {
+	At time.Time // the newest point that is not after this time
+	// BeforeFlush asks for the state just before a flush: the only one, or the newest one that is not after At.
+	BeforeFlush bool
+}
+
+// choose returns the point to restore, and what to say about it.
+func (x *index) choose(ctx context.Context, w When) (p point, about string, err error) {
+	if w.BeforeFlush {
+		return x.beforeFlush(ctx, w.At)
+	}
+	at := x.newestBatch().last
+	if !w.At.IsZero() {
+		at = w.At.UnixMilli()
+	}
+	points, err := x.points(ctx, at-gapMs, at)
+	if err != nil {
+		return p, "", err
+	}
+	if len(points) == 0 {
+		return p, "", x.errNoPointAt(at)
+	}
+	p = points[len(points)-1]
+	return p, "the recovery point of " + formatMs(p.Time), nil
+}
+
+// points returns the points from one time to another, oldest first.
+func (x *index) points(ctx context.Context, from, to int64) (points []point, err error) {
+	for _, id := range x.batches {
+		if id.last < from || id.first > to {
+			continue
+		}
+		var b batch
+		if err := x.getJSON(ctx, id.name(), &b); err != nil {
+			return nil, err
+		}
+		points = append(points, slices.DeleteFunc(b.Points, func(p point) bool { return p.Time < from || p.Time > to })...)
+	}
+	slices.SortStableFunc(points, func(a, b point) int { return int(a.Time - b.Time) })
+	return points, nil
+}
+
+// errNoPointAt names the points around a time that is in no window. An older point would silently lack writes.
+func (x *index) errNoPointAt(at int64) error {
+	text, before, after := "there is no recovery point for "+formatMs(at), "", ""
+	for _, w := range x.windows() {
+		if w.Last.UnixMilli() < at {
+			before = "; the last one before is " + Format(w.Last)
+		} else if after == "" {
+			after = "; the first one after is " + Format(w.First)
+		}
+	}
+	return errors.New(text + before + after)
+}
+
+// chooseFlush returns the flush that When describes.
+func (x *index) chooseFlush(at time.Time) (*Flush, error) {
+	flushes := x.flushes()
+	if !at.IsZero() {
+		flushes = slices.DeleteFunc(flushes, func(f Flush) bool { return f.Time.After(at) })
+	}
+	switch n := len(flushes); {
+	case n == 0 && at.IsZero():
+		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB. One of the last seconds may not be stored yet, and one in a gap is unknown: use --at")
+	case n == 0:
+		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB until " + Format(at) + ": kvorum backup list shows their times")
+	case n > 1 && at.IsZero(): // the newest one may only have emptied the target for this restore
+		return nil, fmt.Errorf("the backup has %d flushes, the last two at %s and %s: add --at with the time of one, as kvorum backup list shows it",
+			n, Format(flushes[n-2].Time), Format(flushes[n-1].Time))
+	}
+	return &flushes[len(flushes)-1], nil
+}
+
+// beforeFlush returns the last point before a flush, with the shards that were flushed advanced to the command.
+func (x *index) beforeFlush(ctx context.Context, at time.Time) (p point, about string, err error) {
+	f, err := x.chooseFlush(at)
+	if err != nil {
+		return p, "", err
+	}
+	what := "the " + f.Command + " of " + Format(f.Time)
+	before, err := x.lastPointBefore(ctx, f)
+	if err != nil {
+		return p, "", err
+	}
+	if before == nil {
+		return p, "", errors.New("the backup has no recovery point before " + what)
+	}
+	p = *before
+	if steady, err := x.slotsStayed(ctx, &p, f); err != nil || !steady {
+		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + " (slots may have moved in between)", err
+	}
+	for i := range p.Shards {
+		for _, s := range f.segments {
+			if !x.precedes(p.Shards[i].position, s.start()) {
+				continue
+			}
+			if x.plan(s.start()) == nil {
+				return p, "", errors.New("a part of the stream before " + what + " is missing: use --at " + formatMs(p.Time))
+			}
+			p.Shards[i].position = s.start()
+		}
+	}
+	return p, "the state just before " + what, nil
+}
+
+// lastPointBefore returns the newest point from which the stream of each flushed shard leads to its flush, or nil. Times do not tell
+// that: the backup may have got the command late.
+func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
+	for _, id := range slices.Backward(x.batches) {
+		if id.first > f.last {
+			continue
+		}
+		var b batch
+		if err := x.getJSON(ctx, id.name(), &b); err != nil {
+			return nil, err
+		}
+		for _, p := range slices.Backward(b.Points) {
+			flushed := func(s shard) bool {
+				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(position{flush.id, flush.to}, s.position) })
+			}
+			leads := func(s shard) bool {
+				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(s.position, flush.start()) })
+			}
+			if p.Time <= f.last && !slices.ContainsFunc(p.Shards, flushed) && slices.ContainsFunc(p.Shards, leads) {
+				return &p, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// slotsStayed reports whether each shard of a point still had its slots at a flush, as far as the points up to the next one after it show.
+func (x *index) slotsStayed(ctx context.Context, p *point, f *Flush) (bool, error) {
+	if len(p.Shards) == 1 && p.Shards[0].Node == "" {
+		return true, nil
+	}
+	next := slices.IndexFunc(x.batches, func(b batchID) bool { return b.last > f.last })
+	if next < 0 {
+		return false, nil
+	}
+	later, err := x.points(ctx, p.Time, x.batches[next].last)
+	if err != nil {
+		return false, err
+	}
+	for _, l := range later {
+		for _, s := range l.Shards {
+			same := func(o shard) bool { return slices.Equal(o.Slots, s.Slots) && x.precedes(o.position, s.position) }
+			if s.Imports != nil || !slices.ContainsFunc(p.Shards, same) {
+				return false, nil
+			}
+		}
+		if l.Time > f.last {
+			break
+		}
+	}
+	return true, nil
+}

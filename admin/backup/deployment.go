@@ -1,0 +1,159 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/client"
+	"kvorum/client/topology"
+)
+
+// Deployment says how to reach a server with its replicas, the master that Sentinels name, or a cluster.
+type Deployment struct {
+	Seeds      []string // addresses of some of its servers, or of Sentinels
+	MasterName string   // with Sentinels; it may be "" if they monitor one master
+	Servers    client.Dialer
+	Sentinels  client.Dialer
+}
+
+// askTimeout limits connecting and each reply, other than those of a replication link.
+const askTimeout = 2 * time.Second
+
+func dialWith(d client.Dialer) func(context.Context, string) (*client.Conn, error) {
+	d.Timeout = askTimeout
+	return d.Dial
+}
+
+// mode is a kind of deployment, as INFO calls it.
+type mode string
+
+const (
+	standalone mode = "standalone"
+	sentinel   mode = "sentinel"
+	cluster    mode = "cluster"
+)
+
+// usageError is an error that no later attempt can mend.
+type usageError struct{ error }
+
+// identify asks the seeds what they are, and completes MasterName.
+func (d *Deployment) identify(ctx context.Context) (mode, error) {
+	var problems []error
+	for _, seed := range d.Seeds {
+		m, err := d.identifySeed(ctx, seed, d.Servers)
+		if client.IsReply(err) && d.Sentinels != d.Servers {
+			if other, errOther := d.identifySeed(ctx, seed, d.Sentinels); other == sentinel {
+				m, err = other, errOther
+			}
+		}
+		if client.IsReply(err, "NOAUTH", "WRONGPASS", "NOPERM") {
+			err = usageError{err}
+		}
+		if err == nil {
+			return m, nil
+		}
+		problems = append(problems, fmt.Errorf("%s: %w", seed, err))
+	}
+	return "", errors.Join(problems...)
+}
+
+func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.Dialer) (mode, error) {
+	c, err := dialWith(with)(ctx, seed)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	info, err := client.AskInfo(c.Do, "server")
+	if err != nil {
+		return "", err
+	}
+	m := mode(info["redis_mode"] + info["server_mode"])
+	if info["redis_mode"] != "" {
+		m = mode(info["redis_mode"])
+	}
+	switch {
+	case m == sentinel:
+		return m, d.chooseMaster(c)
+	case m != standalone && m != cluster:
+		return m, usageError{errors.New("it is no server, Sentinel or cluster node")}
+	case d.MasterName != "":
+		return m, usageError{errors.New("--master-name is given, but this is no Sentinel")}
+	}
+	return m, nil
+}
+
+// chooseMaster checks MasterName, or sets it to a Sentinel's only master.
+func (d *Deployment) chooseMaster(c *client.Conn) error {
+	masters, err := c.Call("SENTINEL", "MASTERS")
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, m := range masters.Elems {
+		names = append(names, client.Fields(m)["name"])
+	}
+	if d.MasterName == "" && len(names) == 1 {
+		d.MasterName = names[0]
+	}
+	if !slices.Contains(names, d.MasterName) {
+		return usageError{fmt.Errorf("--master-name must be one of the masters of this Sentinel: %s", strings.Join(names, ", "))}
+	}
+	return nil
+}
+
+// finder knows the present masters of a deployment. Any goroutine may use it.
+type finder struct {
+	*topology.Follower
+	mode mode
+
+	mu    sync.Mutex
+	view  *topology.View
+	found chan struct{} // closed with the first view that has a master
+}
+
+// find follows a deployment until the context ends. log may be nil.
+func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder {
+	f := &finder{mode: m, view: &topology.View{}, found: make(chan struct{})}
+	tell := sync.OnceFunc(func() { close(f.found) })
+	o := topology.Options{Seeds: d.Seeds, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
+		Changed: func(v *topology.View) {
+			f.mu.Lock()
+			f.view = v
+			f.mu.Unlock()
+			if len(mastersOf(v)) > 0 {
+				tell()
+			}
+		}}
+	switch m {
+	case cluster:
+		f.Follower = topology.FollowCluster(ctx, o)
+	case sentinel:
+		o.Names = []string{d.MasterName}
+		f.Follower = topology.FollowSentinels(ctx, o)
+	default:
+		f.Follower = topology.FollowReplication(ctx, o)
+	}
+	return f
+}
+
+func (f *finder) current() *topology.View {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view
+}
+
+// mastersOf returns the addresses of the masters that are known.
+func mastersOf(v *topology.View) (addresses []string) {
+	for _, s := range v.Shards {
+		if s.Master.Address != "" {
+			addresses = append(addresses, s.Master.Address)
+		}
+	}
+	return addresses
+}

@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/resp"
+)
+
+// linkTimeout is how long a replication link may be silent. A master sends PING every ten seconds.
+const linkTimeout = time.Minute
+
+// link is a connection on which a server is asked for its data, as by a replica.
+type link struct {
+	*client.Conn
+	address string
+	info    client.Info // INFO replication
+	stop    func() bool // keeps the end of the context from closing the connection
+}
+
+// hidden reports whether the server leaves an observer out of WAIT, min-replicas-to-write and failovers.
+func (l *link) hidden() bool { return l.info["connected_observers"] != "" }
+
+// counts reports whether the server takes the link for a replica that could replace it.
+func (l *link) counts() bool { return !l.hidden() && l.info["role"] == "master" }
+
+func (l *link) close() {
+	l.stop()
+	_ = l.Close() // nothing is left to send
+}
+
+// open connects to a server. The end of the context closes the connection.
+func (r *runner) open(ctx context.Context, address string) (*link, error) {
+	c, err := dialWith(r.Servers)(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	l := &link{Conn: c, address: address, stop: context.AfterFunc(ctx, func() { _ = c.Close() })}
+	if l.info, err = client.AskInfo(c.Do, "replication"); err != nil {
+		l.close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// openFor connects to the server from which a master's data are read: a kvorum master itself, else one of its replicas if that suits.
+func (r *runner) openFor(ctx context.Context, master string, suits func(replica, master *link) bool) (*link, error) {
+	m, err := r.open(ctx, master)
+	if err != nil {
+		return nil, err
+	}
+	if m.info["role"] != "master" {
+		m.close()
+		return nil, errors.New("it is a replica now")
+	}
+	if m.hidden() {
+		return m, nil
+	}
+	for _, address := range topology.OnlineReplicas(m.info) {
+		l, err := r.open(ctx, address)
+		if err != nil {
+			continue // the master will do
+		}
+		if l.info["master_link_status"] == "up" && l.info["master_replid"] == m.info["master_replid"] && suits(l, m) {
+			m.close()
+			return l, nil
+		}
+		l.close()
+	}
+	return m, nil
+}
+
+// resumeAt returns the position from which to ask a server for its stream; ok is false if the catalog has none that the server may
+// share. former is an ID that the shard has had, or "".
+func resumeAt(c *catalog, info client.Info, former string) (at position, ok bool) {
+	if at, ok = c.reach(positionOf(info)); ok {
+		return at, true
+	}
+	if info["master_replid2"] == former {
+		former = ""
+	}
+	if at, ok = c.reach(position{info["master_replid2"], info.Number("second_repl_offset") - 1}); ok {
+		return at, true
+	}
+	return c.reach(position{former, math.MaxInt64}) // kvorum remembers further IDs
+}
+
+// inBacklog reports whether a server has the stream from a position on in memory.
+func inBacklog(info client.Info, at position) bool {
+	return info["repl_backlog_active"] == "1" && at.Offset+1 >= info.Number("repl_backlog_first_byte_offset")
+}
+
+// psync asks for the stream from a position on, or for an RDB file if its ID is "". The server goes on under the ID of now. If it sends
+// an RDB file first, now is the position of that, and the caller must read it to its end.
+func (l *link) psync(from position) (now position, rdbFile io.Reader, err error) {
+	if _, err := l.Call("REPLCONF", "capa", "eof", "capa", "psync2", "capa", "observer"); err != nil {
+		return now, nil, err
+	}
+	words := []string{"PSYNC", "?", "-1"}
+	if from.ID != "" {
+		words = []string{"PSYNC", from.ID, strconv.FormatInt(from.Offset+1, 10)}
+	}
+	if err := l.Send(resp.AppendCommandStrings(nil, words...)); err != nil {
+		return now, nil, err
+	}
+	l.SetTimeout(linkTimeout)
+	var line []byte
+	for len(line) == 0 && err == nil { // empty lines show that the server prepares the file
+		line, err = l.Line()
+	}
+	if err != nil {
+		return now, nil, err
+	}
+	switch reply := strings.Fields(string(line)); {
+	case line[0] == '-':
+		return now, nil, &client.ReplyError{Text: string(line[1:])}
+	case len(reply) == 2 && reply[0] == "+CONTINUE" && isID(reply[1]) && from.ID != "":
+		return position{reply[1], from.Offset}, nil, nil
+	case len(reply) == 3 && reply[0] == "+FULLRESYNC" && isID(reply[1]) && parseNumbers(reply[2:], &now.Offset):
+		now.ID = reply[1]
+		rdbFile, err = l.Snapshot()
+		return now, rdbFile, err
+	}
+	return now, nil, fmt.Errorf("unexpected reply to PSYNC: %q", line)
+}
+
+// acknowledge keeps the link alive. A server that takes it for a replica is told no progress, so that WAIT does not count it.
+func (l *link) acknowledge(offset int64) error {
+	if l.counts() {
+		offset = 0
+	}
+	return l.Send(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", strconv.FormatInt(offset, 10)))
+}

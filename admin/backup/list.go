@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Contents is what a repository can restore.
+type Contents struct {
+	Windows []Window // oldest first; between two there is a gap
+	Flushes []Flush  // oldest first
+	Keep    time.Duration
+}
+
+// Window is a time in which recovery points are at most five seconds apart.
+type Window struct{ First, Last time.Time }
+
+// Flush is a FLUSHALL or FLUSHDB. In a cluster it stands for those that the shards have got within a minute.
+type Flush struct {
+	Time    time.Time // when the backup got the first of them; later than the command if the stream was interrupted
+	Command string
+	Shards  int
+
+	last     int64
+	segments []segment
+}
+
+const flushSpreadMs = 60_000
+
+// List returns what can be restored.
+func (r Repository) List(ctx context.Context) (*Contents, error) {
+	x, err := r.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := r.settings(ctx)
+	if err != nil && !errors.Is(err, errNoRepository) {
+		return nil, err
+	}
+	return &Contents{x.windows(), x.flushes(), time.Duration(s.KeepMs) * time.Millisecond}, nil
+}
+
+func (x *index) windows() (list []Window) {
+	for _, b := range x.batches {
+		first, last := time.UnixMilli(b.first), time.UnixMilli(b.last)
+		if n := len(list) - 1; n < 0 || b.first-list[n].Last.UnixMilli() > gapMs {
+			list = append(list, Window{first, last})
+		} else if last.After(list[n].Last) {
+			list[n].Last = last
+		}
+	}
+	return list
+}
+
+func (s segment) start() position { return position{s.id, s.from} }
+
+// flushes returns the flushes since the oldest point.
+func (x *index) flushes() (list []Flush) {
+	var all []segment
+	for _, h := range x.histories {
+		all = append(all, h.flushes...)
+	}
+	slices.SortFunc(all, func(a, b segment) int { return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.name(), b.name())) })
+	sameShard := func(a, b segment) bool { return x.precedes(a.start(), b.start()) || x.precedes(b.start(), a.start()) }
+	seen := map[span][]segment{}
+	for _, s := range all {
+		if s.time < x.batches[0].first || slices.ContainsFunc(seen[s.span], func(o segment) bool { return sameShard(o, s) }) {
+			continue // too old, or stored twice: by two processes, or again after a failover
+		}
+		seen[s.span] = append(seen[s.span], s)
+		n := len(list) - 1
+		if n < 0 || s.time-list[n].Time.UnixMilli() > flushSpreadMs || !strings.EqualFold(list[n].Command, s.flush) ||
+			slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) }) {
+			list, n = append(list, Flush{Time: time.UnixMilli(s.time), Command: strings.ToUpper(s.flush)}), n+1
+		}
+		f := &list[n]
+		f.Shards, f.last, f.segments = f.Shards+1, s.time, append(f.segments, s)
+	}
+	return list
+}
+
+// FormatDuration returns a duration as ParseDuration of the command line takes it, in its largest whole unit.
+func FormatDuration(d time.Duration) string {
+	for _, unit := range []struct {
+		size time.Duration
+		name string
+	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "m"}} {
+		if d > 0 && d%unit.size == 0 {
+			return fmt.Sprint(int64(d/unit.size), unit.name)
+		}
+	}
+	return d.String()
+}

@@ -1,0 +1,171 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"kvorum/admin/ingest"
+	"kvorum/data/rdb"
+	"kvorum/resp"
+)
+
+// replayed is the data of a shard at its position.
+type replayed struct {
+	shard
+	path string        // of an RDB file
+	keys map[int]int64 // by database; also those that the point does not take from this shard
+}
+
+// replay turns the base and the segments of a shard into an AOF in dir, and has a temporary server make an RDB file of it.
+func (x *index) replay(ctx context.Context, s shard, dir, title string, progress Progress) (*replayed, error) {
+	p := x.plan(s.position)
+	if p == nil {
+		return nil, errNoPlan(s)
+	}
+	stream, err := x.slices(ctx, p.pieces)
+	if err != nil {
+		return nil, err
+	}
+	files := []string{filepath.Join(dir, "base.rdb"), filepath.Join(dir, "stream.aof")}
+	step := progress("Downloading "+title, p.base.parts+int64(len(stream)), "objects")
+	err = writeFile(files[0], func(w io.Writer) error { return x.copyBase(ctx, p.base, w, step) })
+	if err == nil {
+		err = writeFile(files[1], func(w io.Writer) error { return x.copyStream(ctx, files[0], stream, w, step) })
+	}
+	step.End()
+	if err != nil {
+		return nil, err
+	}
+	step = progress("Replaying "+title, 0, "bytes")
+	defer step.End()
+	r := &replayed{shard: s, path: filepath.Join(dir, "data.rdb")}
+	if r.keys, err = (&ingest.Log{Files: files}).Replay(ctx, r.path, step.Set); err != nil {
+		return nil, fmt.Errorf("the data of master %s cannot be replayed: %w", s.Master, err)
+	}
+	return r, errors.Join(os.Remove(files[0]), os.Remove(files[1]))
+}
+
+func writeFile(path string, fill func(io.Writer) error) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriterSize(f, 1<<20)
+	if err = fill(w); err == nil {
+		err = w.Flush()
+	}
+	return cmp.Or(err, f.Close())
+}
+
+// slice is a span of a segment.
+type slice struct {
+	of segment
+	span
+}
+
+// slices returns the parts of segments that make up some pieces. Segments of several processes overlap.
+func (x *index) slices(ctx context.Context, pieces []piece) (list []slice, err error) {
+	for _, p := range pieces {
+		var segments []segment // sorted by their starts
+		err := x.Store.List(ctx, logDir+p.id+"/", func(name string) {
+			if s, ok := parseSegment(name); ok && s.touches(p.span) {
+				segments = append(segments, s)
+			}
+		})
+		if err != nil {
+			return nil, fmt.Errorf("the repository cannot be listed: %w", err)
+		}
+		for at := p.from; at < p.to; {
+			var longest segment
+			for ; len(segments) > 0 && segments[0].from <= at; segments = segments[1:] {
+				if segments[0].to > longest.to {
+					longest = segments[0]
+				}
+			}
+			if longest.to <= at {
+				return nil, fmt.Errorf("the stream of %s has just been deleted", position{p.id, at})
+			}
+			list = append(list, slice{longest, span{at, min(longest.to, p.to)}})
+			at = longest.to
+		}
+	}
+	return list, nil
+}
+
+func (x *index) copyBase(ctx context.Context, b *base, w io.Writer, step Step) error {
+	return x.fetch(ctx, b.names(), func(_ string, content []byte, err error) error {
+		if err == nil {
+			_, err = w.Write(content)
+		}
+		step.Add(1)
+		return err
+	})
+}
+
+// copyStream writes the commands that follow a base and change data.
+func (x *index) copyStream(ctx context.Context, basePath string, list []slice, w io.Writer, step Step) error {
+	db, err := streamDB(basePath)
+	if err != nil {
+		return err
+	}
+	if _, err := w.Write(resp.AppendCommandStrings(nil, "SELECT", db)); err != nil {
+		return err
+	}
+	var names []string
+	for _, s := range list {
+		names = append(names, s.of.name())
+	}
+	var split splitter
+	return x.fetch(ctx, names, func(name string, content []byte, err error) error {
+		if err != nil {
+			return err
+		}
+		s := list[0]
+		list = list[1:]
+		for in := content[s.from-s.of.from : s.to-s.of.from]; len(in) > 0; {
+			size, args, err := split.next(in)
+			if err == nil && args == nil && size < len(in) {
+				err = errors.New("a position is in the middle of a command")
+			}
+			if err != nil {
+				return &objectError{name, err}
+			}
+			if args != nil && !changesNoData(args) {
+				if _, err := w.Write(bytes.TrimLeft(in[:size], "\r\n")); err != nil {
+					return err
+				}
+			}
+			in = in[size:]
+		}
+		step.Add(1)
+		return nil
+	})
+}
+
+// streamDB returns the database that is selected in the stream at a base. A replica passes on its master's stream, without a SELECT.
+func streamDB(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	for in := rdb.NewScanner(f, false); ; {
+		it, err := in.Next()
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("the base cannot be read: %w", err)
+		case it.Kind == rdb.KindAux && string(it.Name) == "repl-stream-db" && !slices.Contains(it.Text, '-'):
+			return string(it.Text), nil
+		case it.Kind == rdb.KindSelect || it.Kind == rdb.KindKey || it.Kind == rdb.KindEnd:
+			return "0", nil
+		}
+	}
+}

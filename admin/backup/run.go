@@ -1,0 +1,359 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/client"
+)
+
+// The defaults of Options.
+const (
+	DefaultKeep        = 14 * 24 * time.Hour
+	DefaultBaseEvery   = 24 * time.Hour
+	DefaultUploadEvery = 10 * time.Second
+	DefaultPointEvery  = time.Second
+)
+
+const (
+	pruneEveryMax  = time.Hour
+	finishWithin   = 10 * time.Second // for the last uploads
+	catchUpWithin  = 200 * time.Millisecond
+	unknownLogMost = 100 // names of unknown commands that are logged
+)
+
+// Options say what Run archives, and how. A duration of zero stands for the default.
+type Options struct {
+	Deployment
+	Keep        time.Duration // how long recovery points are kept; it is saved, and the default is the saved one
+	BaseEvery   time.Duration
+	UploadEvery time.Duration
+	PointEvery  time.Duration
+	NewSource   bool // the deployment replaces the one that the repository has
+	Log         *logx.Logger
+}
+
+// Stats are the figures of Run. Any goroutine may read them.
+type Stats struct {
+	NewestPointMs atomic.Int64 // Unix time of the newest stored recovery point; 0 if there is none
+	QueuedBytes   atomic.Int64
+	UploadedBytes atomic.Int64
+	StoreErrors   atomic.Int64
+	Bases         atomic.Int64
+	Gaps          atomic.Int64 // streams that could not be continued
+	Unsupported   atomic.Int64 // commands and bases that a restore would fail at
+}
+
+// runner is the state of Run.
+type runner struct {
+	Options
+	*archive
+	finder *finder
+	bases  chan struct{} // has a value for each transfer of a base
+
+	streamsMu sync.Mutex
+	streams   map[string]*stream // by the master's address; only the goroutine of Run changes it
+	lastPoint point              // the newest one that was read or stored
+	unknown   sync.Map           // names of unknown commands that are logged
+	unknowns  atomic.Int32       // their number
+}
+
+// Run archives a deployment until the context ends. It outlasts failures of the servers and of the store; an error is about the
+// options, or says that the last points could not be stored.
+func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
+	o.BaseEvery, o.UploadEvery = cmp.Or(o.BaseEvery, DefaultBaseEvery), cmp.Or(o.UploadEvery, DefaultUploadEvery)
+	o.PointEvery = cmp.Or(o.PointEvery, DefaultPointEvery)
+	r := &runner{Options: o, bases: make(chan struct{}, basesAtOnce), streams: map[string]*stream{},
+		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: strings.ToLower(rand.Text()[:8]), wake: make(chan struct{}, 1)}}
+	work, stop := context.WithCancel(context.WithoutCancel(ctx)) // goes on for the last points
+	defer stop()
+	if err := r.start(ctx, work); err != nil || ctx.Err() != nil {
+		return err
+	}
+	last, uploaded := make(chan struct{}), make(chan error, 1)
+	go func() { uploaded <- r.upload(work, last) }()
+	go r.maintain(ctx)
+
+	rs := &rounds{finder: r.finder, dial: dialWith(r.Servers), conns: map[string]*client.Conn{}}
+	defer rs.closeOthers(nil)
+	if err := r.takePoints(ctx, work, rs, uploaded); err != nil {
+		return err
+	}
+	r.takePoint(work, rs)
+	pause(work, catchUpWithin) // the streams bring the writes of the last point
+	r.follow(work, nil)
+	r.commit()
+	close(last)
+	select {
+	case err := <-uploaded:
+		return err
+	case <-time.After(finishWithin):
+		return errors.New("the store has not taken the last recovery points")
+	}
+}
+
+// start waits for the deployment and the store. The finder runs until work ends.
+func (r *runner) start(ctx, work context.Context) error {
+	var m mode
+	var x *index
+	var stored settings
+	err := r.insist(ctx, "The deployment does not answer", func() (err error) {
+		m, err = r.identify(ctx)
+		return err
+	})
+	if err == nil {
+		err = r.insist(ctx, "The store fails", func() (err error) {
+			stored, err = r.settings(ctx)
+			if errors.Is(err, errDamaged) || errors.Is(err, errNewer) {
+				return usageError{err}
+			}
+			if err == nil || errors.Is(err, errNoRepository) {
+				x, err = r.index(ctx)
+			}
+			return err
+		})
+	}
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	r.catalog, r.finder = x.catalog, r.find(work, m, r.log)
+	if len(x.batches) > 0 {
+		var b batch
+		r.previous = x.newestBatch().name()
+		r.stats.NewestPointMs.Store(x.newestBatch().last)
+		if r.getJSON(ctx, r.previous, &b) == nil && len(b.Points) > 0 { // it only saves a full resync
+			r.lastPoint = b.Points[len(b.Points)-1]
+		}
+	}
+	return r.insist(ctx, "The backup cannot begin", func() error { return r.claim(ctx, stored, len(x.batches) > 0) })
+}
+
+// insist repeats a step until it succeeds, the context ends, or it returns a usageError. It logs each new error once.
+func (r *runner) insist(ctx context.Context, what string, step func() error) error {
+	told := ""
+	for wait := retryPauseFirst; ctx.Err() == nil; wait = min(2*wait, retryPauseMax) {
+		err := step()
+		if err == nil || errors.As(err, new(usageError)) {
+			return err
+		}
+		if err.Error() != told && ctx.Err() == nil {
+			told = err.Error()
+			r.log.Warningf("%s; retrying: %s", what, strings.ReplaceAll(told, "\n", "; "))
+		}
+		pause(ctx, wait)
+	}
+	return nil
+}
+
+// claim checks that the repository is this deployment's, and saves the settings. A restore would take the newest point, whichever
+// deployment it is of.
+func (r *runner) claim(ctx context.Context, stored settings, used bool) error {
+	sources := r.sources()
+	if used && !r.NewSource && len(stored.Sources) > 0 && !slices.ContainsFunc(sources, func(s string) bool { return slices.Contains(stored.Sources, s) }) {
+		related, err := r.continuesRepository(ctx)
+		if err != nil {
+			return err
+		}
+		if !related {
+			return usageError{fmt.Errorf("the repository has the backup of another deployment (%s). Give each deployment its own; "+
+				"if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
+		}
+		sources = slices.Concat(sources, stored.Sources[:min(len(stored.Sources), 16)])
+	}
+	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()), sources}
+	if err := r.put(ctx, settingsName, sealJSON(settingsName, s)); err != nil {
+		return err
+	}
+	r.Keep = time.Duration(s.KeepMs) * time.Millisecond
+	r.log.Noticef("Backing up %s; recovery points are kept for %s", strings.Join(r.Seeds, ", "), FormatDuration(r.Keep))
+	return nil
+}
+
+// sources returns the seeds in a form that differs between deployments.
+func (r *runner) sources() (list []string) {
+	for _, seed := range r.Seeds {
+		if host, _, err := net.SplitHostPort(seed); err != nil || host == "localhost" || net.ParseIP(host).IsLoopback() {
+			machine, _ := os.Hostname() // without one, the addresses decide
+			seed += " on " + machine
+		}
+		if r.MasterName != "" {
+			seed = r.MasterName + " at " + seed
+		}
+		list = append(list, seed)
+	}
+	return list
+}
+
+// continuesRepository reports whether a master has a replication ID that the repository knows.
+func (r *runner) continuesRepository(ctx context.Context) (bool, error) {
+	select {
+	case <-r.finder.found:
+	case <-time.After(askTimeout):
+		return false, errors.New(r.finder.Problem())
+	}
+	var problem error
+	for _, master := range mastersOf(r.finder.current()) {
+		l, err := r.open(ctx, master)
+		if err != nil {
+			problem = fmt.Errorf("master %s: %w", master, err)
+			continue
+		}
+		l.close()
+		if r.catalog.histories[l.info["master_replid"]] != nil || r.catalog.histories[l.info["master_replid2"]] != nil {
+			return true, nil
+		}
+	}
+	return false, problem
+}
+
+// takePoints is the main loop. It returns when ctx ends, or with the error that has ended the uploads.
+func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-chan error) error {
+	select {
+	case <-r.finder.found:
+	case <-ctx.Done():
+	}
+	points, uploads := time.NewTicker(r.PointEvery), time.NewTicker(r.UploadEvery)
+	defer points.Stop()
+	defer uploads.Stop()
+	var told string
+	var good time.Time // of the last round with a point
+	for {
+		if problem := r.takePoint(work, rs); problem == nil {
+			if told != "" {
+				r.log.Noticef("Taking recovery points again")
+			}
+			told, good = "", time.Now()
+		} else if problem.Error() != told && time.Since(good).Milliseconds() > gapMs/2 {
+			told = problem.Error()
+			r.log.Warningf("No recovery points are taken: %s", told)
+		}
+		for due := false; !due; {
+			select {
+			case <-ctx.Done():
+				return nil
+			case err := <-uploaded:
+				return err
+			case <-uploads.C:
+				r.cutAll()
+			case <-points.C:
+				due = true
+			}
+		}
+	}
+}
+
+// takePoint reads the masters, and has their streams followed. It returns why there is no point.
+func (r *runner) takePoint(ctx context.Context, rs *rounds) error {
+	round := rs.take(ctx)
+	r.follow(ctx, round.follow, round.readings...)
+	if round.problem == nil {
+		r.addPoint(round.point)
+		r.lastPoint = round.point
+	}
+	return round.problem
+}
+
+// cutAll ends the present segments, and queues the points that are complete then.
+func (r *runner) cutAll() {
+	if !r.full() {
+		for _, s := range r.streams {
+			s.cut()
+		}
+	}
+	r.commit()
+}
+
+// follow starts and ends streams, so that there is one for each of some masters.
+func (r *runner) follow(ctx context.Context, masters []string, readings ...*reading) {
+	for address, s := range r.streams {
+		if !slices.Contains(masters, address) {
+			s.cancel()
+			select {
+			case <-s.done: // its last segment is in the catalog, where the stream of the next master finds it
+			case <-time.After(askTimeout): // it hangs in the store
+			}
+			r.streamsMu.Lock()
+			delete(r.streams, address)
+			r.streamsMu.Unlock()
+		}
+	}
+	latest := map[string]*reading{}
+	for _, reading := range readings {
+		latest[reading.address] = reading
+	}
+	for _, address := range masters {
+		s := r.streams[address]
+		if s == nil {
+			streamCtx, cancel := context.WithCancel(ctx)
+			s = &stream{r: r, master: address, cancel: cancel, done: make(chan struct{}), former: r.formerID(address, latest[address])}
+			r.streamsMu.Lock()
+			r.streams[address] = s
+			r.streamsMu.Unlock()
+			go s.run(streamCtx)
+		}
+		s.mu.Lock()
+		s.latest = latest[address]
+		s.mu.Unlock()
+	}
+}
+
+// formerID returns the replication ID that a master's shard had in the last point, or "". now may be nil.
+func (r *runner) formerID(address string, now *reading) string {
+	for _, s := range r.lastPoint.Shards {
+		if len(s.Slots) > 0 && (r.finder.mode != cluster || s.Master == address || now != nil && now.slots.Has(s.Slots[0][0])) {
+			return s.ID
+		}
+	}
+	return ""
+}
+
+func (r *runner) allStreams() []*stream {
+	r.streamsMu.Lock()
+	defer r.streamsMu.Unlock()
+	return slices.Collect(maps.Values(r.streams))
+}
+
+// segmentBytes returns the size at which a stream cuts a segment.
+func (r *runner) segmentBytes() int {
+	return min(max(segmentsBytesMax/max(len(r.finder.current().Shards), 1), segmentBytesMin), segmentBytesMax)
+}
+
+// admitBase waits until a base may be transferred, and checks that the store takes it. release may be called several times.
+func (r *runner) admitBase(ctx context.Context) (release func(), err error) {
+	select {
+	case r.bases <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	release = sync.OnceFunc(func() { <-r.bases })
+	if err := r.probe(ctx); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// warnOfCommand reports a command at which a restore would fail.
+func (r *runner) warnOfCommand(name []byte) {
+	r.stats.Unsupported.Add(1)
+	if r.unknowns.Load() >= unknownLogMost {
+		return
+	}
+	if _, logged := r.unknown.LoadOrStore(string(name), nil); !logged {
+		r.unknowns.Add(1)
+		r.log.Warningf("The stream has the command %.40q, which this version of kvorum does not know: it cannot restore later points, "+
+			"until there is a newer base", name)
+	}
+}

@@ -1,0 +1,43 @@
+// Package store keeps the objects of a backup in a directory or in an S3 bucket.
+//
+// An object has a name with slashes, and is written and read as a whole. Any goroutine may call a Store.
+//
+//  1. After a Put that has returned nil, the object survives a crash.
+//  2. A reader finds a whole object or none, however a Put has ended.
+//
+// The package must not know what the objects contain, and must not repeat a request: the caller decides how long to try.
+package store
+
+import (
+	"context"
+	"errors"
+	"strings"
+)
+
+// Store is a place for objects.
+type Store interface {
+	// Put writes an object, or replaces it.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get reads an object. The error is ErrMissing if there is none.
+	Get(ctx context.Context, name string) ([]byte, error)
+	// List calls see for each object in a directory and below it, in ascending order of the names within each directory. dir ends
+	// with a slash.
+	List(ctx context.Context, dir string, see func(name string)) error
+	// Delete removes an object, if it exists.
+	Delete(ctx context.Context, name string) error
+}
+
+// ErrMissing says that an object does not exist.
+var ErrMissing = errors.New("no such object")
+
+// Open returns the store at a location: s3://BUCKET/PREFIX, or the path of a directory. It does not access the store. getenv gives
+// the settings of S3.
+func Open(location string, getenv func(string) string) (Store, error) {
+	if rest, ok := strings.CutPrefix(location, "s3://"); ok {
+		return openS3(rest, getenv)
+	}
+	if location == "" || strings.Contains(location, "://") { // the location is not repeated, because it may contain a secret
+		return nil, errors.New("a repository is a directory or s3://BUCKET/PREFIX")
+	}
+	return Directory(location), nil
+}

@@ -1,0 +1,234 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"kvorum/client"
+)
+
+const (
+	segmentBytesMax  = 4 << 20
+	segmentBytesMin  = 256 << 10
+	segmentsBytesMax = 24 << 20 // for the unfinished segments of all streams
+	ackEvery         = time.Second
+	stuckAfter       = 10 * time.Second // without a byte, while the master is ahead
+	replicaAgain     = time.Minute      // how long a Redis master is read before its replicas are tried again
+	reconnectMax     = 2 * time.Second  // longest pause after an attempt that has cost the server nothing
+	resyncPauseMax   = 5 * time.Minute  // longest pause after a full resync that has led to nothing
+)
+
+// stream archives the replication stream of one master.
+type stream struct {
+	r      *runner
+	master string
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	mu     sync.Mutex
+	cutter *cutter  // nil while there is no link
+	latest *reading // the newest one of the master, or nil
+	former string   // an ID that the shard has had, or ""
+}
+
+// run follows the master until the context ends.
+func (s *stream) run(ctx context.Context) {
+	defer close(s.done)
+	var told string
+	for wait := retryPauseFirst; ctx.Err() == nil; pause(ctx, wait) {
+		if s.r.full() {
+			continue
+		}
+		began := time.Now()
+		resynced, err := s.follow(ctx)
+		switch lasted := time.Since(began); {
+		case ctx.Err() != nil:
+			return
+		case lasted > linkTimeout && !errors.As(err, new(baseError)):
+			wait, told = retryPauseFirst, ""
+		case resynced:
+			wait = min(4*wait, resyncPauseMax)
+		default:
+			wait = min(2*wait, reconnectMax)
+		}
+		if why := client.Reason(err); why != told && !errors.Is(err, errTryReplica) {
+			told = why
+			s.r.log.Warningf("The stream of master %s is interrupted; retrying: %s", s.master, why)
+		}
+		s.r.finder.Hurry()
+	}
+}
+
+// baseError is an error in the transfer of an RDB file.
+type baseError struct{ error }
+
+var (
+	errQueueFull  = errors.New("the store does not keep up")
+	errTryReplica = errors.New("the master has a replica now")
+)
+
+// follow makes one link, and archives its stream until it ends. resynced says that the server has sent an RDB file.
+func (s *stream) follow(ctx context.Context) (resynced bool, err error) {
+	l, from, release, err := s.connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer l.close()
+	defer release()
+	now, rdbFile, err := l.psync(from)
+	if err != nil {
+		return false, err
+	}
+	parent := ""
+	if resynced = rdbFile != nil; resynced {
+		if from.ID != "" {
+			s.r.stats.Gaps.Add(1)
+			s.r.log.Warningf("%s cannot continue the stream of %s, so the backup has a gap until a new base is stored. "+
+				"A larger repl-backlog-size bridges longer outages", l.address, from)
+			if release, err = s.r.admitBase(ctx); err != nil {
+				return true, baseError{err}
+			}
+			defer release()
+		}
+		if err := s.r.storeBase(ctx, now, rdbFile, l.address); err != nil {
+			return true, baseError{err}
+		}
+		release()
+	} else if now.ID != from.ID {
+		parent = from.ID
+	}
+	s.r.log.Noticef("Following master %s from %s, by the stream of %s", s.master, now, l.address)
+	s.warnIfCounted(ctx, l)
+	return resynced, s.receive(l, now, parent)
+}
+
+// connect returns a link, and the position from which to ask for the stream. If there is none, it has waited for the permission to
+// transfer a base, which release gives back.
+func (s *stream) connect(ctx context.Context) (l *link, from position, release func(), err error) {
+	s.mu.Lock()
+	former := s.former
+	s.mu.Unlock()
+	resume := func(l *link) (at position, ok bool) {
+		s.r.look(func(c *catalog) { at, ok = resumeAt(c, l.info, former) })
+		return at, ok
+	}
+	continues := func(l *link) bool {
+		at, ok := resume(l)
+		return ok && inBacklog(l.info, at)
+	}
+	suits := func(replica, master *link) bool { return continues(replica) || !continues(master) }
+	if l, err = s.r.openFor(ctx, s.master, suits); err != nil {
+		return nil, from, nil, err
+	}
+	if at, ok := resume(l); ok {
+		return l, at, func() {}, nil
+	}
+	l.close() // the wait may be long
+	if release, err = s.r.admitBase(ctx); err != nil {
+		return nil, from, nil, err
+	}
+	if l, err = s.r.openFor(ctx, s.master, suits); err != nil {
+		release()
+	}
+	return l, from, release, err
+}
+
+// warnIfCounted logs what it means that a master of Redis or Valkey takes the link for a replica.
+func (s *stream) warnIfCounted(ctx context.Context, l *link) {
+	if l.counts() && ctx.Err() == nil {
+		s.r.log.Warningf("Master %s has no replica to read from, and takes the backup for one: it satisfies min-replicas-to-write, "+
+			"is listed by Sentinels, and can delay SHUTDOWN. WAIT does not count it", s.master)
+	}
+}
+
+// receive archives the stream of a link.
+func (s *stream) receive(l *link, from position, parent string) (err error) {
+	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, sizeMax: s.r.segmentBytes(), at: from, parent: parent, flushedAt: map[string]int64{}}
+	s.mu.Lock()
+	c.cut("") // records the fork
+	s.cutter, s.former = c, from.ID
+	s.mu.Unlock()
+	ended, verdict := make(chan struct{}), make(chan error, 1)
+	go func() {
+		verdict <- s.attend(l, ended)
+		_ = l.Close() // ends the read below
+	}()
+	for data := make([]byte, 64<<10); err == nil; {
+		var n int
+		if n, err = l.Rest().Read(data); errors.Is(err, io.EOF) {
+			err = errors.New("the server has closed the connection")
+		}
+		s.mu.Lock()
+		if bad := c.add(data[:n]); bad != nil {
+			err = bad
+		}
+		s.mu.Unlock()
+	}
+	close(ended)
+	if why := <-verdict; why != nil {
+		err = why
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.cut("")
+	s.cutter = nil
+	return err
+}
+
+// attend acknowledges the stream until ended is closed, or returns why the link should be given up.
+func (s *stream) attend(l *link, ended <-chan struct{}) error {
+	t := time.NewTicker(ackEvery)
+	defer t.Stop()
+	began, current := time.Now(), time.Now() // when the stream has last advanced, or has had all of the master's
+	var before position
+	for {
+		s.mu.Lock()
+		at, master := s.cutter.received(), s.latest
+		s.mu.Unlock()
+		if master == nil || master.ID == at.ID && (at != before || at.Offset >= master.Offset) {
+			current = time.Now()
+		}
+		before = at
+		switch {
+		case s.r.full():
+			return errQueueFull
+		case time.Since(current) > stuckAfter:
+			return fmt.Errorf("%s sends nothing, although the master is ahead", l.address)
+		case l.counts() && master != nil && len(master.replicas) > 0 && time.Since(began) > replicaAgain:
+			return errTryReplica
+		}
+		if err := l.acknowledge(at.Offset); err != nil {
+			return err
+		}
+		select {
+		case <-ended:
+			return nil
+		case <-t.C:
+		}
+	}
+}
+
+// cut ends the present segment, and returns its end; ok is false while there is no link.
+func (s *stream) cut() (at position, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cutter == nil {
+		return at, false
+	}
+	s.cutter.cut("")
+	return s.cutter.at, true
+}
+
+// position returns the end of the last segment; ok is false while there is no link.
+func (s *stream) position() (at position, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cutter == nil {
+		return at, false
+	}
+	return s.cutter.at, true
+}

@@ -1,0 +1,55 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvorum/base/vfs"
+	"kvorum/client"
+)
+
+// Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
+// number of keys in each database. No key expires, and a command that fails is an error. progress gets the bytes of the log.
+func (l *Log) Replay(ctx context.Context, path string, progress func(done, total int64)) (keys map[int]int64, err error) {
+	l.progress = progress
+	p, err := l.load(ctx, "--import-mode", "yes", "--rdbcompression", "no", "--loglevel", "warning")
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), errors.New(strings.TrimPrefix(err.Error(), errNotLoaded)))
+	}
+	info, err := p.save(ctx)
+	if err == nil {
+		err = vfs.OS{}.Rename(filepath.Join(p.dir, "dump.rdb"), path)
+	}
+	if errClose := p.Close(); err == nil {
+		err = errClose
+	}
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w\n%s", err, p.reason())
+	}
+	return info.Databases(), cmp.Or(ctx.Err(), err)
+}
+
+// save has the server write its RDB file, and returns its INFO.
+func (p *Private) save(ctx context.Context) (client.Info, error) {
+	c, err := client.Dialer{Timeout: time.Minute}.Dial(ctx, p.Host)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	c.WaitForReplies()
+	info, err := client.AskInfo(c.Do, "kvorum", "keyspace")
+	if err != nil {
+		return nil, err
+	}
+	if failed := info["aof_load_skipped_writes"]; failed != "0" {
+		return nil, fmt.Errorf("%s commands have failed:", failed)
+	}
+	_, err = c.Call("SAVE")
+	return info, err
+}

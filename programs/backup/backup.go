@@ -1,0 +1,134 @@
+// Package backup is the program kvorum backup: the command line, the output and the metrics of package admin/backup.
+//
+// The package must not take a secret from an option, nor print one.
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"kvorum/admin/backup"
+	"kvorum/admin/backup/store"
+	"kvorum/base/usage"
+)
+
+// flushesShown is how many of the newest flushes list prints.
+const flushesShown = 100
+
+// Main runs the program and returns the exit status.
+func Main(args []string, out, errOut io.Writer) int {
+	if len(args) == 0 {
+		fmt.Fprint(errOut, Page().Full())
+		return 1
+	}
+	o, err := parse(args)
+	if errors.As(err, new(usage.Shown)) {
+		fmt.Fprint(out, Page().Full())
+		return 0
+	}
+	if err == nil {
+		err = o.execute(out)
+	}
+	if err != nil {
+		fmt.Fprintf(errOut, "kvorum backup: %v\n", err)
+		return 1
+	}
+	return 0
+}
+
+func (o *options) execute(out io.Writer) error {
+	s, err := store.Open(o.repository, os.Getenv)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	switch repo := (backup.Repository{Store: s}); o.command {
+	case "run":
+		return o.follow(ctx, repo, out)
+	case "list":
+		return list(ctx, repo, out)
+	case "verify":
+		return verify(ctx, repo, out)
+	default:
+		return o.restoreFrom(ctx, repo, out)
+	}
+}
+
+func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
+	c, err := repo.List(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "Recovery points:")
+	for i, w := range c.Windows {
+		if i > 0 {
+			fmt.Fprintf(out, "  gap of %s\n", w.First.Sub(c.Windows[i-1].Last).Round(time.Second))
+		}
+		fmt.Fprintf(out, "  %s to %s\n", backup.Format(w.First), backup.Format(w.Last))
+	}
+	if n := len(c.Flushes); n > flushesShown {
+		fmt.Fprintf(out, "The last %d of %d flushes:\n", flushesShown, n)
+	} else if n > 0 {
+		fmt.Fprintln(out, "Flushes:")
+	}
+	for _, f := range c.Flushes[max(len(c.Flushes)-flushesShown, 0):] {
+		fmt.Fprintf(out, "  %s %s", backup.Format(f.Time), f.Command)
+		if f.Shards > 1 {
+			fmt.Fprintf(out, " on %d shards", f.Shards)
+		}
+		fmt.Fprintln(out)
+	}
+	fmt.Fprintf(out, "The newest recovery point is %s old.", time.Since(c.Windows[len(c.Windows)-1].Last).Round(time.Second))
+	if c.Keep > 0 {
+		fmt.Fprintf(out, " Points are kept for %s.", backup.FormatDuration(c.Keep))
+	}
+	fmt.Fprintln(out)
+	return nil
+}
+
+func verify(ctx context.Context, repo backup.Repository, out io.Writer) error {
+	v, err := repo.Verify(ctx, (&display{out: out}).begin)
+	if err != nil {
+		return fmt.Errorf("the repository is not verified: %w", err)
+	}
+	for _, problem := range v.Problems {
+		fmt.Fprintln(out, problem)
+	}
+	if len(v.Problems) > 0 {
+		return fmt.Errorf("the repository is damaged; %d of the %d readable recovery points can be restored", v.Points-v.Broken, v.Points)
+	}
+	fmt.Fprintf(out, "All %d recovery points are intact: %d objects with %d bytes of data.\n", v.Points, v.Objects, v.Bytes)
+	return nil
+}
+
+func (o *options) restoreFrom(ctx context.Context, repo backup.Repository, out io.Writer) error {
+	r, d := o.restore, &display{out: out}
+	r.Progress, r.Say = d.begin, d.say
+	if r.File == "" {
+		to, err := o.deployment()
+		if err != nil {
+			return err
+		}
+		r.To = &to
+	}
+	done, err := repo.Restore(ctx, r)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Restored %d keys.\n", done.Keys)
+	if done.Kept > 0 {
+		fmt.Fprintf(out, "%d keys exist in the target, and were not replaced.\n", done.Kept)
+	}
+	if done.Expired > 0 {
+		fmt.Fprintf(out, "%d keys were left out because their TTL has ended.\n", done.Expired)
+	}
+	return nil
+}

@@ -1,0 +1,232 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/admin/backup"
+	"kvorum/base/usage"
+	"kvorum/client"
+	"kvorum/programs/cmdline/link"
+)
+
+// The variables with the passwords. There are no options for them, because the process list shows those.
+const (
+	passwordVariable         = "REDISCLI_AUTH"
+	sentinelPasswordVariable = "KVORUM_SENTINEL_AUTH"
+)
+
+var page = usage.Page{
+	Name: "kvorum backup", Summary: "continuous backup and point-in-time recovery",
+	Usage: []string{"COMMAND REPOSITORY [OPTION]..."},
+	About: []string{
+		"Archives the data and the replication streams of a server, of a master that Sentinels monitor, or of a cluster, and restores their keys as they were at any second. The servers may be kvorum, Redis or Valkey.",
+		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN.",
+		"The password of the servers is in the variable " + passwordVariable + ", and that of the Sentinels, if it differs, in " + sentinelPasswordVariable + ".",
+	},
+	Commands: []usage.Command{
+		{Name: "run", Args: "REPOSITORY --from ADDRESS", Help: "back up a deployment until the process is stopped"},
+		{Name: "list", Args: "REPOSITORY", Help: "show what can be restored, with gaps and flushes"},
+		{Name: "verify", Args: "REPOSITORY", Help: "read all objects, and report those that are missing or damaged"},
+		{Name: "restore", Args: "REPOSITORY --to ADDRESS|--rdb FILE", Help: "restore a recovery point, by default the newest"},
+	},
+	Examples: []usage.Example{
+		{Line: "kvorum backup run s3://bucket/shop --from 10.0.0.1:7000 --keep 14d", Does: "Back up a cluster"},
+		{Line: "kvorum backup restore /backup/shop --to 10.0.1.1:6379 --at 2027-01-05T09:30:00Z", Does: "Fill an empty server"},
+		{Line: "kvorum backup restore /backup/shop --to 10.0.0.1:7000 --before-flush --match 'cart:*'", Does: "Bring back some keys after a FLUSHALL"},
+	},
+	SeeAlso: []string{"kvorum", "kvorum-cluster"},
+}
+
+// options are the command line.
+type options struct {
+	command, repository string
+	given               []string // titles of the groups of the options that were given, each followed by the option
+
+	run     backup.Options
+	restore backup.Restore
+	metrics string
+
+	seeds              []string
+	masterName         string
+	user, sentinelUser string
+	security           link.Security
+}
+
+// The titles of the groups of options.
+const (
+	forRun      = "Options of run"
+	forRestore  = "Options of restore"
+	forServers  = "Connections to the servers"
+	forSecurity = "Encryption"
+)
+
+type setting = usage.Setting[options]
+
+func row(name, value, help string, set func(*options, string) error) setting {
+	return setting{Option: usage.Option{Names: []string{name}, Value: value, Help: help, Common: true, File: value == "FILE"}, Set: set}
+}
+
+func text(name, value, help string, of func(*options) *string) setting {
+	return row(name, value, help, func(o *options, v string) error {
+		if *of(o) = v; v == "" { // an unset shell variable must not select all keys, say
+			return &usage.BadValue{Problem: "the value is empty"}
+		}
+		return nil
+	})
+}
+
+func flag(name, help string, of func(*options) *bool) setting {
+	return row(name, "", help, usage.Flag(func(o *options) { *of(o) = true }))
+}
+
+func duration(name, help string, least, most time.Duration, of func(*options) *time.Duration) setting {
+	return row(name, "DURATION", help, func(o *options, v string) (err error) {
+		if *of(o), err = parseDuration(v); err != nil || *of(o) < least || *of(o) > most {
+			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(least), backup.FormatDuration(most))}
+		}
+		return nil
+	})
+}
+
+const day = 24 * time.Hour
+
+func parseDuration(text string) (time.Duration, error) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		n, err := strconv.ParseUint(days, 10, 16)
+		return time.Duration(n) * day, err
+	}
+	return time.ParseDuration(text)
+}
+
+func addSeeds(o *options, list string) error {
+	for address := range strings.SplitSeq(list, ",") {
+		_, port, err := net.SplitHostPort(address)
+		if err == nil {
+			_, err = link.ParsePort(port)
+		}
+		if err != nil && !strings.HasPrefix(address, "/") || strings.Contains(address, "@") { // the value may contain a password
+			return &usage.BadValue{Problem: "HOST:PORT or the absolute path of a Unix socket is expected"}
+		}
+		o.seeds = append(o.seeds, address)
+	}
+	return nil
+}
+
+func setTime(o *options, v string) (err error) {
+	if o.restore.At, err = time.Parse(time.RFC3339, strings.Replace(v, " ", "T", 1)); err != nil || o.restore.At.IsZero() {
+		return &usage.BadValue{Problem: "a time with its zone is expected, such as 2027-01-05T09:30:00Z or 2027-01-05T10:30:00+01:00"}
+	}
+	return nil
+}
+
+func sections() []usage.Group[options] {
+	groups := []usage.Group[options]{
+		{Title: forRun, Rows: []setting{
+			row("--from", "ADDRESS", "a server, Sentinel or cluster node; several are separated by commas", addSeeds),
+			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*day, func(o *options) *time.Duration { return &o.run.Keep }),
+			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
+			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
+			text("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", func(o *options) *string { return &o.metrics }),
+			flag("--new-source", "the deployment replaces the one whose backup the repository has", func(o *options) *bool { return &o.run.NewSource }),
+		}},
+		{Title: forRestore, Rows: []setting{
+			row("--to", "ADDRESS", "a server, Sentinel or cluster node of the target, which must be empty without --match", addSeeds),
+			text("--rdb", "FILE", "write a new RDB file instead", func(o *options) *string { return &o.restore.File }),
+			row("--at", "TIME", "the newest recovery point that is not after this time, such as 2027-01-05T09:30:00Z", setTime),
+			flag("--before-flush", "the state just before a FLUSHALL or FLUSHDB; --at chooses among several", func(o *options) *bool { return &o.restore.BeforeFlush }),
+			text("--match", "PATTERN", "only keys that match; keys that the target has stay", func(o *options) *string { return &o.restore.Match }),
+			flag("--replace", "with --match: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
+		}},
+		{Title: forServers, Rows: []setting{
+			text("--master-name", "NAME", "with Sentinels that monitor several masters: which one", func(o *options) *string { return &o.masterName }),
+			text("--user", "NAME", "ACL username; the password is in the variable "+passwordVariable, func(o *options) *string { return &o.user }),
+			text("--sentinel-user", "NAME", "the user for Sentinels; the password is in the variable "+sentinelPasswordVariable, func(o *options) *string { return &o.sentinelUser }),
+		}},
+		{Title: forSecurity, Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
+	}
+	for _, g := range groups {
+		for i, r := range g.Rows {
+			g.Rows[i].Set = func(o *options, v string) error {
+				o.given = append(o.given, g.Title, r.Names[0])
+				return r.Set(o, v)
+			}
+		}
+	}
+	help := row("--help", "", "print this help", func(*options, string) error { return usage.Shown("--help") })
+	help.Names = append(help.Names, "-h")
+	return append(groups, usage.Group[options]{Title: "Other options", Rows: []setting{help}})
+}
+
+// Page describes the program.
+func Page() *usage.Page { return usage.Describe(page, sections()) }
+
+// groupsOf has the groups of options that each command takes.
+var groupsOf = map[string][]string{
+	"run": {forRun, forServers, forSecurity}, "restore": {forRestore, forServers, forSecurity}, "list": nil, "verify": nil,
+}
+
+// parse reads a command line. Options may stand anywhere.
+func parse(args []string) (o *options, err error) {
+	o = &options{}
+	var words []string
+	for len(args) > 0 {
+		if args, err = usage.Take(o, sections(), args); err != nil {
+			return nil, err
+		}
+		if len(args) > 0 {
+			words, args = append(words, args[0]), args[1:]
+		}
+	}
+	if len(words) != 2 {
+		return nil, errors.New("a command and a repository are expected: run, list, verify or restore, and a directory or s3://BUCKET/PREFIX")
+	}
+	o.command, o.repository = words[0], words[1]
+	groups, known := groupsOf[o.command]
+	if !known {
+		return nil, fmt.Errorf("unknown command %q: use run, list, verify or restore", o.command)
+	}
+	for given := range slices.Chunk(o.given, 2) {
+		if !slices.Contains(groups, given[0]) {
+			return nil, fmt.Errorf("%s is no option of %s", given[1], o.command)
+		}
+		if o.restore.File != "" && given[0] != forRestore {
+			return nil, fmt.Errorf("%s has no effect with --rdb", given[1])
+		}
+	}
+	switch r := &o.restore; {
+	case o.command == "run" && o.seeds == nil:
+		return nil, errors.New("run needs --from")
+	case o.command == "restore" && (o.seeds == nil) == (r.File == ""):
+		return nil, errors.New("restore needs either --to or --rdb")
+	case r.Replace && (r.Match == "" || r.File != ""):
+		return nil, errors.New("--replace needs --to and --match; --match '*' selects all keys")
+	}
+	return o, nil
+}
+
+// deployment returns how to reach the servers.
+func (o *options) deployment() (d backup.Deployment, err error) {
+	var t link.Target
+	if err := o.security.Apply(&t); err != nil {
+		return d, err
+	}
+	servers := client.Dialer{User: o.user, Password: cmp.Or(os.Getenv(passwordVariable), os.Getenv("VALKEYCLI_AUTH")), Auth: client.AuthOptional, TLS: t.TLS, Name: "kvorum-backup"}
+	sentinels := servers
+	if password := os.Getenv(sentinelPasswordVariable); password != "" {
+		sentinels.User, sentinels.Password = o.sentinelUser, password
+	} else if o.sentinelUser != "" {
+		return d, errors.New("--sentinel-user needs a password in the variable " + sentinelPasswordVariable)
+	}
+	if o.user != "" && servers.Password == "" {
+		return d, errors.New("--user needs a password in the variable " + passwordVariable)
+	}
+	return backup.Deployment{Seeds: o.seeds, MasterName: o.masterName, Servers: servers, Sentinels: sentinels}, nil
+}
