@@ -160,6 +160,7 @@ type ReplicaInfo struct {
 	PSYNC2    bool   // the replica can follow a history whose replication ID changes
 	Kvorum    bool   // the replica is kvorum
 	Ungrouped bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
+	Observer  bool   // the follower counts for nothing, as a backup process
 	Valkey    int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
 	RDBOnly   bool   // the replica wants a snapshot and no stream
 	Filtered  bool   // the replica wants only a part of the snapshot
@@ -170,8 +171,8 @@ type ReplicaInfo struct {
 func (r *ReplicaInfo) KeepsMoves() bool { return r.Valkey >= 8 }
 
 // IsValkey9 reports whether the replica is Valkey 9 or later, which reads RDB files of its own form. Programs that only want
-// a file name a version, too, but do not follow the history behind the file.
-func (r *ReplicaInfo) IsValkey9() bool { return r.Valkey >= 9 && r.PSYNC2 && !r.Kvorum }
+// a file name a version, too, but do not follow the history behind the file. Observers name one for the sake of Valkey masters.
+func (r *ReplicaInfo) IsValkey9() bool { return r.Valkey >= 9 && r.PSYNC2 && !r.Kvorum && !r.Observer }
 
 // Unfinished describes a command whose handler has left the rest to a Task.
 type Unfinished struct {

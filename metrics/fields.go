@@ -163,6 +163,7 @@ var plainFields = map[string]plain{
 	"sync_full_failed":                   {kind: Counter, name: "kvorum_full_syncs_failed_total", help: "Failed full resyncs of replicas."},
 	"replica_diverged":                   {kind: Gauge, name: "kvorum_replica_diverged", help: "1 while a replica lacks a write that it could not apply."},
 	"aof_load_skipped_writes":            {kind: Gauge, name: "kvorum_aof_load_skipped_writes", help: "Commands that failed when the AOF was last loaded."},
+	"connected_observers":                {kind: Gauge, name: "kvorum_connected_observers", help: "Followers that do not count as replicas, such as backups and imports."},
 	"min_slaves_good_slaves":             {kind: Gauge, name: "kvorum_good_replicas", help: "Replicas that count for min-replicas-to-write."},
 	"goroutines":                         {kind: Gauge, name: "kvorum_goroutines", help: "Goroutines of the process."},
 	"go_heap_bytes":                      {kind: Gauge, name: "kvorum_go_heap_bytes", help: "Memory that Go's garbage collector manages; the dataset is not in it."},

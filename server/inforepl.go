@@ -12,7 +12,7 @@ import (
 )
 
 // connectedClients returns the number of clients that are not replicas. As in Redis, the link to
-// the master counts as a client.
+// the master counts as a client. So does an observer.
 func (r *report) connectedClients() int64 {
 	n := r.s.front.Figures().Clients
 	r.s.repl.Ask(func(m *repl.Machine) { n -= int64(len(m.Peers())) })
@@ -98,6 +98,7 @@ func (r *report) replication() {
 		}
 		r.line("repl_backlog_first_byte_offset", first)
 		r.line("repl_backlog_histlen", length)
+		r.line("connected_observers", m.Observers())
 	})
 	r.groupLines()
 }

@@ -54,6 +54,7 @@ func replconf(c *command.Ctx) {
 			r.PSYNC2 = r.PSYNC2 || ascii.EqualFold(value, "psync2")
 			r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
 			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
+			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return

@@ -89,7 +89,7 @@ func memberRequest(c *command.Ctx) bool {
 	switch g, s := c.Host.Group, c.Sess; {
 	case len(c.Args) == 5 && c.Is(1, "have") && s.Flags&command.Replica != 0: // there is no reply
 		offset, ok := num.ParseInt64(c.Args[2])
-		if epoch, isNumber := num.ParseInt64(c.Args[4]); ok && isNumber {
+		if epoch, isNumber := num.ParseInt64(c.Args[4]); ok && isNumber && !s.Replica.Observer {
 			g.Have(c.Args[3], uint64(epoch), offset)
 		}
 	case len(c.Args) == 5 && c.Is(1, "safe") && c.Is(3, "history"):

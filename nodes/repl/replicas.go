@@ -41,6 +41,7 @@ type replicaConn struct {
 	port         int    // 0 if the replica did not say
 	newEnough    bool   // the replica understands all that this server sends, or wants no stream
 	snapshotOnly bool   // the replica wants a snapshot without the stream behind it
+	observer     bool   // the follower has no influence on what the stream contains
 	keepsMoves   bool   // the replica understands CLUSTER SETSLOT in the stream
 	keepsCopies  bool   // if promoted, the replica keeps the keys of an unfinished atomic slot migration
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
@@ -79,7 +80,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	info := rules.PeerInfo{
 		Addr: c.RemoteAddr(), IP: sess.Replica.IP, Port: sess.Replica.Port,
 		EOF: sess.Replica.EOF, PSYNC2: sess.Replica.PSYNC2, RDBOnly: sess.Replica.RDBOnly,
-		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped,
+		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer,
 	}
 	switch {
 	case sess.Replica.Functions:
@@ -95,10 +96,10 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	rc := &replicaConn{
 		r: r, id: id, cl: c.Data.(*frontend.Client), loop: c.Loop(),
 		name: peer.Name(), host: host, port: port,
-		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old,
-		snapshotOnly: sess.Replica.RDBOnly, acked: req.Old,
-		keepsMoves:  sess.Replica.KeepsMoves(),
-		keepsCopies: !sess.Replica.Kvorum && !sess.Replica.IsValkey9() && !sess.Replica.RDBOnly && port != 0,
+		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old || info.Observer,
+		snapshotOnly: sess.Replica.RDBOnly, observer: info.Observer, acked: req.Old,
+		keepsMoves:  sess.Replica.KeepsMoves() && !info.Observer,
+		keepsCopies: !sess.Replica.Kvorum && !sess.Replica.IsValkey9() && !sess.Replica.RDBOnly && !info.Observer && port != 0,
 	}
 	if sess.Replica.IsValkey9() {
 		rc.checked = needsFieldTTLs
@@ -299,7 +300,7 @@ func (r *Node) KeepMoves() bool {
 	count := 0
 	for _, rc := range r.peers {
 		switch {
-		case rc.snapshotOnly:
+		case rc.snapshotOnly, rc.observer:
 		case !rc.keepsMoves:
 			return false
 		default:
@@ -309,9 +310,22 @@ func (r *Node) KeepMoves() bool {
 	return count > 0
 }
 
+// relayMessages lets Pub/Sub messages into the stream if a replica is connected. Observers have no subscribers. It is called
+// when a follower is about to get data.
+func (r *Node) relayMessages() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, rc := range r.peers {
+		if !rc.observer {
+			r.eng.Feed.DropMessages(false)
+			return
+		}
+	}
+}
+
 // Stream implements driver.Node.
 func (r *Node) Stream(id rules.PeerID, from int64) {
-	r.eng.Feed.DropMessages(false)
+	r.relayMessages()
 	rc := r.peer(id)
 	if rc == nil {
 		return

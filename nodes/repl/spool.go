@@ -209,7 +209,7 @@ type snapshots struct {
 
 // TakeSnapshot implements driver.Node.
 func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64), ended func(bool)) {
-	s.node.eng.Feed.DropMessages(false) // replicas get the stream behind the snapshot
+	s.node.relayMessages() // replicas get the stream behind the snapshot
 	p := &syncSnapshot{number: number, closeFile: s.closeAside, room: s.node.onDisk.freeOf()}
 	file, err := s.node.files.SpoolFile()
 	if err != nil {
@@ -291,6 +291,7 @@ func (s *snapshots) GiveSnapshot(id rules.PeerID, number uint64, eof bool, sent 
 	if rc == nil {
 		return
 	}
+	s.node.relayMessages() // the snapshot may have begun for an observer
 	var hold *streamHold
 	err := error(feed.ErrGone)
 	if p != nil {

@@ -23,7 +23,9 @@ func (b *binding) waits() bool { return b.on && b.history == "" }
 
 // lendsTo reports whether a member without a master link gives its data to a replica. They may be outdated, as after a start from an
 // old snapshot. A candidate of the group checks that; a backup tool or an ordinary replica would replace newer data with them.
-func (m *Machine) lendsTo(p *PeerInfo) bool { return m.bound.waits() && m.link.cached && p.Bound }
+func (m *Machine) lendsTo(p *PeerInfo) bool {
+	return m.bound.waits() && m.link.cached && p.Bound && !p.Observer
+}
 
 // acceptsPingError reports whether the handshake continues after an error reply to PING. A candidate copies from a member that
 // has no master link, and with replica-serve-stale-data no that member refuses PING, but not PSYNC.

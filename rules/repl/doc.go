@@ -29,6 +29,7 @@
 //	R3  A history gets a new ID whenever its stream may continue differently: after a
 //	    promotion the old ID is valid only up to the offset of the promotion.
 //	R4  No replica gets +FULLRESYNC before the offset of its snapshot is known.
+//	R5  What an observer has or acknowledges decides nothing but what it is sent.
 //
 // The package must not open sockets or files, read a clock, start goroutines, or look at the data.
 package repl

@@ -18,15 +18,16 @@ type PeerID uint64
 
 // PeerInfo is what a replica told about itself with REPLCONF before it asked for the stream.
 type PeerInfo struct {
-	Addr    string // address of the replica's end of the connection: "ip:port"
-	Client  string // the connection as CLIENT LIST describes it, for log lines
-	IP      string // address that the replica announced, "" if it announced none
-	Port    int    // port that the replica announced, 0 if it announced none
-	EOF     bool   // the replica accepts a payload whose length is not known in advance
-	PSYNC2  bool   // the replica understands a new replication ID in +CONTINUE
-	Bound   bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
-	RDBOnly bool   // the replica wants a snapshot without the stream behind it
-	Filter  string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
+	Addr     string // address of the replica's end of the connection: "ip:port"
+	Client   string // the connection as CLIENT LIST describes it, for log lines
+	IP       string // address that the replica announced, "" if it announced none
+	Port     int    // port that the replica announced, 0 if it announced none
+	EOF      bool   // the replica accepts a payload whose length is not known in advance
+	PSYNC2   bool   // the replica understands a new replication ID in +CONTINUE
+	Bound    bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
+	RDBOnly  bool   // the replica wants a snapshot without the stream behind it
+	Observer bool   // the follower counts for nothing (observer.go)
+	Filter   string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
 }
 
 // Event is something that has happened. All events are below.

@@ -56,7 +56,7 @@ func (m *Machine) CheckFailover(f Failover) string {
 		return "FAILOVER already in progress."
 	case m.IsReplica():
 		return "FAILOVER is not valid when server is a replica."
-	case len(m.master.peers) == 0:
+	case len(m.master.replicas) == 0:
 		return "FAILOVER requires connected replicas."
 	case f.Force && (f.TimeoutMs == 0 || f.Host == ""):
 		return "FAILOVER with force option requires both a timeout and target HOST and IP."
@@ -95,7 +95,7 @@ func (m *Machine) maySucceed(p *Peer, successors []Address, named bool) bool {
 
 // replicaAt returns the replica with an address, or nil.
 func (m *Machine) replicaAt(host string, port int) *Peer {
-	for _, p := range m.master.peers {
+	for _, p := range m.master.replicas {
 		if ip, at := p.Address(); strings.EqualFold(ip, host) && at == port {
 			return p
 		}
@@ -135,7 +135,7 @@ func (m *Machine) tickFailover() {
 		m.handOver(o.host, o.port)
 		return
 	}
-	for _, p := range m.master.peers {
+	for _, p := range m.master.replicas {
 		ip, port := p.Address()
 		if p.State == PeerOnline && p.Ack >= m.view.End && m.maySucceed(p, o.successors, o.host != "") && (o.host == "" || strings.EqualFold(ip, o.host) && port == o.port) {
 			m.notice("Failover target %s:%d is synced, failing over.", ip, port)

@@ -354,8 +354,7 @@ func (m *Machine) fullResync(line string) {
 func (m *Machine) partialResync(line string) {
 	m.notice("Successful partial resynchronization with master.")
 	if f := strings.Fields(line); len(f) > 1 && len(f[1]) == IDLen && f[1] != m.id {
-		m.id2, m.id2To = m.id, m.view.End+1
-		m.id = f[1]
+		m.continueAs(f[1])
 		m.notice("Master replication ID changed to %s", m.id)
 		m.master.dropPeers()
 	}
@@ -462,7 +461,7 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 // master.
 func (m *Machine) adopted() {
 	l := &m.link
-	m.id, m.id2, m.id2To = l.id, NoID, -1
+	m.beginAs(l.id)
 	if l.id == "" {
 		m.id = m.newID() // a master without PSYNC has no history that others could continue
 	}

@@ -67,6 +67,8 @@ type Machine struct {
 	marked   string // ID of the last MarkHistory
 	dropped  bool   // the data of this replica were deleted to make room for those of its master, which have not come yet
 
+	ancestors []Past // IDs before id2, the oldest first (ancestors.go)
+
 	diverged FailedWrite // the write that the data of this replica lack; the zero value if they lack none
 
 	master   masterSide
@@ -267,14 +269,15 @@ func (m *Machine) IsReplica() bool { return m.link.host != "" }
 // shiftID begins a new history that continues the present stream. The old ID stays valid up to
 // here.
 func (m *Machine) shiftID() {
-	m.id2, m.id2To = m.id, m.view.End+1
-	m.id, m.idShared = m.newID(), false
+	m.continueAs(m.newID())
+	m.idShared = false
 	m.notice("Setting secondary replication ID to %s, valid up to offset: %d. New replication ID is %s", m.id2, m.id2To, m.id)
 }
 
 // freshID begins a history that continues none.
 func (m *Machine) freshID() {
-	m.id, m.id2, m.id2To, m.idShared = m.newID(), NoID, -1, false
+	m.beginAs(m.newID())
+	m.idShared = false
 }
 
 // ChangeID is for DEBUG CHANGE-REPL-ID.
@@ -341,7 +344,9 @@ func (m *Machine) becomeReplica(host string, port int) {
 // server that took over from it, for the rest of the stream.
 func (m *Machine) resumeID() {
 	if !m.idShared && m.id2 != NoID && m.view.End < m.id2To {
+		m.remember(Past{m.id, m.view.End}) // an observer may know this ID
 		m.id, m.id2, m.id2To = m.id2, NoID, -1
+		m.master.dropObservers()
 	}
 }
 

@@ -34,7 +34,7 @@ func (p *Peer) Stage() string {
 // keepaliveMs is the time between two empty lines to a waiting replica.
 const keepaliveMs = 1000
 
-// Peer is a replica of this server.
+// Peer is a replica or an observer of this server.
 type Peer struct {
 	ID    PeerID
 	Info  PeerInfo
@@ -65,7 +65,8 @@ type snapshot struct {
 // masterSide is the part of the machine that deals with replicas.
 type masterSide struct {
 	m           *Machine
-	peers       []*Peer   // in the order in which they came
+	peers       []*Peer   // replicas and observers, in the order in which they came
+	replicas    []*Peer   // peers without the observers
 	snap        *snapshot // being made, or nil
 	number      uint64    // number of the last snapshot
 	failedAt    int64     // when a snapshot last failed
@@ -113,7 +114,7 @@ func (side *masterSide) psync(e Psync) {
 		side.m.hold(e)
 		return
 	}
-	if !e.Failover {
+	if !e.Failover || e.Info.Observer {
 		side.admit(e)
 		return
 	}
@@ -189,6 +190,9 @@ func (side *masterSide) inHistory(p *Peer, e Psync) bool {
 	if e.ID == side.m.id || e.ID == side.m.id2 && e.Offset <= side.m.id2To {
 		return true
 	}
+	if p.Info.Observer && side.m.descendsFrom(e.ID, e.Offset-1) {
+		return true
+	}
 	switch {
 	case e.ID == "?":
 		side.m.notice("Full resync requested by replica %s", p.Name())
@@ -258,8 +262,11 @@ func (side *masterSide) attach(p *Peer) {
 // add adds a replica to the list.
 func (side *masterSide) add(p *Peer) {
 	side.peers = append(side.peers, p)
-	side.m.idShared = true
 	side.idleSince = -1
+	if !p.Info.Observer {
+		side.replicas = append(side.replicas, p)
+		side.m.idShared = true
+	}
 }
 
 // keep begins to record the stream, unless it is recorded already.
@@ -419,7 +426,9 @@ func (side *masterSide) ack(e Ack) {
 	p.Ack = max(p.Ack, e.Offset)
 	p.Synced = max(p.Synced, e.Synced)
 	p.syncing = false
-	side.m.do(AcksChanged{})
+	if !p.Info.Observer {
+		side.m.do(AcksChanged{})
+	}
 	if p.State == PeerLoading {
 		side.online(p, p.from)
 		side.m.notice("Synchronization with replica %s succeeded", p.Name())
@@ -447,8 +456,11 @@ func (side *masterSide) peerGone(id PeerID) {
 	side.forget(p, "connection lost")
 }
 
-// silence is the reason for dropping a replica that was silent for too long.
-const silence = "silent for longer than repl-timeout"
+// Reasons for dropping a replica.
+const (
+	silence   = "silent for longer than repl-timeout"
+	idChanged = "the replication ID of this server has changed"
+)
 
 // drop closes the connection of a replica.
 func (side *masterSide) drop(p *Peer, why string) {
@@ -463,6 +475,7 @@ func (side *masterSide) forget(p *Peer, why string) {
 		side.syncFailed(p, why)
 	}
 	side.peers = slices.DeleteFunc(side.peers, func(other *Peer) bool { return other == p })
+	side.replicas = slices.DeleteFunc(side.replicas, func(other *Peer) bool { return other == p })
 	if len(side.peers) == 0 {
 		side.idleSince = side.m.now
 	}
@@ -485,13 +498,13 @@ func (side *masterSide) wanted(s *snapshot) bool {
 // dropPeers disconnects all replicas, so that they come back and ask again.
 func (side *masterSide) dropPeers() {
 	for len(side.peers) > 0 {
-		side.drop(side.peers[0], "the replication ID of this server has changed")
+		side.drop(side.peers[0], idChanged)
 	}
 }
 
 // lagging reports whether any replica has not acknowledged the whole stream.
 func (side *masterSide) lagging() bool {
-	return slices.ContainsFunc(side.peers, func(p *Peer) bool { return p.State == PeerOnline && p.Ack < side.m.view.End })
+	return slices.ContainsFunc(side.replicas, func(p *Peer) bool { return p.State == PeerOnline && p.Ack < side.m.view.End })
 }
 
 // mayAdd reports whether this server may add commands that concern no data to the stream.
@@ -502,7 +515,7 @@ func (side *masterSide) mayAdd() bool {
 
 // askAcks asks the replicas to acknowledge at once.
 func (side *masterSide) askAcks() {
-	if side.mayAdd() {
+	if side.mayAdd() && len(side.replicas) > 0 {
 		side.m.do(Control{[]string{"REPLCONF", "GETACK", "*"}})
 	}
 }

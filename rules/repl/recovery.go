@@ -168,6 +168,10 @@ func (m *Machine) told(e Told) {
 func (m *Machine) hold(e Psync) {
 	r := &m.recovery
 	q := heldRequest{Psync: e}
+	if e.Info.Observer { // it may have more of the stream, but serves nobody
+		r.held = append(r.held, q)
+		return
+	}
 	s := r.source(q.name())
 	if s == nil {
 		r.sources = append(r.sources, source{name: q.name()})

@@ -33,9 +33,9 @@ func (m *Machine) Advancing() bool { return m.link.advancing }
 // Kept reports whether the stream is recorded for replicas.
 func (m *Machine) Kept() bool { return m.kept }
 
-// Peers returns the replicas in the order in which they came. They are borrowed until the next call
-// that changes the machine.
-func (m *Machine) Peers() []*Peer { return m.master.peers }
+// Peers returns the replicas, without observers, in the order in which they came. They are borrowed
+// until the next call that changes the machine.
+func (m *Machine) Peers() []*Peer { return m.master.replicas }
 
 // Syncs returns how many replicas got all data, how many got the rest of the stream, and how many
 // were refused the rest of the stream.
@@ -104,7 +104,7 @@ func (l MasterLink) DownMs(nowMs int64) int64 {
 // Good returns the number of online replicas that have shown within the last maxLagMs milliseconds
 // that they are there.
 func (m *Machine) Good(nowMs, maxLagMs int64) (n int) {
-	for _, p := range m.master.peers {
+	for _, p := range m.master.replicas {
 		if p.State == PeerOnline && nowMs-p.AckMs <= maxLagMs {
 			n++
 		}
@@ -114,7 +114,7 @@ func (m *Machine) Good(nowMs, maxLagMs int64) (n int) {
 
 // Online returns the names of the online replicas, nil if there are none.
 func (m *Machine) Online() (names []string) {
-	for _, p := range m.master.peers {
+	for _, p := range m.master.replicas {
 		if p.State == PeerOnline {
 			names = append(names, p.Name())
 		}
@@ -125,7 +125,7 @@ func (m *Machine) Online() (names []string) {
 // Acked returns how many replicas have applied the stream up to offset, and how many have it on
 // disk up to there.
 func (m *Machine) Acked(offset int64) (applied, synced int) {
-	for _, p := range m.master.peers {
+	for _, p := range m.master.replicas {
 		if p.State != PeerOnline {
 			continue
 		}
@@ -141,7 +141,7 @@ func (m *Machine) Acked(offset int64) (applied, synced int) {
 
 // Behind reports whether a replica that is being sent the stream has not applied it up to an offset.
 func (m *Machine) Behind(offset int64) bool {
-	return slices.ContainsFunc(m.master.peers, func(p *Peer) bool { return p.State == PeerOnline && !p.Info.RDBOnly && p.Ack < offset })
+	return slices.ContainsFunc(m.master.replicas, func(p *Peer) bool { return p.State == PeerOnline && !p.Info.RDBOnly && p.Ack < offset })
 }
 
 // Address returns the address and port at which a replica can be reached, as far as they are known:
@@ -157,9 +157,12 @@ func (p *Peer) Address() (ip string, port int) {
 	return ip, p.Info.Port
 }
 
-// Name returns how log lines name a replica.
+// Name returns how log lines name a replica. An observer never has the name of a replica.
 func (p *Peer) Name() string {
 	ip, port := p.Address()
+	if p.Info.Observer {
+		return ip + ":<observer>"
+	}
 	if port == 0 {
 		return ip + ":<unknown-replica-port>"
 	}
