@@ -214,7 +214,10 @@ func (s *session) importServers(job *ingest.Job) error {
 
 // importFrom runs the import of servers.
 func (s *session) importFrom(job *ingest.Job) error {
-	if err := s.announceServers(job); err != nil || s.DryRun {
+	if err := s.announceServers(job); err != nil {
+		return err
+	}
+	if err := job.WarnOfMinReplicas(job.Sources); err != nil || s.DryRun {
 		return err
 	}
 	return job.Run()

@@ -30,6 +30,9 @@ func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
 	}
 	s.warnOf("The migration fails if it needs one of these commands:", sometimes)
 	s.warnOf("A rollback with --back would fail without these commands:", toRollBack)
+	if err := job.WarnOfMinReplicas(p.Servers); err != nil {
+		return err
+	}
 	writers, err := p.DumpWriters()
 	s.warnOf("These servers persist nothing, but the copy makes them write a snapshot, whose outdated keys they would load at a restart. "+
 		"Run CONFIG SET repl-diskless-sync yes on them first, or delete their dump.rdb afterwards:", writers)

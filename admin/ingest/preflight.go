@@ -265,6 +265,17 @@ func (j *Job) Unprotected() (addresses []string, err error) {
 	return addresses, err
 }
 
+// WarnOfMinReplicas warns of each server that counts the import for its min-replicas-to-write, because it does not know observers.
+func (j *Job) WarnOfMinReplicas(servers []*Server) error {
+	return eachInfo(servers, func(_ *Server, address string, info client.Info) error {
+		if info["connected_observers"] == "" && info["min_slaves_good_slaves"] != "" { // INFO has the latter only while the setting is in force
+			j.Out.Warn("*** %s counts the import as a replica for min-replicas-to-write: during the import, it accepts writes with one "+
+				"replica fewer.\n", address)
+		}
+		return nil
+	})
+}
+
 // InUse returns a line for each old server that has keys and serves clients, after a restart or an aborted rollback. An error
 // says that a rollback would empty a server that has never been a part of the pool.
 func (p *Pool) InUse() (lines []string, err error) {

@@ -16,6 +16,7 @@ import (
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/resp"
+	"kvorum/rules/repl"
 )
 
 // source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
@@ -110,7 +111,7 @@ func (src *source) follow() {
 	go func() {
 		t := time.NewTicker(ackEvery)
 		defer t.Stop()
-		// The import is no replica that could take over. With its true offset, WAIT at the server would count it as one.
+		// The import is no replica that could take over. With its true offset, WAIT at a server without observers would count it as one.
 		ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0")
 		for { // the server sends no stream before the first acknowledgement
 			if err := src.link.Send(ack); err != nil {
@@ -304,7 +305,8 @@ func (src *source) unmoved() error {
 // snapshot begins replication and returns the data as an RDB file.
 func (src *source) snapshot() (io.Reader, error) {
 	// With this a server that has repl-diskless-sync sends its data without writing them to its disk, where they would replace its own file.
-	if _, err := src.link.Do("REPLCONF", "capa", "eof"); err != nil && !client.IsReply(err) {
+	// On kvorum an observer counts for nothing; other servers ignore that word.
+	if _, err := src.link.Do("REPLCONF", "capa", "eof", "capa", repl.CapaObserver); err != nil && !client.IsReply(err) {
 		return nil, err
 	}
 	src.link.dedicate()
