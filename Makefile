@@ -28,6 +28,7 @@
 #   make metrics          the board and the alerts of contrib with a real Prometheus
 #   make move             a pool moves to a cluster while each process is killed at each step;
 #                         entries for Jodis in a real ZooKeeper and etcd
+#   make backup           100 restores of each history, and the backup into a real S3 service; needs micromamba
 #   make reference        regenerate the tables in docs/reference from the code
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            side by side with the servers of make peers, else with redis-server; BENCHFLAGS=...
@@ -82,7 +83,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move sim reference bench suite suite-src package package-try image image-test chart-test install clean
+	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -281,6 +282,10 @@ metrics:
 move:
 	@tools/deps.sh coordinators
 	KVORUM_MOVES=all $(GO) test -count=1 -timeout 3600s -v ./test/move
+
+backup: build
+	@tools/peers.sh '$(PEERS)' seaweedfs
+	SEAWEEDFS='$(PEERS)/seaweedfs/bin/weed' KVORUM_SERVER='$(CURDIR)/bin/kvorum' $(GO) test -count=1 -timeout 1800s -v ./test/backup -restores 100
 
 suite: suite-src build
 	$(GO) run ./test/suite -src $(SRC) $(SUITEFLAGS)

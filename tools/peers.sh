@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# usage: tools/peers.sh DIR
+# usage: tools/peers.sh DIR [seaweedfs]
 #
 # Installs the newer servers that tests compare with from conda-forge, unless they are there: Redis into DIR/redis and Valkey
-# into DIR/valkey, each with its tools. Without micromamba it installs nothing, and succeeds.
+# into DIR/valkey, each with its tools. Without micromamba it installs nothing, and succeeds. With the second argument it installs
+# the S3 service SeaweedFS into DIR/seaweedfs instead.
 set -eu -o pipefail
 
-if [ $# -ne 1 ]; then
-	echo "usage: tools/peers.sh DIR" >&2
+if [ $# -lt 1 ] || [ "${2:-seaweedfs}" != seaweedfs ]; then
+	echo "usage: tools/peers.sh DIR [seaweedfs]" >&2
 	exit 2
 fi
 mkdir -p "$1"
@@ -24,5 +25,9 @@ conda() {
 	micromamba create --yes --quiet --prefix "$PWD/$1" --override-channels --channel conda-forge "$2"
 	echo "$2" >"$1.done"
 }
+if [ $# -gt 1 ]; then
+	conda seaweedfs seaweedfs=4.18
+	exit
+fi
 conda redis redis-server=8.8.0
 conda valkey valkey-server=9.1.0

@@ -174,3 +174,17 @@ groups:
         annotations:
           summary: "The proxy {{ $labels.instance }} knows no master for a part of the pool {{ $labels.pool }}"
           description: "The field problem of INFO proxy says why."
+
+      - alert: KvorumBackupStale
+        expr: time() - kvorum_backup_newest_point_timestamp_seconds > 300
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup {{ $labels.instance }} stores no recovery points"
+          description: "Its log says whether the store fails or a master does not answer."
+      - alert: KvorumBackupNotRestorable
+        expr: increase(kvorum_backup_unsupported_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup {{ $labels.instance }} has data that it cannot restore"
+          description: "Its log names the command or the key."

@@ -207,3 +207,16 @@ tests:
       - {series: 'kvorum_proxy_shards_without_master{job="cache", instance="a", pool="shop"}', values: 1x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumProxyNoMaster"}', value: 1}]}
+  - name: a backup stores no points
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_backup_newest_point_timestamp_seconds{job="cache", instance="a"}', values: 60x40}
+      - {series: 'kvorum_backup_newest_point_timestamp_seconds{job="cache", instance="b"}', values: 0+60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupStale"}', value: 1}]}
+  - name: a backup has met the command of a module
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_backup_unsupported_total{job="cache", instance="a"}', values: 0x10 1x30}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupNotRestorable"}', value: 1}]}

@@ -1,0 +1,32 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWrongCommandLines(t *testing.T) {
+	for line, want := range map[string]string{
+		"run dir":                                          "needs --from",
+		"walk dir":                                         "unknown command",
+		"list":                                             "a command and a repository",
+		"list dir --from a:1":                              "--from is no option of list",
+		"run dir --from a:1 --match x":                     "--match is no option of run",
+		"run dir --from redis://me:secret@a:1":             "HOST:PORT",
+		"run dir --from a:1 --keep 14":                     "from 1m to 3650d",
+		"run dir --from a:1 --keep 0d":                     "from 1m to 3650d",
+		"restore dir":                                      "either --to or --rdb",
+		"restore dir --to a:1 --rdb f":                     "either --to or --rdb",
+		"restore dir --rdb f --tls":                        "no effect with --rdb",
+		"restore dir --to a:1 --replace":                   "--replace needs",
+		"restore dir --to a:1 --match ":                    "empty",
+		"restore dir --to a:1 --at 2027-01-05T09:30:00":    "with its zone",
+		"list s3://me:secret@bucket":                       "AWS_ACCESS_KEY_ID",
+		"list https://me:secret@example.invalid/bucket/at": "a directory or s3://",
+	} {
+		var out strings.Builder
+		if status := Main(strings.Split(line, " "), &out, &out); status != 1 || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "secret") {
+			t.Errorf("%s: status %d, %q, want %q", line, status, out.String(), want)
+		}
+	}
+}

@@ -1,0 +1,242 @@
+package backup
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kvorum/admin/backup"
+	"kvorum/internal/wait"
+	"kvorum/test/cluster"
+	"kvorum/test/deploy"
+)
+
+var debug = []string{"--enable-debug-command", "yes"}
+
+const library = "#!lua name=cart\nredis.register_function('total', function() return 7 end)"
+
+// Redis is the source, through its replica, and the judge of both kinds of restore.
+func TestEveryTypeIsRestored(t *testing.T) {
+	t.Parallel()
+	nodes := deploy.Group(t, "rr", append(debug, noDelay...)...)
+	source, r := nodes[0], newRepository(t)
+	fill := func(tag string) {
+		in(t, source.Server, strings.Split(strings.ReplaceAll("SELECT 0,SET s# v EX 100000,RPUSH l# a b,HSET h# f v,SADD t# 1 x,SPOP t#,ZADD z# 1 a,XADD x# * f v,"+
+			"XGROUP CREATE x# g 0,XREADGROUP GROUP g c STREAMS x# >,PFADD p# a,PUBLISH c m,SETRANGE large# 5000000 x,SUNIONSTORE u# t# none,SELECT 5,INCRBYFLOAT f# 1.5", "#", tag), ",")...)
+	}
+	fill("base")
+	source.Must("FUNCTION", "LOAD", library)
+	deploy.AwaitSettled(t, nodes...)
+	f := r.follow([]string{address(source)})
+	in(t, source.Server, "SELECT 5", "SET before 1")
+	f.awaitPoint()
+	in(t, source.Server, "SELECT 5", "SET without-select 1")
+	fill("stream")
+	f.awaitPoint()
+	want := source.Ask("DEBUG", "DIGEST")
+
+	target := server(t, false, debug...)
+	r.must("restore", "--to", address(target))
+	dir := t.TempDir()
+	r.must("restore", "--rdb", filepath.Join(dir, "dump.rdb"))
+	for _, n := range []deploy.Node{target, server(t, false, append(debug, "--dir", dir)...)} {
+		if have := n.Ask("DEBUG", "DIGEST"); have != want || n.Ask("FCALL", "total", "0") != "7" {
+			t.Errorf("digest %s, want %s\n%s", have, want, n.Ask("INFO", "keyspace"))
+		}
+	}
+	r.fails("exists", "restore", "--rdb", filepath.Join(dir, "dump.rdb"))
+	r.fails("needs an empty deployment", "restore", "--to", address(target))
+	small := server(t, true, "--databases", "2")
+	r.fails("keys in database 5", "restore", "--to", address(small))
+	if keys := keysOf(small); keys != "" {
+		t.Errorf("a refused restore has written %s", keys)
+	}
+}
+
+func TestTargetThatEvictsFailsTheRestore(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	in(t, source.Server, "DEBUG POPULATE 20000 key 1000")
+	r.follow([]string{address(source)}).awaitPoint()
+	r.fails("evicted", "restore", "--to", address(server(t, true, "--maxmemory", "12mb", "--maxmemory-policy", "allkeys-random")))
+}
+
+func TestBeforeFlush(t *testing.T) {
+	t.Parallel()
+	c, r := cluster.Start(t, "kk", "", noDelay...), newRepository(t)
+	a, b := c.Masters[0], c.Masters[1]
+	f := r.follow([]string{address(a.Node)})
+	f.awaitPoint()
+	r.fails("no FLUSHALL", "restore", "--to", address(server(t, true)), "--before-flush")
+	in(t, a.Server, "SET {06S}cart 1", "SET {06S}other 1", "FLUSHALL", "SET {06S}cart newer")
+	f.awaitPoint()
+	in(t, b.Server, "SET {foo}cart 1", "MULTI", "SET {foo}never 1", "FLUSHALL", "EXEC")
+	f.awaitPoint()
+	_, flushes, _ := strings.Cut(r.must("list"), "Flushes:\n")
+	if !strings.Contains(flushes, "FLUSHALL on 2 shards") {
+		t.Fatalf("flushes:\n%s", flushes)
+	}
+
+	r.must("restore", "--to", address(a.Node), "--before-flush", "--match", "*cart")
+	if have := keysOf(a.Node) + " " + a.Ask("GET", "{06S}cart") + " " + keysOf(b.Node); have != "{06S}cart newer {foo}cart" {
+		t.Errorf("after --match: %s", have)
+	}
+	r.must("restore", "--to", address(a.Node), "--before-flush", "--match", "*cart", "--replace")
+	if have := a.Ask("GET", "{06S}cart"); have != "1" {
+		t.Errorf("after --replace: %s", have)
+	}
+
+	// The operator empties the cluster for a whole restore, which is a flush, too.
+	wait.For(t, "that another flush is listed", func() bool {
+		a.Must("FLUSHDB")
+		f.awaitPoint()
+		return strings.Contains(r.must("list"), "FLUSHDB")
+	})
+	b.Must("FLUSHDB")
+	r.fails("add --at", "restore", "--to", address(a.Node), "--before-flush")
+	r.must("restore", "--to", address(a.Node), "--before-flush", "--at", strings.Fields(flushes)[0])
+	if have := keysOf(a.Node) + " " + keysOf(b.Node); have != "{06S}cart {06S}other {foo}cart" {
+		t.Errorf("after the whole restore: %s", have)
+	}
+}
+
+// A key whose TTL has ended since the point is left out. One whose TTL was removed in time is not, however late the replay is.
+func TestExpiry(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	f := r.follow([]string{address(source)})
+	f.awaitPoint()
+	in(t, source.Server, "MULTI", "SET saved 1 PX 20", "HSET h f 1", "HPEXPIRE h 20 FIELDS 1 f", "INCR saved", "PERSIST saved", "HPERSIST h FIELDS 1 f", "EXEC",
+		"DEBUG SET-ACTIVE-EXPIRE 0", "SET ended 1 PX 1")
+	f.awaitPoint()
+	target := server(t, true)
+	if out := r.must("restore", "--to", address(target)); !strings.Contains(out, "1 keys were left out") || keysOf(target) != "h saved" || target.Ask("GET", "saved") != "2" {
+		t.Errorf("keys %s\n%s", keysOf(target), out)
+	}
+}
+
+// A restore never skips a command.
+func TestCommandsThatCannotBeReplayed(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{"JSON.NEWER k": "Unknown command", "LPUSH text 1": "1 commands have failed"} {
+		source, target, r := server(t, true), server(t, true), newRepository(t)
+		f := r.follow([]string{address(source)})
+		source.Must("SET", "text", "v")
+		good := f.awaitPoint()
+		in(t, source.Server, "DEBUG REPLICATE "+command)
+		f.awaitPoint()
+		r.fails(want, "restore", "--to", address(target))
+		if warned := f.stats.Unsupported.Load() > 0; keysOf(target) != "" || warned != (want == "Unknown command") {
+			t.Errorf("%s: keys %q, a warning: %t", command, keysOf(target), warned)
+		}
+		r.must("restore", "--to", address(target), "--at", good)
+	}
+}
+
+func TestDamageIsFound(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	source.Must("SET", "base", "1")
+	f := r.follow([]string{address(source)})
+	f.awaitPoint()
+	source.Must("SET", "stream", "1")
+	f.awaitPoint()
+	f.stop()
+	r.must("verify")
+	points, needed := r.names("points/"), append(r.names("base/"), "repository")
+	needed = append(needed, points[len(points)-1])
+	for _, name := range r.names("log/") {
+		if offsets := strings.Split(filepath.Base(name), "-"); offsets[0] != offsets[1] && len(needed) < 4 {
+			needed = append(needed, name)
+		}
+	}
+	for i, name := range append(needed, points[1], r.names("log/")[0]) {
+		path := filepath.Join(r.location, name)
+		intact, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		damaged := []byte(string(intact))
+		damaged[(*seed+uint64(i))%uint64(len(damaged))] ^= 4
+		write := func(data []byte) {
+			if err := os.WriteFile(path, data, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(damaged)
+		r.fails(name+": it is damaged", "verify")
+		if i < len(needed) {
+			r.fails("damaged", "restore", "--rdb", filepath.Join(t.TempDir(), "dump.rdb"))
+		}
+		if name != points[len(points)-1] && i <= len(needed) { // nothing names the newest points, and nothing needs an empty segment
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+			r.fails("missing", "verify")
+		}
+		write(intact)
+	}
+}
+
+// The backlog has not bridged an outage of the backup.
+func TestGap(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, false, "--repl-backlog-size", "16kb"), newRepository(t)
+	f := r.follow([]string{address(source)})
+	f.awaitPoint()
+	f.stop()
+	for i := range 100 {
+		source.Must("SET", strconv.Itoa(i), strings.Repeat("x", 10_000))
+	}
+	f = r.follow([]string{address(source)})
+	f.awaitPoint()
+	target := server(t, true)
+	r.must("restore", "--to", address(target))
+	if gaps, keys := f.stats.Gaps.Load(), target.Ask("DBSIZE"); gaps != 1 || keys != "100" {
+		t.Errorf("%d gaps, %s keys", gaps, keys)
+	}
+	if acknowledged := exchange(source, []byte("SET k v\r\nWAIT 1 1\r\n"), 2); acknowledged != "" || !strings.Contains(source.Ask("INFO", "replication"), "offset=0,") {
+		t.Errorf("the backup acknowledges writes to Redis:\n%s", source.Ask("INFO", "replication"))
+	}
+	r.fails("the last one before is", "restore", "--rdb", filepath.Join(t.TempDir(), "dump.rdb"), "--at", backup.Format(time.Now().Add(time.Hour)))
+	r.fails("the first one after is", "restore", "--rdb", filepath.Join(t.TempDir(), "dump.rdb"), "--at", "2020-01-01T00:00:00Z")
+}
+
+func TestProcess(t *testing.T) {
+	t.Parallel()
+	const secret = "n0t-f0r-l0gs"
+	source, r := server(t, true), newRepository(t)
+	source.Must("ACL", "SETUSER", "backup", "on", ">"+secret, "+info", "+psync", "+replconf", "+cluster|nodes", "+cluster|shards", "+ping")
+	r.env = []string{"REDISCLI_AUTH=wrong" + secret}
+	logs := r.fails("WRONGPASS", "run", "--from", address(source), "--user", "backup")
+	r.fails("no backup repository", "list")
+
+	r.env = []string{"REDISCLI_AUTH=" + secret}
+	p := r.start("--from", address(source), "--user", "backup", "--keep", "3d")
+	r.awaitPoint()
+	source.Must("SET", "last", "1")
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	<-p.Done()
+	r.env = nil
+	target := server(t, true)
+	r.must("restore", "--to", address(target))
+	if logs += p.log.Text(); p.ExitCode() != 0 || keysOf(target) != "last" || strings.Contains(logs, secret) {
+		t.Errorf("status %d, keys %q\n%s", p.ExitCode(), keysOf(target), logs)
+	}
+
+	r.fails("another deployment", "run", "--from", address(target))
+	p = r.start("--from", address(target), "--new-source")
+	p.awaitLog("kept for 3d")
+	r.awaitPoint()
+	if err := r.store.Delete(context.Background(), "repository"); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitLog("has disappeared")
+}
