@@ -199,6 +199,13 @@ func (s *session) fixOpen(number int) error {
 			return err
 		}
 	}
+	if len(b.migrating) == 1 && b.migrating[0] != b.owner && len(b.importing) > 0 { // a third node has got the slot, and this one has no keys of it
+		s.step(">>> Setting %d as STABLE in %s\n", number, b.migrating[0].address())
+		if err := b.migrating[0].setSlots([]int{number}, "STABLE", ""); err != nil {
+			return err
+		}
+		b.migrating = nil
+	}
 	switch {
 	case len(b.migrating) == 1 && len(b.importing) == 1:
 		from, to := b.migrating[0], b.importing[0]

@@ -119,3 +119,26 @@ func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
 	fmt.Fprint(m.conn, command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", ownID))
 	await(t, func() bool { return strings.Contains(s.Log.String(), accepted) })
 }
+
+// Valkey propagates a takeover that has deleted the keys of an import.
+func TestTakeoverInAStreamOrAnAOFIsIgnored(t *testing.T) {
+	m := newScripted(t)
+	s := startReplicaOf(t, m)
+	c := s.Dial()
+	m.giveAll(0)
+	sent := command("MULTI") + command("SET", "k", "v") + command("CLUSTER", "FAILOVER", "TAKEOVER") + command("EXEC") + command("CLUSTER", "RESET")
+	fmt.Fprint(m.conn, sent)
+	await(t, func() bool {
+		return c.Info("slave_repl_offset") == fmt.Sprint(len(sent)) || strings.Contains(c.Do("CLUSTER", "NODES"), "myself,master")
+	})
+	if nodes := c.Do("CLUSTER", "NODES"); !strings.Contains(nodes, "myself,slave") || c.Info("unexpected_error_replies") != "0" {
+		t.Fatalf("after the stream:\n%s", nodes)
+	}
+
+	dir, silent := t.TempDir(), newScripted(t).port()
+	writeLog(t, dir, "file incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET k v\nCLUSTER FAILOVER TAKEOVER"})
+	c = startNodeIn(t, dir, "myself,slave "+otherID+" 0 0 1 connected", silent+"@"+silent+" master - 0 0 1 connected 0-16383", "appendonly yes").Dial()
+	if nodes := c.Do("CLUSTER", "NODES"); !strings.Contains(nodes, "myself,slave") || c.Info("aof_load_skipped_writes") != "0" {
+		t.Errorf("after the AOF:\n%s", nodes)
+	}
+}

@@ -18,12 +18,34 @@ func inCluster(handler command.Handler) command.Handler { return inClusterOr(0, 
 // inClusterOr is inCluster for a command that sessions with a flag may use on any server.
 func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Handler {
 	return func(c *command.Ctx) {
+		if isStray(c) {
+			c.W.OK()
+			return
+		}
 		if !c.InCluster() && c.Sess.Flags&flag == 0 {
 			c.Err(command.ErrNoCluster)
 			return
 		}
 		handler(c)
 	}
+}
+
+// isStray reports whether a master's stream or an AOF has a subcommand of CLUSTER that was an order to another node, or to this one at
+// another time. Valkey propagates any that has deleted keys, such as a FAILOVER TAKEOVER that ends an atomic import. Executed here, it
+// would take the slots from the master with old data.
+//
+// COMPAT: cluster-stray: Valkey executes it.
+func isStray(c *command.Ctx) bool {
+	if !replayed(c) || c.Sess.Import != nil || c.Spec.Parent == nil {
+		return false
+	}
+	switch c.Spec.Name {
+	case "setslot", "syncslots", "flushslot":
+		return false
+	case "failover":
+		return len(c.Args) != 5 || !c.Is(3, "replicaid")
+	}
+	return true
 }
 
 func asking(c *command.Ctx) {

@@ -97,3 +97,26 @@ func TestFixLeavesASlotWithItsOnlyOwner(t *testing.T) {
 		t.Errorf("the owner has %s\n%s", have, out)
 	}
 }
+
+// The target's former master has claimed the slot, while the migration went on to its successor.
+func TestFixOfAMigrationWhoseSourceHasLostTheSlot(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "")
+	source, target, third := c.Masters[0], c.Masters[1], c.Masters[2]
+	key := "{" + slot.TagOf(7) + "}"
+	source.Must("SET", key, "moved")
+	target.Must("CLUSTER", "SETSLOT", "7", "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", "7", "MIGRATING", target.ID)
+	_, port, _ := strings.Cut(target.address(), ":")
+	source.Must("MIGRATE", "127.0.0.1", port, key, "0", "60000")
+	third.Must("CLUSTER", "SETSLOT", "7", "IMPORTING", source.ID)
+	third.Must("CLUSTER", "SETSLOT", "7", "NODE", third.ID)
+	c.Until("that the source has lost the slot", func() bool {
+		table := source.Table()
+		return len(table) > 0 && !table.Myself().Slots.Has(7)
+	})
+	out, _ := manage(t, true, "fix", source.address())
+	if have := third.Ask("GET", key) + " " + target.Ask("DBSIZE"); have != "moved 0" || strings.Contains(source.Ask("CLUSTER", "NODES"), "->-") {
+		t.Errorf("%s\n%s", have, out)
+	}
+}
