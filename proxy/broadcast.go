@@ -116,6 +116,9 @@ func (j *job) everywhere(r *rule, args [][]byte) []byte {
 	if r.spec.Name == "swapdb" && j.loopPool.layout.options.hasOneDatabase() {
 		return wire.Line(errOneDatabase)
 	}
+	if r.spec.Name == "swapdb" {
+		j.noteRefused("SWAPDB")
+	}
 	return r.merge(nil, j.askAll(r.reads, args), nil)
 }
 

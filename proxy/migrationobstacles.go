@@ -3,9 +3,11 @@ package proxy
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"kvorum/base/ascii"
 	"kvorum/base/slot"
 )
 
@@ -44,7 +46,7 @@ func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
 	if l := s.layout; l.options.Move == nil || l.options.Kind == Cluster {
 		return
 	}
-	number, apart := slot.Of(first), r.spec.Finds != nil && r.spec.Finds(args) && patternOption(args) != ""
+	number, apart := slot.Of(first), sortsByOtherKeys(r, args)
 	for _, key := range s.loop.keysOf(r, args) {
 		apart = apart || slot.Of(key) != number
 	}
@@ -55,6 +57,28 @@ func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
 		name = nameOf(r.spec)
 	}
 	s.loopPool.pool.refused.count(name)
+}
+
+// sortsByOtherKeys reports whether a request is a SORT that a cluster refuses: one with a pattern, or even with GET #.
+func sortsByOtherKeys(r *rule, args [][]byte) bool {
+	if r.spec.Name != "sort" && r.spec.Name != "sort_ro" || len(args) < 4 {
+		return false
+	}
+	return patternOption(args) != "" || slices.ContainsFunc(args[2:len(args)-1], func(word []byte) bool { return ascii.EqualFold(word, "get") })
+}
+
+// noteWatched counts a key of a further WATCH, or of the transaction, that is in another slot than the client's first watched key.
+func (s *session) noteWatched(key []byte) {
+	if slot.Of(key) != slot.Of(s.watch.key) {
+		s.noteRefused("WATCH")
+	}
+}
+
+// noteRefused counts a request under a name if the pool is going to move.
+func (s *session) noteRefused(name string) {
+	if s.loopPool.layout.options.awaitsMove() {
+		s.loopPool.pool.refused.count(name)
+	}
 }
 
 // count counts a request under a name.

@@ -247,6 +247,9 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	w, l := j.watch, j.loopPool.layout
 	aborted := j.writer()
 	aborted.NullArray()
+	if t.key != nil {
+		j.noteWatched(t.key)
+	}
 	switch {
 	case t.key != nil && j.watchesElsewhere(t.key):
 		if w.conn != nil && j.loopPool.masterOf(t.key) == w.conn.Backend { // the watched key has moved away
@@ -325,7 +328,9 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if j.txn != nil {
 		return wire.Line("-ERR WATCH inside MULTI is not allowed")
 	}
-	j.noteSlots("", r, args, args[1])
+	if j.noteSlots("", r, args, args[1]); j.watch != nil {
+		j.noteWatched(args[1])
+	}
 	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watch.conn != nil && j.watchesElsewhere(args[1]) {
 		j.unwatch()
 		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check

@@ -392,11 +392,12 @@ func (r *reader) contents(keys []string) ([]string, error) {
 }
 
 // dropEstimates takes the fields out of a reply to XINFO GROUPS that Redis lacks before 7.0, and that later versions estimate in different ways.
+// The number of consumers goes, too: an XCLAIM that claims nothing creates one, which is in no replication stream.
 func dropEstimates(groups *resp.Value) {
 	for i := range groups.Elems {
 		var kept []resp.Value
 		for pair := range slices.Chunk(groups.Elems[i].Elems, 2) {
-			if field := string(pair[0].Str); field != "entries-read" && field != "lag" {
+			if field := string(pair[0].Str); field != "entries-read" && field != "lag" && field != "consumers" {
 				kept = append(kept, pair...)
 			}
 		}

@@ -35,6 +35,7 @@ type Conn struct {
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
+	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
 	Lost        bool        // the connection has ended by a fault
 	steps       []step      // steps of the handshake whose replies are still to come
@@ -283,7 +284,7 @@ func (k *Conn) Closed() {
 		return
 	}
 	k.Lost = true
-	if k.state == ready && k.Kind.Use != Subscription && !k.atMaxclients() { // a working server may close subscribers and new clients
+	if k.state == ready && k.Kind.Use != Subscription && !k.atMaxclients() && !k.turnedAway { // a working server may close subscribers and new clients
 		p.lostAt = p.Group.Loop.Net.Now
 	}
 	if k.problem == "" {
@@ -352,6 +353,7 @@ func (k *Conn) Refuses(reply []byte) bool {
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
 	k.scripts.noteError(reply)
+	k.turnedAway = k.turnedAway || k.RepliedAt == 0 && isFull(reply)
 	if g := p.Group; bytes.HasPrefix(reply, []byte("-NOPERM ")) {
 		g.DeniesEval = g.DeniesEval || bytes.Contains(reply, []byte("'eval'"))
 		g.DeniesEvalRO = g.DeniesEvalRO || bytes.Contains(reply, []byte("'eval_ro'"))

@@ -77,7 +77,9 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	second.Want("SET text second", "OK")
 	w.elsewhere(c, "text").Want("SET text outdated", "OK")
 	w.elsewhere(c, "lost").Want("SET lost found", "OK")
-	c.Ask("SUNION set other")
+	for _, request := range []string{"WATCH {a}", "MULTI", "GET {b}", "EXEC", "SORT none GET #", "SUNION set other"} {
+		c.Ask(request)
+	}
 	c.Ask("EVAL return(redis.call('GET',ARGV[1])) 0 text")
 	w.awaitReport("shop", "SUNION")
 	w.awaitReport("shop", "EVAL without keys")
@@ -85,7 +87,7 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	waiter.Say("BLPOP jobs 0")
 	cs := w.startClients()
 
-	w.imports("--dry-run", 0, "SUNION: 1 times", "EVAL without keys, whose script uses GET: 1 times",
+	w.imports("--dry-run", 0, "WATCH: 1 times", "SORT: 1 times", "SUNION: 1 times", "EVAL without keys, whose script uses GET: 1 times",
 		`"lost": on server`, "1 keys are on several servers")
 	w.imports("--yes", 1, "--strays leave")
 	w.imports("--strays take", 1, "Move the keys although")

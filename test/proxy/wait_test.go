@@ -156,3 +156,27 @@ func TestWaitDoesNotTrustALentConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// The client's write went through a private connection, which a blocked client has borrowed since. No shared one is as old.
+func TestWaitAsksASharedConnectionThatIsNewerThanTheWrite(t *testing.T) {
+	t.Parallel()
+	first, second := peer.StartKvorum(t, "--appendonly", "yes"), peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := startIn(t, []string{"GOMAXPROCS=1"}, pool{[]*peer.Server{first}, []string{"timeout: 2000"}})
+	c, blocked, direct := clientOn(t, connect(t, sock)), connect(t, sock), clientOn(t, connect(t, first.Sock()))
+	for _, request := range []string{"WATCH k", "MULTI", "SET k v", "EXEC"} {
+		c.Ask(request)
+	}
+	if err := blocked.Send(request("BLPOP", "list", "0")); err != nil {
+		t.Fatal(err)
+	}
+	direct.Await("INFO clients", "blocked_clients:1")
+	c.AwaitIs("EXISTS none", "0")
+	hideSocket(t, first.Sock())
+	if err := errors.Join(first.Pause(), os.Symlink(second.Sock(), first.Sock())); err != nil {
+		t.Fatal(err)
+	}
+	c.Want("WAITAOF 1 0 0", "[0 0]")
+	if err := first.Resume(); err != nil {
+		t.Fatal(err)
+	}
+}
