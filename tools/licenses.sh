@@ -16,6 +16,6 @@ field LICENSE
 } | while IFS='=' read -r module dir; do
 	printf '\nFiles: usr/bin/kvorum\nComment: contains %s\n' "$module"
 	file=$(find "$dir/" -maxdepth 1 \( -iname 'licen[sc]e*' -o -name COPYING \) | sort | head -1)
-	printf 'Copyright: %s\nLicense: of-%s\n' "$(sed -n 's/^ *Copyright *//p' "$file" | head -1)" "$(tr ' /' -- <<<"$module")"
+	printf 'Copyright: %s\nLicense: of-%s\n' "$(sed -n -e '/\[yyyy\]/s/.*/the authors of the module/p' -e 's/^ *Copyright *//p' "$file" | head -1)" "$(tr ' /' -- <<<"$module")"
 	field "$file"
 done

@@ -100,6 +100,19 @@ func startProxy(t *testing.T, server *program, options ...string) (*program, *ch
 	return p, run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), append([]string{"proxy", "--metrics-port", port, "--metrics-bind", "127.0.0.1", file}, options...)...)
 }
 
+// startBackup starts the backup of a server.
+func startBackup(t *testing.T, server *program) *program {
+	p := &program{metrics: "127.0.0.1:" + freePort(t)}
+	run(t, "http://"+p.metrics+"/metrics", peer.Binary(t), "backup", "run", t.TempDir(), "--from", server.sock, "--upload-every", "1s", "--metrics", p.metrics)
+	until(t, func() string {
+		if text, _ := fetch("http://" + p.metrics + "/metrics"); strings.Contains(text, "\nkvorum_backup_newest_point_timestamp_seconds 0\n") {
+			return "the backup has no recovery point"
+		}
+		return ""
+	})
+	return p
+}
+
 func write(t *testing.T, path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
