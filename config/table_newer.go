@@ -46,7 +46,7 @@ var newerRows = []Directive{
 	{Name: "cluster-message-gossip-perc", Kind: KindInt, Flags: Hidden, Min: 1, Max: 100, Default: "10", Unit: "%", NoEffect: "the amount of gossip follows from the size of the cluster"},
 	// Redis 8
 	{Name: "lua-enable-deprecated-api", Newer: "lua-enable-insecure-api", Kind: KindBool, Flags: Immutable | Hidden, Default: "no", NoEffect: "scripts never have getfenv, setfenv and newproxy"},
-	{Name: "lazyexpire-nested-arbitrary-keys", Kind: KindBool, Flags: Hidden, Default: "yes", NoEffect: "commands that find keys, such as SCAN, never delete expired ones inside a transaction or script"},
+	{Name: "lazyexpire-nested-arbitrary-keys", Kind: KindBool, Flags: Hidden, Default: "yes", NoEffect: "commands that come across expired keys may delete them, also in a transaction or script"},
 	{Name: "slowlog-entry-max-argc", Kind: KindInt, Flags: Hidden, Min: 2, Max: intMax, Default: "32", Unit: "arguments"},
 	{Name: "slowlog-entry-max-string-len", Kind: KindMemory, Flags: Hidden, Min: 1, Max: longMax, Default: "128", Unit: "bytes"},
 	{Name: "aof-load-corrupt-tail-max-size", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "0", Unit: "bytes"},
