@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	answerMax = 3 * time.Second // for the connection, and then for each reply
+	answerMax = 5 * time.Second // for the connection, and then for each reply
 	callMax   = time.Minute
 
 	startWaitMax   = 5 * time.Second

@@ -18,7 +18,7 @@ const (
 	refreshMs     = 5_000
 	retryMinMs    = 250
 	retryMaxMs    = 4_000
-	refusedMaxMs  = 60_000  // between the attempts at a server that refuses the credentials, and may be Valkey
+	refusedMaxMs  = 30_000  // between the attempts at a server that refuses the credentials, and logs each
 	unsupportedMs = 600_000 // how long a server without shared entries, such as Redis, is left alone
 	callsMax      = 16      // calls under way at a time
 
@@ -279,7 +279,7 @@ func (m *Machine) Done(nowMs int64, call Call, theirs Summary, err error) {
 	default:
 		p.member = p.member && !errors.Is(err, ErrOtherDeployment)
 		limitMs := int64(retryMaxMs)
-		if !p.supported && theirs.Node == "" && !errors.Is(err, ErrUnreachable) {
+		if theirs.Node == "" && !errors.Is(err, ErrUnreachable) {
 			limitMs = refusedMaxMs
 		}
 		p.retryMs = min(max(2*p.retryMs, retryMinMs), limitMs)

@@ -28,8 +28,8 @@ func TestReturningReplicaHasTheChangesBeforeItsFirstClient(t *testing.T) {
 	if hasUser(replica, "old") || !hasUser(replica, "new") {
 		t.Error(replica.Log())
 	}
-	if before, _, _ := strings.Cut(replica.Log(), "Shared entries changed: user \"new\""); strings.Count(before, "Server initialized") > 1 {
-		t.Error(replica.Log())
+	if log := replica.Log(); strings.LastIndex(log, "Shared entries changed") > strings.LastIndex(log, "Server initialized") {
+		t.Error(log)
 	}
 }
 
@@ -132,11 +132,27 @@ func TestConcurrentFirstChangesMakeOneSet(t *testing.T) {
 		})
 	}
 	all.Wait()
-	contains(t, at(t, nodes[0]).must("status"), "6 shared entries")
+	at(t, nodes[0]).await("status")
+	contains(t, info(nodes[1])["shared_entries"], "6")
 }
 
+func TestSynchronousGroupTakesEntries(t *testing.T) {
+	t.Parallel()
+	nodes := deploy.Group(t, "kkk", "--min-sync-replicas", "1", "--min-sync-timeout", "600000")
+	k := at(t, nodes[1])
+	k.await("set", "library", writeFile(t, cartCode))
+	check(t, nodes[2].Kill())
+	k.must("set", "user", "shop", "on")
+	check(t, nodes[2].StartAgain())
+	awaitUser(nodes[2], "shop")
+	wait.For(t, "the library", func() bool { return hasCart(nodes[2]) })
+}
+
+// neverMs keeps Sentinels from failing over because the machine is busy.
+const neverMs = "600000"
+
 // monitored starts a master, two replicas and three Sentinels. All authenticate as the user ops, with the password old.
-func monitored(t *testing.T, downAfterMs string) (nodes, sentinels []deploy.Node) {
+func monitored(t *testing.T) (nodes, sentinels []deploy.Node) {
 	spec := deploy.Spec{Ours: true, File: []string{"user ops on >old ~* &* +@all", "masteruser ops", "masterauth old"}}
 	nodes = append(nodes, spec.Server(t, "--requirepass", "admin"))
 	for range 2 {
@@ -147,7 +163,7 @@ func monitored(t *testing.T, downAfterMs string) (nodes, sentinels []deploy.Node
 	deploy.AwaitSettled(t, nodes...)
 	for range 3 {
 		sentinels = append(sentinels, ours.Sentinel(t, deploy.Monitor("m", nodes[0].Host, nodes[0].Port, 2,
-			"auth-user ops", "auth-pass old", "down-after-milliseconds "+downAfterMs, "failover-timeout 5000")...))
+			"auth-user ops", "auth-pass old", "down-after-milliseconds "+neverMs, "failover-timeout 5000")...))
 	}
 	deploy.AwaitSentinels(t, "m", sentinels, nodes...)
 	return nodes, sentinels
@@ -155,7 +171,7 @@ func monitored(t *testing.T, downAfterMs string) (nodes, sentinels []deploy.Node
 
 func TestPasswordRotationRefusesNoClientAndBreaksNoLink(t *testing.T) {
 	t.Parallel()
-	nodes, sentinels := monitored(t, "600000")
+	nodes, sentinels := monitored(t)
 	k := at(t, sentinels[0], "-a", "admin")
 
 	var password atomic.Pointer[string]
@@ -214,20 +230,22 @@ func TestPasswordRotationRefusesNoClientAndBreaksNoLink(t *testing.T) {
 
 func TestOldMasterReturnsIntoARotation(t *testing.T) {
 	t.Parallel()
-	nodes, sentinels := monitored(t, "2000")
+	nodes, sentinels := monitored(t)
 	k := at(t, sentinels[0], "-a", "admin")
 	k.must("set", "user", "shop", "on", ">pw", "+@all")
 	k.must("set", "library", writeFile(t, cartCode))
 	old, others := nodes[0], nodes[1:]
-	for i, n := range nodes { // a busy machine may have caused a failover
-		if info(n)["role"] == "master" {
-			old, others = n, append(append([]deploy.Node{}, nodes[:i]...), nodes[i+1:]...)
-		}
-	}
 	wait.For(t, "the library on all nodes", func() bool { return hasCart(others[0]) && hasCart(others[1]) })
 	awaitRemembered(old, others[0])
 	check(t, old.Kill())
+	downAfter := func(ms string) {
+		for _, s := range sentinels {
+			s.Must("SENTINEL", "SET", "m", "down-after-milliseconds", ms)
+		}
+	}
+	downAfter("3000")
 	deploy.AwaitSentinels(t, "m", sentinels, others...)
+	downAfter(neverMs)
 
 	contains(t, k.must("delete", "user", "shop"), "Stored on 2 of 3 nodes")
 	k.must("set", "user", "ops", ">new")
