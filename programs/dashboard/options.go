@@ -45,6 +45,7 @@ func optionGroups() []usage.Group[commandLine] {
 		{Title: "The deployment", Rows: []usage.Setting[commandLine]{
 			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any of its servers, Sentinels or proxies (" + defaultConnect + ")", Common: true}, Set: addSeeds},
 			text("--name", "NAME", "name of the deployment, shown in the header and the browser tab", true, func(c *commandLine) *string { return &c.Survey.Name }),
+			text("--backup-metrics", "HOST:PORT", "the --metrics address of kvorum backup run, whose newest recovery point is shown", false, func(c *commandLine) *string { return &c.Survey.Backup }),
 			text("--user", "NAME", "the user that collects the metrics of the overview", true, func(c *commandLine) *string { return &c.user }),
 			text("-a --pass", "PASSWORD", "its password; safer in the variable "+passwordVariable, true, func(c *commandLine) *string { return &c.password }),
 			text("--sentinel-user", "NAME", "the user for Sentinels, if it differs", false, func(c *commandLine) *string { return &c.sentinelUser }),
@@ -99,6 +100,8 @@ func parse(args []string) (*commandLine, error) {
 		return nil, err
 	case len(rest) > 0:
 		return nil, fmt.Errorf("what is %q? An address stands behind --connect", rest[0])
+	case c.Survey.Backup != "" && reach.Join(reach.Split(c.Survey.Backup)) == "":
+		return nil, errors.New("--backup-metrics needs HOST:PORT")
 	case c.user != "" && c.password == "":
 		return nil, errors.New("--user needs a password: --pass, or the variable " + passwordVariable)
 	case c.sentinelUser != "" && c.sentinelPassword == "":
@@ -115,7 +118,7 @@ func parse(args []string) (*commandLine, error) {
 	if c.Survey.Seeds == nil {
 		c.Survey.Seeds = []string{defaultConnect}
 	}
-	c.Survey = survey.Options{Name: c.Survey.Name, Seeds: c.Survey.Seeds, Login: own, SentinelLogin: own}
+	c.Survey = survey.Options{Name: c.Survey.Name, Seeds: c.Survey.Seeds, Backup: c.Survey.Backup, Login: own, SentinelLogin: own}
 	if c.sentinelPassword != "" {
 		c.Survey.SentinelLogin = client.Dialer{User: c.sentinelUser, Password: c.sentinelPassword, Auth: client.AuthAlways, TLS: own.TLS}
 	}

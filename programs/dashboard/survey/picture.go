@@ -35,6 +35,7 @@ type Picture struct {
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
 	Total    Figures   `json:"total"`
+	Backup   *Backup   `json:"backup,omitempty"` // nil without Options.Backup
 	// Unsure says that there may be further masters: see Unknown.
 	Unsure bool `json:"unsure,omitempty"`
 

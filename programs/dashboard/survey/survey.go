@@ -25,6 +25,7 @@ type Options struct {
 	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
 	Login         client.Dialer
 	SentinelLogin client.Dialer
+	Backup        string // HOST:PORT of the metrics of kvorum backup run; "" if there is none
 }
 
 // Survey watches a deployment.
@@ -38,6 +39,7 @@ type Survey struct {
 	hurriedAtMs  atomic.Int64
 	hasSentinels atomic.Bool
 	history      history
+	backup       atomic.Pointer[Backup]
 
 	mu      sync.Mutex
 	picture *Picture
@@ -96,6 +98,9 @@ func Start(ctx context.Context, o Options) *Survey {
 	}
 	s.publish()
 	s.running.Go(s.own)
+	if o.Backup != "" {
+		s.running.Go(s.watchBackup)
+	}
 	return s
 }
 
@@ -232,6 +237,7 @@ func (s *Survey) publish() {
 	rings := s.find()
 	before, _ := s.Picture()
 	p := s.compose(rings, before)
+	p.Backup = s.backup.Load()
 	if p.Ready {
 		p.Problems = problemsOf(p)
 		p.Events = s.journal.compare(before, p)

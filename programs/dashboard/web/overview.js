@@ -118,7 +118,8 @@ function servers(p) {
     return nodes.length > 0 && h('tbody', { key: title }, h('tr.group', h('th', { colspan: 3 + columns.length, scope: 'rowgroup' }, h('div', title))), nodes.map(row));
   };
   return h('section', { 'aria-labelledby': 'servers' },
-    h('div.heading', h('h2', { id: 'servers' }, t('servers')), h('div.buttons', ['add', 'setting', 'backup'].map((action) => actionButton({ action })))),
+    h('div.heading', h('h2', { id: 'servers' }, t('servers')),
+      p.backup?.newest > 0 && h('span.quiet', t('backup.newest', clock(p.backup.newest))), h('div.buttons', ['add', 'setting', 'backup'].map((action) => actionButton({ action })))),
     h('div.card', h('table.servers', { 'aria-labelledby': 'servers' },
       h('thead', h('tr', [t('column.address'), t('column.role'), t('column.state')].map((title) => h('th', { scope: 'col' }, title)),
         columns.map(([name]) => h('th.number', { scope: 'col' }, t(`figure.${name}`))))),
