@@ -16,7 +16,7 @@ func TestContinuousBackupIsWatched(t *testing.T) {
 	master := startServer(t, here, true, "--repl-diskless-sync-delay", "0")
 	metrics := "127.0.0.1:" + strconv.Itoa(peer.ReservePort(t))
 	p := startPage(t, "--connect", master.address(), "--backup-metrics", metrics)
-	p.awaitProblem("The continuous backup at " + metrics + " does not answer")
+	p.awaitProblem("The continuous backup at " + metrics + " is unreachable")
 
 	run := exec.Command(peer.Binary(t), "backup", "run", t.TempDir(), "--from", master.address(), "--upload-every", "1s", "--metrics", metrics)
 	backup, err := child.Start(run, &child.Log{})
