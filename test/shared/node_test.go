@@ -58,7 +58,7 @@ func TestACLLoadKeepsSharedUsersAndDeletions(t *testing.T) {
 	defer shop.Close()
 	n.Must("ACL", "LOAD")
 	if _, err := shop.Call("PING"); err != nil || hasUser(n, "old") || !hasUser(n, "local") {
-		t.Errorf("%v: %q", err, n.Must("ACL", "USERS").Elems)
+		t.Errorf("%v: %s", err, n.Log())
 	}
 	at(t, n).must("status")
 }
