@@ -34,7 +34,6 @@ type exchange struct {
 	call   Call
 	step   int
 	theirs Summary
-	send   bool
 }
 
 type world struct {
