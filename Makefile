@@ -166,8 +166,8 @@ only = "^($$(echo $(1) | tr ' ' '|'))\$$"
 NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
-	TestManagerFindsKeysThatRedisConceals
-NEWER_PKGS   := ./test/cluster ./test/conformance ./test/interop ./test/rdb
+	TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
+NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb
 ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
 newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)

@@ -26,6 +26,7 @@ type archive struct {
 	log    *logx.Logger
 	stats  *Stats
 	writer string
+	own    []string // the sources of this process, which the settings must have
 	wake   chan struct{}
 
 	mu       sync.Mutex
@@ -169,6 +170,8 @@ func (a *archive) upload(ctx context.Context, last <-chan struct{}) error {
 		switch err := a.drain(ctx); {
 		case errors.Is(err, errNoRepository):
 			return errors.New("the repository has disappeared: it was deleted, or its file system is not mounted")
+		case errors.Is(err, errTaken):
+			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
@@ -202,8 +205,10 @@ func (a *archive) drain(ctx context.Context) error {
 	if segments == nil && batches == nil {
 		return nil
 	}
-	if _, err := a.settings(ctx); err != nil { // points in an emptied repository would have no base
+	if s, err := a.settings(ctx); err != nil { // points in an emptied repository would have no base
 		return err
+	} else if !s.names(a.own) {
+		return errTaken
 	}
 	for some := range slices.Chunk(segments, uploaders) {
 		for _, err := range topology.AskAll(some, func(o object) error { return a.store(ctx, o) }) {

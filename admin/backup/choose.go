@@ -15,10 +15,10 @@ type When struct {
 	BeforeFlush bool
 }
 
-// choose returns the point to restore, and what to say about it.
-func (x *index) choose(ctx context.Context, w When) (p point, about string, err error) {
+// choose returns the point to restore, and what to say about it. partly says that it need not have all shards.
+func (x *index) choose(ctx context.Context, w When, partly bool) (p point, about string, err error) {
 	if w.BeforeFlush {
-		return x.beforeFlush(ctx, w.At)
+		return x.beforeFlush(ctx, w.At, partly)
 	}
 	at := x.newestBatch().last
 	if !w.At.IsZero() {
@@ -83,7 +83,7 @@ func (x *index) chooseFlush(at time.Time) (*Flush, error) {
 }
 
 // beforeFlush returns the last point before a flush, with the shards that were flushed advanced to the command.
-func (x *index) beforeFlush(ctx context.Context, at time.Time) (p point, about string, err error) {
+func (x *index) beforeFlush(ctx context.Context, at time.Time, partly bool) (p point, about string, err error) {
 	f, err := x.chooseFlush(at)
 	if err != nil {
 		return p, "", err
@@ -97,21 +97,38 @@ func (x *index) beforeFlush(ctx context.Context, at time.Time) (p point, about s
 		return p, "", errors.New("the backup has no recovery point before " + what)
 	}
 	p = *before
-	if steady, err := x.slotsStayed(ctx, &p, f); err != nil || !steady {
-		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + " (slots may have moved in between)", err
+	instead := "--at " + formatMs(p.Time) + " restores the last recovery point before it"
+	inGap := f.Time.UnixMilli()-p.Time > gapMs
+	switch steady, err := x.slotsStayed(ctx, &p, f); {
+	case err != nil:
+		return p, "", err
+	case !steady && inGap:
+		return p, "", errors.New(what + " came in a gap of the backup, in which slots may have moved; " + instead)
+	case !steady:
+		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + " (slots may have moved in between)", nil
 	}
+	var advanced []shard
 	for i := range p.Shards {
-		for _, s := range f.segments {
-			if !x.precedes(p.Shards[i].position, s.start()) {
-				continue
-			}
-			if x.plan(s.start()) == nil {
-				return p, "", errors.New("a part of the stream before " + what + " is missing: use --at " + formatMs(p.Time))
-			}
-			p.Shards[i].position = s.start()
+		at := slices.IndexFunc(f.segments, func(s segment) bool { return x.precedes(p.Shards[i].position, s.start()) })
+		if at < 0 {
+			continue
 		}
+		if p.Shards[i].position = f.segments[at].start(); x.plan(p.Shards[i].position) == nil {
+			return p, "", errors.New("a part of the stream before " + what + " is missing; " + instead)
+		}
+		advanced = append(advanced, p.Shards[i])
 	}
-	return p, "the state just before " + what, nil
+	about = "the state just before " + what
+	if !inGap || len(advanced) == len(p.Shards) {
+		return p, about, nil
+	}
+	// Nothing says where the streams of the other shards were at that time.
+	some := fmt.Sprintf("%d of the %d shards", len(advanced), len(p.Shards))
+	if !partly {
+		return p, "", fmt.Errorf("%s came in a gap of the backup, so the state just before it is known for only %s. --match '*' restores these; %s", what, some, instead)
+	}
+	p.Shards = advanced
+	return p, about + ", of only " + some + ": it came in a gap of the backup", nil
 }
 
 // lastPointBefore returns the newest point from which the stream of each flushed shard leads to its flush, or nil. Times do not tell
@@ -127,7 +144,7 @@ func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 		}
 		for _, p := range slices.Backward(b.Points) {
 			flushed := func(s shard) bool {
-				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(position{flush.id, flush.to}, s.position) })
+				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(position{flush.id, flush.from + 1}, s.position) })
 			}
 			leads := func(s shard) bool {
 				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(s.position, flush.start()) })

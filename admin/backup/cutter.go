@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// flushEveryMs limits the flushes of each kind that get a segment of their own. An application may send thousands.
-const flushEveryMs = 1000
+// An application may send thousands of flushes. So many in a row get a segment each, and then one per flushEveryMs. The others are in
+// segments of the kind manyFlushes, which begin with one.
+const (
+	flushBurst   = 64
+	flushEveryMs = 1000
+)
 
 // cutter divides a stream into segments.
 //
@@ -25,8 +29,10 @@ type cutter struct {
 
 	split         splitter
 	inTransaction bool
-	flush         string           // the first flush behind whole
-	flushedAt     map[string]int64 // when each kind last got a segment
+	flush         string // the flush behind whole
+	begins        string // kind of the present segment, if it begins with a flush
+	budgetAt      int64  // until when the flushes with segments of their own have used their allowance
+	cutAt         int64  // time of the last segment
 }
 
 // received returns the position of the last byte that has come.
@@ -70,28 +76,30 @@ func (c *cutter) note(args [][]byte) {
 
 // endUnit is called behind a command that is in no transaction, or ends one.
 func (c *cutter) endUnit() {
-	if kind := c.flush; kind != "" {
-		c.flush = ""
-		if now := time.Now().UnixMilli(); now-c.flushedAt[kind] >= flushEveryMs {
-			c.flushedAt[kind] = now
-			c.cut("")
-			c.whole = c.parsed
-			c.cut(kind)
-		}
+	kind, now := c.flush, time.Now().UnixMilli()
+	own := kind != "" && c.budgetAt < now+flushBurst*flushEveryMs
+	switch {
+	case own:
+		c.cut()
+		c.begins, c.budgetAt = kind, max(c.budgetAt, now)+flushEveryMs
+	case kind != "" && c.begins == "":
+		c.cut()
+		c.begins = manyFlushes
 	}
-	if c.whole = c.parsed; c.whole >= c.sizeMax {
-		c.cut("")
+	if c.whole, c.flush = c.parsed, ""; own || c.whole >= c.sizeMax {
+		c.cut()
 	}
 }
 
-// cut emits the whole commands, if only none.
-func (c *cutter) cut(flush string) {
+// cut emits the whole commands, if only none. No two segments have the same time, by which the operator chooses among flushes.
+func (c *cutter) cut() {
 	end := c.at.Offset + int64(c.whole)
-	c.emit(segment{c.at.ID, span{c.at.Offset, end}, time.Now().UnixMilli() + 1, c.parent, flush}, c.buffer[:c.whole])
+	c.cutAt = max(time.Now().UnixMilli(), c.cutAt) + 1
+	c.emit(segment{c.at.ID, span{c.at.Offset, end}, c.cutAt, c.parent, c.begins}, c.buffer[:c.whole])
 	if rest := c.buffer[c.whole:]; cap(c.buffer) > 4*c.sizeMax { // it has had a large command
 		c.buffer = slices.Clone(rest)
 	} else {
 		c.buffer = append(c.buffer[:0], rest...)
 	}
-	c.at.Offset, c.parent, c.parsed, c.whole = end, "", c.parsed-c.whole, 0
+	c.at.Offset, c.parent, c.begins, c.parsed, c.whole = end, "", "", c.parsed-c.whole, 0
 }

@@ -20,7 +20,7 @@ func TestSegmentsEndOutsideOfTransactions(t *testing.T) {
 	}
 	for seed := range uint64(200) {
 		random, joined, flushes := rand.New(rand.NewPCG(seed, 0)), "", []string(nil)
-		c := &cutter{sizeMax: 50, flushedAt: map[string]int64{}, unknown: func(name []byte) { t.Errorf("unknown: %s", name) }}
+		c := &cutter{sizeMax: 50, unknown: func(name []byte) { t.Errorf("unknown: %s", name) }}
 		c.emit = func(s segment, content []byte) {
 			if s.from != int64(len(joined)) || !slices.Contains(ends, s.to) {
 				t.Fatalf("seed %d: segment %v after %d bytes", seed, s.span, len(joined))
@@ -35,11 +35,26 @@ func TestSegmentsEndOutsideOfTransactions(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rest = rest[n:]; rest == "" || random.IntN(3) == 0 {
-				c.cut("")
+				c.cut()
 			}
 		}
-		if joined != stream || len(flushes) == 0 || flushes[0] != units[3] {
+		if joined != stream || !slices.Equal(flushes, []string{units[3], units[5]}) {
 			t.Fatalf("seed %d: %q, flushes %q", seed, joined, flushes)
 		}
+	}
+}
+
+func TestNoFlushIsHiddenAmongMany(t *testing.T) {
+	flush, segments, marked := string(resp.AppendCommandStrings(nil, "FLUSHDB")), 0, 0
+	c := &cutter{sizeMax: 1 << 20, emit: func(s segment, content []byte) {
+		if segments++; s.flush != "" {
+			marked += len(content)
+		}
+	}}
+	if err := c.add([]byte(strings.Repeat(flush, 10_000))); err != nil {
+		t.Fatal(err)
+	}
+	if c.cut(); segments > 1000 || marked != 10_000*len(flush) {
+		t.Errorf("%d segments; %d bytes are in those with flushes", segments, marked)
 	}
 }

@@ -20,6 +20,8 @@ type Deployment struct {
 	MasterName string   // with Sentinels; it may be "" if they monitor one master
 	Servers    client.Dialer
 	Sentinels  client.Dialer
+
+	history string // see topology.Options.History
 }
 
 // askTimeout limits connecting and each reply, other than those of a replication link.
@@ -121,7 +123,7 @@ type finder struct {
 func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder {
 	f := &finder{mode: m, view: &topology.View{}, found: make(chan struct{})}
 	tell := sync.OnceFunc(func() { close(f.found) })
-	o := topology.Options{Seeds: d.Seeds, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
+	o := topology.Options{Seeds: d.Seeds, History: d.history, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
 		Changed: func(v *topology.View) {
 			f.mu.Lock()
 			f.view = v

@@ -13,6 +13,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/resp"
+	"kvorum/rules/repl"
 )
 
 // linkTimeout is how long a replication link may be silent. A master sends PING every ten seconds.
@@ -69,7 +70,8 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 		if err != nil {
 			continue // the master will do
 		}
-		if l.info["master_link_status"] == "up" && l.info["master_replid"] == m.info["master_replid"] && suits(l, m) {
+		// A writable replica may have keys of its own.
+		if l.info["master_link_status"] == "up" && l.info["slave_read_only"] == "1" && l.info["master_replid"] == m.info["master_replid"] && suits(l, m) {
 			m.close()
 			return l, nil
 		}
@@ -101,7 +103,11 @@ func inBacklog(info client.Info, at position) bool {
 // psync asks for the stream from a position on, or for an RDB file if its ID is "". The server goes on under the ID of now. If it sends
 // an RDB file first, now is the position of that, and the caller must read it to its end.
 func (l *link) psync(from position) (now position, rdbFile io.Reader, err error) {
-	if _, err := l.Call("REPLCONF", "capa", "eof", "capa", "psync2", "capa", "observer"); err != nil {
+	if _, err := l.Call("REPLCONF", "capa", "eof", "capa", "psync2", "capa", repl.CapaObserver); err != nil {
+		return now, nil, err
+	}
+	// Without this Valkey 9 writes a version of the file that cannot have all its data. Other servers refuse the word.
+	if _, err := l.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil {
 		return now, nil, err
 	}
 	words := []string{"PSYNC", "?", "-1"}
@@ -126,8 +132,10 @@ func (l *link) psync(from position) (now position, rdbFile io.Reader, err error)
 		return position{reply[1], from.Offset}, nil, nil
 	case len(reply) == 3 && reply[0] == "+FULLRESYNC" && isID(reply[1]) && parseNumbers(reply[2:], &now.Offset):
 		now.ID = reply[1]
-		rdbFile, err = l.Snapshot()
-		return now, rdbFile, err
+		if rdbFile, err = l.Snapshot(); err != nil {
+			return now, nil, baseError{fmt.Errorf("%s has not sent its RDB file (see its log file): %w", l.address, err)}
+		}
+		return now, rdbFile, nil
 	}
 	return now, nil, fmt.Errorf("unexpected reply to PSYNC: %q", line)
 }

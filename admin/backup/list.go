@@ -30,7 +30,10 @@ type Flush struct {
 	segments []segment
 }
 
-const flushSpreadMs = 60_000
+const (
+	flushSpreadMs = 60_000
+	catchUpSpread = 2 * time.Second
+)
 
 // List returns what can be restored.
 func (r Repository) List(ctx context.Context) (*Contents, error) {
@@ -73,10 +76,20 @@ func (x *index) flushes() (list []Flush) {
 			continue // too old, or stored twice: by two processes, or again after a failover
 		}
 		seen[s.span] = append(seen[s.span], s)
+		joins := func(n int) bool {
+			return n >= 0 && s.time-list[n].Time.UnixMilli() <= flushSpreadMs && list[n].segments[0].flush == s.flush &&
+				!slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) })
+		}
 		n := len(list) - 1
-		if n < 0 || s.time-list[n].Time.UnixMilli() > flushSpreadMs || !strings.EqualFold(list[n].Command, s.flush) ||
-			slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) }) {
-			list, n = append(list, Flush{Time: time.UnixMilli(s.time), Command: strings.ToUpper(s.flush)}), n+1
+		for joins(n) && joins(n-1) && list[n].Time.Sub(list[n-1].Time) < catchUpSpread { // another shard has brought several at once
+			n--
+		}
+		if !joins(n) {
+			command := strings.ToUpper(s.flush)
+			if s.flush == manyFlushes {
+				command = "series of flushes"
+			}
+			list, n = append(list, Flush{Time: time.UnixMilli(s.time), Command: command}), len(list)
 		}
 		f := &list[n]
 		f.Shards, f.last, f.segments = f.Shards+1, s.time, append(f.segments, s)

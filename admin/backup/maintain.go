@@ -7,13 +7,16 @@ import (
 	"kvorum/client"
 )
 
+// basesCheckEvery is the number of uploads after which the bases are listed. That is cheap, unlike a listing of the segments.
+const basesCheckEvery = 6
+
 // maintain takes new bases and applies the retention until the context ends.
 func (r *runner) maintain(ctx context.Context) {
 	pruneEvery := min(pruneEveryMax, max(r.Keep/10, r.UploadEvery))
 	pruneAt := time.Now().Add(r.UploadEvery)
 	retryAt := map[string]time.Time{} // by master: no base is begun before
-	for pause(ctx, r.UploadEvery) {
-		if time.Now().After(pruneAt) || len(r.needBases(retryAt)) > 0 { // another process may have stored one
+	for n := 1; pause(ctx, r.UploadEvery); n++ {
+		if time.Now().After(pruneAt) || n%basesCheckEvery == 0 && r.lacksBase(ctx) || len(r.needBases(retryAt)) > 0 { // another process may have stored one
 			if err := r.prune(ctx); err != nil && ctx.Err() == nil {
 				r.stats.StoreErrors.Add(1)
 				r.log.Warningf("Old objects cannot be deleted: %v", err)
@@ -28,6 +31,26 @@ func (r *runner) maintain(ctx context.Context) {
 			retryAt[master] = time.Now().Add(min(r.BaseEvery, resyncPauseMax))
 		}
 	}
+}
+
+// lacksBase reports whether somebody has deleted a part of a base on which new points build.
+func (r *runner) lacksBase(ctx context.Context) bool {
+	missing := map[string]bool{}
+	for _, s := range r.allStreams() {
+		at, _ := s.position() // without a link there is no plan
+		r.look(func(c *catalog) {
+			if p := c.plan(at); p != nil {
+				for _, name := range p.base.names() {
+					missing[name] = true
+				}
+			}
+		})
+	}
+	if r.Store.List(ctx, baseDir, func(name string) { delete(missing, name) }) != nil || len(missing) == 0 {
+		return false
+	}
+	r.log.Warningf("%d objects of a base have been deleted from the repository: run kvorum backup verify", len(missing))
+	return true
 }
 
 // prune deletes old objects, and updates the catalog.

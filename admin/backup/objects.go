@@ -17,7 +17,7 @@ import (
 //
 //	repository                                 settings
 //	base/ID-OFFSET-TIME-WRITER/N[-last]        part N of the RDB file of a position
-//	log/ID/FROM-TO-TIME[-PARENT][-flushall]    the stream between two offsets
+//	log/ID/FROM-TO-TIME[-PARENT][-FLUSH]       the stream between two offsets
 //	points/FIRST-LAST-WRITER                   the recovery points from one time to another
 //
 // Each is "KVB1", a zstd frame, and the SHA-256 of its name, a newline and these bytes.
@@ -57,8 +57,11 @@ type segment struct {
 	span
 	time   int64  // when it was cut
 	parent string // "", or an ID whose stream is the same as that of id up to from
-	flush  string // "flushall" or "flushdb" if the segment is that command, or its transaction
+	flush  string // "flushall" or "flushdb" if the segment is that command, or its transaction; or manyFlushes
 }
+
+// manyFlushes marks a segment that begins with a flush, and may have more.
+const manyFlushes = "flushes"
 
 func (s segment) name() string {
 	name := fmt.Sprintf("%s%s/%019d-%019d-%013d", logDir, s.id, s.from, s.to, s.time)
@@ -80,7 +83,7 @@ func parseSegment(name string) (s segment, ok bool) {
 	for _, word := range words[3:] {
 		if isID(word) {
 			s.parent = word
-		} else if word == "flushall" || word == "flushdb" {
+		} else if word == "flushall" || word == "flushdb" || word == manyFlushes {
 			s.flush = word
 		}
 	}

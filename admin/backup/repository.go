@@ -24,7 +24,13 @@ type settings struct {
 	Sources []string `json:"sources"`
 }
 
+// names reports whether the settings have one of some sources.
+func (s settings) names(sources []string) bool {
+	return slices.ContainsFunc(sources, func(source string) bool { return slices.Contains(s.Sources, source) })
+}
+
 var (
+	errTaken        = errors.New("a backup process with other addresses has taken the repository; give each deployment its own")
 	errNewer        = errors.New("it was written by a newer version of kvorum")
 	errNoRepository = errors.New("there is no backup repository at this location")
 	errNoPoints     = errors.New("the repository has no recovery point yet")

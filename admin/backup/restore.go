@@ -59,7 +59,7 @@ func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, about, err := x.choose(ctx, o.When)
+	p, about, err := x.choose(ctx, o.When, o.Match != "")
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,7 @@ const (
 	pruneEveryMax  = time.Hour
 	finishWithin   = 10 * time.Second // for the last uploads
 	catchUpWithin  = 200 * time.Millisecond
+	sourcesMax     = 32
 	unknownLogMost = 100 // names of unknown commands that are logged
 )
 
@@ -108,14 +109,13 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 func (r *runner) start(ctx, work context.Context) error {
 	var m mode
 	var x *index
-	var stored settings
 	err := r.insist(ctx, "The deployment does not answer", func() (err error) {
 		m, err = r.identify(ctx)
 		return err
 	})
 	if err == nil {
 		err = r.insist(ctx, "The store fails", func() (err error) {
-			stored, err = r.settings(ctx)
+			_, err = r.settings(ctx)
 			if errors.Is(err, errDamaged) || errors.Is(err, errNewer) {
 				return usageError{err}
 			}
@@ -128,7 +128,7 @@ func (r *runner) start(ctx, work context.Context) error {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	r.catalog, r.finder = x.catalog, r.find(work, m, r.log)
+	r.catalog = x.catalog
 	if len(x.batches) > 0 {
 		var b batch
 		r.previous = x.newestBatch().name()
@@ -137,7 +137,11 @@ func (r *runner) start(ctx, work context.Context) error {
 			r.lastPoint = b.Points[len(b.Points)-1]
 		}
 	}
-	return r.insist(ctx, "The backup cannot begin", func() error { return r.claim(ctx, stored, len(x.batches) > 0) })
+	if len(r.lastPoint.Shards) > 0 {
+		r.history = r.lastPoint.Shards[0].ID
+	}
+	r.finder = r.find(work, m, r.log)
+	return r.insist(ctx, "The backup cannot begin", func() error { return r.claim(ctx) })
 }
 
 // insist repeats a step until it succeeds, the context ends, or it returns a usageError. It logs each new error once.
@@ -159,9 +163,15 @@ func (r *runner) insist(ctx context.Context, what string, step func() error) err
 
 // claim checks that the repository is this deployment's, and saves the settings. A restore would take the newest point, whichever
 // deployment it is of.
-func (r *runner) claim(ctx context.Context, stored settings, used bool) error {
-	sources := r.sources()
-	if used && !r.NewSource && len(stored.Sources) > 0 && !slices.ContainsFunc(sources, func(s string) bool { return slices.Contains(stored.Sources, s) }) {
+func (r *runner) claim(ctx context.Context) error {
+	stored, err := r.settings(ctx)
+	if err != nil && !errors.Is(err, errNoRepository) {
+		return err
+	}
+	if r.own = r.sources(); r.NewSource {
+		stored.Sources = nil
+	}
+	if len(stored.Sources) > 0 && !stored.names(r.own) {
 		related, err := r.continuesRepository(ctx)
 		if err != nil {
 			return err
@@ -170,8 +180,9 @@ func (r *runner) claim(ctx context.Context, stored settings, used bool) error {
 			return usageError{fmt.Errorf("the repository has the backup of another deployment (%s). Give each deployment its own; "+
 				"if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
 		}
-		sources = slices.Concat(sources, stored.Sources[:min(len(stored.Sources), 16)])
 	}
+	others := slices.DeleteFunc(stored.Sources, func(s string) bool { return slices.Contains(r.own, s) }) // another process may use them
+	sources := slices.Concat(r.own, others[:min(len(others), sourcesMax)])
 	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()), sources}
 	if err := r.put(ctx, settingsName, sealJSON(settingsName, s)); err != nil {
 		return err

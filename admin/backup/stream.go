@@ -81,7 +81,7 @@ func (s *stream) follow(ctx context.Context) (resynced bool, err error) {
 	defer release()
 	now, rdbFile, err := l.psync(from)
 	if err != nil {
-		return false, err
+		return errors.As(err, new(baseError)), err
 	}
 	parent := ""
 	if resynced = rdbFile != nil; resynced {
@@ -140,16 +140,16 @@ func (s *stream) connect(ctx context.Context) (l *link, from position, release f
 // warnIfCounted logs what it means that a master of Redis or Valkey takes the link for a replica.
 func (s *stream) warnIfCounted(ctx context.Context, l *link) {
 	if l.counts() && ctx.Err() == nil {
-		s.r.log.Warningf("Master %s has no replica to read from, and takes the backup for one: it satisfies min-replicas-to-write, "+
+		s.r.log.Warningf("Master %s has no read-only replica to read from, and takes the backup for one: it satisfies min-replicas-to-write, "+
 			"is listed by Sentinels, and can delay SHUTDOWN. WAIT does not count it", s.master)
 	}
 }
 
 // receive archives the stream of a link.
 func (s *stream) receive(l *link, from position, parent string) (err error) {
-	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, sizeMax: s.r.segmentBytes(), at: from, parent: parent, flushedAt: map[string]int64{}}
+	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, sizeMax: s.r.segmentBytes(), at: from, parent: parent}
 	s.mu.Lock()
-	c.cut("") // records the fork
+	c.cut() // records the fork
 	s.cutter, s.former = c, from.ID
 	s.mu.Unlock()
 	ended, verdict := make(chan struct{}), make(chan error, 1)
@@ -174,7 +174,7 @@ func (s *stream) receive(l *link, from position, parent string) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c.cut("")
+	c.cut()
 	s.cutter = nil
 	return err
 }
@@ -219,7 +219,7 @@ func (s *stream) cut() (at position, ok bool) {
 	if s.cutter == nil {
 		return at, false
 	}
-	s.cutter.cut("")
+	s.cutter.cut()
 	return s.cutter.at, true
 }
 

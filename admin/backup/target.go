@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -17,10 +18,14 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/data/rdb"
+	"kvorum/proxy/move"
 )
 
-// findWithin is how long a restore waits for the masters of its target.
-const findWithin = 10 * time.Second
+const (
+	findWithin   = 10 * time.Second // how long a restore waits for the masters of its target
+	settleWithin = time.Minute      // and for their replicas at the end
+	settleEvery  = 200 * time.Millisecond
+)
 
 // target is an output that writes to the masters of a deployment.
 type target struct {
@@ -30,6 +35,10 @@ type target struct {
 	masters []string
 	evicted int64 // what the masters had evicted at the start
 	writer  *ingest.Writer
+
+	view     *topology.View // in which the keys are written
+	records  int64          // that were left out
+	replicas int            // of all masters, at the start
 }
 
 // newTarget checks a deployment, before the long steps.
@@ -42,27 +51,35 @@ func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 	return t, err
 }
 
-// survey finds the masters and checks them.
-func (t *target) survey() (*topology.View, error) {
+// look returns the present masters.
+func (t *target) look() (*topology.View, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, findWithin)
 	defer cancel()
 	f := t.To.find(ctx, t.mode, nil)
 	select {
 	case <-f.found:
+		return f.current(), nil
 	case <-ctx.Done():
 		return nil, cmp.Or(t.ctx.Err(), errors.New("the target's masters are not known: "+f.Problem()))
 	}
-	v := f.current()
+}
+
+// survey finds the masters and checks them.
+func (t *target) survey() (*topology.View, error) {
+	v, err := t.look()
+	if err != nil {
+		return nil, err
+	}
 	if s := slices.Index(v.Slots, 0); s >= 0 {
 		return nil, fmt.Errorf("no master of the target serves slot %d", s)
 	}
-	t.masters, t.evicted = mastersOf(v), 0
+	t.view, t.masters, t.evicted, t.replicas = v, mastersOf(v), 0, 0
 	return v, t.each(func(c *client.Conn) error {
 		info, err := client.AskInfo(c.Do)
 		if err == nil && info.Keys() > 0 && t.Match == "" {
 			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match brings keys back into a live one", info.Keys())
 		}
-		t.evicted += info.Number("evicted_keys")
+		t.evicted, t.replicas = t.evicted+info.Number("evicted_keys"), t.replicas+len(topology.OnlineReplicas(info))
 		return err
 	})
 }
@@ -146,7 +163,65 @@ func (t *target) library(code []byte) error {
 	return err
 }
 
-func (t *target) key(it *rdb.Item, value []byte) error { return plain(t.writer.Write(it, value)) }
+func (t *target) key(it *rdb.Item, value []byte) error {
+	if it.DB == 0 && bytes.HasPrefix(it.Key, recordPrefix) {
+		if stays, err := t.keepsRecord(string(it.Key)); stays || err != nil {
+			t.records++
+			return err
+		}
+	}
+	return plain(t.writer.Write(it, value))
+}
+
+var recordPrefix = []byte(move.Key(""))
+
+// keepsRecord reports whether the record of a pool's migration is left out. It decides where proxies send their requests, and survives
+// FLUSHALL. So only a whole restore brings it, to a target that has none.
+func (t *target) keepsRecord(key string) (stays bool, err error) {
+	stays = t.Match != ""
+	err = t.each(func(c *client.Conn) error {
+		v, err := c.Do("EXISTS", key) // other masters redirect
+		stays = stays || v.Int > 0
+		return err
+	})
+	if stays {
+		t.Say("The record of a pool's migration, %s, is not restored", key)
+	}
+	return stays, err
+}
+
+// settle waits until the replicas have the keys, and checks that no failover has made the writes void. A Redis master that
+// Sentinels have replaced accepts writes for some more seconds.
+func (t *target) settle() error {
+	goals := map[string]int64{} // by replication ID
+	for began := time.Now(); ; pause(t.ctx, settleEvery) {
+		current := 0
+		err := t.each(func(c *client.Conn) error {
+			info, err := client.AskInfo(c.Do, "replication")
+			at := positionOf(info)
+			if _, known := goals[at.ID]; !known {
+				goals[at.ID] = at.Offset
+			}
+			for _, r := range info.Numbered("slave") {
+				if r["state"] == "online" && r.Number("port") > 0 && r.Number("offset") >= goals[at.ID] {
+					current++
+				}
+			}
+			return err
+		})
+		v, errLook := t.look()
+		switch err = cmp.Or(err, errLook); {
+		case err != nil:
+			return err
+		case !slices.Equal(mastersOf(v), t.masters) || !slices.Equal(v.Slots, t.view.Slots):
+			return errors.New("the target has failed over or moved slots meanwhile")
+		case current >= t.replicas:
+			return nil
+		case time.Since(began) > settleWithin:
+			return fmt.Errorf("the masters have all keys, but %d of their replicas have not confirmed them, so a failover would lose them", t.replicas-current)
+		}
+	}
+}
 
 func (t *target) finish() (int64, error) {
 	kept, err := t.writer.Finish()
@@ -155,6 +230,9 @@ func (t *target) finish() (int64, error) {
 	}
 	if kept > 0 && t.Match == "" {
 		return kept, fmt.Errorf("clients have written %d of the keys meanwhile, which were not replaced; all others are restored", kept)
+	}
+	if err := t.settle(); err != nil {
+		return kept, err
 	}
 	evicted := -t.evicted
 	err = t.each(func(c *client.Conn) error {
@@ -165,7 +243,7 @@ func (t *target) finish() (int64, error) {
 	if err == nil && evicted > 0 {
 		err = fmt.Errorf("the target has evicted %d keys meanwhile: raise its maxmemory", evicted)
 	}
-	return kept, err
+	return kept + t.records, err
 }
 
 func (t *target) close() {

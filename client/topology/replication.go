@@ -1,11 +1,13 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"kvorum/base/logx"
 	"kvorum/client"
@@ -16,7 +18,7 @@ import (
 // replication history, or that one of its replicas follows. It returns at once.
 func FollowReplication(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "no server has answered yet")
-	return f.start(&replication{f: f})
+	return f.start(&replication{f: f, found: foundMaster{id: o.History}})
 }
 
 // replication is the finder that asks the servers for their roles.
@@ -29,12 +31,17 @@ type replication struct {
 
 // foundMaster is a master as it has last described itself.
 type foundMaster struct {
-	address  string
-	id       string // master_replid
-	replicas []string
+	address   string
+	id        string // master_replid
+	replicas  []string
+	rival     string    // a seed that is a master, too; "" if there is none
+	checkedAt time.Time // when the seeds were asked about that
 }
 
-const chainMax = 8 // replicas of replicas that are followed to their master
+const (
+	chainMax    = 8 // replicas of replicas that are followed to their master
+	rivalsEvery = 10 * time.Second
+)
 
 func (r *replication) round(bool) {
 	if r.asking {
@@ -51,7 +58,9 @@ func (r *replication) round(bool) {
 			if last.address != "" && found.address != last.address {
 				r.f.logf(logx.LevelNotice, "the master is %s now", found.address)
 			}
-			r.found, r.problem = found, ""
+			if r.found, r.problem = found, ""; found.rival != "" {
+				r.problem = fmt.Sprintf("%s is followed, but %s is a master, too: make the outdated one a replica", found.address, found.rival)
+			}
 		})
 	}(r.found)
 }
@@ -68,15 +77,40 @@ func (r *replication) search(last foundMaster) (found foundMaster, first error) 
 	}
 	for _, start := range candidates {
 		address, info, err := r.masterOf(start)
-		related := last.address == "" || start == last.address || address != start || info["master_replid"] == last.id || info["master_replid2"] == last.id
-		if err == nil && related {
-			return foundMaster{address, info["master_replid"], OnlineReplicas(info)}, nil
+		if err != nil {
+			first = cmp.Or(first, err)
+			continue
 		}
-		if first == nil {
-			first = err
+		master := foundMaster{address, info["master_replid"], OnlineReplicas(info), last.rival, last.checkedAt}
+		continues := last.id == "" || master.id == last.id || info["master_replid2"] == last.id
+		if continues || last.address != "" && (start == last.address || address != start) {
+			found = master
+			break
+		}
+		if last.address == "" && found.address == "" { // at the start any master is better than none
+			found = master
 		}
 	}
-	return found, first
+	if found.address == "" {
+		return found, cmp.Or(first, errors.New("the masters that answer have other data"))
+	}
+	if found.address != last.address || !within(found.checkedAt, rivalsEvery) {
+		found.rival, found.checkedAt = r.rivalOf(found), time.Now()
+	}
+	return found, nil
+}
+
+// rivalOf returns a seed that is another master, or "".
+func (r *replication) rivalOf(master foundMaster) string {
+	for _, seed := range r.f.options.Seeds {
+		if seed == master.address {
+			continue
+		}
+		if address, info, err := r.masterOf(seed); err == nil && address == seed && info["master_replid"] != master.id {
+			return seed
+		}
+	}
+	return ""
 }
 
 // masterOf follows the replication links from a server, and returns the master with its INFO replication.

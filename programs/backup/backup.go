@@ -103,7 +103,8 @@ func verify(ctx context.Context, repo backup.Repository, out io.Writer) error {
 		fmt.Fprintln(out, problem)
 	}
 	if len(v.Problems) > 0 {
-		return fmt.Errorf("the repository is damaged; %d of the %d readable recovery points can be restored", v.Points-v.Broken, v.Points)
+		return fmt.Errorf("the repository is damaged. Delete the damaged objects, if any: %d of the %d readable recovery points can be restored without them. "+
+			"Then restart kvorum backup run, which stores a new base if it needs one", v.Points-v.Broken, v.Points)
 	}
 	fmt.Fprintf(out, "All %d recovery points are intact: %d objects with %d bytes of data.\n", v.Points, v.Objects, v.Bytes)
 	return nil

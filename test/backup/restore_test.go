@@ -14,6 +14,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
+	"kvorum/test/peer"
 )
 
 var debug = []string{"--enable-debug-command", "yes"}
@@ -92,12 +93,9 @@ func TestBeforeFlush(t *testing.T) {
 	}
 
 	// The operator empties the cluster for a whole restore, which is a flush, too.
-	wait.For(t, "that another flush is listed", func() bool {
-		a.Must("FLUSHDB")
-		f.awaitPoint()
-		return strings.Contains(r.must("list"), "FLUSHDB")
-	})
-	b.Must("FLUSHDB")
+	a.Must("FLUSHALL")
+	b.Must("FLUSHALL")
+	f.awaitPoint()
 	r.fails("add --at", "restore", "--to", address(a.Node), "--before-flush")
 	r.must("restore", "--to", address(a.Node), "--before-flush", "--at", strings.Fields(flushes)[0])
 	if have := keysOf(a.Node) + " " + keysOf(b.Node); have != "{06S}cart {06S}other {foo}cart" {
@@ -239,4 +237,138 @@ func TestProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.awaitLog("has disappeared")
+}
+
+// The backup is down during the flushes, and gets them all at once.
+func TestFlushesInAGap(t *testing.T) {
+	t.Parallel()
+	c, r := cluster.Start(t, "kk", "", noDelay...), newRepository(t)
+	a, b := c.Masters[0], c.Masters[1]
+	b.Must("SET", "{foo}deleted", "1")
+	f := r.follow([]string{address(a.Node)})
+	f.awaitPoint()
+	f.stop()
+	b.Must("DEL", "{foo}deleted")
+	in(t, a.Server, "SET {06S}scratch 1", "FLUSHDB", "SET {06S}wanted 1", "FLUSHDB")
+	wait.For(t, "that the newest point is in the past", func() bool { return time.Now().UnixMilli()-f.stats.NewestPointMs.Load() > 5000 })
+	r.follow([]string{address(a.Node)}).awaitPoint()
+	_, flushes, _ := strings.Cut(r.must("list"), "Flushes:\n")
+	target := server(t, true)
+	restore := []string{"--to", address(target), "--before-flush"}
+	r.fails("has 2 flushes", "restore", restore...)
+	restore = append(restore, "--at", strings.Fields(flushes)[2])
+	r.fails("only 1 of the 2 shards", "restore", restore...)
+	if r.must("restore", append(restore, "--match", "*")...); keysOf(target) != "{06S}wanted" {
+		t.Errorf("keys: %s", keysOf(target))
+	}
+}
+
+// The replica of the target is cut off, and then promoted. Its old master goes on taking the keys.
+func TestFailoverOfTheTargetFailsTheRestore(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	source.Must("SET", "k", "v")
+	r.follow([]string{address(source)}).awaitPoint()
+	nodes := deploy.Group(t, "rr", noDelay...)
+	if err := nodes[1].Pause(); err != nil {
+		t.Fatal(err)
+	}
+	type result struct {
+		out string
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		out, err := r.try("restore", "--to", address(nodes[0]))
+		done <- result{out, err}
+	}()
+	wait.For(t, "the key on the master", func() bool { return nodes[0].Ask("DBSIZE") == "1" })
+	successor := server(t, false)
+	nodes[0].Must("REPLICAOF", successor.Host, strconv.Itoa(successor.Port))
+	if got := <-done; got.err == nil || !strings.Contains(got.out, "has failed over") {
+		t.Errorf("%v\n%s", got.err, got.out)
+	}
+	if err := nodes[1].Resume(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSecondDeploymentIsRefusedBeforeTheFirstPoint(t *testing.T) {
+	t.Parallel()
+	first, second, r := deploy.Spec{Ours: true}.Server(t, "--repl-diskless-sync-delay", "600"), server(t, true), newRepository(t)
+	p := r.start("--from", address(first))
+	p.awaitLog("Backing up")
+	r.fails("another deployment", "run", "--from", address(second))
+	p.End(time.Minute, true)
+
+	p = r.start("--from", address(second), "--new-source")
+	r.awaitPoint()
+	r.start("--from", address(first), "--new-source")
+	p.awaitLog("has taken the repository")
+}
+
+func TestRestartStaysWithThePromotedServer(t *testing.T) {
+	t.Parallel()
+	outdated, promoted, r := server(t, true), server(t, true), newRepository(t)
+	promoted.Must("SET", "current", "1")
+	f := r.follow([]string{address(promoted)})
+	f.awaitPoint()
+	f.stop()
+	f = r.follow([]string{address(outdated), address(promoted)})
+	f.awaitPoint()
+	target := server(t, true)
+	if r.must("restore", "--to", address(target)); keysOf(target) != "current" || !strings.Contains(f.log.Text(), "is a master, too") {
+		t.Errorf("keys %q\n%s", keysOf(target), f.log.Text())
+	}
+}
+
+func TestWritableReplicaIsNoSource(t *testing.T) {
+	t.Parallel()
+	nodes, r := deploy.Group(t, "rr", append([]string{"--replica-read-only", "no"}, noDelay...)...), newRepository(t)
+	nodes[0].Must("SET", "master", "1")
+	nodes[1].Must("SET", "local", "1")
+	r.follow([]string{address(nodes[0])}).awaitPoint()
+	target := server(t, true)
+	if r.must("restore", "--to", address(target)); keysOf(target) != "master" {
+		t.Errorf("keys: %s", keysOf(target))
+	}
+}
+
+func TestDeletedBaseIsReplaced(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	f := r.follow([]string{address(source)})
+	f.awaitPoint()
+	if err := os.RemoveAll(filepath.Join(r.location, "base")); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "a new base", func() bool { return f.stats.Bases.Load() > 1 })
+	f.awaitPoint()
+	r.must("restore", "--to", address(server(t, true)))
+}
+
+func TestMigrationRecordOfTheTargetStays(t *testing.T) {
+	t.Parallel()
+	c, r := cluster.Start(t, "k", "", noDelay...), newRepository(t)
+	n := c.Masters[0]
+	in(t, n.Server, "HSET __kvorum_move__:shop state older", "SET k v")
+	f := r.follow([]string{address(n.Node)})
+	at := f.awaitPoint()
+	f.stop()
+	in(t, n.Server, "HSET __kvorum_move__:shop state newer", "FLUSHALL")
+	if r.must("restore", "--to", address(n.Node), "--at", at); n.Ask("GET", "k")+" "+n.Ask("HGET", "__kvorum_move__:shop", "state") != "v newer" {
+		t.Errorf("keys: %s", keysOf(n.Node))
+	}
+}
+
+func TestFieldTTLsOfValkeyAreBackedUp(t *testing.T) {
+	peer.UseValkey(t)
+	source, r := server(t, false), newRepository(t)
+	in(t, source.Server, "HSETEX h EX 100000 FIELDS 1 f v")
+	r.follow([]string{address(source)}).awaitPoint()
+	target := server(t, true)
+	r.must("restore", "--to", address(target))
+	if have, want := target.Ask("HPEXPIRETIME", "h", "FIELDS", "1", "f"), source.Ask("HPEXPIRETIME", "h", "FIELDS", "1", "f"); have != want {
+		t.Errorf("%s, want %s", have, want)
+	}
 }
