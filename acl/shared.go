@@ -121,3 +121,21 @@ func (us *Users) overlayShared(loaded map[string]*Rules) {
 		}
 	}
 }
+
+// Versions returns the rules that a user has now, nil if it does not exist, and those of a text of Preview.
+func (us *Users) Versions(name, text string) (now, next *Rules) {
+	next, _ = us.read(text) // Preview has read it
+	us.mu.RLock()
+	defer us.mu.RUnlock()
+	if u := us.byName[name]; u != nil {
+		now = u.Rules()
+	}
+	return now, next
+}
+
+// Names reports whether the rules outside of parentheses allow a command, or one of its subcommands, by its name and not by a category.
+func (r *Rules) Names(command string) bool {
+	return slices.ContainsFunc(strings.Fields(r.selectors[0].commandRules()), func(word string) bool {
+		return word == "+"+command || strings.HasPrefix(word, "+"+command+"|")
+	})
+}

@@ -10,8 +10,8 @@ type SharedHost interface {
 	// Set returns all entries. Anywhere.
 	Set() shared.Set
 	// Prepare checks entries, completes them and gives them versions. It changes nothing. The Value of a user is made of rules, which
-	// are words of ACL SETUSER; the caller has compiled a library. In a Task only.
-	Prepare(entries []shared.Entry, rules []string) (shared.Set, error)
+	// are words of ACL SETUSER; the caller has compiled a library. user is who asks. In a Task only.
+	Prepare(entries []shared.Entry, rules []string, user string) (shared.Set, error)
 	// Merge stores the newer entries of a set and puts them in force. from is the cluster ID of the node that sends them, or "". If
 	// the disk fails, the entries are in force nevertheless. In a Task only.
 	Merge(set shared.Set, from string) error
@@ -32,6 +32,8 @@ type SharedStatus struct {
 	Login   shared.Login
 	Drift   []SharedDrift
 	Peers   []shared.Peer
+
+	LastMaster string // see shared.Machine.LastMaster
 }
 
 // SharedDrift is an entry that is not in force on a node.

@@ -50,6 +50,10 @@ func refused(format string, args ...any) error { return &RefusedError{fmt.Sprint
 // Apply makes a change on all nodes that answer. After an error no node has confirmed it. force skips the checks whose error is a
 // *RefusedError.
 func (d *Deployment) Apply(change Change, force bool) (*Result, error) {
+	if d.Left != "" && !force {
+		return nil, refused("%s was a replica of %s, which is still a master. This change would reach that one if they are linked again. "+
+			"If they stay apart, send SHARED RESET to %[1]s; after a failover, make %[2]s a replica first", d.Nodes[0].Address, d.Left)
+	}
 	set, members, err := d.catchUp(force)
 	if err != nil {
 		return nil, err
@@ -137,6 +141,15 @@ func prepare(members []*Node, change Change) (rules.Set, error) {
 		return prepared, nil
 	}
 	if e.Kind == rules.User {
+		for _, n := range members {
+			if !n.Master || n == first {
+				continue
+			}
+			// An error comes again below.
+			if other, err := parsed(n.conn.Call(request(change)...)); err == nil && !other.Empty() && other.Entries[0].Value != e.Value {
+				return prepared, fmt.Errorf("the user %s differs between %s and %s: give all its rules, beginning with reset", e.Name, first.Address, n.Address)
+			}
+		}
 		change = SetUser(e.Name, strings.Split("reset "+e.Value, " ")...)
 	}
 	for i, err := range topology.AskAll(members, func(n *Node) error { _, err := n.conn.Call(request(change)...); return err }) {

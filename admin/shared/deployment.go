@@ -105,10 +105,11 @@ func (d *Deployment) locate(namedBy, address string) string {
 // status is the reply of SHARED STATUS.
 type status struct {
 	rules.Summary
-	unsaved string
-	login   rules.Login
-	drift   []client.Info // kind, name, reason
-	peers   []client.Info // address, relation, state, reason
+	unsaved    string
+	lastMaster string
+	login      rules.Login
+	drift      []client.Info // kind, name, reason
+	peers      []client.Info // address, relation, state, reason
 }
 
 // Deployment is a cluster, or a master with its replicas.
@@ -116,6 +117,10 @@ type Deployment struct {
 	Nodes []*Node // masters first, then by address
 	// Former are the addresses of masters and replicas that nodes remember, and that nobody names now. They are down, or have just left.
 	Former []string
+
+	// Left is the address of a former master of this master, if it is still a master with the same set of entries; else "". One of the two
+	// is a detached copy then.
+	Left string
 
 	access  Access
 	cluster bool
@@ -158,7 +163,25 @@ func Open(ctx context.Context, address string, access Access) (*Deployment, erro
 			}
 		}
 	}
+	if first := d.Nodes[0]; first.Master && first.status.lastMaster != "" {
+		d.askLastMaster(ctx, first)
+	}
 	return d, nil
+}
+
+// askLastMaster sets Left.
+func (d *Deployment) askLastMaster(ctx context.Context, n *Node) {
+	address := d.locate(n.Address, n.status.lastMaster)
+	other := d.visit(ctx, lead{address: address})
+	defer other.close()
+	if other.Err == nil && other.Master && other.RunID != n.RunID && other.status.Set == n.status.Set {
+		d.Left = address
+	}
+}
+
+// CanSave reports whether all nodes that answer can write their file.
+func (d *Deployment) CanSave() bool {
+	return !slices.ContainsFunc(d.Nodes, func(n *Node) bool { return n.status.unsaved != "" })
 }
 
 func (d *Deployment) sort() {
@@ -322,7 +345,7 @@ func (n *Node) askStatus() {
 	}
 	f := client.Fields(v)
 	n.status = status{
-		Summary: rules.Summary{Set: f["set"], Digest: f["digest"], Node: f["node"]}, unsaved: f["unsaved"],
+		Summary: rules.Summary{Set: f["set"], Digest: f["digest"], Node: f["node"]}, unsaved: f["unsaved"], lastMaster: f["last-master"],
 		login: rules.Login{User: f["masteruser"], AuthHash: f["masterauth-sha256"], OwnHash: f["requirepass-sha256"]},
 	}
 	for _, item := range list(v, "drift") {

@@ -250,7 +250,13 @@ func (g *guard) advice() (list []string) {
 // mayExchange reports whether the user of a login has the permission to exchange entries on a node. In doubt it has.
 func mayExchange(n *Node, login rules.Login) bool {
 	v, err := n.conn.Call("ACL", "DRYRUN", login.Name(), "SHARED", "MERGE", "")
-	return err != nil || string(v.Str) == "OK"
+	if err != nil || string(v.Str) != "OK" {
+		return err != nil
+	}
+	// See sharedcmd.Trusts.
+	admin, err := n.conn.Call("ACL", "DRYRUN", login.Name(), "ACL", "SETUSER", "user")
+	user, _ := n.conn.Call("ACL", "GETUSER", login.Name())
+	return err != nil || string(admin.Str) == "OK" || strings.Contains(client.Fields(user)["commands"], "+shared")
 }
 
 // MayExchange reports whether the nodes' replication users have the permission to pass entries on.

@@ -55,8 +55,12 @@ func prepare(c *command.Ctx, host command.SharedHost) {
 		c.Err(command.ErrSyntax)
 		return
 	}
+	user := ""
+	if c.Sess.User != nil {
+		user = c.Sess.User.Name()
+	}
 	c.Sess.Task = func(w *resp.Writer) {
-		change, err := host.Prepare(entries, rules)
+		change, err := host.Prepare(entries, rules, user)
 		if err != nil {
 			w.Err("-ERR " + err.Error())
 			return

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math"
 
+	"kvorum/acl"
 	"kvorum/command"
 	"kvorum/resp"
 	"kvorum/rules/shared"
@@ -20,6 +21,9 @@ const (
 	admin       = command.Admin | command.NoScript | command.NoMulti | command.Loading | command.Stale
 	perEntry    = "O(N) where N is the size of all shared entries"
 	errNoShared = "-ERR This server keeps no shared entries"
+	// errRenamed begins as the reply of a server without the command, so that peers and tools leave this one alone.
+	errRenamed    = "-ERR unknown command 'SHARED': it is disabled because rename-command hides ACL or CONFIG"
+	errNotTrusted = "-NOPERM SHARED can create users, so it needs the permission for ACL SETUSER, or the rule +shared"
 )
 
 // COMPAT: shared-entries: SHARED is kvorum's own.
@@ -77,8 +81,27 @@ func withHost(handler func(*command.Ctx, command.SharedHost)) command.Handler {
 			c.Err(errNoShared)
 			return
 		}
-		handler(c, c.Host.Shared)
+		switch table := c.Host.Server.Table(); {
+		case isHidden(table, "acl") || isHidden(table, "config"):
+			c.Err(errRenamed)
+		case !Trusts(table, c.Sess.User.Limits()):
+			c.Err(errNotTrusted)
+		default:
+			handler(c, c.Host.Shared)
+		}
 	}
+}
+
+// isHidden reports whether rename-command has taken a command's name away.
+func isHidden(t *command.Table, name string) bool {
+	spec := t.Lookup([]byte(name))
+	return spec == nil || spec.Name != name
+}
+
+// Trusts reports whether a user whose rules allow SHARED was meant to have it. Rules such as +@all -acl -config are older than the
+// command, and must not make their user an administrator. nil stands for rules that allow everything.
+func Trusts(t *command.Table, r *acl.Rules) bool {
+	return r == nil || r.Names("shared") || r.Passes(t.Unrenamed().Lookup([]byte("acl")).Sub([]byte("setuser")).ID, nil)
 }
 
 func digest(c *command.Ctx, host command.SharedHost) {
@@ -137,11 +160,11 @@ var relations = [...]string{shared.Former: "former", shared.Master: "master", sh
 func status(c *command.Ctx, host command.SharedHost) {
 	c.Sess.Task = func(w *resp.Writer) {
 		s := host.Status()
-		w.Map(11)
+		w.Map(12)
 		writeSummary(w, s.Summary)
 		w.BulkString("entries")
 		w.Int(int64(s.Entries))
-		writeStrings(w, "file", s.File, "unsaved", s.Unsaved)
+		writeStrings(w, "file", s.File, "unsaved", s.Unsaved, "last-master", s.LastMaster)
 		writeStrings(w, "masteruser", s.Login.User, "masterauth-sha256", s.Login.AuthHash, "requirepass-sha256", s.Login.OwnHash, "drift")
 		w.Array(len(s.Drift))
 		for _, d := range s.Drift {

@@ -145,6 +145,10 @@ func (a *applier) applyUser(e rules.Entry) (lost bool, err error) {
 	if e.Deleted {
 		return a.o.Engine.Users.ShareDeletion(e.Name)
 	}
+	if a.starting && e.Name == acl.DefaultName && a.text("requirepass") != "" &&
+		!slices.Equal(rules.AccountOf(e).Hashes, []string{rules.Hash(a.text("requirepass"))}) {
+		a.o.Log.Warningf("The shared user default overrides requirepass. kvorum shared changes its passwords.")
+	}
 	return a.o.Engine.Users.Share(e.Name, e.Value)
 }
 
@@ -250,6 +254,7 @@ func (a *applier) execute(words ...string) error {
 		args[i] = []byte(word)
 	}
 	if text, failed := bytes.CutPrefix(worker.Do(session, args...), []byte("-")); failed {
+		text, _, _ = bytes.Cut(text, []byte(", with args")) // an unknown command is quoted, with the code
 		return errors.New(string(bytes.TrimSpace(text)))
 	}
 	return nil
@@ -275,6 +280,8 @@ func (a *applier) whyDrifted(e rules.Entry) string {
 		return "waiting until the node accepts writes"
 	case e.Kind == rules.Library:
 		differs = !a.hasLibrary(e)
+	case e.Kind == rules.User && e.Name == acl.DefaultName && rules.AccountOf(e).NoPass && !a.o.Engine.Users.Drifted(e.Name) && a.text("requirepass") != "":
+		return "it needs no password, although this node has requirepass"
 	case e.Kind == rules.User:
 		differs = a.o.Engine.Users.Drifted(e.Name)
 	case e.Kind == rules.Setting && !e.Deleted:

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
@@ -16,19 +19,18 @@ import (
 	rules "kvorum/rules/shared"
 )
 
-// FileName returns the name of the file in dir of the server with a port. Several servers may have the same dir.
-func FileName(port int) string { return fmt.Sprintf("shared-%d.state", port) }
-
 // fileMode keeps other users from reading masterauth and the password hashes.
 const fileMode = 0o600
 
 // file is the node's state on disk. Node.mu guards it.
 type file struct {
-	o      *Options
-	path   string // of the file that has digest and peers; "" if there is none
-	digest string
-	peers  []rules.Member
-	err    error // why the last save has failed
+	o           *Options
+	path        string // of the file that has digest and peers; "" if there is none
+	digest      string
+	peers       []rules.Member
+	master      string
+	clusterNode string
+	err         error // why the last save has failed
 }
 
 // wanted returns the path that the configuration demands now. If CONFIG SET changes dir or the port, the old file stays: the next
@@ -37,7 +39,28 @@ func (f *file) wanted() string {
 	f.o.ConfigMu.RLock()
 	defer f.o.ConfigMu.RUnlock()
 	cfg := f.o.Config
-	return filepath.Join(cfg.String("dir"), FileName(int(cmp.Or(cfg.Int("port"), cfg.Int("tls-port")))))
+	name := fmt.Sprintf("shared-unix-%08x.state", crc32.ChecksumIEEE([]byte(cfg.String("unixsocket"))))
+	if port := cmp.Or(cfg.Int("port"), cfg.Int("tls-port")); port != 0 {
+		name = fmt.Sprintf("shared-%d.state", port) // several servers may have the same dir
+	}
+	return filepath.Join(cfg.String("dir"), name)
+}
+
+// writable returns why no file could be saved, as far as the permissions tell.
+func (f *file) writable() error {
+	dir := filepath.Dir(f.wanted())
+	if err := unix.Access(dir, unix.W_OK); err != nil {
+		return fmt.Errorf("%s: %s", dir, logx.Reason(err))
+	}
+	return nil
+}
+
+// ownID returns the server's ID in its cluster, or "".
+func (f *file) ownID() string {
+	if cluster := f.o.Host.Cluster; cluster != nil {
+		return cluster.Self().ID.String()
+	}
+	return ""
 }
 
 // read returns the state in the file, which is empty if there is no file.
@@ -56,7 +79,11 @@ func (f *file) read() (rules.State, error) {
 		return rules.State{}, fmt.Errorf("Can't load the shared entries in %s: %w. Replace the file with that of another node, or remove it: "+
 			"the node then starts with the users and settings of its configuration, and gets the entries from its peers", path, err)
 	}
-	f.path, f.digest, f.peers = path, state.Set.Digest(), state.Peers
+	if own := f.ownID(); own != "" && state.ClusterNode != "" && own != state.ClusterNode { // nodes.conf was deleted, to use the node elsewhere
+		f.o.Log.Warningf("Not loading the shared entries in %s, which are those of cluster node %s. The file is renamed to %s.old.", path, state.ClusterNode, filepath.Base(path))
+		return rules.State{}, os.Rename(path, path+".old")
+	}
+	f.path, f.digest, f.peers, f.master, f.clusterNode = path, state.Set.Digest(), state.Peers, state.Master, state.ClusterNode
 	return state, nil
 }
 
@@ -72,7 +99,8 @@ func (f *file) mentionOtherPorts(path string) {
 // save writes the state of a machine that has entries, unless the file has it. A failure is logged once, and stays in f.err.
 func (f *file) save(m *rules.Machine) {
 	path, state, digest := f.wanted(), m.State(), m.Summary().Digest
-	if f.err == nil && path == f.path && digest == f.digest && slices.Equal(state.Peers, f.peers) {
+	state.ClusterNode = f.ownID()
+	if f.err == nil && path == f.path && digest == f.digest && slices.Equal(state.Peers, f.peers) && state.Master == f.master && state.ClusterNode == f.clusterNode {
 		return
 	}
 	if err := vfs.ReplaceText(path, state.Text(), fileMode); err != nil {
@@ -85,7 +113,7 @@ func (f *file) save(m *rules.Machine) {
 	if f.err != nil {
 		f.o.Log.Noticef("The shared entries are saved again")
 	}
-	f.path, f.digest, f.peers, f.err = path, digest, state.Peers, nil
+	*f = file{o: f.o, path: path, digest: digest, peers: state.Peers, master: state.Master, clusterNode: state.ClusterNode}
 }
 
 func (f *file) remove() error {

@@ -72,7 +72,7 @@ func (l *linker) replicas(all []command.ReplicaRole) []string {
 		}
 		peer := repl.Peer{Info: repl.PeerInfo{Addr: s.Peer.RemoteAddr(), IP: s.Replica.IP, Port: s.Replica.Port}}
 		address, limits := client.Address(peer.Address()), s.User.Limits()
-		if slices.Contains(online, address) && (limits == nil || limits.Passes(sharedcmd.MergeSpec.ID, nil)) {
+		if slices.Contains(online, address) && (limits == nil || limits.Passes(sharedcmd.MergeSpec.ID, nil)) && sharedcmd.Trusts(l.o.Engine.Table, limits) {
 			l.eligible = append(l.eligible, address)
 		}
 	})

@@ -224,13 +224,16 @@ func (n *Node) Summary() rules.Summary { return n.published.Load().summary }
 func (n *Node) Set() rules.Set { return n.published.Load().set }
 
 // Prepare implements command.SharedHost.
-func (n *Node) Prepare(entries []rules.Entry, words []string) (rules.Set, error) {
+func (n *Node) Prepare(entries []rules.Entry, words []string, caller string) (rules.Set, error) {
 	n.lock()
 	defer n.mu.Unlock()
 	set, seen := n.machine.Set(), map[rules.Key]bool{}
 	for i := range entries {
 		e := &entries[i]
 		if err := n.applier.complete(set, e, words); err != nil {
+			return rules.Set{}, err
+		}
+		if err := n.checkLockout(*e, caller); err != nil {
 			return rules.Set{}, err
 		}
 		if seen[e.Key] {
@@ -312,7 +315,10 @@ func (n *Node) Status() command.SharedStatus {
 	s := command.SharedStatus{Summary: n.machine.Summary(), Entries: set.Live(), File: n.file.wanted(), Drift: n.applier.drift(set), Peers: n.machine.Peers()}
 	if n.file.err != nil {
 		s.Unsaved = n.file.err.Error()
+	} else if err := n.file.writable(); err != nil && set.Empty() {
+		s.Unsaved = err.Error()
 	}
+	s.LastMaster = n.machine.LastMaster()
 	text := n.applier.text
 	s.Login = rules.Login{User: text(rules.MasterUser), AuthHash: rules.Hash(text(rules.MasterAuth)), OwnHash: rules.Hash(text("requirepass"))}
 	return s

@@ -74,7 +74,7 @@ func (r *run) set() error {
 	}
 	switch {
 	case len(args) >= 2 && args[0] == string(rules.User):
-		return r.apply(admin.SetUser(args[1], args[2:]...))
+		return withoutRules(r.apply(admin.SetUser(args[1], args[2:]...)), args[2:], r.fromStdin)
 	case len(args) >= 3 && len(args)%2 == 1 && args[0] == string(rules.Setting):
 		return r.apply(admin.SetConfig(args[1:]...))
 	case len(args) == 2 && args[0] == string(rules.Library):
@@ -85,6 +85,17 @@ func (r *run) set() error {
 		return r.apply(admin.SetLibrary(string(code)))
 	}
 	return errors.New("after the address, set takes user NAME [RULE]..., config NAME VALUE [NAME VALUE]..., or library FILE")
+}
+
+// withoutRules hides the rules that may be passwords in the error of a server, which quotes the one that it rejects.
+func withoutRules(err error, words []string, lastIsSecret bool) error {
+	for i, word := range words {
+		secret := strings.HasPrefix(word, ">") || strings.HasPrefix(word, "<") || lastIsSecret && i == len(words)-1
+		if err != nil && secret && strings.Contains(err.Error(), "'"+word+"'") {
+			err = errors.New(strings.ReplaceAll(err.Error(), "'"+word+"'", "(hidden)"))
+		}
+	}
+	return err
 }
 
 func (r *run) delete() error {

@@ -18,9 +18,9 @@ const (
 	refreshMs     = 5_000
 	retryMinMs    = 250
 	retryMaxMs    = 4_000
-	refusedMaxMs  = 30_000  // between the attempts at a server that refuses the credentials, and logs each
-	unsupportedMs = 600_000 // how long a server without shared entries, such as Redis, is left alone
-	callsMax      = 16      // calls under way at a time
+	refusedMaxMs  = 30_000 // between the attempts at a server that refuses the credentials, and logs each
+	unsupportedMs = 60_000 // how long a server without shared entries, such as Redis, is left alone
+	callsMax      = 16     // calls under way at a time
 
 	formerProbeMs = 10_000         // between the looks at a former peer
 	formerKeptMs  = 7 * 86_400_000 // how long a former peer that does not answer is remembered
@@ -94,12 +94,13 @@ type Machine struct {
 	digest    string
 	node      string
 	peers     []*peer
-	refreshMs int64 // when the next peer is called although nothing has changed
+	master    string // see LastMaster
+	refreshMs int64  // when the next peer is called although nothing has changed
 }
 
 // New returns the machine of a node that starts with the state of its file. state.Node must be set, also without a file.
 func New(state State, nowMs int64) *Machine {
-	m := &Machine{set: state.Set, digest: state.Set.Digest(), node: state.Node}
+	m := &Machine{set: state.Set, digest: state.Set.Digest(), node: state.Node, master: state.Master}
 	for _, p := range state.Peers {
 		m.peers = append(m.peers, &peer{Peer: Peer{Link: Link{Address: p.Address}}, node: p.Node, member: true, formerMs: nowMs, dueMs: nowMs + formerProbeMs})
 	}
@@ -114,7 +115,7 @@ func (m *Machine) Summary() Summary { return Summary{Set: m.set.ID, Digest: m.di
 
 // State returns what belongs in the file. A node without entries has no file.
 func (m *Machine) State() State {
-	s := State{Set: m.set, Node: m.node}
+	s := State{Set: m.set, Node: m.node, Master: m.master}
 	for _, p := range m.peers {
 		if p.member {
 			s.Peers = append(s.Peers, Member{Address: p.Address, Node: p.node})
@@ -122,6 +123,10 @@ func (m *Machine) State() State {
 	}
 	return s
 }
+
+// LastMaster returns the address of the node's present or last master; "" if there was none, or if that has become its replica. If both
+// are masters now, this node has been detached. Changes made on it would reach the other one when it is attached again.
+func (m *Machine) LastMaster() string { return m.master }
 
 // Peers returns all peers, the former ones included.
 func (m *Machine) Peers() []Peer {
@@ -168,7 +173,11 @@ func (m *Machine) SetLinks(nowMs int64, links []Link) {
 		if p.Relation == Former || link.Up && !p.Up { // it may be another process than before
 			p.agreed, p.dueMs, p.retryMs, p.Err, p.supported = "", 0, 0, nil, link.Relation == Replica
 		}
-		p.Link = link
+		if p.Link = link; link.Relation == Master {
+			m.master = link.Address
+		} else if link.Address == m.master {
+			m.master = ""
+		}
 	}
 	former := 0
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
@@ -178,6 +187,9 @@ func (m *Machine) SetLinks(nowMs int64, links []Link) {
 		if p.Relation != Former {
 			p.Relation, p.Up, p.Err = Former, false, nil
 			p.formerMs, p.dueMs = nowMs, nowMs+formerProbeMs
+		}
+		if nowMs-p.formerMs > formerKeptMs && p.Address == m.master {
+			m.master = ""
 		}
 		if !p.member || nowMs-p.formerMs > formerKeptMs {
 			return true

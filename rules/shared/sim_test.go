@@ -273,7 +273,7 @@ func TestOnlyAKnownEmptyMasterGetsAReplicasEntries(t *testing.T) {
 	}
 }
 
-func TestRedisIsAskedOnceInTenMinutes(t *testing.T) {
+func TestRedisIsAskedOnceAMinute(t *testing.T) {
 	m, calls := machineWithEntry(t, Link{"redis", Cluster, true}), 0
 	for nowMs := int64(0); nowMs < 600_000; nowMs += 1000 {
 		_, _ = m.Merge(put(t, m.Set(), "a", nowMs, Entry{Key: shop}))
@@ -282,7 +282,7 @@ func TestRedisIsAskedOnceInTenMinutes(t *testing.T) {
 			calls++
 		}
 	}
-	if calls != 1 {
+	if calls != 10 {
 		t.Errorf("%d calls", calls)
 	}
 }

@@ -9,9 +9,11 @@ package shared
 //	sha256 HEX                      of all lines before
 //
 // Entries are sorted, and strings are quoted as in Go, in ASCII, so equal sets have equal texts, and the checksum is the digest of the
-// set. A node's file has two more kinds of lines before the checksum:
+// set. A node's file has more kinds of lines before the checksum:
 //
 //	node ID
+//	cluster-node ID
+//	master "ADDRESS"
 //	peer "ADDRESS" "NODE"
 //
 // A release that changes the meaning of a line, or adds a kind of line, raises the number in the first one.
@@ -40,6 +42,9 @@ type State struct {
 	Set   Set
 	Node  string   // ID of this node in versions
 	Peers []Member // outside of a cluster: the master and the replicas that share the set, or did so lately
+
+	ClusterNode string // in a cluster: the node's ID there
+	Master      string // outside of a cluster: see Machine.LastMaster
 }
 
 // Member is another node of the deployment.
@@ -62,6 +67,12 @@ func (s Set) Digest() string {
 // Text returns the text of a node's file.
 func (s State) Text() string {
 	b := fmt.Appendf(s.Set.lines(), "node %s\n", s.Node)
+	if s.ClusterNode != "" {
+		b = fmt.Appendf(b, "cluster-node %s\n", s.ClusterNode)
+	}
+	if s.Master != "" {
+		b = fmt.Appendf(b, "master %+q\n", s.Master)
+	}
 	for _, p := range s.Peers {
 		b = fmt.Appendf(b, "peer %+q %+q\n", p.Address, p.Node)
 	}
@@ -160,6 +171,12 @@ func (s *State) read(words []string) bool {
 	case len(words) == 2 && words[0] == "node" && s.Node == "":
 		s.Node = words[1]
 		return isToken(s.Node)
+	case len(words) == 2 && words[0] == "cluster-node" && s.ClusterNode == "":
+		s.ClusterNode = words[1]
+		return isToken(s.ClusterNode)
+	case len(words) == 2 && words[0] == "master" && s.Master == "":
+		s.Master = words[1]
+		return true
 	case len(words) == 3 && words[0] == "peer":
 		s.Peers = append(s.Peers, Member{Address: words[1], Node: words[2]})
 		return true

@@ -71,7 +71,7 @@ func (p *planner) mayShare(name string, targets []target, entries rules.Set) boo
 			reached++
 		}
 	}
-	return reached == len(targets) && (!entries.Empty() || d.MayExchange())
+	return reached == len(targets) && d.Left == "" && (!entries.Empty() || d.MayExchange() && d.CanSave())
 }
 
 // share adds the step that makes a setting a shared entry.
