@@ -312,12 +312,7 @@ func failoverOnShutdown(c *command.Ctx) {
 		return
 	}
 	id := string(c.Args[4])
-	changeOK(c, func(m *cluster.Machine) error {
-		if m.Self().ID.String() != id {
-			return nil
-		}
-		return m.Failover(true, false)
-	})
+	changeOK(c, func(m *cluster.Machine) error { return m.ObeyOrder(id) })
 }
 
 func reset(c *command.Ctx) {

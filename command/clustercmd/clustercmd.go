@@ -18,7 +18,11 @@ func inCluster(handler command.Handler) command.Handler { return inClusterOr(0, 
 // inClusterOr is inCluster for a command that sessions with a flag may use on any server.
 func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Handler {
 	return func(c *command.Ctx) {
-		if isStray(c) {
+		switch stray := isStray(c); {
+		case stray && c.Sess.Flags&command.MasterLink == 0 && (c.Spec.Name == "reset" || c.Spec.Name == "replicate"):
+			c.Err(errStrayFlush) // the loader logs it
+			return
+		case stray:
 			c.W.OK()
 			return
 		}
@@ -29,6 +33,8 @@ func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Han
 		handler(c)
 	}
 }
+
+const errStrayFlush = "-ERR The server that wrote this AOF deleted all keys here, and they are loaded again"
 
 // isStray reports whether a master's stream or an AOF has a subcommand of CLUSTER that was an order to another node, or to this one at
 // another time. Valkey propagates any that has deleted keys, such as a FAILOVER TAKEOVER that ends an atomic import. Executed here, it

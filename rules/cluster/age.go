@@ -33,6 +33,7 @@ type ownData struct {
 	foreign    bool  // this replica still has the data of another shard, or none
 	completeTo int64 // Unix time in ms up to which the data are complete; 0: unknown
 	lacks      lacks
+	tenure     tenure
 	hearsay    hearsay
 	catchUp    catchUp
 }

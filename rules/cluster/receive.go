@@ -100,6 +100,7 @@ func (m *Machine) hear(n *Node) {
 	n.Offset = p.Offset
 	if m.self.master == n {
 		m.noteMasterEnd()
+		m.noteTenure()
 	}
 	if m.self.master == n && m.manual.offset >= 0 && p.Waives {
 		m.log(logx.LevelWarning, "Manual failover aborted: the master has restarted and no longer pauses writes.")
@@ -311,6 +312,7 @@ func (m *Machine) compareSlots(n *Node) {
 		m.claim(n, p.ConfigEpoch, claims)
 		if n == m.self.master { // no further packet may come
 			m.noteMasterEnd()
+			m.noteTenure()
 		}
 	}
 	m.correct(n, p.ConfigEpoch, claims)
