@@ -40,7 +40,6 @@ type Host struct {
 	Debugger  DebuggerHost
 	Users     UserHost
 	Load      LoadHost
-	Shared    SharedHost
 
 	LargeRequests, LargeReplies SlowlogHost // the logs large-request and large-reply of COMMANDLOG
 }

@@ -19,7 +19,6 @@ import (
 	"kvorum/command/scriptcmd"
 	"kvorum/command/servercmd"
 	"kvorum/command/setcmd"
-	"kvorum/command/sharedcmd"
 	"kvorum/command/strcmd"
 	"kvorum/command/streamcmd"
 	"kvorum/command/txncmd"
@@ -47,6 +46,5 @@ func Families() [][]*command.Spec {
 		clustercmd.Specs(),
 		scriptcmd.Specs(),
 		aclcmd.Specs(),
-		sharedcmd.Specs(),
 	}
 }
