@@ -23,11 +23,11 @@ const (
 // archive is the writing side of a repository: the upload queue, and what is stored or queued. Any goroutine may use it.
 type archive struct {
 	Repository
-	log    *logx.Logger
-	stats  *Stats
-	writer string
-	own    []string // the sources of this process, which the settings must have
-	wake   chan struct{}
+	log        *logx.Logger
+	stats      *Stats
+	writer     string
+	generation string // which the settings must have
+	wake       chan struct{}
 
 	mu       sync.Mutex
 	catalog  *catalog // has the queued objects, too: a point that follows them in the queue is stored after them
@@ -148,7 +148,7 @@ func (a *archive) covers(p point) bool {
 }
 
 func (a *archive) addBatch(points []point) {
-	id := batchID{points[0].Time, points[len(points)-1].Time, a.writer}
+	id := batchID{points[0].Time, points[len(points)-1].Time, a.generation, a.writer}
 	a.enqueue(object{id.name(), sealJSON(id.name(), batch{a.previous, points}), id.last})
 	a.previous = id.name()
 }
@@ -207,7 +207,7 @@ func (a *archive) drain(ctx context.Context) error {
 	}
 	if s, err := a.settings(ctx); err != nil { // points in an emptied repository would have no base
 		return err
-	} else if !s.names(a.own) {
+	} else if s.Generation != a.generation {
 		return errTaken
 	}
 	for some := range slices.Chunk(segments, uploaders) {

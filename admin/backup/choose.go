@@ -23,6 +23,8 @@ func (x *index) choose(ctx context.Context, w When, partly bool) (p point, about
 	at := x.newestBatch().last
 	if !w.At.IsZero() {
 		at = w.At.UnixMilli()
+	} else if at > time.Now().Add(time.Minute).UnixMilli() {
+		return p, "", errors.New("the newest recovery point is dated " + formatMs(at) + ", so a clock is or was wrong: choose one with --at")
 	}
 	points, err := x.points(ctx, at-gapMs, at)
 	if err != nil {
@@ -119,23 +121,44 @@ func (x *index) beforeFlush(ctx context.Context, at time.Time, partly bool) (p p
 		advanced = append(advanced, p.Shards[i])
 	}
 	about = "the state just before " + what
-	if !inGap || len(advanced) == len(p.Shards) {
+	if !inGap || len(p.Shards) == 1 {
 		return p, about, nil
 	}
-	// Nothing says where the streams of the other shards were at that time.
-	some := fmt.Sprintf("%d of the %d shards", len(advanced), len(p.Shards))
+	// Nothing says where the streams of the other shards were at that time, nor which flushes of different shards belong together.
+	some := fmt.Sprintf("only %d of the %d shards", len(advanced), len(p.Shards))
+	switch several, err := x.sharesGap(ctx, f, p.Time); {
+	case err != nil:
+		return p, "", err
+	case several:
+		some = fmt.Sprintf("%d shards, perhaps at different flushes", len(advanced))
+	case len(advanced) == len(p.Shards):
+		return p, about + "; it came in a gap of the backup, so the shards may have got it at different times", nil
+	}
 	if !partly {
-		return p, "", fmt.Errorf("%s came in a gap of the backup, so the state just before it is known for only %s. --match '*' restores these; %s", what, some, instead)
+		return p, "", fmt.Errorf("%s came in a gap of the backup, so the state just before it is known for %s. --match '*' restores these; %s", what, some, instead)
 	}
 	p.Shards = advanced
-	return p, about + ", of only " + some + ": it came in a gap of the backup", nil
+	return p, about + ", of " + some + ": it came in a gap of the backup", nil
 }
 
-// lastPointBefore returns the newest point from which the stream of each flushed shard leads to its flush, or nil. Times do not tell
-// that: the backup may have got the command late.
+// sharesGap reports whether another flush has the same last point before it as f, whose time is given.
+func (x *index) sharesGap(ctx context.Context, f *Flush, pointTime int64) (bool, error) {
+	for _, other := range x.flushes() {
+		if other.segments[0] == f.segments[0] || other.Time.UnixMilli() < pointTime || other.Time.UnixMilli() > f.last+flushSpreadMs {
+			continue
+		}
+		if p, err := x.lastPointBefore(ctx, &other); err != nil || p != nil && p.Time == pointTime {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// lastPointBefore returns the newest point that has none of a flush's commands, and from which a stream leads to the first, or nil. Times
+// do not tell that: the backup may have got the command late.
 func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 	for _, id := range slices.Backward(x.batches) {
-		if id.first > f.last {
+		if id.first > f.Time.UnixMilli() {
 			continue
 		}
 		var b batch
@@ -146,10 +169,8 @@ func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 			flushed := func(s shard) bool {
 				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(position{flush.id, flush.from + 1}, s.position) })
 			}
-			leads := func(s shard) bool {
-				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(s.position, flush.start()) })
-			}
-			if p.Time <= f.last && !slices.ContainsFunc(p.Shards, flushed) && slices.ContainsFunc(p.Shards, leads) {
+			leads := func(s shard) bool { return x.precedes(s.position, f.segments[0].start()) }
+			if p.Time <= f.Time.UnixMilli() && !slices.ContainsFunc(p.Shards, flushed) && slices.ContainsFunc(p.Shards, leads) {
 				return &p, nil
 			}
 		}

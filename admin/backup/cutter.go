@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// An application may send thousands of flushes. So many in a row get a segment each, and then one per flushEveryMs. The others are in
+// An application may send thousands of flushes. So many of each kind in a row get a segment each, and then one per flushEveryMs. The others are in
 // segments of the kind manyFlushes, which begin with one.
 const (
 	flushBurst   = 64
@@ -29,10 +29,10 @@ type cutter struct {
 
 	split         splitter
 	inTransaction bool
-	flush         string // the flush behind whole
-	begins        string // kind of the present segment, if it begins with a flush
-	budgetAt      int64  // until when the flushes with segments of their own have used their allowance
-	cutAt         int64  // time of the last segment
+	flush         string   // the flush behind whole
+	begins        string   // kind of the present segment, if it begins with a flush
+	budgetAt      [2]int64 // for FLUSHDB and FLUSHALL: until when those with segments of their own have used their allowance
+	cutAt         int64    // time of the last segment
 }
 
 // received returns the position of the last byte that has come.
@@ -77,11 +77,15 @@ func (c *cutter) note(args [][]byte) {
 // endUnit is called behind a command that is in no transaction, or ends one.
 func (c *cutter) endUnit() {
 	kind, now := c.flush, time.Now().UnixMilli()
-	own := kind != "" && c.budgetAt < now+flushBurst*flushEveryMs
+	budgetAt := &c.budgetAt[0]
+	if kind == "flushall" {
+		budgetAt = &c.budgetAt[1]
+	}
+	own := kind != "" && *budgetAt < now+flushBurst*flushEveryMs
 	switch {
 	case own:
 		c.cut()
-		c.begins, c.budgetAt = kind, max(c.budgetAt, now)+flushEveryMs
+		c.begins, *budgetAt = kind, max(*budgetAt, now)+flushEveryMs
 	case kind != "" && c.begins == "":
 		c.cut()
 		c.begins = manyFlushes

@@ -47,14 +47,18 @@ func TestSegmentsEndOutsideOfTransactions(t *testing.T) {
 func TestNoFlushIsHiddenAmongMany(t *testing.T) {
 	flush, segments, marked := string(resp.AppendCommandStrings(nil, "FLUSHDB")), 0, 0
 	c := &cutter{sizeMax: 1 << 20, emit: func(s segment, content []byte) {
-		if segments++; s.flush != "" {
+		if segments++; s.flush != "" && s.flush != "flushall" {
 			marked += len(content)
 		}
 	}}
 	if err := c.add([]byte(strings.Repeat(flush, 10_000))); err != nil {
 		t.Fatal(err)
 	}
-	if c.cut(); segments > 1000 || marked != 10_000*len(flush) {
+	before := segments
+	if err := c.add(resp.AppendCommandStrings(nil, "FLUSHALL")); err != nil || segments != before+2 {
+		t.Errorf("a FLUSHALL after them has no segment of its own: %v", err)
+	}
+	if segments > 1000 || marked != 10_000*len(flush) {
 		t.Errorf("%d segments; %d bytes are in those with flushes", segments, marked)
 	}
 }

@@ -65,6 +65,10 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 	if m.hidden() {
 		return m, nil
 	}
+	if err := m.checkVersion(); err != nil {
+		m.close()
+		return nil, err
+	}
 	for _, address := range topology.OnlineReplicas(m.info) {
 		l, err := r.open(ctx, address)
 		if err != nil {
@@ -78,6 +82,16 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 		l.close()
 	}
 	return m, nil
+}
+
+// checkVersion refuses a server whose stream has relative TTLs, which a replay would count from the time of the restore.
+func (l *link) checkVersion() error {
+	info, err := client.AskInfo(l.Do, "server")
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	if number, _ := strconv.Atoi(major); err == nil && number < 7 && info["kvorum_version"] == "" {
+		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", info["redis_version"])
+	}
+	return err
 }
 
 // resumeAt returns the position from which to ask a server for its stream; ok is false if the catalog has none that the server may

@@ -18,7 +18,10 @@ type Contents struct {
 }
 
 // Window is a time in which recovery points are at most five seconds apart.
-type Window struct{ First, Last time.Time }
+type Window struct {
+	First, Last time.Time
+	NewSource   bool // the window before is of another deployment
+}
 
 // Flush is a FLUSHALL or FLUSHDB. In a cluster it stands for those that the shards have got within a minute.
 type Flush struct {
@@ -30,10 +33,7 @@ type Flush struct {
 	segments []segment
 }
 
-const (
-	flushSpreadMs = 60_000
-	catchUpSpread = 2 * time.Second
-)
+const flushSpreadMs = 60_000
 
 // List returns what can be restored.
 func (r Repository) List(ctx context.Context) (*Contents, error) {
@@ -49,10 +49,11 @@ func (r Repository) List(ctx context.Context) (*Contents, error) {
 }
 
 func (x *index) windows() (list []Window) {
-	for _, b := range x.batches {
+	for i, b := range x.batches {
+		changed := i > 0 && b.generation != x.batches[i-1].generation
 		first, last := time.UnixMilli(b.first), time.UnixMilli(b.last)
-		if n := len(list) - 1; n < 0 || b.first-list[n].Last.UnixMilli() > gapMs {
-			list = append(list, Window{first, last})
+		if n := len(list) - 1; n < 0 || changed || b.first-list[n].Last.UnixMilli() > gapMs {
+			list = append(list, Window{first, last, changed})
 		} else if last.After(list[n].Last) {
 			list[n].Last = last
 		}
@@ -76,15 +77,9 @@ func (x *index) flushes() (list []Flush) {
 			continue // too old, or stored twice: by two processes, or again after a failover
 		}
 		seen[s.span] = append(seen[s.span], s)
-		joins := func(n int) bool {
-			return n >= 0 && s.time-list[n].Time.UnixMilli() <= flushSpreadMs && list[n].segments[0].flush == s.flush &&
-				!slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) })
-		}
 		n := len(list) - 1
-		for joins(n) && joins(n-1) && list[n].Time.Sub(list[n-1].Time) < catchUpSpread { // another shard has brought several at once
-			n--
-		}
-		if !joins(n) {
+		if n < 0 || s.time-list[n].Time.UnixMilli() > flushSpreadMs || list[n].segments[0].flush != s.flush ||
+			slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) }) {
 			command := strings.ToUpper(s.flush)
 			if s.flush == manyFlushes {
 				command = "series of flushes"

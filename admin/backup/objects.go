@@ -18,7 +18,7 @@ import (
 //	repository                                 settings
 //	base/ID-OFFSET-TIME-WRITER/N[-last]        part N of the RDB file of a position
 //	log/ID/FROM-TO-TIME[-PARENT][-FLUSH]       the stream between two offsets
-//	points/FIRST-LAST-WRITER                   the recovery points from one time to another
+//	points/FIRST-LAST-GENERATION-WRITER        the recovery points from one time to another
 //
 // Each is "KVB1", a zstd frame, and the SHA-256 of its name, a newline and these bytes.
 
@@ -129,19 +129,20 @@ func parsePart(name string) (p part, ok bool) {
 // batchID names some recovery points of which none is more than gapMs after the one before.
 type batchID struct {
 	first, last int64
+	generation  string // see settings
 	writer      string
 }
 
 func (b batchID) name() string {
-	return fmt.Sprintf("%s%013d-%013d-%s", pointsDir, b.first, b.last, b.writer)
+	return fmt.Sprintf("%s%013d-%013d-%s-%s", pointsDir, b.first, b.last, b.generation, b.writer)
 }
 
 func parseBatch(name string) (b batchID, ok bool) {
 	words := strings.Split(strings.TrimPrefix(name, pointsDir), "-")
-	if len(words) != 3 || !parseNumbers(words, &b.first, &b.last) {
+	if len(words) != 4 || !parseNumbers(words, &b.first, &b.last) {
 		return b, false
 	}
-	b.writer = words[2]
+	b.generation, b.writer = words[2], words[3]
 	return b, b.name() == name
 }
 

@@ -22,6 +22,8 @@ type settings struct {
 	KeepMs int64 `json:"keep_ms"`
 	// Sources are the addresses from which the deployment was followed. They keep another deployment out of the repository.
 	Sources []string `json:"sources"`
+	// Generation stands for the deployment. It changes with Options.NewSource, and is in the names of the batches.
+	Generation string `json:"generation"`
 }
 
 // names reports whether the settings have one of some sources.
@@ -30,7 +32,7 @@ func (s settings) names(sources []string) bool {
 }
 
 var (
-	errTaken        = errors.New("a backup process with other addresses has taken the repository; give each deployment its own")
+	errTaken        = errors.New("another backup process has taken the repository; give each deployment its own")
 	errNewer        = errors.New("it was written by a newer version of kvorum")
 	errNoRepository = errors.New("there is no backup repository at this location")
 	errNoPoints     = errors.New("the repository has no recovery point yet")

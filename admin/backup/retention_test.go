@@ -90,7 +90,7 @@ func (w *world) step() {
 		}
 		end := head.Offset + w.Int64N(2)*w.Int64N(100)
 		w.store.objects[segment{head.ID, span{head.Offset, end}, w.now, parent, ""}.name()] = nil
-		name := batchID{w.now, w.now, "w"}.name()
+		name := batchID{w.now, w.now, "g", "w"}.name()
 		w.store.objects[name], w.heads[i] = nil, position{head.ID, end}
 		w.points[name] = append(w.points[name], head, w.heads[i])
 	}

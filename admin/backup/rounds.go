@@ -189,7 +189,7 @@ func (r *reading) read(c *client.Conn, m mode) error {
 	case info["role"] != "master":
 		return errors.New("it is a replica now")
 	case !isID(r.ID):
-		return errors.New("it has no replication ID; a backup needs Redis 4.0 or later")
+		return errors.New("it has no replication ID; a backup needs Redis 7.0 or later")
 	case m == cluster:
 		return r.readSlots(texts[0], texts[2])
 	}

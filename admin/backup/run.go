@@ -77,7 +77,7 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	o.BaseEvery, o.UploadEvery = cmp.Or(o.BaseEvery, DefaultBaseEvery), cmp.Or(o.UploadEvery, DefaultUploadEvery)
 	o.PointEvery = cmp.Or(o.PointEvery, DefaultPointEvery)
 	r := &runner{Options: o, bases: make(chan struct{}, basesAtOnce), streams: map[string]*stream{},
-		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: strings.ToLower(rand.Text()[:8]), wake: make(chan struct{}, 1)}}
+		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: newName(), wake: make(chan struct{}, 1)}}
 	work, stop := context.WithCancel(context.WithoutCancel(ctx)) // goes on for the last points
 	defer stop()
 	if err := r.start(ctx, work); err != nil || ctx.Err() != nil {
@@ -104,6 +104,9 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 		return errors.New("the store has not taken the last recovery points")
 	}
 }
+
+// newName returns a random word for the names of objects.
+func newName() string { return strings.ToLower(rand.Text()[:8]) }
 
 // start waits for the deployment and the store. The finder runs until work ends.
 func (r *runner) start(ctx, work context.Context) error {
@@ -168,22 +171,29 @@ func (r *runner) claim(ctx context.Context) error {
 	if err != nil && !errors.Is(err, errNoRepository) {
 		return err
 	}
-	if r.own = r.sources(); r.NewSource {
-		stored.Sources = nil
+	if err != nil && r.previous != "" && r.Keep == 0 { // the default may delete points that were to stay
+		return usageError{errors.New("the repository has recovery points, but has lost its settings: give --keep")}
 	}
-	if len(stored.Sources) > 0 && !stored.names(r.own) {
-		related, err := r.continuesRepository(ctx)
-		if err != nil {
+	own := r.sources()
+	if newest, ok := parseBatch(r.previous); err != nil && ok {
+		stored.Generation = newest.generation
+	}
+	if len(stored.Sources) > 0 && !stored.names(own) {
+		related, err := r.continuesRepository(ctx, stored.Generation)
+		switch {
+		case err != nil:
 			return err
-		}
-		if !related {
-			return usageError{fmt.Errorf("the repository has the backup of another deployment (%s). Give each deployment its own; "+
-				"if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
+		case !related && r.NewSource:
+			stored.Sources, stored.Generation = nil, ""
+		case !related:
+			return usageError{fmt.Errorf("the repository has the backup of another deployment (%s), or has no recovery point yet that shows it to be this one. "+
+				"Give each deployment its own; if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
 		}
 	}
-	others := slices.DeleteFunc(stored.Sources, func(s string) bool { return slices.Contains(r.own, s) }) // another process may use them
-	sources := slices.Concat(r.own, others[:min(len(others), sourcesMax)])
-	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()), sources}
+	others := slices.DeleteFunc(stored.Sources, func(s string) bool { return slices.Contains(own, s) }) // another process may use them
+	r.generation = cmp.Or(stored.Generation, newName())
+	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()),
+		slices.Concat(own, others[:min(len(others), sourcesMax)]), r.generation}
 	if err := r.put(ctx, settingsName, sealJSON(settingsName, s)); err != nil {
 		return err
 	}
@@ -207,8 +217,11 @@ func (r *runner) sources() (list []string) {
 	return list
 }
 
-// continuesRepository reports whether a master has a replication ID that the repository knows.
-func (r *runner) continuesRepository(ctx context.Context) (bool, error) {
+// continuesRepository reports whether a master continues a shard of the newest point, and that is of a generation.
+func (r *runner) continuesRepository(ctx context.Context, generation string) (bool, error) {
+	if newest, ok := parseBatch(r.previous); !ok || newest.generation != generation {
+		return false, nil
+	}
 	select {
 	case <-r.finder.found:
 	case <-time.After(askTimeout):
@@ -222,7 +235,7 @@ func (r *runner) continuesRepository(ctx context.Context) (bool, error) {
 			continue
 		}
 		l.close()
-		if r.catalog.histories[l.info["master_replid"]] != nil || r.catalog.histories[l.info["master_replid2"]] != nil {
+		if slices.ContainsFunc(r.lastPoint.Shards, func(s shard) bool { return s.ID == l.info["master_replid"] || s.ID == l.info["master_replid2"] }) {
 			return true, nil
 		}
 	}

@@ -73,13 +73,15 @@ func (t *target) survey() (*topology.View, error) {
 	if s := slices.Index(v.Slots, 0); s >= 0 {
 		return nil, fmt.Errorf("no master of the target serves slot %d", s)
 	}
-	t.view, t.masters, t.evicted, t.replicas = v, mastersOf(v), 0, 0
+	t.view, t.masters, t.evicted = v, mastersOf(v), 0
+	replicas := 0
 	return v, t.each(func(c *client.Conn) error {
 		info, err := client.AskInfo(c.Do)
 		if err == nil && info.Keys() > 0 && t.Match == "" {
 			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match brings keys back into a live one", info.Keys())
 		}
-		t.evicted, t.replicas = t.evicted+info.Number("evicted_keys"), t.replicas+len(topology.OnlineReplicas(info))
+		t.evicted, replicas = t.evicted+info.Number("evicted_keys"), replicas+len(topology.OnlineReplicas(info))
+		t.replicas = max(t.replicas, replicas) // one that has left during the replay may have been promoted
 		return err
 	})
 }

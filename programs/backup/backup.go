@@ -69,7 +69,9 @@ func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "Recovery points:")
 	for i, w := range c.Windows {
-		if i > 0 {
+		if w.NewSource {
+			fmt.Fprintln(out, "  another deployment from here on")
+		} else if i > 0 {
 			fmt.Fprintf(out, "  gap of %s\n", w.First.Sub(c.Windows[i-1].Last).Round(time.Second))
 		}
 		fmt.Fprintf(out, "  %s to %s\n", backup.Format(w.First), backup.Format(w.Last))

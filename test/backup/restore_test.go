@@ -237,6 +237,10 @@ func TestProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.awaitLog("has disappeared")
+	r.fails("give --keep", "run", "--from", address(target))
+	if out := r.must("list"); !strings.Contains(out, "another deployment from here on") {
+		t.Error(out)
+	}
 }
 
 // The backup is down during the flushes, and gets them all at once.
@@ -257,7 +261,7 @@ func TestFlushesInAGap(t *testing.T) {
 	restore := []string{"--to", address(target), "--before-flush"}
 	r.fails("has 2 flushes", "restore", restore...)
 	restore = append(restore, "--at", strings.Fields(flushes)[2])
-	r.fails("only 1 of the 2 shards", "restore", restore...)
+	r.fails("came in a gap", "restore", restore...)
 	if r.must("restore", append(restore, "--match", "*")...); keysOf(target) != "{06S}wanted" {
 		t.Errorf("keys: %s", keysOf(target))
 	}
@@ -305,6 +309,7 @@ func TestSecondDeploymentIsRefusedBeforeTheFirstPoint(t *testing.T) {
 	r.awaitPoint()
 	r.start("--from", address(first), "--new-source")
 	p.awaitLog("has taken the repository")
+	r.fails("another deployment", "run", "--from", address(second)) // as its supervisor would try
 }
 
 func TestRestartStaysWithThePromotedServer(t *testing.T) {
@@ -370,5 +375,27 @@ func TestFieldTTLsOfValkeyAreBackedUp(t *testing.T) {
 	r.must("restore", "--to", address(target))
 	if have, want := target.Ask("HPEXPIRETIME", "h", "FIELDS", "1", "f"), source.Ask("HPEXPIRETIME", "h", "FIELDS", "1", "f"); have != want {
 		t.Errorf("%s, want %s", have, want)
+	}
+}
+
+// The server restarts between the accident and the flush that empties it for the restore, so their streams are unrelated.
+func TestFlushesAroundARestart(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, true), newRepository(t)
+	f := r.follow([]string{address(source)})
+	source.Must("SET", "wanted", "1")
+	f.awaitPoint()
+	source.Must("FLUSHALL")
+	f.awaitPoint()
+	if err := source.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	source.Must("SET", "later", "1")
+	f.awaitPoint()
+	source.Must("FLUSHALL")
+	f.awaitPoint()
+	_, flushes, _ := strings.Cut(r.must("list"), "Flushes:\n")
+	if r.must("restore", "--to", address(source), "--before-flush", "--at", strings.Fields(flushes)[0]); keysOf(source) != "wanted" {
+		t.Errorf("keys: %s", keysOf(source))
 	}
 }

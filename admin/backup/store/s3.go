@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/url"
 	"strings"
 	"time"
@@ -49,7 +50,10 @@ func openS3(location string, getenv func(string) string) (*bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	if prefix = strings.TrimSuffix(prefix, "/"); prefix != "" {
+		if !fs.ValidPath(prefix) || prefix == "." { // services store such objects under other names
+			return nil, errors.New("the prefix of the repository has an empty part, or . or ..")
+		}
 		prefix += "/"
 	}
 	return &bucket{core, name, prefix}, nil
