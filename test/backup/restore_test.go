@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/admin/backup"
+	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
@@ -64,7 +65,10 @@ func TestTargetThatEvictsFailsTheRestore(t *testing.T) {
 	source, r := server(t, true), newRepository(t)
 	in(t, source.Server, "DEBUG POPULATE 20000 key 1000")
 	r.follow([]string{address(source)}).awaitPoint()
-	r.fails("evicted", "restore", "--to", address(server(t, true, "--maxmemory", "12mb", "--maxmemory-policy", "allkeys-random")))
+	target := server(t, true, "--maxmemory-policy", "allkeys-random")
+	empty := client.ParseInfo(target.Ask("INFO", "memory")).Number("used_memory")
+	target.Must("CONFIG", "SET", "maxmemory", strconv.FormatInt(empty+10<<20, 10))
+	r.fails("evicted", "restore", "--to", address(target))
 }
 
 func TestBeforeFlush(t *testing.T) {

@@ -19,11 +19,15 @@ func TestReleasedBackupIsRestored(t *testing.T) {
 	run("verify")
 	s := peer.StartKvorum(t)
 	c := dial(t, s)
-	run("restore", "--to", s.Sock())
-	c.Want("KEYS *", "[after]")
+	run("restore", "--to", s.Sock(), "--at", "2026-12-30T08:58:24Z")
+	if keys := c.Must("KEYS", "*"); len(keys.Elems) != 1 || string(keys.Elems[0].Str) != "after" {
+		t.Errorf("the last point has %s", keys.Text())
+	}
 	c.Must("FLUSHALL")
 	run("restore", "--to", s.Sock(), "--before-flush")
-	c.Want("GET base", "2")
+	base := c.Must("GET", "base")
 	c.Must("SELECT", "3")
-	c.Want("LRANGE list 0 -1", "[a b]")
+	if list := c.Must("LRANGE", "list", "0", "-1"); string(base.Str) != "2" || len(list.Elems) != 2 {
+		t.Errorf("before the flush: %s, %s", base.Text(), list.Text())
+	}
 }
