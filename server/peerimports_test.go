@@ -100,9 +100,8 @@ func TestPromotedReplicaDeletesTheCopiesOfAnImport(t *testing.T) {
 	}
 }
 
-// A Valkey master that shuts down names its successor in the stream, by the ID that the replica has told it. This one has
-// said nothing on the bus, so its order may be outdated.
-func TestFailoverOrderOfAnUnknownMasterIsIgnored(t *testing.T) {
+// A Valkey master that shuts down names its successor in the stream, by the ID that the replica has told it.
+func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
 	m := newScripted(t)
 	s := startReplicaOf(t, m)
 	c := s.Dial()
@@ -110,15 +109,15 @@ func TestFailoverOrderOfAnUnknownMasterIsIgnored(t *testing.T) {
 	if m.nodeID != ownID {
 		t.Errorf("the replica has told the ID %q", m.nodeID)
 	}
-	const noticed = "Ignoring a failover order"
+	const accepted = "Forced failover user request accepted"
 	sent := command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", otherID)
 	fmt.Fprint(m.conn, sent)
 	await(t, func() bool { return c.Info("slave_repl_offset") == fmt.Sprint(len(sent)) })
-	if log := s.Log.String(); strings.Contains(log, noticed) || c.Info("unexpected_error_replies") != "0" {
+	if log := s.Log.String(); strings.Contains(log, accepted) || c.Info("unexpected_error_replies") != "0" {
 		t.Error(log)
 	}
 	fmt.Fprint(m.conn, command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", ownID))
-	await(t, func() bool { return strings.Contains(s.Log.String(), noticed) })
+	await(t, func() bool { return strings.Contains(s.Log.String(), accepted) })
 }
 
 // Valkey propagates a takeover that has deleted the keys of an import.

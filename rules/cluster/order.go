@@ -11,7 +11,8 @@ import (
 //	old master  ── order ┤
 //	new master           ├── first packet that the replica gets ── writes ──►
 //
-// So an order counts only behind an offset that the present master has told on the bus, as a master.
+// So an order is outdated if it begins before all offsets that the present master has told on the bus, as a master. In doubt it
+// counts: a master that shuts down may rely on its successor for the data.
 
 // tenure is the lowest such offset.
 type tenure struct {
@@ -22,7 +23,7 @@ type tenure struct {
 // noteTenure looks at the present packet, which is of this node's master.
 func (m *Machine) noteTenure() {
 	t, p := &m.data.tenure, &m.packet
-	if p.Flags&bus.Master == 0 || p.Offset == 0 && !m.sight.Linked { // a server that loads its data tells no offset
+	if p.Flags&bus.Master == 0 {
 		return
 	}
 	if t.master != m.self.master || p.Offset < t.offset {
@@ -31,13 +32,13 @@ func (m *Machine) noteTenure() {
 }
 
 // ObeyOrder begins the failover that the stream has just ordered for the replica with an ID, if that is this node and the order is
-// not outdated.
+// not outdated. Sight.Offset is where the order begins.
 func (m *Machine) ObeyOrder(id string) error {
 	if m.self.ID.String() != id {
 		return nil
 	}
-	if t := m.data.tenure; t.master == nil || t.master != m.self.master || m.sight.Offset <= t.offset {
-		m.log(logx.LevelNotice, "Ignoring a failover order in the replication stream: it may be that of an earlier master.")
+	if t := m.data.tenure; t.master != nil && t.master == m.self.master && m.sight.Offset < t.offset {
+		m.log(logx.LevelNotice, "Ignoring a failover order in the replication stream: it is older than the present master.")
 		return nil
 	}
 	return m.Failover(true, false)

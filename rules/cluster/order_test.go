@@ -10,16 +10,16 @@ import (
 func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	for _, test := range []struct {
-		told, orderEnd int64 // told is -1 if the master has sent no packet
-		obeys          bool
-	}{{-1, 500, false}, {9000, 500, false}, {500, 500, false}, {400, 500, true}} {
+		told, orderStart int64 // told is -1 if the master has sent no packet
+		obeys            bool
+	}{{-1, 500, true}, {9000, 500, false}, {604, 500, false}, {500, 500, true}, {0, 500, true}} {
 		m := New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
 		if err := m.Load([]byte(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" +
 			b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 0-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		sight, master := Sight{UnixMs: 2_000_000, Offset: test.orderEnd, Linked: true}, m.self.master
+		sight, master := Sight{UnixMs: 2_000_000, Offset: test.orderStart, Linked: true}, m.self.master
 		m.Step(100, sight, Accepted{Link: Inbound})
 		if test.told >= 0 {
 			p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: master.ID, Slots: master.slots, ConfigEpoch: 4, Epoch: 4, Flags: bus.Master, Offset: test.told})
