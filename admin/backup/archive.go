@@ -117,8 +117,8 @@ func (a *archive) addPoint(p point) {
 }
 
 // commit queues the points for which everything is stored or queued. Older ones are dropped: a failover has lost their last bytes.
-// It reports whether there was one.
-func (a *archive) commit() bool {
+// It returns the time that the points span which still wait.
+func (a *archive) commit() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var ready []point
@@ -137,7 +137,10 @@ func (a *archive) commit() bool {
 	if ready != nil {
 		a.addBatch(ready)
 	}
-	return ready != nil
+	if len(rest) == 0 {
+		return 0
+	}
+	return time.Duration(rest[len(rest)-1].Time-rest[0].Time) * time.Millisecond
 }
 
 // covers reports whether a point fulfills invariants 1 and 2 of the package. mu is held.

@@ -154,7 +154,7 @@ func (x *index) sharesGap(ctx context.Context, f *Flush, pointTime int64) (bool,
 	return false, nil
 }
 
-// lastPointBefore returns the newest point that has none of a flush's commands, and from which a stream leads to the first, or nil. Times
+// lastPointBefore returns the newest point that has none of a flush's commands, and from which a stream leads to one, or nil. Times
 // do not tell that: the backup may have got the command late.
 func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 	for _, id := range slices.Backward(x.batches) {
@@ -169,7 +169,9 @@ func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 			flushed := func(s shard) bool {
 				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(position{flush.id, flush.from + 1}, s.position) })
 			}
-			leads := func(s shard) bool { return x.precedes(s.position, f.segments[0].start()) }
+			leads := func(s shard) bool { // a master without slots is in no point
+				return slices.ContainsFunc(f.segments, func(flush segment) bool { return x.precedes(s.position, flush.start()) })
+			}
 			if p.Time <= f.Time.UnixMilli() && !slices.ContainsFunc(p.Shards, flushed) && slices.ContainsFunc(p.Shards, leads) {
 				return &p, nil
 			}

@@ -78,7 +78,7 @@ func (x *index) flushes() (list []Flush) {
 		}
 		seen[s.span] = append(seen[s.span], s)
 		n := len(list) - 1
-		if n < 0 || s.time-list[n].Time.UnixMilli() > flushSpreadMs || list[n].segments[0].flush != s.flush ||
+		if n < 0 || x.oneShard || s.time-list[n].Time.UnixMilli() > flushSpreadMs || list[n].segments[0].flush != s.flush ||
 			slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) }) {
 			command := strings.ToUpper(s.flush)
 			if s.flush == manyFlushes {

@@ -24,6 +24,7 @@ type settings struct {
 	Sources []string `json:"sources"`
 	// Generation stands for the deployment. It changes with Options.NewSource, and is in the names of the batches.
 	Generation string `json:"generation"`
+	OneShard   bool   `json:"one_shard"` // the deployment is no cluster
 }
 
 // names reports whether the settings have one of some sources.
@@ -163,7 +164,8 @@ func (r Repository) eachData(ctx context.Context, see func(name string)) error {
 type index struct {
 	Repository
 	*catalog
-	batches []batchID
+	batches  []batchID
+	oneShard bool
 }
 
 // index lists the repository. The points come first: what they need was stored before them.
@@ -180,7 +182,7 @@ func (r Repository) index(ctx context.Context) (x *index, err error) {
 
 // open returns the index of a repository that has recovery points. Its data can be read without the object of the settings.
 func (r Repository) open(ctx context.Context) (*index, error) {
-	_, errSettings := r.settings(ctx)
+	s, errSettings := r.settings(ctx)
 	if errSettings != nil && !errors.Is(errSettings, errNoRepository) {
 		return nil, errSettings
 	}
@@ -189,6 +191,7 @@ func (r Repository) open(ctx context.Context) (*index, error) {
 	case err != nil:
 		return nil, err
 	case len(x.batches) > 0:
+		x.oneShard = s.OneShard
 		return x, nil
 	case errSettings != nil:
 		return nil, errSettings

@@ -29,6 +29,7 @@ const (
 
 const (
 	pruneEveryMax  = time.Hour
+	waitsTold      = time.Minute      // points that wait for so long are logged
 	finishWithin   = 10 * time.Second // for the last uploads
 	catchUpWithin  = 200 * time.Millisecond
 	sourcesMax     = 32
@@ -64,11 +65,12 @@ type runner struct {
 	finder *finder
 	bases  chan struct{} // has a value for each transfer of a base
 
-	streamsMu sync.Mutex
-	streams   map[string]*stream // by the master's address; only the goroutine of Run changes it
-	lastPoint point              // the newest one that was read or stored
-	unknown   sync.Map           // names of unknown commands that are logged
-	unknowns  atomic.Int32       // their number
+	streamsMu  sync.Mutex
+	streams    map[string]*stream // by the master's address; only the goroutine of Run changes it
+	lastPoint  point              // the newest one that was read or stored
+	toldWaitAt time.Time
+	unknown    sync.Map     // names of unknown commands that are logged
+	unknowns   atomic.Int32 // their number
 }
 
 // Run archives a deployment until the context ends. It outlasts failures of the servers and of the store; an error is about the
@@ -178,13 +180,14 @@ func (r *runner) claim(ctx context.Context) error {
 	if newest, ok := parseBatch(r.previous); err != nil && ok {
 		stored.Generation = newest.generation
 	}
+	if r.NewSource {
+		stored.Sources, stored.Generation = nil, ""
+	}
 	if len(stored.Sources) > 0 && !stored.names(own) {
 		related, err := r.continuesRepository(ctx, stored.Generation)
 		switch {
 		case err != nil:
 			return err
-		case !related && r.NewSource:
-			stored.Sources, stored.Generation = nil, ""
 		case !related:
 			return usageError{fmt.Errorf("the repository has the backup of another deployment (%s), or has no recovery point yet that shows it to be this one. "+
 				"Give each deployment its own; if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
@@ -193,7 +196,7 @@ func (r *runner) claim(ctx context.Context) error {
 	others := slices.DeleteFunc(stored.Sources, func(s string) bool { return slices.Contains(own, s) }) // another process may use them
 	r.generation = cmp.Or(stored.Generation, newName())
 	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()),
-		slices.Concat(own, others[:min(len(others), sourcesMax)]), r.generation}
+		slices.Concat(own, others[:min(len(others), sourcesMax)]), r.generation, r.finder.mode != cluster}
 	if err := r.put(ctx, settingsName, sealJSON(settingsName, s)); err != nil {
 		return err
 	}
@@ -217,7 +220,8 @@ func (r *runner) sources() (list []string) {
 	return list
 }
 
-// continuesRepository reports whether a master continues a shard of the newest point, and that is of a generation.
+// continuesRepository reports whether a master has a replication ID of the newest point, and that is of a generation. A former ID
+// proves nothing: a copy of the deployment has it, too.
 func (r *runner) continuesRepository(ctx context.Context, generation string) (bool, error) {
 	if newest, ok := parseBatch(r.previous); !ok || newest.generation != generation {
 		return false, nil
@@ -235,7 +239,7 @@ func (r *runner) continuesRepository(ctx context.Context, generation string) (bo
 			continue
 		}
 		l.close()
-		if slices.ContainsFunc(r.lastPoint.Shards, func(s shard) bool { return s.ID == l.info["master_replid"] || s.ID == l.info["master_replid2"] }) {
+		if slices.ContainsFunc(r.lastPoint.Shards, func(s shard) bool { return s.ID == l.info["master_replid"] }) {
 			return true, nil
 		}
 	}
@@ -296,7 +300,10 @@ func (r *runner) cutAll() {
 			s.cut()
 		}
 	}
-	r.commit()
+	if waits := r.commit(); waits > waitsTold && time.Since(r.toldWaitAt) > pruneEveryMax {
+		r.toldWaitAt = time.Now()
+		r.log.Warningf("No recovery point has been completed for %v: a master's base or stream is missing so far", waits.Round(time.Second))
+	}
 }
 
 // follow starts and ends streams, so that there is one for each of some masters.

@@ -141,7 +141,7 @@ func (s *stream) connect(ctx context.Context) (l *link, from position, release f
 func (s *stream) warnIfCounted(ctx context.Context, l *link) {
 	if l.counts() && ctx.Err() == nil {
 		s.r.log.Warningf("Master %s has no read-only replica to read from, and takes the backup for one: it satisfies min-replicas-to-write, "+
-			"is listed by Sentinels, and can delay SHUTDOWN. WAIT does not count it", s.master)
+			"is listed by Sentinels, can delay SHUTDOWN, and makes FAILOVER hang. WAIT does not count it", s.master)
 	}
 }
 

@@ -58,6 +58,9 @@ func (t *target) look() (*topology.View, error) {
 	f := t.To.find(ctx, t.mode, nil)
 	select {
 	case <-f.found:
+		if problem := f.Problem(); t.mode == standalone && problem != "" { // such as two masters, in a failover
+			return nil, errors.New("the target is not ready: " + problem)
+		}
 		return f.current(), nil
 	case <-ctx.Done():
 		return nil, cmp.Or(t.ctx.Err(), errors.New("the target's masters are not known: "+f.Problem()))

@@ -69,6 +69,9 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 	}
 	p := &Private{done: make(chan struct{})}
 	p.dir, err = os.MkdirTemp("", "kvorum") // short: the path of a socket has at most 107 bytes
+	if err == nil {
+		p.dir, err = filepath.Abs(p.dir)
+	}
 	if err != nil {
 		return nil, err
 	}

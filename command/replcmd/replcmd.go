@@ -72,8 +72,9 @@ func ask(c *command.Ctx, r command.StreamRequest) {
 	case s.Replica.Filtered && !s.Replica.EOF:
 		c.Err("-ERR Filtered replica requires EOF capability")
 		return
-	case c.Host.Cluster != nil && !c.Host.Cluster.View().Shares && !c.Host.Group.On():
-		// COMPAT: cluster-lost-data: a master that has lost its data must not empty its replicas.
+	case c.Host.Cluster != nil && !c.Host.Cluster.View().Shares && !c.Host.Group.On() && (!s.Replica.Observer || c.Host.Cluster.View().HasSlots()):
+		// COMPAT: cluster-lost-data: a master that has lost its data must not empty its replicas. A backup needs a new
+		// master from the first key that migrates to it.
 		c.Err("-NOMASTERLINK Can't SYNC without a valid dataset")
 		return
 	}

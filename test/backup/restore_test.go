@@ -323,6 +323,7 @@ func TestRestartStaysWithThePromotedServer(t *testing.T) {
 	f := r.follow([]string{address(promoted)})
 	f.awaitPoint()
 	f.stop()
+	r.fails("is a master, too", "restore", "--to", address(outdated)+","+address(promoted))
 	f = r.follow([]string{address(outdated), address(promoted)})
 	f.awaitPoint()
 	target := server(t, true)
@@ -398,8 +399,50 @@ func TestFlushesAroundARestart(t *testing.T) {
 	f.awaitPoint()
 	source.Must("FLUSHALL")
 	f.awaitPoint()
+	r.fails("has 2 flushes", "restore", "--to", address(source), "--before-flush")
 	_, flushes, _ := strings.Cut(r.must("list"), "Flushes:\n")
 	if r.must("restore", "--to", address(source), "--before-flush", "--at", strings.Fields(flushes)[0]); keysOf(source) != "wanted" {
 		t.Errorf("keys: %s", keysOf(source))
 	}
+}
+
+// A master without slots gets a FLUSHALL first, and later its first keys by MIGRATE.
+func TestMasterWithoutSlots(t *testing.T) {
+	t.Parallel()
+	owner, spare := server(t, true, deploy.InCluster(t, 60000)...), server(t, true, deploy.InCluster(t, 60000)...)
+	deploy.Form([][]deploy.Node{{owner}}, []deploy.Node{spare})
+	r := newRepository(t)
+	f := r.follow([]string{address(owner)})
+	wait.For(t, "the bases of both", func() bool { return f.stats.Bases.Load() >= 2 })
+	owner.Must("SET", "{06S}flushed", "1")
+	f.awaitPoint()
+	spare.Must("FLUSHALL")
+	f.awaitPoint()
+	owner.Must("FLUSHALL")
+	f.awaitPoint()
+	target := server(t, true)
+	if r.must("restore", "--to", address(target), "--before-flush"); keysOf(target) != "{06S}flushed" {
+		t.Errorf("before the flush: %s", keysOf(target))
+	}
+
+	owner.Must("SET", "{06S}moved", "1")
+	spare.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", owner.Ask("CLUSTER", "MYID"))
+	owner.Must("CLUSTER", "SETSLOT", "0", "MIGRATING", spare.Ask("CLUSTER", "MYID"))
+	owner.Must("MIGRATE", spare.Host, strconv.Itoa(spare.Port), "{06S}moved", "0", "60000")
+	f.awaitPoint()
+	target.Must("FLUSHALL")
+	if r.must("restore", "--to", address(target)); keysOf(target) != "{06S}moved" {
+		t.Errorf("during the migration: %s", keysOf(target))
+	}
+}
+
+func TestCopyOfTheDeploymentIsRefused(t *testing.T) {
+	t.Parallel()
+	nodes, r := deploy.Group(t, "kk", noDelay...), newRepository(t)
+	old := r.start("--from", address(nodes[0]))
+	r.awaitPoint()
+	nodes[1].Must("REPLICAOF", "NO", "ONE")
+	r.fails("another deployment", "run", "--from", address(nodes[1]))
+	r.start("--from", address(nodes[1]), "--new-source")
+	old.awaitLog("has taken the repository")
 }
