@@ -117,6 +117,8 @@ func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
 		t.Error(log)
 	}
 	fmt.Fprint(m.conn, command("CLUSTER", "FAILOVER", "FORCE", "REPLICAID", ownID))
+	await(t, func() bool { return strings.Contains(s.Log.String(), "orders a failover") })
+	m.conn.Close() // a master that has said nothing on the bus is believed when it has gone
 	await(t, func() bool { return strings.Contains(s.Log.String(), accepted) })
 }
 

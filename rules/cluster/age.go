@@ -34,6 +34,7 @@ type ownData struct {
 	completeTo int64 // Unix time in ms up to which the data are complete; 0: unknown
 	lacks      lacks
 	tenure     tenure
+	order      doubtfulOrder
 	hearsay    hearsay
 	catchUp    catchUp
 }

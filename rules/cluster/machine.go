@@ -119,6 +119,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.forgetLongest()
 	m.keepTimes()
 	if m.self.Flags&bus.Replica != 0 {
+		m.settleOrder()
 		m.accuseEmpty()
 		m.forgetEndedMoves()
 		m.elect()

@@ -11,14 +11,23 @@ import (
 //	old master  ── order ┤
 //	new master           ├── first packet that the replica gets ── writes ──►
 //
-// So an order is outdated if it begins before all offsets that the present master has told on the bus, as a master. In doubt it
-// counts: a master that shuts down may rely on its successor for the data.
+// So an order is outdated if it begins before all offsets that the present master has told on the bus, as a master. If it has
+// told none, the order counts when the link ends right behind it: that master has shut down, and may rely on its successor for the data.
 
 // tenure is the lowest such offset.
 type tenure struct {
 	master *Node // nil: none is known
 	offset int64
 }
+
+// doubtfulOrder is an order that has come before any offset of the master.
+type doubtfulOrder struct {
+	master *Node // nil: there is none
+	offset int64 // where it begins
+}
+
+// orderBytesMax is how much of the stream an order takes, with the PINGs and GETACKs of a master that waits for its replicas.
+const orderBytesMax = 1024
 
 // noteTenure looks at the present packet, which is of this node's master.
 func (m *Machine) noteTenure() {
@@ -37,9 +46,29 @@ func (m *Machine) ObeyOrder(id string) error {
 	if m.self.ID.String() != id {
 		return nil
 	}
-	if t := m.data.tenure; t.master != nil && t.master == m.self.master && m.sight.Offset < t.offset {
+	switch t := m.data.tenure; {
+	case m.self.master != nil && t.master != m.self.master:
+		m.data.order = doubtfulOrder{m.self.master, m.sight.Offset}
+		m.log(logx.LevelNotice, "The replication stream orders a failover, which begins if the master ends the link now.")
+	case m.sight.Offset < t.offset:
 		m.log(logx.LevelNotice, "Ignoring a failover order in the replication stream: it is older than the present master.")
-		return nil
+	default:
+		return m.Failover(true, false)
 	}
-	return m.Failover(true, false)
+	return nil
+}
+
+// settleOrder obeys a doubtful order, or drops it, as soon as the stream shows which is right.
+func (m *Machine) settleOrder() {
+	o := m.data.order
+	outdated := o.master != m.self.master || m.sight.Offset < o.offset || m.sight.Offset > o.offset+orderBytesMax
+	if o.master == nil || !outdated && m.sight.Linked {
+		return
+	}
+	if m.data.order = (doubtfulOrder{}); outdated {
+		return
+	}
+	if err := m.Failover(true, false); err != nil {
+		m.log(logx.LevelWarning, "The failover that the master has ordered cannot begin: %v", err)
+	}
 }

@@ -12,7 +12,7 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 	for _, test := range []struct {
 		told, orderStart int64 // told is -1 if the master has sent no packet
 		obeys            bool
-	}{{-1, 500, true}, {9000, 500, false}, {604, 500, false}, {500, 500, true}, {0, 500, true}} {
+	}{{-1, 500, false}, {9000, 500, false}, {604, 500, false}, {500, 500, true}, {0, 500, true}} {
 		m := New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
 		if err := m.Load([]byte(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" +
 			b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 0-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
@@ -27,6 +27,19 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 		}
 		if err := m.ObeyOrder(a); err != nil || m.manual.isReady() != test.obeys {
 			t.Errorf("%+v: %v, a failover has begun: %t", test, err, m.manual.isReady())
+		}
+		if test.told >= 0 {
+			continue
+		}
+		for end, obeys := range map[int64]bool{604: true, 90_000: false} { // the link ends
+			m.endManual()
+			m.Tick(200, sight)
+			if err := m.ObeyOrder(a); err != nil {
+				t.Fatal(err)
+			}
+			if m.Tick(200, Sight{UnixMs: 2_000_000, Offset: end}); m.manual.isReady() != obeys {
+				t.Errorf("the link has ended at %d, and a failover has begun: %t", end, m.manual.isReady())
+			}
 		}
 	}
 }
