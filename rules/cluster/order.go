@@ -24,10 +24,13 @@ type tenure struct {
 type doubtfulOrder struct {
 	master *Node // nil: there is none
 	offset int64 // where it begins
+	until  int64
 }
 
-// orderBytesMax is how much of the stream an order takes, with the PINGs and GETACKs of a master that waits for its replicas.
-const orderBytesMax = 1024
+const (
+	orderBytesMax = 1024   // of the stream for an order, with the PINGs and GETACKs of a master that waits for its replicas
+	orderValidMs  = 15_000 // that master waits for ten seconds by default
+)
 
 // noteTenure looks at the present packet, which is of this node's master.
 func (m *Machine) noteTenure() {
@@ -48,7 +51,7 @@ func (m *Machine) ObeyOrder(id string) error {
 	}
 	switch t := m.data.tenure; {
 	case m.self.master != nil && t.master != m.self.master:
-		m.data.order = doubtfulOrder{m.self.master, m.sight.Offset}
+		m.data.order = doubtfulOrder{m.self.master, m.sight.Offset, m.now + orderValidMs}
 		m.log(logx.LevelNotice, "The replication stream orders a failover, which begins if the master ends the link now.")
 	case m.sight.Offset < t.offset:
 		m.log(logx.LevelNotice, "Ignoring a failover order in the replication stream: it is older than the present master.")
@@ -61,8 +64,11 @@ func (m *Machine) ObeyOrder(id string) error {
 // settleOrder obeys a doubtful order, or drops it, as soon as the stream shows which is right.
 func (m *Machine) settleOrder() {
 	o := m.data.order
-	outdated := o.master != m.self.master || m.sight.Offset < o.offset || m.sight.Offset > o.offset+orderBytesMax
-	if o.master == nil || !outdated && m.sight.Linked {
+	if o.master == nil {
+		return
+	}
+	outdated := o.master != m.self.master || m.now > o.until || m.sight.Offset < o.offset || max(m.sight.Offset, o.master.Offset) > o.offset+orderBytesMax
+	if !outdated && m.sight.Linked {
 		return
 	}
 	if m.data.order = (doubtfulOrder{}); outdated {

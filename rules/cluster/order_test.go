@@ -41,5 +41,13 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 				t.Errorf("the link has ended at %d, and a failover has begun: %t", end, m.manual.isReady())
 			}
 		}
+		m.endManual()
+		m.Tick(200, sight)
+		if err := m.ObeyOrder(a); err != nil {
+			t.Fatal(err)
+		}
+		if m.Tick(60_000, Sight{UnixMs: 2_060_000, Offset: 604}); m.manual.isReady() {
+			t.Error("the link has ended a minute after the order, and a failover has begun")
+		}
 	}
 }
