@@ -27,7 +27,8 @@ func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, se
 	if in.err != nil {
 		return in.err
 	}
-	if w.last = true; w.flush() != nil {
+	w.last = true
+	if w.flush() != nil {
 		return w.err
 	}
 	a.mu.Lock()
@@ -72,7 +73,8 @@ func (r *firstError) Read(p []byte) (int, error) {
 		return 0, cmp.Or(r.err, io.EOF)
 	}
 	n, err := r.Reader.Read(p)
-	if r.ended = err != nil; !errors.Is(err, io.EOF) {
+	r.ended = err != nil
+	if !errors.Is(err, io.EOF) {
 		r.err = err
 	}
 	return n, err
@@ -104,7 +106,8 @@ func (w *partWriter) flush() error {
 	name, began := w.name(), time.Now()
 	data := seal(name, w.buffer)
 	for wait := retryPauseFirst; ; wait = min(2*wait, retryPauseMax) {
-		if w.err = w.a.put(w.ctx, name, data); w.err == nil {
+		w.err = w.a.put(w.ctx, name, data)
+		if w.err == nil {
 			break
 		}
 		w.a.stats.StoreErrors.Add(1)

@@ -115,7 +115,8 @@ func (x *index) beforeFlush(ctx context.Context, at time.Time, partly bool) (p p
 		if at < 0 {
 			continue
 		}
-		if p.Shards[i].position = f.segments[at].start(); x.plan(p.Shards[i].position) == nil {
+		p.Shards[i].position = f.segments[at].start()
+		if x.plan(p.Shards[i].position) == nil {
 			return p, "", errors.New("a part of the stream before " + what + " is missing; " + instead)
 		}
 		advanced = append(advanced, p.Shards[i])

@@ -90,7 +90,8 @@ func (c *cutter) endUnit() {
 		c.cut()
 		c.begins = manyFlushes
 	}
-	if c.whole, c.flush = c.parsed, ""; own || c.whole >= c.sizeMax {
+	c.whole, c.flush = c.parsed, ""
+	if own || c.whole >= c.sizeMax {
 		c.cut()
 	}
 }

@@ -34,7 +34,8 @@ func TestSegmentsEndOutsideOfTransactions(t *testing.T) {
 			if err := c.add([]byte(rest[:n])); err != nil {
 				t.Fatal(err)
 			}
-			if rest = rest[n:]; rest == "" || random.IntN(3) == 0 {
+			rest = rest[n:]
+			if rest == "" || random.IntN(3) == 0 {
 				c.cut()
 			}
 		}

@@ -45,7 +45,8 @@ func (r *runner) open(ctx context.Context, address string) (*link, error) {
 		return nil, err
 	}
 	l := &link{Conn: c, address: address, stop: context.AfterFunc(ctx, func() { _ = c.Close() })}
-	if l.info, err = client.AskInfo(c.Do, "replication"); err != nil {
+	l.info, err = client.AskInfo(c.Do, "replication")
+	if err != nil {
 		l.close()
 		return nil, err
 	}
@@ -97,13 +98,15 @@ func (l *link) checkVersion() error {
 // resumeAt returns the position from which to ask a server for its stream; ok is false if the catalog has none that the server may
 // share. former is an ID that the shard has had, or "".
 func resumeAt(c *catalog, info client.Info, former string) (at position, ok bool) {
-	if at, ok = c.reach(positionOf(info)); ok {
+	at, ok = c.reach(positionOf(info))
+	if ok {
 		return at, true
 	}
 	if info["master_replid2"] == former {
 		former = ""
 	}
-	if at, ok = c.reach(position{info["master_replid2"], info.Number("second_repl_offset") - 1}); ok {
+	at, ok = c.reach(position{info["master_replid2"], info.Number("second_repl_offset") - 1})
+	if ok {
 		return at, true
 	}
 	return c.reach(position{former, math.MaxInt64}) // kvorum remembers further IDs
@@ -146,7 +149,8 @@ func (l *link) psync(from position) (now position, rdbFile io.Reader, err error)
 		return position{reply[1], from.Offset}, nil, nil
 	case len(reply) == 3 && reply[0] == "+FULLRESYNC" && isID(reply[1]) && parseNumbers(reply[2:], &now.Offset):
 		now.ID = reply[1]
-		if rdbFile, err = l.Snapshot(); err != nil {
+		rdbFile, err = l.Snapshot()
+		if err != nil {
 			return now, nil, baseError{fmt.Errorf("%s has not sent its RDB file (see its log file): %w", l.address, err)}
 		}
 		return now, rdbFile, nil

@@ -153,7 +153,8 @@ func parseNumbers(words []string, into ...*int64) bool {
 	}
 	for i, n := range into {
 		var err error
-		if *n, err = strconv.ParseInt(words[i], 10, 64); err != nil {
+		*n, err = strconv.ParseInt(words[i], 10, 64)
+		if err != nil {
 			return false
 		}
 	}

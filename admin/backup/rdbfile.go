@@ -52,7 +52,8 @@ func (f *rdbFile) prepare(shards []*replayed) error {
 		}
 		in := rdb.NewScanner(file, false)
 		_, err = in.Next()
-		if err = cmp.Or(err, file.Close()); err != nil {
+		err = cmp.Or(err, file.Close())
+		if err != nil {
 			return err
 		}
 		version = max(version, in.Version())

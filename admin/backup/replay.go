@@ -47,7 +47,8 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, progress
 	step = progress("Replaying "+title, 0, "bytes")
 	defer step.End()
 	r := &replayed{shard: s, path: filepath.Join(dir, "data.rdb")}
-	if r.keys, err = (&ingest.Log{Files: files}).Replay(ctx, r.path, step.Set); err != nil {
+	r.keys, err = (&ingest.Log{Files: files}).Replay(ctx, r.path, step.Set)
+	if err != nil {
 		return nil, fmt.Errorf("the data of master %s cannot be replayed: %w", s.Master, err)
 	}
 	return r, errors.Join(os.Remove(files[0]), os.Remove(files[1]))
@@ -59,7 +60,8 @@ func writeFile(path string, fill func(io.Writer) error) error {
 		return err
 	}
 	w := bufio.NewWriterSize(f, 1<<20)
-	if err = fill(w); err == nil {
+	err = fill(w)
+	if err == nil {
 		err = w.Flush()
 	}
 	return cmp.Or(err, f.Close())

@@ -171,7 +171,8 @@ type index struct {
 // index lists the repository. The points come first: what they need was stored before them.
 func (r Repository) index(ctx context.Context) (x *index, err error) {
 	x = &index{Repository: r, catalog: newCatalog()}
-	if x.batches, err = r.batches(ctx); err == nil {
+	x.batches, err = r.batches(ctx)
+	if err == nil {
 		err = r.eachData(ctx, x.add)
 	}
 	if err != nil {

@@ -96,7 +96,8 @@ func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 		return nil, fmt.Errorf("nothing was restored: %w", err)
 	}
 	c := &copier{ctx: ctx, Restore: &o, out: out, exported: map[exportedKey]bool{}, libraries: map[string]string{}}
-	if err = c.copyAll(shards); err == nil {
+	err = c.copyAll(shards)
+	if err == nil {
 		c.Kept, err = out.finish()
 		c.Keys -= c.Kept
 	}

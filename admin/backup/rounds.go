@@ -143,7 +143,8 @@ func (rs *rounds) readAll(ctx context.Context, addresses []string, pass int, fai
 		}
 		r := &reading{address: address, pass: pass}
 		if err == nil {
-			if err = r.read(c, rs.finder.mode); err != nil {
+			err = r.read(c, rs.finder.mode)
+			if err != nil {
 				_ = c.Close() // replies may be left
 			}
 		}
@@ -175,7 +176,8 @@ func (r *reading) read(c *client.Conn, m mode) error {
 	var texts []string
 	for range commands {
 		v, err := c.Read()
-		if err = cmp.Or(err, client.ErrorOf(v)); err != nil {
+		err = cmp.Or(err, client.ErrorOf(v))
+		if err != nil {
 			return err
 		}
 		texts = append(texts, string(v.Str))
@@ -208,7 +210,8 @@ func (r *reading) readSlots(before, after string) error {
 	}
 	for _, text := range []string{before, after} {
 		var err error
-		if r.table, err = nodetable.Parse(text); err != nil {
+		r.table, err = nodetable.Parse(text)
+		if err != nil {
 			return err
 		}
 		self := r.table.Myself()

@@ -84,12 +84,14 @@ func (s *stream) follow(ctx context.Context) (resynced bool, err error) {
 		return errors.As(err, new(baseError)), err
 	}
 	parent := ""
-	if resynced = rdbFile != nil; resynced {
+	resynced = rdbFile != nil
+	if resynced {
 		if from.ID != "" {
 			s.r.stats.Gaps.Add(1)
 			s.r.log.Warningf("%s cannot continue the stream of %s, so the backup has a gap until a new base is stored. "+
 				"A larger repl-backlog-size bridges longer outages", l.address, from)
-			if release, err = s.r.admitBase(ctx); err != nil {
+			release, err = s.r.admitBase(ctx)
+			if err != nil {
 				return true, baseError{err}
 			}
 			defer release()
@@ -121,17 +123,20 @@ func (s *stream) connect(ctx context.Context) (l *link, from position, release f
 		return ok && inBacklog(l.info, at)
 	}
 	suits := func(replica, master *link) bool { return continues(replica) || !continues(master) }
-	if l, err = s.r.openFor(ctx, s.master, suits); err != nil {
+	l, err = s.r.openFor(ctx, s.master, suits)
+	if err != nil {
 		return nil, from, nil, err
 	}
 	if at, ok := resume(l); ok {
 		return l, at, func() {}, nil
 	}
 	l.close() // the wait may be long
-	if release, err = s.r.admitBase(ctx); err != nil {
+	release, err = s.r.admitBase(ctx)
+	if err != nil {
 		return nil, from, nil, err
 	}
-	if l, err = s.r.openFor(ctx, s.master, suits); err != nil {
+	l, err = s.r.openFor(ctx, s.master, suits)
+	if err != nil {
 		release()
 	}
 	return l, from, release, err
@@ -159,7 +164,8 @@ func (s *stream) receive(l *link, from position, parent string) (err error) {
 	}()
 	for data := make([]byte, 64<<10); err == nil; {
 		var n int
-		if n, err = l.Rest().Read(data); errors.Is(err, io.EOF) {
+		n, err = l.Rest().Read(data)
+		if errors.Is(err, io.EOF) {
 			err = errors.New("the server has closed the connection")
 		}
 		s.mu.Lock()

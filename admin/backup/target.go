@@ -44,7 +44,8 @@ type target struct {
 // newTarget checks a deployment, before the long steps.
 func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 	t = &target{ctx: ctx, Restore: o}
-	if t.mode, err = o.To.identify(ctx); err != nil {
+	t.mode, err = o.To.identify(ctx)
+	if err != nil {
 		return nil, err
 	}
 	_, err = t.survey()

@@ -28,7 +28,8 @@ func (r Repository) Verify(ctx context.Context, progress Progress) (*Verdict, er
 	x := &index{Repository: r, catalog: newCatalog()}
 	var names []string
 	var err error
-	if x.batches, err = r.batches(ctx); err == nil {
+	x.batches, err = r.batches(ctx)
+	if err == nil {
 		err = r.eachData(ctx, func(name string) { names = append(names, name) })
 	}
 	switch {

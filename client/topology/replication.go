@@ -51,14 +51,16 @@ func (r *replication) round(bool) {
 	go func(last foundMaster) {
 		found, err := r.search(last)
 		r.f.post(func() {
-			if r.asking = false; err != nil {
+			r.asking = false
+			if err != nil {
 				r.problem = "no master is known: " + err.Error()
 				return
 			}
 			if last.address != "" && found.address != last.address {
 				r.f.logf(logx.LevelNotice, "the master is %s now", found.address)
 			}
-			if r.found, r.problem = found, ""; found.rival != "" {
+			r.found, r.problem = found, ""
+			if found.rival != "" {
 				r.problem = fmt.Sprintf("%s is followed, but %s is a master, too: make the outdated one a replica", found.address, found.rival)
 			}
 		})

@@ -89,7 +89,8 @@ func flag(name, help string, of func(*options) *bool) setting {
 
 func duration(name, help string, least, most time.Duration, of func(*options) *time.Duration) setting {
 	return row(name, "DURATION", help, func(o *options, v string) (err error) {
-		if *of(o), err = parseDuration(v); err != nil || *of(o) < least || *of(o) > most {
+		*of(o), err = parseDuration(v)
+		if err != nil || *of(o) < least || *of(o) > most {
 			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(least), backup.FormatDuration(most))}
 		}
 		return nil
@@ -121,7 +122,8 @@ func addSeeds(o *options, list string) error {
 }
 
 func setTime(o *options, v string) (err error) {
-	if o.restore.At, err = time.Parse(time.RFC3339, strings.Replace(v, " ", "T", 1)); err != nil || o.restore.At.IsZero() {
+	o.restore.At, err = time.Parse(time.RFC3339, strings.Replace(v, " ", "T", 1))
+	if err != nil || o.restore.At.IsZero() {
 		return &usage.BadValue{Problem: "a time with its zone is expected, such as 2027-01-05T09:30:00Z or 2027-01-05T10:30:00+01:00"}
 	}
 	return nil
@@ -178,7 +180,8 @@ func parse(args []string) (o *options, err error) {
 	o = &options{}
 	var words []string
 	for len(args) > 0 {
-		if args, err = usage.Take(o, sections(), args); err != nil {
+		args, err = usage.Take(o, sections(), args)
+		if err != nil {
 			return nil, err
 		}
 		if len(args) > 0 {

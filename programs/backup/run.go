@@ -18,7 +18,8 @@ const heapGoal = 150 << 20
 // follow is the command run.
 func (o *options) follow(ctx context.Context, repo backup.Repository, out io.Writer) (err error) {
 	run := o.run
-	if run.Deployment, err = o.deployment(); err != nil {
+	run.Deployment, err = o.deployment()
+	if err != nil {
 		return err
 	}
 	run.Log = logx.New(logx.Options{Stdout: out, Level: logx.LevelNotice})

@@ -71,7 +71,8 @@ func (m *Machine) settleOrder() {
 	if !outdated && m.sight.Linked {
 		return
 	}
-	if m.data.order = (doubtfulOrder{}); outdated {
+	m.data.order = doubtfulOrder{}
+	if outdated {
 		return
 	}
 	if err := m.Failover(true, false); err != nil {

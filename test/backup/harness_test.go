@@ -108,7 +108,8 @@ func (r *repository) points() (points []point) {
 		if err == nil {
 			data, err = unpack.DecodeAll(data[len("KVB1"):len(data)-sha256.Size], nil)
 		}
-		if err = errors.Join(err, json.Unmarshal(data, &batch)); err != nil {
+		err = errors.Join(err, json.Unmarshal(data, &batch))
+		if err != nil {
 			r.t.Fatal(name, err)
 		}
 		points = append(points, batch.Points...)
@@ -139,7 +140,7 @@ func (f *faultyStore) Put(ctx context.Context, name string, data []byte) error {
 	}
 	f.failed.Add(1)
 	for fault == hangs && f.fault.Load() == hangs && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond) // this is the hang; it lasts until the test ends the fault
 	}
 	if fault == losesReplies {
 		_ = f.Store.Put(ctx, name, data)
@@ -211,7 +212,8 @@ type process struct {
 func (r *repository) start(args ...string) *process {
 	p := &process{r: r}
 	var err error
-	if p.Process, err = child.Start(r.command("run", append(args, "--upload-every", "1s")...), &p.log); err != nil {
+	p.Process, err = child.Start(r.command("run", append(args, "--upload-every", "1s")...), &p.log)
+	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() {

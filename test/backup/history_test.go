@@ -50,7 +50,8 @@ func (w *writer) write(at *deploy.Node, number int) bool {
 			return problem == ""
 		}
 		node = w.nodes[slices.IndexFunc(w.nodes, func(n deploy.Node) bool { return strings.HasSuffix(words[2], ":"+strconv.Itoa(n.Port)) })]
-		if asking = "ASKING\r\n"; words[0] == "-MOVED" {
+		asking = "ASKING\r\n"
+		if words[0] == "-MOVED" {
 			*at, asking = node, "PING\r\n"
 		}
 	}

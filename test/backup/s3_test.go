@@ -99,7 +99,8 @@ func TestHistoryInS3(t *testing.T) {
 		r.env = append(r.env, name+"="+value)
 	}
 	var err error
-	if r.store, err = store.Open(r.location, func(name string) string { return env[name] }); err != nil {
+	r.store, err = store.Open(r.location, func(name string) string { return env[name] })
+	if err != nil {
 		t.Fatal(err)
 	}
 	source := server(t, true)

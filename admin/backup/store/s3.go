@@ -50,7 +50,8 @@ func openS3(location string, getenv func(string) string) (*bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
-	if prefix = strings.TrimSuffix(prefix, "/"); prefix != "" {
+	prefix = strings.TrimSuffix(prefix, "/")
+	if prefix != "" {
 		if !fs.ValidPath(prefix) || prefix == "." { // services store such objects under other names
 			return nil, errors.New("the prefix of the repository has an empty part, or . or ..")
 		}
