@@ -167,14 +167,8 @@ const freeStep = 64
 
 // refuse sets the error for a value that cannot be built, whatever its bytes are.
 func (b *Builder) refuse(in *input, _ target, t byte) mem.Handle {
-	id := uint64(0)
-	if t == typeModule {
-		id = in.length()
-	}
 	switch what := lacking[t]; {
 	case in.err != nil:
-	case t == typeModule:
-		in.err = b.from.lacksModule(id)
 	case what != "":
 		in.err = b.from.lacksType(what)
 	default:

@@ -60,9 +60,9 @@ func (s *source) lacksModule(id uint64) error {
 // nil.
 func (it *Item) Lacks() error {
 	switch {
-	case it.Type == typeModule && it.Large():
-		return it.from.lacksType("types of modules")
-	case it.Type == typeModule, it.Type == typeSetDue, it.Type == typeSetPackDue, lacking[it.Type] != "":
+	case it.Type == typeModule && moduleOf(it.module) == nil:
+		return it.from.lacksModule(it.module)
+	case it.Type == typeSetDue, it.Type == typeSetPackDue, lacking[it.Type] != "":
 	default:
 		return nil
 	}
@@ -81,10 +81,6 @@ func (it *Item) Lacks() error {
 // skipLacking skips a value of a type that kvorum does not have. It is a format.skip.
 func (in *input) skipLacking(t byte, limit int64) (whole bool) {
 	switch t {
-	case typeModule:
-		in.length()
-		in.skipModule()
-		return true
 	case typeRate:
 		in.length()
 		return true

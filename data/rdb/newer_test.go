@@ -136,15 +136,6 @@ func TestPayloadVersions(t *testing.T) {
 	}
 }
 
-// moduleID returns the number of a module's type.
-func moduleID(name string, version uint64) (id uint64) {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	for _, c := range name {
-		id = id<<6 | uint64(strings.IndexRune(letters, c))
-	}
-	return id<<10 | version
-}
-
 // TestReleasedEntries: pending entries that XNACK gave back to their group stay pending.
 func TestReleasedEntries(t *testing.T) {
 	w := newWorld(t)

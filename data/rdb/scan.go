@@ -46,6 +46,7 @@ type Item struct {
 	Idle   int64   // seconds since the last access, -1 if the file has none
 	start  int64   // offset of the value in the file
 	from   *source // where the value comes from
+	module uint64  // id of the type, if it is that of a module
 
 	Name, Text     []byte // name and text of an aux field; a function has only Text, a module only Name
 	Keys, Volatile uint64 // number of keys of a database, and of those with a TTL
@@ -435,6 +436,10 @@ func (s *Scanner) value(number byte) {
 		return
 	}
 	in.mark = in.r
+	if t == typeModule {
+		it.module = in.length()
+		in.r = in.mark
+	}
 	limit := it.start + largeMin
 	if s.packed != nil {
 		limit = math.MaxInt64 // a compressed file cannot go back to the value
@@ -626,26 +631,6 @@ func (in *input) skipLengths(n int) {
 	}
 }
 
-// skipModule skips the data that a module wrote.
-func (in *input) skipModule() {
-	for in.err == nil {
-		switch op := in.length(); op {
-		case modEOF:
-			return
-		case modInt, modUint:
-			in.length()
-		case modFloat:
-			in.next(4)
-		case modDouble:
-			in.next(8)
-		case modString:
-			in.skipString()
-		default:
-			in.corrupt("part %d of the value of a module", op)
-		}
-	}
-}
-
 // skipKeyMeta skips what modules keep with a key, and returns the first name among them, such as
 // META-abcd.
 //
@@ -663,22 +648,20 @@ func (in *input) skipKeyMeta() (class []byte) {
 }
 
 // moduleVersion masks the version of a module's encoding in the number of its type.
-const moduleVersion = 1<<10 - 1
+const moduleVersion = 1<<moduleVersionBits - 1
 
 // moduleName returns the name that is encoded in the number of a module's type.
 func moduleName(id uint64) []byte {
-	const versionBits, letters = 10, 9
-	return decodeName(id>>versionBits, letters)
+	const letters = 9
+	return decodeName(id>>moduleVersionBits, letters)
 }
 
 // decodeName returns the n letters that a number stands for, six bits each.
 func decodeName(number uint64, n int) []byte {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	const letterBits = 6
 	name := make([]byte, n)
 	for i := n - 1; i >= 0; i-- {
-		name[i] = letters[number&(1<<letterBits-1)]
-		number >>= letterBits
+		name[i] = moduleLetters[number&(1<<moduleLetterBits-1)]
+		number >>= moduleLetterBits
 	}
 	return name
 }

@@ -88,9 +88,11 @@ var formats = [256]format{
 	typeStream4: {"stream-v4", (*input).skipStream, (*Builder).buildStream, nil},
 	typeStream5: {"stream-v5", (*input).skipStream, (*Builder).buildStream, &streamCommands},
 
+	// The types of all modules: module.go.
+	typeModule: {"module-value", (*input).skipModuleValue, (*Builder).buildModule, &moduleCommands},
+
 	// Types that kvorum does not have: lacking.go.
 	typeModuleOld: {"module-pre-release", (*input).skipUnknown, (*Builder).refuse, nil},
-	typeModule:    {"module-value", (*input).skipLacking, (*Builder).refuse, nil},
 	typeArray:     {"array", (*input).skipLacking, (*Builder).refuse, nil},
 	typeBitmap:    {"bitmap", (*input).skipLacking, (*Builder).refuse, nil},
 	typeRate:      {"gcra", (*input).skipLacking, (*Builder).refuse, nil},
