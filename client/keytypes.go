@@ -1,11 +1,14 @@
 package client
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // KeyType says how to read the keys of one type with commands. All tools take this from KeyTypes.
 type KeyType struct {
 	Name   string // what TYPE replies
-	Length string // command that returns how many parts a value has
+	Length string // command that returns how many parts a value has; it may have a subcommand: see LengthFor
 	Unit   string // what these parts are called
 	Scan   string // command that iterates over the parts with a cursor; "" if there is none
 
@@ -18,6 +21,7 @@ type KeyType struct {
 	Pairs     bool // in the replies to Sample and Whole, every second element belongs to the one before
 	Scores    bool // the second element of each pair is a floating-point number
 	Unordered bool // the order of the elements in these replies depends on the server
+	Sketch    bool // the type is probabilistic: it has no elements to show, and Sample replies names and figures
 }
 
 // SampleElements is the number of elements that KeyType.Sample asks for.
@@ -32,6 +36,9 @@ func (c KeyCommand) For(key string) []string {
 	words[slices.Index(words, "KEY")] = key
 	return words
 }
+
+// LengthFor returns the words of the command Length for a key.
+func (t KeyType) LengthFor(key string) []string { return append(strings.Fields(t.Length), key) }
 
 // keyTypes has the order in which redis-cli reports the types.
 var keyTypes = []KeyType{
@@ -64,6 +71,33 @@ var keyTypes = []KeyType{
 		Name: "stream", Length: "XLEN", Unit: "entries",
 		Sample: KeyCommand{"XREVRANGE", "KEY", "+", "-", "COUNT", "10"},
 		Whole:  []KeyCommand{{"XRANGE", "KEY", "-", "+"}, {"XINFO", "GROUPS", "KEY"}},
+	},
+	// No command reads all of a probabilistic value in a form that two servers agree on. Whole reads what does not depend on chance,
+	// or on when a t-digest was merged.
+	{
+		Name: "MBbloom--", Length: "BF.CARD", Unit: "items", Sketch: true,
+		Sample: KeyCommand{"BF.INFO", "KEY"},
+		Whole:  []KeyCommand{{"BF.DEBUG", "KEY"}, {"BF.SCANDUMP", "KEY", "1"}},
+	},
+	{
+		Name: "MBbloomCF", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Sample: KeyCommand{"CF.INFO", "KEY"},
+		Whole:  []KeyCommand{{"CF.DEBUG", "KEY"}, {"CF.SCANDUMP", "KEY", "1"}},
+	},
+	{
+		Name: "CMSk-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Sample: KeyCommand{"CMS.INFO", "KEY"},
+		Whole:  []KeyCommand{{"CMS.INFO", "KEY"}},
+	},
+	{
+		Name: "TopK-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Sample: KeyCommand{"TOPK.INFO", "KEY"},
+		Whole:  []KeyCommand{{"TOPK.INFO", "KEY"}},
+	},
+	{
+		Name: "TDIS-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Sample: KeyCommand{"TDIGEST.INFO", "KEY"},
+		Whole:  []KeyCommand{{"TDIGEST.MIN", "KEY"}, {"TDIGEST.MAX", "KEY"}},
 	},
 }
 

@@ -22,7 +22,7 @@ var absentFeatures = []absentFeature{
 // A BundledModule is a module that the official images of Redis or Valkey load.
 type BundledModule struct {
 	Files      []string // names of the library, without a directory
-	Commands   []string // prefixes of the names of its commands
+	Commands   []string // prefixes of the names of its commands; nil if kvorum has the commands built in
 	Categories []string // its ACL categories
 	Settings   []string // prefixes of the names of its directives
 }
@@ -30,7 +30,7 @@ type BundledModule struct {
 // BundledModules must not be changed.
 var BundledModules = []BundledModule{
 	{[]string{"rejson.so", "libjson.so"}, []string{"json."}, []string{"json"}, []string{"json."}},
-	{[]string{"redisbloom.so"}, []string{"bf.", "cf.", "cms.", "topk.", "tdigest."}, []string{"bloom", "cuckoo", "cms", "topk", "tdigest"}, []string{"bf-", "cf-"}},
+	{[]string{"redisbloom.so"}, nil, nil, nil},
 	{[]string{"libvalkey_bloom.so"}, []string{"bf."}, []string{"bloom"}, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
 	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},

@@ -27,6 +27,8 @@ type Settings struct {
 	LRM          bool     // access fields hold the time of the last write: reads leave them alone
 	Packing      Packing  // limits within which collections stay packed
 	DumpForm     DumpForm // how DUMP writes values, and what RESTORE checks
+	// SketchBytesMax is the size up to which clients can make a probabilistic value grow: the lesser of sketch-max-bytes and maxmemory.
+	SketchBytesMax uint64
 	// CompatibleWith is the version of Redis that must be able to take all data over, 702 for 7.2, or 0: clients cannot use
 	// commands that came later.
 	CompatibleWith int
@@ -67,6 +69,10 @@ func (s *Settings) Read(v *config.View) {
 	s.Config = v
 	s.MaxBulk = v.Int("proto-max-bulk-len")
 	s.HLLSparseMax = v.Int("hll-sparse-max-bytes")
+	s.SketchBytesMax = v.Memory("sketch-max-bytes")
+	if most := v.Memory("maxmemory"); most != 0 {
+		s.SketchBytesMax = min(s.SketchBytesMax, most)
+	}
 	s.NotifyMask = uint32(v.NotifyEvents())
 	s.LFU, s.LRM = nil, strings.HasSuffix(v.Enum("maxmemory-policy"), "-lrm")
 	if strings.HasSuffix(v.Enum("maxmemory-policy"), "-lfu") {

@@ -95,6 +95,11 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatBloom
+	CatCuckoo
+	CatCMS
+	CatTopK
+	CatTDigest
 	catCount = iota
 )
 
@@ -102,6 +107,7 @@ var catNames = [catCount]string{
 	"@keyspace", "@read", "@write", "@set", "@sortedset", "@list", "@hash", "@string", "@bitmap",
 	"@hyperloglog", "@geo", "@stream", "@pubsub", "@admin", "@fast", "@slow", "@blocking",
 	"@dangerous", "@connection", "@transaction", "@scripting",
+	"@bloom", "@cuckoo", "@cms", "@topk", "@tdigest",
 }
 
 // Names returns the names of the categories set, "@" included, in Redis's order.

@@ -102,7 +102,7 @@ func (d *Directive) Effective() bool { return d.NoEffect == "" }
 // table lists every directive, grouped as in redis.conf. REWRITE appends
 // lines in this order.
 var table = slices.Concat(networkRows, tlsRows, generalRows, limitRows, dataRows,
-	persistenceRows, replicationRows, clusterRows, newerRows)
+	persistenceRows, replicationRows, clusterRows, newerRows, sketchRows)
 
 // An entry is what a name stands for: a row, through its name or its alias.
 type entry struct {

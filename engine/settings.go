@@ -61,6 +61,7 @@ func defaultSettings() Settings {
 	const hllSparseMax = 3000 // the default of hll-sparse-max-bytes
 	s := Settings{Limits: resp.DefaultLimits(), SlowlogUsec: -1, LargeRequest: math.MaxInt, LargeReply: math.MaxInt}
 	s.Config = config.New(config.Options{}).Snapshot()
+	s.SketchBytesMax = s.Config.Memory("sketch-max-bytes")
 	s.HLLSparseMax, s.Packing, s.DumpForm = hllSparseMax, command.DefaultPacking(), command.DefaultDump()
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"kvorum/process"
 
 	"kvorum/command"
+	"kvorum/command/servercmd"
 	"kvorum/config"
 	"kvorum/data/mem"
 	"kvorum/engine/tally"
@@ -44,7 +45,7 @@ func sections() []section {
 		{title: "Stats", byDefault: true, fields: statsFields},
 		{title: "Replication", byDefault: true, list: (*report).replication},
 		{title: "CPU", byDefault: true, fields: cpuFields},
-		{title: "Modules", byDefault: true},
+		{title: "Modules", byDefault: true, list: (*report).modules},
 		{title: "Commandstats", list: (*report).commandStats},
 		{title: "Errorstats", byDefault: true, list: (*report).errorStats},
 		{title: "Latencystats", list: (*report).latencyStats},
@@ -250,6 +251,12 @@ func (r *report) errorStats() {
 	sort.Strings(names)
 	for _, name := range names {
 		r.printf("errorstat_%s:count=%d\r\n", name, codes[name])
+	}
+}
+
+func (r *report) modules() {
+	for _, m := range servercmd.Modules(&r.s.eng.Settings().Settings) {
+		r.printf("module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"kvorum/command/servercmd"
 	"kvorum/command/setcmd"
 	"kvorum/command/sharedcmd"
+	"kvorum/command/sketchcmd"
 	"kvorum/command/strcmd"
 	"kvorum/command/streamcmd"
 	"kvorum/command/txncmd"
@@ -48,5 +49,6 @@ func Families() [][]*command.Spec {
 		scriptcmd.Specs(),
 		aclcmd.Specs(),
 		sharedcmd.Specs(),
+		sketchcmd.Specs(),
 	}
 }

@@ -36,6 +36,21 @@ var hot = map[string]enginetest.Hot{
 			"BITFIELD 16 reads": "BITFIELD key:#" + strings.Repeat(" GET u8 1", 16),
 		},
 	},
+	"sketchcmd": {
+		Fill: []string{"BF.ADD bf:# a\nCF.ADD cf:# a\nCMS.INITBYDIM cms:# 10 3\nTOPK.RESERVE topk:# 3\nTDIGEST.CREATE td:#\nTDIGEST.ADD td:# 1 2 3"},
+		Requests: map[string]string{
+			"BF.ADD":           "BF.ADD bf:0 item#",
+			"BF.EXISTS":        "BF.EXISTS bf:# a",
+			"BF.MEXISTS":       "BF.MEXISTS bf:# a b c",
+			"CF.ADD":           "CF.ADD cf:# b\nCF.DEL cf:# b",
+			"CF.EXISTS":        "CF.EXISTS cf:# a",
+			"CMS.INCRBY":       "CMS.INCRBY cms:# a 1",
+			"CMS.QUERY":        "CMS.QUERY cms:# a",
+			"TOPK.ADD":         "TOPK.ADD topk:# a b c d",
+			"TDIGEST.ADD":      "TDIGEST.ADD td:# 1.5",
+			"TDIGEST.QUANTILE": "TDIGEST.QUANTILE td:# 0.5",
+		},
+	},
 	"hashcmd": {
 		Fill: []string{
 			"HSET h:# f1 v f2 w n 1 x 0.5\nHSET t f# value",

@@ -46,6 +46,16 @@ var typeSamples = []typeSample{
 	{object.Hash, object.EncHashtableEx, 600, "HSET k field# value#\nHEXPIRE k 9000 FIELDS 1 field#"},
 	{object.Stream, object.EncStream, 3, "XADD k #-1 field value#"},
 	{object.Stream, object.EncStream, 600, "XADD k #-1 field value#\nXGROUP CREATE k group# 0"},
+	{object.Bloom, object.EncSketch, 300, "BF.ADD k item#"},
+	{object.Bloom, object.EncSketch, 9, "BF.INSERT k CAPACITY 5 EXPANSION 20000 ITEMS item#"},
+	{object.Cuckoo, object.EncSketch, 30, "CF.INSERT k CAPACITY 8 ITEMS item#"},
+	{object.Cuckoo, object.EncSketch, 3, "CF.INSERT k CAPACITY 100000 ITEMS item#"},
+	{object.CountMin, object.EncSketch, 1, "CMS.INITBYDIM k 10 3\nCMS.INCRBY k item #"},
+	{object.CountMin, object.EncSketch, 1, "CMS.INITBYDIM k 10000 3\nCMS.INCRBY k item #"},
+	{object.TopK, object.EncSketch, 1, "TOPK.RESERVE k 1#\nTOPK.ADD k a b c item#"},
+	{object.TopK, object.EncSketch, 1, "TOPK.RESERVE k 10# 5000 3 0.9\nTOPK.ADD k a b c item#"},
+	{object.TDigest, object.EncSketch, 1, "TDIGEST.CREATE k\nTDIGEST.ADD k #"},
+	{object.TDigest, object.EncSketch, 1, "TDIGEST.CREATE k\nTDIGEST.ADD k #" + strings.Repeat(" 7 8 9", 300)},
 }
 
 // server returns a server with the value. Its numbers begin with first.
@@ -216,7 +226,7 @@ func TestEveryTypeIsReadByTheTools(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, shown, _ := strings.Cut(string(page), "export const types = [")
-	shown, _, _ = strings.Cut(shown, "]")
+	shown, _, _ = strings.Cut(shown, "const nameTitles")
 	eachTypeSample(t, func(t *testing.T, v typeSample, s *enginetest.Server) {
 		name := string(read(t, s.Do("TYPE", "k")).Str)
 		if !strings.Contains(shown, "'"+name+"'") {
@@ -226,7 +236,7 @@ func TestEveryTypeIsReadByTheTools(t *testing.T) {
 		if !ok || row.Unit == "" || row.Length == "" || row.Sample == nil || row.Whole == nil {
 			t.Fatalf("the row of %s in client/keytypes.go is missing or incomplete: %+v", name, row)
 		}
-		if length := read(t, succeed(t, s, row.Length, "k")); length.Int <= 0 {
+		if length := read(t, succeed(t, s, row.LengthFor("k")...)); length.Int <= 0 {
 			t.Errorf("%s replies %s", row.Length, length.Text())
 		}
 		if row.Scan != "" {

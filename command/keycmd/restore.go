@@ -142,6 +142,9 @@ func incompatible(c *command.Ctx, rec mem.Handle) string {
 		return errTimedFields
 	case object.NewerStream(rec):
 		return errNewerStream
+	case object.Load(rec).Encoding() == object.EncSketch:
+		const came = 800
+		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", came, c.CompatibleWith)
 	}
 	return ""
 }

@@ -59,7 +59,8 @@ func listFilter(c *command.Ctx) func(*command.Spec) bool {
 	what := c.Args[4]
 	switch {
 	case c.Is(3, "module"):
-		return func(*command.Spec) bool { return false } // there are no modules
+		at := slices.IndexFunc(builtInModules, func(m Module) bool { return m.Name == string(what) })
+		return func(s *command.Spec) bool { return at >= 0 && slices.Contains(builtInModules[at].groups, s.Group) }
 	case c.Is(3, "aclcat"):
 		cat := "@" + ascii.Lower(string(what))
 		return func(s *command.Spec) bool { return slices.Contains(s.AllCategories().Names(), cat) }

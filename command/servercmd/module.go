@@ -28,10 +28,45 @@ var moduleHelpSpec = &command.Spec{
 
 var moduleListSpec = &command.Spec{
 	Name: "list", Since: "4.0.0", Group: "server", Complexity: "O(N) where N is the number of loaded modules.",
-	Summary: "Tells which modules are loaded: none.",
+	Summary: "Lists the modules of Redis whose commands are built in.",
 	Arity:   2, Flags: command.Admin | command.NoScript,
 	Tips:    []string{"nondeterministic_output_order"},
-	Handler: func(c *command.Ctx) { c.W.Array(0) },
+	Handler: moduleList,
+}
+
+// Module is a module of Redis 8 whose commands kvorum has built in. Client libraries look for its name and version.
+type Module struct {
+	Name    string
+	Version int64
+	groups  []string // those of its commands
+}
+
+var builtInModules = []Module{
+	{"bf", 80800, []string{"bf", "cf", "cms", "topk", "tdigest"}},
+}
+
+// Modules returns the modules that the server reports: none under compatible-with, which refuses their types.
+func Modules(s *command.Settings) []Module {
+	if s.CompatibleWith != 0 {
+		return nil
+	}
+	return builtInModules
+}
+
+func moduleList(c *command.Ctx) {
+	modules := Modules(c.Settings)
+	c.W.Array(len(modules))
+	for _, m := range modules {
+		c.W.Map(4)
+		c.W.BulkString("name")
+		c.W.BulkString(m.Name)
+		c.W.BulkString("ver")
+		c.W.Int(m.Version)
+		c.W.BulkString("path")
+		c.W.BulkString("")
+		c.W.BulkString("args")
+		c.W.Array(0)
+	}
 }
 
 // changesModules are the flags of MODULE LOAD and MODULE UNLOAD.

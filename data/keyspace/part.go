@@ -28,10 +28,10 @@ type part struct {
 	typ    object.Type
 	timed  bool // fields of it had TTLs when it was cut
 	cut    mem.Handle
-	left   int              // elements, nodes, claims or bytes still to read
+	left   int              // elements, nodes, claims, arrays or bytes still to read
 	size   int              // estimated size of the value in bytes
 	head   []byte           // what Keeper.Head returned
-	follow [][]byte         // the rest of what Keeper.Head returned as follow for a stream
+	follow [][]byte         // the rest of what Keeper.Head returned as follow
 	begun  bool             // Keeper.Open was called
 	counts bool             // the Keeper has got the counters of a stream
 	urgent bool             // a command waits until the part has been read: Urge; guarded by ks.partMu
@@ -62,6 +62,9 @@ func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 		p.left, unit = object.CutNodes(p.cut), nodeBytes
 	case object.InElements:
 		p.left, unit = object.Items(rec), elementBytes
+	case object.InArrays:
+		s := object.SketchOf(rec)
+		p.left, unit = s.PagedArrays(), s.Bytes()/s.PagedArrays()
 	default:
 		invariants.Fail("keyspace: a walk cannot count the parts of a %s", p.typ.Name())
 	}
@@ -193,6 +196,8 @@ func (w *Walk) stepPart(p *part, budget int) (bytes int) {
 		more = r.nodes() || r.groups()
 	case parts == object.InElements:
 		more = r.table()
+	case parts == object.InArrays:
+		more = r.arrays()
 	default:
 		invariants.Fail("keyspace: a walk cannot read the parts of a %s", p.typ.Name())
 	}
@@ -239,6 +244,18 @@ func (r *reader) text(cut mem.Handle) (more bool) {
 			r.w.preserved.Add(int64(n))
 		}
 	})
+}
+
+// arrays reads a page of an array of a probabilistic value, and after the last page what follows the array.
+func (r *reader) arrays() (more bool) {
+	p := r.p
+	if !r.text(object.CutArray(p.cut)) {
+		object.EndArray(p.cut)
+		r.bytes += r.w.keeper.Bytes(p.follow[0])
+		p.follow = p.follow[1:]
+		p.left--
+	}
+	return p.left > 0
 }
 
 // nodes reads nodes of a list or a stream, or a page of a long node.

@@ -46,7 +46,8 @@ type Keeper interface {
 
 	// Head takes what comes before the parts of a large value. left is the number of elements,
 	// nodes or bytes that the parts will have. Of a stream follow is what stands behind the nodes:
-	// first the counters, then each group up to its pending entries.
+	// first the counters, then each group up to its pending entries. Of a probabilistic value left counts
+	// arrays, and follow is what stands behind each.
 	Head(db int, rec mem.Handle, left int) (head []byte, follow [][]byte)
 	// Open begins the parts of a large value, Close ends them. The parts of two values never mix;
 	// Key and Head may be called in between. The other methods take a part each, and return the

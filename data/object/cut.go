@@ -98,6 +98,8 @@ func Big(h mem.Handle) bool {
 	case InNodesAndGroups:
 		nodes := btree.Load(Root(h), StreamNodesAt, StreamNodeSeq)
 		return manyNodes(&nodes, EncStream) || bigGroups(Root(h))
+	case InArrays:
+		return SketchOf(h).Bytes() > bigText
 	default:
 		failParts(d.Type())
 	}
@@ -160,6 +162,8 @@ func stateSize(enc Encoding) int {
 		return streamRootSize
 	case EncHashtableEx:
 		return TimedSize
+	case EncSketch:
+		return 0 // the state has no fixed size, and comes after the cuts
 	}
 	invariants.Fail("object: a root of encoding %d is not cut", enc)
 	return 0
@@ -189,6 +193,8 @@ func BeginCut(h mem.Handle, walk int) (cut mem.Handle) {
 	case InNodesAndGroups:
 		cut = listNodes(a, root, enc)
 		cutGroups(a, root, cut, walk)
+	case InArrays:
+		cut = cutArraysOf(a, SketchOf(h), walk)
 	default:
 		failParts(d.Type())
 	}
@@ -370,6 +376,8 @@ func DropCut(cut mem.Handle, t Type, walk, budget int) (more bool) {
 	switch t.Parts() {
 	case InPages:
 		return dropText(cut, budget)
+	case InArrays:
+		return dropArrays(cut, budget)
 	case InNodes, InNodesAndGroups:
 		return dropSequence(cut, t, walk, budget)
 	case InElements:
@@ -408,7 +416,7 @@ func EndCut(cut mem.Handle, t Type) {
 		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
 		mem.Free(mem.Handle(mem.Load64(cut, cutIndex)), mem.KindNode)
 		detach(cut)
-	case InElements:
+	case InElements, InArrays:
 		detach(cut)
 	default:
 		failParts(t)
@@ -430,6 +438,9 @@ func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 	switch t.Parts() {
 	case InPages:
 		textBlocks(cut, fn)
+		return
+	case InArrays:
+		arrayCutBlocks(cut, fn)
 		return
 	case InNodesAndGroups:
 		groupCutBlocks(cut, fn)

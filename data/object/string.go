@@ -269,6 +269,9 @@ func cloneRecord(a *mem.Arena, old mem.Handle, key []byte, d Header, expiry bool
 // walk may begin or end a cut of it. O(size of the value).
 func Copy(a *mem.Arena, old mem.Handle, key []byte, expiry bool, pause func()) mem.Handle {
 	if d := Load(old); d.Type() != String {
+		if d.Type() == TDigest {
+			pause = func() {} // commands that read a t-digest rearrange it
+		}
 		root := d.Encoding().structure().copy(a, Root(old), pause)
 		h, at := cloneRecord(a, old, key, Load(old)&^FlagCut, expiry)
 		mem.Store64(h, at, uint64(root))

@@ -23,6 +23,11 @@ const (
 	ZSet
 	Hash
 	Stream
+	Bloom
+	Cuckoo
+	CountMin
+	TopK
+	TDigest
 
 	TypeCount // the number of types
 )
@@ -39,6 +44,13 @@ var types = [...]typeRow{
 	ZSet:   {"zset", InElements},
 	Hash:   {"hash", InElements},
 	Stream: {"stream", InNodesAndGroups},
+
+	// The probabilistic types have the names of RedisBloom's module types.
+	Bloom:    {"MBbloom--", InArrays},
+	Cuckoo:   {"MBbloomCF", InArrays},
+	CountMin: {"CMSk-TYPE", InArrays},
+	TopK:     {"TopK-TYPE", InArrays},
+	TDigest:  {"TDIS-TYPE", AtOnce},
 }
 
 // Encoding says how a value is laid out in memory. Types may share an encoding.
@@ -57,6 +69,7 @@ const (
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks
 	EncStream
+	EncSketch  // of all probabilistic types: sketch.go
 	EncRemains // no key has it: remains.go
 
 	EncodingCount // the number of encodings
@@ -79,6 +92,7 @@ var encodings = [...]encodingRow{
 	EncSkiplist:    {"skiplist", tableValue{EncSkiplist}},
 	EncQuicklist:   {"quicklist", listValue{}},
 	EncStream:      {"stream", streamValue{}},
+	EncSketch:      {"raw", sketchValue{}},
 	EncRemains:     {"remains", remainsValue{}},
 }
 
@@ -117,6 +131,7 @@ const (
 	InElements                        // the elements of a table: cut.go
 	InNodes                           // a sequence of nodes: cutnodes.go
 	InNodesAndGroups                  // the same, and then consumer groups: cutgroups.go
+	InArrays                          // the pages of several blobs: sketch.go
 )
 
 // Name returns what TYPE replies.

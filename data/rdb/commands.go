@@ -21,6 +21,7 @@ type Commander struct {
 	key       []byte    // name of the key that is being written
 	valueType byte      // RDB type of its value
 	how       *rewriter // that of valueType
+	module    uint64    // id of the type, if it is that of a module
 	due       int64     // Unix milliseconds at which the key expires, -1: never
 	left      int       // how many bytes of a long string, elements, nodes or groups are still to come
 	base      int64     // due times of fields are relative to it (timed.go)
@@ -57,6 +58,7 @@ const (
 	atGroup
 	atPending
 	atProducers
+	atPayload
 )
 
 const (
@@ -90,6 +92,8 @@ func (c *Commander) Append(dst, staged []byte) []byte {
 			c.pending()
 		case atProducers:
 			c.producers()
+		case atPayload:
+			c.payload()
 		}
 	}
 	dst, c.out, c.in.b = c.out, nil, nil

@@ -29,7 +29,13 @@ type moduleType struct {
 }
 
 // modules has a row for each type. The rows have no field names, so that the compiler asks for every field.
-var modules = []moduleType{}
+var modules = []moduleType{
+	{"MBbloom--", []uint64{filterEncoding}, (*Builder).buildBloom, &sketchCommands},
+	{"MBbloomCF", []uint64{filterEncoding}, (*Builder).buildCuckoo, &sketchCommands},
+	{"CMSk-TYPE", []uint64{sketchEncoding}, (*Builder).buildCountMin, &sketchCommands},
+	{"TopK-TYPE", []uint64{sketchEncoding}, (*Builder).buildTopK, &sketchCommands},
+	{"TDIS-TYPE", []uint64{sketchEncoding}, (*Builder).buildTDigest, &sketchCommands},
+}
 
 // redisModuleType is the number that Redis has in digests for the types of all modules.
 const redisModuleType = 5
@@ -114,14 +120,16 @@ func (in *input) skipModuleParts(limit int64) (whole bool) {
 
 // peekPlainString returns the length of the next string if it is stored as it is, with a length of 32 or 64 bits. It consumes nothing.
 func (in *input) peekPlainString() (n uint64, ok bool) {
-	if b := in.peek(1); b == nil || b[0] != len32 && b[0] != len64 {
-		return 0, false
-	} else if b[0] == len32 {
-		if b = in.peek(1 + 4); b != nil {
+	switch first := in.peek(1); {
+	case first == nil:
+	case first[0] == len32:
+		if b := in.peek(1 + 4); b != nil {
 			return uint64(binary.BigEndian.Uint32(b[1:])), true
 		}
-	} else if b = in.peek(1 + wordSize); b != nil {
-		return binary.BigEndian.Uint64(b[1:]), true
+	case first[0] == len64:
+		if b := in.peek(1 + wordSize); b != nil {
+			return binary.BigEndian.Uint64(b[1:]), true
+		}
 	}
 	return 0, false
 }
@@ -220,6 +228,6 @@ func (c *Commander) beginModule() {
 	if row == nil {
 		invariants.Fail("rdb: a value of the type %s was staged, which has no row in module.go", moduleName(id))
 	}
-	c.how = row.commands
+	c.how, c.module = row.commands, id
 	c.how.begin(c)
 }

@@ -31,6 +31,12 @@ var codecs = [...]codecRow{
 	object.ZSet:   {zsetCodec{}, 3},
 	object.Hash:   {hashCodec{}, 4},
 	object.Stream: {streamCodec{}, 6},
+
+	object.Bloom:    {sketchCodec{}, redisModuleType},
+	object.Cuckoo:   {sketchCodec{}, redisModuleType},
+	object.CountMin: {sketchCodec{}, redisModuleType},
+	object.TopK:     {sketchCodec{}, redisModuleType},
+	object.TDigest:  {sketchCodec{}, redisModuleType},
 }
 
 // This line does not compile if a data type has no row in codecs.

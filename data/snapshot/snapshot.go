@@ -38,6 +38,7 @@ import (
 type Stager interface {
 	StageKey(dst []byte, rec mem.Handle) []byte
 	StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte
+	StageArrays(rec mem.Handle) (head []byte, follow [][]byte)
 	StageElement(dst []byte, t object.Type, timed bool, elem mem.Handle) []byte
 	StageField(dst []byte, timed bool, elem mem.Handle) (out, behind []byte)
 	StageNode(dst []byte, t object.Type, node mem.Handle, from int) (out []byte, next int)
@@ -179,6 +180,8 @@ func (s *Snapshot) Head(_ int, rec mem.Handle, left int) (before []byte, follow 
 		items = object.Items(rec)
 	case object.InNodesAndGroups:
 		follow = s.stager.StageFollow(rec)
+	case object.InArrays:
+		return s.stager.StageArrays(rec)
 	}
 	return s.stager.StageHead(nil, rec, items, left), follow
 }

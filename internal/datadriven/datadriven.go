@@ -35,6 +35,7 @@
 // or, if no other server has the command, "# written by hand: reason". A line "# needs 7.2" skips
 // the file if the oracle is an older server. Without this line the oracle must have at least the
 // version of the writer (Valkey counts as Redis 7.2). Only Valkey checks what Valkey 9 has written.
+// A line "# needs module bf" skips the file unless the oracle has loaded this module.
 //
 //	go test ./command/all -run Script/setcmd/sintercard -oracle redis-server            check a server
 //	go test ./command/all -run Script/setcmd/sintercard -oracle redis-server -rewrite   write the replies

@@ -132,6 +132,15 @@ func (s *script) ask(t *testing.T, addr string, rewrite bool) (faults []fault, e
 	if version, ok := strings.CutPrefix(s.writer, "valkey "); ok && !older(version, "9") && srv.name != "valkey" {
 		t.Skipf("%s has what only Valkey has, this is %s", s.path, srv.version())
 	}
+	if s.module != "" {
+		info, err := srv.admin.call("INFO", "modules")
+		if err != nil {
+			return nil, err
+		}
+		if !strings.Contains(string(info.payload), "module:name="+s.module+",") {
+			t.Skipf("%s needs an oracle with the module %s", s.path, s.module)
+		}
+	}
 	if rewrite {
 		s.setWriter(srv.version())
 		return s.rewrite(srv), nil

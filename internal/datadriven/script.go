@@ -23,6 +23,7 @@ type script struct {
 	writer string // "redis 7.0.15", "hand", or "" if there are no replies yet
 	byHand bool
 	needs  string // lowest version of an oracle, or ""
+	module string // module that an oracle must have, or ""
 	parts  []part
 }
 
@@ -113,6 +114,9 @@ func (p *parser) between(line string) {
 	}
 	if m := needsLine.FindStringSubmatch(line); m != nil {
 		s.needs = m[1]
+	}
+	if name, ok := strings.CutPrefix(line, "# needs module "); ok {
+		s.module = name
 	}
 }
 

@@ -34,7 +34,7 @@ func (s *session) peek(key string) error {
 	v, known := client.KeyTypeOf(name)
 	text := name
 	if known {
-		n, err := s.follow([]string{v.Length, key})
+		n, err := s.follow(v.LengthFor(key))
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (s *session) peek(key string) error {
 		some = some.Elems[1] // behind the cursor of a SCAN
 	}
 	most := client.SampleElements
-	if v.Pairs {
+	if v.Pairs || v.Sketch {
 		most *= 2
 		if some.Type == '*' && len(some.Elems) > 0 && some.Elems[0].Type != '*' {
 			some.Type = '%'

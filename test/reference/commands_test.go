@@ -15,6 +15,7 @@ import (
 var groups = []struct{ name, title string }{
 	{"string", "Strings"}, {"bitmap", "Bitmaps"}, {"hyperloglog", "HyperLogLog"}, {"hash", "Hashes"}, {"list", "Lists"},
 	{"set", "Sets"}, {"sorted-set", "Sorted sets"}, {"stream", "Streams"}, {"geo", "Geospatial indexes"}, {"generic", "Keys"},
+	{"bf", "Bloom filters"}, {"cf", "Cuckoo filters"}, {"cms", "Count-min sketches"}, {"topk", "Top-k"}, {"tdigest", "T-digests"},
 	{"pubsub", "Pub/Sub"}, {"transactions", "Transactions"}, {"scripting", "Scripts and functions"},
 	{"connection", "Connections"}, {"server", "Server"}, {"cluster", "Cluster"}, {"sentinel", "Sentinel"},
 }

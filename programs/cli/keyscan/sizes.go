@@ -1,6 +1,7 @@
 package keyscan
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -24,7 +25,9 @@ type kind struct {
 // kinds returns the types of keys that every server has.
 func kinds() (all []*kind) {
 	for _, t := range client.KeyTypes() {
-		all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
+		if !t.Sketch {
+			all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
+		}
 	}
 	return all
 }
@@ -143,6 +146,9 @@ func (s *sizes) kind(name string) *kind {
 		}
 	}
 	k := &kind{name: name, unit: "?"}
+	if t, known := client.KeyTypeOf(name); known {
+		k.command, k.unit = t.Length, t.Unit
+	}
 	if s.memory {
 		k.unit = "bytes"
 	}
@@ -156,7 +162,7 @@ func (s *sizes) request(k *kind, key []byte) [][]byte {
 	case k == nil || !s.memory && k.command == "":
 		return nil
 	case !s.memory:
-		return [][]byte{[]byte(k.command), key}
+		return append(bytes.Fields([]byte(k.command)), key)
 	case s.samples == 0:
 		return [][]byte{[]byte("MEMORY"), []byte("USAGE"), key}
 	}

@@ -175,6 +175,9 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 		if !known {
 			return nil // the type of a module: its TTL can be changed, and the key deleted
 		}
+		if t.Sketch {
+			return page.readFigures(c, t)
+		}
 		if v, err = c.about(t.Length); err != nil {
 			return err
 		}
@@ -188,6 +191,19 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 		err = s.withKey(ctx, p, page.readGroups) // on a new connection, because a huge entry closes the first one
 	}
 	return page, err
+}
+
+// readFigures reads the parameters and counts of a probabilistic value, as elements.
+func (p *Page) readFigures(c keyConn, t client.KeyType) error {
+	v, err := c.send(t.Sample.For(c.key)...)
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		figure := v.Elems[i+1]
+		if figure.Type == ':' {
+			figure = resp.Value{Str: strconv.AppendInt(nil, figure.Int, 10)}
+		}
+		p.Elements = append(p.Elements, Element{Name: nameDatum(&v.Elems[i]), Value: plainDatum(&figure, elementBytesMax)})
+	}
+	return err
 }
 
 func (p *Page) read(c keyConn, from, match string) error {

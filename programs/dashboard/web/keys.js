@@ -3,7 +3,7 @@ import { h } from './dom.js';
 import { ask } from './api.js';
 import { actionButton } from './actions.js';
 import { button, choice, databaseField, failure, field, form, switches } from './parts.js';
-import { createKey, followAddress, isOpen, openKey, closeKey, types, valueView } from './value.js';
+import { createKey, followAddress, isOpen, openKey, closeKey, sketchTypes, types, valueView } from './value.js';
 import { t, whole, bytes, duration } from './words.js';
 
 const pageKeys = 200; // a list waits for the person when it has found so many more keys
@@ -95,7 +95,7 @@ export function keysView(address) {
     h('div.controls',
       switches(t('keys.mode'), query.mode, ['list', 'tree', 'largest', 'hot'].map((mode) => [mode, t(`mode.${mode}`)]), (mode) => { query.mode = mode; enter(''); }),
       form(() => enter(''), !hot && field(t('keys.pattern'), query, 'pattern', { type: 'search', placeholder: 'user:*' }),
-        !hot && choice(t('keys.type'), query, 'type', [['', t('keys.any')], ...types.map((type) => [type, type])], { onchange: search }),
+        !hot && choice(t('keys.type'), query, 'type', [['', t('keys.any')], ...[...types, ...sketchTypes].map((type) => [type, type])], { onchange: search }),
         databaseField(query, { onchange: () => { closeKey(); enter(''); } }), h('button.main', t(hot ? 'keys.sample' : 'keys.search'))),
       h('div.buttons', button(t('keys.new'), () => createKey(Number(query.database), search)),
         actionButton({ action: 'purge', prefix, database: Number(query.database) }, {}, null, () => { closeKey(); search(); }))),

@@ -6,6 +6,7 @@ import { area, askFor, button, check, choice, failure, field, form, isShown, nod
 import { t, phrase, whole, bytes, duration } from './words.js';
 
 export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
+export const sketchTypes = ['MBbloom--', 'MBbloomCF', 'CMSk-TYPE', 'TopK-TYPE', 'TDIS-TYPE']; // shown by their figures, and not edited
 const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
 
 let open = null; // {place, listChanged, starts, match, jump, raw, geo, page, error}; starts has the beginnings of this page and of those before
@@ -174,6 +175,7 @@ function columnsOf(page) {
 
 function elements(page) {
   const list = page.elements ?? [];
+  if (sketchTypes.includes(page.type)) return h('table.facts.elements', h('tbody', list.map((e) => h('tr', h('th', { scope: 'row' }, e.name.text), h('td.data', e.value.text)))));
   if (!types.includes(page.type)) return h('p.quiet', t('value.foreign'));
   if (page.cardinality !== undefined && !open.raw) return h('p.string', t('value.cardinality', whole(page.cardinality)));
   if (page.type === 'string') return list.map((e) => h('div.string', { tabindex: 0, role: 'region', 'aria-label': t('column.value') }, datum(e.value)));
@@ -203,7 +205,7 @@ export function valueView() {
   return h('section.card.value', { key: place, 'aria-label': t('column.value'), tabindex: -1, mount: (e) => e.focus() },
     h('h2.data', h('bdi', place.key || '""')), failure(open.error),
     page && [
-      h('p.about', h('span.type', page.type), h('span', page.type === 'string' ? bytes(page.length) : t('count.elements', whole(page.length))),
+      h('p.about', h('span.type', page.type), !sketchTypes.includes(page.type) && h('span', page.type === 'string' ? bytes(page.length) : t('count.elements', whole(page.length))),
         page.memory > 0 && h('span', t('value.memory', bytes(page.memory))),
         h('span', page.ttl < 0 ? t('value.lasting') : t('value.ttl', duration(page.ttl * 1000))), nodeLink(page.node)),
       h('div.buttons',

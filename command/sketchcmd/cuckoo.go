@@ -1,0 +1,409 @@
+package sketchcmd
+
+import (
+	"fmt"
+	"math"
+
+	"kvorum/command"
+	"kvorum/data/object"
+	"kvorum/data/object/sketch"
+)
+
+const (
+	perTable        = "O(k), where k is the number of sub-filters"
+	perKick         = "O(k + i), where k is the number of sub-filters and i is MAXITERATIONS"
+	perItemAndKick  = "O(n * (k + i)), where n is the number of items, k the number of sub-filters and i is MAXITERATIONS"
+	perItemAndTable = "O(k * n), where k is the number of sub-filters and n the number of items"
+)
+
+var argsCuckooInsert = []command.Arg{option("CAPACITY", "capacity", "integer"), option("NOCREATE", "nocreate", "pure-token"), argItems}
+
+var cuckooSpecs = []*command.Spec{
+	{
+		Name: "cf.reserve", Summary: "Creates an empty cuckoo filter.", Complexity: "O(1)", Arity: -3, Flags: writes | fast, Handler: cfReserve,
+		Args: []command.Arg{
+			{Name: "capacity", Type: "integer"}, option("BUCKETSIZE", "bucketsize", "integer"),
+			option("MAXITERATIONS", "maxiterations", "integer"), option("EXPANSION", "expansion", "integer"),
+		},
+	},
+	{
+		Name: "cf.add", Summary: "Adds an item to a cuckoo filter, which is created if it is missing.", Complexity: perKick,
+		Arity: 3, Flags: writes, Args: argsItem, Handler: func(c *command.Ctx) { cfAdd(c, c.Args[2:], cuckooInsert{}) },
+	},
+	{
+		Name: "cf.addnx", Summary: "Adds an item to a cuckoo filter unless it may be there already.", Complexity: perKick,
+		Arity: 3, Flags: writes, Args: argsItem, Handler: func(c *command.Ctx) { cfAdd(c, c.Args[2:], cuckooInsert{onlyNew: true}) },
+	},
+	{
+		Name: "cf.insert", Summary: "Adds items to a cuckoo filter, with a capacity for a new one.", Complexity: perItemAndKick,
+		Arity: -4, Flags: writes, Args: argsCuckooInsert, Handler: func(c *command.Ctx) { cfInsert(c, false) },
+	},
+	{
+		Name: "cf.insertnx", Summary: "Adds those items to a cuckoo filter that are certainly not there.", Complexity: perItemAndKick,
+		Arity: -4, Flags: writes, Args: argsCuckooInsert, Handler: func(c *command.Ctx) { cfInsert(c, true) },
+	},
+	{
+		Name: "cf.exists", Summary: "Reports whether an item may be in a cuckoo filter.", Complexity: perTable,
+		Arity: 3, Flags: reads | fast, Args: argsItem, Handler: cfExists,
+	},
+	{
+		Name: "cf.mexists", Summary: "Reports for each item whether it may be in a cuckoo filter.", Complexity: perItemAndTable,
+		Arity: -3, Flags: reads | fast, Args: argsItems, Handler: cfMExists,
+	},
+	{
+		Name: "cf.count", Summary: "Estimates how many times an item is in a cuckoo filter.", Complexity: perTable,
+		Arity: 3, Flags: reads | fast, Args: argsItem, Handler: cfCount,
+	},
+	{
+		Name: "cf.del", Summary: "Removes one occurrence of an item from a cuckoo filter.", Complexity: perTable + "; now and then that of CF.COMPACT",
+		Arity: 3, Flags: command.Write | fast, Args: argsItem, Handler: cfDel,
+	},
+	// COMPAT: sketch-details: RedisBloom calls the command read-only.
+	{
+		Name: "cf.compact", Summary: "Moves items to older sub-filters of a cuckoo filter, and frees empty ones.",
+		Complexity: "O(n), where n is the size of the filter", Arity: 2, Flags: command.Write, Handler: cfCompact,
+	},
+	{Name: "cf.info", Summary: "Returns the parameters and the size of a cuckoo filter.", Complexity: "O(1)", Arity: 2, Flags: reads | fast, Handler: cfInfo},
+	{Name: "cf.debug", Summary: "Describes a cuckoo filter in one line.", Complexity: "O(1)", Arity: 2, Flags: reads | fast, Handler: cfDebug},
+	{
+		Name: "cf.scandump", Summary: "Returns the next chunk of a cuckoo filter, for CF.LOADCHUNK.", Complexity: perChunk,
+		Arity: 3, Flags: reads, Args: argsCursor, Handler: cfScanDump,
+	},
+	{
+		Name: "cf.loadchunk", Summary: "Restores a chunk of CF.SCANDUMP.", Complexity: perChunk,
+		Arity: 4, Flags: writes, Args: argsChunk, Handler: cfLoadChunk,
+	},
+}
+
+const (
+	errCuckooCapacity = "-Capacity must be in the range [2 * BUCKETSIZE, 1073741824]"
+	errInsertCapacity = "-Capacity must be in the range [cf-bucket-size * 2, 1073741824]"
+	errPosition       = "-Invalid position"
+)
+
+// cuckooOptions are the parameters for a new filter.
+type cuckooOptions struct{ capacity, bucketSize, kicks, growth int64 }
+
+func defaultCuckoo(c *command.Ctx) cuckooOptions {
+	v := c.Config
+	return cuckooOptions{v.Int("cf-initial-size"), v.Int("cf-bucket-size"), v.Int("cf-max-iterations"), v.Int("cf-expansion-factor")}
+}
+
+// create makes the filter and feeds its creation; ok is false after the error reply.
+func (o cuckooOptions) create(c *command.Ctx) (f sketch.Cuckoo, ok bool) {
+	f, err := sketch.NewCuckoo(target(c), uint64(o.capacity), uint64(o.bucketSize), uint64(o.kicks), uint64(o.growth), limit(c))
+	switch {
+	case err == sketch.ErrTooLarge:
+		c.Err(errNoMemory)
+		return f, false
+	case err != nil:
+		c.Err("-ERR Could not create filter")
+		return f, false
+	}
+	store(c, f.Sketch)
+	feed(c, "CF.RESERVE", decimal(o.capacity), "BUCKETSIZE", decimal(o.bucketSize), "MAXITERATIONS", decimal(o.kicks), "EXPANSION", decimal(o.growth))
+	return f, true
+}
+
+// tablesMax returns the number of sub-filters from which on a filter takes no more items.
+func tablesMax(c *command.Ctx) int {
+	if c.Sess.Replays() {
+		return sketch.TablesMax + 1
+	}
+	return int(c.Config.Int("cf-max-expansions"))
+}
+
+func cfReserve(c *command.Ctx) {
+	if len(c.Args)%2 == 0 {
+		wrongArity(c)
+		return
+	}
+	o, ok := defaultCuckoo(c), false
+	o.capacity, ok = c.IntFrom(2, math.MinInt64, errBadCapacity)
+	if !ok {
+		return
+	}
+	for _, p := range [...]struct {
+		word, name string
+		value      *int64
+		low, high  int64
+	}{
+		{"maxiterations", "MAXITERATIONS", &o.kicks, 1, sketch.KicksMax},
+		{"bucketsize", "BUCKETSIZE", &o.bucketSize, 1, sketch.BucketSizeMax},
+		{"expansion", "EXPANSION", &o.growth, 0, sketch.GrowthMax},
+	} {
+		at := find(c, 3, p.word)
+		if at < 0 {
+			continue
+		}
+		outside := fmt.Sprintf("-%s: value must be in the range [%d, %d]", p.name, p.low, p.high)
+		*p.value, ok = integer(c, at+1, p.low, p.high, "-Couldn't parse "+p.name, outside)
+		if !ok {
+			return
+		}
+	}
+	if o.capacity < 2*o.bucketSize || o.capacity > capacityMax {
+		c.Err(errCuckooCapacity)
+		return
+	}
+	if !vacant(c, object.Cuckoo, errExists) {
+		return
+	}
+	if _, ok := o.create(c); ok {
+		notify(c)
+		c.W.OK()
+	}
+}
+
+// cuckooInsert says how items are added.
+type cuckooInsert struct {
+	onlyNew  bool
+	many     bool // the reply is an array
+	noCreate bool
+	capacity int64 // 0: the default
+}
+
+func cfInsert(c *command.Ctx, onlyNew bool) {
+	how := cuckooInsert{onlyNew: onlyNew, many: true}
+	for i := 2; i < len(c.Args)-1; i++ {
+		switch letter(c.Args[i], 0) {
+		case 'i':
+			cfAdd(c, c.Args[i+1:], how)
+			return
+		case 'n':
+			how.noCreate = true
+		case 'c':
+			i++
+			least := 2 * c.Config.Int("cf-bucket-size")
+			if c.Sess.Replays() {
+				least = 1
+			}
+			capacity, ok := integer(c, i, least, capacityMax, errBadCapacity, errInsertCapacity)
+			if !ok {
+				return
+			}
+			how.capacity = capacity
+		default:
+			c.Err(errUnknownWord)
+			return
+		}
+		if i == len(c.Args)-1 {
+			wrongArity(c)
+			return
+		}
+	}
+	noItems(c, "inc")
+}
+
+// open returns the filter to which items are added; ok is false after the error reply.
+func (how cuckooInsert) open(c *command.Ctx) (f sketch.Cuckoo, ok bool) {
+	e := c.Write(0)
+	switch {
+	case !c.IsType(e, object.Cuckoo):
+		return f, false
+	case e.OK():
+		return sketch.CuckooOf(e.Rec), true
+	case how.noCreate:
+		c.Err(errNotFound)
+		return f, false
+	}
+	o := defaultCuckoo(c)
+	if how.capacity != 0 {
+		o.capacity = how.capacity
+	}
+	return o.create(c)
+}
+
+// reply writes the result for an item: 1 if it was added, 0 if it was there, -1 after the error err.
+func (how cuckooInsert) reply(c *command.Ctx, result int64, err error) {
+	switch {
+	case !how.many && err == sketch.ErrFull:
+		c.Err("-Filter is full")
+	case !how.many && err != nil:
+		c.Err("-ERR Insufficient memory")
+	case c.W.Proto == 3 && !(how.many && how.onlyNew):
+		c.W.Bool(result == 1)
+	default:
+		c.W.Int(result)
+	}
+}
+
+var cfInsertName, itemsWord = []byte("CF.INSERT"), []byte("ITEMS")
+
+func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
+	f, ok := how.open(c)
+	if !ok {
+		return
+	}
+	isNew, refused, tables := c.Dirty > 0, false, f.Arrays()
+	if tables >= tablesMax(c) {
+		c.Err("-Maximum expansions reached")
+		return
+	}
+	c.Words = append(c.Words[:0], cfInsertName, c.Keys[0].Bytes, itemsWord)
+	if how.many {
+		c.W.Array(len(items))
+	}
+	for _, item := range items {
+		if how.onlyNew && f.Has(item) {
+			how.reply(c, 0, nil)
+		} else if err := f.Add(item, limit(c)); err != nil {
+			how.reply(c, -1, err)
+			refused = true
+		} else {
+			how.reply(c, 1, nil)
+			c.Words = append(c.Words, item)
+		}
+	}
+	if f.Arrays() > tables {
+		c.Grown(f.Bytes())
+	}
+	if len(c.Words) > 3 {
+		changed(c)
+		if isNew || refused || how.capacity != 0 {
+			c.Effect(c.Words...)
+		}
+	}
+}
+
+func cfExists(c *command.Ctx) {
+	rec := readFilter(c, object.Cuckoo)
+	c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(c.Args[2]))
+}
+
+func cfMExists(c *command.Ctx) {
+	rec := readFilter(c, object.Cuckoo)
+	eachItem(c, func(item []byte) { c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(item)) })
+}
+
+func cfCount(c *command.Ctx) {
+	n := 0
+	if rec := readFilter(c, object.Cuckoo); rec != 0 {
+		n = sketch.CuckooOf(rec).Count(c.Args[2])
+	}
+	c.W.Int(int64(n))
+}
+
+// writeCuckoo returns the filter for a command that has one error for a missing key and for another type.
+func writeCuckoo(c *command.Ctx, missing string) (f sketch.Cuckoo, ok bool) {
+	e := c.Write(0)
+	if !e.OK() || e.Type() != object.Cuckoo {
+		c.Err(missing)
+		return f, false
+	}
+	return sketch.CuckooOf(e.Rec), true
+}
+
+func cfDel(c *command.Ctx) {
+	f, ok := writeCuckoo(c, "-Not found")
+	if !ok {
+		return
+	}
+	found := f.Delete(c.Args[2])
+	if found {
+		changed(c)
+	}
+	c.W.Bool(found)
+}
+
+func cfCompact(c *command.Ctx) {
+	if f, ok := writeCuckoo(c, "-Cuckoo filter was not found"); ok {
+		f.Compact(true)
+		changed(c)
+		c.W.OK()
+	}
+}
+
+func cfInfo(c *command.Ctx) {
+	rec := read(c, 0, object.Cuckoo, errNotFound)
+	if rec == 0 {
+		return
+	}
+	const headBytes, tableBytes = 40, 16 // what RedisBloom counts beside the buckets
+	f := sketch.CuckooOf(rec)
+	h := f.Head()
+	fields := [...]field{
+		{"Size", int64(headBytes + tableBytes*f.Arrays() + f.Bytes())}, {"Number of buckets", int64(h.Buckets)}, {"Number of filters", int64(f.Arrays())},
+		{"Number of items inserted", int64(h.Items)}, {"Number of items deleted", int64(h.Deletes)},
+		{"Bucket size", int64(h.BucketSize)}, {"Expansion rate", int64(h.Growth)}, {"Max iterations", int64(h.Kicks)},
+	}
+	c.W.Map(len(fields))
+	replyFields(c, fields[:]...)
+}
+
+func cfDebug(c *command.Ctx) {
+	if rec := read(c, 0, object.Cuckoo, errNotFound); rec != 0 {
+		f := sketch.CuckooOf(rec)
+		h := f.Head()
+		c.W.BulkString(fmt.Sprintf("bktsize:%d buckets:%d items:%d deletes:%d filters:%d max_iterations:%d expansion:%d",
+			h.BucketSize, h.Buckets, h.Items, h.Deletes, f.Arrays(), h.Kicks, h.Growth))
+	}
+}
+
+func cfScanDump(c *command.Ctx) {
+	iterator, ok := c.IntFrom(2, 0, errPosition)
+	if !ok {
+		return
+	}
+	rec := read(c, 0, object.Cuckoo, errNotFound)
+	if rec == 0 {
+		return
+	}
+	f := sketch.CuckooOf(rec)
+	switch r, at, found := sketch.Locate(f.Sketch, iterator-firstChunkIndex); {
+	case f.Head().Items == 0, !found && iterator != 0:
+		c.W.Array(2)
+		c.W.Int(0)
+		c.W.Null()
+	case iterator == 0:
+		c.W.Array(2)
+		c.W.Int(firstChunkIndex)
+		c.W.Bulk(f.AppendHeader(c.Scratch[:0]))
+	default:
+		replyChunk(c, iterator, r.B[at:])
+	}
+}
+
+func cfLoadChunk(c *command.Ctx) {
+	iterator, ok := c.IntFrom(2, math.MinInt64, errPosition)
+	if !ok {
+		return
+	}
+	chunk := c.Args[3]
+	switch iterator {
+	case 0:
+		c.Err(errPosition)
+		return
+	case firstChunkIndex:
+		cfLoadHeader(c, chunk)
+		return
+	}
+	rec := write(c, object.Cuckoo, errNotFound)
+	if rec == 0 {
+		return
+	}
+	r, at, found := sketch.Locate(object.SketchOf(rec), max(iterator, 0)-firstChunkIndex-int64(len(chunk)))
+	if !found || len(chunk) == 0 || len(chunk) > len(r.B)-at {
+		c.Err("-Couldn't load chunk!")
+		return
+	}
+	copy(r.Change(at, len(chunk)), chunk)
+	changed(c)
+	c.W.OK()
+}
+
+func cfLoadHeader(c *command.Ctx, header []byte) {
+	if !vacant(c, object.Cuckoo, errExists) {
+		return
+	}
+	if len(header) != sketch.CuckooHeaderSize {
+		c.Err("-Invalid header")
+		return
+	}
+	f, err := sketch.CuckooFromHeader(target(c), header, uint64(tablesMax(c)), limit(c))
+	if err != nil {
+		c.Err("-Couldn't create filter!")
+		return
+	}
+	created(c, f.Sketch)
+}
