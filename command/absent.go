@@ -17,6 +17,7 @@ var absentFeatures = []absentFeature{
 	{"arrays", strings.Fields(`arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext
 		arop arring arscan arseek arset`)},
 	{"vector sets", strings.Fields("vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim")},
+	{"filters in the format of valkey-bloom", []string{"bf.load"}},
 }
 
 // A BundledModule is a module that the official images of Redis or Valkey load.
@@ -31,7 +32,7 @@ type BundledModule struct {
 var BundledModules = []BundledModule{
 	{[]string{"rejson.so", "libjson.so"}, []string{"json."}, []string{"json"}, []string{"json."}},
 	{[]string{"redisbloom.so"}, nil, nil, nil},
-	{[]string{"libvalkey_bloom.so"}, []string{"bf."}, []string{"bloom"}, []string{"bf."}},
+	{[]string{"libvalkey_bloom.so"}, nil, nil, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
 	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},
 	{[]string{"libvalkey_ldap.so"}, []string{"ldap."}, nil, nil}, // its directives stop the start: authentication depends on them

@@ -254,8 +254,13 @@ func (r *report) errorStats() {
 	}
 }
 
+// modules lists the built-in modules, as Redis does from version 8 on.
 func (r *report) modules() {
-	for _, m := range servercmd.Modules(&r.s.eng.Settings().Settings) {
+	settings := &r.s.eng.Settings().Settings
+	if !settings.AsRedis8 {
+		return
+	}
+	for _, m := range servercmd.Modules(settings) {
 		r.printf("module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
 	"kvorum/engine/enginetest"
+	"kvorum/server/servertest"
 )
 
 func sketchRand(t *testing.T) *rand.Rand {
@@ -287,4 +289,83 @@ func FuzzSketchPayload(f *testing.F) {
 		}
 		memCheck(t, s)
 	})
+}
+
+// TestSketchesAreWrittenAsByRedis restores the payloads that Redis wrote for a script, and compares ours with them.
+func TestSketchesAreWrittenAsByRedis(t *testing.T) {
+	const footer = 10
+	script, err := os.ReadFile("../sketchcmd/testdata/payloads.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := enginetest.New(t, all.Families()...)
+	settings := *s.Engine.Settings()
+	settings.DumpForm.Compress = false
+	s.Engine.Apply(settings)
+	for _, key := range []string{"bf", "cf", "cms", "topk", "td"} {
+		_, rest, _ := strings.Cut(string(script), "RESTORE "+key+" 0 ")
+		quoted, _, _ := strings.Cut(rest, "\n")
+		payload, err := strconv.Unquote(quoted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		succeed(t, s, "RESTORE", key, "0", payload)
+		have, want := read(t, s.Do("DUMP", key)).Str, []byte(payload)
+		if key == "topk" { // Redis writes addresses into the heap of three entries, of which we keep the first
+			heap := bytes.Index(want, []byte("\x05\x40\x48")) + 3
+			clear(want[heap+object.NameEntry+object.NameAt:][:8])
+			clear(want[heap+2*object.NameEntry+object.NameAt:][:8])
+		}
+		if !bytes.Equal(have[:len(have)-footer], want[:len(want)-footer]) {
+			t.Errorf("%s:\nhave %x\nwant %x", key, have, want)
+		}
+	}
+}
+
+// TestSketchesInAServer covers what needs a configuration and users.
+func TestSketchesInAServer(t *testing.T) {
+	s := servertest.Start(t)
+	do := func(words ...string) string {
+		args := make([][]byte, len(words))
+		for i, w := range words {
+			args[i] = []byte(w)
+		}
+		return string(s.Exec("test", 2, args))
+	}
+	expect := func(part, line string, more ...string) {
+		t.Helper()
+		if reply := do(append(strings.Fields(line), more...)...); !strings.Contains(reply, part) {
+			t.Errorf("%s: %q lacks %q", line, reply, part)
+		}
+	}
+	expect("bf\r\n$3\r\nver\r\n:80800", "MODULE LIST")
+	expect("topk.add", "COMMAND LIST FILTERBY MODULE bf")
+	expect("tdigest", "ACL CAT")
+	expect("+OK", "ACL SETUSER u on ~* +@bloom")
+	expect("+OK", "ACL DRYRUN u BF.ADD k a")
+	expect("+OK", "ACL SETUSER u -bf.add +bf.load")
+	expect("no permissions", "ACL DRYRUN u BF.ADD k a")
+	expect("no permissions", "ACL DRYRUN u CF.ADD k a")
+
+	expect("+OK", "CONFIG SET bf-initial-size 7 bf-error-rate 0.5 bf-expansion-factor 0")
+	expect("-ERR", "CONFIG SET bf-error-rate 1")
+	expect(":1", "BF.ADD bf a")
+	expect("capacity:7 size:1 ratio:0.25", "BF.DEBUG bf")
+	expect("+OK", "CONFIG SET cf-initial-size 48 cf-bucket-size 3 cf-max-iterations 5 cf-expansion-factor 4")
+	expect(":1", "CF.ADD cf a")
+	expect("bktsize:3 buckets:16 items:1 deletes:0 filters:1 max_iterations:5 expansion:4", "CF.DEBUG cf")
+	expect("+OK", "CONFIG SET cf-max-expansions 1")
+	expect("Maximum expansions", "CF.ADD cf a")
+
+	expect("+OK", "CONFIG SET maxmemory 1gb")
+	expect("Insufficient memory", "CMS.INITBYDIM big 300000000 1")
+	expect("+OK", "CONFIG SET sketch-max-bytes 1kb")
+	expect("Insufficient memory", "CMS.INITBYDIM big 300 1")
+
+	expect("+OK", "CONFIG SET announce-version 8.0.0")
+	expect("module:name=bf,", "INFO modules")
+	expect("+OK", "CONFIG SET compatible-with 7.2")
+	expect("*0", "MODULE LIST")
+	expect("came with Redis 8.0", "BF.ADD bf b")
+	expect("came with Redis 8.0", "RESTORE copy 0", string(read(t, do("DUMP", "bf")).Str))
 }

@@ -105,14 +105,6 @@ func (o cuckooOptions) create(c *command.Ctx) (f sketch.Cuckoo, ok bool) {
 	return f, true
 }
 
-// tablesMax returns the number of sub-filters from which on a filter takes no more items.
-func tablesMax(c *command.Ctx) int {
-	if c.Sess.Replays() {
-		return sketch.TablesMax + 1
-	}
-	return int(c.Config.Int("cf-max-expansions"))
-}
-
 func cfReserve(c *command.Ctx) {
 	if len(c.Args)%2 == 0 {
 		wrongArity(c)
@@ -236,7 +228,7 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 		return
 	}
 	isNew, refused, tables := c.Dirty > 0, false, f.Arrays()
-	if tables >= tablesMax(c) {
+	if int64(tables) >= c.Config.Int("cf-max-expansions") && !c.Sess.Replays() {
 		c.Err("-Maximum expansions reached")
 		return
 	}
@@ -400,7 +392,7 @@ func cfLoadHeader(c *command.Ctx, header []byte) {
 		c.Err("-Invalid header")
 		return
 	}
-	f, err := sketch.CuckooFromHeader(target(c), header, uint64(tablesMax(c)), limit(c))
+	f, err := sketch.CuckooFromHeader(target(c), header, limit(c))
 	if err != nil {
 		c.Err("-Couldn't create filter!")
 		return

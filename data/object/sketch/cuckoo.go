@@ -321,15 +321,11 @@ func (f Cuckoo) AppendHeader(dst []byte) []byte {
 }
 
 // CuckooFromHeader makes the filter that the first chunk of CF.SCANDUMP describes, with empty tables. b has CuckooHeaderSize bytes.
-func CuckooFromHeader(to Target, b []byte, tablesMax uint64, limit int) (Cuckoo, error) {
+func CuckooFromHeader(to Target, b []byte, limit int) (Cuckoo, error) {
 	le := binary.LittleEndian
 	h := CuckooHead{
 		Items: le.Uint64(b), Buckets: le.Uint64(b[8:]), Deletes: le.Uint64(b[16:]),
 		BucketSize: uint64(le.Uint16(b[32:])), Kicks: uint64(le.Uint16(b[34:])), Growth: uint64(le.Uint16(b[36:])),
 	}
-	tables := le.Uint64(b[24:])
-	if tables > tablesMax {
-		return Cuckoo{}, ErrTooLarge
-	}
-	return makeCuckoo(to, h, tables, limit)
+	return makeCuckoo(to, h, le.Uint64(b[24:]), limit)
 }
