@@ -3,6 +3,7 @@ package all_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -92,10 +93,11 @@ func TestSketchEffectsGiveTheSameData(t *testing.T) {
 	}
 }
 
-// TestSketchSnapshotIsOfOneMoment changes, grows, shrinks, renames and deletes large values between the steps of a snapshot.
+// TestSketchSnapshotIsOfOneMoment changes, grows, shrinks, renames and deletes large values between the steps of a snapshot. Some
+// snapshots are cancelled, and must leave no block behind.
 func TestSketchSnapshotIsOfOneMoment(t *testing.T) {
 	r := sketchRand(t)
-	for round := range 20 {
+	for round := range 40 {
 		s := enginetest.New(t, all.Families()...)
 		doLines(t, s, "BF.RESERVE bf 1e-200 600\nCF.RESERVE cf 70000 BUCKETSIZE 1\nCMS.INITBYDIM cms 9000 4\nTOPK.RESERVE topk 5 9000 2 0.9")
 		for i := range 600 {
@@ -106,7 +108,15 @@ func TestSketchSnapshotIsOfOneMoment(t *testing.T) {
 		for _, key := range sketchKeys {
 			want[key] = digestOf(recordOf(s, key))
 		}
-		file := snapshotDuring(t, s, func() {
+		cancelAt, steps := -1, 0
+		if round%4 == 3 {
+			cancelAt = r.IntN(10)
+		}
+		file := snapshotDuring(t, s, func(shot *snapshot.Snapshot) {
+			if steps == cancelAt {
+				shot.Cancel(errGivenUp)
+			}
+			steps++
 			s.Do(sketchWrite(r)...)
 			s.Do([]string{"CF.DEL", "CF.DEL", "CF.ADD"}[r.IntN(3)], "cf", "same")
 			switch key := sketchKeys[r.IntN(len(sketchKeys))]; r.IntN(20) {
@@ -117,6 +127,10 @@ func TestSketchSnapshotIsOfOneMoment(t *testing.T) {
 				s.Do("RENAME", "other", key)
 			}
 		})
+		memCheck(t, s)
+		if file == nil {
+			continue
+		}
 		for key, have := range digestsIn(t, file) {
 			if have == want[key] {
 				delete(want, key)
@@ -125,12 +139,13 @@ func TestSketchSnapshotIsOfOneMoment(t *testing.T) {
 		if len(want) > 0 {
 			t.Fatalf("round %d: missing or changed: %x", round, want)
 		}
-		memCheck(t, s)
 	}
 }
 
-// snapshotDuring returns the file of a snapshot, and calls between before each of its steps.
-func snapshotDuring(t *testing.T, s *enginetest.Server, between func()) []byte {
+var errGivenUp = errors.New("given up")
+
+// snapshotDuring returns the file of a snapshot, nil after errGivenUp. It calls between before each of its steps.
+func snapshotDuring(t *testing.T, s *enginetest.Server, between func(*snapshot.Snapshot)) []byte {
 	var shot *snapshot.Snapshot
 	var err error
 	s.Engine.Exclusive(func() { shot, err = snapshot.Begin(s.Engine.KS, nil, &rdb.Form{Version: rdb.VersionMax}) })
@@ -143,10 +158,12 @@ func snapshotDuring(t *testing.T, s *enginetest.Server, between func()) []byte {
 		done <- shot.Run(frameSink(func(frames []byte) { file = finisher.Finish(file, frames, rdb.Options{}) }))
 	}()
 	for !shot.Walked() {
-		between()
+		between(shot)
 		s.Engine.Exclusive(func() { shot.Step(4 << 10) })
 	}
-	if err := <-done; err != nil {
+	if err := <-done; errors.Is(err, errGivenUp) {
+		return nil
+	} else if err != nil {
 		t.Fatal(err)
 	}
 	return rdb.AppendSum(rdb.AppendEnd(file), 0)

@@ -30,9 +30,10 @@ const (
 	// ArrayBytesMax is the size of the largest array.
 	ArrayBytesMax = mem.MaxBlock / 2
 
-	// NameEntry is the size of an entry in a table of names, and NameAt the offset of the handle in it.
+	// NameEntry is the size of an entry in a table of names.
 	NameEntry = 24
-	NameAt    = 8
+	// NameAt is the offset of the handle in such an entry.
+	NameAt = 8
 
 	cutArrays = 24 // offsets in a cut
 	cutTexts  = 32
