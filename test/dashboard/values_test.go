@@ -98,6 +98,21 @@ func TestHyperLogLogAndGeo(t *testing.T) {
 	})
 }
 
+func TestSketchShowsItsFigures(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	p := startPage(t, "--connect", s.address())
+	p.awaitWell(group(s.address()))
+	s.want("OK", "TOPK.RESERVE", "top", "3")
+	figures := ""
+	for _, e := range p.read("top", "").Elements {
+		figures += e.Name.Text + "=" + e.Value.Text + " "
+	}
+	if figures != "k=3 width=8 depth=7 decay=0.9 " {
+		t.Errorf("the figures are %q", figures)
+	}
+}
+
 func TestRenameAcrossSlots(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "kk", "")
