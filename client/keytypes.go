@@ -1,11 +1,14 @@
 package client
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // KeyType says how to read the keys of one type with commands. All tools take this from KeyTypes.
 type KeyType struct {
 	Name   string // what TYPE replies
-	Length string // command that returns how many parts a value has
+	Length string // command that returns how many parts a value has; it may have a subcommand: see LengthFor
 	Unit   string // what these parts are called
 	Scan   string // command that iterates over the parts with a cursor; "" if there is none
 
@@ -32,6 +35,12 @@ func (c KeyCommand) For(key string) []string {
 	words[slices.Index(words, "KEY")] = key
 	return words
 }
+
+// LengthFor returns the words of the command Length for a key.
+func (t KeyType) LengthFor(key string) []string { return append(strings.Fields(t.Length), key) }
+
+// JSONType is what TYPE replies for a JSON document.
+const JSONType = "ReJSON-RL"
 
 // keyTypes has the order in which redis-cli reports the types.
 var keyTypes = []KeyType{
@@ -64,6 +73,11 @@ var keyTypes = []KeyType{
 		Name: "stream", Length: "XLEN", Unit: "entries",
 		Sample: KeyCommand{"XREVRANGE", "KEY", "+", "-", "COUNT", "10"},
 		Whole:  []KeyCommand{{"XRANGE", "KEY", "-", "+"}, {"XINFO", "GROUPS", "KEY"}},
+	},
+	{
+		Name: JSONType, Length: "JSON.DEBUG MEMORY", Unit: "bytes",
+		Sample: KeyCommand{"JSON.TYPE", "KEY"}, // no command reads only the start of a document
+		Whole:  []KeyCommand{{"JSON.GET", "KEY"}},
 	},
 }
 

@@ -131,6 +131,9 @@ type Ctx struct {
 	Buf2    []byte
 	Words   [][]byte // like Buf, for an effect with a variable number of arguments
 
+	// JSON is the scratch memory of package jsoncmd, which makes it at its first command.
+	JSON any
+
 	// List and ZSets are views for handlers. Cursors refer to them, so on a handler's stack they
 	// would escape to the heap.
 	List  list.List

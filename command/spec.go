@@ -95,13 +95,14 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatJSON
 	catCount = iota
 )
 
 var catNames = [catCount]string{
 	"@keyspace", "@read", "@write", "@set", "@sortedset", "@list", "@hash", "@string", "@bitmap",
 	"@hyperloglog", "@geo", "@stream", "@pubsub", "@admin", "@fast", "@slow", "@blocking",
-	"@dangerous", "@connection", "@transaction", "@scripting",
+	"@dangerous", "@connection", "@transaction", "@scripting", "@json",
 }
 
 // Names returns the names of the categories set, "@" included, in Redis's order.

@@ -11,7 +11,7 @@ import (
 // a write. The stream then ends in front of the failed request. The request never reaches this server's own stream, so no
 // offset includes it, whoever reads the offset and when: acknowledgements, sub-replicas, the AOF, an RDB file.
 //
-//	master    SET a 1 | JSON.SET d $ 1 | SET b 1
+//	master    SET a 1 | TS.ADD   t 1 1 | SET b 1
 //	replica   SET a 1 |                               the data are the state of the stream at its end
 //
 //	master    SET a 1 | MULTI | SET b 1 | INCR list | EXEC

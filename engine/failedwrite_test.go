@@ -20,19 +20,19 @@ func streamOf(requests string) (stream []byte) {
 
 // failingWrites are requests that fail on a replica whose key text is a string, and whose key list is a list.
 var failingWrites = []string{
-	"JSON.SET doc $ 1",
+	"TS.ADD doc $ 1",
 	"XGROUP NEWER stream group",
 	"SET lonely",
 	"SET k v NEWOPTION",
 	"INCR list",
 	"CLUSTER FLUSHSLOT x",
 	"SELECT x",
-	"MULTI; SET k v; JSON.SET doc $ 1; EXEC",
+	"MULTI; SET k v; TS.ADD doc $ 1; EXEC",
 	"MULTI; SELECT 1; RENAME missing k; EXEC",
 	"MULTI; SET k v; INCR list; EXEC",
 	"EVAL redis.call('incr','list') 0",
-	"EVAL redis.call('set','k','v')redis.call('json.set','doc') 0",
-	"EVAL redis.pcall('json.set','doc') 0",
+	"EVAL redis.call('set','k','v')redis.call('ts.add','doc') 0",
+	"EVAL redis.pcall('ts.add','doc') 0",
 	"MULTI; SET k v; EVAL redis.call('incr','list') 0; EXEC",
 }
 

@@ -60,6 +60,10 @@ const changeSize = 6000
 
 // fillKind makes a value of a kind with changeSize elements.
 func (b *longBed) fillKind(kind, key string) {
+	if kind == "json" {
+		b.piece("JSON.SET", key, "$", "["+strings.Repeat(`{"n":1,"a":[true,"text"]},`, changeSize)+"null]")
+		return
+	}
 	for from := 0; from < changeSize; from += 1000 {
 		var in []byte
 		row := []string{map[string]string{"hash": "HSET", "set": "SADD", "zset": "ZADD", "list": "RPUSH"}[kind], key}
@@ -88,6 +92,7 @@ func (b *longBed) fillKind(kind, key string) {
 // looks are the requests that show all of a value.
 var looks = map[string][]string{
 	"hash": {"HGETALL"}, "set": {"SMEMBERS"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "list": {"LRANGE", "0", "-1"}, "stream": {"XRANGE", "-", "+"},
+	"json": {"JSON.GET"},
 }
 
 // look returns all of a value, in one order.
@@ -114,6 +119,8 @@ var longChanges = []struct{ kind, line string }{
 	{"list", "LMPOP 1 KEY LEFT COUNT 5000"}, {"list", "LPOP KEY 5900"},
 	{"list", "LINSERT KEY BEFORE seldom new"}, {"list", "LINSERT KEY AFTER seldom new"}, {"list", "LINSERT KEY AFTER never new"},
 	{"list", "SORT KEY ALPHA DESC STORE OTHER"}, {"set", "SORT KEY ALPHA STORE OTHER"},
+	{"json", "COPY KEY OTHER"}, {"json", "JSON.NUMINCRBY KEY $..n 2"}, {"json", "JSON.DEL KEY $[::2]"}, {"json", "JSON.ARRPOP KEY $..a 0"},
+	{"json", `JSON.MERGE KEY $[*] {"n":null,"m":1}`}, {"json", "JSON.CLEAR KEY $[*].a"}, {"json", "JSON.SET KEY $[?(@.n==1)].n 7"},
 }
 
 // A command that changes a large value does and tells in slices what it does and tells in

@@ -266,6 +266,8 @@ var templates = []string{
 	"XREADGROUP GROUP g C COUNT 3 NOACK STREAMS x >", "XAUTOCLAIM x g C 0 0 COUNT 3", "XACK x g 1-1", "XSETID x 99999999999999-1", "XGROUP SETID x g 0", "XGROUP DESTROY x g", "XGROUP DELCONSUMER x g C",
 	"XCLAIM x g C 0 1-1 FORCE", "XREADGROUP GROUP g C COUNT N STREAMS x >", "XREADGROUP GROUP g C COUNT N STREAMS x 0", "XREADGROUP GROUP g C COUNT N STREAMS x >", "XAUTOCLAIM x g C 0 0 COUNT N",
 	"XREADGROUP GROUP g C COUNT N CLAIM 0 STREAMS x >", "XNACK x g FAIL IDS 1 1-1 FORCE", "XADD x IDMP C E * a V", "XCFGSET x IDMP-DURATION 1", "XTRIM x MAXLEN N ACKED", "XTRIM x MAXLEN N DELREF",
+	"JSON.SET j $ J", "JSON.SET j $ J", "JSON.SET j $[1] J", "JSON.NUMINCRBY j $[100:400:50].n N", "JSON.NUMINCRBY j $..n 1", "JSON.ARRINSERT j $ N N", "JSON.ARRPOP j $ N",
+	"JSON.DEL j $[1].*", "JSON.ARRTRIM j $ N -2", "JSON.CLEAR j", "JSON.DEL j", "RENAME j j", "COPY j j REPLACE", "MOVE j 1",
 	"SELECT 0", "SELECT 1", "SELECT 2",
 }
 
@@ -311,6 +313,8 @@ func (g *chatter) fill(t string, now int64) [][]byte {
 			if w = "w"; g.r.IntN(4) == 0 {
 				w = strings.Repeat("long", 16_000+g.r.IntN(40_000))
 			}
+		case w == "J":
+			w = "[" + strings.Repeat(`{"n":1,"s":"`+strings.Repeat("json", 50)+`"},`, g.r.IntN(600)) + "0]"
 		case w == "L":
 			w = g.num(1 << (10 + g.r.IntN(9)))
 		case w == "M":
@@ -325,7 +329,7 @@ func (g *chatter) fill(t string, now int64) [][]byte {
 			w = strconv.FormatInt(now, 10) + "-" + g.num(30)
 		case w == "g" && t[0] == 'X':
 			w = "g" + g.num(3)
-		case len(w) == 1 && strings.Contains("sibphlSzgxH", w):
+		case len(w) == 1 && strings.Contains("sibphlSzgxHj", w):
 			w = g.key(w)
 		}
 		args = append(args, []byte(w))

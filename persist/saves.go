@@ -61,7 +61,8 @@ func (s *Saves) applySaveSettings() error {
 	s.dumps.Settings.Store(&rdbfile.Settings{
 		File: s.cfg.String("dbfilename"), Dir: s.folder(), Version: s.cfg.RDBVersion(),
 		Compress: s.cfg.Bool("rdbcompression"), Checksum: s.cfg.Bool("rdbchecksum"), SkipUnreadable: s.cfg.Bool("rdb-skip-unreadable-keys"),
-		SyncOften: s.cfg.Bool("rdb-save-incremental-fsync"), SaveDelay: s.cfg.Int("rdb-key-save-delay"), LoadDelay: s.cfg.Int("key-load-delay"),
+		DropSearchIndexes: s.cfg.Bool("rdb-drop-search-indexes"),
+		SyncOften:         s.cfg.Bool("rdb-save-incremental-fsync"), SaveDelay: s.cfg.Int("rdb-key-save-delay"), LoadDelay: s.cfg.Int("key-load-delay"),
 		Frugal: region.FreeAddressSpace() != math.MaxInt64,
 	})
 	s.settings.Store(&saveSettings{stopWrites: s.cfg.Bool("stop-writes-on-bgsave-error"), points: s.cfg.SavePoints()})

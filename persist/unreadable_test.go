@@ -126,6 +126,21 @@ func TestNoRDBFile(t *testing.T) {
 	}
 }
 
+// TestSearchIndexesAreDroppedOnlyOnRequest: the permission to skip unreadable keys is not enough.
+func TestSearchIndexesAreDroppedOnlyOnRequest(t *testing.T) {
+	const oneIndex = "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x01" + "\x02\x01" + "\x02\x01\x05\x03idx\x00" // of the module type ft_index0
+	v, _, _, err := loadDamaged(t, rdbFileOf(oneIndex, "\x00"+rdbText("a")+rdbText("1")), true)
+	if err == nil || !strings.Contains(v.log.String(), "rdb-drop-search-indexes yes") {
+		t.Fatalf("%v\n%s", err, v.log.String())
+	}
+	set := *v.dumps.Settings.Load()
+	set.DropSearchIndexes = true
+	v.dumps.Settings.Store(&set)
+	if _, err := v.dumps.Load(rdbfile.LoadOptions{}); err != nil || !v.ks.DB(0).Find(v.ks.Key([]byte("a"))).OK() {
+		t.Errorf("the key is not loaded: %v", err)
+	}
+}
+
 // TestMastersDataWhole: damaged data from a master are refused, even if rdb-skip-unreadable-keys
 // allows to leave out parts of a file.
 func TestMastersDataWhole(t *testing.T) {

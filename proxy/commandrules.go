@@ -53,6 +53,7 @@ type rule struct {
 
 	merge  order.Merge                                   // with inParts, and for commands that all servers get
 	step   int                                           // with inParts: arguments per key
+	tail   int                                           // with inParts: arguments after those of the last key, which each part gets
 	answer func(s *session, args [][]byte) []byte        // with here: returns the reply
 	steps  func(j *job, r *rule, args [][]byte) []byte   // with inSteps: returns the reply
 	direct func(s *session, r *rule, args [][]byte) bool // if not nil, reports whether a request takes the way toKeys instead
@@ -83,6 +84,7 @@ func special() map[string]rule {
 	wait := rule{way: inSteps, txn: ownConn, steps: (*job).waitForReplicas}
 	return map[string]rule{
 		"mget": split(order.Elements, 1), "mset": split(order.First, 2),
+		"json.mget": {way: inParts, txn: atServer, merge: order.Elements, step: 1, tail: 1}, "json.mset": split(order.First, 3),
 		"del": split(order.Sum, 1), "unlink": split(order.Sum, 1), "exists": split(order.Sum, 1), "touch": split(order.Sum, 1),
 
 		"ping": answered(ping), "echo": answered(echo), "quit": answered(quit), "role": answered(role),
@@ -124,6 +126,9 @@ func special() map[string]rule {
 		"acl|cat": anyServer, "acl|genpass": anyServer,
 	}
 }
+
+// withoutTail returns the name of a request that is split, and its keys with their arguments.
+func (r *rule) withoutTail(args [][]byte) [][]byte { return args[:len(args)-r.tail] }
 
 // rulesOf returns the rule of every command by its ID.
 func rulesOf(commands *command.Table) []rule {

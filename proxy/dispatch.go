@@ -43,8 +43,8 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 		}
 	case r.way == toKeys:
 		s.toKeys(r, in, from, to)
-	case r.way == inParts && len(args) > 1+r.step:
-		s.sample(args[1+int(s.requests)%((len(args)-1)/r.step)*r.step])
+	case r.way == inParts && len(args) > 1+r.step+r.tail:
+		s.sample(args[1+int(s.requests)%((len(args)-1-r.tail)/r.step)*r.step])
 		s.split(r, in, from, to)
 	case r.way == inParts:
 		s.toKeys(r, in, from, to)

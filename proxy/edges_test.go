@@ -301,6 +301,22 @@ func TestLargeRequestsInParts(t *testing.T) {
 	}
 }
 
+// Each part of a JSON.MGET needs the path, which follows the last key.
+func TestJSONRequestsInParts(t *testing.T) {
+	r := startRig(t, proxy.PoolOptions{Place: placesOf(servertest.Start(t), servertest.Start(t))})
+	c := r.client()
+	for _, step := range [][2]string{
+		{"JSON.MSET a $ [1] b $ [2] c $ [3] d $ [4] e $ [5] f $ [6] g $ [7] h $ [8]", "OK"},
+		{"JSON.MGET h g f e d c b a [0]", "8 7 6 5 4 3 2 1"},
+		{"JSON.MGET c [0]", "3"},
+	} {
+		c.send(step[0])
+		if have := c.next(); have != step[1] {
+			t.Errorf("%s: have %s, want %s", step[0], have, step[1])
+		}
+	}
+}
+
 // The proxy keeps a user of its ACL file to its databases.
 func TestUserKeepsToItsDatabases(t *testing.T) {
 	users := []byte("user default on nopass ~* +@all\nuser shop on >s ~* +@all db=1\n")

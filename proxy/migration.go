@@ -303,7 +303,7 @@ func (b *loopPool) checkEntry(k *backend.Conn, w *move.Watcher) {
 func (j *job) executeByKey(r *rule, args [][]byte) []byte {
 	var p parts
 	numbers, tags := map[string]int{}, j.loopPool.layout.options.Move != nil && j.loopPool.layout.options.Move.sameTags
-	for i := 1; i < len(args); i += r.step {
+	for i := 1; i < len(args)-r.tail; i += r.step {
 		together := args[i]
 		if tags {
 			together = slot.Tag(together)

@@ -71,12 +71,17 @@ func (p *parts) write(r *rule, args [][]byte) {
 	step := r.step
 	for i := range p.list {
 		t := &p.list[i]
-		t.request = resp.AppendBulk(resp.AppendArrayHead(t.request, 1+t.keys*step), []byte(r.spec.Name))
+		t.request = resp.AppendBulk(resp.AppendArrayHead(t.request, 1+t.keys*step+r.tail), []byte(r.spec.Name))
 	}
 	for i, n := range p.of {
 		t := &p.list[n]
 		for _, a := range args[1+i*step:][:step] {
 			t.request = resp.AppendBulk(t.request, a)
+		}
+	}
+	for _, a := range args[len(args)-r.tail:] {
+		for i := range p.list {
+			p.list[i].request = resp.AppendBulk(p.list[i].request, a)
 		}
 	}
 }
@@ -92,7 +97,7 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		return
 	}
 	p, merge := &lp.parts, r.merge
-	p.divide(s.layout, args, r.step)
+	p.divide(s.layout, r.withoutTail(args), r.step)
 	if wrap := s.layout.options.Dialect.WrapMerge; wrap != nil {
 		merge = wrap(merge)
 	} else if len(p.list) == 1 {

@@ -132,7 +132,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	case j.loop.now() >= b.group.PatientUntil(j.since):
 		return refused
 	}
-	if r.merge == nil || len(args) <= 1+r.step || (len(args)-1)%r.step != 0 {
+	if r.merge == nil || len(args) <= 1+r.step+r.tail || (len(args)-1)%r.step != 0 {
 		return j.run(e)
 	}
 	return j.executeParts(r, args, e)
@@ -144,7 +144,7 @@ func (j *job) executeParts(r *rule, args [][]byte, whole *subrequest) []byte {
 		return j.executeByKey(r, args)
 	}
 	var p parts
-	if p.divide(j.loopPool.layout, args, r.step); len(p.list) == 1 {
+	if p.divide(j.loopPool.layout, r.withoutTail(args), r.step); len(p.list) == 1 {
 		return j.run(whole)
 	}
 	return j.runParts(r, args, &p)

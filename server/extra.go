@@ -78,6 +78,10 @@ func (x *extraLines) check(log *logx.Logger) error {
 	for _, file := range x.modules {
 		m := bundledModule(file)
 		prefixes = append(prefixes, m.Settings...)
+		if slices.Contains(m.Categories, "json") {
+			log.Noticef("Module %s is not loaded: the JSON commands are built in", file)
+			continue
+		}
 		log.Warningf("Module %s is not loaded, because kvorum does not support modules: the commands %s* are missing, and their keys cannot be loaded",
 			file, strings.ToUpper(strings.Join(m.Commands, "*, ")))
 	}

@@ -17,7 +17,7 @@ var soundStream = command("SELECT", "0") + command("SET", "a", "1") + command("R
 
 // Two ways to fail: with no effect, and with some.
 var (
-	unknownWrite = command("JSON.SET", "doc", "$", "secret")
+	unknownWrite = command("TS.ADD", "doc", "$", "secret")
 	partialWrite = command("MULTI") + command("SET", "b", "1") + command("INCR", "list") + command("EXEC")
 )
 
@@ -67,7 +67,7 @@ func wantInfo(t *testing.T, c *servertest.Conn, fields map[string]string) {
 
 func TestDivergedReplicaIsRepairedByAFullResync(t *testing.T) {
 	for failing, reason := range map[string]string{
-		unknownWrite:                             "JSON.SET failed: ERR unknown command 'JSON.SET'",
+		unknownWrite:                             "TS.ADD failed: ERR unknown command 'TS.ADD'",
 		partialWrite:                             "INCR failed: WRONGTYPE Operation against a key holding the wrong kind of value",
 		command("FUNCTION", "DELETE", "missing"): "FUNCTION failed: ERR Library not found",
 	} {

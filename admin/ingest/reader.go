@@ -1,7 +1,9 @@
 package ingest
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +20,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/data/ds/jsondoc"
 	"kvorum/data/rdb"
 	"kvorum/resp"
 )
@@ -405,10 +408,30 @@ func dropEstimates(groups *resp.Value) {
 	}
 }
 
+// documentText returns a JSON document with canonical numbers and sorted members. Valkey keeps numbers as they were
+// typed, and leaves members in another order after a deletion.
+func documentText(v *resp.Value) string {
+	canonical, err := new(jsondoc.Parser).Append(nil, v.Str)
+	decoder := json.NewDecoder(bytes.NewReader(canonical))
+	decoder.UseNumber()
+	var document any
+	if err != nil || decoder.Decode(&document) != nil {
+		return v.Text()
+	}
+	sorted, err := json.Marshal(document)
+	if err != nil {
+		return v.Text()
+	}
+	return string(sorted)
+}
+
 // valueText returns the elements of a value of a type, in an order that does not depend on the encoding.
 func valueText(kind string, v *resp.Value) string {
 	t, _ := client.KeyTypeOf(kind) // the reply for an unknown type is taken as it is
-	if t.Scores {                  // old servers write scores with 17 digits, newer ones with as few as possible
+	if t.Name == client.JSONType {
+		return documentText(v)
+	}
+	if t.Scores { // old servers write scores with 17 digits, newer ones with as few as possible
 		for i := 1; i < len(v.Elems); i += 2 {
 			if score, err := strconv.ParseFloat(string(v.Elems[i].Str), 64); err == nil {
 				v.Elems[i].Str = strconv.AppendFloat(nil, score, 'g', -1, 64)

@@ -12,6 +12,7 @@ import (
 	"kvorum/command/geocmd"
 	"kvorum/command/hashcmd"
 	"kvorum/command/hllcmd"
+	"kvorum/command/jsoncmd"
 	"kvorum/command/keycmd"
 	"kvorum/command/listcmd"
 	"kvorum/command/pubsubcmd"
@@ -42,6 +43,7 @@ func Families() [][]*command.Spec {
 		listcmd.Specs(),
 		zsetcmd.Specs(),
 		geocmd.Specs(),
+		jsoncmd.Specs(),
 		pubsubcmd.Specs(),
 		replcmd.Specs(),
 		clustercmd.Specs(),

@@ -36,6 +36,24 @@ var hot = map[string]enginetest.Hot{
 			"BITFIELD 16 reads": "BITFIELD key:#" + strings.Repeat(" GET u8 1", 16),
 		},
 	},
+	"jsoncmd": {
+		Fill: []string{
+			`JSON.SET j:# $ {"n":1,"x":0.5,"on":true,"s":"text","a":[1,2]}`,
+			`JSON.MERGE large $ {"member#":{"n":1,"a":[1,2],"text":"of-a-document-that-is-a-tree"}}`,
+		},
+		Requests: map[string]string{
+			"SET":             `JSON.SET other:# $ {"a":[1,2.50,"é"],"b":{"c":null}}`,
+			"SET path":        `JSON.SET j:# $.s "text#"` + "\n" + `JSON.SET large .member#.n #`,
+			"SET and DEL":     "JSON.SET large $.new# 1\nJSON.DEL large $.new#",
+			"GET":             "JSON.GET j:#\nJSON.GET large $",
+			"GET path":        "JSON.GET j:# $..a[-1]\nJSON.GET large .member#.n",
+			"MGET":            "JSON.MGET j:# large $.n",
+			"NUMINCRBY":       "JSON.NUMINCRBY j:# $.x 0.25\nJSON.NUMINCRBY large $.member#.n 1",
+			"TOGGLE":          "JSON.TOGGLE j:# $.on",
+			"APPEND and POP":  "JSON.ARRAPPEND j:# $.a 3\nJSON.ARRPOP j:# $.a",
+			"TYPE and ARRLEN": "JSON.TYPE j:# $.*\nJSON.ARRLEN j:# .a",
+		},
+	},
 	"hashcmd": {
 		Fill: []string{
 			"HSET h:# f1 v f2 w n 1 x 0.5\nHSET t f# value",

@@ -46,6 +46,8 @@ var typeSamples = []typeSample{
 	{object.Hash, object.EncHashtableEx, 600, "HSET k field# value#\nHEXPIRE k 9000 FIELDS 1 field#"},
 	{object.Stream, object.EncStream, 3, "XADD k #-1 field value#"},
 	{object.Stream, object.EncStream, 600, "XADD k #-1 field value#\nXGROUP CREATE k group# 0"},
+	{object.JSON, object.EncJSONText, 3, `JSON.MERGE k $ {"member#":[#.5,"text",null]}`},
+	{object.JSON, object.EncJSONTree, 2000, `JSON.MERGE k $ {"a":{"member#":[#.5,"some-longer-text",null]}}`},
 }
 
 // server returns a server with the value. Its numbers begin with first.
@@ -226,7 +228,7 @@ func TestEveryTypeIsReadByTheTools(t *testing.T) {
 		if !ok || row.Unit == "" || row.Length == "" || row.Sample == nil || row.Whole == nil {
 			t.Fatalf("the row of %s in client/keytypes.go is missing or incomplete: %+v", name, row)
 		}
-		if length := read(t, succeed(t, s, row.Length, "k")); length.Int <= 0 {
+		if length := read(t, succeed(t, s, row.LengthFor("k")...)); length.Int <= 0 {
 			t.Errorf("%s replies %s", row.Length, length.Text())
 		}
 		if row.Scan != "" {

@@ -134,6 +134,9 @@ func restore(c *command.Ctx) {
 	c.W.OK()
 }
 
+// jsonCame is the version of Redis that has JSON built in, which is later than all values of compatible-with.
+const jsonCame = 800
+
 // incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
 func incompatible(c *command.Ctx, rec mem.Handle) string {
 	switch {
@@ -142,6 +145,8 @@ func incompatible(c *command.Ctx, rec mem.Handle) string {
 		return errTimedFields
 	case object.NewerStream(rec):
 		return errNewerStream
+	case object.Load(rec).Type() == object.JSON:
+		return command.ErrNewer("JSON", "Redis", jsonCame, c.CompatibleWith)
 	}
 	return ""
 }

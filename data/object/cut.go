@@ -2,6 +2,7 @@ package object
 
 import (
 	"kvorum/data/ds/btree"
+	"kvorum/data/ds/jsondoc"
 	"kvorum/data/ds/table"
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
@@ -19,7 +20,7 @@ import (
 //
 // The row of a type says in which Parts its values are read (types.go).
 // This file is about values with a table (hashes, sets, sorted sets). See cutnodes.go for lists and
-// the entries of streams, cutgroups.go for the groups of streams, and cuttext.go for strings.
+// the entries of streams, cutgroups.go for the groups of streams, cuttext.go for strings, and json.go for JSON.
 //
 //	root:  | state | cut for walk 0, 8 | cut for walk 1, 8 |
 //	cut of a table:
@@ -98,6 +99,8 @@ func Big(h mem.Handle) bool {
 	case InNodesAndGroups:
 		nodes := btree.Load(Root(h), StreamNodesAt, StreamNodeSeq)
 		return manyNodes(&nodes, EncStream) || bigGroups(Root(h))
+	case InPieces:
+		return JSONOf(h).Value().Size() > bigText
 	default:
 		failParts(d.Type())
 	}
@@ -160,6 +163,8 @@ func stateSize(enc Encoding) int {
 		return streamRootSize
 	case EncHashtableEx:
 		return TimedSize
+	case EncJSONTree:
+		return jsondoc.RootSize
 	}
 	invariants.Fail("object: a root of encoding %d is not cut", enc)
 	return 0
@@ -189,6 +194,8 @@ func BeginCut(h mem.Handle, walk int) (cut mem.Handle) {
 	case InNodesAndGroups:
 		cut = listNodes(a, root, enc)
 		cutGroups(a, root, cut, walk)
+	case InPieces:
+		cut = listPieces(a, root, walk)
 	default:
 		failParts(d.Type())
 	}
@@ -372,6 +379,8 @@ func DropCut(cut mem.Handle, t Type, walk, budget int) (more bool) {
 		return dropText(cut, budget)
 	case InNodes, InNodesAndGroups:
 		return dropSequence(cut, t, walk, budget)
+	case InPieces:
+		return dropPieces(cut, budget)
 	case InElements:
 	default:
 		failParts(t)
@@ -408,6 +417,9 @@ func EndCut(cut mem.Handle, t Type) {
 		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
 		mem.Free(mem.Handle(mem.Load64(cut, cutIndex)), mem.KindNode)
 		detach(cut)
+	case InPieces:
+		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
+		detach(cut)
 	case InElements:
 		detach(cut)
 	default:
@@ -437,6 +449,9 @@ func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 		return
 	case InNodes:
 		nodeBlocks(cut, fn)
+		return
+	case InPieces:
+		pieceBlocks(cut, fn)
 		return
 	case InElements:
 	default:

@@ -271,7 +271,7 @@ func Footprint(h mem.Handle) (size int, known bool) {
 		return size + mem.BlockSize(mem.Handle(mem.Load64(h, d.payload(h)))), true
 	case d.Type() == String:
 		return size, true
-	case PackedBytes(h) != nil:
+	case PackedBytes(h) != nil, d.Encoding() == EncJSONText:
 		return size + mem.BlockSize(Root(h)), true
 	}
 	return 0, false

@@ -23,6 +23,7 @@ const (
 	ZSet
 	Hash
 	Stream
+	JSON
 
 	TypeCount // the number of types
 )
@@ -39,6 +40,7 @@ var types = [...]typeRow{
 	ZSet:   {"zset", InElements},
 	Hash:   {"hash", InElements},
 	Stream: {"stream", InNodesAndGroups},
+	JSON:   {"ReJSON-RL", InPieces},
 }
 
 // Encoding says how a value is laid out in memory. Types may share an encoding.
@@ -57,7 +59,9 @@ const (
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks
 	EncStream
-	EncRemains // no key has it: remains.go
+	EncRemains  // no key has it: remains.go
+	EncJSONText // a small document, in its root block: json.go
+	EncJSONTree
 
 	EncodingCount // the number of encodings
 )
@@ -80,6 +84,8 @@ var encodings = [...]encodingRow{
 	EncQuicklist:   {"quicklist", listValue{}},
 	EncStream:      {"stream", streamValue{}},
 	EncRemains:     {"remains", remainsValue{}},
+	EncJSONText:    {"raw", packedValue{}},
+	EncJSONTree:    {"raw", jsonTree{}},
 }
 
 // These lines do not compile if a constant above has no row, or does not fit in the header.
@@ -117,6 +123,7 @@ const (
 	InElements                        // the elements of a table: cut.go
 	InNodes                           // a sequence of nodes: cutnodes.go
 	InNodesAndGroups                  // the same, and then consumer groups: cutgroups.go
+	InPieces                          // the text of a JSON document: json.go
 )
 
 // Name returns what TYPE replies.

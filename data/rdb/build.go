@@ -62,6 +62,7 @@ type Builder struct {
 	name    []byte  // copy of an element's name while the next string is read
 	names   nameTable
 	views   views
+	json    jsonScratch
 }
 
 // mend adds a sentence to Mended, which has a limited length.

@@ -57,6 +57,7 @@ const (
 	atGroup
 	atPending
 	atProducers
+	atJSONEnd
 )
 
 const (
@@ -90,6 +91,9 @@ func (c *Commander) Append(dst, staged []byte) []byte {
 			c.pending()
 		case atProducers:
 			c.producers()
+		case atJSONEnd:
+			c.in.bytes()
+			c.end()
 		}
 	}
 	dst, c.out, c.in.b = c.out, nil, nil
@@ -143,10 +147,16 @@ func (c *Commander) length() int {
 }
 
 // beginText begins the SET command of a string with the bytes of it that have come.
-func (c *Commander) beginText() {
+func (c *Commander) beginText() { c.beginLastArgument("SET") }
+
+// beginLastArgument begins a command whose arguments are the key, args, and the string in the next frame.
+func (c *Commander) beginLastArgument(name string, args ...string) {
 	b, _, left := c.in.next()
-	c.out = resp.AppendArrayHead(c.out, 3)
-	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte("SET")), c.key)
+	c.out = resp.AppendArrayHead(c.out, 3+len(args))
+	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte(name)), c.key)
+	for _, arg := range args {
+		c.out = resp.AppendBulk(c.out, []byte(arg))
+	}
 	c.left = len(b) + left
 	c.out = append(append(append(c.out, '$'), c.int(int64(c.left))...), '\r', '\n')
 	c.at = atText
@@ -156,10 +166,16 @@ func (c *Commander) beginText() {
 // text adds the next bytes of a string.
 func (c *Commander) text(b []byte) {
 	c.out = append(c.out, b...)
-	if c.left -= len(b); c.left == 0 {
-		c.out = append(c.out, '\r', '\n')
-		c.end()
+	c.left -= len(b)
+	if c.left > 0 {
+		return
 	}
+	c.out = append(c.out, '\r', '\n')
+	if c.valueType == typeModule {
+		c.at = atJSONEnd
+		return
+	}
+	c.end()
 }
 
 // end ends the open key.

@@ -29,7 +29,9 @@ type moduleType struct {
 }
 
 // modules has a row for each type. The rows have no field names, so that the compiler asks for every field.
-var modules = []moduleType{}
+var modules = []moduleType{
+	{jsonModule, []uint64{jsonAsNodes, jsonWithIndex, jsonAsText, jsonAsCBOR}, (*Builder).buildJSON, &jsonCommands},
+}
 
 // redisModuleType is the number that Redis has in digests for the types of all modules.
 const redisModuleType = 5

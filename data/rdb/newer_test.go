@@ -199,7 +199,7 @@ type scan struct {
 func newerScans() []scan {
 	const plain = "\x00\x01k\x01v"
 	due := "\xfc" + le(5000) + "\xf9\x07"
-	module := "\x07\x01m\x81" + string(binary.BigEndian.AppendUint64(nil, moduleID("ReJSON-RL", 3))) + "\x05\x02{}\x00"
+	module := "\x07\x01m\x81" + string(binary.BigEndian.AppendUint64(nil, moduleID("TSDB-TYPE", 3))) + "\x05\x02{}\x00"
 	return []scan{
 		{"templates", "REDIS0015\xf5\x03lib\xf2\x05\x02\x01a\x01b\xf2\x06\x01\x01c\xfe\x02" + due + "\x20\x01x\x05\x011\x012" + "\x1e\x01y" + sized(triples("6", "3")) + plain,
 			[]string{"function lib", `2 x 5000 7 -1 hash-template-array "a"="1" "b"="2"`, `2 y -1 -1 -1 hash-template-listpack "c"="3"`, `2 k -1 -1 -1 string "v"`}},
@@ -210,7 +210,7 @@ func newerScans() []scan {
 		{"types that are not here", "REDIS0017\x1c\x01a\x03\x01\x09\x01\x00\x01x\x02\x01" + le(4) + "\x03\x02" + le(4) + "\x21\x01b\x05\x03abc\x24\x01c\x09" + module + plain,
 			[]string{"0 a -1 -1 -1 array kvorum has no arrays (RDB version 17)", "0 b -1 -1 -1 bitmap kvorum has no native bitmaps (RDB version 17)",
 				"0 c -1 -1 -1 gcra kvorum has no rate limiters (GCRA) (RDB version 17)",
-				"0 m -1 -1 -1 module-value The RDB file contains module data I can't load: no matching module type 'ReJSON-RL' (JSON, version 3 of its form; RDB version 17)",
+				"0 m -1 -1 -1 module-value The RDB file contains module data I can't load: no matching module type 'TSDB-TYPE' (time series, version 3 of its form; RDB version 17)",
 				`0 k -1 -1 -1 string "v"`}},
 		{"Redis Enterprise", "REDIS0012\x79\x05\x6b\x40\x43" + plain, []string{`0 k -1 -1 -1 string "v"`}},
 		{"Valkey", "VALKEY080\xf4\x05\x01\x01" + due + "\x16\x01h\x01\x01f\x01v" + le(9) + plain,

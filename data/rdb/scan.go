@@ -49,6 +49,7 @@ type Item struct {
 	module uint64  // id of the type, if it is that of a module
 
 	Name, Text     []byte // name and text of an aux field; a function has only Text, a module only Name
+	SearchIndexes  bool   // the data of a module are search indexes
 	Keys, Volatile uint64 // number of keys of a database, and of those with a TTL
 }
 
@@ -311,7 +312,7 @@ func (s *Scanner) operation(op byte) (done bool) {
 		it.Kind, it.Name = KindModule, moduleName(in.length())
 		in.length() // opcode of the number that follows
 		in.length() // when the module wants to read its data
-		in.skipModule()
+		it.SearchIndexes = in.skipModuleAux(it.Name)
 		return true
 	case opEOF:
 		s.end()
@@ -339,7 +340,7 @@ func (s *Scanner) ownOperation(op byte) (done bool) {
 		class := s.in.skipKeyMeta()
 		if !s.metaTold {
 			s.metaTold = true
-			s.item.Kind, s.item.Name = KindModule, class
+			s.item.Kind, s.item.Name, s.item.SearchIndexes = KindModule, class, false
 			return true
 		}
 	}

@@ -53,7 +53,7 @@ func (f *Form) StageKey(dst []byte, rec mem.Handle) []byte {
 }
 
 // StageHead appends the frames of a key before the parts of its value, which must be one that can
-// be split. items is the number of elements, or of bytes of a string; nodes is the number of nodes
+// be split. items is the number of elements, or of bytes of a string or JSON text; nodes is the number of nodes
 // of a list or a stream. The bytes of a string follow without frames.
 func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	d := object.Load(rec)
@@ -65,6 +65,8 @@ func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	dst = f.stageStart(dst, rec, t)
 	dst = appendString(dst, object.Key(rec))
 	switch {
+	case d.Type() == object.JSON:
+		return appendLongFrame(appendJSONStart(dst), items)
 	case t == typeHashDue:
 		dst = appendWordFrame(dst, baseParted)
 	case d.Type() == object.Stream:

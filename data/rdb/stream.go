@@ -109,8 +109,11 @@ func (f *Form) stageTail(dst []byte, s *stream.Stream) []byte {
 // StageFollow returns what follows the nodes of a stream when its pending entries are staged one by
 // one: first the frames of the counters, then for each group its frames without pending entries,
 // then perhaps those of the producers. The pending entries of a group (StageClaim) have to follow the
-// frames of the group.
+// frames of the group. For a JSON document it returns the frame after its text.
 func (f *Form) StageFollow(rec mem.Handle) [][]byte {
+	if object.Load(rec).Type() == object.JSON {
+		return [][]byte{appendModuleEnd(nil)}
+	}
 	form := f.ofStream(rec)
 	var s stream.Stream
 	var buf []byte

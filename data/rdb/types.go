@@ -31,6 +31,7 @@ var codecs = [...]codecRow{
 	object.ZSet:   {zsetCodec{}, 3},
 	object.Hash:   {hashCodec{}, 4},
 	object.Stream: {streamCodec{}, 6},
+	object.JSON:   {jsonCodec{}, redisModuleType},
 }
 
 // This line does not compile if a data type has no row in codecs.

@@ -177,7 +177,7 @@ func (s *Snapshot) Head(_ int, rec mem.Handle, left int) (before []byte, follow 
 	switch object.Load(rec).Type().Parts() {
 	case object.InNodes:
 		items = object.Items(rec)
-	case object.InNodesAndGroups:
+	case object.InNodesAndGroups, object.InPieces:
 		follow = s.stager.StageFollow(rec)
 	}
 	return s.stager.StageHead(nil, rec, items, left), follow

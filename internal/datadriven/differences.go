@@ -69,7 +69,7 @@ var differences = []difference{
 	{valkey9, "servercmd/latency_monitor", `LATENCY LATEST`, "", "", "more fields"},
 	{redis8, "streamcmd/.*", `XINFO STREAM`, "", "", "more fields, for IDMP"},
 	{redis8, "streamcmd/xgroup", `XINFO GROUPS s$`, "", "", "ENTRIESREAD is cut to the entries that were added"},
-	{both, "aclcmd/others", `ACL CAT( blocking)?$`, "", "", "more commands and categories"},
+	{both, "aclcmd/others", `ACL CAT blocking$`, "", "", "more commands"},
 	{valkey9, "aclcmd/.*", `ACL (GETUSER|LIST)`, "", "", "each user has alldbs"},
 	{redis8, "servercmd/config", `CONFIG GET \*slowlog\*`, "", "", "more directives"},
 	{both, "(key|str)cmd/.*", `OBJECT ENCODING`, `^\$[36]$`, `/\$$[36]/`, "other strings are embedded"},

@@ -483,8 +483,24 @@ func (l *loader) otherItem(it *rdb.Item) error {
 		}
 	// COMPAT: load-errors: the keys are worth more than what a module stored beside them.
 	case rdb.KindModule:
+		if it.SearchIndexes {
+			return l.dropSearchIndexes()
+		}
 		l.d.log.Warningf("The RDB file contains AUX module data I can't load: no matching module '%s'. It is passed over.", it.Name)
 	}
+	return nil
+}
+
+// errSearchIndexes ends the load of data with search indexes that must not be dropped.
+var errSearchIndexes = errors.New("the data include search indexes, which kvorum does not support; " +
+	"set 'rdb-drop-search-indexes yes' to load the keys without them")
+
+// dropSearchIndexes passes over search indexes, if the operator allows it.
+func (l *loader) dropSearchIndexes() error {
+	if !l.d.Settings.Load().DropSearchIndexes {
+		return errSearchIndexes
+	}
+	l.d.log.Warningf("Dropped the search indexes of %s, as rdb-drop-search-indexes allows. The indexed keys are loaded.", l.name)
 	return nil
 }
 
@@ -570,6 +586,10 @@ func (l *loader) explain(err error) {
 	}
 	if l.o.dbs != nil { // data from a master
 		log.Warningf("Internal error in RDB reading the data %s: %s", l.name, err)
+		return
+	}
+	if errors.Is(err, errSearchIndexes) {
+		log.Causef("Cannot load %s: %s", l.name, err)
 		return
 	}
 	if errors.Is(err, rdb.ErrCorrupt) {

@@ -38,6 +38,8 @@ type Settings struct {
 	// SkipUnreadable is rdb-skip-unreadable-keys: load the file without the parts that cannot be
 	// read.
 	SkipUnreadable bool
+	// DropSearchIndexes is rdb-drop-search-indexes: load data that include search indexes, without the indexes.
+	DropSearchIndexes bool
 
 	SyncOften bool  // rdb-save-incremental-fsync
 	SaveDelay int64 // rdb-key-save-delay, in microseconds per key

@@ -200,6 +200,8 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		c.say("AUX FIELD %s = '%s'", it.Name, it.Text)
 	case it.Kind == rdb.KindSelect:
 		c.say("Selecting DB ID %d", it.DB)
+	case it.Kind == rdb.KindModule && it.SearchIndexes:
+		c.say("MODULE AUX for: %s (search indexes: a server loads the file only with rdb-drop-search-indexes yes)", it.Name)
 	case it.Kind == rdb.KindModule:
 		c.say("MODULE AUX for: %s", it.Name)
 	case it.Kind == rdb.KindKey:

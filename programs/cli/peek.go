@@ -34,7 +34,7 @@ func (s *session) peek(key string) error {
 	v, known := client.KeyTypeOf(name)
 	text := name
 	if known {
-		n, err := s.follow([]string{v.Length, key})
+		n, err := s.follow(v.LengthFor(key))
 		if err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 // groups are the groups of COMMAND DOCS in the order of the page.
 var groups = []struct{ name, title string }{
 	{"string", "Strings"}, {"bitmap", "Bitmaps"}, {"hyperloglog", "HyperLogLog"}, {"hash", "Hashes"}, {"list", "Lists"},
-	{"set", "Sets"}, {"sorted-set", "Sorted sets"}, {"stream", "Streams"}, {"geo", "Geospatial indexes"}, {"generic", "Keys"},
-	{"pubsub", "Pub/Sub"}, {"transactions", "Transactions"}, {"scripting", "Scripts and functions"},
+	{"set", "Sets"}, {"sorted-set", "Sorted sets"}, {"stream", "Streams"}, {"geo", "Geospatial indexes"}, {"json", "JSON"},
+	{"generic", "Keys"}, {"pubsub", "Pub/Sub"}, {"transactions", "Transactions"}, {"scripting", "Scripts and functions"},
 	{"connection", "Connections"}, {"server", "Server"}, {"cluster", "Cluster"}, {"sentinel", "Sentinel"},
 }
 

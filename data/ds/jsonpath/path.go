@@ -40,7 +40,7 @@ type SyntaxError struct {
 
 // Error returns a text that begins as the one of Redis does.
 func (e *SyntaxError) Error() string {
-	return fmt.Sprintf("Error occurred at position %d, expected %s", e.Position, e.Expected)
+	return fmt.Sprintf("Error occurred at position %d, expected one of the following: %s", e.Position, e.Expected)
 }
 
 type segmentKind uint8

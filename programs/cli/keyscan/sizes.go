@@ -1,6 +1,7 @@
 package keyscan
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -156,7 +157,7 @@ func (s *sizes) request(k *kind, key []byte) [][]byte {
 	case k == nil || !s.memory && k.command == "":
 		return nil
 	case !s.memory:
-		return [][]byte{[]byte(k.command), key}
+		return append(bytes.Fields([]byte(k.command)), key)
 	case s.samples == 0:
 		return [][]byte{[]byte("MEMORY"), []byte("USAGE"), key}
 	}

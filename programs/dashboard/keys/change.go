@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"kvorum/base/num"
+	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -113,9 +114,11 @@ func (e *edit) add() error {
 		"set":    {"SADD", e.key, e.value},
 		"zset":   {"ZADD", e.key, e.Score, e.value},
 		"stream": {"XADD", e.key, "*", e.name, e.value},
+
+		client.JSONType: {"JSON.SET", e.key, "$", e.value},
 	}[e.Type]
 	switch {
-	case write == nil, e.Type == "string" && e.Change.Do == "add":
+	case write == nil, (e.Type == "string" || e.Type == client.JSONType) && e.Change.Do == "add":
 		return text.Say("error.unknown", e.Type)
 	case e.Change.Do == "create":
 		return e.guarded(func() error {
@@ -150,6 +153,8 @@ func (e *edit) set() error {
 	switch e.Type {
 	case "string":
 		return e.setString()
+	case client.JSONType:
+		return e.guarded(e.unchanged("JSON.GET"), []string{"JSON.SET", e.key, "$", e.value})
 	case "list":
 		return e.guarded(e.unchanged("LINDEX", e.name), []string{"LSET", e.key, e.name, e.value})
 	case "hash":

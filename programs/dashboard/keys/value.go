@@ -59,7 +59,7 @@ type Page struct {
 	Node     string    `json:"node"`
 	Type     string    `json:"type"`
 	TTLMs    int64     `json:"ttl"`    // time to live; -1 without a TTL
-	Length   int64     `json:"length"` // bytes of a string, else elements
+	Length   int64     `json:"length"` // bytes of a string or of a JSON document, else elements
 	Memory   int64     `json:"memory"` // bytes of memory; 0 if the person may not ask
 	Elements []Element `json:"elements"`
 	Next     string    `json:"next"` // where the next page begins; "" if there is none
@@ -175,7 +175,7 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 		if !known {
 			return nil // the type of a module: its TTL can be changed, and the key deleted
 		}
-		if v, err = c.about(t.Length); err != nil {
+		if v, err = c.send(t.LengthFor(c.key)...); err != nil {
 			return err
 		}
 		page.Length = v.Int
@@ -192,6 +192,8 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 
 func (p *Page) read(c keyConn, from, match string) error {
 	switch {
+	case p.Type == client.JSONType:
+		return p.readJSON(c)
 	case p.Type == "stream":
 		return p.readStream(c, from)
 	case p.Type == "hash", p.Type == "set", p.Type == "zset" && match != "":
@@ -244,6 +246,20 @@ func (p *Page) readString(c keyConn, first int64) error {
 		p.Cardinality = cardinality(v.Str)
 	}
 	p.Elements = append(p.Elements, e)
+	return nil
+}
+
+// readJSON shows a document as one element. Of a long one it shows the beginning.
+func (p *Page) readJSON(c keyConn) error {
+	v, err := c.elements("JSON.GET")
+	if err != nil {
+		return err
+	}
+	d := plainDatum(&v, pieceBytes)
+	if len(v.Str) == d.Size {
+		d.Format, d.Readable = readable(v.Str, wholeBytesMax/4)
+	}
+	p.Length, p.Elements = int64(d.Size), []Element{{Value: d}}
 	return nil
 }
 

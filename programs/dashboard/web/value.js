@@ -5,7 +5,8 @@ import { groupsView, reloadGroup, streamID } from './groups.js';
 import { area, askFor, button, check, choice, failure, field, form, isShown, nodeLink, switches } from './parts.js';
 import { t, phrase, whole, bytes, duration } from './words.js';
 
-export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
+export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', 'ReJSON-RL'];
+const isText = (type) => type === 'string' || type === 'ReJSON-RL'; // the value is shown and edited as one text
 const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
 
 let open = null; // {place, listChanged, starts, match, jump, raw, geo, page, error}; starts has the beginnings of this page and of those before
@@ -176,7 +177,7 @@ function elements(page) {
   const list = page.elements ?? [];
   if (!types.includes(page.type)) return h('p.quiet', t('value.foreign'));
   if (page.cardinality !== undefined && !open.raw) return h('p.string', t('value.cardinality', whole(page.cardinality)));
-  if (page.type === 'string') return list.map((e) => h('div.string', { tabindex: 0, role: 'region', 'aria-label': t('column.value') }, datum(e.value)));
+  if (isText(page.type)) return list.map((e) => h('div.string', { tabindex: 0, role: 'region', 'aria-label': t('column.value') }, datum(e.value)));
   const columns = columnsOf(page);
   return h('div.scrolls', h('table.facts.elements', page.groups && h('caption', t('value.entries')),
     h('thead', h('tr', columns.map(([title, kind]) => (title ? h('th', { scope: 'col', class: kind === 'number' && kind }, t(title)) : h('td'))))),
@@ -203,11 +204,11 @@ export function valueView() {
   return h('section.card.value', { key: place, 'aria-label': t('column.value'), tabindex: -1, mount: (e) => e.focus() },
     h('h2.data', h('bdi', place.key || '""')), failure(open.error),
     page && [
-      h('p.about', h('span.type', page.type), h('span', page.type === 'string' ? bytes(page.length) : t('count.elements', whole(page.length))),
+      h('p.about', h('span.type', page.type), h('span', isText(page.type) ? bytes(page.length) : t('count.elements', whole(page.length))),
         page.memory > 0 && h('span', t('value.memory', bytes(page.memory))),
         h('span', page.ttl < 0 ? t('value.lasting') : t('value.ttl', duration(page.ttl * 1000))), nodeLink(page.node)),
       h('div.buttons',
-        page.type === 'string' ? button(t('edit'), () => edit(page.elements[0])) : types.includes(page.type) && button(t('value.add'), add),
+        isText(page.type) ? button(t('edit'), () => edit(page.elements[0])) : types.includes(page.type) && button(t('value.add'), add),
         button(t('value.expire'), () => expire(null)), button(t('value.rename'), rename), button(t('reload'), load), button(t('value.delete'), deleteKey, { class: 'grave' }),
         formats.length > 0 && switches(t('value.form'), open.raw, [[false, formats.join(' / ')], [true, t('value.raw')]], (raw) => { open.raw = raw; }),
         mayBeGeo && switches(t('value.scores'), open.geo, [[false, t('column.score')], [true, t('value.geo')]], (geo) => { open.geo = geo; })),

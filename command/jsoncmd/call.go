@@ -1,0 +1,216 @@
+package jsoncmd
+
+import (
+	"bytes"
+	"errors"
+
+	"kvorum/base/num"
+	"kvorum/command"
+	"kvorum/data/ds/jsondoc"
+	"kvorum/data/ds/jsonpath"
+	"kvorum/data/keyspace"
+	"kvorum/data/object"
+)
+
+// call is a running command, with scratch memory that its Ctx keeps for the next one.
+//
+// A method that returns ok == false has ended the command: it has replied an error, or the command leaves the
+// loop, or nobody waits for the reply any more. The handler then returns.
+type call struct {
+	*command.Ctx
+
+	parser jsondoc.Parser
+	editor jsondoc.Editor
+	finder jsonpath.Finder
+	path   jsonpath.Path
+	pause  func() // calls step
+
+	text    []byte // the canonical text of arguments
+	out     []byte // text that is replied or stored
+	order   []int
+	results []result
+	groups  []group
+
+	// The open key, and its document if it exists.
+	key   keyspace.Key
+	entry keyspace.Entry
+	doc   jsondoc.Doc
+
+	work    int  // done or announced so far, in elements as Ctx.Long counts them
+	draft   bool // doc is a copy, which no key has yet
+	stopped bool // the command leaves the loop, or nobody waits for its reply
+	changed bool // a key has been changed, so others must not run before the command ends
+}
+
+const (
+	// textPerElement is how many bytes of text are parsed or scanned in the time of one element of a long command.
+	textPerElement = 32
+	// After a command with more work or a longer buffer, the scratch memory is given up.
+	keptWorkMax  = 1 << 14
+	keptBytesMax = 256 << 10
+)
+
+func begin(c *command.Ctx) *call {
+	x, _ := c.JSON.(*call)
+	if x == nil {
+		x = new(call)
+		x.pause = func() { x.step() }
+		x.parser.Pause, x.editor.Pause, x.finder.Progress = x.pause, x.pause, x.progress
+		c.JSON = x
+	}
+	x.Ctx, x.work = c, 0
+	x.draft, x.stopped, x.changed = false, false, false
+	x.text, x.out = x.text[:0], x.out[:0]
+	x.finder.Reset()
+	return x
+}
+
+func (x *call) end() {
+	if x.work > keptWorkMax || cap(x.text)+cap(x.out)+x.editor.ScratchBytes() > keptBytesMax {
+		x.JSON = nil
+	}
+}
+
+// step is Ctx.Step, where that is allowed. A command that writes always goes on.
+func (x *call) step() (ok bool) {
+	if !x.changed && !x.stopped && !x.Step() {
+		x.stopped = x.Spec.Flags&command.Write == 0
+	}
+	return !x.stopped
+}
+
+// announce adds work that is about to be done. With enough of it, the command leaves the loop.
+func (x *call) announce(elements int) (ok bool) {
+	x.work += elements
+	if !x.changed && !x.stopped {
+		x.stopped = x.Long(x.work)
+	}
+	return !x.stopped
+}
+
+// progress counts work whose amount was not known in advance.
+func (x *call) progress(elements int) (ok bool) {
+	x.LookSoon()
+	return x.announce(elements) && x.step()
+}
+
+// fail replies an error.
+func (x *call) fail(text string) (ok bool) {
+	x.Err(text)
+	return false
+}
+
+// open looks up key i. It may be absent.
+func (x *call) open(i int) (ok bool) {
+	return x.lookUp(i) || x.fail(errWrongType)
+}
+
+// lookUp is open without a reply. It reports whether the key is absent or a document.
+func (x *call) lookUp(i int) bool {
+	x.key = x.Keys[i]
+	if x.Spec.Flags&command.Write != 0 {
+		x.entry = x.Write(i)
+	} else {
+		x.entry = x.Read(i)
+	}
+	switch {
+	case !x.entry.OK():
+	case x.entry.Type() != object.JSON:
+		return false
+	default:
+		x.doc = object.JSONOf(x.entry.Rec)
+	}
+	return true
+}
+
+// openExisting is open for a command that fails without its key.
+func (x *call) openExisting() (ok bool) {
+	return x.open(0) && (x.entry.OK() || x.fail(errNoKey))
+}
+
+var legacyRoot = []byte(".")
+
+// pathAt returns argument i, or the default path if there are fewer arguments.
+func (x *call) pathAt(i int) []byte {
+	if i < len(x.Args) {
+		return x.Args[i]
+	}
+	return legacyRoot
+}
+
+// compile compiles a path for evaluate.
+func (x *call) compile(path []byte) error {
+	x.work += len(path) / textPerElement
+	return x.path.Compile(path)
+}
+
+// find returns the matches of a path in the open document.
+func (x *call) find(path []byte) (matches []jsonpath.Match, ok bool) {
+	if err := x.compile(path); err != nil {
+		return nil, x.fail("-" + err.Error())
+	}
+	return x.evaluate()
+}
+
+// evaluate is find for the path that was compiled last. Only a command that writes gets the paths of the matches.
+func (x *call) evaluate() (matches []jsonpath.Match, ok bool) {
+	matches, err := x.finder.Find(&x.path, x.doc.Value(), x.Spec.Flags&command.Write != 0)
+	if err != nil && !errors.Is(err, jsonpath.ErrStopped) {
+		x.Err("-ERR " + err.Error())
+	}
+	return matches, err == nil
+}
+
+// value is a parsed argument.
+type value struct {
+	text  []byte // canonical
+	depth int
+}
+
+// fitsAt reports whether v may be put in so many containers.
+func (v value) fitsAt(depth int) bool { return depth+v.depth <= jsondoc.DepthMax }
+
+// parse appends the canonical text of an argument to x.text. code begins the reply to a syntax error, which in Redis
+// depends on the command.
+func (x *call) parse(arg []byte, code string) (v value, ok bool) {
+	if !x.announce(len(arg) / textPerElement) {
+		return v, false
+	}
+	from := len(x.text)
+	text, err := x.parser.Append(x.text, arg)
+	switch {
+	case err == nil:
+		x.text = text
+		return value{text[from:], x.parser.Depth}, true
+	case errors.Is(err, jsondoc.ErrEncoding):
+		return v, x.fail(errNotUTF8)
+	case errors.Is(err, jsondoc.ErrSize):
+		return v, x.fail(errSize)
+	}
+	return v, x.fail(code + err.Error())
+}
+
+// The codes of parse.
+const (
+	noCode  = "-"
+	errCode = "-ERR "
+)
+
+// integer returns argument i as an integer.
+func (x *call) integer(i int) (n int, ok bool) {
+	n64, ok := num.ParseInt64(x.Args[i])
+	return int(n64), ok || x.fail(errNotInt)
+}
+
+// operand returns the argument that follows the option at i.
+func (x *call) operand(i int) (arg []byte, ok bool) {
+	if i+1 == len(x.Args) {
+		return nil, x.fail(x.Spec.ErrArity())
+	}
+	return x.Args[i+1], true
+}
+
+// is reports whether an argument is a word, in any case.
+func is(arg []byte, word string) bool {
+	return len(arg) == len(word) && bytes.EqualFold(arg, []byte(word))
+}
