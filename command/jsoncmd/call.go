@@ -30,6 +30,7 @@ type call struct {
 	order   []int
 	results []result
 	groups  []group
+	single  [1]jsonpath.Match // of replyText
 
 	// The open key, and its document if it exists.
 	key   keyspace.Key

@@ -94,8 +94,10 @@ func (x *call) store(doc jsondoc.Doc) {
 		// The keyspace frees a tree in slices, or leaves it to the snapshots that still read it.
 		due, access := object.Due(old), object.Load(old).Access()
 		x.DB.Delete(x.key, x.entry)
-		x.DB.Place(x.key, object.NewJSON(arena, x.key.Bytes, doc, access), due, access)
-		x.entry = x.DB.Find(x.key)
+		x.entry = x.DB.Add(x.key, object.NewJSON(arena, x.key.Bytes, doc, access))
+		if due >= 0 {
+			x.entry = x.DB.SetExpire(x.key, x.entry, due)
+		}
 	}
 }
 

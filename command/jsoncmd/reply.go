@@ -128,7 +128,8 @@ func (x *call) replyFormatted(t *composition, style *jsondoc.Style) (ok bool) {
 
 // replyText replies the text of a value.
 func (x *call) replyText(v jsondoc.Value, style *jsondoc.Style) (ok bool) {
-	return x.replyComposition(&composition{groups: []group{{matches: []jsonpath.Match{{Value: v}}}}, legacy: true}, style)
+	x.single[0].Value = v
+	return x.replyComposition(&composition{groups: []group{{matches: x.single[:]}}, legacy: true}, style)
 }
 
 // announceScan announces that the whole text of the matches is scanned for a reply.
