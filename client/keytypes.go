@@ -18,6 +18,7 @@ type KeyType struct {
 	// Whole are the commands that read all of a value.
 	Whole []KeyCommand
 
+	Module    bool // in Redis a module provides the type, so not every server has it
 	Pairs     bool // in the replies to Sample and Whole, every second element belongs to the one before
 	Scores    bool // the second element of each pair is a floating-point number
 	Unordered bool // the order of the elements in these replies depends on the server
@@ -75,7 +76,7 @@ var keyTypes = []KeyType{
 		Whole:  []KeyCommand{{"XRANGE", "KEY", "-", "+"}, {"XINFO", "GROUPS", "KEY"}},
 	},
 	{
-		Name: JSONType, Length: "JSON.DEBUG MEMORY", Unit: "bytes",
+		Name: JSONType, Length: "JSON.DEBUG MEMORY", Unit: "bytes", Module: true,
 		Sample: KeyCommand{"JSON.TYPE", "KEY"}, // no command reads only the start of a document
 		Whole:  []KeyCommand{{"JSON.GET", "KEY"}},
 	},

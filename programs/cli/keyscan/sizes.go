@@ -25,7 +25,9 @@ type kind struct {
 // kinds returns the types of keys that every server has.
 func kinds() (all []*kind) {
 	for _, t := range client.KeyTypes() {
-		all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
+		if !t.Module {
+			all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
+		}
 	}
 	return all
 }
@@ -144,6 +146,9 @@ func (s *sizes) kind(name string) *kind {
 		}
 	}
 	k := &kind{name: name, unit: "?"}
+	if t, ok := client.KeyTypeOf(name); ok {
+		k.command, k.unit = t.Length, t.Unit
+	}
 	if s.memory {
 		k.unit = "bytes"
 	}
