@@ -176,6 +176,23 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 	})
 }
 
+func TestJSONDocumentCanBeChanged(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, here, true)
+	p := startPage(t, "--connect", s.address())
+	p.awaitWell(group(s.address()))
+	place := keys.Place{Key: "doc"}
+	p.must("change", keys.Change{Place: place, Do: "create", Type: "ReJSON-RL", Value: keys.Datum{Text: `{ "a": 1 }`}}, nil)
+	old := p.read("doc", "").Elements[0].Value
+	if old.Text != `{"a":1}` || old.Format != "JSON" {
+		t.Errorf("the document is shown as %+v", old)
+	}
+	set := keys.Change{Place: place, Do: "set", Type: "ReJSON-RL", Old: old, Value: keys.Datum{Text: "[2]"}}
+	p.must("change", set, nil)
+	p.refuses("Another client has changed", "change", set)
+	s.want("[2]", "JSON.GET", "doc")
+}
+
 // An edit adds the new member and removes the old one, and a transaction goes on after a command that has failed.
 func TestWrongScoreLosesNoMember(t *testing.T) {
 	withBoth(t, func(t *testing.T, p *page, s *server) {

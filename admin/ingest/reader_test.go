@@ -1,0 +1,20 @@
+package ingest
+
+import (
+	"testing"
+
+	"kvorum/client"
+	"kvorum/resp"
+)
+
+func TestDocumentsAreComparedByValue(t *testing.T) {
+	text := func(document string) string {
+		return valueText(client.JSONType, &resp.Value{Type: '$', Str: []byte(document)})
+	}
+	if text(`{"a":2.50,"b":[1e3]}`) != text(`{"b":[1000.0],"a":2.5}`) {
+		t.Error("the spelling of numbers or the order of members counts")
+	}
+	if text(`[9007199254740992]`) == text(`[9007199254740993]`) {
+		t.Error("two large integers are taken for the same")
+	}
+}
