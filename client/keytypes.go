@@ -18,6 +18,7 @@ type KeyType struct {
 	// Whole are the commands that read all of a value.
 	Whole []KeyCommand
 
+	Module    bool // in Redis a module provides the type, so not every server has it
 	Pairs     bool // in the replies to Sample and Whole, every second element belongs to the one before
 	Scores    bool // the second element of each pair is a floating-point number
 	Unordered bool // the order of the elements in these replies depends on the server
@@ -39,6 +40,9 @@ func (c KeyCommand) For(key string) []string {
 
 // LengthFor returns the words of the command Length for a key.
 func (t KeyType) LengthFor(key string) []string { return append(strings.Fields(t.Length), key) }
+
+// JSONType is what TYPE replies for a JSON document.
+const JSONType = "ReJSON-RL"
 
 // keyTypes has the order in which redis-cli reports the types.
 var keyTypes = []KeyType{
@@ -75,29 +79,34 @@ var keyTypes = []KeyType{
 	// No command reads all of a probabilistic value in a form that two servers agree on. Whole reads what does not depend on chance,
 	// or on when a t-digest was merged.
 	{
-		Name: "MBbloom--", Length: "BF.CARD", Unit: "items", Sketch: true,
+		Name: "MBbloom--", Length: "BF.CARD", Unit: "items", Module: true, Sketch: true,
 		Sample: KeyCommand{"BF.INFO", "KEY"},
 		Whole:  []KeyCommand{{"BF.DEBUG", "KEY"}, {"BF.SCANDUMP", "KEY", "1"}},
 	},
 	{
-		Name: "MBbloomCF", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Name: "MBbloomCF", Length: "MEMORY USAGE", Unit: "bytes", Module: true, Sketch: true,
 		Sample: KeyCommand{"CF.INFO", "KEY"},
 		Whole:  []KeyCommand{{"CF.DEBUG", "KEY"}, {"CF.SCANDUMP", "KEY", "1"}},
 	},
 	{
-		Name: "CMSk-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Name: "CMSk-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Module: true, Sketch: true,
 		Sample: KeyCommand{"CMS.INFO", "KEY"},
 		Whole:  []KeyCommand{{"CMS.INFO", "KEY"}},
 	},
 	{
-		Name: "TopK-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Name: "TopK-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Module: true, Sketch: true,
 		Sample: KeyCommand{"TOPK.INFO", "KEY"},
 		Whole:  []KeyCommand{{"TOPK.INFO", "KEY"}},
 	},
 	{
-		Name: "TDIS-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Sketch: true,
+		Name: "TDIS-TYPE", Length: "MEMORY USAGE", Unit: "bytes", Module: true, Sketch: true,
 		Sample: KeyCommand{"TDIGEST.INFO", "KEY"},
 		Whole:  []KeyCommand{{"TDIGEST.MIN", "KEY"}, {"TDIGEST.MAX", "KEY"}},
+	},
+	{
+		Name: JSONType, Length: "JSON.DEBUG MEMORY", Unit: "bytes", Module: true,
+		Sample: KeyCommand{"JSON.TYPE", "KEY"}, // no command reads only the start of a document
+		Whole:  []KeyCommand{{"JSON.GET", "KEY"}},
 	},
 }
 

@@ -100,6 +100,7 @@ const (
 	CatCMS
 	CatTopK
 	CatTDigest
+	CatJSON
 	catCount = iota
 )
 
@@ -107,7 +108,7 @@ var catNames = [catCount]string{
 	"@keyspace", "@read", "@write", "@set", "@sortedset", "@list", "@hash", "@string", "@bitmap",
 	"@hyperloglog", "@geo", "@stream", "@pubsub", "@admin", "@fast", "@slow", "@blocking",
 	"@dangerous", "@connection", "@transaction", "@scripting",
-	"@bloom", "@cuckoo", "@cms", "@topk", "@tdigest",
+	"@bloom", "@cuckoo", "@cms", "@topk", "@tdigest", "@json",
 }
 
 // Names returns the names of the categories set, "@" included, in Redis's order.

@@ -56,6 +56,8 @@ var typeSamples = []typeSample{
 	{object.TopK, object.EncSketch, 1, "TOPK.RESERVE k 10# 5000 3 0.9\nTOPK.ADD k a b c item#"},
 	{object.TDigest, object.EncSketch, 1, "TDIGEST.CREATE k\nTDIGEST.ADD k #"},
 	{object.TDigest, object.EncSketch, 1, "TDIGEST.CREATE k\nTDIGEST.ADD k #" + strings.Repeat(" 7 8 9", 300)},
+	{object.JSON, object.EncJSONText, 3, `JSON.MERGE k $ {"member#":[#.5,"text",null]}`},
+	{object.JSON, object.EncJSONTree, 2000, `JSON.MERGE k $ {"a":{"member#":[#.5,"some-longer-text",null]}}`},
 }
 
 // server returns a server with the value. Its numbers begin with first.

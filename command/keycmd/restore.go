@@ -134,6 +134,9 @@ func restore(c *command.Ctx) {
 	c.W.OK()
 }
 
+// modulesCame is the version of Redis that has JSON and the probabilistic types built in. It is later than all values of compatible-with.
+const modulesCame = 800
+
 // incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
 func incompatible(c *command.Ctx, rec mem.Handle) string {
 	switch {
@@ -143,8 +146,9 @@ func incompatible(c *command.Ctx, rec mem.Handle) string {
 	case object.NewerStream(rec):
 		return errNewerStream
 	case object.Load(rec).Encoding() == object.EncSketch:
-		const came = 800
-		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", came, c.CompatibleWith)
+		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", modulesCame, c.CompatibleWith)
+	case object.Load(rec).Type() == object.JSON:
+		return command.ErrNewer("JSON", "Redis", modulesCame, c.CompatibleWith)
 	}
 	return ""
 }

@@ -43,6 +43,7 @@ type Module struct {
 
 var builtInModules = []Module{
 	{"bf", 80800, []string{"bf", "cf", "cms", "topk", "tdigest"}},
+	{"ReJSON", 80800, []string{"json"}},
 }
 
 // Modules returns the modules that the server reports: none under compatible-with, which refuses their types.

@@ -60,6 +60,8 @@ func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 		p.left = object.CutText(p.cut)
 	case object.InNodes, object.InNodesAndGroups:
 		p.left, unit = object.CutNodes(p.cut), nodeBytes
+	case object.InPieces:
+		p.left = object.CutJSON(p.cut)
 	case object.InElements:
 		p.left, unit = object.Items(rec), elementBytes
 	case object.InArrays:
@@ -194,6 +196,8 @@ func (w *Walk) stepPart(p *part, budget int) (bytes int) {
 		more = r.nodes()
 	case parts == object.InNodesAndGroups:
 		more = r.nodes() || r.groups()
+	case parts == object.InPieces:
+		more = r.pieces()
 	case parts == object.InElements:
 		more = r.table()
 	case parts == object.InArrays:
@@ -256,6 +260,29 @@ func (r *reader) arrays() (more bool) {
 		p.left--
 	}
 	return p.left > 0
+}
+
+// pieces reads a page of the text of a JSON document, and after the last one what follows the text.
+func (r *reader) pieces() (more bool) {
+	give := func(part []byte) int {
+		n := r.w.keeper.Bytes(part)
+		r.w.inTurn.bytes += int64(n)
+		r.bytes += n
+		return n
+	}
+	more = object.ReadPieces(r.p.cut, func(part []byte, kept bool) {
+		r.p.left -= len(part)
+		n := give(part)
+		if kept {
+			r.w.preserved.Add(int64(n))
+		}
+	})
+	if !more {
+		for _, b := range r.p.follow {
+			give(b)
+		}
+	}
+	return more
 }
 
 // nodes reads nodes of a list or a stream, or a page of a long node.

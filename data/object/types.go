@@ -28,6 +28,7 @@ const (
 	CountMin
 	TopK
 	TDigest
+	JSON
 
 	TypeCount // the number of types
 )
@@ -51,6 +52,8 @@ var types = [...]typeRow{
 	CountMin: {"CMSk-TYPE", InArrays},
 	TopK:     {"TopK-TYPE", InArrays},
 	TDigest:  {"TDIS-TYPE", AtOnce},
+
+	JSON: {"ReJSON-RL", InPieces},
 }
 
 // Encoding says how a value is laid out in memory. Types may share an encoding.
@@ -69,8 +72,10 @@ const (
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks
 	EncStream
-	EncSketch  // of all probabilistic types: sketch.go
-	EncRemains // no key has it: remains.go
+	EncSketch   // of all probabilistic types: sketch.go
+	EncRemains  // no key has it: remains.go
+	EncJSONText // a small document, in its root block: json.go
+	EncJSONTree
 
 	EncodingCount // the number of encodings
 )
@@ -94,6 +99,8 @@ var encodings = [...]encodingRow{
 	EncStream:      {"stream", streamValue{}},
 	EncSketch:      {"raw", sketchValue{}},
 	EncRemains:     {"remains", remainsValue{}},
+	EncJSONText:    {"raw", packedValue{}},
+	EncJSONTree:    {"raw", jsonTree{}},
 }
 
 // These lines do not compile if a constant above has no row, or does not fit in the header.
@@ -132,6 +139,7 @@ const (
 	InNodes                           // a sequence of nodes: cutnodes.go
 	InNodesAndGroups                  // the same, and then consumer groups: cutgroups.go
 	InArrays                          // the pages of several blobs: sketch.go
+	InPieces                          // the text of a JSON document: json.go
 )
 
 // Name returns what TYPE replies.

@@ -35,6 +35,7 @@ var modules = []moduleType{
 	{"CMSk-TYPE", []uint64{sketchEncoding}, (*Builder).buildCountMin, &sketchCommands},
 	{"TopK-TYPE", []uint64{sketchEncoding}, (*Builder).buildTopK, &sketchCommands},
 	{"TDIS-TYPE", []uint64{sketchEncoding}, (*Builder).buildTDigest, &sketchCommands},
+	{jsonModule, []uint64{jsonAsNodes, jsonWithIndex, jsonAsText, jsonAsCBOR}, (*Builder).buildJSON, &jsonCommands},
 }
 
 // redisModuleType is the number that Redis has in digests for the types of all modules.

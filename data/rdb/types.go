@@ -37,6 +37,7 @@ var codecs = [...]codecRow{
 	object.CountMin: {sketchCodec{}, redisModuleType},
 	object.TopK:     {sketchCodec{}, redisModuleType},
 	object.TDigest:  {sketchCodec{}, redisModuleType},
+	object.JSON:     {jsonCodec{}, redisModuleType},
 }
 
 // This line does not compile if a data type has no row in codecs.

@@ -25,7 +25,7 @@ type kind struct {
 // kinds returns the types of keys that every server has.
 func kinds() (all []*kind) {
 	for _, t := range client.KeyTypes() {
-		if !t.Sketch {
+		if !t.Module {
 			all = append(all, &kind{name: t.Name, command: t.Length, unit: t.Unit})
 		}
 	}
