@@ -92,9 +92,13 @@ type Ctx struct {
 
 	// Dirty counts changes of the data for rdb_changes_since_last_save. A request that has changed
 	// something is fed as the client sent it, unless its handler has called Effect.
-	Dirty   int
-	effects int
-	words   [][]byte // arguments of the effect being fed, kept here so that they need not escape to the heap
+	Dirty int
+	// Unsettled tells the engine that the command has used compressed values (compressed.go). Expanded is by how many
+	// bytes those have grown that it has expanded in order to change them.
+	Unsettled bool
+	Expanded  int
+	effects   int
+	words     [][]byte // arguments of the effect being fed, kept here so that they need not escape to the heap
 
 	// KeepExpired tells that CLIENT PAUSE or import-mode is in force: expired keys count as absent, but are not
 	// removed until a command that writes finds them.
@@ -124,6 +128,8 @@ type Ctx struct {
 	RunScript func(c *Ctx, s *script.Script, keys, args [][]byte, readOnly bool)
 
 	payload *Payloads
+	// Views has the temporary plain records of compressed values, until the handler returns.
+	Views keyspace.Views
 
 	Scratch [64]byte // for formatting numbers
 	Buf     []byte   // a handler may use it during a call; it grows, and is kept for the next call
@@ -230,11 +236,16 @@ func (c *Ctx) ReadKey(k keyspace.Key) keyspace.Entry {
 	c.St.Hits++
 	if !c.LRM || c.Spec.Flags&Write != 0 && len(c.Keys) == 1 { // a write with several keys only reads its sources
 		c.touch(e)
+	} else if c.Sess.Flags&NoTouch == 0 {
+		keyspace.KeepPlain(e.Rec)
+	}
+	if e.Compressed() {
+		return c.readable(k, e)
 	}
 	return e
 }
 
-// ReadNoTouch is Read without recording an access.
+// ReadNoTouch is Read without recording an access, for a command that does not look at the value.
 func (c *Ctx) ReadNoTouch(i int) keyspace.Entry {
 	e := c.find(c.Keys[i])
 	if e.OK() {
@@ -255,14 +266,31 @@ func miss(c *Ctx, k keyspace.Key) {
 }
 
 // Peek looks up key i without recording an access or counting.
-func (c *Ctx) Peek(i int) keyspace.Entry { return c.find(c.Keys[i]) }
+func (c *Ctx) Peek(i int) keyspace.Entry { return c.Plain(c.find(c.Keys[i])) }
+
+// PeekKey is Peek for a command that does not look at the value.
+func (c *Ctx) PeekKey(i int) keyspace.Entry { return c.find(c.Keys[i]) }
 
 // Write looks up key i for changing it: like Read, but hits and misses are not counted.
 func (c *Ctx) Write(i int) keyspace.Entry {
+	e := c.WriteKey(i)
+	if e.OK() && e.Compressed() {
+		return c.Expand(e)
+	}
+	return e
+}
+
+// WriteKey is Write for a command that does not look at the value: it replaces the value, or changes the name or the TTL.
+func (c *Ctx) WriteKey(i int) keyspace.Entry {
 	e := c.find(c.Keys[i])
-	if e.OK() {
-		c.DB.Preserve(c.Keys[i], e)
-		c.touch(e)
+	if !e.OK() {
+		return e
+	}
+	c.DB.Preserve(c.Keys[i], e)
+	if c.Sess.Flags&NoTouch == 0 {
+		c.Accessed(e)
+	} else {
+		keyspace.KeepPlain(e.Rec)
 	}
 	return e
 }
@@ -271,6 +299,7 @@ func (c *Ctx) Write(i int) keyspace.Entry {
 func (c *Ctx) ReadWrite(i int) keyspace.Entry {
 	e := c.Read(i)
 	if e.OK() {
+		e = c.Expand(e)
 		c.DB.Preserve(c.Keys[i], e)
 		if c.LRM {
 			c.touch(e)
@@ -415,7 +444,7 @@ func (c *Ctx) touch(e keyspace.Entry) {
 	}
 }
 
-// Accessed records an access to a record.
+// Accessed records an access to a stored record.
 func (c *Ctx) Accessed(e keyspace.Entry) {
 	if c.LFU != nil {
 		keyspace.Touch(e.Rec, c.LFU.Bump(object.Load(e.Rec).Access(), c.Now, c.Rng))

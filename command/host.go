@@ -275,6 +275,8 @@ type ReportHost interface {
 	Info(want InfoFilter, alone bool) (text, refusal string)
 	// Memory returns what the memory of the process is used for. In a Task only.
 	Memory() Memory
+	// CompressionSaving estimates from a sample how many bytes value-compression would save; 0 if it is on. In a Task only.
+	CompressionSaving() int64
 	// PurgeMemory returns free memory to the system. In a Task only.
 	PurgeMemory()
 	// ResetStats sets the counters of CONFIG RESETSTAT to zero. Exclusive handlers only.

@@ -50,6 +50,7 @@ func (p *Payloads) form(version int) rdb.Form {
 // Reply replies the value of an entry as DUMP does; off the loop it does so in parts.
 func (p *Payloads) Reply(e keyspace.Entry) {
 	c := p.c
+	e = c.Plain(e)
 	form := p.form(c.DumpForm.Version)
 	how := rdb.Options{Compress: c.DumpForm.Compress}
 	if c.long.yield != nil {
@@ -66,7 +67,7 @@ func (p *Payloads) Reply(e keyspace.Entry) {
 // Dump returns the value of an entry as an uncompressed payload for replicas and the AOF, in memory of its own.
 func (p *Payloads) Dump(e keyspace.Entry) (payload []byte) {
 	form := p.form(p.c.DumpForm.FedVersion())
-	payload, p.frames = p.finisher.AppendDump(nil, p.frames, e.Rec, &form, rdb.Options{})
+	payload, p.frames = p.finisher.AppendDump(nil, p.frames, p.c.Plain(e).Rec, &form, rdb.Options{})
 	return payload
 }
 
@@ -85,6 +86,8 @@ const (
 // Write writes the bytes of Reply to w, a writer that only this command uses, in a version of the RDB format. It
 // writes large values in steps, and cuts the bytes into pieces.
 func (p *Payloads) Write(w *resp.Writer, e keyspace.Entry, version int) {
+	defer p.c.EndLookups(p.c.Lookups()) // MIGRATE writes any number of keys
+	e = p.c.Plain(e)
 	form, how := p.form(version), rdb.Options{Compress: p.c.DumpForm.Compress}
 	if size, known := object.Footprint(e.Rec); known && size <= payloadAtOnce {
 		p.out, p.frames = p.finisher.AppendDump(p.out[:0], p.frames, e.Rec, &form, how)
@@ -115,7 +118,7 @@ func (p *Payloads) writeParts(w *resp.Writer, e keyspace.Entry, form rdb.Form, h
 // differently.
 func (p *Payloads) SavedLength(e keyspace.Entry) int {
 	form := rdb.Form{Version: rdb.VersionTimed, NowMs: p.c.Now}
-	return p.finisher.ValueLength(e.Rec, &form, rdb.Options{Compress: p.c.DumpForm.Compress})
+	return p.finisher.ValueLength(p.c.Plain(e).Rec, &form, rdb.Options{Compress: p.c.DumpForm.Compress})
 }
 
 // Build makes the record of key k from a payload whose frame was checked. The record is in

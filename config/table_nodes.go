@@ -18,6 +18,8 @@ var persistenceRows = []Directive{
 	{Name: "rdb-version", Kind: KindInt, Min: 9, Max: 80, Default: "10", valid: validRDBVersion},
 	{Name: "compatible-with", Kind: KindEnum, Enum: olderServers, Default: "newest"},
 	{Name: "rdb-skip-unreadable-keys", Kind: KindBool, Default: "no"},
+	{Name: "value-compression", Kind: KindBool, Default: "no"},
+	{Name: "debug-value-compression", Kind: KindBool, Flags: Hidden, Default: "no"},
 	{Name: "rdb-del-sync-files", Kind: KindBool, Default: "no", NoEffect: besideData},
 	{Name: "rdb-save-incremental-fsync", Kind: KindBool, Default: "yes"},
 	{Name: "rdb-key-save-delay", Kind: KindInt, Flags: Hidden, Min: intMin, Max: intMax, Default: "0", Unit: "us"},

@@ -21,6 +21,7 @@ import (
 // that a command needs wherever the command comes from:
 //
 //   - it prepares the context: session, row, arguments, keys;
+//   - it frees the temporary copies of compressed values;
 //   - it counts the changes and feeds the effects, as one unit if there are several;
 //   - it remembers which keys a client that caches has read;
 //   - it tells the clients in MONITOR, unless they have heard of the command before.
@@ -45,6 +46,9 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 		w.scripting.tell(s, spec, args)
 	}
 	spec.Handler(c)
+	if c.Unsettled {
+		w.keeper.Settle(spec, keys)
+	}
 	if (s.Task != nil || w.out.IsCut()) && w.long == nil {
 		w.leaveReply(s, start)
 	}

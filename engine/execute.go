@@ -48,6 +48,9 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		w.admission.refuse(s, spec, errOOM)
 		return
 	}
+	if s.Flags&command.Internal != 0 && flags&command.Write != 0 {
+		w.keeper.MakeFit(args)
+	}
 	if deaf(s, spec) {
 		w.admission.refuse(s, spec, errSubscribed(spec))
 		return

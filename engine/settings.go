@@ -79,6 +79,9 @@ func (e *Engine) Apply(s Settings) {
 	if s.ImportMode { // the source of the import decides which keys go
 		s.Memory.Policy = upkeep.NoEviction
 	}
+	if compressAll {
+		s.Memory.Compression = upkeep.CompressionStress
+	}
 	e.settings.Store(&s)
 	e.switchUnusual(older, s.CompatibleWith != 0)
 	e.switchUnusual(importing, s.ImportMode)

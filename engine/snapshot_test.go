@@ -17,6 +17,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/data/keyspace"
+	"kvorum/data/mem"
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
 	"kvorum/engine"
@@ -156,8 +157,10 @@ func dump(ks *keyspace.Keyspace) map[string]string {
 	for i := range ks.DBCount() {
 		for shard := range keyspace.ShardCount {
 			ks.DB(i).ScanShard(shard, func(e keyspace.Entry) {
-				name, value := content(form.StageKey(nil, e.Rec))
-				out[strconv.Itoa(i)+"/"+name] = value
+				ks.WithPlain(e.Rec, func(rec mem.Handle) {
+					name, value := content(form.StageKey(nil, rec))
+					out[strconv.Itoa(i)+"/"+name] = value
+				})
 			})
 		}
 	}

@@ -214,6 +214,7 @@ func (w *Worker) adopt(s *Settings) {
 	if !w.loads {
 		w.keeper.Adopt(&s.Memory)
 	}
+	w.keeper.AdoptCompression(&s.Memory)
 	w.time.setAccess()
 }
 

@@ -176,6 +176,12 @@ var memoryFields = []field{
 	{"active_defrag_running", func(r *report) any { running, _ := r.s.eng.Compacting(); return oneIf(running) }},
 	{"lazyfree_pending_objects", func(r *report) any { return r.s.ks.PendingObjects() }},
 	{"lazyfreed_objects", func(r *report) any { return r.s.ks.FreedObjects() }},
+	{"value_compression_enabled", func(r *report) any { return oneIf(r.s.compresses()) }},
+	{"value_compression_keys", func(r *report) any { keys, _ := r.s.ks.Compressed(); return keys }},
+	{"value_compression_saved_bytes", func(r *report) any { return r.savedBytes() }},
+	{"value_compression_dictionaries", func(r *report) any { n, _ := r.s.ks.Dictionaries().Stats(); return n }},
+	{"value_compression_trainings", func(r *report) any { _, n := r.s.ks.Dictionaries().Stats(); return n }},
+	{"used_memory_uncompressed", func(r *report) any { return r.used() + r.savedBytes() }},
 }
 
 func (r *report) peak() int64 {

@@ -54,6 +54,8 @@ func (s *Server) memoryLimit() upkeep.Limit {
 		Samples: int(s.cfg.Int("maxmemory-samples")),
 		Usec:    tenacityUsec(s.cfg.Int("maxmemory-eviction-tenacity")),
 		Lazy:    s.cfg.Bool("lazyfree-lazy-eviction"),
+
+		Compression: s.compressionMode(),
 	}
 }
 

@@ -102,6 +102,8 @@ type Server struct {
 
 	sequencer sync.WaitGroup // goroutine of the feed, which ends after all of done
 
+	compression compression
+
 	latency    latencyMonitor
 	metrics    *metricsPort
 	repl       *replnode.Node

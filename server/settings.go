@@ -12,6 +12,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/command"
 	"kvorum/config"
+	"kvorum/engine/upkeep"
 	"kvorum/persist"
 )
 
@@ -31,6 +32,9 @@ func (s *Server) applyEngine() error {
 	next.Read(s.cfg.Snapshot())
 	next.Memory = s.memoryLimit()
 	next.DumpForm.TrustSum = s.files.TrustsChecksums()
+	if next.Memory.Compression != upkeep.CompressionOff {
+		s.noteCapacity() // a load may begin before the first round of cron
+	}
 	s.eng.Apply(next)
 	s.front.Slowlog.SetOn(next.SlowlogUsec >= 0)
 	return nil

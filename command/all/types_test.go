@@ -87,7 +87,7 @@ func eachTypeSample(t *testing.T, check func(t *testing.T, v typeSample, s *engi
 
 func TestEveryTypeHasSamples(t *testing.T) {
 	var sampled, big [object.TypeCount]bool
-	encoded := [object.EncodingCount]bool{object.EncRemains: true}
+	encoded := [object.EncodingCount]bool{object.EncRemains: true, object.EncCompressed: true} // compress_test.go has the latter
 	eachTypeSample(t, func(t *testing.T, v typeSample, s *enginetest.Server) {
 		rec := recordOf(s, "k")
 		if d := object.Load(rec); d.Type() != v.of || d.Encoding() != v.enc {

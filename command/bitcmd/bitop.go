@@ -153,6 +153,7 @@ func combinePart(c *command.Ctx, op operation, dst []byte, at int) {
 	c.Buf, c.Buf2 = slices.Grow(c.Buf[:0], len(dst)), slices.Grow(c.Buf2[:0], len(dst))
 	mask, both := c.Buf[:len(dst)], c.Buf2[:len(dst)] // mask has the bits of the other sources; for ONE those that were seen twice
 	clear(mask)
+	defer c.EndLookups(c.Lookups()) // the sources are looked up again for each part
 	for i := firstSource + 1; i < len(c.Keys); i++ {
 		src := bitsOf(c, c.Peek(i))
 		src = src[min(at, len(src)):min(at+len(dst), len(src))]

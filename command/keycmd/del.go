@@ -24,7 +24,7 @@ var unlinkSpec = &command.Spec{
 func del(c *command.Ctx) {
 	n := 0
 	for i, k := range c.Keys {
-		e := c.Peek(i)
+		e := c.PeekKey(i)
 		if !e.OK() {
 			continue
 		}

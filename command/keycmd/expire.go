@@ -67,7 +67,7 @@ func expireFrom(c *command.Ctx, base, unit int64) {
 	if !ok {
 		return
 	}
-	e := c.Write(0)
+	e := c.WriteKey(0)
 	if !e.OK() || !cond.met(e.Due(), due) {
 		c.W.Int(0)
 		return

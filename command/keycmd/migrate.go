@@ -210,7 +210,7 @@ func (m *migration) leaves(c *command.Ctx) bool {
 func (m *migration) isSmall(c *command.Ctx) bool {
 	total := 0
 	for _, k := range m.keys {
-		size, known := object.Footprint(c.DB.Find(k).Rec)
+		size, known := object.PlainFootprint(c.DB.Find(k).Rec)
 		if total += size; !known || total > migrateBatch {
 			return false
 		}

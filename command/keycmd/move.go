@@ -33,7 +33,7 @@ func move(c *command.Ctx) {
 	}
 	// The key's shard is the same in all databases: its lock is held.
 	k := c.Keys[0]
-	e := c.Write(0)
+	e := c.WriteKey(0)
 	if !e.OK() || c.FindIn(to, k).OK() {
 		c.W.Int(0)
 		return

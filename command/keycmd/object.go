@@ -39,7 +39,7 @@ func objectRow(name, since, summary string, handler command.Handler) *command.Sp
 // inspect finds the key without recording an access; only hits and misses are counted. If the key
 // is absent it replies null.
 func inspect(c *command.Ctx) (e keyspace.Entry, ok bool) {
-	if e = c.Peek(0); !e.OK() {
+	if e = c.PeekKey(0); !e.OK() {
 		c.St.Misses++
 		c.W.Null()
 		return e, false
@@ -50,7 +50,7 @@ func inspect(c *command.Ctx) (e keyspace.Entry, ok bool) {
 
 func objectEncoding(c *command.Ctx) {
 	if e, ok := inspect(c); ok {
-		c.W.BulkString(object.Load(e.Rec).Encoding().Name())
+		c.W.BulkString(object.PlainEncoding(e.Rec).Name())
 	}
 }
 

@@ -11,7 +11,7 @@ var persistSpec = &command.Spec{
 }
 
 func persist(c *command.Ctx) {
-	e := c.Write(0)
+	e := c.WriteKey(0)
 	if !e.OK() || !c.DB.Persist(c.Keys[0], e) {
 		c.W.Int(0)
 		return

@@ -30,12 +30,12 @@ var renamenxSpec = &command.Spec{
 var renameArgs = []command.Arg{argKey, {Name: "newkey", Type: "key", Key: 2}}
 
 func rename(c *command.Ctx) {
-	if !c.Write(0).OK() {
+	if !c.WriteKey(0).OK() {
 		c.Err(command.ErrNoSuchKey)
 		return
 	}
 	if string(c.Keys[0].Bytes) != string(c.Keys[1].Bytes) {
-		old := c.Write(1)
+		old := c.WriteKey(1)
 		was := command.FormerOf(old)
 		if old.OK() {
 			c.DB.Drop(c.Keys[1], old)
@@ -47,11 +47,11 @@ func rename(c *command.Ctx) {
 }
 
 func renamenx(c *command.Ctx) {
-	if !c.Write(0).OK() {
+	if !c.WriteKey(0).OK() {
 		c.Err(command.ErrNoSuchKey)
 		return
 	}
-	if c.Write(1).OK() {
+	if c.WriteKey(1).OK() {
 		c.W.Int(0)
 		return
 	}

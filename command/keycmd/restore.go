@@ -70,7 +70,7 @@ func restore(c *command.Ctx) {
 		return
 	}
 	k := c.Keys[0]
-	if !o.replace && c.Write(0).OK() {
+	if !o.replace && c.WriteKey(0).OK() {
 		c.Err(errBusyKey)
 		return
 	}

@@ -120,6 +120,7 @@ func sortCommand(c *command.Ctx, mayStore bool) {
 		return
 	}
 	if e.OK() && e.Type() == object.ZSet && !c.KS.Pins.Has(c.Keys[0]) {
+		e = c.Expand(e)
 		unpack(e) // not while a long command reads the key: its value must not change then
 	}
 	if s.work(e) >= longSort && s.store == 0 && c.Sess.Flags&command.InExec == 0 {

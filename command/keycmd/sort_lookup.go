@@ -12,8 +12,9 @@ import (
 
 // lookupHere looks up keys whose shards the command has locked: it sees all of them at one moment.
 type lookupHere struct {
-	c   *command.Ctx
-	key []byte
+	c      *command.Ctx
+	key    []byte
+	copied []byte // copy of a value that was compressed
 }
 
 func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
@@ -22,11 +23,18 @@ func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	}
 	l.key = p.appendKey(l.key[:0], elem)
 	k := l.c.KS.Key(l.key)
+	mark := l.c.Lookups()
 	e := l.c.ReadKey(k)
 	if p.field != nil && e.OK() {
 		l.c.DueField(k, &e, p.field)
 	}
-	return p.valueOf(e, l.c.FieldsNow(), l.c.Scratch[:])
+	value, ok = p.valueOf(e, l.c.FieldsNow(), l.c.Scratch[:])
+	if l.c.Lookups() > mark {
+		l.copied = append(l.copied[:0], value...)
+		value = l.copied
+		l.c.EndLookups(mark)
+	}
+	return value, ok
 }
 
 func (l *lookupHere) pause() {}
@@ -62,6 +70,7 @@ type sortTask struct {
 	key     keyspace.Key
 	sess    *command.Session
 	watcher keyspace.Watcher
+	views   keyspace.Views // of compressed values, while their shard is locked
 
 	name    []byte // name of the key that is looked up
 	copied  []byte // copy of its value
@@ -141,7 +150,7 @@ func (t *sortTask) loadSlices(slice int) (done, ok bool) {
 	options := t.sortOptions
 	for at := 0; at >= 0; {
 		t.lock()
-		e := t.db.Find(t.key)
+		e := t.views.Plain(t.ks, t.db.Find(t.key))
 		switch {
 		case t.watcher.Dirty():
 			t.unlock()
@@ -173,6 +182,7 @@ func (t *sortTask) lock() {
 }
 
 func (t *sortTask) unlock() {
+	t.views.Release(t.ks, 0)
 	t.ks.Unlock(keyspace.ShardOf(t.key.Hash))
 	t.pass.Leave()
 }
@@ -194,8 +204,9 @@ func (t *sortTask) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	if e.OK() && e.Expired(t.now) {
 		e = keyspace.Entry{}
 	}
-	value, ok = p.valueOf(e, t.now, t.scratch[:])
+	value, ok = p.valueOf(t.views.Plain(t.ks, e), t.now, t.scratch[:])
 	t.copied = append(t.copied[:0], value...)
+	t.views.Release(t.ks, 0)
 	t.sess.Unfinished.Looked(e.OK())
 	t.ks.Unlock(shard)
 	if t.left--; t.left == 0 {

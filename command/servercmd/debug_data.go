@@ -26,7 +26,9 @@ func debugDigest(c *command.Ctx) {
 			db.ScanShard(shard, func(e keyspace.Entry) {
 				var d rdb.Digest
 				d.Mix(object.Key(e.Rec))
-				d.MixValue(e.Rec)
+				mark := c.Lookups()
+				d.MixValue(c.Plain(e).Rec)
+				c.EndLookups(mark)
 				all.Add(d[:])
 			})
 		}
@@ -41,7 +43,7 @@ func debugDigestValue(c *command.Ctx) {
 	for _, key := range c.Args[2:] {
 		var d rdb.Digest
 		if e := c.DB.Find(c.KS.Key(key)); e.OK() {
-			d.MixValue(e.Rec)
+			d.MixValue(c.Plain(e).Rec)
 		}
 		c.W.Simple(hex.EncodeToString(d[:]))
 	}
@@ -63,7 +65,7 @@ func debugObject(c *command.Ctx) {
 		access = command.AccessLRU(access)
 	}
 	c.W.Simple(fmt.Sprintf("Value at:0x%x refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d%s",
-		uint64(e.Rec)*addressUnit, refCount(e), h.Encoding().Name(), c.Payloads().SavedLength(e), access, idle, quicklistFields(c, e.Rec)))
+		uint64(e.Rec)*addressUnit, refCount(e), object.PlainEncoding(e.Rec).Name(), c.Payloads().SavedLength(e), access, idle, quicklistFields(c, e.Rec)))
 }
 
 const (

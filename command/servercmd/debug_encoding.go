@@ -35,7 +35,7 @@ func debugHTStats(c *command.Ctx) {
 // found returns the record of the key that argument 2 names, if the value has one of the encodings;
 // ok is false after the error reply.
 func found(c *command.Ctx, refusal string, encodings ...object.Encoding) (rec mem.Handle, ok bool) {
-	e := c.DB.Find(c.KS.Key(c.Args[2]))
+	e := c.Plain(c.DB.Find(c.KS.Key(c.Args[2])))
 	switch {
 	case !e.OK():
 		c.Err(command.ErrNoSuchKey)

@@ -1,8 +1,10 @@
 package servercmd
 
 import (
+	"fmt"
 	"strings"
 
+	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/resp"
 )
@@ -29,11 +31,28 @@ const (
 	adviceFree       = " * Free pages: more than a tenth of the allocator's memory is free but still resident. It goes back to the system by itself; MEMORY PURGE returns it at once.\n\n"
 	adviceBesides    = " * Memory besides the data: the process takes more than 1.1 times what the allocator holds. Buffers of clients and garbage of the Go runtime are the usual reasons; CLIENT LIST shows the former.\n\n"
 	adviceBigClients = " * Big client buffers: clients hold more than 200 kB of buffers each, on average. Look in CLIENT LIST for those that read their replies slowly or send very large requests.\n\n"
+
+	adviceCompression = "\nValue compression: in a sample of the keys, 'value-compression yes' would save about %s (%d%% of used_memory) if all values were idle.\n"
 )
 
 func memoryDoctor(c *command.Ctx) {
 	host := c.Host
-	c.Sess.Task = func(w *resp.Writer) { w.Verbatim("txt", examine(host.Report.Memory())) }
+	c.Sess.Task = func(w *resp.Writer) {
+		m := host.Report.Memory()
+		text := examine(m)
+		if m.Used >= doctorEmptyMax {
+			text += adviseCompression(m.Used, host.Report.CompressionSaving())
+		}
+		w.Verbatim("txt", text)
+	}
+}
+
+// adviseCompression returns the paragraph about value-compression, "" if that would save less than a tenth of the memory.
+func adviseCompression(used, saving int64) string {
+	if saving < used/10 {
+		return ""
+	}
+	return fmt.Sprintf(adviceCompression, num.HumanBytes(saving), 100*saving/used)
 }
 
 // examine returns the text of MEMORY DOCTOR.

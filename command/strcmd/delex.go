@@ -38,7 +38,7 @@ func delex(c *command.Ctx) {
 	met := true
 	switch len(c.Args) {
 	case 2:
-		e = c.Peek(0)
+		e = c.PeekKey(0)
 	case 4:
 		if e = c.Read(0); e.OK() {
 			var ok bool

@@ -18,7 +18,9 @@ var mgetSpec = &command.Spec{
 func mget(c *command.Ctx) {
 	c.W.Array(len(c.Keys))
 	goesOn := true
+	mark := c.Lookups()
 	for i := range c.Keys {
+		c.EndLookups(mark)
 		e := c.Read(i) // also when the reply is given up: the next call does not count hits and misses
 		if goesOn = goesOn && c.Step(); !goesOn {
 			continue

@@ -48,7 +48,7 @@ func msetnx(c *command.Ctx) {
 		return
 	}
 	for i := range c.Keys {
-		if c.Write(i).OK() {
+		if c.WriteKey(i).OK() {
 			c.W.Int(0)
 			return
 		}
@@ -68,7 +68,7 @@ func storePairs(c *command.Ctx) {
 // its turn comes.
 func storePair(c *command.Ctx, i int, value []byte, ttl keyspace.TTL) {
 	k := c.Keys[i]
-	e := c.Write(i)
+	e := c.WriteKey(i)
 	was := command.FormerOf(e)
 	c.DB.SetString(k, e, value, ttl, c.Access)
 	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, object.String)

@@ -46,7 +46,7 @@ func msetex(c *command.Ctx) {
 	}
 	if o.flags&(setNX|setXX) != 0 {
 		for i := range c.Keys {
-			if met, _ := o.met(c, c.Write(i)); !met {
+			if met, _ := o.met(c, c.WriteKey(i)); !met {
 				c.W.Int(0)
 				return
 			}

@@ -234,10 +234,13 @@ func store(c *command.Ctx, value []byte, o *setOptions) setResult {
 		return setFailed
 	}
 	var e keyspace.Entry
-	if o.flags&setGet != 0 {
+	switch {
+	case o.flags&setGet != 0:
 		e = readWrite(c)
-	} else {
+	case o.flags&setMatch != 0:
 		e = c.Write(0)
+	default:
+		e = c.WriteKey(0)
 	}
 	if o.flags&(setGet|setMatch) != 0 && !isString(c, e) {
 		return setFailed

@@ -33,7 +33,10 @@ func (ks *Keyspace) MemCheck() error {
 	if err != nil {
 		return err
 	}
-	return ks.compareArenas(reach)
+	if err := ks.compareArenas(reach); err != nil {
+		return err
+	}
+	return ks.checkCompressed()
 }
 
 func (db *DB) ticketBlocks(fn func(mem.Handle)) {

@@ -23,6 +23,9 @@ func (ks *Keyspace) UsedBytes() int64 {
 	for i := range ks.groups {
 		sum += ks.groups[i].arena.UsedBytes()
 	}
+	if ks.compression.store.Used() {
+		sum -= ks.temporaryBytes()
+	}
 	return sum
 }
 

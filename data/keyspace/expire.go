@@ -125,10 +125,11 @@ func (db *DB) dropTTL(k Key, h mem.Handle) {
 // SetExpire gives the key of e a due time in Unix milliseconds, at most object.DueMax, and returns
 // the key's new entry.
 func (db *DB) SetExpire(k Key, e Entry, due int64) Entry {
+	e = e.Stored()
 	db.Preserve(k, e)
 	if object.Load(e.Rec)&object.FlagExpiry == 0 {
 		a := db.ks.arenaOf(ShardOf(k.Hash))
-		h := object.Clone(a, e.Rec, k.Bytes, true)
+		h := db.ks.clone(a, e.Rec, k.Bytes, true)
 		e.slot.Replace(h)
 		mem.Free(e.Rec, mem.KindRecord)
 		e.Rec = h
@@ -140,6 +141,7 @@ func (db *DB) SetExpire(k Key, e Entry, due int64) Entry {
 
 // Persist removes the TTL of the key of e and reports whether the key had one.
 func (db *DB) Persist(k Key, e Entry) bool {
+	e = e.Stored()
 	if object.Load(e.Rec)&object.FlagVolatile == 0 {
 		return false
 	}

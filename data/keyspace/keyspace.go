@@ -115,6 +115,8 @@ type Keyspace struct {
 	hidden    atomic.Pointer[slot.Set] // slots whose keys clients do not see; nil: none
 	partMu    sync.Mutex
 	parts     map[mem.Handle]*part // by the handle of their cut; guarded by partMu
+
+	compression compression
 }
 
 // DB is one database. Its data move to another DB with SwapDB.
@@ -340,6 +342,7 @@ func (db *DB) insert(k Key, h mem.Handle) table.Slot {
 // Delete removes a key and frees its value. e is the key's entry; the bytes of k
 // may be those of its record.
 func (db *DB) Delete(k Key, e Entry) {
+	e = e.Stored()
 	db.unlink(k, e)
 	db.modified(k)
 	db.ks.release(e.Rec)
@@ -348,6 +351,7 @@ func (db *DB) Delete(k Key, e Entry) {
 // Drop is Delete for a key that gets another value at once, under the same lock: storing that value
 // reports the change.
 func (db *DB) Drop(k Key, e Entry) {
+	e = e.Stored()
 	db.unlink(k, e)
 	db.ks.release(e.Rec)
 }
@@ -375,13 +379,16 @@ func (db *DB) unlink(k Key, e Entry) {
 }
 
 // Touch stores an access field in the header of a record: when the key was used, or how often. The
-// caller computes value for its eviction policy.
+// caller computes value for its eviction policy. The record is a stored one, and no longer idle.
 func Touch(h mem.Handle, value uint32) {
 	d := object.Load(h)
-	if d.Access() != value {
-		d.WithAccess(value).Store(h)
+	if next := d.WithAccess(value).WithUse(object.Used); next != d {
+		next.Store(h)
 	}
 }
+
+// KeepPlain tells the sweep that a stored record is in use, and leaves its access field alone.
+func KeepPlain(h mem.Handle) { Touch(h, object.Load(h).Access()) }
 
 // SwapDB exchanges the data of two databases. The caller is exclusive.
 func (ks *Keyspace) SwapDB(i, j int, nowMs int64) {
@@ -412,6 +419,9 @@ func (db *DB) Flush() int64 {
 	db.ks.flushes.Add(1)
 	db.ks.signalAll(db)
 	db.ks.detach(d)
+	if store := db.ks.Dictionaries(); store.Used() && db.ks.Len() == 0 {
+		store.Reset() // nothing of the data is to stay in memory
+	}
 	return d.keys
 }
 

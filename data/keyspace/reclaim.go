@@ -105,6 +105,11 @@ func (ks *Keyspace) hasDetached() bool {
 func (ks *Keyspace) free(d *detached, budget int) bool {
 	n := int64(0)
 	drop := func(h mem.Handle) {
+		if object.Load(h).Compressed() {
+			ks.freeCompressed(h)
+			n++
+			return
+		}
 		if object.Load(h)&object.FlagCut != 0 {
 			ks.Lock(d.table & shardMask)
 			left := ks.leaveToWalks(h)

@@ -56,6 +56,7 @@ func (db *DB) setString(k Key, e Entry, value []byte, enc object.Encoding, n int
 		db.modified(k)
 		return Entry{h, slot}
 	}
+	e = e.Stored()
 	db.Preserve(k, e)
 	if !overwrite(k, e, value, enc, n, ttl) {
 		e.Rec = db.replaceString(k, e, value, enc, n, ttl)
@@ -70,7 +71,7 @@ func (db *DB) setString(k Key, e Entry, value []byte, enc object.Encoding, n int
 func overwrite(k Key, e Entry, value []byte, enc object.Encoding, n int64, ttl TTL) bool {
 	d := object.Load(e.Rec)
 	expiry := d&object.FlagExpiry != 0
-	if d.Type() != object.String || !expiry && ttl >= 0 {
+	if d.Type() != object.String || d.Compressed() || !expiry && ttl >= 0 {
 		return false
 	}
 	blob := enc != object.EncInt && len(value) > object.InlineMax
@@ -181,6 +182,7 @@ func (db *DB) Publish(k Key, e Entry, draft mem.Handle) Entry {
 	if !e.OK() {
 		e = Entry{draft, db.insert(k, draft)}
 	} else {
+		e = e.Stored()
 		db.Preserve(k, e)
 		old := e.Rec
 		copyExpiry(draft, old)
@@ -201,9 +203,10 @@ func (db *DB) Publish(k Key, e Entry, draft mem.Handle) Entry {
 // database to (it may be this one). The TTL goes with it; access becomes the
 // access field, as of a new key. O(1): the value's blocks stay where they are.
 func (db *DB) Rename(k Key, e Entry, to *DB, dst Key, access uint32) {
+	e = e.Stored()
 	db.Preserve(k, e) // walks must get the value under its old key, before the new key takes it over
 	due := object.Due(e.Rec)
-	h := object.Clone(db.ks.arenaOf(ShardOf(dst.Hash)), e.Rec, dst.Bytes, due >= 0)
+	h := db.ks.clone(db.ks.arenaOf(ShardOf(dst.Hash)), e.Rec, dst.Bytes, due >= 0)
 	if object.Load(h)&object.FlagCut != 0 {
 		db.ks.moveParts(h, ShardOf(dst.Hash))
 	}

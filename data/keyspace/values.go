@@ -22,6 +22,10 @@ func (db *DB) Add(k Key, rec mem.Handle) Entry {
 // release frees a record that is in no table any more: at once, or by Reclaim in slices if the
 // record has many blocks.
 func (ks *Keyspace) release(h mem.Handle) {
+	if object.Load(h).Compressed() {
+		ks.freeCompressed(h)
+		return
+	}
 	if object.Load(h)&object.FlagCut != 0 && ks.leaveToWalks(h) {
 		return
 	}

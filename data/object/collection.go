@@ -63,12 +63,17 @@ func newRoot(a *mem.Arena, enc Encoding) mem.Handle {
 }
 
 // Root returns the root block of the collection whose record is h.
-func Root(h mem.Handle) mem.Handle { return mem.Handle(mem.Load64(h, Load(h).payload(h))) }
+func Root(h mem.Handle) mem.Handle {
+	d := Load(h)
+	d.mustBePlain()
+	return mem.Handle(mem.Load64(h, d.payload(h)))
+}
 
 // SetRoot gives the record h of a collection another root block and encoding, and clears FlagCut:
 // the new root has no cuts yet.
 func SetRoot(h, root mem.Handle, enc Encoding) {
 	d := Load(h)
+	d.mustBePlain()
 	mem.Store64(h, d.payload(h), uint64(root))
 	(d &^ FlagCut).WithEncoding(enc).Store(h)
 }
@@ -91,6 +96,8 @@ func PackedBytes(h mem.Handle) []byte {
 	case EncIntset:
 		root := Root(h)
 		return intset.Open(mem.View(root, mem.BlockSize(root)))
+	case EncCompressed:
+		failCompressed(Load(h))
 	}
 	return nil
 }
@@ -207,7 +214,7 @@ func copyBlock(a *mem.Arena, h mem.Handle) mem.Handle {
 // FreeCost estimates the work of freeing the value of the record h, as a number of blocks.
 func FreeCost(h mem.Handle) int {
 	d := Load(h)
-	if d.Type() == String || d.Encoding().packed() {
+	if d.Type() == String || d.Encoding().packed() || d.Compressed() {
 		return 1
 	}
 	return d.Encoding().structure().cost(Root(h))

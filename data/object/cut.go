@@ -85,7 +85,7 @@ func Big(h mem.Handle) bool {
 	if d.Type() == String {
 		return d&FlagBlob != 0 && StringLen(h) > bigText
 	}
-	if d.Encoding().packed() {
+	if d.Encoding().packed() || d.Compressed() {
 		return false
 	}
 	switch d.Type().Parts() {
@@ -466,7 +466,7 @@ func StrayFlag(h mem.Handle) (stray bool) {
 	if d.Type().Parts() == InNodesAndGroups {
 		return strayClaim(Root(h))
 	}
-	if d.Type().Parts() != InElements || d.Encoding().packed() {
+	if d.Type().Parts() != InElements || d.Encoding().packed() || d.Compressed() {
 		return false
 	}
 	c := CutOf(h)

@@ -10,6 +10,9 @@ import "kvorum/data/mem"
 // out. A string moves to the arena a, blocks of a collection stay in their arena.
 func MoveValue(a *mem.Arena, h mem.Handle, from, budget int) (bytes, looked, next int) {
 	d := Load(h)
+	if d.Compressed() {
+		return 0, 0, 0
+	}
 	if d.Type() != String {
 		if c := CutOf(h); c.On() {
 			return 0, 0, 0 // see cut.go, I1

@@ -4,7 +4,7 @@
 //	| header 8 | expiry 8, optional | key length 4, optional | key | payload |
 //
 //	header, little endian:
-//	bits 0-4 type, 5-10 encoding, 11-15 flags, 16-17 free, 18-44 access (LRU or LFU),
+//	bits 0-4 type, 5-10 encoding, 11-15 flags, 16-17 use (compressed.go), 18-44 access (LRU or LFU),
 //	45-52 key length (if it fits in a byte), 53-63 payload length (of inline strings)
 //	expiry:
 //	bits 0-55 due time in Unix milliseconds, 56-63 low bits of the tick of the record's
@@ -19,7 +19,7 @@
 // I2: the block of a record belongs to the arena of its shard's group. The other blocks of
 // the value may belong to another arena after RENAME, which does not move them.
 // I3: the payload of an integer string is 8 bytes, that of a string in a blob 16 (handle
-// and length), that of other types 8 (handle of the root block).
+// and length), that of other types 8 (handle of the root block). Compressed records have their own.
 //
 // The functions take handles of records; the caller must hold the lock of the key's
 // shard. Returned bytes are borrowed until the lock is released or the record is
@@ -197,7 +197,7 @@ func Size(keyLen, payload int, expiry bool) int {
 // and key must not lie in it.
 func Begin(h mem.Handle, key []byte, d Header, expiry bool) int {
 	at := headerSize
-	d &^= FlagExpiry | FlagVolatile | FlagLongKey | shortKey<<keyLenShift
+	d &^= FlagExpiry | FlagVolatile | FlagLongKey | useMask | shortKey<<keyLenShift
 	if expiry {
 		d |= FlagExpiry
 		mem.Store64(h, at, 0)
@@ -218,12 +218,14 @@ func Begin(h mem.Handle, key []byte, d Header, expiry bool) int {
 // RecordSize returns how many bytes of its block the record at h uses.
 func RecordSize(h mem.Handle) int {
 	d := Load(h)
-	return d.payload(h) + d.payloadLen()
+	return d.payload(h) + d.payloadLen(h)
 }
 
-// payloadLen returns the length of the payload inside the record.
-func (d Header) payloadLen() int {
+// payloadLen returns the length of the payload inside the record at h.
+func (d Header) payloadLen(h mem.Handle) int {
 	switch {
+	case d.Compressed():
+		return sizesSize + len(CompressedOf(h).Data)
 	case d.Type() != String:
 		return rootSize
 	case d&FlagBlob != 0:
@@ -250,6 +252,7 @@ func Free(h mem.Handle) {
 // FreeValue frees the blocks of the value of the record at h, but not the record itself.
 func FreeValue(h mem.Handle) {
 	d := Load(h)
+	d.mustBePlain()
 	if d.Type() != String {
 		for !freeCollection(h, freeStep) {
 		}
@@ -269,7 +272,7 @@ func Footprint(h mem.Handle) (size int, known bool) {
 	switch {
 	case d&FlagBlob != 0:
 		return size + mem.BlockSize(mem.Handle(mem.Load64(h, d.payload(h)))), true
-	case d.Type() == String:
+	case d.Type() == String, d.Compressed():
 		return size, true
 	case PackedBytes(h) != nil:
 		return size + mem.BlockSize(Root(h)), true
@@ -282,6 +285,7 @@ func Blocks(h mem.Handle, fn func(mem.Handle)) {
 	fn(h)
 	d := Load(h)
 	switch {
+	case d.Compressed():
 	case d.Type() != String:
 		root := Root(h)
 		fn(root)

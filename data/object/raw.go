@@ -6,6 +6,7 @@ import "kvorum/data/mem"
 // string must not be an integer; its bytes stay as they are.
 func MakeRaw(h mem.Handle) {
 	if d := Load(h); d.Encoding() != EncRaw {
+		d.mustBePlain()
 		d.WithEncoding(EncRaw).Store(h)
 	}
 }

@@ -64,6 +64,7 @@ func SetIntAt(h mem.Handle, v int64) { mem.Store64(h, Load(h).payload(h), uint64
 // StringLen returns the length of the string at h in bytes.
 func StringLen(h mem.Handle) int {
 	d := Load(h)
+	d.mustBePlain()
 	switch {
 	case d.Encoding() == EncInt:
 		var buf [24]byte
@@ -78,6 +79,7 @@ func StringLen(h mem.Handle) int {
 // scratch, which must have a capacity of 20 bytes.
 func StringView(h mem.Handle, scratch []byte) []byte {
 	d := Load(h)
+	d.mustBePlain()
 	at := d.payload(h)
 	switch {
 	case d.Encoding() == EncInt:
@@ -111,7 +113,9 @@ func WriteString(a *mem.Arena, h mem.Handle, key, value []byte, enc Encoding, n 
 // OverwriteString replaces the value of the inline or integer string at h in place. The block must
 // have room for the new value. The key, the expiry field and the access field stay as they are.
 func OverwriteString(h mem.Handle, value []byte, enc Encoding, n int64) {
-	d := Load(h).WithEncoding(enc)
+	d := Load(h)
+	d.mustBePlain()
+	d = d.WithEncoding(enc)
 	at := d.payload(h)
 	if enc == EncInt {
 		d.withInlineLen(0).Store(h)
@@ -175,6 +179,7 @@ func OverwriteBlob(h mem.Handle, value []byte) bool {
 // becomes raw.
 func ResizeInPlace(a *mem.Arena, h mem.Handle, size int) bool {
 	d := Load(h)
+	d.mustBePlain()
 	at := d.payload(h)
 	switch {
 	case d.Encoding() == EncInt:
@@ -257,7 +262,7 @@ func Clone(a *mem.Arena, old mem.Handle, key []byte, expiry bool) mem.Handle {
 
 // cloneRecord is Clone with the given header. It returns the offset of the payload too.
 func cloneRecord(a *mem.Arena, old mem.Handle, key []byte, d Header, expiry bool) (h mem.Handle, at int) {
-	from, n := d.payload(old), d.payloadLen()
+	from, n := d.payload(old), d.payloadLen(old)
 	h = a.Alloc(Size(len(key), n, expiry), mem.KindRecord)
 	at = Begin(h, key, d, expiry)
 	copy(mem.View(h, at+n)[at:], mem.View(old, from+n)[from:])
@@ -268,6 +273,7 @@ func cloneRecord(a *mem.Arena, old mem.Handle, key []byte, d Header, expiry bool
 // two elements of a collection. The value of old must not change or move until Copy returns, but a
 // walk may begin or end a cut of it. O(size of the value).
 func Copy(a *mem.Arena, old mem.Handle, key []byte, expiry bool, pause func()) mem.Handle {
+	Load(old).mustBePlain()
 	if d := Load(old); d.Type() != String {
 		root := d.Encoding().structure().copy(a, Root(old), pause)
 		h, at := cloneRecord(a, old, key, Load(old)&^FlagCut, expiry)

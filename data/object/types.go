@@ -57,14 +57,15 @@ const (
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks
 	EncStream
-	EncRemains // no key has it: remains.go
+	EncRemains    // no key has it: remains.go
+	EncCompressed // of any type; clients see the plain encoding: compressed.go
 
 	EncodingCount // the number of encodings
 )
 
 type encodingRow struct {
 	name      string    // what OBJECT ENCODING replies
-	structure structure // nil only for strings, which have no root block: string.go
+	structure structure // nil only for strings and compressed values, which have no root block
 }
 
 var encodings = [...]encodingRow{
@@ -80,6 +81,7 @@ var encodings = [...]encodingRow{
 	EncQuicklist:   {"quicklist", listValue{}},
 	EncStream:      {"stream", streamValue{}},
 	EncRemains:     {"remains", remainsValue{}},
+	EncCompressed:  {"compressed", nil},
 }
 
 // These lines do not compile if a constant above has no row, or does not fit in the header.

@@ -94,6 +94,9 @@ func (f *Form) stageStart(dst []byte, rec mem.Handle, t byte) []byte {
 // typeOf returns the RDB type in which a value is written.
 func (f *Form) typeOf(rec mem.Handle) byte {
 	of := object.Load(rec).Type()
+	if object.Load(rec).Compressed() {
+		invariants.Fail("rdb: a compressed %s is written as a plain one", of.Name())
+	}
 	t := codecs[of].typeOf(*f, rec)
 	if formats[t].build == nil {
 		invariants.Fail("rdb: a %s is written as type %d, which could not be loaded: it has no row in types.go", of.Name(), t)

@@ -6,6 +6,8 @@ import "encoding/binary"
 // calling goroutine is the encoder. It returns the first error of the sink, or the reason given to
 // Cancel; the snapshot is cancelled then. Run is called once.
 func (s *Snapshot) Run(sink Sink) error {
+	defer s.ks.Dictionaries().Unhold()
+	var x expander
 	open := false // the newest frames were not the last part of their key
 	for {
 		b, part, closed, err := s.next(open)
@@ -18,7 +20,7 @@ func (s *Snapshot) Run(sink Sink) error {
 			<-s.wake
 			continue
 		}
-		open, err = give(sink, b)
+		open, err = s.give(sink, b, &x)
 		s.recycle(b, part)
 		if err != nil {
 			s.Cancel(err)
@@ -47,12 +49,17 @@ func (s *Snapshot) next(open bool) (b []byte, part, closed bool, err error) {
 
 // give hands the keys of a chunk to the sink. open reports that the last key continues in another
 // chunk.
-func give(sink Sink, b []byte) (open bool, err error) {
+func (s *Snapshot) give(sink Sink, b []byte, x *expander) (open bool, err error) {
 	for len(b) > 0 {
 		word := binary.LittleEndian.Uint32(b)
 		n := binary.LittleEndian.Uint64(b[4:])
 		open = word&moreBit != 0
-		if err = sink.Keys(int(word&^moreBit), b[head:head+n], open); err != nil {
+		frames := b[head : head+n]
+		if word&compressedBit != 0 {
+			frames = x.expand(s.ks.Dictionaries(), frames)
+		}
+		err = sink.Keys(int(word&^(moreBit|compressedBit)), frames, open)
+		if err != nil {
 			break
 		}
 		b = b[head+n:]

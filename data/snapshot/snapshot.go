@@ -9,8 +9,8 @@
 //	                                                              │
 //	                    encoder, a goroutine in Run: Sink.Keys ◄──┘
 //
-// While locks are held, keys are only copied. All slower work (encoding the frames, checksums,
-// writing) is done by one goroutine, the encoder, without a lock. If the encoder falls behind, the
+// While locks are held, keys are only copied. All slower work (decompressing values, encoding the
+// frames, checksums, writing) is done by one goroutine, the encoder, without a lock. If the encoder falls behind, the
 // walk waits. Writers still have to copy keys before they change them, so the queue can grow;
 // beyond a limit writers are slowed down (Snapshot.Delay).
 //
@@ -37,6 +37,7 @@ import (
 // Stager copies keys into frames. Its implementation is rdb.Form.
 type Stager interface {
 	StageKey(dst []byte, rec mem.Handle) []byte
+	StageCompressed(dst []byte, rec mem.Handle) (out []byte, ok bool)
 	StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte
 	StageElement(dst []byte, t object.Type, timed bool, elem mem.Handle) []byte
 	StageField(dst []byte, timed bool, elem mem.Handle) (out, behind []byte)
@@ -83,6 +84,7 @@ const (
 // Snapshot is one snapshot in progress. Any goroutine may call its methods; Step only inside a
 // batch, with a pass, or while all loops are stopped.
 type Snapshot struct {
+	ks     *keyspace.Keyspace
 	stager Stager
 	walk   *keyspace.Walk
 
@@ -133,12 +135,13 @@ const moreBit = 1 << 31
 // must have some goroutine call Run. slots limits the snapshot to the keys of some slots; nil: all keys.
 // Error: keyspace.ErrWalks.
 func Begin(ks *keyspace.Keyspace, slots *slot.Set, st Stager) (*Snapshot, error) {
-	s := &Snapshot{stager: st, wake: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
+	s := &Snapshot{ks: ks, stager: st, wake: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
 	var err error
 	s.walk, err = ks.BeginWalkOf(slots, s)
 	if err != nil {
 		return nil, err
 	}
+	ks.Dictionaries().Hold()
 	return s, nil
 }
 
@@ -162,7 +165,11 @@ func (s *Snapshot) stage(b []byte, db int, rec mem.Handle) (after []byte, n int)
 		b = s.spare()
 	}
 	from := len(b)
-	b = s.stager.StageKey(appendHead(b, db), rec)
+	if object.Load(rec).Compressed() {
+		b = s.stageCompressed(b, db, rec)
+	} else {
+		b = s.stager.StageKey(appendHead(b, db), rec)
+	}
 	n = closeHead(b, from)
 	if len(b) >= chunkBytes {
 		s.push(b)

@@ -74,12 +74,13 @@ type evictor struct {
 	k *Keeper
 	s *Shared
 
-	limit Limit
-	room  int64  // bytes that requests may bring before the next look
-	idle  bool   // nothing may be evicted, and nothing is refused for want of memory
-	tired bool   // eviction has used up its time in this batch
-	full  bool   // nothing could be evicted at the last look and memory is short
-	dirty uint64 // changes that the worker had made to the data at that look
+	limit    Limit
+	room     int64  // bytes that requests may bring before the next look
+	idle     bool   // nothing may be evicted, and nothing is refused for want of memory
+	tired    bool   // eviction has used up its time in this batch
+	squeezed bool   // this batch has compressed values to make room
+	full     bool   // nothing could be evicted at the last look and memory is short
+	dirty    uint64 // changes that the worker had made to the data at that look
 
 	pool [poolSize]candidate // by rank, the best last
 	n    int
@@ -113,7 +114,7 @@ func (k *Keeper) Adopt(limit *Limit) {
 // CheckMemory looks at the memory in use at the start of a batch and evicts if it
 // must.
 func (k *Keeper) CheckMemory() {
-	k.evictor.tired = false
+	k.evictor.tired, k.evictor.squeezed = false, false
 	k.evictor.makeRoom()
 }
 
@@ -163,19 +164,38 @@ func (ev *evictor) makeRoom() {
 		return
 	}
 	ev.room = 0
+	if ev.compresses() {
+		first := !ev.squeezed
+		ev.squeezed = true
+		helps := ev.k.squeezeForClient(missing, holes, first, ev.deadline())
+		ev.k.host.CommandBegins(ev.s.clock.Ticks())
+		if helps {
+			ev.full = false
+			return
+		}
+	}
 	if ev.tired && !(ev.full && ev.mayFindMemory()) {
 		return
 	}
 	ev.tired = true
-	end := int64(math.MaxInt64)
-	if ev.limit.Usec >= 0 {
-		end = ev.s.clock.Ticks() + ev.s.clock.NsToTicks(ev.limit.Usec*clock.NsPerUs)
-	}
 	start := ev.s.clock.Ticks()
-	ev.evict(missing, end)
+	ev.evict(missing, ev.deadline())
 	now := ev.s.clock.Ticks()
 	ev.k.host.Sample(EventEviction, now-start)
 	ev.k.host.CommandBegins(now)
+}
+
+// deadline returns the time of the tick clock until which a request may work for memory.
+func (ev *evictor) deadline() int64 {
+	if ev.limit.Usec < 0 {
+		return math.MaxInt64
+	}
+	return ev.s.clock.Ticks() + ev.s.clock.NsToTicks(ev.limit.Usec*clock.NsPerUs)
+}
+
+// compresses reports whether values are compressed before keys are evicted. Flushed data go first, as always.
+func (ev *evictor) compresses() bool {
+	return ev.limit.Compression == CompressionOn && (ev.s.ks.PendingObjects() == 0 || ev.s.ks.Held())
 }
 
 // mayFindMemory reports whether another look for memory may find some though the last one of
@@ -190,10 +210,13 @@ func (ev *evictor) relieve(end int64) (more bool) {
 	if ev.idle {
 		return false
 	}
-	missing, _ := ev.s.over(&ev.limit)
+	missing, holes := ev.s.over(&ev.limit)
 	if missing <= 0 {
 		ev.s.noteExceeded(false)
 		return false
+	}
+	if ev.compresses() && ev.k.squeezeForClient(missing, holes, true, end) {
+		return true
 	}
 	start := ev.s.clock.Ticks()
 	ev.evict(missing, end)
@@ -206,11 +229,15 @@ func (ev *evictor) relieve(end int64) (more bool) {
 func (ev *evictor) evict(missing, end int64) {
 	ev.k.host.BeginInternal()
 	target := -min(ev.limit.Max/roomShare, roomMost)
+	before := missing
 	for done := false; !done && missing > target; {
 		done = ev.evictStep(missing - target)
 		// Looked at again each time: other workers do the same at the same time.
 		missing, _ = ev.s.over(&ev.limit)
 		done = done || ev.s.clock.Ticks() >= end
+	}
+	if ev.limit.Compression == CompressionOn {
+		ev.s.noteEvicted(before - missing)
 	}
 	ev.full, ev.dirty = ev.full && missing > 0, *ev.k.dirty
 	ev.room = min(max(-missing, 0), roomMax)

@@ -72,6 +72,8 @@ type Limit struct {
 	Samples int   // keys looked at for each one that goes
 	Usec    int64 // the longest that one request works on eviction, negative: no limit
 	Lazy    bool  // evicted keys are fed as UNLINK, not DEL
+
+	Compression Compression
 }
 
 // Parts of the limit.

@@ -1,6 +1,6 @@
 // Package upkeep does what happens to keys without a command that asks for it: keys that
-// are due expire, keys are evicted when memory is short, flushed data are freed, and
-// records are moved together. Each executing goroutine has a Keeper, which works in short
+// are due expire, keys are evicted when memory is short, flushed data are freed, idle
+// values are compressed, and records are moved together. Each executing goroutine has a Keeper, which works in short
 // slices between batches and evicts before commands that need memory; Shared is what the
 // keepers of all goroutines have in common.
 //
@@ -60,11 +60,12 @@ type Shared struct {
 	tracking *tracking.Registry
 	hooks    Hooks
 
-	pressure   pressure
-	compaction compaction
-	expiry     expiry
-	own        ownKeys      // keys that clients wrote on a replica with replica-read-only no
-	keepers    atomic.Int32 // keepers that do slices
+	pressure    pressure
+	compaction  compaction
+	compression compression
+	expiry      expiry
+	own         ownKeys      // keys that clients wrote on a replica with replica-read-only no
+	keepers     atomic.Int32 // keepers that do slices
 }
 
 // New returns what the keepers of a keyspace share. cached is the registry of clients that cache,
@@ -107,6 +108,8 @@ type Keeper struct {
 	joined  bool // counted in Shared.keepers
 	evictor evictor
 	expirer expirer
+
+	compressor compressor
 }
 
 // Init prepares a keeper. ctx is the context of its worker, counts is where it counts, and dirty is
@@ -140,6 +143,7 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	if k.compact(nowNs, end) {
 		busy = true
 	}
+	sweeps := k.compress(end)
 	x := &k.expirer
 	lag := x.expire(nowNs, end)
 	if own {
@@ -148,9 +152,9 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 		k.s.own.forget()
 	}
 	switch {
-	case lag >= lagBusyMs || busy && k.evictor.tight():
+	case lag >= lagBusyMs || busy && k.evictor.tight() || sweeps && quiet:
 		return restBusyNs
-	case busy || x.busy:
+	case busy || x.busy || sweeps:
 		return restNs
 	case quiet:
 		k.Leave() // other keepers take its share of the wheels

@@ -70,6 +70,7 @@ var bans = []ban{
 			"engine/gate":   "everybody passes it",
 			"engine/tally":  "counters summed while loops count",
 			"engine/upkeep": "figures that loops share",
+			"data/compress": "all loops use the dictionaries",
 			"data/keyspace": "shard locks",
 			"data/load":     "all loops count the load of keys and slots",
 			"data/mem":      "arena locks and byte counters",

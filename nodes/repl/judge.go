@@ -109,10 +109,13 @@ func (j *judge) equal(a, b keyspace.Entry) bool {
 		return false
 	}
 	for _, e := range []keyspace.Entry{a, b} {
-		if size, known := object.Footprint(e.Rec); !known || size > comparedMax {
+		if size, known := object.PlainFootprint(e.Rec); !known || size > comparedMax {
 			return false
 		}
 	}
+	var views keyspace.Views
+	defer views.Release(j.f.node.ks, 0)
+	a, b = views.Plain(j.f.node.ks, a), views.Plain(j.f.node.ks, b)
 	form := rdb.Form{Version: rdb.VersionTimed, NowMs: j.nowMs}
 	first, scratch := j.finisher.AppendDump(nil, j.scratch, a.Rec, &form, rdb.Options{})
 	second, scratch := j.finisher.AppendDump(nil, scratch, b.Rec, &form, rdb.Options{})

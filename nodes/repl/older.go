@@ -52,6 +52,7 @@ const askPauseMax = 64
 func (r *Node) AskVersions() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.askCompressionLocked()
 	for _, rc := range r.peers {
 		if rc.newEnough || rc.port == 0 { // port 0: nobody knows where the replica listens
 			continue

@@ -46,11 +46,13 @@ type replicaConn struct {
 	keepsCopies  bool   // if promoted, the replica keeps the keys of an unfinished atomic slot migration
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
 
-	// The mutex of the Node guards the following four.
+	// The mutex of the Node guards the following five.
 	checked  need   // what the replica's version has been compared with
 	askIn    int    // calls of AskVersions until the replica is asked for its version
 	askPause int    // the value of askIn after the last question
 	tooOld   string // name and version of a replica that cannot follow; "" for others
+
+	askedCompression bool // see compression.go
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory

@@ -173,6 +173,7 @@ type loader struct {
 	delay    int64 // key-load-delay, in microseconds per key
 
 	loaded, expired, empty atomic.Int64
+	crowded                atomic.Bool  // the data would not fit without compression: compress.go
 	mended                 atomic.Int64 // keys whose values had wrong counts beside correct elements
 	moving                 int64        // keys of slots that were on their way to the server, which are left out
 	memberDues             bool         // the server's log says already that TTLs of single members are not loaded
@@ -395,7 +396,7 @@ func (l *loader) large(it *rdb.Item) error {
 	defer pass.Leave()
 	l.source.pass = pass
 	defer func() { l.source.pass = nil }()
-	added, err := l.make(&builder, l.d.ks.Key(it.Key), it, l.scan)
+	added, err := l.make(&builder, nil, l.d.ks.Key(it.Key), it, l.scan)
 	if added {
 		l.loaded.Add(1)
 	}
@@ -410,7 +411,7 @@ func (l *loader) large(it *rdb.Item) error {
 
 // make makes the record of one key and adds it to the database, unless it is empty or has expired. from is the scanner that a large
 // value is read from, else nil.
-func (l *loader) make(b *rdb.Builder, k keyspace.Key, it *rdb.Item, from *rdb.Scanner) (added bool, err error) {
+func (l *loader) make(b *rdb.Builder, c *loadCompressor, k keyspace.Key, it *rdb.Item, from *rdb.Scanner) (added bool, err error) {
 	ks, db := l.d.ks, l.database(it)
 	access := l.access.Of(it)
 	var rec mem.Handle
@@ -441,7 +442,7 @@ func (l *loader) make(b *rdb.Builder, k keyspace.Key, it *rdb.Item, from *rdb.Sc
 	if l.delay > 0 {
 		time.Sleep(time.Duration(l.delay) * time.Microsecond)
 	}
-	err = l.insert(db, k, rec, it)
+	err = l.insert(db, k, c.record(ks, k, rec), it)
 	return err == nil, err
 }
 
@@ -511,6 +512,7 @@ func (l *loader) aux(name, text string) {
 	case "used-mem":
 		log.Noticef("RDB memory usage when created %.2f Mb", float64(number)/(1<<20))
 		l.progress.UsedMem.Store(number)
+		l.expectMemory(number)
 	case "repl-stream-db":
 		l.history.DB = int(number)
 	case "repl-id":

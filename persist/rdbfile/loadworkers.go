@@ -100,6 +100,7 @@ func (w *loadWorker) newBatch() *loadBatch {
 func (l *loader) work(w *loadWorker) {
 	defer l.working.Done()
 	builder := rdb.Builder{Limits: l.limits, NowMs: l.access.NowMs}
+	var compressor loadCompressor
 	pass := l.pass()
 	defer pass.Close()
 	for b := range w.batches {
@@ -107,7 +108,8 @@ func (l *loader) work(w *loadWorker) {
 			continue
 		}
 		pass.Enter()
-		if err := l.makeAll(&builder, b); err != nil {
+		compressor.beginBatch(l, len(b.raw))
+		if err := l.makeAll(&builder, &compressor, b); err != nil {
 			l.fail(err)
 		}
 		pass.Leave()
@@ -121,7 +123,7 @@ func (l *loader) work(w *loadWorker) {
 }
 
 // makeAll makes the records of a batch.
-func (l *loader) makeAll(builder *rdb.Builder, b *loadBatch) error {
+func (l *loader) makeAll(builder *rdb.Builder, c *loadCompressor, b *loadBatch) error {
 	count := int64(0)
 	defer func() { l.loaded.Add(count) }() // once: all workers write to this counter
 	for i := range b.items {
@@ -129,7 +131,7 @@ func (l *loader) makeAll(builder *rdb.Builder, b *loadBatch) error {
 			l.prefetch(b, i)
 		}
 		it := &b.items[i]
-		added, err := l.make(builder, keyspace.Key{Bytes: it.Key, Hash: b.hashes[i]}, it, nil)
+		added, err := l.make(builder, c, keyspace.Key{Bytes: it.Key, Hash: b.hashes[i]}, it, nil)
 		if err != nil {
 			err = l.skipKey(it, err)
 		}

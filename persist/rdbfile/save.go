@@ -38,6 +38,7 @@ const (
 // walkPlain walks over the data when no snapshot can be made. No command runs until it returns.
 func (d *Dumps) walkPlain(form *rdb.Form, to Sink) error {
 	var staged []byte
+	var views keyspace.Views
 	for i := range d.ks.DBCount() {
 		db := d.ks.DB(i)
 		if db.Len() == 0 {
@@ -53,6 +54,8 @@ func (d *Dumps) walkPlain(form *rdb.Form, to Sink) error {
 				if err != nil {
 					return
 				}
+				e = views.Plain(d.ks, e)
+				defer views.Release(d.ks, 0)
 				if object.Load(e.Rec).Type() == object.String && object.StringLen(e.Rec) > stagedMax {
 					err = passLongString(form, e.Rec, to)
 					return
@@ -168,7 +171,7 @@ func (w *writer) appendHead(form *rdb.Form) {
 		{"redis-ver", command.RedisVersion},
 		{"redis-bits", strconv.Itoa(strconv.IntSize)},
 		{"ctime", strconv.FormatInt(form.NowMs/clock.MsPerSec, 10)},
-		{"used-mem", strconv.FormatInt(mem.ReadStats().Total, 10)},
+		{"used-mem", strconv.FormatInt(w.d.plainMemory(), 10)},
 	}
 	aofBase := "0"
 	if w.AOFBase {

@@ -1,0 +1,6 @@
+//go:build !compressall
+
+package engine
+
+// compressAll is set by the build tag compressall.
+const compressAll = false

@@ -1,0 +1,178 @@
+package upkeep
+
+import (
+	"math"
+
+	"kvorum/base/clock"
+	"kvorum/data/keyspace"
+)
+
+// Compression under memory pressure. Whoever needs memory runs the sweep without pauses, and evicts or refuses a write only if
+// that does not help. The work is the backpressure: a writer cannot outrun the sweep, because it does the sweep.
+//
+// Two passes mark and then compress everything that is not accessed in between. If two passes free less than a 64th of the
+// capacity, the sweep is exhausted, and rests until a 32nd of the capacity has been written. A rest that was in vain doubles the
+// next one, so a full cache of incompressible values pays little.
+//
+// While clients wait for the sweep, their writes are accepted beyond maxmemory. If that excess grows by a 16th, for example
+// with large incompressible values, eviction begins at once.
+
+const (
+	// roundGroups is the length of a round: two whole passes, wherever the cursor is at its beginning.
+	roundGroups    = 2*keyspace.GroupCount + 1
+	exhaustedShare = 64
+	restShare      = 32
+	restShiftMax   = 5
+	restKeyNs      = 1000 // a rest also ends after this time for each key of the round, if data have changed
+	restMinNs      = 100_000_000
+	excessShare    = 16
+	// roundGapNs is the pause after which a new round begins: what the last one has seen may no longer hold.
+	roundGapNs = 1_000_000_000
+
+	// replayLookBytes is how many bytes replayed commands may bring between two looks at the memory in use.
+	replayLookBytes = 16 << 10
+)
+
+// squeeze is the state of the sweep under pressure. compression.mu guards it.
+type squeeze struct {
+	groups        int   // finished in this round
+	saved, looked int64 // in this round
+	least         int64 // smallest excess over maxmemory in this round
+	lastStep      int64 // ticks
+
+	resting   bool
+	atLimit   bool  // the rest was begun by a client at maxmemory, not by a replay below it
+	restUntil int64 // ticks
+	restFrom  int64 // used bytes plus evicted at the beginning of the rest
+	restShift int
+	evicted   int64 // bytes since the start
+}
+
+// squeezeForClient compresses values while memory is short by missing bytes, of which holes are for fragmentation. It reports
+// whether the sweep is taking care of that, so that nothing is to be evicted or refused. The first call of a batch works for the
+// whole excess, later ones only for its growth.
+func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (helps bool) {
+	s, l := k.s, &k.evictor.limit
+	s.ks.SetRoom(0)
+	k.noteChanges()
+	if missing-holes >= s.ks.UsedBytes() { // not even an empty keyspace would fit
+		return false
+	}
+	least, ok := s.beginSqueeze(l, missing-holes, true)
+	if !ok {
+		return false
+	}
+	want := missing + min(l.Max/roomShare, roomMost)
+	if !first {
+		want = missing - holes - least
+	}
+	return s.squeeze(l, &k.compressor.Compressor, want, true, end)
+}
+
+// MakeFit precedes a write of a log or a master, which is neither refused nor makes room by eviction. It compresses values if
+// memory is getting short. The caller holds no lock.
+func (k *Keeper) MakeFit(args [][]byte) {
+	co := &k.compressor
+	if co.limit.Compression != CompressionOn {
+		return
+	}
+	co.brought += keyCost
+	for _, a := range args {
+		co.brought += len(a)
+	}
+	if co.brought < replayLookBytes {
+		return
+	}
+	k.noteChanges()
+	k.s.Fit(&co.limit, &co.Compressor, int64(co.brought))
+	co.brought = 0
+}
+
+// Fit compresses values if memory is getting short, after a load has brought so many bytes. It frees at most twice as much, so
+// a large excess does not stall a replica. The caller is in a batch or holds a pass, and holds no lock.
+func (s *Shared) Fit(l *Limit, c *keyspace.Compressor, brought int64) {
+	capacity := s.capacity(l)
+	missing := s.UsedMemory() - (capacity - capacity/crowdedShare)
+	if missing <= 0 {
+		return
+	}
+	s.ks.SetRoom(0)
+	if _, ok := s.beginSqueeze(l, 0, false); ok {
+		s.squeeze(l, c, min(missing, 2*brought), false, math.MaxInt64)
+	}
+}
+
+// squeeze does at least one step of the sweep, and goes on until want bytes are freed or the clock shows end. It returns false if
+// the sweep is exhausted.
+func (s *Shared) squeeze(l *Limit, c *keyspace.Compressor, want int64, atLimit bool, end int64) (helps bool) {
+	store := s.ks.Dictionaries()
+	for {
+		// Clients wait only for the first dictionary. The server trains later ones in the background.
+		if store.SampleReady() && (!atLimit || store.Untrained()) {
+			store.Train()
+		}
+		swept := c.SweepStep(s.ks, keyspace.SweepUrgent)
+		s.noteSwept(swept, false)
+		if !s.noteSqueezed(l, swept, atLimit) {
+			return false
+		}
+		want -= int64(swept.Saved)
+		if want <= 0 || s.clock.Ticks() >= end {
+			return true
+		}
+	}
+}
+
+// beginSqueeze reports whether the sweep may run, and returns the smallest excess over maxmemory of the round.
+func (s *Shared) beginSqueeze(l *Limit, excess int64, atLimit bool) (least int64, ok bool) {
+	c, q := &s.compression, &s.compression.squeeze
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := s.clock.Ticks()
+	begins := q.lastStep == 0 || now-q.lastStep > s.clock.NsToTicks(roundGapNs)
+	if q.resting {
+		written := s.ks.UsedBytes() + q.evicted - q.restFrom
+		over := written >= s.capacity(l)/restShare<<q.restShift || now >= q.restUntil && c.changed.Load()
+		if !over && (q.atLimit || !atLimit) {
+			return 0, false
+		}
+		q.resting, begins = false, true
+	}
+	if begins {
+		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, excess, now
+	}
+	q.least = min(q.least, max(excess, 0))
+	return q.least, !atLimit || excess <= q.least+l.Max/excessShare
+}
+
+// noteSqueezed counts a step, and reports whether the sweep should go on.
+func (s *Shared) noteSqueezed(l *Limit, swept keyspace.Swept, atLimit bool) (goesOn bool) {
+	c, q := &s.compression, &s.compression.squeeze
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if q.resting { // another goroutine has ended the round
+		return false
+	}
+	q.lastStep = s.clock.Ticks()
+	q.groups += swept.Groups
+	q.saved += int64(swept.Saved)
+	q.looked += int64(swept.Looked)
+	if q.groups < roundGroups {
+		return true
+	}
+	if q.saved >= s.capacity(l)/exhaustedShare {
+		q.groups, q.saved, q.looked, q.restShift = 0, 0, 0, -1
+		return true
+	}
+	q.restShift = min(q.restShift+1, restShiftMax)
+	q.resting, q.atLimit, q.restFrom = true, atLimit, s.ks.UsedBytes()+q.evicted
+	q.restUntil = q.lastStep + max(q.looked*restKeyNs, restMinNs)<<q.restShift/clock.NsPerMs*s.clock.TicksPerMs()
+	return false
+}
+
+// noteEvicted counts bytes that eviction has freed for new data.
+func (s *Shared) noteEvicted(bytes int64) {
+	s.compression.mu.Lock()
+	s.compression.squeeze.evicted += max(bytes, 0)
+	s.compression.mu.Unlock()
+}

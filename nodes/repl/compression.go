@@ -1,0 +1,43 @@
+package repl
+
+import (
+	"context"
+
+	"kvorum/base/logx"
+	"kvorum/engine/upkeep"
+)
+
+// Replicas that do not compress. Snapshots and the stream have plain values, so such a replica needs as much memory as this
+// server would without value-compression, and may not have it.
+
+// askCompressionLocked asks each new replica once whether it compresses values, if this server does. r.mu is held.
+func (r *Node) askCompressionLocked() {
+	if r.eng.Settings().Memory.Compression != upkeep.CompressionOn {
+		return
+	}
+	for _, rc := range r.peers {
+		if rc.askedCompression || rc.port == 0 || rc.observer || rc.snapshotOnly {
+			continue
+		}
+		rc.askedCompression = true
+		go r.guard(func() { r.askCompression(rc) })
+	}
+}
+
+func (r *Node) askCompression(rc *replicaConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
+	defer cancel()
+	info, err := r.askInfo(ctx, rc.host, rc.port, "memory")
+	_, saved := r.ks.Compressed()
+	plainMB := (r.eng.UsedMemory() + saved) >> 20
+	switch enabled := info["value_compression_enabled"]; {
+	case err != nil:
+		r.log.Noticef("value-compression is on, and replica %s does not report whether it compresses values: %s", rc.name, logx.Reason(err))
+	case enabled == "":
+		r.log.Warningf("Replica %s cannot compress values: it needs memory for the uncompressed dataset, now %d MB "+
+			"(used_memory_uncompressed in INFO).", rc.name, plainMB)
+	case enabled == "0":
+		r.log.Warningf("Replica %s has value-compression off: it needs memory for the uncompressed dataset, now %d MB "+
+			"(used_memory_uncompressed in INFO).", rc.name, plainMB)
+	}
+}

@@ -1,0 +1,125 @@
+package server_test
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvorum/base/vfs"
+	"kvorum/internal/samples"
+	"kvorum/server/servertest"
+)
+
+// What could break: a server that ran within maxmemory exceeds it or loses keys when it loads its data or becomes a replica, and
+// the operator does not learn what compression saves or needs.
+
+const (
+	crowdedLimit = 8 << 20
+	crowdedKeys  = 44_000 // they take twice the limit as plain values
+)
+
+var crowdedConfig = []string{"value-compression yes", "maxmemory " + strconv.Itoa(crowdedLimit), "maxmemory-policy allkeys-lru", `save ""`}
+
+// storeSessions stores the sessions from .. to-1.
+func storeSessions(t *testing.T, c *servertest.Conn, from, to int) {
+	t.Helper()
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	const pipeline = 200
+	for ; from < to; from += pipeline {
+		for n := from; n < from+pipeline; n++ {
+			c.Send("SET", "session:"+strconv.Itoa(n), samples.Session(seed, n))
+		}
+		for range pipeline {
+			if reply := c.Read(); string(reply.Str) != "OK" {
+				t.Fatalf("SET after %d keys: %s", from, reply.Str)
+			}
+		}
+	}
+}
+
+// wantAllWithinLimit checks that a server has all keys, and has never used much more than its limit.
+func wantAllWithinLimit(t *testing.T, c *servertest.Conn, digest string) {
+	t.Helper()
+	c.Want(":"+strconv.Itoa(crowdedKeys), "DBSIZE")
+	c.Want(digest, "DEBUG", "DIGEST")
+	data := atoi(t, c.Info("used_memory_peak")) - atoi(t, c.Info("mem_total_replication_buffers"))
+	if plain := atoi(t, c.Info("used_memory_uncompressed")); data > crowdedLimit+crowdedLimit/8 || plain < crowdedLimit*3/2 {
+		t.Errorf("the peak is %d bytes, and the plain values would take %d", data, plain)
+	}
+}
+
+func TestCompressedServerStartsAgainWithinItsLimit(t *testing.T) {
+	for name, lines := range map[string][]string{"RDB": nil, "AOF": {"appendonly yes", "auto-aof-rewrite-percentage 0"}} {
+		t.Run(name, func(t *testing.T) {
+			lines = append(append(lines, crowdedConfig...), "dir "+t.TempDir())
+			first := servertest.StartOn(t, vfs.OS{}, lines...)
+			c := first.Dial()
+			storeSessions(t, c, 0, crowdedKeys)
+			digest := c.Do("DEBUG", "DIGEST")
+			c.Send("SHUTDOWN", "SAVE")
+			first.AwaitEnd()
+			wantAllWithinLimit(t, servertest.StartOn(t, vfs.OS{}, lines...).Dial(), digest)
+		})
+	}
+}
+
+// startCrowdedMaster returns a master with compression, and its port.
+func startCrowdedMaster(t *testing.T) (*servertest.Instance, string) {
+	port := strconv.Itoa(freePort(t))
+	lines := []string{"repl-diskless-sync-delay 0", "repl-backlog-size 16kb", "bind 127.0.0.1", "port " + port}
+	return servertest.Start(t, append(lines, crowdedConfig...)...), port
+}
+
+func TestReplicasOfCompressedServerStayWithinItsLimit(t *testing.T) {
+	in, port := startCrowdedMaster(t)
+	master := in.Dial()
+	follow := func() *servertest.Conn {
+		c := servertest.Start(t, append([]string{"replicaof 127.0.0.1 " + port, "repl-backlog-size 16kb"}, crowdedConfig...)...).Dial()
+		awaitInfo(t, c, "master_link_status", "up")
+		return c
+	}
+	byStream := follow()
+	storeSessions(t, master, 0, crowdedKeys)
+	byFullResync := follow()
+	for _, c := range []*servertest.Conn{byStream, byFullResync} {
+		await(t, func() bool { return c.Info("master_repl_offset") == master.Info("master_repl_offset") })
+		wantAllWithinLimit(t, c, master.Do("DEBUG", "DIGEST"))
+	}
+}
+
+func TestMasterWarnsOfReplicaThatDoesNotCompress(t *testing.T) {
+	master, port := startCrowdedMaster(t)
+	replica := servertest.Start(t, "replicaof 127.0.0.1 "+port, "bind 127.0.0.1", "port "+strconv.Itoa(freePort(t))).Dial()
+	if replica.Info("value_compression_enabled") != "0" {
+		t.Skip("the build tag compressall turns compression on everywhere")
+	}
+	awaitLog(t, master.Log.String, `Replica \S+ has value-compression off: it needs memory for the uncompressed dataset`)
+}
+
+func TestDoctorEstimatesWhatCompressionSaves(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	if c.Info("value_compression_enabled") != "0" {
+		t.Skip("the build tag compressall turns compression on everywhere")
+	}
+	const keys = 20_000
+	storeSessions(t, c, 0, keys)
+	found := regexp.MustCompile(`would save about \S+ \((\d+)% of used_memory\)`).FindStringSubmatch(c.Str("MEMORY", "DOCTOR"))
+	if found == nil {
+		t.Fatalf("no estimate in %q", c.Str("MEMORY", "DOCTOR"))
+	}
+	c.Want("+OK", "CONFIG", "SET", "debug-value-compression", "yes")
+	awaitInfo(t, c, "value_compression_keys", strconv.Itoa(keys))
+	await(t, func() bool { // the first values get the dictionary in a later pass
+		percent := 100 * atoi(t, c.Info("value_compression_saved_bytes")) / atoi(t, c.Info("used_memory_uncompressed"))
+		return max(percent-atoi(t, found[1]), atoi(t, found[1])-percent) <= 8
+	})
+	if text := c.Str("MEMORY", "DOCTOR"); strings.Contains(text, "would save") {
+		t.Errorf("an estimate although compression is on: %q", text)
+	}
+	c.Want("+OK", "CONFIG", "SET", "debug-value-compression", "no")
+	awaitInfo(t, c, "value_compression_keys", "0")
+	awaitInfo(t, c, "value_compression_dictionaries", "0")
+}
