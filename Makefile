@@ -14,6 +14,8 @@
 #                         limits the packages, RUN=append the scripts
 #   make random           random commands beside a real redis-server, from one client
 #                         and from many at once; RANDOMTIME=1h
+#   make compressed       scripts, random commands, crashes, replication and slot migration while every value is
+#                         compressed; COMPRESSTAGS=memdebug adds its checks, COMPRESSFLAGS=-race the race detector
 #   make lua              100000 random scripts against the real Lua 5.1
 #   make crash            a crash after every operation on a file, of one server and of
 #                         groups with min-sync-replicas, and 200 kills
@@ -83,7 +85,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test install clean
+	fuzz fuzz-short cross scripts random compressed lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -244,6 +246,19 @@ bench: build
 # A test that fails prints its seed: `make random RANDOMFLAGS='-seed N -run Storm'` begins with it.
 random: deps
 	$(GO) test -count=1 -timeout 0 ./test/conformance -time $(RANDOMTIME) $(RANDOMFLAGS)
+
+# The build tag compressall has debug-value-compression in force everywhere. Tests that count allocations or look into records are left out.
+COMPRESSED = -tags 'compressall $(COMPRESSTAGS)' $(COMPRESSFLAGS)
+compressed: export KVORUM_SERVER := $(CURDIR)/bin/kvorum-compressall
+compressed: export CGO_ENABLED := $(if $(filter -race,$(COMPRESSFLAGS)),1,0)
+compressed: deps
+	$(GO) build $(COMPRESSED) -o '$(CURDIR)/bin/kvorum-compressall' ./cmd/kvorum
+	$(GOTEST) $(COMPRESSED) -count=1 ./command/all -skip 'EveryType|DoNotAllocate'
+	$(GOTEST) $(COMPRESSED) -count=1 ./engine -run 'Snapshot|Long|Block|Replica|Feed'
+	$(GOTEST) $(COMPRESSED) -count=1 ./test/conformance -run 'Streams|Storm|Tracking'
+	$(GOTEST) $(COMPRESSED) -count=1 ./test/rdb ./test/metamorphic ./test/crash
+	$(GOTEST) $(COMPRESSED) -count=1 ./test/interop -run 'Replica|Chain|Restart|Log|Migrate'
+	$(GOTEST) $(COMPRESSED) -count=1 ./test/cluster -run 'Move|ImportKeepsValues'
 
 lua:
 	KVORUM_LUA=100000 $(GO) test -count=1 $(HANGS) -v -run '^TestRandomPrograms$$' ./script/lualib

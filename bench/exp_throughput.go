@@ -17,7 +17,7 @@ import (
 
 // scenarios returns all scenarios, in the order of the report.
 func scenarios() []*scenario {
-	return []*scenario{
+	return append([]*scenario{
 		throughputScenario(1, 1.0, 1.0),
 		throughputScenario(16, 1.4, 0.65),
 		throughputScenario(64, 1.8, 0.55),
@@ -79,7 +79,7 @@ func scenarios() []*scenario {
 		plainAnyScenario(),
 		watchedScenario(),
 		dashboardScenario(),
-	}
+	}, compressScenarios()...)
 }
 
 const smallKeys = 100_000 // number of keys in the throughput scenarios

@@ -176,12 +176,6 @@ var memoryFields = []field{
 	{"active_defrag_running", func(r *report) any { running, _ := r.s.eng.Compacting(); return oneIf(running) }},
 	{"lazyfree_pending_objects", func(r *report) any { return r.s.ks.PendingObjects() }},
 	{"lazyfreed_objects", func(r *report) any { return r.s.ks.FreedObjects() }},
-	{"value_compression_enabled", func(r *report) any { return oneIf(r.s.compresses()) }},
-	{"value_compression_keys", func(r *report) any { keys, _ := r.s.ks.Compressed(); return keys }},
-	{"value_compression_saved_bytes", func(r *report) any { return r.savedBytes() }},
-	{"value_compression_dictionaries", func(r *report) any { n, _ := r.s.ks.Dictionaries().Stats(); return n }},
-	{"value_compression_trainings", func(r *report) any { _, n := r.s.ks.Dictionaries().Stats(); return n }},
-	{"used_memory_uncompressed", func(r *report) any { return r.used() + r.savedBytes() }},
 }
 
 func (r *report) peak() int64 {
@@ -404,6 +398,12 @@ var kvorumFields = []field{
 	{"mem_returned_total", func(r *report) any { return r.memory().Returned }},
 	{"mem_populated_total", func(r *report) any { return r.memory().Populated }},
 	{"compacted_bytes", func(r *report) any { return r.s.ks.CompactedBytes() }},
+	{"value_compression_enabled", func(r *report) any { return oneIf(r.s.compresses()) }},
+	{"value_compression_keys", func(r *report) any { keys, _ := r.s.ks.Compressed(); return keys }},
+	{"value_compression_saved_bytes", func(r *report) any { return r.savedBytes() }},
+	{"value_compression_dictionaries", func(r *report) any { n, _ := r.s.ks.Dictionaries().Stats(); return n }},
+	{"value_compression_trainings", func(r *report) any { _, n := r.s.ks.Dictionaries().Stats(); return n }},
+	{"used_memory_uncompressed", func(r *report) any { return r.used() + r.savedBytes() }},
 	{"tickets", func(r *report) any { return r.tickets() }},
 	{"expire_lag_ms", func(r *report) any { return r.s.eng.ExpireLagMs() }},
 	// COMPAT: info-subkeys: the sections that Redis has are those of 7.2.

@@ -27,7 +27,7 @@ func (r *Node) askCompressionLocked() {
 func (r *Node) askCompression(rc *replicaConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
-	info, err := r.askInfo(ctx, rc.host, rc.port, "memory")
+	info, err := r.askInfo(ctx, rc.host, rc.port, "default")
 	_, saved := r.ks.Compressed()
 	plainMB := (r.eng.UsedMemory() + saved) >> 20
 	switch enabled := info["value_compression_enabled"]; {

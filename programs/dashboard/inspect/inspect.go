@@ -43,7 +43,7 @@ func (t *Table) add(cells ...string) {
 	t.Rows = append(t.Rows, cells)
 }
 
-// Details returns one part of what a node of a picture tells: info, commands, slow, clients, config or explain; of a proxy
+// Details returns one part of what a node of a picture tells: info, memory, commands, slow, clients, config or explain; of a proxy
 // also backends, latency or hot.
 func Details(ctx context.Context, p *survey.Picture, login client.Dialer, address, part string) ([]*Table, error) {
 	if p.Node(address) == nil {
@@ -57,6 +57,8 @@ func Details(ctx context.Context, p *survey.Picture, login client.Dialer, addres
 	switch part {
 	case "info":
 		return info(c)
+	case "memory":
+		return memory(c)
 	case "commands":
 		return commands(c)
 	case "backends":

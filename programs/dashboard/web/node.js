@@ -9,13 +9,14 @@ import { button, failure, field, nodeLink, switches } from './parts.js';
 import { t, whole, bytes, duration, clock } from './words.js';
 
 const partsOf = { sentinel: ['explain', 'info', 'clients'], proxy: ['backends', 'latency', 'hot', 'slow', 'clients', 'info'] };
-const serverParts = ['info', 'commands', 'slow', 'clients', 'config'];
+const serverParts = ['info', 'memory', 'commands', 'slow', 'clients', 'config'];
 
 const usec = (cell) => duration(Number(cell));
 const seconds = (cell) => (Number(cell) ? duration(cell * 1e6) : '0');
 const numbers = {
   'column.calls': whole, 'column.failed': whole, 'column.total': usec, 'column.mean': usec, 'column.p50': usec, 'column.p99': usec, 'column.p999': usec,
   'column.took': usec, 'column.age': seconds, 'column.idle': seconds, 'column.memory': bytes,
+  'column.uncompressed': bytes, 'column.saved': bytes, 'column.compressed': whole,
   'column.connections': whole, 'column.rate': whole, 'column.requests': whole, 'column.recent': whole, 'column.latency': usec, 'column.id': String,
 };
 
@@ -43,7 +44,7 @@ function table({ title, columns, rows }) {
   const matching = (rows ?? []).filter((cells) => cells.some((cell) => cell.toLowerCase().includes(filter)));
   const differs = columns.includes('column.others');
   const acts = shown.part === 'config' || shown.part === 'clients';
-  const cell = (text, i) => h('td', { class: numbers[columns[i]] ? 'number' : columns[i] !== 'column.says' && 'data', 'data-label': t(columns[i]) },
+  const cell = (text, i) => h('td', { class: numbers[columns[i]] ? 'number' : !['column.says', 'column.doctor'].includes(columns[i]) && 'data', 'data-label': t(columns[i]) },
     text && (numbers[columns[i]]?.(text) ?? plain(columns[i], text)));
   return matching.length > 0 && h('div.card', { class: differs && 'differs' }, h('table.facts', { class: columns.length > 3 && 'records' },
     (title || differs) && h('caption', h('bdi', title || t('config.differs'))),

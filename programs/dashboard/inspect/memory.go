@@ -1,0 +1,31 @@
+package inspect
+
+import (
+	"cmp"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/programs/dashboard/reach"
+)
+
+// memory returns what value compression saves, and the report of MEMORY DOCTOR. While compression is off, the report has an estimate
+// from a sample of the keys. Redis and Valkey have only the report.
+func memory(c *reach.Conn) (tables []*Table, err error) {
+	replies, err := c.Batch([]string{"INFO"}, []string{"MEMORY", "DOCTOR"})
+	if err = cmp.Or(err, c.Failed(replies...)); err != nil {
+		return nil, err
+	}
+	info := client.ParseInfo(string(replies[0].Str))
+	if info.Number("value_compression_enabled") == 1 || info.Number("value_compression_keys") > 0 {
+		t := &Table{Columns: []string{"column.memory", "column.uncompressed", "column.saved", "column.compressed"}}
+		t.add(info["used_memory"], info["used_memory_uncompressed"], info["value_compression_saved_bytes"], info["value_compression_keys"])
+		tables = append(tables, t)
+	}
+	report := &Table{Columns: []string{"column.doctor"}}
+	for line := range strings.Lines(string(replies[1].Str)) {
+		if line = strings.TrimSpace(line); line != "" {
+			report.add(line)
+		}
+	}
+	return append(tables, report), nil
+}
