@@ -32,8 +32,11 @@ func (c *Ctx) readable(k keyspace.Key, e keyspace.Entry) keyspace.Entry {
 	return c.DB.Expand(e, &c.Views.Buffer)
 }
 
-// Expand returns the entry of a key whose value is about to change in place. e exists, and may come from any lookup.
+// Expand returns the entry of a key whose value is about to change in place. e may be absent, and come from any lookup.
 func (c *Ctx) Expand(e keyspace.Entry) keyspace.Entry {
+	if !e.OK() {
+		return e
+	}
 	e = e.Stored()
 	if !e.Compressed() {
 		return e

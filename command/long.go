@@ -91,7 +91,7 @@ func (c *Ctx) LeftLoop() bool { return c.long.yield != nil }
 // exists, but its place in the table may have changed, and the walk of a snapshot may have begun
 // that has still to take the key.
 func (c *Ctx) FindAgain(k keyspace.Key) keyspace.Entry {
-	e := c.DB.Find(k)
+	e := c.Expand(c.DB.Find(k))
 	c.DB.Preserve(k, e)
 	return e
 }

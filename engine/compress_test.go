@@ -134,6 +134,23 @@ func TestCommandsOnKeysLeaveValuesCompressed(t *testing.T) {
 	c.read(1, 4)
 }
 
+func TestKeyThatIsNamedManyTimesIsCopiedFewTimes(t *testing.T) {
+	c := newSqueezed(t)
+	c.store(0, 100)
+	c.passes(2)
+	var views keyspace.Views
+	for n := range 10_000 {
+		e := views.Plain(c.KS, c.KS.DB(0).Find(c.KS.Key([]byte(sessionKey(n%50)))))
+		if have := string(object.StringView(e.Rec, nil)); have != samples.Session(c.seed, n%50) {
+			t.Fatalf("view %d has %q", n, have)
+		}
+	}
+	if views.Len() > 100 {
+		t.Errorf("%d copies of 50 values", views.Len())
+	}
+	views.Release(c.KS, 0)
+}
+
 func TestAccessorsRefuseCompressedRecords(t *testing.T) {
 	c := newSqueezed(t)
 	c.store(0, 100)
@@ -248,8 +265,16 @@ func TestFlushDropsDictionaries(t *testing.T) {
 	if count, _ := c.KS.Dictionaries().Stats(); count != 1 {
 		t.Fatalf("%d dictionaries", count)
 	}
-	c.Exclusive(func() { c.KS.DB(0).Flush() })
-	c.passes(1)
+	c.Exclusive(func() {
+		failed, err := c.BeginSnapshot(&form) // as of a save that cannot create its file, and never calls Run
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		failed.Cancel(nil)
+		c.KS.DB(0).Flush()
+	})
+	c.passes(3)
 	if c.KS.Dictionaries().Used() {
 		t.Error("a dictionary or a sample is left")
 	}

@@ -34,13 +34,13 @@ func (s *Server) compresses() bool {
 	return s.eng.Settings().Memory.Compression != upkeep.CompressionOff
 }
 
-// tendCompression is called in each round of cron. everySecond is true in one round per second.
-func (s *Server) tendCompression(everySecond bool) {
+// tendCompression is called in each round of cron. rarely is true in one round of availableTicks.
+func (s *Server) tendCompression(rarely bool) {
 	store := s.ks.Dictionaries()
 	if !s.compresses() && !store.Used() {
 		return
 	}
-	if everySecond {
+	if rarely {
 		s.noteCapacity()
 	}
 	if !store.SampleReady() || !s.compression.training.CompareAndSwap(false, true) {
@@ -58,11 +58,11 @@ func (s *Server) tendCompression(everySecond bool) {
 // noteCapacity tells the engine how large the data may become without maxmemory: three quarters of what this process can have,
 // or of what other processes have left to it.
 func (s *Server) noteCapacity() {
-	capacity := process.AvailableMemory() / 4 * 3
-	if free, _ := process.FreeMemory(); free > 0 && capacity > 0 {
-		capacity = min(capacity, (s.eng.UsedMemory()+free)/4*3)
+	free, total := process.FreeMemory()
+	if free > 0 {
+		total = min(total, s.eng.UsedMemory()+free)
 	}
-	s.eng.NoteCapacity(capacity)
+	s.eng.NoteCapacity(total / 4 * 3)
 }
 
 // CompressionSaving implements command.ReportHost.

@@ -110,6 +110,7 @@ func TestDoctorEstimatesWhatCompressionSaves(t *testing.T) {
 	if found == nil {
 		t.Fatalf("no estimate in %q", c.Str("MEMORY", "DOCTOR"))
 	}
+	c.Want(":1", "EVAL", "return redis.call('MEMORY', 'DOCTOR') and 1", "0") // must not wait for itself
 	c.Want("+OK", "CONFIG", "SET", "debug-value-compression", "yes")
 	awaitInfo(t, c, "value_compression_keys", strconv.Itoa(keys))
 	await(t, func() bool { // the first values get the dictionary in a later pass

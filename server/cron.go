@@ -71,7 +71,7 @@ func (s *Server) cron() {
 		if turns%availableTicks < pace.step {
 			s.noteAvailable(process.AvailableMemory())
 		}
-		s.tendCompression(turns%cronPerSec < pace.step)
+		s.tendCompression(turns%availableTicks < pace.step)
 		heap := readGo()
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))

@@ -12,7 +12,6 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/command"
 	"kvorum/config"
-	"kvorum/engine/upkeep"
 	"kvorum/persist"
 )
 
@@ -32,8 +31,8 @@ func (s *Server) applyEngine() error {
 	next.Read(s.cfg.Snapshot())
 	next.Memory = s.memoryLimit()
 	next.DumpForm.TrustSum = s.files.TrustsChecksums()
-	if next.Memory.Compression != upkeep.CompressionOff {
-		s.noteCapacity() // a load may begin before the first round of cron
+	if next.Memory.Compression != s.eng.Settings().Memory.Compression {
+		s.noteCapacity() // a load, or the expansion of all values, may begin before cron looks
 	}
 	s.eng.Apply(next)
 	s.front.Slowlog.SetOn(next.SlowlogUsec >= 0)

@@ -37,10 +37,11 @@ const (
 
 func memoryDoctor(c *command.Ctx) {
 	host := c.Host
+	inScript := c.Sess.Flags&command.InScript != 0 // the sample would wait for the locks of the script
 	c.Sess.Task = func(w *resp.Writer) {
 		m := host.Report.Memory()
 		text := examine(m)
-		if m.Used >= doctorEmptyMax {
+		if m.Used >= doctorEmptyMax && !inScript {
 			text += adviseCompression(m.Used, host.Report.CompressionSaving())
 		}
 		w.Verbatim("txt", text)

@@ -19,19 +19,25 @@ type Views struct {
 	Buffer compress.Buffer
 
 	list []view
+	// byStored finds the later ones of list by their stored record, so that a request that names a key a million times does not get
+	// a million copies.
+	byStored map[mem.Handle]mem.Handle
 }
 
 // view is a temporary record.
 type view struct {
 	rec      mem.Handle
+	stored   mem.Handle
 	group    int // in whose counter it is
 	bytes    int
 	encoding object.Encoding
 	sum      uint64 // of the value, with Verify
 }
 
-// viewsKept is the capacity of the list that stays after a command with many keys.
-const viewsKept = 1024
+const (
+	viewsUnindexed = 16   // the first views are not in byStored
+	viewsKept      = 1024 // capacity of the list that stays after a command with many keys
+)
 
 // Plain returns an entry through which the value of e can be read: e itself, unless it is compressed. The caller holds the
 // lock of the key's shard. The temporary record lives until Release, and must not be changed.
@@ -39,14 +45,24 @@ func (v *Views) Plain(ks *Keyspace, e Entry) Entry {
 	if !e.OK() || !e.Compressed() {
 		return e
 	}
+	if rec, ok := v.byStored[e.Rec]; ok && object.KeyEqual(rec, object.Key(e.Rec)) { // the block may have another key by now
+		e.Rec = rec
+		return e
+	}
 	value := ks.decompress(e.Rec, &v.Buffer)
-	made := view{group: int(e.Rec>>4) & groupMask, encoding: object.PlainEncoding(e.Rec)} // any counter will do
+	made := view{stored: e.Rec, group: int(e.Rec>>4) & groupMask, encoding: object.PlainEncoding(e.Rec)} // any counter will do
 	made.bytes, _ = object.PlainFootprint(e.Rec)
 	if v.Verify {
 		made.sum = maphash.Bytes(ks.seed, value)
 	}
 	ks.compression.temporary[made.group].bytes.Add(int64(made.bytes))
 	made.rec = object.NewPlain(mem.ArenaOf(e.Rec), e.Rec, value, object.Temporary)
+	if len(v.list) >= viewsUnindexed {
+		if v.byStored == nil {
+			v.byStored = map[mem.Handle]mem.Handle{}
+		}
+		v.byStored[e.Rec] = made.rec
+	}
 	v.list = append(v.list, made)
 	e.Rec = made.rec
 	return e
@@ -64,11 +80,12 @@ func (v *Views) Release(ks *Keyspace, keep int) {
 			invariants.Fail("keyspace: the temporary copy of the compressed key %q was changed", object.Key(made.rec))
 		}
 		object.Free(made.rec)
+		delete(v.byStored, made.stored)
 		ks.compression.temporary[made.group].bytes.Add(-int64(made.bytes))
 	}
 	v.list = v.list[:keep]
 	if keep == 0 && cap(v.list) > viewsKept {
-		v.list = nil
+		v.list, v.byStored = nil, nil
 	}
 }
 

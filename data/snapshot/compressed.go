@@ -13,7 +13,8 @@ import (
 //
 //	| frames without the bytes of the value | data | size of the data 2 | size of the value 2 | dictionary 1 |
 //
-// The snapshot holds all dictionaries from Begin to the end of Run, because the key may be gone by then.
+// The snapshot holds all dictionaries from Begin to the end of Run, because the key may be gone by then. A snapshot that is
+// cancelled before Run gives them up at once: Run may never be called.
 
 const (
 	compressedBit  = 1 << 30
@@ -34,6 +35,24 @@ func (s *Snapshot) stageCompressed(b []byte, db int, rec mem.Handle) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(v.Data)))
 	b = binary.LittleEndian.AppendUint16(b, uint16(v.Size))
 	return append(b, byte(v.Dictionary))
+}
+
+// unhold ends the snapshot's hold of the dictionaries, unless it has ended or Run is under way.
+func (s *Snapshot) unhold() {
+	s.mu.Lock()
+	ends := s.holds && !s.running
+	s.holds = s.holds && !ends
+	s.mu.Unlock()
+	if ends {
+		s.ks.Dictionaries().Unhold()
+	}
+}
+
+// setRunning tells that Run begins or ends.
+func (s *Snapshot) setRunning(on bool) {
+	s.mu.Lock()
+	s.running = on
+	s.mu.Unlock()
 }
 
 // expander is the encoder's working memory for compressed values.

@@ -6,7 +6,9 @@ import "encoding/binary"
 // calling goroutine is the encoder. It returns the first error of the sink, or the reason given to
 // Cancel; the snapshot is cancelled then. Run is called once.
 func (s *Snapshot) Run(sink Sink) error {
-	defer s.ks.Dictionaries().Unhold()
+	s.setRunning(true)
+	defer s.unhold()
+	defer s.setRunning(false)
 	var x expander
 	open := false // the newest frames were not the last part of their key
 	for {

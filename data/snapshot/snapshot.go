@@ -104,6 +104,8 @@ type Snapshot struct {
 	closed bool     // no more chunks will come
 	reason error    // why the snapshot was cancelled
 
+	holds, running bool // the dictionaries of compressed values are held; Run is under way. Guarded by mu
+
 	wake    chan struct{} // tells the encoder that there are chunks or an end
 	drained chan struct{} // tells a sleeping walk that there may be room again
 }
@@ -135,7 +137,7 @@ const moreBit = 1 << 31
 // must have some goroutine call Run. slots limits the snapshot to the keys of some slots; nil: all keys.
 // Error: keyspace.ErrWalks.
 func Begin(ks *keyspace.Keyspace, slots *slot.Set, st Stager) (*Snapshot, error) {
-	s := &Snapshot{ks: ks, stager: st, wake: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
+	s := &Snapshot{ks: ks, holds: true, stager: st, wake: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
 	var err error
 	s.walk, err = ks.BeginWalkOf(slots, s)
 	if err != nil {
@@ -452,6 +454,7 @@ func (s *Snapshot) Cancel(reason error) {
 	s.mu.Unlock()
 	s.walk.Cancel()
 	s.empty()
+	s.unhold()
 	signal(s.wake)
 }
 

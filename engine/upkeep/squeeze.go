@@ -139,7 +139,7 @@ func (s *Shared) beginSqueeze(l *Limit, excess int64, atLimit bool) (least int64
 		q.resting, begins = false, true
 	}
 	if begins {
-		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, excess, now
+		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, math.MaxInt64, now
 	}
 	q.least = min(q.least, max(excess, 0))
 	return q.least, !atLimit || excess <= q.least+l.Max/excessShare
