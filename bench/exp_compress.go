@@ -30,6 +30,8 @@ const (
 	// exceeds two pauses of the sweep.
 	settleSecs     = 25
 	settleSecsMost = 900
+
+	shrinksBelow = 0.6 // a scenario with a lower bound expects values to be compressed
 )
 
 func compressScenarios() []*scenario {
@@ -73,7 +75,7 @@ func compressScenario(name, what string, open func(context.Context) (dataset, er
 			if err != nil {
 				return err
 			}
-			resident, err := r.compress(data, keys)
+			resident, err := r.compress(data, keys, bound < shrinksBelow)
 			if err != nil {
 				return err
 			}
@@ -119,7 +121,8 @@ func hotLoad(data dataset, keys, second int) *load.Load {
 }
 
 // compress turns compression on, and reads the hot keys until the server has settled. It returns the resident memory of each second.
-func (r *run) compress(data dataset, keys int) (resident []int64, err error) {
+// If the data shrink, the server has not settled before its first compressed value, however slow the machine is.
+func (r *run) compress(data dataset, keys int, shrinks bool) (resident []int64, err error) {
 	calm := hotEverySecs
 	if !r.side.IsRedis() {
 		calm = settleSecs
@@ -144,7 +147,9 @@ func (r *run) compress(data dataset, keys int) (resident []int64, err error) {
 			return nil, errors.New("the server does not settle")
 		}
 		resident = append(resident, now)
-		if saved := info.Number("value_compression_saved_bytes"); saved > savedThen+savedThen/100 || now < residentThen-residentThen/100 || second == 0 {
+		saved := info.Number("value_compression_saved_bytes")
+		notBegun := second == 0 || saved == 0 && shrinks && !r.side.IsRedis()
+		if notBegun || saved > savedThen+savedThen/100 || now < residentThen-residentThen/100 {
 			savedThen, residentThen, changedAt = saved, now, second
 		}
 	}
@@ -195,7 +200,7 @@ func (r *run) compressSpeed(dir string) error {
 	if err := errors.Join(r.hotRates(data, "-off"), r.latencyWhileCompressing(keys)); err != nil {
 		return err
 	}
-	if _, err := r.compress(data, keys); err != nil {
+	if _, err := r.compress(data, keys, true); err != nil {
 		return err
 	}
 	if err := r.hotRates(data, ""); err != nil {

@@ -123,8 +123,8 @@ func (s *Store) PoorAbove() float64 {
 	return s.learner.expected * poorFactor
 }
 
-// Train waits for a training that is under way, and then trains a dictionary if a sample is ready. That takes some ten
-// milliseconds, in which others go on compressing with the current dictionary.
+// Train waits for a training that is under way, and then trains a dictionary if a sample is ready. That takes about a
+// tenth of a second, in which others go on compressing with the current dictionary.
 func (s *Store) Train() {
 	s.training.Lock()
 	defer s.training.Unlock()

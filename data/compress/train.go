@@ -22,7 +22,7 @@ import (
 // The trainer repeatedly takes the segment whose uncovered grams have the highest sum of frequencies per byte. Scores only
 // fall, so a segment is scored again only when it is at the top of the heap.
 //
-// Cost: some ten milliseconds, and 14 bytes of memory for each byte of the sample.
+// Cost: about a tenth of a second, and 20 bytes of memory for each byte of the sample.
 
 const (
 	// SharedBy is the number of different values that must contain a sequence of bytes before it may enter a dictionary.

@@ -78,6 +78,7 @@ type evictor struct {
 	room     int64  // bytes that requests may bring before the next look
 	idle     bool   // nothing may be evicted, and nothing is refused for want of memory
 	tired    bool   // eviction has used up its time in this batch
+	brought  int64  // bytes of requests since values were last compressed to make room
 	squeezed bool   // this batch has compressed values to make room
 	full     bool   // nothing could be evicted at the last look and memory is short
 	dirty    uint64 // changes that the worker had made to the data at that look
@@ -140,10 +141,12 @@ func (k *Keeper) WasFull(args [][]byte) bool {
 
 // take counts the memory that a command with these arguments may need.
 func (ev *evictor) take(args [][]byte) {
-	ev.room -= keyCost
+	size := int64(keyCost)
 	for _, a := range args {
-		ev.room -= int64(len(a))
+		size += int64(len(a))
 	}
+	ev.room -= size
+	ev.brought += size
 }
 
 // makeRoom evicts keys while memory is short, if it may, and sets the room that

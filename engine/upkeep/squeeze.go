@@ -29,6 +29,10 @@ const (
 	// roundGapNs is the pause after which a new round begins: what the last one has seen may no longer hold.
 	roundGapNs = 1_000_000_000
 
+	// A client does a step for each bytesPerStep by which its requests have increased the excess, and stepsMax at most.
+	bytesPerStep = 512
+	stepsMax     = 2048
+
 	// replayLookBytes is how many bytes replayed commands may bring between two looks at the memory in use.
 	replayLookBytes = 16 << 10
 )
@@ -62,11 +66,15 @@ func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (
 	if !ok {
 		return false
 	}
-	want := missing + min(l.Max/roomShare, roomMost)
-	if !first {
-		want = missing - holes - least
+	growth := missing - holes - least
+	job := squeezeJob{want: growth, end: end, atLimit: true}
+	if first {
+		job.want = missing + min(l.Max/roomShare, roomMost)
 	}
-	return s.squeeze(l, &k.compressor.Compressor, want, true, end)
+	// A large request pays for its size, however long that takes. Otherwise it would outrun the sweep.
+	job.steps = min(min(growth, k.evictor.brought)/bytesPerStep, stepsMax)
+	k.evictor.brought = 0
+	return s.squeeze(l, &k.compressor.Compressor, job)
 }
 
 // MakeFit precedes a write of a log or a master, which is neither refused nor makes room by eviction. It compresses values if
@@ -98,26 +106,32 @@ func (s *Shared) Fit(l *Limit, c *keyspace.Compressor, brought int64) {
 	}
 	s.ks.SetRoom(0)
 	if _, ok := s.beginSqueeze(l, 0, false); ok {
-		s.squeeze(l, c, min(missing, 2*brought), false, math.MaxInt64)
+		s.squeeze(l, c, squeezeJob{want: min(missing, 2*brought), end: math.MaxInt64})
 	}
 }
 
-// squeeze does at least one step of the sweep, and goes on until want bytes are freed or the clock shows end. It returns false if
-// the sweep is exhausted.
-func (s *Shared) squeeze(l *Limit, c *keyspace.Compressor, want int64, atLimit bool, end int64) (helps bool) {
+// squeezeJob says for how long squeeze works: until want bytes are freed, or the clock shows end and so many steps are done.
+type squeezeJob struct {
+	want, end, steps int64
+	atLimit          bool // for a client at maxmemory
+}
+
+// squeeze does at least one step of the sweep. It returns false if the sweep is exhausted.
+func (s *Shared) squeeze(l *Limit, c *keyspace.Compressor, job squeezeJob) (helps bool) {
 	store := s.ks.Dictionaries()
 	for {
 		// Clients wait only for the first dictionary. The server trains later ones in the background.
-		if store.SampleReady() && (!atLimit || store.Untrained()) {
+		if store.SampleReady() && (!job.atLimit || store.Untrained()) {
 			store.Train()
 		}
 		swept := c.SweepStep(s.ks, keyspace.SweepUrgent)
 		s.noteSwept(swept, false)
-		if !s.noteSqueezed(l, swept, atLimit) {
+		if !s.noteSqueezed(l, swept, job.atLimit) {
 			return false
 		}
-		want -= int64(swept.Saved)
-		if want <= 0 || s.clock.Ticks() >= end {
+		job.want -= int64(swept.Saved)
+		job.steps--
+		if job.want <= 0 || job.steps <= 0 && s.clock.Ticks() >= job.end {
 			return true
 		}
 	}
