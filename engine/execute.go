@@ -44,12 +44,9 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		}
 		counted = w.admission.countedFlags(s, spec)
 	}
-	if w.keeper.Limited() && w.lacksMemory(s, spec, flags, args) {
+	if (w.keeper.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
 		w.admission.refuse(s, spec, errOOM)
 		return
-	}
-	if s.Flags&command.Internal != 0 && flags&command.Write != 0 {
-		w.keeper.MakeFit(args)
 	}
 	if deaf(s, spec) {
 		w.admission.refuse(s, spec, errSubscribed(spec))
