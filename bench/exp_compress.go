@@ -138,7 +138,7 @@ func (r *run) compress(data dataset, keys int, shrinks bool) (resident []int64, 
 	var savedThen, residentThen int64
 	for second, changedAt := 0, 0; second < changedAt+calm; second++ {
 		now, err := proc.Resident(r.srv.Pid())
-		info, infoErr := c.Info("memory")
+		info, infoErr := c.Info("default")
 		_, loadErr := r.open(hotLoad(data, keys, second))
 		if err := errors.Join(err, infoErr, loadErr); err != nil {
 			return nil, err
@@ -273,7 +273,7 @@ func (r *run) latencyWhileCompressing(keys int) error {
 		return err
 	}
 	for range settleSecsMost {
-		info, err := c.Info("memory")
+		info, err := c.Info("kvorum")
 		if err != nil {
 			return err
 		}
