@@ -76,13 +76,14 @@ const (
 	EncRemains  // no key has it: remains.go
 	EncJSONText // a small document, in its root block: json.go
 	EncJSONTree
+	EncCompressed // of any type; clients see the plain encoding: compressed.go
 
 	EncodingCount // the number of encodings
 )
 
 type encodingRow struct {
 	name      string    // what OBJECT ENCODING replies
-	structure structure // nil only for strings, which have no root block: string.go
+	structure structure // nil only for strings and compressed values, which have no root block
 }
 
 var encodings = [...]encodingRow{
