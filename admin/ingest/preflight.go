@@ -181,11 +181,11 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 	defer to.close()
 	total := int64(0)
 	for _, r := range from {
-		info, err := r.info("memory")
+		info, err := r.info("default")
 		if err != nil {
 			return nil, err
 		}
-		total += info.Number("used_memory")
+		total += info.PlainMemory()
 	}
 	var needs []int64 // measured only if some target could not take everything
 	for i, target := range targets {

@@ -102,6 +102,7 @@ var encodings = [...]encodingRow{
 	EncRemains:     {"remains", remainsValue{}},
 	EncJSONText:    {"raw", packedValue{}},
 	EncJSONTree:    {"raw", jsonTree{}},
+	EncCompressed:  {"compressed", nil},
 }
 
 // These lines do not compile if a constant above has no row, or does not fit in the header.

@@ -313,6 +313,22 @@ func (p *planner) memoryOf(n *survey.Node) (used, limit int64) {
 	return info.Number("used_memory"), info.Number("maxmemory")
 }
 
+// memoryAt returns the memory that the data of source would take at target, which may not compress values.
+func (p *planner) memoryAt(source, target *survey.Node) int64 {
+	if source.State == survey.Silent {
+		return source.Memory
+	}
+	from, err := p.info(p.ctx, source.Address)
+	if err != nil {
+		return source.Memory
+	}
+	if from.PlainMemory() == from.Number("used_memory") || target.State == survey.Silent {
+		return from.PlainMemory()
+	}
+	to, _ := p.info(p.ctx, target.Address) // without a reply, the target counts as one that does not compress
+	return from.MemoryAt(to)
+}
+
 // keysOf returns the key count of a server, as memoryOf does its memory. For a server that does not answer it is the last one seen.
 func (p *planner) keysOf(n *survey.Node) (keys int64, known bool) {
 	if n.State == survey.Silent {

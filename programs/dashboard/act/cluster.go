@@ -121,7 +121,7 @@ func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
 	var sources []string
 	for source, count := range slotsFrom {
 		sources = append(sources, source.Address)
-		size, _ := p.memoryOf(source)
+		size := p.memoryAt(source, target)
 		most += size
 		likely += size * int64(count) / int64(max(source.SlotCount, count, 1))
 	}

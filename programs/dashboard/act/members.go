@@ -81,8 +81,9 @@ func (p *planner) add() error {
 // riskOfSmallerReplica warns if the master's data exceed the maxmemory of a new replica. Sentinels and a cluster promote a replica
 // without any plan.
 func (p *planner) riskOfSmallerReplica(address string, info, master client.Info) {
-	used, limit := master.Number("used_memory"), info.Number("maxmemory")
-	if limit > 0 && limit <= used && (limit != master.Number("maxmemory") || info["maxmemory_policy"] != master["maxmemory_policy"]) {
+	used, limit := master.MemoryAt(info), info.Number("maxmemory")
+	alike := limit == master.Number("maxmemory") && info["maxmemory_policy"] == master["maxmemory_policy"] && used == master.Number("used_memory")
+	if limit > 0 && limit <= used && !alike {
 		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
 }
