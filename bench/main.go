@@ -82,9 +82,9 @@ func main() {
 
 func realMain() int {
 	o := &options{}
-	var run, md string
+	var run, md, module string
 	var list, strict bool
-	var bursts, depth, syncs, logged, scriptBursts, rights int
+	var bursts, depth, syncs, logged, scriptBursts, rights, modules int
 	flag.StringVar(&o.ours, "ours", "bin/kvorum", "our `binary`; one named redis-server or valkey-server is started without a subcommand")
 	flag.StringVar(&o.peer, "peer", "redis-server", "the peer's `binary`")
 	flag.StringVar(&o.newer, "newer", "", "`directory` of make peers: compare each row with the best of Redis and Valkey there, with and without io-threads 2")
@@ -107,6 +107,8 @@ func realMain() int {
 	flag.IntVar(&logged, "logged", 0, "instead of the rows: SET with appendfsync everysec in `n` short bursts in turn, both servers up; -run selects cases by CLIENTS/PIPELINE, such as 50/16")
 	flag.IntVar(&scriptBursts, "scripts", 0, "instead of the rows: scripts in `n` short bursts in turn, both servers up; -run selects scripts")
 	flag.IntVar(&rights, "rights", 0, "instead of the rows: GET and SET by a user with 20 rules and by one with all rights, in `n` short bursts in turn")
+	flag.IntVar(&modules, "modules", 0, "instead of the rows: JSON or Bloom filters in `n` short bursts in turn, beside a peer that loads -module")
+	flag.StringVar(&module, "module", "", "library `file` of valkey-json or RedisBloom, for -modules")
 	flag.Parse()
 
 	if list {
@@ -124,7 +126,11 @@ func realMain() int {
 	for _, special := range []struct {
 		bursts int
 		run    func(context.Context) error
-	}{{bursts, func(ctx context.Context) error { return t.Commands(ctx, depth) }}, {syncs, t.Syncs}, {logged, t.Logged}, {scriptBursts, t.Scripts}, {rights, t.Rights}} {
+	}{
+		{bursts, func(ctx context.Context) error { return t.Commands(ctx, depth) }},
+		{syncs, t.Syncs}, {logged, t.Logged}, {scriptBursts, t.Scripts}, {rights, t.Rights},
+		{modules, func(ctx context.Context) error { return t.Modules(ctx, module) }},
+	} {
 		if special.bursts == 0 {
 			continue
 		}

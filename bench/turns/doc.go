@@ -7,5 +7,6 @@
 //	Syncs      SET with appendfsync always
 //	Logged     SET with appendfsync everysec
 //	Scripts    EVALSHA
+//	Modules    JSON and Bloom filters
 //	Rights     a user with many rules against a user who may do everything
 package turns
