@@ -17,21 +17,22 @@ var absentFeatures = []absentFeature{
 	{"arrays", strings.Fields(`arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext
 		arop arring arscan arseek arset`)},
 	{"vector sets", strings.Fields("vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim")},
+	{"filters in the format of valkey-bloom", []string{"bf.load"}},
 }
 
 // A BundledModule is a module that the official images of Redis or Valkey load.
 type BundledModule struct {
 	Files      []string // names of the library, without a directory
-	Commands   []string // prefixes of the names of its commands
+	Commands   []string // prefixes of the names of its commands; nil if kvorum has the commands built in
 	Categories []string // its ACL categories
 	Settings   []string // prefixes of the names of its directives
 }
 
 // BundledModules must not be changed.
 var BundledModules = []BundledModule{
-	{[]string{"rejson.so", "libjson.so"}, []string{"json."}, []string{"json"}, []string{"json."}},
-	{[]string{"redisbloom.so"}, []string{"bf.", "cf.", "cms.", "topk.", "tdigest."}, []string{"bloom", "cuckoo", "cms", "topk", "tdigest"}, []string{"bf-", "cf-"}},
-	{[]string{"libvalkey_bloom.so"}, []string{"bf."}, []string{"bloom"}, []string{"bf."}},
+	{[]string{"rejson.so", "libjson.so"}, nil, nil, []string{"json."}},
+	{[]string{"redisbloom.so"}, nil, nil, nil},
+	{[]string{"libvalkey_bloom.so"}, nil, nil, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
 	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},
 	{[]string{"libvalkey_ldap.so"}, []string{"ldap."}, nil, nil}, // its directives stop the start: authentication depends on them

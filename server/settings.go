@@ -31,6 +31,9 @@ func (s *Server) applyEngine() error {
 	next.Read(s.cfg.Snapshot())
 	next.Memory = s.memoryLimit()
 	next.DumpForm.TrustSum = s.files.TrustsChecksums()
+	if next.Memory.Compression != s.eng.Settings().Memory.Compression {
+		s.noteCapacity() // a load, or the expansion of all values, may begin before cron looks
+	}
 	s.eng.Apply(next)
 	s.front.Slowlog.SetOn(next.SlowlogUsec >= 0)
 	return nil

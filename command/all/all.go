@@ -12,6 +12,7 @@ import (
 	"kvorum/command/geocmd"
 	"kvorum/command/hashcmd"
 	"kvorum/command/hllcmd"
+	"kvorum/command/jsoncmd"
 	"kvorum/command/keycmd"
 	"kvorum/command/listcmd"
 	"kvorum/command/pubsubcmd"
@@ -20,6 +21,7 @@ import (
 	"kvorum/command/servercmd"
 	"kvorum/command/setcmd"
 	"kvorum/command/sharedcmd"
+	"kvorum/command/sketchcmd"
 	"kvorum/command/strcmd"
 	"kvorum/command/streamcmd"
 	"kvorum/command/txncmd"
@@ -42,11 +44,13 @@ func Families() [][]*command.Spec {
 		listcmd.Specs(),
 		zsetcmd.Specs(),
 		geocmd.Specs(),
+		jsoncmd.Specs(),
 		pubsubcmd.Specs(),
 		replcmd.Specs(),
 		clustercmd.Specs(),
 		scriptcmd.Specs(),
 		aclcmd.Specs(),
 		sharedcmd.Specs(),
+		sketchcmd.Specs(),
 	}
 }

@@ -36,6 +36,39 @@ var hot = map[string]enginetest.Hot{
 			"BITFIELD 16 reads": "BITFIELD key:#" + strings.Repeat(" GET u8 1", 16),
 		},
 	},
+	"sketchcmd": {
+		Fill: []string{"BF.ADD bf:# a\nCF.ADD cf:# a\nCMS.INITBYDIM cms:# 10 3\nTOPK.RESERVE topk:# 3\nTDIGEST.CREATE td:#\nTDIGEST.ADD td:# 1 2 3"},
+		Requests: map[string]string{
+			"BF.ADD":           "BF.ADD bf:0 item#",
+			"BF.EXISTS":        "BF.EXISTS bf:# a",
+			"BF.MEXISTS":       "BF.MEXISTS bf:# a b c",
+			"CF.ADD":           "CF.ADD cf:# b\nCF.DEL cf:# b",
+			"CF.EXISTS":        "CF.EXISTS cf:# a",
+			"CMS.INCRBY":       "CMS.INCRBY cms:# a 1",
+			"CMS.QUERY":        "CMS.QUERY cms:# a",
+			"TOPK.ADD":         "TOPK.ADD topk:# a b c d",
+			"TDIGEST.ADD":      "TDIGEST.ADD td:# 1.5",
+			"TDIGEST.QUANTILE": "TDIGEST.QUANTILE td:# 0.5",
+		},
+	},
+	"jsoncmd": {
+		Fill: []string{
+			`JSON.SET j:# $ {"n":1,"x":0.5,"on":true,"s":"text","a":[1,2]}`,
+			`JSON.MERGE large $ {"member#":{"n":1,"a":[1,2],"text":"of-a-document-that-is-a-tree"}}`,
+		},
+		Requests: map[string]string{
+			"SET":             `JSON.SET other:# $ {"a":[1,2.50,"é"],"b":{"c":null}}`,
+			"SET path":        `JSON.SET j:# $.s "text#"` + "\n" + `JSON.SET large .member#.n #`,
+			"SET and DEL":     "JSON.SET large $.new# 1\nJSON.DEL large $.new#",
+			"GET":             "JSON.GET j:#\nJSON.GET large $",
+			"GET path":        "JSON.GET j:# $..a[-1]\nJSON.GET large .member#.n",
+			"MGET":            "JSON.MGET j:# large $.n",
+			"NUMINCRBY":       "JSON.NUMINCRBY j:# $.x 0.25\nJSON.NUMINCRBY large $.member#.n 1",
+			"TOGGLE":          "JSON.TOGGLE j:# $.on",
+			"APPEND and POP":  "JSON.ARRAPPEND j:# $.a 3\nJSON.ARRPOP j:# $.a",
+			"TYPE and ARRLEN": "JSON.TYPE j:# $.*\nJSON.ARRLEN j:# .a",
+		},
+	},
 	"hashcmd": {
 		Fill: []string{
 			"HSET h:# f1 v f2 w n 1 x 0.5\nHSET t f# value",

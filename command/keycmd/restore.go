@@ -70,7 +70,7 @@ func restore(c *command.Ctx) {
 		return
 	}
 	k := c.Keys[0]
-	if !o.replace && c.Write(0).OK() {
+	if !o.replace && c.WriteKey(0).OK() {
 		c.Err(errBusyKey)
 		return
 	}
@@ -134,6 +134,9 @@ func restore(c *command.Ctx) {
 	c.W.OK()
 }
 
+// modulesCame is the version of Redis that has JSON and the probabilistic types built in. It is later than all values of compatible-with.
+const modulesCame = 800
+
 // incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
 func incompatible(c *command.Ctx, rec mem.Handle) string {
 	switch {
@@ -142,6 +145,10 @@ func incompatible(c *command.Ctx, rec mem.Handle) string {
 		return errTimedFields
 	case object.NewerStream(rec):
 		return errNewerStream
+	case object.Load(rec).Encoding() == object.EncSketch:
+		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", modulesCame, c.CompatibleWith)
+	case object.Load(rec).Type() == object.JSON:
+		return command.ErrNewer("JSON", "Redis", modulesCame, c.CompatibleWith)
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package object
 
 import (
 	"kvorum/data/ds/btree"
+	"kvorum/data/ds/jsondoc"
 	"kvorum/data/ds/table"
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
@@ -19,7 +20,7 @@ import (
 //
 // The row of a type says in which Parts its values are read (types.go).
 // This file is about values with a table (hashes, sets, sorted sets). See cutnodes.go for lists and
-// the entries of streams, cutgroups.go for the groups of streams, and cuttext.go for strings.
+// the entries of streams, cutgroups.go for the groups of streams, cuttext.go for strings, and json.go for JSON.
 //
 //	root:  | state | cut for walk 0, 8 | cut for walk 1, 8 |
 //	cut of a table:
@@ -85,7 +86,7 @@ func Big(h mem.Handle) bool {
 	if d.Type() == String {
 		return d&FlagBlob != 0 && StringLen(h) > bigText
 	}
-	if d.Encoding().packed() {
+	if d.Encoding().packed() || d.Compressed() {
 		return false
 	}
 	switch d.Type().Parts() {
@@ -98,6 +99,10 @@ func Big(h mem.Handle) bool {
 	case InNodesAndGroups:
 		nodes := btree.Load(Root(h), StreamNodesAt, StreamNodeSeq)
 		return manyNodes(&nodes, EncStream) || bigGroups(Root(h))
+	case InArrays:
+		return SketchOf(h).Bytes() > bigText
+	case InPieces:
+		return JSONOf(h).Value().Size() > bigText
 	default:
 		failParts(d.Type())
 	}
@@ -160,6 +165,10 @@ func stateSize(enc Encoding) int {
 		return streamRootSize
 	case EncHashtableEx:
 		return TimedSize
+	case EncSketch:
+		return 0 // the state has no fixed size, and comes after the cuts
+	case EncJSONTree:
+		return jsondoc.RootSize
 	}
 	invariants.Fail("object: a root of encoding %d is not cut", enc)
 	return 0
@@ -189,6 +198,10 @@ func BeginCut(h mem.Handle, walk int) (cut mem.Handle) {
 	case InNodesAndGroups:
 		cut = listNodes(a, root, enc)
 		cutGroups(a, root, cut, walk)
+	case InArrays:
+		cut = cutArraysOf(a, SketchOf(h), walk)
+	case InPieces:
+		cut = listPieces(a, root, walk)
 	default:
 		failParts(d.Type())
 	}
@@ -370,8 +383,12 @@ func DropCut(cut mem.Handle, t Type, walk, budget int) (more bool) {
 	switch t.Parts() {
 	case InPages:
 		return dropText(cut, budget)
+	case InArrays:
+		return dropArrays(cut, budget)
 	case InNodes, InNodesAndGroups:
 		return dropSequence(cut, t, walk, budget)
+	case InPieces:
+		return dropPieces(cut, budget)
 	case InElements:
 	default:
 		failParts(t)
@@ -408,7 +425,10 @@ func EndCut(cut mem.Handle, t Type) {
 		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
 		mem.Free(mem.Handle(mem.Load64(cut, cutIndex)), mem.KindNode)
 		detach(cut)
-	case InElements:
+	case InPieces:
+		mem.Free(mem.Handle(mem.Load64(cut, cutNodes)), mem.KindNode)
+		detach(cut)
+	case InElements, InArrays:
 		detach(cut)
 	default:
 		failParts(t)
@@ -431,12 +451,18 @@ func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 	case InPages:
 		textBlocks(cut, fn)
 		return
+	case InArrays:
+		arrayCutBlocks(cut, fn)
+		return
 	case InNodesAndGroups:
 		groupCutBlocks(cut, fn)
 		nodeBlocks(cut, fn)
 		return
 	case InNodes:
 		nodeBlocks(cut, fn)
+		return
+	case InPieces:
+		pieceBlocks(cut, fn)
 		return
 	case InElements:
 	default:
@@ -466,7 +492,7 @@ func StrayFlag(h mem.Handle) (stray bool) {
 	if d.Type().Parts() == InNodesAndGroups {
 		return strayClaim(Root(h))
 	}
-	if d.Type().Parts() != InElements || d.Encoding().packed() {
+	if d.Type().Parts() != InElements || d.Encoding().packed() || d.Compressed() {
 		return false
 	}
 	c := CutOf(h)

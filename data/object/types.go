@@ -23,6 +23,12 @@ const (
 	ZSet
 	Hash
 	Stream
+	Bloom
+	Cuckoo
+	CountMin
+	TopK
+	TDigest
+	JSON
 
 	TypeCount // the number of types
 )
@@ -39,6 +45,15 @@ var types = [...]typeRow{
 	ZSet:   {"zset", InElements},
 	Hash:   {"hash", InElements},
 	Stream: {"stream", InNodesAndGroups},
+
+	// The probabilistic types have the names of RedisBloom's module types.
+	Bloom:    {"MBbloom--", InArrays},
+	Cuckoo:   {"MBbloomCF", InArrays},
+	CountMin: {"CMSk-TYPE", InArrays},
+	TopK:     {"TopK-TYPE", InArrays},
+	TDigest:  {"TDIS-TYPE", AtOnce},
+
+	JSON: {"ReJSON-RL", InPieces},
 }
 
 // Encoding says how a value is laid out in memory. Types may share an encoding.
@@ -57,14 +72,18 @@ const (
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks
 	EncStream
-	EncRemains // no key has it: remains.go
+	EncSketch   // of all probabilistic types: sketch.go
+	EncRemains  // no key has it: remains.go
+	EncJSONText // a small document, in its root block: json.go
+	EncJSONTree
+	EncCompressed // of any type; clients see the plain encoding: compressed.go
 
 	EncodingCount // the number of encodings
 )
 
 type encodingRow struct {
 	name      string    // what OBJECT ENCODING replies
-	structure structure // nil only for strings, which have no root block: string.go
+	structure structure // nil only for strings and compressed values, which have no root block
 }
 
 var encodings = [...]encodingRow{
@@ -79,7 +98,11 @@ var encodings = [...]encodingRow{
 	EncSkiplist:    {"skiplist", tableValue{EncSkiplist}},
 	EncQuicklist:   {"quicklist", listValue{}},
 	EncStream:      {"stream", streamValue{}},
+	EncSketch:      {"raw", sketchValue{}},
 	EncRemains:     {"remains", remainsValue{}},
+	EncJSONText:    {"raw", packedValue{}},
+	EncJSONTree:    {"raw", jsonTree{}},
+	EncCompressed:  {"compressed", nil},
 }
 
 // These lines do not compile if a constant above has no row, or does not fit in the header.
@@ -117,6 +140,8 @@ const (
 	InElements                        // the elements of a table: cut.go
 	InNodes                           // a sequence of nodes: cutnodes.go
 	InNodesAndGroups                  // the same, and then consumer groups: cutgroups.go
+	InArrays                          // the pages of several blobs: sketch.go
+	InPieces                          // the text of a JSON document: json.go
 )
 
 // Name returns what TYPE replies.

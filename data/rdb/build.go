@@ -62,6 +62,7 @@ type Builder struct {
 	name    []byte  // copy of an element's name while the next string is read
 	names   nameTable
 	views   views
+	json    jsonScratch
 }
 
 // mend adds a sentence to Mended, which has a limited length.
@@ -167,14 +168,8 @@ const freeStep = 64
 
 // refuse sets the error for a value that cannot be built, whatever its bytes are.
 func (b *Builder) refuse(in *input, _ target, t byte) mem.Handle {
-	id := uint64(0)
-	if t == typeModule {
-		id = in.length()
-	}
 	switch what := lacking[t]; {
 	case in.err != nil:
-	case t == typeModule:
-		in.err = b.from.lacksModule(id)
 	case what != "":
 		in.err = b.from.lacksType(what)
 	default:

@@ -53,7 +53,7 @@ func (f *Form) StageKey(dst []byte, rec mem.Handle) []byte {
 }
 
 // StageHead appends the frames of a key before the parts of its value, which must be one that can
-// be split. items is the number of elements, or of bytes of a string; nodes is the number of nodes
+// be split. items is the number of elements, or of bytes of a string or JSON text; nodes is the number of nodes
 // of a list or a stream. The bytes of a string follow without frames.
 func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	d := object.Load(rec)
@@ -65,6 +65,8 @@ func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	dst = f.stageStart(dst, rec, t)
 	dst = appendString(dst, object.Key(rec))
 	switch {
+	case d.Type() == object.JSON:
+		return appendLongFrame(appendJSONStart(dst), items)
 	case t == typeHashDue:
 		dst = appendWordFrame(dst, baseParted)
 	case d.Type() == object.Stream:
@@ -94,6 +96,9 @@ func (f *Form) stageStart(dst []byte, rec mem.Handle, t byte) []byte {
 // typeOf returns the RDB type in which a value is written.
 func (f *Form) typeOf(rec mem.Handle) byte {
 	of := object.Load(rec).Type()
+	if object.Load(rec).Compressed() {
+		invariants.Fail("rdb: a compressed %s is written as a plain one", of.Name())
+	}
 	t := codecs[of].typeOf(*f, rec)
 	if formats[t].build == nil {
 		invariants.Fail("rdb: a %s is written as type %d, which could not be loaded: it has no row in types.go", of.Name(), t)

@@ -31,6 +31,13 @@ var codecs = [...]codecRow{
 	object.ZSet:   {zsetCodec{}, 3},
 	object.Hash:   {hashCodec{}, 4},
 	object.Stream: {streamCodec{}, 6},
+
+	object.Bloom:    {sketchCodec{}, redisModuleType},
+	object.Cuckoo:   {sketchCodec{}, redisModuleType},
+	object.CountMin: {sketchCodec{}, redisModuleType},
+	object.TopK:     {sketchCodec{}, redisModuleType},
+	object.TDigest:  {sketchCodec{}, redisModuleType},
+	object.JSON:     {jsonCodec{}, redisModuleType},
 }
 
 // This line does not compile if a data type has no row in codecs.
@@ -88,9 +95,11 @@ var formats = [256]format{
 	typeStream4: {"stream-v4", (*input).skipStream, (*Builder).buildStream, nil},
 	typeStream5: {"stream-v5", (*input).skipStream, (*Builder).buildStream, &streamCommands},
 
+	// The types of all modules: module.go.
+	typeModule: {"module-value", (*input).skipModuleValue, (*Builder).buildModule, &moduleCommands},
+
 	// Types that kvorum does not have: lacking.go.
 	typeModuleOld: {"module-pre-release", (*input).skipUnknown, (*Builder).refuse, nil},
-	typeModule:    {"module-value", (*input).skipLacking, (*Builder).refuse, nil},
 	typeArray:     {"array", (*input).skipLacking, (*Builder).refuse, nil},
 	typeBitmap:    {"bitmap", (*input).skipLacking, (*Builder).refuse, nil},
 	typeRate:      {"gcra", (*input).skipLacking, (*Builder).refuse, nil},
