@@ -5,11 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"kvorum/base/vfs"
-	"kvorum/config"
 	"kvorum/rules/shared"
 )
 
@@ -29,6 +27,12 @@ func (n *node) isShared(name string) bool {
 	return found && !e.Deleted
 }
 
+// unshared are the settings that unshareDirectives has deleted on a server, with their values.
+type unshared struct {
+	node    *node
+	entries []shared.Entry
+}
+
 // unshareDirectives deletes the shared settings that would override the user's directives. No server runs yet.
 func (r *run) unshareDirectives(nodes []*node) error {
 	var told []string
@@ -40,9 +44,6 @@ func (r *run) unshareDirectives(nodes []*node) error {
 			if !n.hasData() || !n.isShared(name) || slices.ContainsFunc(tombstones, func(e shared.Entry) bool { return e.Name == name }) {
 				continue
 			}
-			if err := config.New(config.Options{}).Set([][2]string{{name, strings.Join(words[1:], " ")}}, config.SetContext{}); err != nil {
-				return fmt.Errorf("--%s has an invalid value", words[0])
-			}
 			tombstones = append(tombstones, tombstone)
 			if !slices.Contains(told, name) {
 				told = append(told, name)
@@ -52,11 +53,41 @@ func (r *run) unshareDirectives(nodes []*node) error {
 		if tombstones == nil {
 			continue
 		}
-		path, state := n.sharedState()
-		state.Set, _ = state.Set.Merge(state.Set.Stamp(tombstones, "", state.Node, time.Now().UnixMilli())) // the IDs are the same
-		if err := vfs.ReplaceText(path, state.Text(), secretMode); err != nil {
-			return fmt.Errorf("cannot change the shared settings of %d: %w", n.port, err)
+		_, state := n.sharedState()
+		undo := unshared{node: n}
+		for _, tombstone := range tombstones {
+			e, _ := state.Set.Find(tombstone.Key)
+			undo.entries = append(undo.entries, e)
 		}
+		r.unshared = append(r.unshared, undo)
+		if err := n.changeShared(tombstones); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reshareDirectives undoes unshareDirectives after a start that has failed. Otherwise the next start, perhaps without the directive, would
+// have neither value, but an older one from a configuration file. All servers have ended.
+func (r *run) reshareDirectives() error {
+	for _, u := range r.unshared {
+		deleted := slices.DeleteFunc(u.entries, func(e shared.Entry) bool { return u.node.isShared(e.Name) })
+		if err := u.node.changeShared(deleted); err != nil {
+			return err
+		}
+	}
+	if r.unshared != nil {
+		r.say("The start has failed, so the shared settings stay as they were.")
+	}
+	return nil
+}
+
+// changeShared writes new versions of entries into the file of a server that does not run.
+func (n *node) changeShared(entries []shared.Entry) error {
+	path, state := n.sharedState()
+	state.Set, _ = state.Set.Merge(state.Set.Stamp(entries, "", state.Node, time.Now().UnixMilli())) // the IDs are the same
+	if err := vfs.ReplaceText(path, state.Text(), secretMode); err != nil {
+		return fmt.Errorf("cannot change the shared settings of %d: %w", n.port, err)
 	}
 	return nil
 }

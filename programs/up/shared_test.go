@@ -17,6 +17,7 @@ func TestDirectiveOverridesASharedSetting(t *testing.T) {
 		wantReply(t, ask(t, node, "SHARED", "MERGE", change), "OK")
 	}
 	p.stop()
+	refusedStart(t, "the shared settings stay as they were", append(args, "--", "--maxmemory-policy", "noeviction", "--hz", "often")...)
 	started(t, append(args, "--", "--maxmemory", "0")...)
 	for _, node := range []int{port, port + 1} {
 		if info := client.ParseInfo(ask(t, node, "INFO", "memory")); info["maxmemory"] != "0" || info["maxmemory_policy"] != "allkeys-lru" {

@@ -217,10 +217,14 @@ func (r *request) up(out io.Writer) (err error) {
 	run.locks = locks
 	run.say("Starting %s.", d.describe())
 	run.sayLastKills()
-	defer func() { err = errors.Join(err, run.end()) }()
+	defer func() { err = errors.Join(err, run.end(), run.reshareDirectives()) }()
 	healthy, err := run.begin(r.args)
-	if err != nil || !healthy {
+	if err != nil {
 		return err
+	}
+	run.unshared = nil // the servers have accepted the directives, and may have served clients with them
+	if !healthy {
+		return nil
 	}
 	run.findMaster()
 	defer run.openProxy()()
