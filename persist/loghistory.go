@@ -284,7 +284,7 @@ func (p *logHistory) close() {
 		return
 	}
 	if p.log.replicas.Load() != nil { // else the server still looks for what the log has lost
-		_ = p.file.SetReplicas(nil) // after an error the next start waits for replicas in vain, for a short time
+		_ = p.file.End() // after an error the next start waits for replicas in vain, for a short time
 	}
 	_ = p.file.Sync() // an error is harmless: after a power failure the file is compared with the log
 	_ = p.file.Close()

@@ -23,7 +23,8 @@ import (
 //	mark       at byte Pos of the incr file, the replication stream is at Offset of history ID;
 //	           the bytes from there to the next mark are the stream itself, byte for byte,
 //	           except for annotation lines (#...)
-//	head       count of marks, present size of the incr file, and its size after the next write
+//	head       count of marks, present size of the incr file, and its size after the next write; a flag
+//	           after an orderly end
 //	identity   name of the incr file, name and size of the base file before it, and the connected
 //	           replicas; none after an orderly end
 //
@@ -35,6 +36,7 @@ import (
 // So the history file is believed only if the incr file has the content that the checksums say (P4)
 // and is not longer than announced: bytes that another server appended have no known history. While
 // the incr file has no bytes to compare, the names and sizes of the identity must match instead.
+// After an orderly end the log is on the disk, so an incr file that is shorter has been edited, and has no known history either.
 // After an error of any operation on the history file it is given up. With appendfsync everysec it is
 // synced before and after the log, so that after a power failure it covers all that the disk has of the
 // log, unless the power failed during a sync. A history file that is older than the log claims nothing.
@@ -47,6 +49,8 @@ const (
 	historyMark    = 64
 	historyIDSize  = 40
 	historyMagic   = "KVHIST1\n"
+	historyEnded   = "FINISHED" // at historyEndedAt of the head; otherwise these bytes are zero or hexadecimal digits
+	historyEndedAt = 48
 	historyMarksAt = historyHead + historyIdent
 )
 
@@ -114,6 +118,7 @@ type HistoryLog struct {
 	sum    uint32 // checksum of the incr file from the first mark to pos
 	wasPos int64  // pos before the newest announced write
 	wasSum uint32 // sum before the newest announced write
+	ended  bool
 
 	ident    Identity
 	replicas []string // connected replicas
@@ -190,14 +195,19 @@ func (h *HistoryLog) Mark(id string, offset int64) error {
 	return h.head(h.pos, h.sum)
 }
 
-// SetReplicas records which replicas are connected; none at an orderly end, after which no replica has more than
-// the log. Names that do not fit into the file are left out.
+// SetReplicas records which replicas are connected. Names that do not fit into the file are left out.
 func (h *HistoryLog) SetReplicas(names []string) error {
 	if slices.Equal(names, h.replicas) {
 		return nil
 	}
 	h.replicas = names
 	return h.Identify(h.ident)
+}
+
+// End records an orderly end: the incr file is complete, and no replica has more than it. Only Sync and Close may follow.
+func (h *HistoryLog) End() error {
+	h.ended = true
+	return errors.Join(h.SetReplicas(nil), h.head(h.pos, h.sum))
 }
 
 // Announce records that b is about to be appended to the incr file.
@@ -222,6 +232,9 @@ func (h *HistoryLog) head(next int64, nextSum uint32) error {
 	b = binary.LittleEndian.AppendUint64(b, uint64(next))
 	b = binary.LittleEndian.AppendUint32(b, h.sum)
 	_ = binary.LittleEndian.AppendUint32(b, nextSum) // written into h.buf, where sealed adds the checksum of the head
+	if h.ended {
+		copy(h.buf[historyEndedAt:], historyEnded)
+	}
 	_, err := h.f.WriteAt(h.sealed(h.buf[:historyHead-4]), 0)
 	return err
 }
@@ -308,7 +321,7 @@ func (d *Dir) ReadHistory(m *Manifest) (*FileHistory, error) {
 	if p.File, p.size, err = d.lastData(m, r.ident.File); err != nil || p.File == "" {
 		return nil, err
 	}
-	if p.size > r.next || p.size < r.marks[0].Pos {
+	if p.size > r.next || p.size < r.marks[0].Pos || r.ended && p.size < r.pos {
 		return nil, nil
 	}
 	shown, err := d.verify(p, r)
@@ -327,6 +340,7 @@ type historyRecords struct {
 	marks        []Mark
 	pos, next    int64  // size of the incr file: present, and after the announced write
 	sum, nextSum uint32 // checksums of the incr file up to pos and up to next
+	ended        bool
 	ident        Identity
 	replicas     []string
 }
@@ -348,6 +362,7 @@ func parseHistory(data []byte) (r historyRecords, ok bool) {
 	}
 	r.pos, r.next = int64(binary.LittleEndian.Uint64(head[24:])), int64(binary.LittleEndian.Uint64(head[32:]))
 	r.sum, r.nextSum = binary.LittleEndian.Uint32(head[40:]), binary.LittleEndian.Uint32(head[44:])
+	r.ended = bytes.HasPrefix(head[historyEndedAt:], []byte(historyEnded))
 	r.ident.BaseSize = int64(binary.LittleEndian.Uint64(ident))
 	words := bytes.SplitN(ident[8:], []byte{0}, 3)
 	if len(words) != 3 {

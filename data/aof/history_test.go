@@ -208,6 +208,19 @@ func TestHistoryIsOfThisLog(t *testing.T) {
 	}
 }
 
+// TestShorterLogAfterAnOrderlyEndWasEdited: only a crash can lose the tail, which no checksum tells from commands that were cut out.
+func TestShorterLogAfterAnOrderlyEndWasEdited(t *testing.T) {
+	w := newHistoryWorld(t, 1)
+	w.must(w.h.Announce([]byte("a mistake, and more")))
+	w.must(w.h.End())
+	for content, want := range map[string]bool{"a mistake, and more": true, "and more": false} {
+		w.must(vfs.WriteFile(w.disk, w.dir.Path(w.m.Incr[0].Name), []byte(content)))
+		if _, _, _, ok := w.claimed(w.disk); ok != want {
+			t.Errorf("%q is claimed: %v", content, ok)
+		}
+	}
+}
+
 // TestHistoryNamesReplicas: the file tells the connected replicas, as many as fit, also after the log goes on.
 func TestHistoryNamesReplicas(t *testing.T) {
 	w := newHistoryWorld(t, 1)
