@@ -54,6 +54,9 @@ func (p *planner) mayShare(name string, targets []target) (outside []target, ok 
 		slices.ContainsFunc(targets, func(t target) bool { return !t.Kvorum }) || len(targets) != len(p.servers()) {
 		return nil, false
 	}
+	if set, _ := p.sharedEntries(targets[len(targets)-1]); set.Empty() {
+		return nil, false // without waiting for servers that are down
+	}
 	d, err := p.openShared(p.ctx, targets)
 	if err != nil {
 		return nil, false
@@ -63,7 +66,7 @@ func (p *planner) mayShare(name string, targets []target) (outside []target, ok 
 	switch {
 	case err != nil, !reachesOnly(d, targets):
 		return nil, false
-	case entries.Empty(): // entries override the configuration from then on, which the operator has to choose
+	case entries.Live() == 0: // entries override the configuration from then on, which the operator has to choose
 		return nil, false
 	case (name == rules.MasterAuth || name == rules.MasterUser) && !isShared(entries, rules.Key{Kind: rules.Setting, Name: name}):
 		return nil, false // a later change of requirepass sets masterauth with CONFIG SET
