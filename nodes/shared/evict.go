@@ -23,6 +23,10 @@ var errWouldEvict = errors.New("it could evict keys, and this node was not asked
 // askedFor is how long after SHARED PREPARE a value counts as the operator's. A plan of the dashboard asks, too, and may never be run.
 const askedFor = 10 * time.Second
 
+// The replica of a full cache has a little more than the limit of its master, which evicts for it. So a replica takes a limit that is
+// up to 1/replicaExcess below its used memory.
+const replicaExcess = 10
+
 // question is a value about which the node was asked.
 type question struct {
 	value string
@@ -94,5 +98,8 @@ func (a *applier) wouldEvict(name, value string, limitHeld bool) bool {
 	trial := config.New(config.Options{})
 	_ = trial.Set([][2]string{{limit, value}}, config.SetContext{}) // an invalid value is reported when it is set
 	next := trial.Int(limit)
+	if a.o.Engine.IsReplica() && a.knowsSize() {
+		used -= used / replicaExcess
+	}
 	return next > 0 && next < used && (now == 0 || next < now)
 }

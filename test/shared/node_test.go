@@ -174,3 +174,18 @@ func TestLimitFromAPeerEvictsNothing(t *testing.T) {
 		t.Errorf("maxmemory %s", limit)
 	}
 }
+
+func TestReplicaOfAFullCacheTakesALateLimit(t *testing.T) {
+	t.Parallel()
+	nodes, other := deploy.Group(t, "kk"), ours.Server(t)
+	nodes[0].Must("SETRANGE", "k", "30000000", "x")
+	wait.For(t, "the key on the replica", func() bool { return nodes[1].Ask("DBSIZE") == "1" })
+	used, err := strconv.Atoi(info(nodes[1])["used_memory"])
+	check(t, err)
+	limit := strconv.Itoa(used - used/50)
+	at(t, other).must("set", "config", "maxmemory", limit)
+	nodes[1].Must("SHARED", "MERGE", other.Ask("SHARED", "DUMP"))
+	if got := setting(nodes[1], "maxmemory"); got != limit {
+		t.Errorf("maxmemory %s, not %s", got, limit)
+	}
+}
