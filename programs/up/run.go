@@ -41,7 +41,7 @@ type run struct {
 	page    *page        // nil unless the dashboard runs
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
 
-	unshared   []unshared
+	unshared   unshared
 	succession succession
 	removal    sync.Mutex // keeps a look from falling between the mark of a removed replica and its detachment, which would undo the mark
 }

@@ -27,67 +27,89 @@ func (n *node) isShared(name string) bool {
 	return found && !e.Deleted
 }
 
-// unshared are the settings that unshareDirectives has deleted on a server, with their values.
+// unshared is what unshareDirectives has changed.
 type unshared struct {
-	node    *node
-	entries []shared.Entry
+	names  []string               // of the deleted settings
+	before map[*node]shared.State // of all servers: they pass the deletions on
 }
 
 // unshareDirectives deletes the shared settings that would override the user's directives. No server runs yet.
 func (r *run) unshareDirectives(nodes []*node) error {
-	var told []string
+	r.unshared.before = map[*node]shared.State{}
 	for _, n := range nodes {
+		if !n.hasData() {
+			continue
+		}
+		_, r.unshared.before[n] = n.sharedState()
 		var tombstones []shared.Entry
 		for _, words := range directivesOf(n.args) {
 			name, _ := shared.SettingName(words[0])
-			tombstone := shared.Entry{Key: shared.Key{Kind: shared.Setting, Name: name}, Deleted: true}
-			if !n.hasData() || !n.isShared(name) || slices.ContainsFunc(tombstones, func(e shared.Entry) bool { return e.Name == name }) {
+			if !n.isShared(name) || slices.ContainsFunc(tombstones, func(e shared.Entry) bool { return e.Name == name }) {
 				continue
 			}
-			tombstones = append(tombstones, tombstone)
-			if !slices.Contains(told, name) {
-				told = append(told, name)
+			tombstones = append(tombstones, shared.Entry{Key: shared.Key{Kind: shared.Setting, Name: name}, Deleted: true})
+			if !slices.Contains(r.unshared.names, name) {
+				r.unshared.names = append(r.unshared.names, name)
 				r.say("The setting %s is not shared any more, because --%s overrides it.", name, words[0])
 			}
 		}
 		if tombstones == nil {
 			continue
 		}
-		_, state := n.sharedState()
-		undo := unshared{node: n}
-		for _, tombstone := range tombstones {
-			e, _ := state.Set.Find(tombstone.Key)
-			undo.entries = append(undo.entries, e)
-		}
-		r.unshared = append(r.unshared, undo)
-		if err := n.changeShared(tombstones); err != nil {
-			return err
+		path, state := n.sharedState()
+		state.Set, _ = state.Set.Merge(state.Set.Stamp(tombstones, "", state.Node, time.Now().UnixMilli())) // the IDs are the same
+		if err := vfs.ReplaceText(path, state.Text(), secretMode); err != nil {
+			return fmt.Errorf("cannot change the shared settings of %d: %w", n.port, err)
 		}
 	}
 	return nil
 }
 
-// reshareDirectives undoes unshareDirectives after a start that has failed. Otherwise the next start, perhaps without the directive, would
-// have neither value, but an older one from a configuration file. All servers have ended.
+// reshareDirectives undoes unshareDirectives after a start that has not completed. Otherwise the next start, perhaps without the directive,
+// would have neither value, but an older one from a configuration file. All servers have ended, and each gets back the versions that it had.
 func (r *run) reshareDirectives() error {
-	for _, u := range r.unshared {
-		deleted := slices.DeleteFunc(u.entries, func(e shared.Entry) bool { return u.node.isShared(e.Name) })
-		if err := u.node.changeShared(deleted); err != nil {
-			return err
+	if r.unshared.names == nil {
+		return nil
+	}
+	for n, before := range r.unshared.before {
+		path, state := n.sharedState()
+		if state.Set.Empty() {
+			continue
+		}
+		for _, name := range r.unshared.names {
+			restoreSetting(&state, before, name)
+		}
+		var err error
+		if state.Set.Empty() {
+			err = os.Remove(path)
+		} else {
+			err = vfs.ReplaceText(path, state.Text(), secretMode)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot restore the shared settings of %d: %w", n.port, err)
 		}
 	}
-	if r.unshared != nil {
-		r.say("The start has failed, so the shared settings stay as they were.")
-	}
+	r.say("The start has not completed, so the shared settings stay as they were.")
 	return nil
 }
 
-// changeShared writes new versions of entries into the file of a server that does not run.
-func (n *node) changeShared(entries []shared.Entry) error {
-	path, state := n.sharedState()
-	state.Set, _ = state.Set.Merge(state.Set.Stamp(entries, "", state.Node, time.Now().UnixMilli())) // the IDs are the same
-	if err := vfs.ReplaceText(path, state.Text(), secretMode); err != nil {
-		return fmt.Errorf("cannot change the shared settings of %d: %w", n.port, err)
+// restoreSetting replaces the tombstone of a setting by what a server had before.
+func restoreSetting(state *shared.State, before shared.State, name string) {
+	key := shared.Key{Kind: shared.Setting, Name: name}
+	at := slices.IndexFunc(state.Set.Entries, func(e shared.Entry) bool { return e.Key == key && e.Deleted })
+	if at < 0 {
+		return
 	}
-	return nil
+	e, found := before.Set.Find(key)
+	if !found {
+		state.Set.Entries = slices.Delete(state.Set.Entries, at, at+1)
+		return
+	}
+	state.Set.Entries[at] = e
+	if value, held := before.Held[name]; held {
+		if state.Held == nil {
+			state.Held = map[string]string{}
+		}
+		state.Held[name] = value
+	}
 }

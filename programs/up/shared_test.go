@@ -16,12 +16,15 @@ func TestDirectiveOverridesASharedSetting(t *testing.T) {
 	for _, node := range []int{port, port + 1} {
 		wantReply(t, ask(t, node, "SHARED", "MERGE", change), "OK")
 	}
+	shutDown(t, port+1) // it misses a change, and its older value must not win later
+	wantReply(t, ask(t, port, "SHARED", "MERGE", ask(t, port, "SHARED", "PREPARE", "CONFIG", "maxmemory-policy", "volatile-lru")), "OK")
 	p.stop()
 	refusedStart(t, "the shared settings stay as they were", append(args, "--", "--maxmemory-policy", "noeviction", "--hz", "often")...)
-	started(t, append(args, "--", "--maxmemory", "0")...)
+	p = started(t, append(args, "--", "--maxmemory", "0")...)
 	for _, node := range []int{port, port + 1} {
-		if info := client.ParseInfo(ask(t, node, "INFO", "memory")); info["maxmemory"] != "0" || info["maxmemory_policy"] != "allkeys-lru" {
-			t.Errorf("%d has maxmemory %s and %s", node, info["maxmemory"], info["maxmemory_policy"])
-		}
+		until(t, "for the directive and the newest policy", p, func() bool {
+			info := client.ParseInfo(ask(t, node, "INFO", "memory"))
+			return info["maxmemory"] == "0" && info["maxmemory_policy"] == "volatile-lru"
+		})
 	}
 }

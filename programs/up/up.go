@@ -219,13 +219,10 @@ func (r *request) up(out io.Writer) (err error) {
 	run.sayLastKills()
 	defer func() { err = errors.Join(err, run.end(), run.reshareDirectives()) }()
 	healthy, err := run.begin(r.args)
-	if err != nil {
+	if err != nil || !healthy {
 		return err
 	}
-	run.unshared = nil // the servers have accepted the directives, and may have served clients with them
-	if !healthy {
-		return nil
-	}
+	run.unshared = unshared{} // the directives are in force
 	run.findMaster()
 	defer run.openProxy()()
 	run.say("\n%s", run.ways())
