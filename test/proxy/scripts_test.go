@@ -38,6 +38,7 @@ var ofOneShard = map[string][]string{
 	"DEBUG is asked about keys of several servers": {
 		"servercmd/debug_collections", "servercmd/debug_digest", "servercmd/debug_encodings", "servercmd/debug_forms", "servercmd/debug_ordered",
 		"servercmd/debug_stream"},
+	"a JSON.MSET that is split can fail in one part alone":    {"jsoncmd/set"},
 	"a script uses keys that it does not name":                {"scriptcmd/eval"},
 	"events of several servers come in an order of their own": {"pubsubcmd/wire/events"},
 }
