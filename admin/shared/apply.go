@@ -201,6 +201,17 @@ func prepare(members []*Node, change Change) (rules.Set, error) {
 	return prepared, nil
 }
 
+// outlook says what becomes of a change on a node that it has missed.
+func outlook(change rules.Set) string {
+	const usual = "it gets the change from its peers"
+	for _, e := range change.Entries {
+		if e.Kind == rules.Setting && !e.Deleted && (e.Name == "maxmemory" || e.Name == "maxmemory-policy") {
+			return usual + ", but keeps its own value if the new one could evict keys: run kvorum shared status when it is back"
+		}
+	}
+	return usual
+}
+
 // result sorts the nodes by what has become of a change. errs are the errors of the members' SHARED MERGE.
 func (d *Deployment) result(change rules.Set, members []*Node, errs []error) *Result {
 	r := &Result{Entries: change.Entries}
@@ -219,7 +230,7 @@ func (d *Deployment) result(change rules.Set, members []*Node, errs []error) *Re
 		case errors.Is(n.Err, errStranger):
 			r.Missed = append(r.Missed, Note{n.Address, n.Err.Error() + "; check replica-announce-ip and replica-announce-port"})
 		case n.Err != nil:
-			r.Missed = append(r.Missed, Note{n.Address, n.Err.Error() + "; it gets the change from its peers"})
+			r.Missed = append(r.Missed, Note{n.Address, n.Err.Error() + "; " + outlook(change)})
 		case at >= 0:
 			r.Failed = append(r.Failed, Note{n.Address, errs[at].Error()})
 		case n.status.Set == change.ID && !n.Master && n.history != "":

@@ -84,6 +84,7 @@ type lead struct {
 }
 
 var (
+	errLoading     = errors.New("is loading its data")
 	errStranger    = errors.New("the server at this address is not part of the deployment")
 	errNotAttached = errors.New("was detached, and takes its master's entries when its replication link is up")
 )
@@ -337,6 +338,9 @@ func (d *Deployment) visit(ctx context.Context, l lead) *Node {
 	info, err := client.AskInfo(c.Do)
 	if err == nil && !l.leadsTo(c, info) {
 		err = errStranger
+		if l.nodeID != "" && info["loading"] == "1" { // it refuses to tell its ID
+			err = errLoading
+		}
 	}
 	if err != nil {
 		_ = c.Close() // err is the reason

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ type file struct {
 	peers       []rules.Member
 	node        string
 	clusterNode string
+	held        map[string]string
 	err         error // why the last save has failed
 }
 
@@ -103,8 +105,9 @@ func (f *file) mentionOtherPorts(path string) {
 // save writes the state of a machine that has entries, unless the file has it. A failure is logged once, and stays in f.err.
 func (f *file) save(m *rules.Machine, held map[string]string) {
 	path, state, digest := f.wanted(), m.State(), m.Summary().Digest
-	state.ClusterNode, state.Held = f.ownID(), held // which changes only with the digest
-	if f.err == nil && path == f.path && digest == f.digest && slices.Equal(state.Peers, f.peers) && state.Node == f.node && state.ClusterNode == f.clusterNode {
+	state.ClusterNode, state.Held = f.ownID(), held
+	if f.err == nil && path == f.path && digest == f.digest && slices.Equal(state.Peers, f.peers) && state.Node == f.node && state.ClusterNode == f.clusterNode &&
+		maps.Equal(held, f.held) {
 		return
 	}
 	if err := vfs.ReplaceText(path, state.Text(), fileMode); err != nil {
@@ -117,7 +120,7 @@ func (f *file) save(m *rules.Machine, held map[string]string) {
 	if f.err != nil {
 		f.o.Log.Noticef("The shared entries are saved again")
 	}
-	*f = file{o: f.o, path: path, digest: digest, peers: state.Peers, node: state.Node, clusterNode: state.ClusterNode}
+	*f = file{o: f.o, path: path, digest: digest, peers: state.Peers, node: state.Node, clusterNode: state.ClusterNode, held: maps.Clone(held)}
 }
 
 func (f *file) remove() error {

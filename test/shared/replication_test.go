@@ -290,4 +290,8 @@ func TestOldMasterTakesALimitAboveItsData(t *testing.T) {
 	wait.For(t, "the limit and its policy", func() bool {
 		return setting(old, "maxmemory") == "1073741824" && setting(old, "maxmemory-policy") == "allkeys-lru"
 	})
+	check(t, old.Restart())
+	if limit := setting(old, "maxmemory"); limit != "1073741824" {
+		t.Errorf("maxmemory %s after a restart", limit)
+	}
 }
