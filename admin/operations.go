@@ -93,4 +93,6 @@ type Import struct {
 	DatabasesGiven bool   // Databases is the user's choice and not a default, which a pool refuses
 	Pattern        string // only keys that match
 	Copy           bool   // the source keeps its keys
+
+	DropSearchIndexes bool // a source with search indexes is accepted
 }

@@ -10,6 +10,10 @@ type World interface {
 	SetLongFrom(n int)
 	// SlowScript returns the error that clients get because a script runs for long, "" if none does.
 	SlowScript() (refusal string)
+	// Dialect returns where the JSON commands come from that the server replays.
+	Dialect() Dialect
+	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.
+	CountUncertain() int64
 	// SlowFunction returns the function that runs for long, nil if none does.
 	SlowFunction() *SlowFunction
 	// AllowInScripts lets scripts use all commands, for tests, or no longer. Exclusive.

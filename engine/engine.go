@@ -142,6 +142,7 @@ type Engine struct {
 	Users     *acl.Users
 	// Tracking is the clients that cache.
 	Tracking        *tracking.Registry
+	dialect         dialect
 	*upkeep.Shared  // memory in use, expiry
 	*tally.Register // what all workers have counted
 

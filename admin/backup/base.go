@@ -22,7 +22,7 @@ func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, se
 	began := time.Now()
 	w := &partWriter{ctx: ctx, a: a, part: part{baseID: baseID{at, began.UnixMilli(), a.writer}}, buffer: make([]byte, 0, partBytes)}
 	in := &firstError{Reader: io.TeeReader(data, w)}
-	unusable := checkRDB(in)
+	indexes, unusable := checkRDB(in)
 	_, _ = io.Copy(io.Discard, in) // in keeps the error
 	if in.err != nil {
 		return in.err
@@ -38,6 +38,10 @@ func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, se
 	a.mu.Unlock()
 	a.stats.Bases.Add(1)
 	a.log.Noticef("Stored a base of %s: %d bytes in %.1f seconds", server, w.size, time.Since(began).Seconds())
+	if indexes {
+		a.log.Warningf("The base of %s has search indexes, which kvorum does not support: a restore needs --drop-search-indexes, "+
+			"and restores only the keys", server)
+	}
 	if unusable != nil {
 		a.stats.Unsupported.Add(1)
 		a.log.Warningf("This version of kvorum cannot restore the base of %s: %v", server, unusable)
@@ -45,17 +49,19 @@ func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, se
 	return nil
 }
 
-// checkRDB returns why a restore would fail at an RDB file, as far as a scanner can tell.
-func checkRDB(data io.Reader) error {
+// checkRDB returns whether an RDB file has search indexes, and why a restore would fail at it, as far as a scanner can tell.
+func checkRDB(data io.Reader) (indexes bool, err error) {
 	in := rdb.NewScanner(data, true)
 	for {
 		it, err := in.Next()
 		switch {
 		case err != nil || it.Kind == rdb.KindEnd:
-			return err
+			return indexes, err
+		case it.Kind == rdb.KindModule:
+			indexes = indexes || it.SearchIndexes
 		case it.Kind == rdb.KindKey:
 			if err := cmp.Or(it.Lacks(), in.PassLarge(it)); err != nil {
-				return err
+				return indexes, err
 			}
 		}
 	}

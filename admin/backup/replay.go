@@ -25,7 +25,7 @@ type replayed struct {
 }
 
 // replay turns the base and the segments of a shard into an AOF in dir, and has a temporary server make an RDB file of it.
-func (x *index) replay(ctx context.Context, s shard, dir, title string, progress Progress) (*replayed, error) {
+func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Restore) (*replayed, error) {
 	p := x.plan(s.position)
 	if p == nil {
 		return nil, errNoPlan(s)
@@ -35,7 +35,7 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, progress
 		return nil, err
 	}
 	files := []string{filepath.Join(dir, "base.rdb"), filepath.Join(dir, "stream.aof")}
-	step := progress("Downloading "+title, p.base.parts+int64(len(stream)), "objects")
+	step := o.Progress("Downloading "+title, p.base.parts+int64(len(stream)), "objects")
 	err = writeFile(files[0], func(w io.Writer) error { return x.copyBase(ctx, p.base, w, step) })
 	if err == nil {
 		err = writeFile(files[1], func(w io.Writer) error { return x.copyStream(ctx, files[0], stream, w, step) })
@@ -44,10 +44,18 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, progress
 	if err != nil {
 		return nil, err
 	}
-	step = progress("Replaying "+title, 0, "bytes")
+	step = o.Progress("Replaying "+title, 0, "bytes")
 	defer step.End()
 	r := &replayed{shard: s, path: filepath.Join(dir, "data.rdb")}
-	r.keys, err = (&ingest.Log{Files: files}).Replay(ctx, r.path, step.Set)
+	r.keys, err = (&ingest.Log{Files: files, DropSearchIndexes: o.DropSearchIndexes}).Replay(ctx, r.path, step.Set)
+	var uncertain *ingest.UncertainError
+	if errors.As(err, &uncertain) {
+		if !o.AllowJSONDifferences {
+			return nil, fmt.Errorf("master %s: %w\nAdd --allow-json-differences to restore this point anyway", s.Master, err)
+		}
+		o.Say("Master %s: %v", s.Master, err)
+		err = nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the data of master %s cannot be replayed: %w", s.Master, err)
 	}

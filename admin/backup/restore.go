@@ -34,6 +34,9 @@ type Restore struct {
 	Replace  bool        // keys that the deployment has are overwritten
 	Progress Progress
 	Say      func(format string, args ...any) // gets what the user should know, one line at a time
+
+	DropSearchIndexes    bool // a base with search indexes is accepted
+	AllowJSONDifferences bool // so are JSON commands whose result on the source is not known
 }
 
 // Restored counts the keys of a restore.
@@ -91,7 +94,7 @@ func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 		if err := os.Mkdir(own, 0o700); err != nil {
 			return nil, err
 		}
-		data, err := x.replay(ctx, s, own, fmt.Sprintf("shard %d of %d", i+1, len(p.Shards)), o.Progress)
+		data, err := x.replay(ctx, s, own, fmt.Sprintf("shard %d of %d", i+1, len(p.Shards)), &o)
 		if err != nil {
 			return nil, fmt.Errorf("nothing was restored: %w", err)
 		}

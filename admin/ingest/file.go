@@ -30,6 +30,8 @@ type File struct {
 // Log is the files of an append-only log, in the order in which they are read.
 type Log struct {
 	Files []string
+	// DropSearchIndexes lets a log with search indexes load.
+	DropSearchIndexes bool
 
 	progress func(done, total int64) // see Replay; nil for an import
 }
@@ -178,6 +180,10 @@ func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) 
 			}
 			if j.Layout == Merged && p.loads(it) {
 				seen.add(it)
+			}
+		case it.Kind == rdb.KindModule && it.SearchIndexes:
+			if err := j.checkSearchIndexes(); err != nil {
+				return nil, err
 			}
 		case it.Kind == rdb.KindEnd:
 			if in.Offset() < size {

@@ -29,6 +29,8 @@ type Job struct {
 	Journal   string // path of the journal
 	Resume    bool   // an import with this journal was interrupted, and goes on
 
+	DropSearchIndexes bool // a source with search indexes is accepted
+
 	home    func(key []byte) int // index in Masters of the old server that gets a key; nil unless a pool moves back
 	inPool  bool                 // the keys of a pool move, to the cluster or back
 	journal *Journal

@@ -31,6 +31,12 @@ func (p *part) load(data io.Reader, file io.ReaderAt, takes func(*rdb.Item) bool
 			if file != nil { // of a running node the slots that it serves are copied, whatever it hides at this moment
 				slots.Note(it)
 			}
+		case rdb.KindModule:
+			if it.SearchIndexes {
+				if err := p.checkSearchIndexes(); err != nil {
+					return err
+				}
+			}
 		case rdb.KindFunction:
 			if file != nil { // a running server tells its functions at the end
 				p.libraries = append(p.libraries, string(it.Text))

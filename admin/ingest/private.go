@@ -48,12 +48,17 @@ type Private struct {
 // LoadLog starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
 func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
 	slots, errSlots := hidden.AfterAOF(ctx, l.Files) // the server is no cluster node, so it hides nothing itself
+	l.DropSearchIndexes = j.DropSearchIndexes
 	p, err := l.load(ctx)
 	if err != nil {
 		return nil, err // explains a damaged file better than errSlots
 	}
 	if errSlots != nil {
 		return nil, errors.Join(fmt.Errorf("[ERR] The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
+	}
+	if info, err := p.info(ctx); err == nil && info.Number(uncertainField) > 0 { // a server that does not answer fails the import later
+		j.Out.Warn("*** %d JSON commands of the AOF may have had another result on the server that executed them. "+
+			"For exact documents, import its RDB file or the server itself.\n", info.Number(uncertainField))
 	}
 	j.tellHidden("The AOF", slots)
 	p.private, p.hidden = true, slots
@@ -85,6 +90,9 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
 	}}
 	p.cmd.Args = append(p.cmd.Args, args...)
+	if l.DropSearchIndexes {
+		p.cmd.Args = append(p.cmd.Args, "--"+dropDirective, "yes")
+	}
 	if err := child.NewStarter().Start(p.cmd); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(p.dir))
 	}
@@ -131,6 +139,9 @@ func (p *Private) await(ctx context.Context, progress func(done, total int64)) e
 	for pause := loadEvery; ; pause = min(2*pause, loadMost) {
 		select {
 		case <-p.done:
+			if strings.Contains(p.log.String(), "set '"+dropDirective) {
+				return fmt.Errorf("%s %w", errNotLoaded, ErrSearchIndexes)
+			}
 			return errors.New(errNotLoaded + "\n" + p.reason())
 		case <-ctx.Done():
 			return errUntouched

@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"maps"
+	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -422,7 +423,22 @@ func documentText(v *resp.Value) string {
 	if err != nil {
 		return v.Text()
 	}
-	return string(sorted)
+	return string(sorted) + longIntegers(v.Str)
+}
+
+// longIntegers returns the integers of a document that exceed 64 bits, in order. Valkey keeps their digits, and kvorum would round them.
+func longIntegers(document []byte) string {
+	var long []string
+	decoder := json.NewDecoder(bytes.NewReader(document))
+	decoder.UseNumber()
+	for token, err := decoder.Token(); err == nil; token, err = decoder.Token() {
+		number, _ := token.(json.Number)
+		if n, ok := new(big.Int).SetString(string(number), 10); ok && !n.IsInt64() && !n.IsUint64() {
+			long = append(long, " "+string(number))
+		}
+	}
+	slices.Sort(long)
+	return strings.Join(long, "")
 }
 
 // valueText returns the elements of a value of a type, in an order that does not depend on the encoding.

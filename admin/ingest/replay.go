@@ -15,6 +15,7 @@ import (
 
 // Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
 // number of keys in each database. No key expires, and a command that fails is an error. progress gets the bytes of the log.
+// After an *UncertainError the file and the numbers are complete.
 func (l *Log) Replay(ctx context.Context, path string, progress func(done, total int64)) (keys map[int]int64, err error) {
 	l.progress = progress
 	// An incremental fsync would drop the file from the page cache, and the caller reads it next.
@@ -31,6 +32,9 @@ func (l *Log) Replay(ctx context.Context, path string, progress func(done, total
 	}
 	if err != nil && ctx.Err() == nil {
 		err = fmt.Errorf("%w\n%s", err, p.reason())
+	}
+	if n := info.Number(uncertainField); err == nil && n > 0 {
+		err = &UncertainError{n, p.reason()}
 	}
 	return info.Databases(), cmp.Or(ctx.Err(), err)
 }

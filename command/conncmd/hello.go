@@ -4,6 +4,7 @@ import (
 	"kvorum/base/ascii"
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/command/servercmd"
 )
 
 var helloSpec = &command.Spec{
@@ -151,7 +152,11 @@ func helloReply(c *command.Ctx) {
 		}
 	}
 	w.BulkString("modules")
-	w.Array(0)
+	if c.AsRedis8 && c.Host.Sentinel == nil {
+		servercmd.ReplyModules(c)
+	} else {
+		w.Array(0)
+	}
 	if zone != "" {
 		w.BulkString("availability_zone")
 		w.BulkString(zone)

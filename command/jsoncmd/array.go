@@ -238,6 +238,9 @@ func arrtrim(x *call) {
 	ok = ok && x.apply(&trimUpdate, matches, 0, func(path []jsondoc.Step, array jsondoc.Value) result {
 		length := array.Len()
 		from, to := nearest(start, length), nearest(stop, length)+1
+		if (start < 0 || stop < 0) && x.differs() { // Valkey does not count from the end
+			from, to = max(start, 0), min(stop, length-1)+1
+		}
 		if start >= length || from >= to || length == 0 {
 			x.editor.Replace(&x.doc, path, []byte("[]"))
 			return intResult(0)

@@ -41,6 +41,10 @@ type call struct {
 	draft   bool // doc is a copy, which no key has yet
 	stopped bool // the command leaves the loop, or nobody waits for its reply
 	changed bool // a key has been changed, so others must not run before the command ends
+
+	dialect command.Dialect // of the server's data, if the command writes
+	varies  bool            // Valkey is known to do something else
+	unsure  bool            // Valkey may do something else
 }
 
 const (
@@ -62,7 +66,12 @@ func begin(c *command.Ctx) *call {
 	x.Ctx, x.work = c, 0
 	x.draft, x.stopped, x.changed = false, false, false
 	x.text, x.out = x.text[:0], x.out[:0]
+	x.dialect, x.varies, x.unsure = command.DialectOwn, false, false
+	if c.Spec.Flags&command.Write != 0 {
+		x.dialect = c.World.Dialect()
+	}
 	x.finder.Reset()
+	x.finder.AsValkey = x.replaysValkey()
 	return x
 }
 
@@ -158,6 +167,14 @@ func (x *call) evaluate() (matches []jsonpath.Match, ok bool) {
 	matches, err := x.finder.Find(&x.path, x.doc.Value(), x.Spec.Flags&command.Write != 0)
 	if err != nil && !errors.Is(err, jsonpath.ErrStopped) {
 		x.Err("-ERR " + err.Error())
+	}
+	if len(matches) > keptWorkMax && x.Spec.Flags&command.Write != 0 && x.Sess.Flags&command.Internal == 0 {
+		if most := x.Config.Memory("maxmemory"); most != 0 && int64(len(matches))*matchBytes > int64(most) {
+			return nil, x.fail(errMatchMemory)
+		}
+	}
+	if x.dialect == command.DialectValkey {
+		x.checkMatches(matches)
 	}
 	return matches, err == nil
 }

@@ -50,7 +50,7 @@ func (x *call) deleteMatches(path []byte) {
 		x.W.Int(0)
 		return
 	}
-	if !x.beginChange(len(matches), 0) {
+	if !x.beginChange(len(matches)+x.shifts(matches), 0) {
 		return
 	}
 	for _, m := range matches {
@@ -58,20 +58,42 @@ func (x *call) deleteMatches(path []byte) {
 		x.editor.Delete(&x.doc, m.Path)
 	}
 	x.commit("json.del")
-	if isEmpty(x.doc.Value()) {
+	if isEmpty(x.doc.Value()) && x.deletesEmptied() {
 		x.DB.Delete(x.key, x.entry)
+		x.Effect(command.Removal(false), x.key.Bytes)
 	}
 	x.W.Int(int64(len(matches)))
+}
+
+// shifts returns the work, in edits, of moving up the elements after those that are deleted. One shift is quicker than any draft.
+func (x *call) shifts(matches []jsonpath.Match) (edits int) {
+	if x.doc.Value().Size() < shiftedPerEdit {
+		return 0
+	}
+	for _, m := range matches[1:] {
+		if last := len(m.Path) - 1; x.step() && m.Path[last].Name == nil {
+			array, _ := x.doc.Value().At(m.Path[:last])
+			edits += array.Size() / shiftedPerEdit
+		}
+	}
+	return edits
 }
 
 // isEmpty reports whether a container has no items.
 func isEmpty(container jsondoc.Value) bool { return container.Size() == len("[]") }
 
 // cleared returns what JSON.CLEAR makes of a value, or nil if it leaves it alone.
-func cleared(v jsondoc.Value) []byte {
+func (x *call) cleared(v jsondoc.Value) []byte {
 	switch kind := v.Kind(); {
 	case kind.IsNumber() && v.Number().Float != 0:
+		if kind == jsondoc.Float && x.differs() {
+			return []byte("0.0")
+		}
 		return []byte("0")
+	case kind == jsondoc.Boolean && v.Bool() && x.differs():
+		return []byte("false")
+	case kind == jsondoc.String && v.Size() > len(`""`) && x.differs():
+		return []byte(`""`)
 	case !kind.IsContainer() || isEmpty(v):
 		return nil
 	case kind == jsondoc.Array:
@@ -93,17 +115,17 @@ func clearValues(x *call) {
 	if !ok {
 		return
 	}
-	matches = x.outermost(slices.DeleteFunc(matches, func(m jsonpath.Match) bool { return x.step() && cleared(m.Value) == nil }))
+	matches = x.outermost(slices.DeleteFunc(matches, func(m jsonpath.Match) bool { return x.step() && x.cleared(m.Value) == nil }))
 	switch {
 	case len(matches) == 0:
 	case len(matches[0].Path) == 0:
-		x.store(x.editor.New(x.DB.ArenaOf(x.key), cleared(matches[0].Value)))
+		x.store(x.editor.New(x.DB.ArenaOf(x.key), x.cleared(matches[0].Value)))
 		x.notify("json.clear")
 	case !x.beginChange(len(matches), 0):
 		return
 	default:
 		for n, m := range matches {
-			x.editor.Replace(&x.doc, m.Path, cleared(x.current(m, n)))
+			x.editor.Replace(&x.doc, m.Path, x.cleared(x.current(m, n)))
 		}
 		x.commit("json.clear")
 	}

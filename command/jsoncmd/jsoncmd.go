@@ -5,7 +5,7 @@
 // match, which is null where the value has the wrong type. With a legacy path (".a") it is about one match, and the lack
 // of one is usually an error.
 //
-// I1: a command that fails changes nothing. I2: commands are replicated as they were sent.
+// I1: a command that fails changes nothing. I2: commands are replicated as they were sent, except as dialect.go says.
 package jsoncmd
 
 import (
@@ -39,6 +39,8 @@ const (
 	// COMPAT: json-limits: Redis limits neither documents nor replies.
 	errSize      = "-ERR the JSON document would exceed 512 MB"
 	errReplySize = "-ERR the JSON reply would exceed 1 GB"
+
+	errMatchMemory = "-OOM the path matches too many values for 'maxmemory'"
 )
 
 var (
@@ -78,6 +80,9 @@ func row(run func(*call), s command.Spec) *command.Spec {
 	s.Handler = func(c *command.Ctx) {
 		x := begin(c)
 		run(x)
+		if x.dialect == command.DialectValkey {
+			x.settleDialect()
+		}
 		x.end()
 	}
 	return &s

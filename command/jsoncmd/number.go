@@ -73,6 +73,7 @@ func (op *arithmetic) compute(x *call, path []jsondoc.Step, v, operand jsondoc.V
 	a, b := v.Number(), operand.Number()
 	if a.IsInt && b.IsInt {
 		if n, ok := op.onInts(a.Int, b.Int); ok {
+			x.unsure = x.unsure || op.event != "json.numincrby" && math.Abs(float64(n)) >= exactMax // Valkey multiplies doubles
 			x.out = jsondoc.IntNumber(n).Append(x.out)
 			return ""
 		}
@@ -86,7 +87,7 @@ func (op *arithmetic) compute(x *call, path []jsondoc.Step, v, operand jsondoc.V
 		if n == nil || !n.IsInt64() && !n.IsUint64() {
 			return errOverflow
 		}
-		x.out = n.Append(x.out, 10)
+		x.out, x.unsure = n.Append(x.out, 10), true
 		return ""
 	case a.IsInt && b.IsInt:
 		return errOverflow
@@ -94,7 +95,7 @@ func (op *arithmetic) compute(x *call, path []jsondoc.Step, v, operand jsondoc.V
 	f := op.onFloats(a.Float, b.Float)
 	switch {
 	case !math.IsNaN(f) && !math.IsInf(f, 0):
-		x.out = jsondoc.AppendFloat(x.out, f)
+		x.appendDouble(f)
 		return ""
 	case x.inArrayOf(jsondoc.Float, path):
 		return errOverflow

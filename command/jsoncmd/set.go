@@ -144,7 +144,7 @@ func merge(x *call) {
 }
 
 func (x *call) setRoot(v value, event string) {
-	x.store(x.editor.New(x.DB.ArenaOf(x.key), v.text))
+	x.replaceDocument(x.editor.New(x.DB.ArenaOf(x.key), v.text))
 	x.notify(event)
 	x.W.OK()
 }
@@ -162,11 +162,15 @@ func (t *targets) size(v value) int { return len(t.name) + len(":,") + len(v.tex
 // targetsOf returns the matches of a path, or if there are none, the object that lacks its last name.
 func (x *call) targetsOf(path []byte, o setOptions) (t targets, ok bool) {
 	matches, ok := x.find(path)
+	x.unsure = x.unsure || x.finder.Missed && !x.path.Static()
 	switch {
 	case !ok:
 		return t, false
 	case o.xx, len(matches) > 0 && !o.nx:
 		return targets{matches: matches}, true
+	case !x.path.Static() && x.replaysValkey(): // it accepts any path
+		x.unsure = x.unsure || len(matches) > 0
+		return t, true
 	case !x.path.Static():
 		return t, x.fail(errNotStatic)
 	case len(matches) > 0:
@@ -213,10 +217,12 @@ func (x *call) put(t targets, v value) (done bool) {
 		old, exists := x.doc.Value().At(m.Path)
 		switch {
 		case !exists || !v.fitsAt(len(m.Path)):
+			x.unsure = true
 			continue
 		case t.name != nil:
 			_, taken := old.Child(jsondoc.Step{Name: t.name})
 			if taken || old.Kind() != jsondoc.Object || !v.fitsAt(len(m.Path)+1) {
+				x.unsure = x.unsure || old.Kind() == jsondoc.Object
 				continue
 			}
 			x.editor.Add(&x.doc, m.Path, t.name, v.text)
@@ -248,6 +254,7 @@ func mset(x *call) {
 	if !ok {
 		return
 	}
+	x.checkAssignments(all)
 	for i := range all {
 		if a := &all[i]; a.atRoot {
 			a.doc = x.editor.New(x.DB.ArenaOf(x.Keys[i]), a.value.text)
@@ -259,7 +266,7 @@ func mset(x *call) {
 		x.lookUp(i) // again, since a key may be named twice
 		switch {
 		case a.atRoot:
-			x.store(a.doc)
+			x.replaceDocument(a.doc)
 			x.notify("json.mset")
 		case x.put(a.targets, a.value):
 			x.commit("json.mset")

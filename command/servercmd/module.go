@@ -31,7 +31,7 @@ var moduleListSpec = &command.Spec{
 	Summary: "Lists the modules of Redis whose commands are built in.",
 	Arity:   2, Flags: command.Admin | command.NoScript,
 	Tips:    []string{"nondeterministic_output_order"},
-	Handler: moduleList,
+	Handler: ReplyModules,
 }
 
 // Module is a module of Redis 8 whose commands kvorum has built in. Client libraries look for its name and version.
@@ -54,7 +54,8 @@ func Modules(s *command.Settings) []Module {
 	return builtInModules
 }
 
-func moduleList(c *command.Ctx) {
+// ReplyModules writes the reply of MODULE LIST.
+func ReplyModules(c *command.Ctx) {
 	modules := Modules(c.Settings)
 	c.W.Array(len(modules))
 	for _, m := range modules {

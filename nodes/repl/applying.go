@@ -189,7 +189,10 @@ func (f *follower) Discard() {
 
 // BeginApply implements driver.Node. The session is kept when the link ends, because a continued
 // stream does not select its database again.
-func (f *follower) BeginApply(conn net.Conn) {
+func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
+	if fromValkey {
+		f.node.eng.SetDialect(command.DialectValkey)
+	}
 	f.apply.worker = f.node.eng.NewWorker()
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link

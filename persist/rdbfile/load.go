@@ -228,6 +228,7 @@ func (d *Dumps) newLoader(src io.Reader, name string, o LoadOptions, progress *P
 	now := d.clock.NowMs()
 	l := &loader{d: d, name: name, o: o, progress: progress, delay: set.LoadDelay, limits: e.Packing.Load()}
 	d.MadeBy.Store(0)
+	d.eng.SetDialect(command.DialectOwn)
 	l.source = loadSource{from: src, l: l}
 	l.scan = rdb.NewScanner(&l.source, set.Checksum && !d.TrustSums.Load())
 	l.access = rdb.Access{Fresh: command.AccessTime(now), LFU: e.LFU != nil, NowMs: now}
@@ -484,6 +485,9 @@ func (l *loader) otherItem(it *rdb.Item) error {
 		}
 	// COMPAT: load-errors: the keys are worth more than what a module stored beside them.
 	case rdb.KindModule:
+		if l.d.MadeBy.Load() == releaseOf(command.RedisVersion) && l.d.eng.Dialect() == command.DialectOwn {
+			l.d.eng.SetDialect(command.DialectRedis7) // kvorum writes no data of modules
+		}
 		if it.SearchIndexes {
 			return l.dropSearchIndexes()
 		}
@@ -515,6 +519,23 @@ func releaseOf(text string) int64 {
 	return 100*major + min(minor, 99)
 }
 
+// dialectAux is the aux field by which a snapshot of kvorum says that the JSON commands after it may be those of another product.
+const dialectAux = "kvorum-json-dialect"
+
+// dialectOf returns the dialect of the server that has written its version in an aux field.
+func dialectOf(name, version string) command.Dialect {
+	const redis8 = 800
+	switch release := releaseOf(version); {
+	case name == "valkey-ver":
+		return command.DialectValkey
+	case release == 0 || version == command.RedisVersion:
+		return command.DialectOwn
+	case release >= redis8:
+		return command.DialectRedis8
+	}
+	return command.DialectRedis7
+}
+
 func (l *loader) aux(name, text string) {
 	log := l.d.log
 	number, _ := strconv.ParseInt(text, 10, 64) // a text that is not a number counts as 0
@@ -522,6 +543,9 @@ func (l *loader) aux(name, text string) {
 	case "redis-ver", "valkey-ver":
 		log.Noticef("Loading RDB produced by version %s", text)
 		l.d.MadeBy.Store(releaseOf(text))
+		l.d.eng.SetDialect(dialectOf(name, text))
+	case dialectAux:
+		l.d.eng.SetDialect(command.Dialect(number))
 	case "ctime":
 		l.d.MadeAt.Store(number)
 		log.Noticef("RDB age %d seconds", max(l.access.NowMs/clock.MsPerSec-number, 0))

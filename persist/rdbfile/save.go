@@ -178,6 +178,9 @@ func (w *writer) appendHead(form *rdb.Form) {
 		aofBase = "1"
 	}
 	aux = append(append(aux, w.Head.Aux...), [2]string{"aof-base", aofBase})
+	if d := w.d.eng.Dialect(); d == command.DialectValkey || d != command.DialectOwn && w.d.eng.IsReplica() {
+		aux = append(aux, [2]string{dialectAux, strconv.Itoa(int(d))})
+	}
 	if w.Head.Hidden != nil {
 		aux = append(aux, [2]string{hiddenAux, rangesText(w.Head.Hidden)})
 	}

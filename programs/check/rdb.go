@@ -79,19 +79,25 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 	return 0
 }
 
-// Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems. keys is
-// the number of its keys, and lacking of how many kvorum does not have the type: a server refuses such a file unless
-// rdb-skip-unreadable-keys is on. see gets each key that is no copy from a slot migration.
-func Sound(file string, problems io.Writer, see Visitor) (keys, lacking int64, right bool, err error) {
+// Contents is what an RDB file has.
+type Contents struct {
+	Keys          int64
+	Lacking       int64 // keys of types that kvorum does not have: a server loads the file only with rdb-skip-unreadable-keys
+	SearchIndexes bool  // a server loads the file only with rdb-drop-search-indexes
+}
+
+// Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems.
+// see gets each key that is no copy from a slot migration.
+func Sound(file string, problems io.Writer, see Visitor) (found Contents, right bool, err error) {
 	f, err := vfs.OS{}.Open(file)
 	if err != nil {
-		return 0, 0, false, err
+		return found, false, err
 	}
 	w := bufio.NewWriter(problems)
 	c := &rdbCheck{out: bufio.NewWriter(io.Discard), trouble: w, nowMs: time.Now().UnixMilli(), see: see}
 	size, err := f.Size()
 	right = err == nil && c.run(file, io.NewSectionReader(f, 0, size))
-	return c.keys, c.lacking, right, errors.Join(err, w.Flush(), f.Close())
+	return Contents{c.keys, c.lacking, c.indexes}, right, errors.Join(err, w.Flush(), f.Close())
 }
 
 // Visitor gets a key, and a function that reports whether the key still exists at a Unix time. A hash expires with its last field.
@@ -107,6 +113,7 @@ type rdbCheck struct {
 	damaged                int64 // keys that cannot be read, while the next key can be found
 	lacking                int64 // keys of types that kvorum does not have
 	copies                 int64 // keys that another node served, of slots that were being migrated
+	indexes                bool  // the file has search indexes
 	hidden                 hidden.Slots
 	err                    error   // the first error
 	report                 *report // nil without --report
@@ -201,6 +208,7 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 	case it.Kind == rdb.KindSelect:
 		c.say("Selecting DB ID %d", it.DB)
 	case it.Kind == rdb.KindModule && it.SearchIndexes:
+		c.indexes = true
 		c.say("MODULE AUX for: %s (search indexes: a server loads the file only with rdb-drop-search-indexes yes)", it.Name)
 	case it.Kind == rdb.KindModule:
 		c.say("MODULE AUX for: %s", it.Name)

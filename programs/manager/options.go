@@ -167,6 +167,7 @@ var importRows = []option{
 	flagOption("copy", "the source keeps its keys", func(o *options) *bool { return &o.source.Copy }),
 	{names: "databases", value: "N,...", help: "databases to import (0); all for all of them", set: setDatabases},
 	textOption("pattern", "PATTERN", "import only keys that match; needs --copy", func(o *options) *string { return &o.source.Pattern }),
+	flagOption("drop-search-indexes", "import the keys of a source that has search indexes, without the indexes", func(o *options) *bool { return &o.source.DropSearchIndexes }),
 }
 
 var poolRows = []option{

@@ -228,13 +228,14 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see check.Visit
 			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
 	}
 	served, expired, now := int64(0), 0, time.Now().UnixMilli()
-	keys, lacking, right, err := check.Sound(r.backup, out, func(key []byte, livesAt func(ms int64) bool) {
+	found, right, err := check.Sound(r.backup, out, func(key []byte, livesAt func(ms int64) bool) {
 		served++
 		if !livesAt(now) {
 			expired++
 		}
 		see(key, livesAt)
 	})
+	keys, lacking := found.Keys, found.Lacking
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %s", r.backup, logx.Reason(err))
@@ -244,6 +245,9 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see check.Visit
 	case endsWithCommand(r.backup):
 		return fmt.Errorf("%s is an AOF, and only its RDB preamble would be restored; nothing was changed. "+
 			"Load it in a server with appendonly yes, send SAVE, and restore that RDB file", r.backup)
+	case found.SearchIndexes && !cfg.Bool("rdb-drop-search-indexes"):
+		return fmt.Errorf("%s has search indexes, which kvorum does not support; nothing was changed. To restore the keys without them, "+
+			"set rdb-drop-search-indexes yes in the server's configuration file", r.backup)
 	case lacking > 0 && !cfg.Bool("rdb-skip-unreadable-keys"):
 		return fmt.Errorf("%d of %d keys have types that kvorum does not have; nothing was changed. To leave these keys out, set rdb-skip-unreadable-keys yes in %s", lacking, keys, r.config)
 	}

@@ -103,7 +103,10 @@ type (
 	// Discard drops the loaded data.
 	Discard struct{}
 	// Apply executes the master's stream as it comes, until Hangup or LinkDown.
-	Apply struct{}
+	Apply struct {
+		// FromValkey says that a Valkey master continues the stream, which another product may have begun.
+		FromValkey bool
+	}
 )
 
 // Other actions.

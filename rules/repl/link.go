@@ -89,6 +89,7 @@ type masterLink struct {
 	// keepOverEmpty: an empty master does not replace the data: see refusesEmpty.
 	keepOverEmpty bool
 	stopped       bool   // the master has data that this replica cannot have, because of its settings
+	valkey        bool   // the master has accepted REPLCONF version, as only Valkey does
 	withoutPsync  bool   // the master does not know PSYNC, and so no acknowledgements
 	id            string // replication ID of the history of the payload
 	offset        int64  // offset of the payload
@@ -262,6 +263,9 @@ func (m *Machine) handshake(s step, args ...string) {
 func (m *Machine) handshakeReply(line string) {
 	s := m.link.steps[0]
 	m.link.steps = m.link.steps[1:]
+	if s == stepVersion {
+		m.link.valkey = line == "+OK"
+	}
 	if strings.HasPrefix(line, "-") {
 		switch s {
 		case stepAuth:
@@ -361,7 +365,7 @@ func (m *Machine) partialResync(line string) {
 	m.master.keep()
 	m.notice("MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 	m.connected()
-	m.do(Apply{})
+	m.do(Apply{FromValkey: m.link.valkey})
 }
 
 // noPsync handles a master that does not know PSYNC or cannot answer it now.

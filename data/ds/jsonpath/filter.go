@@ -3,7 +3,6 @@ package jsonpath
 import (
 	"bytes"
 	"cmp"
-	"regexp"
 
 	"kvorum/data/ds/jsondoc"
 )
@@ -34,10 +33,7 @@ type test struct {
 	inner       *filter
 	op          operator
 	left, right term
-
-	// The last pattern of =~, and its compiled form; nil if it is invalid.
-	pattern []byte
-	regexp  *regexp.Regexp
+	pattern     pattern // the last one of =~
 }
 
 // term is a side of a comparison: a literal, or a path from "@" or "$".
@@ -78,6 +74,7 @@ func (c *compiler) test() (t test) {
 			break
 		}
 	}
+	c.path.unusual = c.path.unusual || !t.isUsual()
 	return t
 }
 
@@ -136,7 +133,11 @@ func (f *Finder) passes(t *test, v, root jsondoc.Value) bool {
 	result := len(left) > 0
 	if t.op != exists {
 		// "!=" is the negation of "==", so it holds if a side selects nothing.
-		result = f.anyPair(t, left, f.evaluate(&t.right, v, root)) != (t.op == notEqual)
+		right := f.evaluate(&t.right, v, root)
+		result = f.anyPair(t, left, right) != (t.op == notEqual)
+		if result && (len(left) == 0 || len(right) > 0 && !alike(left[0], right[0])) && f.differs() {
+			result = false
+		}
 	}
 	f.operands = f.operands[:base]
 	return result
@@ -181,7 +182,7 @@ func (f *Finder) compare(t *test, a, b jsondoc.Value) bool {
 	case equal, notEqual:
 		return jsondoc.Equal(a, b, true)
 	case matches:
-		return a.Kind() == jsondoc.String && b.Kind() == jsondoc.String && f.match(t, a.Scalar(), b.Scalar())
+		return a.Kind() == jsondoc.String && b.Kind() == jsondoc.String && f.match(&t.pattern, a.Scalar(), b.Scalar())
 	}
 	sign, ok := order(a, b)
 	switch {
@@ -210,17 +211,4 @@ func order(a, b jsondoc.Value) (sign int, ok bool) {
 		return bytes.Compare(jsondoc.Unquote(a.Scalar()), jsondoc.Unquote(b.Scalar())), true
 	}
 	return bytes.Compare(a.Scalar(), b.Scalar()), true // false is less than true
-}
-
-// match reports whether the string s has a match of a pattern. Both are canonical text. An invalid pattern matches nothing.
-//
-// COMPAT: json-paths: patterns have the syntax of Go's regexp.
-func (f *Finder) match(t *test, s, pattern []byte) bool {
-	if !bytes.Equal(t.pattern, pattern) {
-		t.pattern, t.regexp = append(t.pattern[:0], pattern...), nil
-		if len(pattern) <= LengthMax && f.visit(len(pattern)*visitsPerPatternByte) {
-			t.regexp, _ = regexp.Compile(string(jsondoc.Unquote(pattern))) // nil stands for the error
-		}
-	}
-	return t.regexp != nil && t.regexp.Match(jsondoc.Unquote(s))
 }

@@ -38,6 +38,7 @@ type Match struct {
 type Finder struct {
 	// Progress, if not nil, is told from time to time how many more values were visited. It returns false to stop.
 	Progress func(visits int) bool
+	Comparison
 
 	matches  []Match
 	steps    []jsondoc.Step // memory of the paths of the matches
@@ -57,7 +58,10 @@ type Finder struct {
 }
 
 // Reset ends the life of all results, and keeps their memory for the next ones.
-func (f *Finder) Reset() { f.matches, f.steps, f.names = f.matches[:0], f.steps[:0], f.names[:0] }
+func (f *Finder) Reset() {
+	f.matches, f.steps, f.names = f.matches[:0], f.steps[:0], f.names[:0]
+	f.Varies, f.Unsure = false, false
+}
 
 // Find returns the values that p selects in root, in the order of Redis; with their paths if withPaths is set.
 // It visits at most 4 million values and 64 for each byte of root (ErrWork). It selects at most 65,536 values and
@@ -66,6 +70,7 @@ func (f *Finder) Find(p *Path, root jsondoc.Value, withPaths bool) ([]Match, err
 	f.withPaths, f.first, f.step0, f.err = withPaths, len(f.matches), len(f.steps), nil
 	f.visitsLeft = visitsBase + visitsPerByte*root.Size()
 	f.limit = min(matchesBase+root.Size(), matchesMax)
+	f.Unsure, f.Missed = f.Unsure || p.unusual, false
 	f.walk(p.segments, root, root)
 	if f.err != nil {
 		return nil, f.err
@@ -103,6 +108,7 @@ func (f *Finder) walk(segments []segment, v, root jsondoc.Value) {
 	case bySlice:
 		f.walkSlice(s, rest, v, root)
 	case allItems, byFilter:
+		f.Unsure = f.Unsure || s.kind == byFilter && v.Kind() != jsondoc.Array // Valkey tests the value itself
 		for it := v.Items(); it.Next() && f.visit(1); {
 			if s.kind == allItems || f.holds(s.filter, it.Value, root) {
 				f.enter(it.Step, rest, it.Value, root)
@@ -126,10 +132,15 @@ func (f *Finder) walkSteps(s *segment, rest []segment, v, root jsondoc.Value) {
 			return
 		}
 		if step.Index < 0 && v.Kind() == jsondoc.Array {
+			if step.Index < -v.Len() && f.differs() {
+				continue
+			}
 			step.Index = position(step.Index, v.Len())
 		}
 		if child, ok := v.Child(step); ok {
 			f.enter(step, rest, child, root)
+		} else if len(rest) == 0 && f.inFilter == 0 && step.Name != nil && v.Kind() == jsondoc.Object {
+			f.Missed = true
 		}
 	}
 }

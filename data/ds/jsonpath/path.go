@@ -68,6 +68,7 @@ type Path struct {
 	steps    []jsondoc.Step // memory of the segments
 	names    []byte         // memory of the steps
 	source   []byte
+	unusual  bool // it has a form that Valkey may read in another way
 }
 
 // IsLegacy reports whether text is in the legacy dialect.
@@ -81,6 +82,7 @@ func IsRoot(text []byte) bool { return len(text) == 1 && (text[0] == '$' || text
 // Compile makes p the path of text, of which it keeps nothing. Errors: *SyntaxError.
 func (p *Path) Compile(text []byte) error {
 	p.segments, p.steps, p.names, p.source = p.segments[:0], p.steps[:0], p.names[:0], p.source[:0]
+	p.unusual = bytes.IndexByte(text, '\\') >= 0
 	switch {
 	case IsRoot(text):
 		return nil
@@ -144,6 +146,7 @@ func (c *compiler) peek() byte {
 		if c.text[c.at] != ' ' {
 			return c.text[c.at]
 		}
+		c.path.unusual = c.path.unusual || c.nesting == 0 && (c.at == 0 || c.text[c.at-1] != ',')
 	}
 	return 0
 }

@@ -95,7 +95,7 @@ type Node interface {
 	Hold(waiting int) bool
 	// BeginApply is called before the first Apply of a connection, and EndApply after the last one.
 	// The node may close conn at any time, but must not use it otherwise.
-	BeginApply(conn net.Conn)
+	BeginApply(conn net.Conn, fromValkey bool)
 	EndApply()
 
 	// MarkHistory tells the node which history the stream belongs to from its present end on, "" if the

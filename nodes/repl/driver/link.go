@@ -231,7 +231,7 @@ func (l *masterConn) run(to repl.Dial) error {
 			case repl.Receive:
 				l.receive(a)
 			case repl.Apply:
-				return l.apply()
+				return l.apply(a)
 			}
 		}
 	}
@@ -298,8 +298,8 @@ var ErrFailed = errors.New("a write of the master has failed on this replica")
 type corruptError struct{ error }
 
 // apply executes the master's stream as it comes.
-func (l *masterConn) apply() error {
-	l.d.node.BeginApply(l.conn)
+func (l *masterConn) apply(a repl.Apply) error {
+	l.d.node.BeginApply(l.conn, a.FromValkey)
 	defer l.d.node.EndApply()
 	var in inflow
 	need, held := 0, false

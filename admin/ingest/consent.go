@@ -1,0 +1,47 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"kvorum/client"
+)
+
+// ErrSearchIndexes is the refusal of data with search indexes.
+var ErrSearchIndexes = errors.New("the data include search indexes, which kvorum does not support; " +
+	"add --drop-search-indexes to take the keys without them")
+
+const (
+	dropDirective  = "rdb-drop-search-indexes"
+	uncertainField = "json_uncertain_writes"
+)
+
+// checkSearchIndexes is called when the source turns out to have search indexes.
+func (j *Job) checkSearchIndexes() error {
+	if !j.DropSearchIndexes {
+		return fmt.Errorf("[ERR] %s cannot be imported: %w", j.What, ErrSearchIndexes)
+	}
+	return nil
+}
+
+// UncertainError says that replayed JSON commands may have left other documents than on the server that executed them.
+type UncertainError struct {
+	Commands int64
+	Log      string // names some of the keys
+}
+
+func (e *UncertainError) Error() string {
+	return fmt.Sprintf("%d JSON commands may have had another result on the source:\n%s", e.Commands, e.Log)
+}
+
+// info returns the server's own section of INFO.
+func (p *Private) info(ctx context.Context) (client.Info, error) {
+	c, err := client.Dialer{Timeout: time.Minute}.Dial(ctx, p.Host)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return client.AskInfo(c.Do, "kvorum")
+}

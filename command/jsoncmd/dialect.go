@@ -1,0 +1,120 @@
+package jsoncmd
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+
+	"kvorum/command"
+	"kvorum/data/ds/jsondoc"
+	"kvorum/data/ds/jsonpath"
+	"kvorum/data/object"
+)
+
+// All products replicate JSON commands as they were sent, but they do not agree on what some of them do. A replayed command
+// gets the meaning of its origin where that is known. Where it is not, the command is logged and counted.
+//
+// Data that have come from Valkey keep its dialect, because an AOF, a backup or another replica may go on replaying this
+// server's commands as Valkey's. So there a client's command on which the products disagree is fed as its result.
+//
+// COMPAT: json-dialects: Redis and Valkey replay each command with their own meaning.
+
+// replaysValkey reports whether the command has the meaning of valkey-json.
+func (x *call) replaysValkey() bool { return x.dialect == command.DialectValkey && x.Sess.Replays() }
+
+// differs notes that Valkey does something else at this point, and reports whether the handler must do that, too.
+func (x *call) differs() bool {
+	x.varies = true
+	return x.replaysValkey()
+}
+
+// checkMatches notes whether Valkey may select or change other values. It changes a value only once, and in another order.
+func (x *call) checkMatches(matches []jsonpath.Match) {
+	x.varies = x.varies || x.finder.Varies
+	x.unsure = x.unsure || x.finder.Unsure
+	if !x.unsure && len(matches) > 1 && x.path.MayOverlap() {
+		x.unsure = len(x.outermost(append([]jsonpath.Match(nil), matches...))) < len(matches)
+	}
+}
+
+// settleDialect ends a command that writes to data from Valkey.
+func (x *call) settleDialect() {
+	switch {
+	case x.stopped:
+	case x.Sess.Replays():
+		if x.unsure {
+			x.reportUncertain()
+		}
+	case (x.varies || x.unsure) && x.Dirty > 0 && x.EffectCount() == 0 && x.Feed != nil:
+		for i := range x.Keys {
+			x.feedDocument(i)
+		}
+	}
+}
+
+// feedDocument feeds the document of key i, and its TTL.
+func (x *call) feedDocument(i int) {
+	key, entry := x.Keys[i].Bytes, x.DB.Find(x.Keys[i])
+	x.out = object.JSONOf(entry.Rec).Value().Append(x.out[:0])
+	x.Effect([]byte("JSON.SET"), key, []byte("$"), x.out)
+	if due := object.Due(entry.Rec); due >= 0 {
+		x.Effect([]byte("PEXPIREAT"), key, strconv.AppendInt(x.Scratch[:0], due, 10))
+	}
+}
+
+// reportUncertain counts a replayed command whose result may not be that of its origin, and logs the first ones.
+func (x *call) reportUncertain() {
+	const loggedMax = 10
+	x.unsure = false
+	if n := x.World.CountUncertain(); n <= loggedMax || n&(n-1) == 0 {
+		x.Host.Server.Log(fmt.Sprintf("The JSON document %.100q may differ from the one on the server that executed %s with the path %.100q "+
+			"(%d such commands: json_uncertain_writes in INFO). See docs/ops/json.md#replaying-commands-of-other-servers",
+			x.Keys[0].Bytes, x.Spec.Name, x.pathAt(2), n))
+	}
+}
+
+// deletesEmptied reports whether JSON.DEL deletes the key of a document that it has emptied. Only Redis 8 does so in a stream:
+// kvorum feeds DEL instead.
+func (x *call) deletesEmptied() bool {
+	if x.Sess.Flags&command.Internal == 0 {
+		return true
+	}
+	if x.dialect == command.DialectOwn || !x.Sess.Replays() {
+		x.reportUncertain()
+		return false
+	}
+	return x.dialect == command.DialectRedis8
+}
+
+// replaceDocument is store for JSON.SET and JSON.MSET at the root, after which a key has no TTL in Valkey.
+func (x *call) replaceDocument(doc jsondoc.Doc) {
+	x.store(doc)
+	if x.dialect == command.DialectValkey && object.Due(x.entry.Rec) >= 0 && x.differs() {
+		x.DB.Persist(x.key, x.entry)
+	}
+}
+
+// exactMax is the limit below which a double holds all integers.
+const exactMax = 1 << 53
+
+// appendDouble appends the result of arithmetic with doubles. Valkey writes one without a fraction as an integer.
+func (x *call) appendDouble(f float64) {
+	x.unsure = x.unsure || math.Abs(f) >= exactMax
+	if f == math.Trunc(f) && math.Abs(f) < exactMax && x.differs() {
+		x.out = strconv.AppendInt(x.out, int64(f), 10)
+	} else {
+		x.out = jsondoc.AppendFloat(x.out, f)
+	}
+}
+
+// checkAssignments notes whether a path of JSON.MSET is in a key that the command has changed before. Valkey evaluates it only then.
+func (x *call) checkAssignments(all []assignment) {
+	if x.dialect != command.DialectValkey {
+		return
+	}
+	changed := map[string]bool{}
+	for i, a := range all {
+		x.unsure = x.unsure || !a.atRoot && changed[string(x.Keys[i].Bytes)]
+		changed[string(x.Keys[i].Bytes)] = true
+	}
+}
