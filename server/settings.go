@@ -34,6 +34,10 @@ func (s *Server) applyEngine() error {
 	if next.Memory.Compression != s.eng.Settings().Memory.Compression {
 		s.noteCapacity() // a load, or the expansion of all values, may begin before cron looks
 	}
+	if next.CompatibleWith != 0 && s.eng.Settings().CompatibleWith == 0 && s.eng.KS.Len() > 0 {
+		s.log.Warningf("compatible-with does not convert existing keys: an older server cannot load a snapshot that has JSON documents " +
+			"or probabilistic types. 'kvorum cli --bigkeys' counts the keys of each type.")
+	}
 	s.eng.Apply(next)
 	s.front.Slowlog.SetOn(next.SlowlogUsec >= 0)
 	return nil

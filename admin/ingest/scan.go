@@ -51,6 +51,11 @@ func (p *part) copyByScan(reply string) error {
 		return err
 	}
 	defer names.Close()
+	if indexes, err := names.Do("FT._LIST"); err == nil && len(indexes.Elems) > 0 { // a server without search replies an error
+		if err := p.checkSearchIndexes(); err != nil {
+			return err
+		}
+	}
 	p.showKeys(p.shown)
 	for _, db := range p.src.databases() {
 		if err := names.use(db); err != nil {

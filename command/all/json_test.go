@@ -57,6 +57,17 @@ func TestJSONChangesAreFedAndPublished(t *testing.T) {
 	}
 }
 
+// Servers do not agree on whether JSON.DEL deletes the key of an emptied document.
+func TestEmptiedJSONDocumentIsFedAsDEL(t *testing.T) {
+	s := enginetest.New(t, all.Families()...)
+	succeed(t, s, "JSON.SET", "k", "$", "[1]")
+	s.Effects()
+	succeed(t, s, "JSON.DEL", "k", "$[0]")
+	if effects := s.Effects(); len(effects) != 1 || !strings.HasSuffix(effects[0], " DEL k") {
+		t.Errorf("%q", effects)
+	}
+}
+
 func TestLargeJSONDocumentKeepsItsTTLWhenReplaced(t *testing.T) {
 	s := enginetest.New(t, all.Families()...)
 	succeed(t, s, "JSON.SET", "k", "$", "["+strings.Repeat("1,", 2000)+"1]")

@@ -124,7 +124,12 @@ func arrappend(x *call) {
 
 func arrinsert(x *call) {
 	if index, ok := x.integer(3); ok {
-		x.insert(&insertUpdate, 4, func(length int) int { return fromEnd(index, length) })
+		x.insert(&insertUpdate, 4, func(length int) int {
+			if index < 0 && length == 0 && x.differs() {
+				return 0
+			}
+			return fromEnd(index, length)
+		})
 	}
 }
 

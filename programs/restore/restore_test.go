@@ -202,3 +202,10 @@ func TestAOFOfAnotherServerIsNotMovedAside(t *testing.T) {
 	b.write("appendonlydir/other.aof.manifest", "file other.aof.1.incr.aof seq 1 type i\n")
 	b.want("empty.rdb", 1, `also has the AOF of another appendfilename \(other\.aof\.manifest\)`)
 }
+
+func TestSearchIndexesAreRefusedBeforeAnyChange(t *testing.T) {
+	const oneIndex = "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x01" + "\x02\x01" + "\x02\x01\x05\x03idx\x00" // of the module type ft_index0
+	b := newBox(t, "")
+	b.write("backup.rdb", "REDIS0011"+oneIndex+"\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	b.want("backup.rdb", 1, "has search indexes, which kvorum does not support; nothing was changed")
+}

@@ -174,6 +174,9 @@ func (c *compiler) segments(dst []segment) []segment {
 			dst = append(dst, segment{kind: descendants}, c.afterDot())
 		case c.take("."), c.peek() == '[':
 			dst = append(dst, c.afterDot())
+			if n := len(dst); n > 1 && dst[n-2].kind == allItems && dst[n-1].kind == byFilter {
+				c.path.unusual = true // Valkey ignores a wildcard in front of a filter
+			}
 		default:
 			return dst
 		}

@@ -1,0 +1,142 @@
+package server_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvorum/resp"
+	"kvorum/server/servertest"
+)
+
+// The aux fields by which servers name themselves in a snapshot.
+const (
+	byValkey = "\xfa\x09redis-ver\x057.2.4\xfa\x0avalkey-ver\x059.1.0"
+	byStack  = "\xfa\x09redis-ver\x057.4.2"
+	byRedis8 = "\xfa\x09redis-ver\x058.8.0"
+	byKvorum = "\xfa\x09redis-ver\x057.2.4"
+)
+
+// streamOf returns commands, whose words have no spaces, and then a write of the key "end".
+func streamOf(lines ...string) (stream []byte) {
+	for _, line := range append(lines, "SET end 1") {
+		stream = resp.AppendCommandStrings(stream, strings.Fields(line)...)
+	}
+	return stream
+}
+
+// replicaOf returns a replica that has executed the commands of a master.
+func replicaOf(t *testing.T, master string, lines ...string) (*servertest.Instance, *servertest.Conn) {
+	m := newScripted(t)
+	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port())
+	m.shakeHands()
+	payload := payloadWith(master)
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s%s", historyID, len(payload), payload, streamOf(lines...)))
+	c := s.Dial()
+	await(t, func() bool { return c.Do("EXISTS", "end") == ":1" })
+	return s, c
+}
+
+// valkeyWrites has documents, commands, and what Valkey 9.1 with valkey-json makes of them.
+var valkeyWrites = [][3]string{
+	{`{"a":1}`, `JSON.DEL KEY $.a`, `{}`},
+	{`[1]`, `JSON.FORGET KEY $[0]`, `[]`},
+	{`[{"s":"x"},{"s":"y"},{"t":1}]`, `JSON.DEL KEY $[?(@.s!="x")]`, `[{"s":"x"},{"t":1}]`},
+	{`{"s":"secret","b":true}`, `JSON.CLEAR KEY $.*`, `{"s":"","b":false}`},
+	{`[1,2,3,4]`, `JSON.ARRTRIM KEY $ -2 10`, `[1,2,3,4]`},
+	{`[1,2,3,4]`, `JSON.ARRTRIM KEY $ 0 -1`, `[]`},
+	{`[1,2,3]`, `JSON.DEL KEY $[-5,2]`, `[1,2]`},
+	{`[]`, `JSON.ARRINSERT KEY $ -1 7`, `[7]`},
+	{`[2.5]`, `JSON.NUMMULTBY KEY $[0] 2`, `[5]`},
+	{`[1]`, `JSON.SET KEY $[?(@>5)] 0`, `[1]`},
+}
+
+func TestJSONWritesOfValkeyKeepTheirMeaning(t *testing.T) {
+	lines := []string{"JSON.SET ttl $ 1", "PEXPIREAT ttl 33177117420123", "JSON.SET ttl $ 2"}
+	for i, w := range valkeyWrites {
+		lines = append(lines, fmt.Sprint("JSON.SET ", i, " $ ", w[0]), strings.Replace(w[1], "KEY", fmt.Sprint(i), 1))
+	}
+	_, c := replicaOf(t, byValkey, lines...)
+	for i, w := range valkeyWrites {
+		if have := c.Str("JSON.GET", fmt.Sprint(i)); have != w[2] {
+			t.Errorf("%s makes %s of %s, want %s", w[1], have, w[0], w[2])
+		}
+	}
+	c.Want(":-1", "TTL", "ttl")
+	wantInfo(t, c, map[string]string{"json_uncertain_writes": "0"})
+}
+
+func TestEmptiedDocumentIsDeletedOnlyIfTheMasterDoesSo(t *testing.T) {
+	for master, want := range map[string][2]string{byRedis8: {":0", "0"}, byStack: {":1", "0"}, byKvorum: {":1", "1"}} {
+		_, c := replicaOf(t, master, `JSON.SET k $ {"a":1}`, "JSON.DEL k $.a")
+		c.Want(want[0], "EXISTS", "k")
+		wantInfo(t, c, map[string]string{"json_uncertain_writes": want[1]})
+	}
+}
+
+func TestUncertainJSONWritesAreReported(t *testing.T) {
+	lines := []string{"JSON.SET k $[*].new 1", "JSON.NUMINCRBY k $[0,0].n 1", "JSON.DEL k $[0][?(@.n==9)]", "JSON.MSET k $[0].n 1 k $[0].n 2"}
+	s, c := replicaOf(t, byValkey, append([]string{`JSON.SET k $ [{"n":1}]`}, lines...)...)
+	wantInfo(t, c, map[string]string{"json_uncertain_writes": fmt.Sprint(len(lines))})
+	awaitLog(t, s.Log.String, `The JSON document "k" may differ`)
+}
+
+// The AOF of a promoted replica begins in the dialect of its old master, and goes on with commands of its own clients.
+func TestOwnJSONWritesAfterThoseOfValkeyKeepTheirMeaning(t *testing.T) {
+	_, c := replicaOf(t, byValkey)
+	c.Want("+OK", "REPLICAOF", "NO", "ONE")
+	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
+	await(t, func() bool { return c.Info("aof_rewrite_in_progress") == "0" && c.Info("aof_rewrite_scheduled") == "0" })
+	for i, w := range valkeyWrites {
+		key := fmt.Sprint(i)
+		c.Do("JSON.SET", key, "$", "0")
+		c.Do("PEXPIREAT", key, "33177117420123")
+		c.Do("JSON.SET", key, "$", w[0])
+		c.Do(strings.Fields(strings.Replace(w[1], "KEY", key, 1))...)
+	}
+	digest := c.Do("DEBUG", "DIGEST")
+	c.Want("+OK", "DEBUG", "LOADAOF")
+	c.Want(digest, "DEBUG", "DIGEST")
+	wantInfo(t, c, map[string]string{"json_uncertain_writes": "0"})
+}
+
+func TestValkeyThatContinuesAStreamBringsItsDialect(t *testing.T) {
+	m := newScripted(t)
+	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port()).Dial()
+	m.resync(payloadWith(byKvorum))
+	await(t, func() bool { return c.Info("master_link_status") == "up" })
+	c.Want(":1", "CLIENT", "KILL", "TYPE", "master")
+	m.accept()
+	for _, request := range []string{"PING", "REPLCONF listening-port", "REPLCONF capa", "REPLCONF version"} {
+		m.answer(request, "+OK\r\n")
+	}
+	m.answer("PSYNC", "+CONTINUE\r\n"+string(streamOf("JSON.SET k $ true", "JSON.CLEAR k")))
+	await(t, func() bool { return c.Do("EXISTS", "end") == ":1" })
+	c.Want(`"false"`, "JSON.GET", "k")
+}
+
+func TestHelloListsModulesFromTheAnnouncedVersionOn(t *testing.T) {
+	c := servertest.Start(t).Dial()
+	for version, want := range map[string]bool{"7.2.4": false, "8.0.0": true} {
+		c.Want("+OK", "CONFIG", "SET", "announce-version", version)
+		if hello := c.Do("HELLO"); strings.Contains(hello, `"ReJSON"`) != want || strings.Contains(hello, `"bf"`) != want {
+			t.Errorf("%s: %s", version, hello)
+		}
+	}
+}
+
+func TestCompatibleWithWarnsOfKeysThatExist(t *testing.T) {
+	s := servertest.Start(t)
+	c := s.Dial()
+	c.Want("+OK", "JSON.SET", "k", "$", "1")
+	c.Want("+OK", "CONFIG", "SET", "compatible-with", "7.0")
+	awaitLog(t, s.Log.String, "compatible-with does not convert")
+}
+
+func TestJSONWriteWithTooManyMatchesForMaxmemory(t *testing.T) {
+	c := servertest.Start(t, "maxmemory 100mb").Dial()
+	c.Want("+OK", "JSON.SET", "k", "$", "["+strings.Repeat("1,", 200_000)+"1]")
+	if reply := c.Do("JSON.NUMINCRBY", "k", "$[*]", "1"); !strings.HasPrefix(reply, "-OOM the path") {
+		t.Errorf("%.80s", reply)
+	}
+}
