@@ -32,6 +32,7 @@ type UncertainError struct {
 	Log      string // names some of the keys
 }
 
+// Error has several lines.
 func (e *UncertainError) Error() string {
 	return fmt.Sprintf("%d JSON commands may have had another result on the source:\n%s", e.Commands, e.Log)
 }
