@@ -427,3 +427,14 @@ func TestALongChangeBesideAnEncoderThatHangs(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Each deletion moves up the rest of its array, so even a few of them are long work in a large one.
+func TestDeletionsInALargeJSONArrayAreALongCommand(t *testing.T) {
+	b, _ := changeBed(t)
+	b.piece("JSON.SET", "k", "$", "["+strings.Repeat(`"some text",`, 200_000)+"null]")
+	b.e.SetLongFrom(4000)
+	finish, _ := b.try("JSON.DEL k $[0:100]")
+	if reply := finish(); reply != ":100\r\n" {
+		t.Errorf("%q", reply)
+	}
+}

@@ -21,7 +21,7 @@ func (l *Log) Replay(ctx context.Context, path string, progress func(done, total
 	// An incremental fsync would drop the file from the page cache, and the caller reads it next.
 	p, err := l.load(ctx, "--import-mode", "yes", "--rdbcompression", "no", "--rdb-save-incremental-fsync", "no", "--loglevel", "warning")
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), errors.New(strings.TrimPrefix(err.Error(), errNotLoaded)))
+		return nil, cmp.Or(ctx.Err(), errors.New(strings.TrimLeft(strings.TrimPrefix(err.Error(), errNotLoaded), " ")))
 	}
 	info, err := p.save(ctx)
 	if err == nil {
