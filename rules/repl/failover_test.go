@@ -66,5 +66,5 @@ func TestFailoverAnswerIsLost(t *testing.T) {
 	b.pass(1000, "Dial{Host:1.2.3.4 Port:1}")
 	b.askedToTakeOver(id)
 	b.step(line("-ERR PSYNC FAILOVER can't be sent to a master."), "ResumeWrites{}", "Send{Args:[PSYNC "+id+" 1]}")
-	b.step(line("+CONTINUE "+otherID), "Drop{Peer:1}", "Apply{}")
+	b.step(line("+CONTINUE "+otherID), "Drop{Peer:1}", "Apply{FromValkey:true}")
 }

@@ -109,7 +109,7 @@ func (b *bench) adopts(e repl.Loaded, id string, offset int64) {
 		b.t.Errorf("the old data, which are about to be replaced, have the name %q", b.id)
 	}
 	b.view.Start, b.view.End = offset, offset
-	b.step(repl.Adopted{}, "KeepStream{}", "Apply{}", fmt.Sprintf("Send{Args:[REPLCONF ACK %d]}", offset))
+	b.step(repl.Adopted{}, "KeepStream{}", "Apply{FromValkey:false}", fmt.Sprintf("Send{Args:[REPLCONF ACK %d]}", offset))
 	if b.id != id {
 		b.t.Errorf("the new data have the name %q, not %q", b.id, id)
 	}
@@ -141,7 +141,7 @@ func TestReplicaComesBack(t *testing.T) {
 	b.step(repl.LinkDown{Reason: "reset"}, "Dial{Host:m Port:1}")
 	b.shakeHands(masterID, 151)
 	b.step(line("")) // the master shows that it is there
-	b.step(line("+CONTINUE "+otherID), "Apply{}")
+	b.step(line("+CONTINUE "+otherID), "Apply{FromValkey:false}")
 	if id, id2, to := b.m.History(); id != otherID || id2 != masterID || to != 151 {
 		t.Error(id, id2, to)
 	}
@@ -310,7 +310,7 @@ func TestMasterWithoutPsync(t *testing.T) {
 	b.step(line("-ERR unknown command"), "Send{Args:[SYNC]}")
 	b.step(line("$20"), "Receive{Size:20 Mark:}")
 	b.step(repl.Loaded{OK: true, Keys: 1}, "Adopt{Offset:0 ID:}")
-	b.step(repl.Adopted{}, "KeepStream{}", "Apply{}")
+	b.step(repl.Adopted{}, "KeepStream{}", "Apply{FromValkey:false}")
 	if b.id != "" {
 		b.t.Errorf("data without a history have the name %q", b.id)
 	}
@@ -517,7 +517,7 @@ func TestFailoverByHand(t *testing.T) {
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("+OK"), "Send{Args:[PSYNC "+id+" 51 FAILOVER]}")
-	b.step(line("+CONTINUE "+otherID), "ResumeWrites{}", "Drop{Peer:1}", "Apply{}")
+	b.step(line("+CONTINUE "+otherID), "ResumeWrites{}", "Drop{Peer:1}", "Apply{FromValkey:true}")
 	if b.m.FailoverState() != repl.FailoverNone || !b.m.IsReplica() {
 		t.Error(b.m.FailoverState(), b.m.IsReplica())
 	}

@@ -97,7 +97,7 @@ func TestObserverDoesNotPreventTheReturnToTheOldID(t *testing.T) {
 		b.logged(e)
 	}
 	b.step(line("+OK"), "Drop{Peer:1}", "Send{Args:[PSYNC "+masterID+" 501]}")
-	b.step(line("+CONTINUE "+masterID), "Apply{}")
+	b.step(line("+CONTINUE "+masterID), "Apply{FromValkey:true}")
 	b.view.End = 600
 	b.continues(observer(2, own, 501))
 	b.step(observer(3, own, 502), "TakeSnapshot{Snapshot:1 Filter:}")
@@ -113,7 +113,7 @@ func afterFailovers(t *testing.T, count int) *bench {
 		b.view.End += 10
 		b.step(repl.LinkDown{Reason: "reset"}, "Dial{Host:m Port:1}")
 		b.shakeHands(b.id, b.view.End+1)
-		b.step(line("+CONTINUE "+nthID(n)), "Apply{}")
+		b.step(line("+CONTINUE "+nthID(n)), "Apply{FromValkey:false}")
 	}
 	return b
 }

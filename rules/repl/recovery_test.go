@@ -32,7 +32,7 @@ func told(name string, end int64, linked bool) repl.Told {
 func (b *bench) gives(end int64) {
 	b.t.Helper()
 	b.shakeHands(masterID, 501)
-	b.step(line("+CONTINUE "+masterID), "Apply{}")
+	b.step(line("+CONTINUE "+masterID), "Apply{FromValkey:false}")
 	b.view.End = end
 }
 
