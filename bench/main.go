@@ -85,18 +85,7 @@ func realMain() int {
 	var run, md, module string
 	var list, strict bool
 	var bursts, depth, syncs, logged, scriptBursts, rights, modules int
-	flag.StringVar(&o.ours, "ours", "bin/kvorum", "our `binary`; one named redis-server or valkey-server is started without a subcommand")
-	flag.StringVar(&o.peer, "peer", "redis-server", "the peer's `binary`")
-	flag.StringVar(&o.newer, "newer", "", "`directory` of make peers: compare each row with the best of Redis and Valkey there, with and without io-threads 2")
-	flag.StringVar(&o.redisBench, "redis-benchmark", "redis-benchmark", "`path` of redis-benchmark")
-	flag.BoolVar(&o.own, "own", false, "send redis-benchmark's requests by the generator of this program")
-	flag.IntVar(&o.benchThreads, "bench-threads", 0, "redis-benchmark --threads (0: its single thread)")
-	flag.IntVar(&o.rounds, "rounds", 0, "rounds of ours and peer (0: 3, with -quick 1)")
-	flag.IntVar(&o.retries, "retries", 2, "repeats of a run that other processes disturbed (none with -quick)")
-	flag.Float64Var(&o.foreignMax, "foreign", 15, "CPU other processes may use during a run, `percent` of a core (0: do not care)")
-	flag.DurationVar(&o.budget, "budget", 0, "wall time after which rounds and repeats are dropped (0: 40m, with -quick 4m)")
-	flag.BoolVar(&o.quick, "quick", false, "a tenth of the keys, short runs, one round: checks the harness, judges nothing")
-	flag.StringVar(&o.curves, "curves", "", "`directory` for CSV files of sampled curves")
+	o.defineFlags()
 	flag.StringVar(&run, "run", "", "`regexp` of the rows to run, matched against scenario/figure")
 	flag.StringVar(&md, "md", "", "`file` that gets the markdown (standard output always gets it)")
 	flag.BoolVar(&list, "list", false, "list the rows and leave")
@@ -163,6 +152,21 @@ func realMain() int {
 		return 1
 	}
 	return 0
+}
+
+func (o *options) defineFlags() {
+	flag.StringVar(&o.ours, "ours", "bin/kvorum", "our `binary`; one named redis-server or valkey-server is started without a subcommand")
+	flag.StringVar(&o.peer, "peer", "redis-server", "the peer's `binary`")
+	flag.StringVar(&o.newer, "newer", "", "`directory` of make peers: compare each row with the best of Redis and Valkey there, with and without io-threads 2")
+	flag.StringVar(&o.redisBench, "redis-benchmark", "redis-benchmark", "`path` of redis-benchmark")
+	flag.BoolVar(&o.own, "own", false, "send redis-benchmark's requests by the generator of this program")
+	flag.IntVar(&o.benchThreads, "bench-threads", 0, "redis-benchmark --threads (0: its single thread)")
+	flag.IntVar(&o.rounds, "rounds", 0, "rounds of ours and peer (0: 3, with -quick 1)")
+	flag.IntVar(&o.retries, "retries", 2, "repeats of a run that other processes disturbed (none with -quick)")
+	flag.Float64Var(&o.foreignMax, "foreign", 15, "CPU other processes may use during a run, `percent` of a core (0: do not care)")
+	flag.DurationVar(&o.budget, "budget", 0, "wall time after which rounds and repeats are dropped (0: 40m, with -quick 4m)")
+	flag.BoolVar(&o.quick, "quick", false, "a tenth of the keys, short runs, one round: checks the harness, judges nothing")
+	flag.StringVar(&o.curves, "curves", "", "`directory` for CSV files of sampled curves")
 }
 
 // complete sets defaults that depend on other flags, and checks that the programs exist.
