@@ -54,6 +54,13 @@ func (d *Deployment) identify(ctx context.Context) (mode, error) {
 				m, err = other, errOther
 			}
 		}
+		if client.IsReply(err, "WRONGPASS") && d.Sentinels == d.Servers { // Sentinels without a password do not know the servers' user
+			open := d.Servers
+			open.User, open.Password = "", ""
+			if other, errOther := d.identifySeed(ctx, seed, open); other == sentinel {
+				m, err, d.Sentinels = other, errOther, open
+			}
+		}
 		if client.IsReply(err, "NOAUTH", "WRONGPASS", "NOPERM") {
 			err = usageError{err}
 		}

@@ -23,7 +23,7 @@ const linkTimeout = time.Minute
 type link struct {
 	*client.Conn
 	address string
-	info    client.Info // INFO replication
+	info    client.Info // the default sections of INFO
 	stop    func() bool // keeps the end of the context from closing the connection
 }
 
@@ -45,7 +45,7 @@ func (r *runner) open(ctx context.Context, address string) (*link, error) {
 		return nil, err
 	}
 	l := &link{Conn: c, address: address, stop: context.AfterFunc(ctx, func() { _ = c.Close() })}
-	l.info, err = client.AskInfo(c.Do, "replication")
+	l.info, err = client.AskInfo(c.Do)
 	if err != nil {
 		l.close()
 		return nil, err
@@ -63,6 +63,10 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 		m.close()
 		return nil, errors.New("it is a replica now")
 	}
+	if m.info["cluster_enabled"] == "1" && r.finder.mode != cluster {
+		m.close()
+		return nil, errBecameCluster
+	}
 	if m.hidden() {
 		return m, nil
 	}
@@ -73,10 +77,16 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 	for _, address := range topology.OnlineReplicas(m.info) {
 		l, err := r.open(ctx, address)
 		if err != nil {
+			r.skipReplica(ctx, address, client.Reason(err))
 			continue // the master will do
 		}
-		// A writable replica may have keys of its own.
-		if l.info["master_link_status"] == "up" && l.info["slave_read_only"] == "1" && l.info["master_replid"] == m.info["master_replid"] && suits(l, m) {
+		switch {
+		case l.info["master_link_status"] != "up" || l.info["master_replid"] != m.info["master_replid"]:
+		case l.info["slave_read_only"] != "1":
+			r.skipReplica(ctx, address, "it is writable, and may have keys of its own")
+		case hasOtherKeys(l.info, m.info):
+			r.skipReplica(ctx, address, "its number of keys differs from its master's, so it may need a full resync")
+		case suits(l, m):
 			m.close()
 			return l, nil
 		}
@@ -85,14 +95,27 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 	return m, nil
 }
 
+// hasOtherKeys reports whether a replica's number of keys differs from its master's by more than the bytes of the stream between them can
+// explain. Redis and Valkey do not pass on what a master was written while it was a writable replica. A flush is taken for a difference, too.
+func hasOtherKeys(replica, master client.Info) bool {
+	keys, bytes := replica.Keys()-master.Keys(), replica.Number("slave_repl_offset")-master.Number("master_repl_offset")
+	return max(keys, -keys) > max(bytes, -bytes)
+}
+
+// skipReplica logs why a replica is not read, unless that was the last reason, too.
+func (r *runner) skipReplica(ctx context.Context, address, why string) {
+	if told, _ := r.skipped.Swap(address, why); told != why && ctx.Err() == nil {
+		r.log.Warningf("Replica %s is not read: %s", address, why)
+	}
+}
+
 // checkVersion refuses a server whose stream has relative TTLs, which a replay would count from the time of the restore.
 func (l *link) checkVersion() error {
-	info, err := client.AskInfo(l.Do, "server")
-	major, _, _ := strings.Cut(info["redis_version"], ".")
-	if number, _ := strconv.Atoi(major); err == nil && number < 7 && info["kvorum_version"] == "" {
-		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", info["redis_version"])
+	major, _, _ := strings.Cut(l.info["redis_version"], ".")
+	if number, _ := strconv.Atoi(major); number < 7 && l.info["kvorum_version"] == "" {
+		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", l.info["redis_version"])
 	}
-	return err
+	return nil
 }
 
 // resumeAt returns the position from which to ask a server for its stream; ok is false if the catalog has none that the server may

@@ -24,6 +24,9 @@ const (
 	emptyRounds = 3 // a master without slots is followed when it has been listed so often: a former master soon becomes a replica
 )
 
+// errBecameCluster ends the points and the stream of a server whose slots may move to masters that are not followed.
+var errBecameCluster = errors.New("it has become a cluster node: restart the backup with --new-source")
+
 // rounds reads the positions of all masters. One goroutine uses it.
 type rounds struct {
 	finder *finder
@@ -194,8 +197,8 @@ func (r *reading) read(c *client.Conn, m mode) error {
 		return errors.New("it has no replication ID; a backup needs Redis 7.0 or later")
 	case m == cluster:
 		return r.readSlots(texts[0], texts[2])
-	case client.ParseInfo(texts[1])["cluster_enabled"] == "1": // its slots may move to masters that are not followed
-		return errors.New("it has become a cluster node: restart the backup with --new-source")
+	case client.ParseInfo(texts[1])["cluster_enabled"] == "1":
+		return errBecameCluster
 	}
 	return nil
 }

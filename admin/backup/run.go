@@ -74,6 +74,7 @@ type runner struct {
 	toldWaitAt time.Time
 	unknown    sync.Map     // names of unknown commands that are logged
 	unknowns   atomic.Int32 // their number
+	skipped    sync.Map     // the logged reason why a replica is not read, by its address
 }
 
 // Run archives a deployment until the context ends. It outlasts failures of the servers and of the store; an error is about the

@@ -39,8 +39,9 @@ type stream struct {
 func (s *stream) run(ctx context.Context) {
 	defer close(s.done)
 	var told string
-	for wait := retryPauseFirst; ctx.Err() == nil; pause(ctx, wait) {
+	for wait := retryPauseFirst; ctx.Err() == nil; {
 		if s.r.full() {
+			pause(ctx, wait)
 			continue
 		}
 		began := time.Now()
@@ -60,7 +61,26 @@ func (s *stream) run(ctx context.Context) {
 			s.r.log.Warningf("The stream of master %s is interrupted; retrying: %s", s.master, why)
 		}
 		s.r.finder.Hurry()
+		if !resynced || errors.As(err, new(baseError)) {
+			pause(ctx, wait)
+		} else if s.pauseUnlessRestarted(ctx, wait) {
+			wait = retryPauseFirst
+		}
 	}
+}
+
+// pauseUnlessRestarted ends a pause early, and says so, if the master has another history than the last link: then it has restarted or
+// was replaced, and the last full resync was not in vain.
+func (s *stream) pauseUnlessRestarted(ctx context.Context, wait time.Duration) bool {
+	for end := time.Now().Add(wait); time.Now().Before(end) && pause(ctx, retryPauseFirst); {
+		s.mu.Lock()
+		restarted := s.latest != nil && s.latest.ID != s.former
+		s.mu.Unlock()
+		if restarted {
+			return true
+		}
+	}
+	return false
 }
 
 // baseError is an error in the transfer of an RDB file.
@@ -105,29 +125,17 @@ func (s *stream) follow(ctx context.Context) (resynced bool, err error) {
 	}
 	s.r.log.Noticef("Following master %s from %s, by the stream of %s", s.master, now, l.address)
 	s.warnIfCounted(ctx, l)
-	return resynced, s.receive(l, now, parent)
+	return resynced, s.receive(ctx, l, now, parent)
 }
 
 // connect returns a link, and the position from which to ask for the stream. If there is none, it has waited for the permission to
 // transfer a base, which release gives back.
 func (s *stream) connect(ctx context.Context) (l *link, from position, release func(), err error) {
-	s.mu.Lock()
-	former := s.former
-	s.mu.Unlock()
-	resume := func(l *link) (at position, ok bool) {
-		s.r.look(func(c *catalog) { at, ok = resumeAt(c, l.info, former) })
-		return at, ok
-	}
-	continues := func(l *link) bool {
-		at, ok := resume(l)
-		return ok && inBacklog(l.info, at)
-	}
-	suits := func(replica, master *link) bool { return continues(replica) || !continues(master) }
-	l, err = s.r.openFor(ctx, s.master, suits)
+	l, err = s.r.openFor(ctx, s.master, s.suits)
 	if err != nil {
 		return nil, from, nil, err
 	}
-	if at, ok := resume(l); ok {
+	if at, ok := s.resume(l); ok {
 		return l, at, func() {}, nil
 	}
 	l.close() // the wait may be long
@@ -135,11 +143,39 @@ func (s *stream) connect(ctx context.Context) (l *link, from position, release f
 	if err != nil {
 		return nil, from, nil, err
 	}
-	l, err = s.r.openFor(ctx, s.master, suits)
+	l, err = s.r.openFor(ctx, s.master, s.suits)
 	if err != nil {
 		release()
 	}
 	return l, from, release, err
+}
+
+// resume returns the position from which to ask a link for the stream, if there is one.
+func (s *stream) resume(l *link) (at position, ok bool) {
+	s.mu.Lock()
+	former := s.former
+	s.mu.Unlock()
+	s.r.look(func(c *catalog) { at, ok = resumeAt(c, l.info, former) })
+	return at, ok
+}
+
+// suits reports whether a replica is read instead of its master: unless only the master can do without a full resync.
+func (s *stream) suits(replica, master *link) bool {
+	continues := func(l *link) bool {
+		at, ok := s.resume(l)
+		return ok && inBacklog(l.info, at)
+	}
+	return continues(replica) || !continues(master)
+}
+
+// hasReplica reports whether a replica of the master could be read now.
+func (s *stream) hasReplica(ctx context.Context) bool {
+	l, err := s.r.openFor(ctx, s.master, s.suits)
+	if err != nil {
+		return false
+	}
+	l.close()
+	return l.address != s.master
 }
 
 // warnIfCounted logs what it means that a master of Redis or Valkey takes the link for a replica.
@@ -151,7 +187,7 @@ func (s *stream) warnIfCounted(ctx context.Context, l *link) {
 }
 
 // receive archives the stream of a link.
-func (s *stream) receive(l *link, from position, parent string) (err error) {
+func (s *stream) receive(ctx context.Context, l *link, from position, parent string) (err error) {
 	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, sizeMax: s.r.segmentBytes(), at: from, parent: parent}
 	s.mu.Lock()
 	c.cut() // records the fork
@@ -159,7 +195,7 @@ func (s *stream) receive(l *link, from position, parent string) (err error) {
 	s.mu.Unlock()
 	ended, verdict := make(chan struct{}), make(chan error, 1)
 	go func() {
-		verdict <- s.attend(l, ended)
+		verdict <- s.attend(ctx, l, ended)
 		_ = l.Close() // ends the read below
 	}()
 	for data := make([]byte, 64<<10); err == nil; {
@@ -186,10 +222,11 @@ func (s *stream) receive(l *link, from position, parent string) (err error) {
 }
 
 // attend acknowledges the stream until ended is closed, or returns why the link should be given up.
-func (s *stream) attend(l *link, ended <-chan struct{}) error {
+func (s *stream) attend(ctx context.Context, l *link, ended <-chan struct{}) error {
 	t := time.NewTicker(ackEvery)
 	defer t.Stop()
-	began, current := time.Now(), time.Now() // when the stream has last advanced, or has had all of the master's
+	current := time.Now() // when the stream has last advanced, or has had all of the master's
+	tried := time.Now()   // when the replicas were last tried
 	var before position
 	for {
 		s.mu.Lock()
@@ -204,8 +241,11 @@ func (s *stream) attend(l *link, ended <-chan struct{}) error {
 			return errQueueFull
 		case time.Since(current) > stuckAfter:
 			return fmt.Errorf("%s sends nothing, although the master is ahead", l.address)
-		case l.counts() && master != nil && len(master.replicas) > 0 && time.Since(began) > replicaAgain:
-			return errTryReplica
+		case l.counts() && master != nil && len(master.replicas) > 0 && time.Since(tried) > replicaAgain:
+			if s.hasReplica(ctx) { // the link stays meanwhile, because the backlog may not bridge a replica that hangs
+				return errTryReplica
+			}
+			tried = time.Now()
 		}
 		if err := l.acknowledge(at.Offset); err != nil {
 			return err
