@@ -28,6 +28,9 @@ type Config struct {
 	hooks []hook // in the order of registration, but those of AfterAnyChange last
 
 	savePointsLoaded bool // a save directive of a file replaced the defaults
+
+	// presets are the values that arguments of loadmodule put in the place of defaults, by row.
+	presets map[int]value
 }
 
 // View reads the values of all directives by name: in a Config those in force, in a Snapshot those

@@ -84,7 +84,8 @@ type Directive struct {
 	Enum     []EnumValue // words of KindEnum and KindEnumSet, in the order errors list them
 	NoEffect string      // why the server does not act on the value; "" if it does
 
-	check func(text string) (problem string) // further check of KindString, on all bytes given
+	check     func(text string) (problem string) // further check of KindString, on all bytes given
+	clampText func(text string) string           // brings an accepted text of KindString into the range in use
 	// checkSet is a check of KindString for CONFIG SET alone, so that files with such a value keep starting the server.
 	checkSet func(text string) (problem string)
 	// ownWords is how many words at the end of Enum Redis 7.2 lacks. Errors do not list them,

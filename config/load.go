@@ -89,6 +89,9 @@ func (c *Config) Load(text []byte, l Loader) error {
 
 // checkLoaded checks directives that depend on each other.
 func (c *Config) checkLoaded() error {
+	if problem := c.checkCuckoo(); problem != "" {
+		return &LoadError{Problem: problem}
+	}
 	if !c.Bool("cluster-enabled") {
 		if c.Int("cluster-plain-port") != 0 {
 			return &LoadError{Problem: "cluster-plain-port is for nodes of a cluster: it needs cluster-enabled yes"}
@@ -158,6 +161,9 @@ func (c *Config) loadLine(line Line, l *Loader, depth int) (problem string, err 
 		if args[0] == name && len(args) == 2 {
 			return "", nil
 		}
+	}
+	if problem := c.loadBloomArguments(args); problem != "" {
+		return problem, nil
 	}
 	if args[0] != "include" || len(args) != 2 || l.Include == nil {
 		return extra(line, l), nil

@@ -46,7 +46,11 @@ func (c *Config) Rewrite(old []byte, opt RewriteOptions) []byte {
 	r := newRewriter(old, opt)
 	for i := range table {
 		d := &table[i]
-		lines, force := c.rewriteLines(d, c.at(i), defaults[i])
+		def, preset := c.presets[i]
+		if !preset {
+			def = defaults[i]
+		}
+		lines, force := c.rewriteLines(d, c.at(i), def)
 		if d.Kind == KindSave && opt.Sentinel {
 			lines = nil
 		}

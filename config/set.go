@@ -81,6 +81,11 @@ func (c *Config) Set(pairs [][2]string, ctx SetContext) error {
 			}
 		}
 	}
+	if problem := c.checkCuckoo(); problem != "" {
+		c.restore(changes)
+		at := slices.IndexFunc(changes, func(ch change) bool { return ch.name == "cf-initial-size" || ch.name == "cf-bucket-size" })
+		return &SetError{Name: changes[max(at, 0)].name, Problem: problem}
+	}
 	// The hooks of AfterAnyChange go to the end; the others keep the order of the pairs.
 	isLast := func(r run) bool { return c.hooks[r.hook].last }
 	last := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return !isLast(r) })

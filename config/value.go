@@ -114,6 +114,9 @@ func parseString(d *Directive, word string) (value, string) {
 	if d.Flags&Binary == 0 {
 		word = ascii.CString(word)
 	}
+	if d.clampText != nil {
+		word = d.clampText(word)
+	}
 	return value{str: word}, ""
 }
 
