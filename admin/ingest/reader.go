@@ -384,14 +384,30 @@ func (r *reader) contents(keys []string) ([]string, error) {
 			of = append(of, i)
 		}
 	}
-	err := r.exchange(len(of), func(i int, v *resp.Value) {
-		text := &texts[of[i]]
-		if strings.HasPrefix(*text, "stream\n") { // the reply after the entries
-			dropEstimates(v)
+	err := r.together(func() error {
+		for _, i := range of {
+			v, err := r.Read()
+			if err == nil && isOfChangedKey(&v) {
+				texts[i] += "\nchanged on " + r.Address // equals no text of another server, so the key is compared again
+				continue
+			}
+			if err := r.Failed(&v, err); err != nil {
+				return err
+			}
+			if strings.HasPrefix(texts[i], "stream\n") { // the reply after the entries
+				dropEstimates(&v)
+			}
+			texts[i] += "\n" + valueText(texts[i], &v)
 		}
-		*text += "\n" + valueText(*text, v)
+		return nil
 	})
 	return texts, err
+}
+
+// isOfChangedKey reports whether a reply is the error for a key that has been deleted, or has got another type, since TYPE.
+func isOfChangedKey(v *resp.Value) bool {
+	return v.IsError() && slices.ContainsFunc([]string{"WRONGTYPE", "wrong Redis type", "not found", "key does not exist", "no such key"},
+		func(part string) bool { return bytes.Contains(v.Str, []byte(part)) })
 }
 
 // dropEstimates takes the fields out of a reply to XINFO GROUPS that Redis lacks before 7.0, and that later versions estimate in different ways.

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ type sink struct {
 	valkey     bool // the master is a server of Valkey 9 or later
 	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
 	release    int  // the server's redis_version as 100 times major plus minor
+	bulkMax    int  // the server's proto-max-bulk-len; 0 if it does not tell
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent; nil for a Writer
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
@@ -69,6 +71,9 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &release[0], &release[1]) // a server without a version counts as old
 	k := &sink{to: to, release: 100*release[0] + release[1], kvorum: info["kvorum_version"] != "", valkey: number >= 9, journal: j,
 		next: &batch{}, queue: make(chan *batch, batchQueue), free: make(chan *batch, batchQueue+2)}
+	if v, _ := to.Do("CONFIG", "GET", "proto-max-bulk-len"); len(v.Elems) == 2 { // CONFIG may be renamed or forbidden
+		k.bulkMax, _ = strconv.Atoi(string(v.Elems[1].Str))
+	}
 	for range cap(k.free) {
 		k.free <- &batch{}
 	}
@@ -170,6 +175,13 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		value = stream
 	} else if !k.kvorum {
 		value = k.recoder.For(k.valkey, value)
+	}
+	if len(value) > cmp.Or(k.bulkMax, resp.DefaultMaxBulk) {
+		value = k.recoder.Compressed(value)
+	}
+	if k.bulkMax > 0 && len(value) > k.bulkMax {
+		return fmt.Errorf("[ERR] The value of the key %q has %d bytes, but proto-max-bulk-len of node %s is %d. Raise it and client-query-buffer-limit there.",
+			n.key, len(value), k.to.Address, k.bulkMax)
 	}
 	words := 4
 	if due >= 0 {

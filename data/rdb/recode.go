@@ -1,8 +1,10 @@
 package rdb
 
 import (
+	"encoding/binary"
 	"slices"
 
+	"kvorum/base/checksum"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 )
@@ -38,6 +40,30 @@ func (r *Recoder) For(valkey bool, payload []byte) []byte {
 	r.out, r.frames = r.finisher.AppendDump(r.out[:0], r.frames, rec, &form, Options{Compress: true})
 	object.Free(rec)
 	return r.out
+}
+
+// Compressed returns a payload in which long strings and arrays are compressed, as in an RDB file; DUMP leaves them as they are. A
+// payload that does not get shorter, or cannot be built, stays as it is.
+func (r *Recoder) Compressed(payload []byte) []byte {
+	if len(payload) <= footerSize || payload[0] != typeString && payload[0] != typeModule { // other types depend on the version
+		return payload
+	}
+	rec, err := r.build([]byte("value"), payload)
+	if err != nil {
+		return payload
+	}
+	defer object.Free(rec)
+	out, form := []byte{payload[0]}, Form{Version: VersionDefault}
+	form.Part = func(staged []byte) []byte {
+		out = r.finisher.Finish(out, staged, Options{Compress: true})
+		return staged[:0]
+	}
+	form.Part(form.StageValue(nil, rec))
+	out = binary.LittleEndian.AppendUint16(out, uint16(payloadVersion(payload)))
+	if out = AppendSum(out, checksum.CRC64(0, out)); len(out) < len(payload) {
+		return out
+	}
+	return payload
 }
 
 // Stream returns the payload of a stream in a version from VersionMin to VersionMax, and nil for a payload of another type. With newer,
