@@ -287,10 +287,11 @@ func (b *Builder) buildTDigest(in *input, to target, _ uint64) mem.Handle {
 	compression := in.moduleDouble()
 	h := sketch.DigestHead{Min: in.moduleDouble(), Max: in.moduleDouble()}
 	in.moduleInt() // the capacity follows from the compression
-	merged, unmerged := in.moduleInt(), in.moduleInt()
+	merged := in.moduleInt()
+	in.moduleInt() // the number of unmerged centroids, which are not written
 	h.Merges = in.moduleInt()
-	in.moduleDouble() // the two total weights follow from the centroids
-	in.moduleDouble()
+	in.moduleDouble() // the merged weight follows from the centroids
+	unmergedWeight := in.moduleDouble()
 	if !(compression >= 1 && compression <= sketch.CompressionMax) || merged < 0 {
 		in.corrupt("a t-digest with the compression %g and %d centroids", compression, merged)
 	}
@@ -304,7 +305,7 @@ func (b *Builder) buildTDigest(in *input, to target, _ uint64) mem.Handle {
 	if in.err != nil {
 		return 0
 	}
-	if merged == 0 && unmerged == 1 { // RedisBloom neither merges nor writes a single observation
+	if merged == 0 && unmergedWeight == 1 { // RedisBloom neither merges nor writes a single observation
 		means, weights = []float64{h.Min}, []float64{1}
 	}
 	d, err := sketch.NewDigest(to.sketch(), int64(compression), sketch.NoLimit)

@@ -48,7 +48,7 @@ const (
 
 	seed32 = 0x9747b28c
 
-	// LayersMax is above the number of times that an error rate can be halved, and so of the layers that a filter can get.
+	// LayersMax is the most layers of a filter. An error rate cannot be halved so often, so only a loaded filter can have them.
 	LayersMax = 1100
 	// hashesMax is above the number of hashes for the smallest error rate that a float64 can hold.
 	hashesMax = 1100
@@ -245,7 +245,7 @@ func (f Bloom) nextLayer(limit int) (Layer, error) {
 		return Layer{}, ErrFull
 	}
 	overflow, capacity := bits.Mul64(last.Capacity, h.Growth)
-	if overflow != 0 {
+	if overflow != 0 || f.Arrays() >= LayersMax {
 		return Layer{}, ErrTooLarge
 	}
 	return planLayer(capacity, last.Error/2, h.Options, limit-f.Bytes())

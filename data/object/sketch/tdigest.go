@@ -251,19 +251,29 @@ func (d Digest) AddDigest(other Digest) error {
 }
 
 // Load gives an empty t-digest the merged centroids of a file, and Min, Max and Merges of h. After an error d has some of them.
+//
+// RedisBloom reloads a single observation as a centroid without weight, and two of these merge into one whose mean is NaN, which then
+// takes in others. The former are dropped; the latter get the mean of their left neighbor.
 func (d Digest) Load(h DigestHead, means, weights []float64) error {
 	if len(means) > d.Head().Capacity() || len(means) > 0 && !(h.Min <= h.Max && finite(h.Min) && finite(h.Max)) {
 		return ErrInvalid
 	}
+	last := h.Min
 	for i, mean := range means {
 		weight := weights[i]
-		if !finite(mean) || !(weight >= 1 && weight < 1<<63) || int64(weight) > math.MaxInt64-d.Observations() {
+		if weight == 0 {
+			continue
+		}
+		if !(weight >= 1 && weight < 1<<63) || int64(weight) > math.MaxInt64-d.Observations() {
 			return ErrInvalid
 		}
-		d.push(mean, int64(weight))
+		if finite(mean) {
+			last = mean
+		}
+		d.push(last, int64(weight))
 	}
 	now := d.Head()
-	if len(means) > 0 {
+	if now.Unmerged > 0 {
 		now.Min, now.Max = h.Min, h.Max
 	}
 	now.Merged, now.MergedWeight, now.Merges = now.Unmerged, now.UnmergedWeight, h.Merges
