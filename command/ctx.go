@@ -195,11 +195,14 @@ func (c *Ctx) EffectCount() int { return c.effects }
 
 // Effect feeds a command in place of the request. Called after the change, under the same locks;
 // borrowed bytes are copied.
-func (c *Ctx) Effect(args ...[]byte) {
+func (c *Ctx) Effect(args ...[]byte) { c.EffectIn(c.DB, args...) }
+
+// EffectIn is Effect for a command that is to run in another database than the client's.
+func (c *Ctx) EffectIn(db *keyspace.DB, args ...[]byte) {
 	c.effects++
 	if c.Feed != nil {
 		c.words = append(c.words[:0], args...)
-		c.Feed.Append(c.DB.Index(), c.words...)
+		c.Feed.Append(db.Index(), c.words...)
 	}
 }
 

@@ -71,6 +71,16 @@ func (p *Payloads) Dump(e keyspace.Entry) (payload []byte) {
 	return payload
 }
 
+// DumpSketch is Dump in steps, for a probabilistic value that no key has yet.
+func (p *Payloads) DumpSketch(rec mem.Handle) []byte {
+	s := object.SketchOf(rec)
+	const besideArray = 128                                          // more than the numbers around an array take
+	payload := make([]byte, 0, s.Bytes()+besideArray*(s.Arrays()+1)) // growing would copy all of it between two steps
+	add := func(part []byte) { payload = append(payload, part...) }
+	p.finisher.DumpParts(rec, p.form(p.c.DumpForm.FedVersion()), rdb.Options{}, add, p.c.Pause())
+	return payload
+}
+
 // Portable returns what replicas and the AOF get in place of the payload from which rec was built, nil if they can load the payload
 // itself. The result has no TTLs of hash fields. It takes steps.
 func (p *Payloads) Portable(payload []byte, rec mem.Handle) []byte {

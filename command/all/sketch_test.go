@@ -84,7 +84,7 @@ func TestSketchEffectsGiveTheSameData(t *testing.T) {
 		t.Error("the Bloom filter did not reach the limit")
 	}
 	for _, effect := range master.Effects() {
-		succeed(t, replica, strings.Fields(effect)[1:]...)
+		succeed(t, replica, effectWords(t, effect)[1:]...)
 	}
 	for _, key := range append([]string{"bf2", "cf2"}, sketchKeys...) {
 		if digestOf(recordOf(master, key)) != digestOf(recordOf(replica, key)) {
@@ -366,6 +366,7 @@ func TestSketchesInAServer(t *testing.T) {
 
 	expect("+OK", "CONFIG SET bf-initial-size 7 bf-error-rate 0.5 bf-expansion-factor 0")
 	expect("-ERR", "CONFIG SET bf-error-rate 1")
+	expect("0.25", "CONFIG GET bf-error-rate")
 	expect(":1", "BF.ADD bf a")
 	expect("capacity:7 size:1 ratio:0.25", "BF.DEBUG bf")
 	expect("+OK", "CONFIG SET cf-initial-size 48 cf-bucket-size 3 cf-max-iterations 5 cf-expansion-factor 4")

@@ -47,6 +47,10 @@ func copyKey(c *command.Ctx) {
 	}
 	due := e.Due()
 	rec := to.CopyOf(e, dst, c.Pause())
+	var payload []byte
+	if c.Feed != nil && object.Load(rec).Encoding() == object.EncSketch { // without a feed no step follows in which one could begin
+		payload = c.Payloads().DumpSketch(rec)
+	}
 	old := to.Find(dst)
 	was, kind := command.FormerOf(old), object.Load(rec).Type()
 	if old.OK() {
@@ -57,6 +61,9 @@ func copyKey(c *command.Ctx) {
 	c.NotifyIn(to.Index(), command.NotifyNew, "new", dst.Bytes)
 	c.NotifyIn(to.Index(), command.NotifyGeneric, "copy_to", dst.Bytes)
 	c.NotifyReplaced(to.Index(), dst.Bytes, was, kind)
+	if payload != nil { // COMPAT: sketch-details: RedisBloom cannot copy its values.
+		c.EffectIn(to, restoreName, dst.Bytes, num.AppendInt(c.Scratch[:0], max(due, 0)), payload, replaceName, absttlName)
+	}
 	c.W.Int(1)
 }
 

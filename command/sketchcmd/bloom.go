@@ -3,7 +3,6 @@ package sketchcmd
 import (
 	"fmt"
 	"math"
-	"strconv"
 
 	"kvorum/base/num"
 	"kvorum/command"
@@ -94,8 +93,8 @@ func defaultBloom(c *command.Ctx) bloomOptions {
 	return bloomOptions{rate: rate, capacity: c.Config.Int("bf-initial-size"), growth: c.Config.Int("bf-expansion-factor")}
 }
 
-// create makes the filter and feeds its creation; ok is false after the error reply.
-func (o bloomOptions) create(c *command.Ctx) (f sketch.Bloom, ok bool) {
+// create makes the filter as a draft; ok is false after the error reply.
+func (o bloomOptions) create(c *command.Ctx) (e edit, ok bool) {
 	rate, scaling := min(o.rate, bloomRateMax), !o.nonScaling && o.growth != 0
 	growth := o.growth
 	if !scaling {
@@ -105,18 +104,12 @@ func (o bloomOptions) create(c *command.Ctx) (f sketch.Bloom, ok bool) {
 	switch {
 	case err == sketch.ErrTooLarge:
 		c.Err(errNoMemory)
-		return f, false
+		return e, false
 	case err != nil:
 		c.Err("-ERR could not create filter")
-		return f, false
+		return e, false
 	}
-	store(c, f.Sketch)
-	words := []string{strconv.FormatFloat(rate, 'g', -1, 64), decimal(o.capacity), "NONSCALING"}
-	if scaling {
-		words = append(words[:2], "EXPANSION", decimal(growth))
-	}
-	feed(c, "BF.RESERVE", words...)
-	return f, true
+	return edit{rec: f.Rec, draft: true, loader: bfLoaderName, header: f.AppendHeader(nil)}, true
 }
 
 // unusedGrowth is what a filter that does not scale stores as its growth, whatever the configuration: Redis's default.
@@ -137,7 +130,7 @@ func bfReserve(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	const firstOption = 4
+	firstOption := optionsFrom(c, 4)
 	o.nonScaling = find(c, firstOption, "nonscaling") >= 0
 	if at := find(c, firstOption, "expansion"); at == len(c.Args)-1 {
 		c.Err("-ERR no expansion")
@@ -155,9 +148,8 @@ func bfReserve(c *command.Ctx) {
 	if !vacant(c, object.Bloom, errExists) {
 		return
 	}
-	if _, ok := o.create(c); ok {
-		notify(c)
-		c.W.OK()
+	if e, ok := o.create(c); ok {
+		e.reserved(c)
 	}
 }
 
@@ -209,19 +201,22 @@ func noItems(c *command.Ctx, letters string) {
 	c.Err(errUnknownWord)
 }
 
-// openBloom returns the filter to which items are added. o is nil for the default parameters. ok is false after the error reply.
-func openBloom(c *command.Ctx, o *bloomOptions) (f sketch.Bloom, ok bool) {
+// openBloom begins to add so many items. o is nil for the default parameters. ok is false after the error reply, or if the command
+// leaves the loop.
+func openBloom(c *command.Ctx, o *bloomOptions, items int) (_ edit, ok bool) {
 	e := c.Write(0)
 	switch {
 	case !c.IsType(e, object.Bloom):
-		return f, false
+		return edit{}, false
 	case e.OK():
-		return sketch.BloomOf(e.Rec), true
+		return beginEdit(c, e.Rec, items)
+	case c.Long(items):
+		return edit{}, false
 	case o == nil:
 		return defaultBloom(c).create(c)
 	case o.noCreate:
 		c.Err(errNotFound)
-		return f, false
+		return edit{}, false
 	}
 	return o.create(c)
 }
@@ -230,11 +225,12 @@ var bfMAddName = []byte("BF.MADD")
 
 // bfAdd adds items. many says that the reply is an array, which ends with the first item that finds the filter full.
 func bfAdd(c *command.Ctx, items [][]byte, o *bloomOptions, many bool) {
-	f, ok := openBloom(c, o)
+	e, ok := openBloom(c, o, len(items))
 	if !ok {
 		return
 	}
-	isNew, refused, layers := c.Dirty > 0, false, f.Arrays()
+	f := sketch.BloomOf(e.rec)
+	refused, layers := false, f.Arrays()
 	c.Words = append(c.Words[:0], bfMAddName, c.Keys[0].Bytes)
 	var head resp.Deferred
 	if many {
@@ -242,10 +238,12 @@ func bfAdd(c *command.Ctx, items [][]byte, o *bloomOptions, many bool) {
 	}
 	replies := 0
 	for _, item := range items {
+		e.step(c)
 		replies++
 		added, err := f.Add(item, limit(c))
 		if err == sketch.ErrFull {
 			c.W.Err(errBloomFull)
+			refused = true
 			break
 		}
 		if err != nil {
@@ -264,11 +262,10 @@ func bfAdd(c *command.Ctx, items [][]byte, o *bloomOptions, many bool) {
 	if f.Arrays() > layers {
 		c.Grown(f.Bytes())
 	}
-	if len(c.Words) > 2 {
-		changed(c)
-		if isNew || refused {
-			c.Effect(c.Words...)
-		}
+	modified := len(c.Words) > 2
+	e.end(c, modified)
+	if modified && (e.isNew() || refused) {
+		c.Effect(c.Words...)
 	}
 }
 

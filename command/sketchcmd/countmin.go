@@ -104,9 +104,15 @@ func cmsIncrBy(c *command.Ctx) {
 			return
 		}
 	}
-	s := sketch.CountMinOf(rec)
-	c.W.Array(len(c.Args)/2 - 1)
+	items := len(c.Args)/2 - 1
+	e, ok := beginEdit(c, rec, items)
+	if !ok {
+		return
+	}
+	s := sketch.CountMinOf(e.rec)
+	c.W.Array(items)
 	for i := 2; i < len(c.Args); i += 2 {
+		e.step(c)
 		n, _ := num.ParseInt64(c.Args[i+1])
 		if count := s.Add(c.Args[i], uint64(n)); count == sketch.Saturated {
 			c.W.Err("-CMS: INCRBY overflow")
@@ -114,7 +120,7 @@ func cmsIncrBy(c *command.Ctx) {
 			c.W.Int(int64(count))
 		}
 	}
-	changed(c)
+	e.end(c, true)
 }
 
 func cmsQuery(c *command.Ctx) {

@@ -89,20 +89,18 @@ func defaultCuckoo(c *command.Ctx) cuckooOptions {
 	return cuckooOptions{v.Int("cf-initial-size"), v.Int("cf-bucket-size"), v.Int("cf-max-iterations"), v.Int("cf-expansion-factor")}
 }
 
-// create makes the filter and feeds its creation; ok is false after the error reply.
-func (o cuckooOptions) create(c *command.Ctx) (f sketch.Cuckoo, ok bool) {
+// create makes the filter as a draft; ok is false after the error reply.
+func (o cuckooOptions) create(c *command.Ctx) (e edit, ok bool) {
 	f, err := sketch.NewCuckoo(target(c), uint64(o.capacity), uint64(o.bucketSize), uint64(o.kicks), uint64(o.growth), limit(c))
 	switch {
 	case err == sketch.ErrTooLarge:
 		c.Err(errNoMemory)
-		return f, false
+		return e, false
 	case err != nil:
 		c.Err("-ERR Could not create filter")
-		return f, false
+		return e, false
 	}
-	store(c, f.Sketch)
-	feed(c, "CF.RESERVE", decimal(o.capacity), "BUCKETSIZE", decimal(o.bucketSize), "MAXITERATIONS", decimal(o.kicks), "EXPANSION", decimal(o.growth))
-	return f, true
+	return edit{rec: f.Rec, draft: true, loader: cfLoaderName, header: f.AppendHeader(nil)}, true
 }
 
 func cfReserve(c *command.Ctx) {
@@ -124,7 +122,7 @@ func cfReserve(c *command.Ctx) {
 		{"bucketsize", "BUCKETSIZE", &o.bucketSize, 1, sketch.BucketSizeMax},
 		{"expansion", "EXPANSION", &o.growth, 0, sketch.GrowthMax},
 	} {
-		at := find(c, 3, p.word)
+		at := find(c, optionsFrom(c, 3), p.word)
 		if at < 0 {
 			continue
 		}
@@ -141,9 +139,8 @@ func cfReserve(c *command.Ctx) {
 	if !vacant(c, object.Cuckoo, errExists) {
 		return
 	}
-	if _, ok := o.create(c); ok {
-		notify(c)
-		c.W.OK()
+	if e, ok := o.create(c); ok {
+		e.reserved(c)
 	}
 }
 
@@ -167,7 +164,7 @@ func cfInsert(c *command.Ctx, onlyNew bool) {
 		case 'c':
 			i++
 			least := 2 * c.Config.Int("cf-bucket-size")
-			if c.Sess.Replays() {
+			if acceptedElsewhere(c) {
 				least = 1
 			}
 			capacity, ok := integer(c, i, least, capacityMax, errBadCapacity, errInsertCapacity)
@@ -187,17 +184,19 @@ func cfInsert(c *command.Ctx, onlyNew bool) {
 	noItems(c, "inc")
 }
 
-// open returns the filter to which items are added; ok is false after the error reply.
-func (how cuckooInsert) open(c *command.Ctx) (f sketch.Cuckoo, ok bool) {
+// open begins to add so many items. ok is false after the error reply, or if the command leaves the loop.
+func (how cuckooInsert) open(c *command.Ctx, items int) (_ edit, ok bool) {
 	e := c.Write(0)
 	switch {
 	case !c.IsType(e, object.Cuckoo):
-		return f, false
+		return edit{}, false
 	case e.OK():
-		return sketch.CuckooOf(e.Rec), true
+		return beginEdit(c, e.Rec, items)
 	case how.noCreate:
 		c.Err(errNotFound)
-		return f, false
+		return edit{}, false
+	case c.Long(items):
+		return edit{}, false
 	}
 	o := defaultCuckoo(c)
 	if how.capacity != 0 {
@@ -223,12 +222,14 @@ func (how cuckooInsert) reply(c *command.Ctx, result int64, err error) {
 var cfInsertName, itemsWord = []byte("CF.INSERT"), []byte("ITEMS")
 
 func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
-	f, ok := how.open(c)
+	e, ok := how.open(c, len(items))
 	if !ok {
 		return
 	}
-	isNew, refused, tables := c.Dirty > 0, false, f.Arrays()
-	if int64(tables) >= c.Config.Int("cf-max-expansions") && !c.Sess.Replays() {
+	f := sketch.CuckooOf(e.rec)
+	refused, tables := false, f.Arrays()
+	if int64(tables) >= c.Config.Int("cf-max-expansions") && !acceptedElsewhere(c) {
+		e.end(c, false)
 		c.Err("-Maximum expansions reached")
 		return
 	}
@@ -237,6 +238,7 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 		c.W.Array(len(items))
 	}
 	for _, item := range items {
+		e.step(c)
 		if how.onlyNew && f.Has(item) {
 			how.reply(c, 0, nil)
 		} else if err := f.Add(item, limit(c)); err != nil {
@@ -250,11 +252,10 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 	if f.Arrays() > tables {
 		c.Grown(f.Bytes())
 	}
-	if len(c.Words) > 3 {
-		changed(c)
-		if isNew || refused || how.capacity != 0 {
-			c.Effect(c.Words...)
-		}
+	modified := len(c.Words) > 3
+	e.end(c, modified)
+	if modified && (e.isNew() || refused || how.capacity != 0) {
+		c.Effect(c.Words...)
 	}
 }
 

@@ -5,7 +5,7 @@
 // Handlers run under the locks of their keys' shards; see package command for what they may do.
 //
 // I1: what is fed does not depend on the configuration of the reader: a new filter is fed with all its parameters, and an item that was
-// refused because of a size limit is not fed. I2: limits of the configuration do not apply to a master's stream or an AOF.
+// refused is not fed. I2: limits of the configuration do not apply to a master's stream, an AOF or a slot migration.
 package sketchcmd
 
 import (
@@ -133,11 +133,15 @@ func target(c *command.Ctx) sketch.Target {
 	return sketch.Target{Arena: c.DB.ArenaOf(c.Keys[0]), Key: c.Keys[0].Bytes, Access: c.Access}
 }
 
+// acceptedElsewhere reports whether the command comes from an AOF, a master or the source of a slot migration. Refusing one of its items
+// would lose it unnoticed.
+func acceptedElsewhere(c *command.Ctx) bool { return c.Sess.Flags&command.Internal != 0 }
+
 // limit returns the size in bytes up to which the command may make a value grow.
 //
 // COMPAT: sketch-limits: Redis tries to allocate any size.
 func limit(c *command.Ctx) int {
-	if c.Sess.Replays() {
+	if acceptedElsewhere(c) {
 		return sketch.NoLimit
 	}
 	return int(min(c.SketchBytesMax, sketch.NoLimit))

@@ -149,23 +149,29 @@ func digestAdd(c *command.Ctx) {
 	if rec == 0 || !allNumbers(c, -math.MaxFloat64, math.MaxFloat64, errMalformed, errInfinite) {
 		return
 	}
-	d, values := sketch.DigestOf(rec), c.Args[2:]
-	if int64(len(values)) > math.MaxInt64-d.Observations() {
+	values := c.Args[2:]
+	if int64(len(values)) > math.MaxInt64-sketch.DigestOf(rec).Observations() {
 		c.Err(errDigestOverflow)
 		return
 	}
+	e, ok := beginEdit(c, rec, len(values))
+	if !ok {
+		return
+	}
+	d := sketch.DigestOf(e.rec)
 	for i, arg := range values {
+		e.step(c)
 		if d.Add(number(arg), 1) == nil {
 			continue
 		}
+		e.end(c, i > 0)
 		if i > 0 { // the centroids fill the capacity although they were merged
-			changed(c)
 			c.Effect(c.Args[:2+i]...)
 		}
 		c.Err(errDigestOverflow)
 		return
 	}
-	changed(c)
+	e.end(c, true)
 	c.W.OK()
 }
 
@@ -223,7 +229,7 @@ func digestMerge(c *command.Ctx) {
 	if o.compression == 0 && len(sources) > 0 {
 		o.compression = sources[0].Head().Compression
 	}
-	highest := int64(0)
+	highest, centroids := int64(0), 0
 	for i := 1; i <= o.sources; i++ {
 		rec := read(c, i, object.TDigest, errDigestMissing)
 		if rec == 0 {
@@ -231,6 +237,10 @@ func digestMerge(c *command.Ctx) {
 		}
 		sources = append(sources, sketch.DigestOf(rec))
 		highest = max(highest, sketch.DigestOf(rec).Head().Compression)
+		centroids += sketch.DigestOf(rec).Centroids().Len()
+	}
+	if c.Long(centroids) {
+		return
 	}
 	if o.compression == 0 {
 		o.compression = highest
@@ -241,6 +251,8 @@ func digestMerge(c *command.Ctx) {
 		return
 	}
 	for _, source := range sources {
+		c.LookSoon()
+		c.Step() // only between sources: commands that read one rearrange it
 		if d.AddDigest(source) != nil {
 			c.Free(d.Rec)
 			c.Err(errDigestOverflow)

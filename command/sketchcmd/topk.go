@@ -6,6 +6,7 @@ import (
 	"kvorum/base/ascii"
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/sketch"
 )
@@ -84,10 +85,21 @@ func topKReserve(c *command.Ctx) {
 	created(c, t.Sketch)
 }
 
+// countSteps estimates the work of counting an item n times: the search in the heap, and a draw for each occurrence in each row.
+func countSteps(rec mem.Handle, n int64) int {
+	const entriesPerStep, drawsPerStep = 128, 64
+	h := sketch.TopKOf(rec).Head()
+	return 1 + int(h.K/entriesPerStep+uint64(n)*h.Depth/drawsPerStep)
+}
+
 // countItem counts an item n times, and replies the item that it expels.
-func countItem(c *command.Ctx, t sketch.TopK, item []byte, n uint32) {
+func countItem(c *command.Ctx, e *edit, item []byte, n uint32) {
+	if e.draft && countSteps(e.rec, int64(n)) > 1 {
+		c.LookSoon()
+	}
+	e.step(c)
 	var expelled bool
-	c.Buf, expelled = t.Add(c.Buf[:0], item, n)
+	c.Buf, expelled = sketch.TopKOf(e.rec).Add(c.Buf[:0], item, n)
 	if expelled {
 		c.W.Bulk(c.Buf)
 	} else {
@@ -100,11 +112,16 @@ func topKAdd(c *command.Ctx) {
 	if rec == 0 {
 		return
 	}
-	c.W.Array(len(c.Args) - 2)
-	for _, item := range c.Args[2:] {
-		countItem(c, sketch.TopKOf(rec), item, 1)
+	items := c.Args[2:]
+	e, ok := beginEdit(c, rec, len(items)*countSteps(rec, 1))
+	if !ok {
+		return
 	}
-	changed(c)
+	c.W.Array(len(items))
+	for _, item := range items {
+		countItem(c, &e, item, 1)
+	}
+	e.end(c, true)
 }
 
 // topKIncrBy counts the items before the first invalid increment, whose error ends the reply.
@@ -117,22 +134,30 @@ func topKIncrBy(c *command.Ctx) {
 	if rec == 0 {
 		return
 	}
-	pairs, valid := c.Args[2:], 0
+	pairs, valid, steps := c.Args[2:], 0, 0
 	for ; 2*valid < len(pairs); valid++ {
-		if n, ok := num.ParseInt64(pairs[2*valid+1]); !ok || n < 0 || n > incrementMax {
+		n, ok := num.ParseInt64(pairs[2*valid+1])
+		if !ok || n < 0 || n > incrementMax {
 			break
 		}
+		steps += countSteps(rec, n)
+	}
+	e, ok := beginEdit(c, rec, steps)
+	if !ok {
+		return
 	}
 	c.W.Array(min(valid+1, len(pairs)/2))
 	for i := range valid {
 		n, _ := num.ParseInt64(pairs[2*i+1])
-		countItem(c, sketch.TopKOf(rec), pairs[2*i], uint32(n))
+		countItem(c, &e, pairs[2*i], uint32(n))
 	}
-	if 2*valid < len(pairs) {
-		c.W.Err(errTopKIncrement)
+	e.end(c, valid > 0)
+	if 2*valid == len(pairs) {
+		return
 	}
+	c.W.Err(errTopKIncrement)
 	if valid > 0 {
-		changed(c)
+		c.Effect(c.Args[:2+2*valid]...)
 	}
 }
 
