@@ -218,6 +218,93 @@ func TestValuesAreCompressedBeforeKeysAreEvicted(t *testing.T) {
 	}
 }
 
+// fill makes so many keys, whose plain values take well above the limit that it sets.
+func (c *squeezed) fill(count int, words func(key string, n int) []string) {
+	c.set(func(l *upkeep.Limit) { l.Max, l.Policy = 2<<20, upkeep.AllKeysLRU })
+	for n := range count {
+		c.run(words(sessionKey(n), n)...)
+	}
+	c.wantNoEviction("while it is filled")
+}
+
+func (c *squeezed) wantNoEviction(when string) {
+	c.t.Helper()
+	c.run("SET", "another", "key")
+	if evicted := c.Totals().EvictedKeys; evicted != 0 {
+		c.t.Fatalf("%d keys were evicted %s", evicted, when)
+	}
+}
+
+// pairs returns a command that adds 100 pairs of a number and a text.
+func pairs(name, key string) []string {
+	words := []string{name, key}
+	for i := range 100 {
+		words = append(words, strconv.Itoa(i), "member:"+strconv.Itoa(i)+":of:the:leaderboard")
+	}
+	return words
+}
+
+func TestTransactionsAndScriptsCompressWhatTheyExpand(t *testing.T) {
+	const count = 1000
+	for name, change := range map[string]func(c *squeezed){
+		"MULTI": func(c *squeezed) {
+			c.run("MULTI")
+			for n := range count {
+				c.run("HINCRBY", sessionKey(n), "n", "1")
+			}
+			c.run("EXEC")
+		},
+		"script": func(c *squeezed) {
+			c.run("EVAL", "for n = 0, ARGV[1]-1 do redis.call('HINCRBY', 'session:'..n, 'n', 1) end", "0", strconv.Itoa(count))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newSqueezed(t)
+			c.fill(count, func(key string, _ int) []string { return pairs("HSET", key) })
+			change(c)
+			c.want(":101", "HLEN session:999")
+			if used, limit := c.UsedMemory(), c.Settings().Memory.Max; used > limit+limit/16 {
+				t.Errorf("%d bytes are used", used)
+			}
+			c.wantNoEviction("afterwards")
+		})
+	}
+}
+
+func TestLargeWriteIsFollowedByCompression(t *testing.T) {
+	c := newSqueezed(t)
+	c.fill(7000, func(key string, n int) []string { return []string{"SET", key, samples.Session(c.seed, n)} })
+	words := []string{"MSET"}
+	for n := 7000; n < 9000; n++ {
+		words = append(words, sessionKey(n), samples.Session(c.seed, n))
+	}
+	c.run(words...)
+	c.wantNoEviction("after a write of a third of the limit")
+	c.read(0, 9000)
+}
+
+func TestValuesAreCompressedWhileFlushedDataAreFreed(t *testing.T) {
+	c := newSqueezed(t)
+	c.fill(10_000, func(key string, n int) []string {
+		for _, line := range []string{"SELECT 1", "SET a b", "FLUSHDB ASYNC", "SELECT 0"} {
+			c.do(line)
+		}
+		return []string{"SET", key, samples.Session(c.seed, n)}
+	})
+}
+
+func TestSortEvictsNothing(t *testing.T) {
+	const count = 1000
+	c := newSqueezed(t)
+	c.fill(count, func(key string, _ int) []string { return pairs("ZADD", key) })
+	for n := range count {
+		if reply := c.run("SORT_RO", sessionKey(n), "ALPHA", "LIMIT", "0", "1"); !strings.Contains(reply, "member:0:") {
+			t.Fatalf("SORT_RO of set %d: %q", n, reply)
+		}
+	}
+	c.wantNoEviction("for reads")
+}
+
 func TestIncompressibleValuesAreEvictedAsEver(t *testing.T) {
 	const limit = 1 << 20
 	c := newSqueezed(t)

@@ -66,6 +66,61 @@ func TestCompressedServerStartsAgainWithinItsLimit(t *testing.T) {
 	}
 }
 
+// startWithSites returns a master without compression, and its port. It has pages of so many sites, also in an RDB file in dir.
+func startWithSites(t *testing.T, dir string, sites, pages int) (*servertest.Conn, string) {
+	port := strconv.Itoa(freePort(t))
+	c := servertest.StartOn(t, vfs.OS{}, "dir "+dir, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port, `save ""`).Dial()
+	if c.Info("value_compression_enabled") != "0" {
+		t.Skip("the build tag compressall replaces dictionaries all the time")
+	}
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	const pipeline = 200
+	for from := 0; from < pages; from += pipeline {
+		for n := from; n < from+pipeline; n++ {
+			c.Send("SET", "page:"+strconv.Itoa(n), samples.Page(seed, n%sites, n))
+		}
+		for range pipeline {
+			c.Read()
+		}
+	}
+	c.Want("+OK", "SAVE")
+	return c, port
+}
+
+// The pages fit with a dictionary for each site, as a server has that gets one site after the other. A load brings them mixed.
+func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
+	for _, sites := range []int{6, 16} { // 16 are more than one extended dictionary holds
+		t.Run(strconv.Itoa(sites), func(t *testing.T) {
+			if sites > 6 && testing.Short() {
+				t.Skip("takes several passes over the data")
+			}
+			const pages = 32_000
+			dir := t.TempDir()
+			master, port := startWithSites(t, dir, sites, pages)
+			digest := master.Do("DEBUG", "DIGEST")
+			restarted := servertest.StartOn(t, vfs.OS{}, append([]string{"dir " + dir}, crowdedConfig...)...).Dial()
+			replica := servertest.Start(t, append([]string{"replicaof 127.0.0.1 " + port, "repl-backlog-size 16kb"}, crowdedConfig...)...).Dial()
+			awaitInfo(t, replica, "master_link_status", "up")
+			master.Want("+OK", "SET", "page:0", master.Str("GET", "page:0")) // a replica applies it when it has fitted its data
+			master.Want(":1", "WAIT", "1", "0")
+			for _, c := range []*servertest.Conn{restarted, replica} {
+				c.Want(digest, "DEBUG", "DIGEST")
+				if used := atoi(t, c.Info("used_memory")); used > crowdedLimit {
+					t.Errorf("the %s uses %d bytes", c.Info("role"), used)
+				}
+			}
+		})
+	}
+}
+
+func TestLoadThatEndsAboveTheLimitWarns(t *testing.T) {
+	dir := t.TempDir()
+	startWithSites(t, dir, 1000, 4000)
+	in := servertest.StartOn(t, vfs.OS{}, "dir "+dir, "value-compression yes", "maxmemory 2mb", `save ""`)
+	awaitLog(t, in.Log.String, `The loaded dataset needs \S+ with value-compression, but maxmemory is 2\.00M`)
+}
+
 // startCrowdedMaster returns a master with compression, and its port.
 func startCrowdedMaster(t *testing.T) (*servertest.Instance, string) {
 	port := strconv.Itoa(freePort(t))

@@ -119,7 +119,7 @@ func sortCommand(c *command.Ctx, mayStore bool) {
 		c.WrongType()
 		return
 	}
-	if e.OK() && e.Type() == object.ZSet && !c.KS.Pins.Has(c.Keys[0]) {
+	if e.OK() && e.Type() == object.ZSet && !c.KS.Pins.Has(c.Keys[0]) && !c.Crowded() {
 		e = c.Expand(e)
 		unpack(e) // not while a long command reads the key: its value must not change then
 	}

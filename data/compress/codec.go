@@ -8,7 +8,7 @@
 // I1: a Dictionary never changes, and keeps its ID while it has a reference or the Store is held.
 // I2: Compress returns only data that it has decompressed and compared with the value.
 // I3: a dictionary is made of 8-byte sequences that at least SharedBy different values of different keys contain.
-// I4: a Store has at most DictionariesMax dictionaries of dictionaryBytesMax bytes, and one sample of sampleBytesMax bytes.
+// I4: a Store has at most DictionariesMax dictionaries of grownBytesMax bytes, and one sample of sampleBytesMax bytes.
 //
 // The package knows nothing of records, reads no clock and starts no goroutine. Its data never leave the process.
 package compress
@@ -38,7 +38,7 @@ const (
 	ValueBytesMax = 32<<10 - 1
 
 	level       = zstd.SpeedDefault
-	windowBytes = 128 << 10 // covers a dictionary and a value
+	windowBytes = 128 << 10 // covers a value and a dictionary that is not extended
 
 	frameMagic         = 0xfd2fb528
 	frameSingleSegment = 0x20 // in the frame header descriptor: the window is the content
@@ -59,6 +59,7 @@ const (
 type Dictionary struct {
 	id      ID
 	content []byte // in zstd's format; nil for NoDictionary
+	history []byte // the end of content: the text that data refer to
 	decoder *zstd.Decoder
 
 	refs     atomic.Int64 // values and callers of Acquire that need the dictionary
@@ -173,9 +174,13 @@ func (d *Dictionary) takeEncoder() *zstd.Encoder {
 		return encoder
 	}
 	d.mu.Unlock()
+	window := windowBytes
+	for window < len(d.history)+ValueBytesMax {
+		window *= 2
+	}
 	options := []zstd.EOption{
 		zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithSingleSegment(true),
-		zstd.WithWindowSize(windowBytes), zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true),
+		zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true),
 	}
 	if d.content != nil {
 		options = append(options, zstd.WithEncoderDict(d.content))

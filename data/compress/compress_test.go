@@ -131,7 +131,7 @@ func TestSampleAndDictionaryAreBounded(t *testing.T) {
 	if len(s.text) > sampleBytesMax || !s.Full() {
 		t.Errorf("the sample has %d bytes", len(s.text))
 	}
-	if n := len(s.history(s.Len())); n > dictionaryBytesMax || n < dictionaryBytesMax/2 {
+	if n := len(s.history(s.Len(), nil)); n > dictionaryBytesMax || n < dictionaryBytesMax/2 {
 		t.Errorf("the dictionary has %d bytes", n)
 	}
 }

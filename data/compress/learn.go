@@ -33,10 +33,12 @@ type learner struct {
 	watching   bool // no sample is being collected
 	lastValues int  // number of values of the last sample; 0 before the first training
 	stress     bool // the sample was declared ready by Stress
+	training   bool // Train is working on the last sample
+	saturated  bool // the last extension was in vain
 
 	expected    float64 // compressed size divided by plain size, as of the last training
 	observed    float64 // the same in the last window
-	plain, data int     // bytes of the window so far
+	plain, data int     // bytes of the window so far, or of the values offered for an extension
 	windows     int     // windows since the last training
 	windowShift int     // a window has windowBytesMin<<windowShift bytes
 }
@@ -51,6 +53,10 @@ func (s *Store) Observe(keyHash uint64, value []byte, dataSize int) {
 	defer s.mu.Unlock()
 	s.used.Store(true)
 	l := &s.learner
+	if s.growing.Load() {
+		s.offerLocked(keyHash, value, dataSize)
+		return
+	}
 	if l.watching {
 		l.watch(len(value), dataSize)
 		return
@@ -85,7 +91,7 @@ func (l *learner) watch(plainSize, dataSize int) {
 func (s *Store) EndSample() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := &s.learner; l.sample.Len() >= max(sampleValuesMin, 2*l.lastValues) {
+	if l := &s.learner; l.sample.Len() >= max(sampleValuesMin, 2*l.lastValues) && !s.growing.Load() {
 		s.ready.Store(true)
 	}
 }
@@ -136,6 +142,8 @@ func (s *Store) Train() {
 	}
 	sample, stress, resets := s.learner.sample, s.learner.stress, s.resets
 	s.learner.sample, s.learner.stress, s.learner.watching = Sample{}, false, true
+	s.learner.training = true
+	growing := s.growing.Load()
 	s.ready.Store(false)
 	s.mu.Unlock()
 
@@ -145,7 +153,11 @@ func (s *Store) Train() {
 	before := current.ratio(heldOut)
 	current.Release()
 	after := before
-	d := sample.train(count)
+	var base []byte
+	if growing && !current.full() {
+		base = current.history
+	}
+	d := sample.train(count, base)
 	if d != nil {
 		after = d.ratio(heldOut)
 	}
@@ -157,7 +169,15 @@ func (s *Store) Train() {
 		return // the values of the sample were flushed
 	}
 	l := &s.learner
-	l.lastValues, l.watching = sample.Len(), sample.Full()
+	l.training = false
+	if growing {
+		if after >= before*adoptGrownBelow {
+			d = nil
+		}
+		s.endGrowthLocked(d, current)
+		return
+	}
+	l.lastValues, l.watching, l.saturated = sample.Len(), sample.Full(), false
 	l.plain, l.data, l.windows = 0, 0, 0
 	if d != nil && (stress || after < before*adoptBelow) && s.adoptLocked(d) {
 		l.expected, l.observed, l.windowShift = after, 0, 0

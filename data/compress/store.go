@@ -30,6 +30,8 @@ type Store struct {
 	epoch atomic.Uint64                               // see Epoch
 	ready atomic.Bool                                 // see SampleReady
 
+	growing atomic.Bool // the sample is for an extension (grow.go); changed under mu
+
 	training sync.Mutex // held during Train; taken before mu
 
 	mu      sync.Mutex
@@ -153,6 +155,7 @@ func (s *Store) Reset() {
 	s.resets++
 	s.current, s.learner = NoDictionary, learner{}
 	s.ready.Store(false)
+	s.growing.Store(false)
 	s.collectLocked()
 }
 

@@ -29,6 +29,7 @@ const (
 	SharedBy = 4
 
 	gramSize           = 8
+	gramMultiplier     = 0x9e3779b97f4a7c15 // the upper bits of the product are the hash of a gram
 	segmentBytesMax    = 512
 	segmentCost        = 24 // bytes added to a segment's length in its score: few long matches encode better than many short ones
 	dictionaryBytesMax = 48 << 10
@@ -46,6 +47,9 @@ type Sample struct {
 	// keys and contents have the hashes of what is in the sample. Copies of a value, and versions of one key, would make
 	// its secrets look shared.
 	keys, contents map[uint64]bool
+
+	anchors   map[uint64]bool // see addRelated
+	strangers int
 }
 
 // Add copies a value into the sample, unless the sample is full, or has this key or an equal value. keyHash identifies the key.
@@ -92,18 +96,20 @@ func (s *Sample) values(from, to int) (list [][]byte) {
 
 // Train returns a dictionary that belongs to no Store. If the values share too little, it compresses without a dictionary.
 func (s *Sample) Train() *Dictionary {
-	if d := s.train(s.Len()); d != nil {
+	if d := s.train(s.Len(), nil); d != nil {
 		return d
 	}
 	return withoutDictionary()
 }
 
-// train returns a dictionary for the first count values, or nil if they share too little.
-func (s *Sample) train(count int) *Dictionary {
-	history := s.history(count)
+// train returns a dictionary for the first count values, or nil if they share too little. If base is not empty, it is the
+// history of a dictionary to extend.
+func (s *Sample) train(count int, base []byte) *Dictionary {
+	history := s.history(count, base)
 	if len(history) < gramSize {
 		return nil
 	}
+	history = append(history, base...)
 	// BuildDict adds the entropy tables, which have only the frequencies of single bytes, lengths and offsets.
 	content, err := zstd.BuildDict(zstd.BuildDictOptions{
 		ID: frameDictionaryID, Contents: s.values(0, count), History: history, Offsets: [3]int{1, 4, 8}, Level: level,
@@ -115,16 +121,21 @@ func (s *Sample) train(count int) *Dictionary {
 	if err != nil {
 		return nil
 	}
+	d.history = content[len(content)-len(history):]
 	return d
 }
 
-// history returns the text of a dictionary for the first count values.
-func (s *Sample) history(count int) []byte {
-	g := s.countGrams(count)
-	queue := s.segments(count, g)
+// history returns the text of a dictionary for the first count values, without what base has.
+func (s *Sample) history(count int, base []byte) []byte {
+	room, segmentMin := dictionaryBytesMax, gramSize
+	if len(base) > 0 {
+		room, segmentMin = min(extensionBytesMax, grownBytesMax-len(base)), extensionSegmentMin
+	}
+	g := s.countGrams(count, base)
+	queue := s.segments(count, g, segmentMin)
 	heap.Init(&queue)
 	var chosen [][]byte
-	for room := dictionaryBytesMax; len(queue) > 0 && room >= gramSize; {
+	for len(queue) > 0 && room >= gramSize {
 		best := &queue[0]
 		score := g.score(best)
 		switch size := best.size(); {
@@ -150,21 +161,24 @@ type grams struct {
 	frequency []uint16 // by gram; 0 once it is covered
 }
 
-// countGrams finds the grams of the first count values, with an open-addressing hash table.
-func (s *Sample) countGrams(count int) grams {
-	const multiplier = 0x9e3779b97f4a7c15
+// countGrams finds the grams of the first count values, with an open-addressing hash table. Those of base are covered.
+func (s *Sample) countGrams(count int, base []byte) grams {
 	text := s.text[:s.start(count)]
 	g := grams{at: make([]int32, len(text)), frequency: make([]uint16, len(text))}
 	lastValue := make([]uint16, len(text)) // by gram: 1 + the last value that was counted for it
 	tableBits := bits.Len(uint(len(text) + len(text)/4))
 	table := make([]int32, 1<<tableBits) // 1 + a gram; 0: free
+	find := func(gram []byte) (slot int) {
+		word := binary.LittleEndian.Uint64(gram)
+		slot = int(word * gramMultiplier >> (64 - tableBits))
+		for table[slot] != 0 && binary.LittleEndian.Uint64(text[table[slot]-1:]) != word {
+			slot = (slot + 1) & (len(table) - 1)
+		}
+		return slot
+	}
 	for i := range count {
 		for at := s.start(i); at+gramSize <= s.ends[i]; at++ {
-			word := binary.LittleEndian.Uint64(text[at:])
-			slot := int(word * multiplier >> (64 - tableBits))
-			for table[slot] != 0 && binary.LittleEndian.Uint64(text[table[slot]-1:]) != word {
-				slot = (slot + 1) & (len(table) - 1)
-			}
+			slot := find(text[at:])
 			if table[slot] == 0 {
 				table[slot] = int32(at + 1)
 			}
@@ -174,6 +188,11 @@ func (s *Sample) countGrams(count int) grams {
 				lastValue[gram] = uint16(i + 1)
 				g.frequency[gram]++
 			}
+		}
+	}
+	for at := 0; at+gramSize <= len(base); at++ {
+		if gram := table[find(base[at:])]; gram != 0 {
+			g.frequency[gram-1] = 0
 		}
 	}
 	return g
@@ -188,8 +207,8 @@ type segment struct {
 // size returns the length of the segment's text.
 func (s *segment) size() int { return int(s.to-s.from) + gramSize - 1 }
 
-// segments returns all segments of the first count values.
-func (s *Sample) segments(count int, g grams) (list segmentHeap) {
+// segments returns all segments of the first count values that have at least sizeMin bytes.
+func (s *Sample) segments(count int, g grams, sizeMin int) (list segmentHeap) {
 	for i := range count {
 		end := int32(s.ends[i] - gramSize + 1)
 		for at := int32(s.start(i)); at < end; {
@@ -197,7 +216,7 @@ func (s *Sample) segments(count int, g grams) (list segmentHeap) {
 			for next.to < end && next.size() < segmentBytesMax && g.frequency[g.at[next.to]] >= SharedBy {
 				next.to++
 			}
-			if next.to > at {
+			if next.size() >= sizeMin {
 				next.score = g.score(&next)
 				list = append(list, next)
 			}

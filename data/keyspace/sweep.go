@@ -36,9 +36,10 @@ type SweepMode uint8
 
 // The modes of a sweep.
 const (
-	SweepIdle   SweepMode = iota // compress idle values
-	SweepUrgent                  // the same, without waiting for the first dictionary
-	SweepExpand                  // expand compressed values, as far as TakeRoom allows
+	SweepIdle     SweepMode = iota // compress idle values
+	SweepUrgent                    // the same, without waiting for the first dictionary
+	SweepThorough                  // the same, and try the current dictionary on every value that has another
+	SweepExpand                    // expand compressed values, as far as TakeRoom allows
 )
 
 // Swept is the result of a step.
@@ -84,12 +85,13 @@ type step struct {
 	ks        *Keyspace
 	mode      SweepMode
 	untrained bool
+	growing   bool // see compress.Store.Growing
 }
 
 // SweepStep does some ten microseconds of the sweep. The caller is in a batch or holds a pass, and holds no lock.
 func (c *Compressor) SweepStep(ks *Keyspace, mode SweepMode) Swept {
 	store := &ks.compression.store
-	st := step{Compressor: c, ks: ks, mode: mode, untrained: store.Untrained()}
+	st := step{Compressor: c, ks: ks, mode: mode, untrained: store.Untrained(), growing: store.Growing()}
 	c.batch, c.copies = c.batch[:0], c.copies[:0]
 	ks.compression.sweep.gather(&st)
 	if len(c.batch) > 0 {
@@ -197,7 +199,7 @@ func (st *step) full() bool {
 // visitPlain ages a plain record, or makes it a candidate.
 func (s *sweep) visitPlain(st *step, db *DB, h mem.Handle) {
 	d := object.Load(h)
-	if d.Use() == object.Incompressible && !s.retry {
+	if d.Use() == object.Incompressible && !s.retry && !st.growing && st.mode != SweepThorough {
 		return
 	}
 	value := st.worthTrying(h)
@@ -224,15 +226,16 @@ func (s *sweep) visitPlain(st *step, db *DB, h mem.Handle) {
 	st.add(candidate{db: db, rec: h, size: len(value)}, value)
 }
 
-// visitCompressed makes a compressed record a candidate if it should get the current dictionary.
+// visitCompressed makes a compressed record a candidate if it should get the current dictionary, or the store wants to see it.
 func (s *sweep) visitCompressed(st *step, db *DB, h mem.Handle) {
-	if !s.retry {
+	all := st.growing || st.mode == SweepThorough
+	if !s.retry && !all {
 		return
 	}
 	v := object.CompressedOf(h)
 	old := st.ks.compression.store.Get(v.Dictionary)
 	poor := v.Dictionary == compress.NoDictionary || float64(len(v.Data)) > s.poorAbove*float64(v.Size)
-	if poor || old.Retiring() || st.Stress {
+	if all || poor || old.Retiring() || st.Stress {
 		old.Retain()
 		st.add(candidate{db: db, rec: h, old: old, size: v.Size}, v.Data)
 	}
@@ -275,10 +278,19 @@ func (st *step) finish(c *candidate, d *compress.Dictionary) {
 		data = st.compress(st.ks, d, c.hash, content)
 	} else {
 		defer c.old.Release()
+		if c.old == d && !st.growing {
+			return
+		}
+		value := c.old.Decompress(&st.decoded, content, c.size)
+		if data = content; c.old != d {
+			data = d.Compress(&st.buffer, value)
+		}
+		if st.growing {
+			st.ks.compression.store.Observe(c.hash, value, min(len(data), len(content)))
+		}
 		if c.old == d {
 			return
 		}
-		data = d.Compress(&st.buffer, c.old.Decompress(&st.decoded, content, c.size))
 	}
 
 	shard := ShardOf(c.hash)

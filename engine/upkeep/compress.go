@@ -103,6 +103,12 @@ func (k *Keeper) AdoptCompression(l *Limit) {
 	k.ctx.Unsettled = k.ctx.Unsettled || k.compressor.Stress
 }
 
+// Crowded implements command.Room.
+func (k *Keeper) Crowded() bool {
+	limit := &k.compressor.limit
+	return (limit.Compression != CompressionOff || k.s.ks.Dictionaries().Used()) && !k.s.Roomy(limit, 0)
+}
+
 // Settle follows a handler that has left Ctx.Unsettled set. spec and keys are those of its command, whose locks are still held.
 func (k *Keeper) Settle(spec *command.Spec, keys []keyspace.Key) {
 	c, co := k.ctx, &k.compressor
@@ -110,6 +116,7 @@ func (k *Keeper) Settle(spec *command.Spec, keys []keyspace.Key) {
 	expanded := c.Expanded
 	c.Expanded, c.Unsettled = 0, co.Stress
 	k.evictor.room -= int64(expanded)
+	k.evictor.brought += int64(expanded)
 	co.brought += expanded
 
 	again := co.Stress
@@ -117,7 +124,12 @@ func (k *Keeper) Settle(spec *command.Spec, keys []keyspace.Key) {
 		// With compression on, a command that may need memory is followed by squeeze, eviction or an error. Other commands
 		// must not make the data grow beyond the limit: HDEL, PFCOUNT, or a master's writes after compression was turned off.
 		guarded := spec.Flags&command.DenyOOM != 0 && (co.limit.Compression == CompressionOn || k.Limited() && !c.Sess.Replays())
-		again = !guarded && !k.s.Roomy(&co.limit, 0)
+		switch {
+		case !guarded:
+			again = !k.s.Roomy(&co.limit, 0)
+		case c.Sess.Flags&command.InExec != 0: // none of that happens between the commands of a transaction or script
+			again = k.s.UsedMemory() > k.s.capacity(&co.limit)
+		}
 	}
 	if !again {
 		return

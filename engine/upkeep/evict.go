@@ -167,10 +167,10 @@ func (ev *evictor) makeRoom() {
 		return
 	}
 	ev.room = 0
-	if ev.compresses() {
+	if ev.limit.Compression == CompressionOn {
 		first := !ev.squeezed
 		ev.squeezed = true
-		helps := ev.k.squeezeForClient(missing, holes, first, ev.deadline())
+		helps := ev.spare(first, ev.deadline())
 		ev.k.host.CommandBegins(ev.s.clock.Ticks())
 		if helps {
 			ev.full = false
@@ -196,9 +196,14 @@ func (ev *evictor) deadline() int64 {
 	return ev.s.clock.Ticks() + ev.s.clock.NsToTicks(ev.limit.Usec*clock.NsPerUs)
 }
 
-// compresses reports whether values are compressed before keys are evicted. Flushed data go first, as always.
-func (ev *evictor) compresses() bool {
-	return ev.limit.Compression == CompressionOn && (ev.s.ks.PendingObjects() == 0 || ev.s.ks.Held())
+// spare frees flushed data and then compresses values, until the clock shows end. It reports whether nothing is to be evicted
+// or refused. first is that of squeezeForClient.
+func (ev *evictor) spare(first bool, end int64) bool {
+	for more := first && ev.s.ks.PendingObjects() > 0; more; {
+		more = ev.s.ks.ReclaimNow(clearBudget) && ev.s.clock.Ticks() < end
+	}
+	missing, holes := ev.s.over(&ev.limit)
+	return missing <= 0 || ev.k.squeezeForClient(missing, holes, first, end)
 }
 
 // mayFindMemory reports whether another look for memory may find some though the last one of
@@ -213,12 +218,12 @@ func (ev *evictor) relieve(end int64) (more bool) {
 	if ev.idle {
 		return false
 	}
-	missing, holes := ev.s.over(&ev.limit)
+	missing, _ := ev.s.over(&ev.limit)
 	if missing <= 0 {
 		ev.s.noteExceeded(false)
 		return false
 	}
-	if ev.compresses() && ev.k.squeezeForClient(missing, holes, true, end) {
+	if ev.limit.Compression == CompressionOn && ev.spare(true, end) {
 		return true
 	}
 	start := ev.s.clock.Ticks()
@@ -232,6 +237,9 @@ func (ev *evictor) relieve(end int64) (more bool) {
 func (ev *evictor) evict(missing, end int64) {
 	ev.k.host.BeginInternal()
 	target := -min(ev.limit.Max/roomShare, roomMost)
+	if ev.limit.Compression == CompressionOn {
+		missing, _ = ev.s.over(&ev.limit) // spare may have freed some
+	}
 	before := missing
 	for done := false; !done && missing > target; {
 		done = ev.evictStep(missing - target)

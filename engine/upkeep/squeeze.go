@@ -15,7 +15,7 @@ import (
 // next one, so a full cache of incompressible values pays little.
 //
 // While clients wait for the sweep, their writes are accepted beyond maxmemory. If that excess grows by a 16th, for example
-// with large incompressible values, eviction begins at once.
+// by one large transaction, the next client waits until the sweep has taken that back. Eviction begins only if it cannot.
 
 const (
 	// roundGroups is the length of a round: two whole passes, wherever the cursor is at its beginning.
@@ -32,6 +32,8 @@ const (
 	// A client does a step for each bytesPerStep by which its requests have increased the excess, and stepsMax at most.
 	bytesPerStep = 512
 	stepsMax     = 2048
+	// A client that must take an excess back has stepsMax steps, and earns another one with each bytesPerStepEarned that it frees.
+	bytesPerStepEarned = 64
 
 	// replayLookBytes is how many bytes replayed commands may bring between two looks at the memory in use.
 	replayLookBytes = 16 << 10
@@ -49,7 +51,8 @@ type squeeze struct {
 	restUntil int64 // ticks
 	restFrom  int64 // used bytes plus evicted at the beginning of the rest
 	restShift int
-	evicted   int64 // bytes since the start
+	evicted   int64  // bytes since the start
+	epoch     uint64 // of the dictionaries at the beginning of the round
 }
 
 // squeezeForClient compresses values while memory is short by missing bytes, of which holes are for fragmentation. It reports
@@ -67,6 +70,10 @@ func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (
 		return false
 	}
 	growth := missing - holes - least
+	if beyond := growth - l.Max/excessShare; beyond > 0 {
+		k.evictor.brought = 0
+		return s.squeeze(l, &k.compressor.Compressor, squeezeJob{want: beyond, steps: stepsMax, atLimit: true, must: true})
+	}
 	job := squeezeJob{want: growth, end: end, atLimit: true}
 	if first {
 		job.want = missing + min(l.Max/roomShare, roomMost)
@@ -106,6 +113,7 @@ func (s *Shared) Fit(l *Limit, c *keyspace.Compressor, brought int64) {
 	}
 	s.ks.SetRoom(0)
 	if _, ok := s.beginSqueeze(l, 0, false); ok {
+		s.ks.Dictionaries().Grow()
 		s.squeeze(l, c, squeezeJob{want: min(missing, 2*brought), end: math.MaxInt64})
 	}
 }
@@ -114,9 +122,10 @@ func (s *Shared) Fit(l *Limit, c *keyspace.Compressor, brought int64) {
 type squeezeJob struct {
 	want, end, steps int64
 	atLimit          bool // for a client at maxmemory
+	must             bool // freed bytes earn steps, and the job has failed unless want bytes are freed
 }
 
-// squeeze does at least one step of the sweep. It returns false if the sweep is exhausted.
+// squeeze does at least one step of the sweep. It returns false if the sweep is exhausted, or the job has failed.
 func (s *Shared) squeeze(l *Limit, c *keyspace.Compressor, job squeezeJob) (helps bool) {
 	store := s.ks.Dictionaries()
 	for {
@@ -131,8 +140,11 @@ func (s *Shared) squeeze(l *Limit, c *keyspace.Compressor, job squeezeJob) (help
 		}
 		job.want -= int64(swept.Saved)
 		job.steps--
+		if job.must {
+			job.steps += int64(swept.Saved) / bytesPerStepEarned
+		}
 		if job.want <= 0 || job.steps <= 0 && s.clock.Ticks() >= job.end {
-			return true
+			return job.want <= 0 || !job.must
 		}
 	}
 }
@@ -147,16 +159,17 @@ func (s *Shared) beginSqueeze(l *Limit, excess int64, atLimit bool) (least int64
 	if q.resting {
 		written := s.ks.UsedBytes() + q.evicted - q.restFrom
 		over := written >= s.capacity(l)/restShare<<q.restShift || now >= q.restUntil && c.changed.Load()
-		if !over && (q.atLimit || !atLimit) {
+		if !over && q.epoch == s.ks.Dictionaries().Epoch() && (q.atLimit || !atLimit) {
 			return 0, false
 		}
 		q.resting, begins = false, true
 	}
 	if begins {
 		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, math.MaxInt64, now
+		q.epoch = s.ks.Dictionaries().Epoch()
 	}
 	q.least = min(q.least, max(excess, 0))
-	return q.least, !atLimit || excess <= q.least+l.Max/excessShare
+	return q.least, true
 }
 
 // noteSqueezed counts a step, and reports whether the sweep should go on.
@@ -176,6 +189,7 @@ func (s *Shared) noteSqueezed(l *Limit, swept keyspace.Swept, atLimit bool) (goe
 	}
 	if q.saved >= s.capacity(l)/exhaustedShare {
 		q.groups, q.saved, q.looked, q.restShift = 0, 0, 0, -1
+		q.epoch = s.ks.Dictionaries().Epoch()
 		return true
 	}
 	q.restShift = min(q.restShift+1, restShiftMax)

@@ -118,6 +118,7 @@ func (k *Keeper) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts, di
 	*k = Keeper{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
 	k.evictor = evictor{k: k, s: s}
 	k.expirer = expirer{k: k, s: s}
+	ctx.Room = k
 }
 
 // Leave says that the keeper does no more slices.

@@ -40,6 +40,26 @@ func Order(seed uint64, n int) string {
 		`<Remark>Leave with a neighbor if nobody is at home</Remark></Order>`, r.IntN(1e8), r.IntN(9), r.IntN(1e5), r.IntN(20), r.IntN(60))
 }
 
+// Page returns page number n of a site as HTML, of about 1000 bytes. A site has 40 templates, and so 36 KB of text that its pages
+// share. Sites have next to nothing in common.
+func Page(seed uint64, site, n int) string {
+	const templates, paragraphs, words = 40, 10, 12
+	r := rand.New(rand.NewPCG(seed, uint64(n)))
+	text := rand.New(rand.NewPCG(^seed, uint64(site*templates+r.IntN(templates))))
+	var b []byte
+	for range paragraphs {
+		b = append(b, "<p>"...)
+		for range words {
+			for range 4 + text.IntN(6) {
+				b = append(b, byte('a'+text.IntN(26)))
+			}
+			b = append(b, ' ')
+		}
+		b = fmt.Appendf(b, "%d</p>", r.IntN(100))
+	}
+	return string(b)
+}
+
 // Random returns size bytes that cannot be compressed.
 func Random(seed uint64, n, size int) string {
 	r := rand.New(rand.NewPCG(seed, uint64(n)))

@@ -1,6 +1,8 @@
 package rdbfile
 
 import (
+	"kvorum/base/num"
+	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/mem"
 	"kvorum/engine/upkeep"
@@ -18,6 +20,7 @@ type loadCompressor struct {
 func (l *loader) expectMemory(bytes int64) {
 	if limit := &l.d.eng.Settings().Memory; limit.Compression != upkeep.CompressionOff {
 		l.crowded.Store(!l.d.eng.Roomy(limit, bytes))
+		l.d.ks.Dictionaries().ExpectOtherData()
 	}
 }
 
@@ -37,10 +40,38 @@ func (c *loadCompressor) beginBatch(l *loader, bytes int) {
 	if !c.on {
 		return
 	}
-	if store := l.d.ks.Dictionaries(); store.SampleReady() || store.Untrained() {
-		store.Train() // also waits for the first dictionary if another worker is training it
-	}
+	store := l.d.ks.Dictionaries()
+	store.Train() // also waits for a dictionary that another worker is training
+	store.Grow()
 	eng.Fit(limit, &c.Compressor, int64(bytes))
+}
+
+// FitLoaded follows a load. If the data exceed the limit with value-compression, it compresses them again for as long as that
+// gains something, so that no key is evicted for the way in which they were loaded. It warns if they still do not fit.
+// exclusive is that of LoadOptions. goOn is called from time to time, if it is not nil.
+func (d *Dumps) FitLoaded(exclusive bool, goOn func() bool) {
+	if d.eng.Settings().Memory.Compression != upkeep.CompressionOn {
+		return
+	}
+	var pass command.Pass = command.NoPass{}
+	if !exclusive {
+		pass = d.eng.LoaderPass()
+	}
+	defer pass.Close()
+	var refit upkeep.Refit
+	for more := true; more; {
+		if d.stopped() || goOn != nil && !goOn() {
+			return
+		}
+		pass.Enter()
+		more = refit.Step(d.eng.Shared, &d.eng.Settings().Memory)
+		pass.Leave()
+		refit.Train(d.eng.Shared)
+	}
+	if limit, used := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.Apart(); limit > 0 && used > limit {
+		d.log.Warningf("WARNING: The loaded dataset needs %s with value-compression, but maxmemory is %s. A master evicts keys or "+
+			"refuses writes for the excess, depending on maxmemory-policy.", num.HumanBytes(used), num.HumanBytes(limit))
+	}
 }
 
 // record returns the record to store in the place of rec. c is nil for large values.

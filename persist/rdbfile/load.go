@@ -99,6 +99,7 @@ func (d *Dumps) Load(o LoadOptions) (damaged bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	d.FitLoaded(o.Exclusive, nil)
 	d.log.Noticef("DB loaded from disk: %.3f seconds", float64(d.clock.NowUs()-start)/clock.UsPerSec)
 	return damaged, nil
 }
@@ -359,9 +360,11 @@ func (l *loader) eachShard(fn func(shard int)) {
 	}
 }
 
-func (l *loader) stopped() bool {
+func (l *loader) stopped() bool { return l.d.stopped() }
+
+func (d *Dumps) stopped() bool {
 	select {
-	case <-l.d.stop:
+	case <-d.stop:
 		return true
 	default:
 		return false

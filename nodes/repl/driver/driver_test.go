@@ -35,24 +35,25 @@ type node struct {
 	end     int64 // offset of the end of the stream
 }
 
-func (n *node) View() repl.View        { n.mu.Lock(); defer n.mu.Unlock(); return repl.View{End: n.end} }
-func (n *node) Refresh()               {}
-func (n *node) NowMs() int64           { return 0 } // no time passes, so nothing times out
-func (n *node) Log(logx.Level, string) {}
-func (n *node) MarkHistory(string)     {}
-func (n *node) RoleChanged(bool)       {}
-func (n *node) KeepStream()            {}
-func (n *node) Stopped()               {}
-func (n *node) BeginApply(net.Conn)    {}
-func (n *node) EndApply()              {}
-func (n *node) Hold(int) bool          { return false }
-func (n *node) Drop(repl.PeerID)       {}
-func (n *node) Control([]string)       {}
-func (n *node) AcksChanged()           {}
-func (n *node) ResizeStream()          {}
-func (n *node) ForgetStream()          {}
-func (n *node) FreeSnapshot(uint64)    {}
-func (n *node) StopSnapshot(uint64)    {}
+func (n *node) View() repl.View             { n.mu.Lock(); defer n.mu.Unlock(); return repl.View{End: n.end} }
+func (n *node) Refresh()                    {}
+func (n *node) NowMs() int64                { return 0 } // no time passes, so nothing times out
+func (n *node) Log(logx.Level, string)      {}
+func (n *node) MarkHistory(string)          {}
+func (n *node) RoleChanged(bool)            {}
+func (n *node) KeepStream()                 {}
+func (n *node) Stopped()                    {}
+func (n *node) Fit(context.Context, func()) {}
+func (n *node) BeginApply(net.Conn)         {}
+func (n *node) EndApply()                   {}
+func (n *node) Hold(int) bool               { return false }
+func (n *node) Drop(repl.PeerID)            {}
+func (n *node) Control([]string)            {}
+func (n *node) AcksChanged()                {}
+func (n *node) ResizeStream()               {}
+func (n *node) ForgetStream()               {}
+func (n *node) FreeSnapshot(uint64)         {}
+func (n *node) StopSnapshot(uint64)         {}
 
 func (n *node) Apply(b []byte) (used, need int, asked bool, err error) { return len(b), 0, false, nil }
 

@@ -299,6 +299,7 @@ type corruptError struct{ error }
 
 // apply executes the master's stream as it comes.
 func (l *masterConn) apply() error {
+	l.d.node.Fit(l.ctx, l.alive)
 	l.d.node.BeginApply(l.conn)
 	defer l.d.node.EndApply()
 	var in inflow
