@@ -221,6 +221,7 @@ func TestValuesAreCompressedBeforeKeysAreEvicted(t *testing.T) {
 // fill makes so many keys, whose plain values take well above the limit that it sets.
 func (c *squeezed) fill(count int, words func(key string, n int) []string) {
 	c.set(func(l *upkeep.Limit) { l.Max, l.Policy = 2<<20, upkeep.AllKeysLRU })
+	c.hand.Advance(1) // at time 0, each request would begin a new round of the sweep
 	for n := range count {
 		c.run(words(sessionKey(n), n)...)
 	}
@@ -262,11 +263,11 @@ func TestTransactionsAndScriptsCompressWhatTheyExpand(t *testing.T) {
 			c := newSqueezed(t)
 			c.fill(count, func(key string, _ int) []string { return pairs("HSET", key) })
 			change(c)
-			c.want(":101", "HLEN session:999")
 			if used, limit := c.UsedMemory(), c.Settings().Memory.Max; used > limit+limit/16 {
 				t.Errorf("%d bytes are used", used)
 			}
 			c.wantNoEviction("afterwards")
+			c.want(":101", "HLEN session:999")
 		})
 	}
 }
