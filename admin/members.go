@@ -72,6 +72,7 @@ func (op AddNode) run(s *session) error {
 	if err := s.meet(added, first); err != nil {
 		return err
 	}
+	s.copySharedEntries(first, added)
 	if master == nil {
 		// The next command finds the node wherever it asks, and can give it slots.
 		if err := s.await(func() bool { return s.joined() && added.serving() }); err != nil {
@@ -108,6 +109,21 @@ func (s *session) mayAddReplicaToOpenSlots() bool {
 func (n *node) serving() bool {
 	info, err := client.AskClusterInfo(n.do)
 	return err == nil && info["cluster_state"] == "ok"
+}
+
+// copySharedEntries gives a new node the shared entries of the cluster. The other nodes may not know a password that it accepts.
+func (s *session) copySharedEntries(from, to *node) {
+	if info, _ := client.AskInfo(from.do, "kvorum"); info["shared_digest"] == "" { // other servers have no such section
+		return
+	}
+	s.step(">>> Send the shared entries to %s\n", to.address())
+	entries, err := from.do("SHARED", "DUMP")
+	if err == nil {
+		_, err = to.do("SHARED", "MERGE", string(entries.Str))
+	}
+	if err != nil {
+		s.warn("*** The new node may lack the shared users and settings: %s. Run kvorum shared status before it gets slots or clients.\n", client.Reason(err))
+	}
 }
 
 // copyFunctions gives a new master the functions that the cluster has. A replica gets them from its master.

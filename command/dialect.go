@@ -1,6 +1,8 @@
 package command
 
-// Dialect is the product whose JSON commands a replication stream or an AOF has: the same command can leave different documents.
+import "fmt"
+
+// Dialect is the product whose commands a replication stream or an AOF has: the same command of a module can leave different values.
 // The snapshot in front of the commands tells it.
 type Dialect uint32
 
@@ -11,3 +13,12 @@ const (
 	DialectRedis8
 	DialectValkey
 )
+
+// ReportUncertain counts a replayed command whose result may not be that of its origin. For the first ones it logs what describe returns,
+// with the place in the manual.
+func (c *Ctx) ReportUncertain(manual string, describe func() string) {
+	const loggedMax = 10
+	if n := c.World.CountUncertain(); n <= loggedMax || n&(n-1) == 0 {
+		c.Host.Server.Log(fmt.Sprintf("%s (%d such commands: uncertain_writes in INFO). See docs/ops/%s", describe(), n, manual))
+	}
+}

@@ -6,7 +6,7 @@ import (
 	"kvorum/command"
 )
 
-// dialect is what the engine knows about the JSON commands that it replays.
+// dialect is what the engine knows about the commands of modules that it replays.
 type dialect struct {
 	origin    atomic.Uint32
 	uncertain atomic.Int64

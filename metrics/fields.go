@@ -168,7 +168,7 @@ var plainFields = map[string]plain{
 	"total_net_repl_output_bytes":               {kind: Counter, name: "kvorum_replication_output_bytes_total", help: "Bytes that went to replicas."},
 	"sync_full_failed":                          {kind: Counter, name: "kvorum_full_syncs_failed_total", help: "Failed full resyncs of replicas."},
 	"replica_diverged":                          {kind: Gauge, name: "kvorum_replica_diverged", help: "1 while a replica lacks a write that it could not apply."},
-	"json_uncertain_writes":                     {kind: Counter, name: "kvorum_json_uncertain_writes_total", help: "Replayed JSON commands whose result may differ from that on the server that executed them."},
+	"uncertain_writes":                          {kind: Counter, name: "kvorum_uncertain_writes_total", help: "Replayed JSON and cuckoo filter commands whose result may differ from that on the server that executed them."},
 	"aof_load_skipped_writes":                   {kind: Gauge, name: "kvorum_aof_load_skipped_writes", help: "Commands that failed when the AOF was last loaded."},
 	"connected_observers":                       {kind: Gauge, name: "kvorum_connected_observers", help: "Followers that do not count as replicas, such as backups and imports."},
 	"min_slaves_good_slaves":                    {kind: Gauge, name: "kvorum_good_replicas", help: "Replicas that count for min-replicas-to-write."},

@@ -63,21 +63,21 @@ func TestJSONWritesOfValkeyKeepTheirMeaning(t *testing.T) {
 		}
 	}
 	c.Want(":-1", "TTL", "ttl")
-	wantInfo(t, c, map[string]string{"json_uncertain_writes": "0"})
+	wantInfo(t, c, map[string]string{"uncertain_writes": "0"})
 }
 
 func TestEmptiedDocumentIsDeletedOnlyIfTheMasterDoesSo(t *testing.T) {
 	for master, want := range map[string][2]string{byRedis8: {":0", "0"}, byStack: {":1", "0"}, byKvorum: {":1", "1"}} {
 		_, c := replicaOf(t, master, `JSON.SET k $ {"a":1}`, "JSON.DEL k $.a")
 		c.Want(want[0], "EXISTS", "k")
-		wantInfo(t, c, map[string]string{"json_uncertain_writes": want[1]})
+		wantInfo(t, c, map[string]string{"uncertain_writes": want[1]})
 	}
 }
 
 func TestUncertainJSONWritesAreReported(t *testing.T) {
 	lines := []string{"JSON.SET k $[*].new 1", "JSON.NUMINCRBY k $[0,0].n 1", "JSON.DEL k $[0][?(@.n==9)]", "JSON.MSET k $[0].n 1 k $[0].n 2"}
 	s, c := replicaOf(t, byValkey, append([]string{`JSON.SET k $ [{"n":1}]`}, lines...)...)
-	wantInfo(t, c, map[string]string{"json_uncertain_writes": fmt.Sprint(len(lines))})
+	wantInfo(t, c, map[string]string{"uncertain_writes": fmt.Sprint(len(lines))})
 	awaitLog(t, s.Log.String, `The JSON document "k" may differ`)
 }
 
@@ -97,7 +97,7 @@ func TestOwnJSONWritesAfterThoseOfValkeyKeepTheirMeaning(t *testing.T) {
 	digest := c.Do("DEBUG", "DIGEST")
 	c.Want("+OK", "DEBUG", "LOADAOF")
 	c.Want(digest, "DEBUG", "DIGEST")
-	wantInfo(t, c, map[string]string{"json_uncertain_writes": "0"})
+	wantInfo(t, c, map[string]string{"uncertain_writes": "0"})
 }
 
 func TestValkeyThatContinuesAStreamBringsItsDialect(t *testing.T) {
@@ -138,5 +138,17 @@ func TestJSONWriteWithTooManyMatchesForMaxmemory(t *testing.T) {
 	c.Want("+OK", "JSON.SET", "k", "$", "["+strings.Repeat("1,", 200_000)+"1]")
 	if reply := c.Do("JSON.NUMINCRBY", "k", "$[*]", "1"); !strings.HasPrefix(reply, "-OOM the path") {
 		t.Errorf("%.80s", reply)
+	}
+}
+
+// Redis propagates the header of CF.LOADCHUNK, and not the data after it.
+func TestCuckooFilterThatRedisHasLoadedIsUncertain(t *testing.T) {
+	source := servertest.Start(t).Dial()
+	source.Want(":1", "CF.ADD", "f", "item")
+	header := source.Str("EVAL", "return redis.call('CF.SCANDUMP', 'f', 0)[2]", "0")
+	for master, want := range map[string]string{byRedis8: "1", byKvorum: "0"} {
+		_, c := replicaOf(t, master, "CF.LOADCHUNK f 1 "+header)
+		c.Want(":1", "EXISTS", "f")
+		wantInfo(t, c, map[string]string{"uncertain_writes": want})
 	}
 }

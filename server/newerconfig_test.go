@@ -19,7 +19,7 @@ func TestFileOfRedis88(t *testing.T) {
 	awaitLog(t, p.stdout.Text, "Ready to accept connections")
 	c := dial(t, dir)
 	for _, want := range []string{
-		"rejson.so is not loaded: the JSON commands are built in",
+		"rejson.so is not loaded: its commands are built in",
 		"redisearch.so is not loaded, because kvorum does not support modules: the commands FT.* are missing",
 		"array-slice-size has no effect: arrays are not supported", "their modules are not loaded: search-timeout",
 	} {

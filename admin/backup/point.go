@@ -28,6 +28,8 @@ type shard struct {
 	Slots ranges `json:"slots,omitempty"` // all slots for a server outside of a cluster
 	// Imports are slots of another shard that migrate here key by key. Of a key that both have, the other shard's counts.
 	Imports ranges `json:"imports,omitempty"`
+	// Filters has the directives of RedisBloom, by name.
+	Filters map[string]string `json:"filters,omitempty"`
 }
 
 // ranges are slots, each a first and a last one.
@@ -63,6 +65,7 @@ type reading struct {
 	pass    int
 	position
 	replicas []string // addresses of those that are online
+	filters  map[string]string
 
 	// In a cluster:
 	table     nodetable.Table
@@ -112,7 +115,7 @@ func assemble(readings []*reading) (shards []shard, again []*nodetable.Node, pro
 		return nil, slices.Collect(maps.Values(need)), problem
 	}
 	for _, r := range readings {
-		sh := shard{Master: r.address, Node: r.node, position: r.position}
+		sh := shard{Master: r.address, Node: r.node, position: r.position, Filters: r.filters}
 		if owned[r] != nil {
 			sh.Slots = rangesOf(owned[r])
 		}

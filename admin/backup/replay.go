@@ -47,11 +47,12 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 	step = o.Progress("Replaying "+title, 0, "bytes")
 	defer step.End()
 	r := &replayed{shard: s, path: filepath.Join(dir, "data.rdb")}
-	r.keys, err = (&ingest.Log{Files: files, DropSearchIndexes: o.DropSearchIndexes}).Replay(ctx, r.path, step.Set)
+	log := &ingest.Log{Files: files, DropSearchIndexes: o.DropSearchIndexes, Arguments: filterArguments(s.Filters)}
+	r.keys, err = log.Replay(ctx, r.path, step.Set)
 	var uncertain *ingest.UncertainError
 	if errors.As(err, &uncertain) {
-		if !o.AllowJSONDifferences {
-			return nil, fmt.Errorf("master %s: %w\nAdd --allow-json-differences to restore this point anyway", s.Master, err)
+		if !o.AllowDifferences {
+			return nil, fmt.Errorf("master %s: %w\nAdd --allow-differences to restore this point anyway", s.Master, err)
 		}
 		o.Say("Master %s: %v", s.Master, err)
 		err = nil

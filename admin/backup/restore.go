@@ -35,8 +35,8 @@ type Restore struct {
 	Progress Progress
 	Say      func(format string, args ...any) // gets what the user should know, one line at a time
 
-	DropSearchIndexes    bool // a base with search indexes is accepted
-	AllowJSONDifferences bool // so are JSON commands whose result on the source is not known
+	DropSearchIndexes bool // a base with search indexes is accepted
+	AllowDifferences  bool // so are commands whose result on the source is not known
 }
 
 // Restored counts the keys of a restore.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -31,13 +32,20 @@ var errBecameCluster = errors.New("it has become a cluster node: restart the bac
 type rounds struct {
 	finder *finder
 	dial   func(context.Context, string) (*client.Conn, error)
+	log    *logx.Logger
 
 	mu    sync.Mutex // guards conns during a pass
-	conns map[string]*client.Conn
+	conns map[string]*masterConn
 
 	// Masters of a cluster that are not in the finder's view, with the number of rounds in which they were listed. They may get slots at
 	// any time, and there would be no recovery point until their base is stored.
 	others map[string]int
+}
+
+// masterConn is the connection by which rounds read a master.
+type masterConn struct {
+	*client.Conn
+	asksFilters bool // see askFilterDefaults
 }
 
 // round is the result of reading all masters once.
@@ -59,7 +67,7 @@ func (rs *rounds) take(ctx context.Context) (r round) {
 			break
 		}
 		if rs.finder.mode != cluster {
-			r.point.Shards, r.problem = []shard{{Master: known[0], position: r.readings[0].position, Slots: allSlots}}, nil
+			r.point.Shards, r.problem = []shard{{Master: known[0], position: r.readings[0].position, Slots: allSlots, Filters: r.readings[0].filters}}, nil
 			break
 		}
 		var again []*nodetable.Node
@@ -142,11 +150,14 @@ func (rs *rounds) readAll(ctx context.Context, addresses []string, pass int, fai
 		rs.mu.Unlock()
 		var err error
 		if c == nil {
-			c, err = rs.dial(ctx, address)
+			c, err = rs.connect(ctx, address)
 		}
 		r := &reading{address: address, pass: pass}
 		if err == nil {
-			err = r.read(c, rs.finder.mode)
+			err = r.read(c.Conn, rs.finder.mode)
+			if err == nil && c.asksFilters {
+				err = rs.readFilters(c, r)
+			}
 			if err != nil {
 				_ = c.Close() // replies may be left
 			}
@@ -161,6 +172,31 @@ func (rs *rounds) readAll(ctx context.Context, addresses []string, pass int, fai
 		return r
 	})
 	return slices.DeleteFunc(readings, func(r *reading) bool { return r == nil })
+}
+
+func (rs *rounds) connect(ctx context.Context, address string) (*masterConn, error) {
+	c, err := rs.dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	has, err := hasRedisBloom(c)
+	if err != nil {
+		_ = c.Close() // the error of the request tells more
+		return nil, err
+	}
+	return &masterConn{c, has}, nil
+}
+
+// readFilters adds the defaults of filters to a reading. A master that refuses CONFIG still gets its points.
+func (rs *rounds) readFilters(c *masterConn, r *reading) (err error) {
+	r.filters, err = askFilterDefaults(c.Conn)
+	if client.IsReply(err) {
+		c.asksFilters = false
+		rs.log.Warningf("A restore will assume that master %s has the default bf-* and cf-* settings, because they cannot be read: %s",
+			r.address, client.Reason(err))
+		return nil
+	}
+	return err
 }
 
 // read asks a master. In a cluster it asks for the slots before and after the position; a transaction would stop all other clients.

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"kvorum/base/logx"
-	"kvorum/client"
 )
 
 // The defaults of Options.
@@ -94,7 +93,7 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	go r.maintain(ctx)
 	go r.archiveShared(ctx)
 
-	rs := &rounds{finder: r.finder, dial: dialWith(r.Servers), conns: map[string]*client.Conn{}}
+	rs := &rounds{finder: r.finder, dial: dialWith(r.Servers), log: r.log, conns: map[string]*masterConn{}}
 	defer rs.closeOthers(nil)
 	if err := r.takePoints(ctx, work, rs, uploaded); err != nil {
 		return err

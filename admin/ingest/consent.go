@@ -15,7 +15,7 @@ var ErrSearchIndexes = errors.New("the data include search indexes, which kvorum
 
 const (
 	dropDirective  = "rdb-drop-search-indexes"
-	uncertainField = "json_uncertain_writes"
+	uncertainField = "uncertain_writes"
 )
 
 // checkSearchIndexes is called when the source turns out to have search indexes.
@@ -26,7 +26,7 @@ func (j *Job) checkSearchIndexes() error {
 	return nil
 }
 
-// UncertainError says that replayed JSON commands may have left other documents than on the server that executed them.
+// UncertainError says that replayed commands may have left other values than on the server that executed them.
 type UncertainError struct {
 	Commands int64
 	Log      string // names some of the keys
@@ -34,7 +34,7 @@ type UncertainError struct {
 
 // Error has several lines.
 func (e *UncertainError) Error() string {
-	return fmt.Sprintf("%d JSON commands may have had another result on the source:\n%s", e.Commands, e.Log)
+	return fmt.Sprintf("%d commands may have had another result on the source:\n%s", e.Commands, e.Log)
 }
 
 // info returns the server's own section of INFO.

@@ -32,6 +32,8 @@ type Log struct {
 	Files []string
 	// DropSearchIndexes lets a log with search indexes load.
 	DropSearchIndexes bool
+	// Arguments has further directives for the server that loads the log.
+	Arguments []string
 
 	progress func(done, total int64) // see Replay; nil for an import
 }

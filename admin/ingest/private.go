@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -89,7 +90,7 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 		"--appendonly", "yes", "--appenddirname", logFolder, "--appendfilename", logName, "--appendfsync", "no",
 		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
 	}}
-	p.cmd.Args = append(p.cmd.Args, args...)
+	p.cmd.Args = slices.Concat(p.cmd.Args, args, l.Arguments)
 	if l.DropSearchIndexes {
 		p.cmd.Args = append(p.cmd.Args, "--"+dropDirective, "yes")
 	}

@@ -62,15 +62,12 @@ func (x *call) feedDocument(i int) {
 	}
 }
 
-// reportUncertain counts a replayed command whose result may not be that of its origin, and logs the first ones.
 func (x *call) reportUncertain() {
-	const loggedMax = 10
 	x.unsure = false
-	if n := x.World.CountUncertain(); n <= loggedMax || n&(n-1) == 0 {
-		x.Host.Server.Log(fmt.Sprintf("The JSON document %.100q may differ from the one on the server that executed %s with the path %.100q "+
-			"(%d such commands: json_uncertain_writes in INFO). See docs/ops/json.md#replaying-commands-of-other-servers",
-			x.Keys[0].Bytes, x.Spec.Name, x.pathAt(2), n))
-	}
+	x.ReportUncertain("json.md#replaying-commands-of-other-servers", func() string {
+		return fmt.Sprintf("The JSON document %.100q may differ from the one on the server that executed %s with the path %.100q",
+			x.Keys[0].Bytes, x.Spec.Name, x.pathAt(2))
+	})
 }
 
 // deletesEmptied reports whether JSON.DEL deletes the key of a document that it has emptied. Only Redis 8 does so in a stream:

@@ -79,7 +79,7 @@ func (a *applier) completeSetting(set rules.Set, e *rules.Entry) error {
 	case d.Name == "requirepass":
 		return errors.New("The setting 'requirepass' cannot be shared: set the password of the user 'default' instead")
 	case !ok:
-		return fmt.Errorf("The setting '%s' cannot be shared: use CONFIG SET on each node", d.Name)
+		return fmt.Errorf("The setting '%s' cannot be shared: use CONFIG SET and the configuration file of each node", d.Name)
 	}
 	e.Name = name
 	old, exists := set.Find(e.Key)

@@ -16,7 +16,7 @@ import (
 	rules "kvorum/rules/shared"
 )
 
-const limit, policy = "maxmemory", "maxmemory-policy"
+const limit, policy, compression = "maxmemory", "maxmemory-policy", "value-compression"
 
 var errWouldEvict = errors.New("it could evict keys, and this node was not asked about it, so it keeps its former value. Set the value that you want")
 
@@ -46,7 +46,7 @@ func (a *applier) holdBack(changed []rules.Entry, doubtful, joins bool) {
 		}
 		delete(a.held, name)
 		delete(a.unsized, name)
-		checked := (a.serving || doubtful) && !(joins && name == policy)
+		checked := (a.serving || doubtful) && !(joins && (name == policy || a.isCompressingReplica(changed)))
 		if e := changed[i]; !e.Deleted && checked && a.wouldEvict(name, e.Value, limitHeld) {
 			a.held[name], _ = a.o.Config.Text(name)
 			limitHeld = true
@@ -60,6 +60,18 @@ func (a *applier) holdBack(changed []rules.Entry, doubtful, joins bool) {
 			delete(a.asked, e.Name)
 		}
 	}
+}
+
+// isCompressingReplica reports whether the node is a replica that has value-compression once some entries are applied. A new one has loaded
+// its data without a limit, and so uncompressed: its used memory does not tell what fits. The configuration is locked.
+func (a *applier) isCompressingReplica(changed []rules.Entry) bool {
+	value, _ := a.o.Config.Text(compression)
+	for _, e := range changed {
+		if e.Kind == rules.Setting && e.Name == compression && !e.Deleted {
+			value = e.Value
+		}
+	}
+	return a.o.Engine.IsReplica() && strings.EqualFold(value, "yes")
 }
 
 // knowsSize is false while a starting node has not loaded its data.

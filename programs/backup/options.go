@@ -150,7 +150,7 @@ func sections() []usage.Group[options] {
 			text("--match", "PATTERN", "only keys that match; keys that the target has stay", func(o *options) *string { return &o.restore.Match }),
 			flag("--replace", "with --match: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
 			flag("--drop-search-indexes", "restore the keys of a backup that has search indexes, without the indexes", func(o *options) *bool { return &o.restore.DropSearchIndexes }),
-			flag("--allow-json-differences", "restore even if JSON commands may have had another result on the source", func(o *options) *bool { return &o.restore.AllowJSONDifferences }),
+			flag("--allow-differences", "restore even if commands may have had another result on the source", func(o *options) *bool { return &o.restore.AllowDifferences }),
 		}},
 		{Title: forServers, Rows: []setting{
 			text("--master-name", "NAME", "with Sentinels that monitor several masters: which one", func(o *options) *string { return &o.masterName }),

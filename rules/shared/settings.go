@@ -31,7 +31,7 @@ var settings = []string{
 	"repl-diskless-sync-delay", "repl-ping-replica-period", "repl-timeout", "replica-read-only", "replica-serve-stale-data", "save",
 	"set-max-intset-entries", "set-max-listpack-entries", "set-max-listpack-value", "shutdown-timeout",
 	"slowlog-log-slower-than", "slowlog-max-len", "stop-writes-on-bgsave-error", "stream-node-max-bytes", "stream-node-max-entries",
-	"tcp-keepalive", "timeout", "tracking-table-max-keys", "zset-max-listpack-entries", "zset-max-listpack-value",
+	"tcp-keepalive", "timeout", "tracking-table-max-keys", "value-compression", "zset-max-listpack-entries", "zset-max-listpack-value",
 }
 
 // Settings returns the names of the directives that can be shared, sorted.

@@ -23,7 +23,7 @@ func TestUncertainJSONWritesNeedConsent(t *testing.T) {
 	in(t, source.Server, "DEBUG REPLICATE JSON.SET cart $.b[*].new 1")
 	f.awaitPoint()
 	r.fails(`"cart" may differ`, "restore", "--to", address(target))
-	if out := r.must("restore", "--rdb", filepath.Join(dir, "a.rdb"), "--allow-json-differences"); !strings.Contains(out, "1 JSON commands") {
+	if out := r.must("restore", "--rdb", filepath.Join(dir, "a.rdb"), "--allow-differences"); !strings.Contains(out, "1 commands") {
 		t.Error(out)
 	}
 	r.must("restore", "--to", address(target), "--at", exact)

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"kvorum/internal/wait"
 	"kvorum/test/deploy"
+	"kvorum/test/peer"
 )
 
 // clusterNode starts a node that no busy machine fails over. Without an AOF, a restarted master would wait for the node timeout.
@@ -85,5 +87,20 @@ func TestRedisInAClusterIsAskedOnceAndLogsNothing(t *testing.T) {
 	k.fails(address(redis)+": the server does not support", "status")
 	if log := redis.Must("ACL", "LOG"); len(log.Elems) > 0 {
 		t.Error(log.Text())
+	}
+}
+
+// The new node knows neither the shared replication user nor the requirepass with which the old one has started.
+func TestAddedNodeGetsTheEntriesAfterARotation(t *testing.T) {
+	t.Parallel()
+	old, added := clusterNode(t, ours), ours.Server(t, append(deploy.InCluster(t, 60000), "--requirepass", "second")...)
+	deploy.Form([][]deploy.Node{{old}})
+	k := at(t, old, "-a", "admin")
+	k.must("set", "user", "replica", "on", ">link", "~*", "+@all")
+	k.must("set", "config", "masteruser", "replica", "masterauth", "link")
+	k.must("set", "user", "default", ">second")
+	out, err := exec.Command(peer.Binary(t), "cluster", "add-node", address(added), address(old), "-a", "second").CombinedOutput()
+	if err != nil || !hasUser(added, "replica") {
+		t.Errorf("add-node: %v\n%s", err, out)
 	}
 }

@@ -295,3 +295,24 @@ func TestOldMasterTakesALimitAboveItsData(t *testing.T) {
 		t.Errorf("maxmemory %s after a restart", limit)
 	}
 }
+
+// The entries arrive after the data, which the replica has therefore loaded uncompressed.
+func TestNewReplicaTakesALimitThatNeedsCompression(t *testing.T) {
+	t.Parallel()
+	const limit = "20000000"
+	master, replica := ours.Server(t, "--repl-backlog-size", "1mb"), ours.Server(t)
+	at(t, master).must("set", "config", "value-compression", "yes", "maxmemory", limit)
+	const fill = `for i = ARGV[1], ARGV[1] + 999 do redis.call('SET', i, string.rep('a line of a page ', 60) .. i) end`
+	for first := 0; first < 30000; first += 1000 {
+		master.Must("EVAL", fill, "0", strconv.Itoa(first))
+	}
+	replica.Must("REPLICAOF", master.Host, strconv.Itoa(master.Port))
+	at(t, master).await("status")
+	wait.For(t, "the limit on the replica", func() bool { return setting(replica, "maxmemory") == limit })
+	deploy.AwaitSettled(t, master, replica)
+	replica.Must("REPLICAOF", "NO", "ONE")
+	replica.Must("SET", "fits", "1")
+	if keys := replica.Ask("DBSIZE"); keys != "30001" {
+		t.Errorf("%s keys", keys)
+	}
+}
