@@ -12,6 +12,11 @@ type World interface {
 	SlowScript() (refusal string)
 	// Dialect returns where the JSON commands come from that the server replays.
 	Dialect() Dialect
+	// MeetValkey notes that Valkey may replay the server's commands from now on, and HasMetValkey reports it.
+	MeetValkey()
+	HasMetValkey() bool
+	// HasRoomForCopy reports whether a temporary copy of so many bytes would evict no keys, or very few.
+	HasRoomForCopy(bytes int) bool
 	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.
 	CountUncertain() int64
 	// SlowFunction returns the function that runs for long, nil if none does.

@@ -69,6 +69,13 @@ func defaultSettings() Settings {
 // Settings returns the values in force. They must not be changed.
 func (e *Engine) Settings() *Settings { return e.settings.Load() }
 
+// HasRoomForCopy implements command.World.
+func (e *Engine) HasRoomForCopy(bytes int) bool {
+	const share = 256 // of the limit, which a full cache may evict for the sake of its other clients' latency
+	most := e.Settings().Memory.Max
+	return most == 0 || int64(bytes) <= max(most/share, most+e.Apart()-e.UsedMemory())
+}
+
 // Apply puts other settings in force, from each goroutine's next batch on;
 // for the caller's own, if a handler calls it, from the next command on.
 func (e *Engine) Apply(s Settings) {

@@ -2,6 +2,8 @@ package server_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -49,6 +51,9 @@ var valkeyWrites = [][3]string{
 	{`[]`, `JSON.ARRINSERT KEY $ -1 7`, `[7]`},
 	{`[2.5]`, `JSON.NUMMULTBY KEY $[0] 2`, `[5]`},
 	{`[1]`, `JSON.SET KEY $[?(@>5)] 0`, `[1]`},
+	{`[{"o":null},{"o":1}]`, `JSON.DEL KEY $[?(@.o==null)]`, `[{"o":1}]`},
+	{`{"@type":1}`, `JSON.SET KEY $.@type 2`, `{"@type":2}`},
+	{`{}`, `JSON.SET KEY .größe 2`, `{"größe":2}`},
 }
 
 func TestJSONWritesOfValkeyKeepTheirMeaning(t *testing.T) {
@@ -150,5 +155,30 @@ func TestCuckooFilterThatRedisHasLoadedIsUncertain(t *testing.T) {
 		_, c := replicaOf(t, master, "CF.LOADCHUNK f 1 "+header)
 		c.Want(":1", "EXISTS", "f")
 		wantInfo(t, c, map[string]string{"uncertain_writes": want})
+	}
+}
+
+func TestWritesThatValkeyLacksAreFedAsDocumentsOnceItFollows(t *testing.T) {
+	dir := t.TempDir()
+	s := servertest.Start(t, "dir "+dir, "appendonly yes", "appendfsync always")
+	c := s.Dial()
+	logged := func() string {
+		files, _ := filepath.Glob(filepath.Join(dir, "appendonlydir", "*.incr.aof"))
+		text, _ := os.ReadFile(files[0])
+		return string(text)
+	}
+	c.Want("+OK", "JSON.SET", "k", "$", `{"n":2}`)
+	c.Want("+OK", "JSON.MERGE", "k", "$", `{"a":1}`)
+	before := logged()
+	if !strings.Contains(before, "JSON.MERGE") {
+		t.Errorf("without Valkey: %q", before)
+	}
+	s.Dial().Do("REPLCONF", "version", "9.1.0")
+	lines := []string{`JSON.MERGE k $ {"b":1}`, "JSON.NUMPOWBY k $.n 3", "JSON.SET k $.c [0.5] FPHA FP16", "JSON.MSET k $.a 5 k $.x.y 1", "JSON.SET k $.* 0"}
+	for _, line := range lines {
+		c.Do(strings.Fields(line)...)
+	}
+	if fed := logged()[len(before):]; strings.Count(fed, "JSON.SET\r\n$1\r\nk\r\n$1\r\n$\r\n") != strings.Count(fed, "JSON.") || !strings.Contains(fed, `"n":8`) {
+		t.Errorf("with Valkey: %q", fed)
 	}
 }

@@ -43,6 +43,7 @@ type call struct {
 	changed bool // a key has been changed, so others must not run before the command ends
 
 	dialect command.Dialect // of the server's data, if the command writes
+	strict  bool            // Valkey itself may execute this command of a client
 	varies  bool            // Valkey is known to do something else
 	unsure  bool            // Valkey may do something else
 }
@@ -66,12 +67,9 @@ func begin(c *command.Ctx) *call {
 	x.Ctx, x.work = c, 0
 	x.draft, x.stopped, x.changed = false, false, false
 	x.text, x.out = x.text[:0], x.out[:0]
-	x.dialect, x.varies, x.unsure = command.DialectOwn, false, false
-	if c.Spec.Flags&command.Write != 0 {
-		x.dialect = c.World.Dialect()
-	}
+	x.chooseDialect()
 	x.finder.Reset()
-	x.finder.AsValkey = x.replaysValkey()
+	x.finder.AsValkey, x.path.AsValkey = x.replaysValkey(), x.replaysValkey()
 	return x
 }
 

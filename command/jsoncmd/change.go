@@ -42,7 +42,7 @@ func (x *call) beginChange(edits, size int) (ok bool) {
 		return false
 	}
 	x.Grown(size)
-	x.draft = x.LeftLoop() && work >= x.LongFrom && work*textPerElement*draftShare >= present
+	x.draft = x.LeftLoop() && work >= x.LongFrom && work*textPerElement*draftShare >= present && x.World.HasRoomForCopy(present)
 	if x.draft {
 		x.doc = x.doc.Copy(x.DB.ArenaOf(x.key), x.pause)
 	} else {

@@ -16,8 +16,23 @@ import (
 //
 // Data that have come from Valkey keep its dialect, because an AOF, a backup or another replica may go on replaying this
 // server's commands as Valkey's. So there a client's command on which the products disagree is fed as its result.
+// While Valkey itself may replay them, so is each one that it lacks, and each one with more than names and indexes in its path.
 //
 // COMPAT: json-dialects: Redis and Valkey replay each command with their own meaning.
+
+func (x *call) chooseDialect() {
+	x.dialect, x.strict, x.varies, x.unsure = command.DialectOwn, false, false, false
+	switch {
+	case x.Spec.Flags&command.Write == 0:
+	case x.World.HasMetValkey() && !x.Sess.Replays():
+		x.dialect, x.strict = command.DialectValkey, true
+	default:
+		x.dialect = x.World.Dialect()
+	}
+}
+
+// valkeyLacks notes that Valkey would reject the command.
+func (x *call) valkeyLacks() { x.varies = x.varies || x.strict }
 
 // replaysValkey reports whether the command has the meaning of valkey-json.
 func (x *call) replaysValkey() bool { return x.dialect == command.DialectValkey && x.Sess.Replays() }
@@ -30,7 +45,7 @@ func (x *call) differs() bool {
 
 // checkMatches notes whether Valkey may select or change other values. It changes a value only once, and in another order.
 func (x *call) checkMatches(matches []jsonpath.Match) {
-	x.varies = x.varies || x.finder.Varies
+	x.varies = x.varies || x.finder.Varies || x.strict && !x.path.Static()
 	x.unsure = x.unsure || x.finder.Unsure
 	if !x.unsure && len(matches) > 1 && x.path.MayOverlap() {
 		x.unsure = len(x.outermost(append([]jsonpath.Match(nil), matches...))) < len(matches)
@@ -111,6 +126,9 @@ func (x *call) checkAssignments(all []assignment) {
 	}
 	changed := map[string]bool{}
 	for i, a := range all {
+		if !a.atRoot { // Valkey changes nothing if any path has no place
+			x.valkeyLacks()
+		}
 		x.unsure = x.unsure || !a.atRoot && changed[string(x.Keys[i].Bytes)]
 		changed[string(x.Keys[i].Bytes)] = true
 	}

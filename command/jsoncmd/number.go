@@ -18,12 +18,14 @@ type arithmetic struct {
 	onBig    func(z, a, b *big.Int) *big.Int // nil as the result stands for an overflow
 }
 
+const numpowby = "json.numpowby"
+
 var (
 	numincrbySpec = arithmeticRow("json.numincrby", "Adds a number to the numbers at a path.",
 		addInts, func(a, b float64) float64 { return a + b }, (*big.Int).Add)
 	nummultbySpec = arithmeticRow("json.nummultby", "Multiplies the numbers at a path by a number.",
 		multiplyInts, func(a, b float64) float64 { return a * b }, (*big.Int).Mul)
-	numpowbySpec = arithmeticRow("json.numpowby", "Raises the numbers at a path to a power.",
+	numpowbySpec = arithmeticRow(numpowby, "Raises the numbers at a path to a power.",
 		raiseInts, math.Pow, raiseBig)
 )
 
@@ -121,6 +123,9 @@ func (x *call) inArrayOf(kind jsondoc.Kind, path []jsondoc.Step) bool {
 
 // run treats all paths as JSONPath in RESP3, as Redis does.
 func (op *arithmetic) run(x *call) {
+	if op.event == numpowby {
+		x.valkeyLacks()
+	}
 	legacy := jsonpath.IsLegacy(x.Args[2]) && !x.resp3()
 	matches, ok := x.selectFor(&op.update, x.Args[2], legacy)
 	if !ok || len(x.order) > 0 && !op.change(x, matches) {

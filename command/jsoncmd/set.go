@@ -59,6 +59,7 @@ func (x *call) setOptions(all bool) (o setOptions, ok bool) {
 		if !isFormat && !(all && is(arg, "FPHA")) {
 			return o, x.fail(command.ErrSyntax)
 		}
+		x.valkeyLacks()
 		operand, ok := x.operand(i)
 		i++
 		switch {
@@ -123,6 +124,7 @@ func set(x *call) {
 }
 
 func merge(x *call) {
+	x.valkeyLacks()
 	o, ok := x.setOptions(false)
 	if !ok || !x.open(0) {
 		return

@@ -8,7 +8,7 @@ import (
 
 // A command cannot take steps while it changes a value in place, because readers and snapshots would see half of the change. So a long
 // command works on a draft, which no key has: a new filter, or a copy that replaces the value at the end. A value that takes longer to
-// copy than to change is changed in place and at once.
+// copy than to change, or whose copy would evict keys, is changed in place and at once.
 
 // draftBytesPerStep is how many bytes of a value may be copied for each step of work, such as adding an item to a filter.
 const draftBytesPerStep = 256
@@ -30,7 +30,7 @@ func beginEdit(c *command.Ctx, rec mem.Handle, steps int) (e edit, ok bool) {
 	case steps < c.LongFrom || object.SketchOf(rec).Bytes()/draftBytesPerStep > steps:
 	case c.Long(steps):
 		return e, false
-	case c.LeftLoop():
+	case c.LeftLoop() && c.World.HasRoomForCopy(object.SketchOf(rec).Bytes()):
 		return edit{rec: c.DB.CopyOf(c.DB.Find(c.Keys[0]), c.Keys[0], c.Pause()), draft: true}, true
 	}
 	return edit{rec: rec}, true

@@ -192,6 +192,7 @@ func (f *follower) Discard() {
 func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 	if fromValkey {
 		f.node.eng.SetDialect(command.DialectValkey)
+		f.node.eng.MeetValkey()
 	}
 	f.apply.worker = f.node.eng.NewWorker()
 	link := f.newMasterConn(conn)

@@ -135,7 +135,7 @@ func (f *Finder) passes(t *test, v, root jsondoc.Value) bool {
 		// "!=" is the negation of "==", so it holds if a side selects nothing.
 		right := f.evaluate(&t.right, v, root)
 		result = f.anyPair(t, left, right) != (t.op == notEqual)
-		if result && (len(left) == 0 || len(right) > 0 && !alike(left[0], right[0])) && f.differs() {
+		if result && t.op != equal && (len(left) == 0 || len(right) > 0 && !alike(left[0], right[0])) && f.differs() {
 			result = false
 		}
 	}

@@ -64,6 +64,9 @@ type segment struct {
 
 // Path is a compiled path. The zero value is ready for Compile, which reuses its memory.
 type Path struct {
+	// AsValkey makes Compile accept the names that Valkey accepts without quotes, such as @type.
+	AsValkey bool
+
 	segments []segment
 	steps    []jsondoc.Step // memory of the segments
 	names    []byte         // memory of the steps
@@ -82,7 +85,7 @@ func IsRoot(text []byte) bool { return len(text) == 1 && (text[0] == '$' || text
 // Compile makes p the path of text, of which it keeps nothing. Errors: *SyntaxError.
 func (p *Path) Compile(text []byte) error {
 	p.segments, p.steps, p.names, p.source = p.segments[:0], p.steps[:0], p.names[:0], p.source[:0]
-	p.unusual = bytes.IndexByte(text, '\\') >= 0
+	p.unusual = bytes.IndexByte(text, '\\') >= 0 || IsLegacy(text) && len(text) > 0 && text[0] == '$' // Valkey reads $a as $.a
 	switch {
 	case IsRoot(text):
 		return nil
@@ -191,6 +194,8 @@ func isNameByte(b byte) bool {
 	return (b|0x20)-'a' <= 'z'-'a' || isDigit(b) || strings.IndexByte("-_`~+#%$^/:", b) >= 0
 }
 
+func endsNameInValkey(b byte) bool { return strings.IndexByte(`.[]()<>=!'" |&`, b) >= 0 }
+
 func (c *compiler) afterDot() segment {
 	switch {
 	case c.take("*"):
@@ -201,7 +206,7 @@ func (c *compiler) afterDot() segment {
 		return s
 	}
 	from := c.at
-	for c.at < len(c.text) && isNameByte(c.text[c.at]) {
+	for c.at < len(c.text) && (isNameByte(c.text[c.at]) || c.path.AsValkey && !endsNameInValkey(c.text[c.at])) {
 		c.at++
 	}
 	if c.at == from {
