@@ -111,7 +111,9 @@ func (s *Store) loadAOF(p *replay) error {
 		s.log.Noticef("DB loaded from %s file %s: %.3f seconds", kind, f.Name, time.Since(began).Seconds())
 		p.before = p.progress.Done.Load()
 	}
-	s.dumps.FitLoaded(p.exclusive, nil)
+	if err := s.dumps.FitLoaded(p.exclusive); err != nil {
+		return err
+	}
 	a.counters.baseBytes = base
 	if skipped := s.skippedWrites.Load(); skipped > 0 {
 		s.log.Warningf("%d commands of the AOF have failed and were skipped: their writes are missing from the dataset (aof_load_skipped_writes in INFO)", skipped)

@@ -114,6 +114,20 @@ func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
 	}
 }
 
+func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes several passes over the data")
+	}
+	const pages = 32_000
+	_, port := startWithSites(t, t.TempDir(), 16, pages)
+	replica := servertest.Start(t, append([]string{"replicaof 127.0.0.1 " + port, "repl-backlog-size 16kb"}, crowdedConfig...)...).Dial()
+	awaitInfo(t, replica, "master_link_status", "up")
+	replica.Want("+OK", "REPLICAOF", "NO", "ONE")
+	replica.Want("+OK", "SET", "page:0", "new")
+	await(t, func() bool { return atoi(t, replica.Info("used_memory")) <= crowdedLimit })
+	replica.Want(":"+strconv.Itoa(pages), "DBSIZE")
+}
+
 func TestLoadThatEndsAboveTheLimitWarns(t *testing.T) {
 	dir := t.TempDir()
 	startWithSites(t, dir, 1000, 4000)

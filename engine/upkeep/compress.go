@@ -48,6 +48,7 @@ const (
 type compression struct {
 	spare   atomic.Int64 // see NoteCapacity; 0: unknown
 	changed atomic.Bool  // commands have changed data since the present pass began
+	ceiling atomic.Int64 // see ExpectRefit; 0: none
 
 	mu         sync.Mutex  // a leaf; guards the rest
 	mode       Compression // of the last slice

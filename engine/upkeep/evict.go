@@ -203,7 +203,7 @@ func (ev *evictor) spare(first bool, end int64) bool {
 		more = ev.s.ks.ReclaimNow(clearBudget) && ev.s.clock.Ticks() < end
 	}
 	missing, holes := ev.s.over(&ev.limit)
-	return missing <= 0 || ev.k.squeezeForClient(missing, holes, first, end)
+	return missing <= 0 || ev.k.squeezeForClient(missing, holes, first, end) || ev.s.UsedMemory() < ev.s.compression.ceiling.Load()
 }
 
 // mayFindMemory reports whether another look for memory may find some though the last one of

@@ -20,6 +20,14 @@ type Refit struct {
 	quiet      int   // groups that were finished since the last training
 }
 
+// ExpectRefit suspends eviction, unless the data grow by a 16th of the limit, until EndRefit. A replica may be promoted during its refit.
+func (s *Shared) ExpectRefit(l *Limit) {
+	s.compression.ceiling.Store(s.UsedMemory() + l.Max/excessShare)
+}
+
+// EndRefit ends what ExpectRefit has begun.
+func (s *Shared) EndRefit() { s.compression.ceiling.Store(0) }
+
 // Step does a few milliseconds of the work, and reports whether more is left. Train follows it. The caller holds a pass, and no lock.
 func (r *Refit) Step(s *Shared, l *Limit) (more bool) {
 	capacity, store := s.capacity(l), s.ks.Dictionaries()

@@ -10,17 +10,6 @@ import (
 // Replicas that do not compress. Snapshots and the stream have plain values, so such a replica needs as much memory as this
 // server would without value-compression, and may not have it.
 
-// Fit implements driver.Node.
-func (f *follower) Fit(ctx context.Context, alive func()) {
-	if !f.adopted.Load() {
-		return
-	}
-	f.node.files.Dumps().FitLoaded(false, func() bool {
-		alive()
-		return ctx.Err() == nil
-	})
-}
-
 // askCompressionLocked asks each new replica once whether it compresses values, if this server does. r.mu is held.
 func (r *Node) askCompressionLocked() {
 	if r.eng.Settings().Memory.Compression != upkeep.CompressionOn {

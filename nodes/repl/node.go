@@ -380,7 +380,10 @@ func (r *Node) KeepOnDisk(on bool) {
 func (r *Node) ResizeStream() { r.KeepOnDisk(true) }
 
 // Stopped implements driver.Node.
-func (r *Node) Stopped() { r.onDisk.end() }
+func (r *Node) Stopped() {
+	r.awaitRefit()
+	r.onDisk.end()
+}
 
 // ForgetStream implements driver.Node.
 func (r *Node) ForgetStream() {

@@ -48,10 +48,14 @@ func (c *loadCompressor) beginBatch(l *loader, bytes int) {
 
 // FitLoaded follows a load. If the data exceed the limit with value-compression, it compresses them again for as long as that
 // gains something, so that no key is evicted for the way in which they were loaded. It warns if they still do not fit.
-// exclusive is that of LoadOptions. goOn is called from time to time, if it is not nil.
-func (d *Dumps) FitLoaded(exclusive bool, goOn func() bool) {
+// exclusive is that of LoadOptions. Error: ErrStopped.
+func (d *Dumps) FitLoaded(exclusive bool) error {
 	if d.eng.Settings().Memory.Compression != upkeep.CompressionOn {
-		return
+		return nil
+	}
+	if used, limit, above := d.excess(); above {
+		d.log.Noticef("The loaded dataset needs %s, and maxmemory is %s: compressing it again", used, limit)
+		defer d.log.Noticef("Finished compressing the loaded dataset")
 	}
 	var pass command.Pass = command.NoPass{}
 	if !exclusive {
@@ -60,18 +64,25 @@ func (d *Dumps) FitLoaded(exclusive bool, goOn func() bool) {
 	defer pass.Close()
 	var refit upkeep.Refit
 	for more := true; more; {
-		if d.stopped() || goOn != nil && !goOn() {
-			return
+		if d.stopped() {
+			return ErrStopped
 		}
 		pass.Enter()
 		more = refit.Step(d.eng.Shared, &d.eng.Settings().Memory)
 		pass.Leave()
 		refit.Train(d.eng.Shared)
 	}
-	if limit, used := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.Apart(); limit > 0 && used > limit {
+	if used, limit, above := d.excess(); above {
 		d.log.Warningf("WARNING: The loaded dataset needs %s with value-compression, but maxmemory is %s. A master evicts keys or "+
-			"refuses writes for the excess, depending on maxmemory-policy.", num.HumanBytes(used), num.HumanBytes(limit))
+			"refuses writes for the excess, depending on maxmemory-policy.", used, limit)
 	}
+	return nil
+}
+
+// excess reports whether the data exceed maxmemory, and returns both for the log.
+func (d *Dumps) excess() (used, limit string, above bool) {
+	most, now := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.Apart()
+	return num.HumanBytes(now), num.HumanBytes(most), most > 0 && now > most
 }
 
 // record returns the record to store in the place of rec. c is nil for large values.

@@ -96,10 +96,12 @@ func (d *Dumps) Load(o LoadOptions) (damaged bool, err error) {
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
 	}
+	if err == nil {
+		err = d.FitLoaded(o.Exclusive)
+	}
 	if err != nil {
 		return false, err
 	}
-	d.FitLoaded(o.Exclusive, nil)
 	d.log.Noticef("DB loaded from disk: %.3f seconds", float64(d.clock.NowUs()-start)/clock.UsPerSec)
 	return damaged, nil
 }

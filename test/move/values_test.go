@@ -90,7 +90,7 @@ func TestRollbackKeepsAllOfAStream(t *testing.T) {
 type retyper struct{ io.Writer }
 
 func (r retyper) Write(b []byte) (int, error) {
-	_, err := r.Writer.Write(bytes.ReplaceAll(b, []byte("+zset\r\n"), []byte("+ReJSON-RL\r\n")))
+	_, err := r.Writer.Write(bytes.ReplaceAll(b, []byte("+zset\r\n"), []byte("+TSDB-TYPE\r\n")))
 	return len(b), err
 }
 
@@ -110,7 +110,7 @@ func TestDryRunFindsTypesThatTheClusterLacks(t *testing.T) {
 		}
 	}()
 	w.write("import.yml", strings.Replace(w.read(w.proxies[0].args[1]), w.old[0].Sock(), sock, 1))
-	w.imports("--dry-run", 1, "1 keys have types that the cluster cannot load", `"zset": ReJSON-RL`)
+	w.imports("--dry-run", 1, "1 keys have types that the cluster cannot load", `"zset": TSDB-TYPE`)
 }
 
 // A node that refuses writes after a failed snapshot may refuse the record, too. No waiting helps then.

@@ -93,7 +93,7 @@ type Node interface {
 	// Hold reports whether the stream must wait before it is executed. waiting is how many bytes
 	// have been read but not executed. The link's goroutine calls it.
 	Hold(waiting int) bool
-	// Fit precedes BeginApply, and brings adopted data within the memory limit. That may take long: it calls alive from time to
+	// Fit precedes BeginApply, and waits until adopted data are within the memory limit. That may take long: it calls alive from time to
 	// time, and returns when ctx ends.
 	Fit(ctx context.Context, alive func())
 	// BeginApply is called before the first Apply of a connection, and EndApply after the last one.
