@@ -30,7 +30,7 @@ type BundledModule struct {
 
 // BundledModules must not be changed.
 var BundledModules = []BundledModule{
-	{[]string{"rejson.so", "libjson.so"}, nil, nil, []string{"json."}},
+	{[]string{"rejson.so", "librejson.so", "libjson.so"}, nil, nil, []string{"json."}},
 	{[]string{"redisbloom.so"}, nil, nil, nil},
 	{[]string{"libvalkey_bloom.so"}, nil, nil, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},

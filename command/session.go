@@ -172,7 +172,10 @@ func (r *ReplicaInfo) KeepsMoves() bool { return r.Valkey >= 8 }
 
 // IsValkey9 reports whether the replica is Valkey 9 or later, which reads RDB files of its own form. Programs that only want
 // a file name a version, too, but do not follow the history behind the file. Observers name one for the sake of Valkey masters.
-func (r *ReplicaInfo) IsValkey9() bool { return r.Valkey >= 9 && r.PSYNC2 && !r.Kvorum && !r.Observer }
+func (r *ReplicaInfo) IsValkey9() bool { return r.Valkey >= 9 && r.IsValkey() }
+
+// IsValkey is IsValkey9 for any version that names itself.
+func (r *ReplicaInfo) IsValkey() bool { return r.Valkey > 0 && r.PSYNC2 && !r.Kvorum && !r.Observer }
 
 // Unfinished describes a command whose handler has left the rest to a Task.
 type Unfinished struct {

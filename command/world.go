@@ -12,9 +12,9 @@ type World interface {
 	SlowScript() (refusal string)
 	// Dialect returns where the JSON commands come from that the server replays.
 	Dialect() Dialect
-	// MeetValkey notes that Valkey may replay the server's commands from now on, and HasMetValkey reports it.
-	MeetValkey()
-	HasMetValkey() bool
+	// FeedsValkey precedes a JSON write, and reports whether a replica or the master is Valkey. If not, the write is remembered as one that
+	// Valkey must not get by a partial resync.
+	FeedsValkey() bool
 	// HasRoomForCopy reports whether a temporary copy of so many bytes would evict no keys, or very few.
 	HasRoomForCopy(bytes int) bool
 	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.

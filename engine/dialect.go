@@ -10,7 +10,8 @@ import (
 type dialect struct {
 	origin    atomic.Uint32
 	uncertain atomic.Int64
-	metValkey atomic.Bool
+	valkeys   atomic.Int32 // replication links with Valkey
+	unsuited  atomic.Bool  // JSON was written without such a link, since the last one began
 }
 
 // Dialect implements command.World.
@@ -19,11 +20,24 @@ func (e *Engine) Dialect() command.Dialect { return command.Dialect(e.dialect.or
 // SetDialect says where the commands come from that are replayed from now on.
 func (e *Engine) SetDialect(d command.Dialect) { e.dialect.origin.Store(uint32(d)) }
 
-// MeetValkey implements command.World.
-func (e *Engine) MeetValkey() { e.dialect.metValkey.Store(true) }
+// FeedsValkey implements command.World.
+func (e *Engine) FeedsValkey() bool {
+	d := &e.dialect
+	if d.valkeys.Load() == 0 && !d.unsuited.Load() {
+		d.unsuited.Store(true)
+	}
+	return d.valkeys.Load() > 0 // read again: a link that begins meanwhile either sees the mark, or is seen here
+}
 
-// HasMetValkey implements command.World.
-func (e *Engine) HasMetValkey() bool { return e.dialect.metValkey.Load() }
+// BeginValkeyLink counts a replica or a master that is Valkey, until EndValkeyLink. It reports whether the stream has got JSON writes
+// that do not suit Valkey since the last call.
+func (e *Engine) BeginValkeyLink() (unsuited bool) {
+	e.dialect.valkeys.Add(1)
+	return e.dialect.unsuited.Swap(false)
+}
+
+// EndValkeyLink ends what BeginValkeyLink has begun.
+func (e *Engine) EndValkeyLink() { e.dialect.valkeys.Add(-1) }
 
 // CountUncertain implements command.World.
 func (e *Engine) CountUncertain() int64 { return e.dialect.uncertain.Add(1) }

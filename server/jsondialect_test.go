@@ -160,7 +160,7 @@ func TestCuckooFilterThatRedisHasLoadedIsUncertain(t *testing.T) {
 
 func TestWritesThatValkeyLacksAreFedAsDocumentsOnceItFollows(t *testing.T) {
 	dir := t.TempDir()
-	s := servertest.Start(t, "dir "+dir, "appendonly yes", "appendfsync always")
+	s := servertest.Start(t, "dir "+dir, "appendonly yes", "appendfsync always", "repl-diskless-sync-delay 0")
 	c := s.Dial()
 	logged := func() string {
 		files, _ := filepath.Glob(filepath.Join(dir, "appendonlydir", "*.incr.aof"))
@@ -173,12 +173,51 @@ func TestWritesThatValkeyLacksAreFedAsDocumentsOnceItFollows(t *testing.T) {
 	if !strings.Contains(before, "JSON.MERGE") {
 		t.Errorf("without Valkey: %q", before)
 	}
-	s.Dial().Do("REPLCONF", "version", "9.1.0")
+	tool := s.Dial()
+	tool.Do("REPLCONF", "version", "9.1.0")
+	c.Want("+OK", "JSON.MERGE", "k", "$", `{"a":2}`)
+	before = logged()
+	if strings.Count(before, "JSON.MERGE") != 2 {
+		t.Errorf("a client that only names a version counts as Valkey: %q", before)
+	}
+	askAsValkey(s, "?", "-1")
 	lines := []string{`JSON.MERGE k $ {"b":1}`, "JSON.NUMPOWBY k $.n 3", "JSON.SET k $.c [0.5] FPHA FP16", "JSON.MSET k $.a 5 k $.x.y 1", "JSON.SET k $.* 0"}
 	for _, line := range lines {
 		c.Do(strings.Fields(line)...)
 	}
-	if fed := logged()[len(before):]; strings.Count(fed, "JSON.SET\r\n$1\r\nk\r\n$1\r\n$\r\n") != strings.Count(fed, "JSON.") || !strings.Contains(fed, `"n":8`) {
+	if fed := logged()[len(before):]; strings.Count(fed, "JSON.SET\r\n$1\r\nk\r\n$1\r\n$\r\n") != len(lines) || strings.Count(fed, "JSON.") != len(lines) || !strings.Contains(fed, `"n":8`) {
 		t.Errorf("with Valkey: %q", fed)
+	}
+}
+
+// askAsValkey connects a replica, and returns the first word of the answer to its PSYNC.
+func askAsValkey(s *servertest.Instance, id, offset string) string {
+	c := s.Dial()
+	c.Want("+OK", "REPLCONF", "capa", "eof", "capa", "psync2")
+	c.Do("REPLCONF", "version", "9.1.0")
+	return strings.Fields(c.Do("PSYNC", id, offset))[0]
+}
+
+func TestValkeyGetsNoJSONWritesFromItsAbsence(t *testing.T) {
+	s := servertest.Start(t, "repl-diskless-sync-delay 0")
+	c := s.Dial()
+	askAsValkey(s, "?", "-1")
+	leave := func() (id, offset string) {
+		c.Do("CLIENT", "KILL", "TYPE", "replica")
+		awaitInfo(t, c, "connected_slaves", "0")
+		return c.Info("master_replid"), fmt.Sprint(atoi(t, c.Info("master_repl_offset")) + 1)
+	}
+	c.Want("+OK", "JSON.SET", "k", "$", "{}")
+	id, offset := leave()
+	c.Want("+OK", "SET", "other", "1")
+	if answer := askAsValkey(s, id, offset); answer != "+CONTINUE" {
+		t.Errorf("after a SET: %s", answer)
+	}
+	id, offset = leave()
+	c.Want("+OK", "JSON.MERGE", "k", "$", `{"a":1}`)
+	for replica := range 2 {
+		if answer := askAsValkey(s, id, offset); answer != "+FULLRESYNC" {
+			t.Errorf("replica %d after a JSON.MERGE: %s", replica, answer)
+		}
 	}
 }

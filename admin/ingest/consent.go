@@ -16,6 +16,7 @@ var ErrSearchIndexes = errors.New("the data include search indexes, which kvorum
 const (
 	dropDirective  = "rdb-drop-search-indexes"
 	uncertainField = "uncertain_writes"
+	skippedField   = "aof_load_skipped_writes"
 )
 
 // checkSearchIndexes is called when the source turns out to have search indexes.
@@ -23,6 +24,21 @@ func (j *Job) checkSearchIndexes() error {
 	if !j.DropSearchIndexes {
 		return fmt.Errorf("[ERR] %s cannot be imported: %w", j.What, ErrSearchIndexes)
 	}
+	return nil
+}
+
+// checkReplay refuses an AOF whose commands have not all had their effect, unless the operator accepts that.
+func (j *Job) checkReplay(ctx context.Context, p *Private) error {
+	info, err := p.info(ctx)
+	failed, uncertain := info.Number(skippedField), info.Number(uncertainField)
+	if err != nil || failed+uncertain == 0 {
+		return err
+	}
+	problem := fmt.Sprintf("%d commands of the AOF have failed, and %d may have had another result on the server that executed them", failed, uncertain)
+	if !j.AllowDifferences {
+		return fmt.Errorf("[ERR] Nothing was imported: %s. Import its RDB file or the server itself, or add --yes", problem)
+	}
+	j.Out.Warn("*** %s.\n", problem)
 	return nil
 }
 

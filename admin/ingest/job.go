@@ -30,6 +30,7 @@ type Job struct {
 	Resume    bool   // an import with this journal was interrupted, and goes on
 
 	DropSearchIndexes bool // a source with search indexes is accepted
+	AllowDifferences  bool // so is an AOF whose commands fail, or whose result is uncertain
 
 	home    func(key []byte) int // index in Masters of the old server that gets a key; nil unless a pool moves back
 	inPool  bool                 // the keys of a pool move, to the cluster or back

@@ -57,9 +57,8 @@ func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
 	if errSlots != nil {
 		return nil, errors.Join(fmt.Errorf("[ERR] The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
 	}
-	if info, err := p.info(ctx); err == nil && info.Number(uncertainField) > 0 { // a server that does not answer fails the import later
-		j.Out.Warn("*** %d JSON commands of the AOF may have had another result on the server that executed them. "+
-			"For exact documents, import its RDB file or the server itself.\n", info.Number(uncertainField))
+	if err := j.checkReplay(ctx, p); err != nil {
+		return nil, errors.Join(err, p.Close())
 	}
 	j.tellHidden("The AOF", slots)
 	p.private, p.hidden = true, slots

@@ -52,7 +52,7 @@ func (p *Private) save(ctx context.Context) (client.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	if failed := info["aof_load_skipped_writes"]; failed != "0" {
+	if failed := info[skippedField]; failed != "0" {
 		return nil, fmt.Errorf("%s commands have failed:", failed)
 	}
 	_, err = c.Call("SAVE")

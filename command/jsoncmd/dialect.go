@@ -16,7 +16,7 @@ import (
 //
 // Data that have come from Valkey keep its dialect, because an AOF, a backup or another replica may go on replaying this
 // server's commands as Valkey's. So there a client's command on which the products disagree is fed as its result.
-// While Valkey itself may replay them, so is each one that it lacks, and each one with more than names and indexes in its path.
+// While Valkey itself is a replica, so is each one that it lacks, and each one with more than names and indexes in its path.
 //
 // COMPAT: json-dialects: Redis and Valkey replay each command with their own meaning.
 
@@ -24,7 +24,7 @@ func (x *call) chooseDialect() {
 	x.dialect, x.strict, x.varies, x.unsure = command.DialectOwn, false, false, false
 	switch {
 	case x.Spec.Flags&command.Write == 0:
-	case x.World.HasMetValkey() && !x.Sess.Replays():
+	case x.World.FeedsValkey() && !x.Sess.Replays():
 		x.dialect, x.strict = command.DialectValkey, true
 	default:
 		x.dialect = x.World.Dialect()
@@ -61,8 +61,12 @@ func (x *call) settleDialect() {
 			x.reportUncertain()
 		}
 	case (x.varies || x.unsure) && x.Dirty > 0 && x.EffectCount() == 0 && x.Feed != nil:
-		for i := range x.Keys {
-			x.feedDocument(i)
+		fed := map[string]bool{} // JSON.MSET may name a key many times
+		for i, k := range x.Keys {
+			if !fed[string(k.Bytes)] {
+				fed[string(k.Bytes)] = true
+				x.feedDocument(i)
+			}
 		}
 	}
 }

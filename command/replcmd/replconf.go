@@ -81,9 +81,6 @@ func replconf(c *command.Ctx) {
 			if c.Is(i, "version") { // Valkey 8 sends this word; the error reply is that of Redis 7.2, which does its replicas no harm
 				first, _, _ := strings.Cut(string(value), ".")
 				r.Valkey, _ = strconv.Atoi(first) // 0 if it is no number
-				if !r.Kvorum && !r.Observer {
-					c.World.MeetValkey()
-				}
 			}
 			c.Err("-ERR Unrecognized REPLCONF option: " + string(c.Args[i]))
 			return

@@ -27,12 +27,13 @@ import (
 
 // follower is the side of a node towards its master.
 type follower struct {
-	node     *Node
-	apply    *applier                   // executes the master's stream; only the link's goroutine uses it
-	link     atomic.Pointer[masterConn] // link to the master while the stream is executed, else nil
-	received transferred
-	held     atomic.Int64                      // bytes of the stream that are read but must wait before they are executed
-	failed   atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
+	node       *Node
+	apply      *applier                   // executes the master's stream; only the link's goroutine uses it
+	link       atomic.Pointer[masterConn] // link to the master while the stream is executed, else nil
+	fromValkey bool                       // the master of that link is Valkey; only the link's goroutine uses it
+	received   transferred
+	held       atomic.Int64                      // bytes of the stream that are read but must wait before they are executed
+	failed     atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
 
 	// The following fields are about the master's newest payload.
 	history   rdbfile.History               // replication history of the data
@@ -194,8 +195,9 @@ func (f *follower) Discard() {
 func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 	if fromValkey {
 		f.node.eng.SetDialect(command.DialectValkey)
-		f.node.eng.MeetValkey()
+		f.node.beginValkeyLink()
 	}
+	f.fromValkey = fromValkey
 	f.apply.worker = f.node.eng.NewWorker()
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link
@@ -260,6 +262,9 @@ func (f *follower) Hold(waiting int) bool {
 
 // EndApply implements driver.Node.
 func (f *follower) EndApply() {
+	if f.fromValkey {
+		f.node.eng.EndValkeyLink()
+	}
 	f.held.Store(0)
 	a := f.apply
 	f.link.Store(nil)

@@ -78,19 +78,21 @@ type Node struct {
 	snapshots // data for replicas: spool.go
 	ackWaits  // WAIT and WAITAOF: acks.go
 
-	eng    *engine.Engine
-	ks     *keyspace.Keyspace
-	table  *command.Table
-	clock  *clock.Clock
-	log    *logx.Logger
-	cfg    *config.Config
-	cfgMu  *sync.RWMutex
-	front  *frontend.Frontend
-	files  *persist.Store
-	guard  func(run func())
-	opts   Options
-	driver *driver.Driver
-	group  Group
+	eng   *engine.Engine
+	ks    *keyspace.Keyspace
+	table *command.Table
+	clock *clock.Clock
+	log   *logx.Logger
+	cfg   *config.Config
+	cfgMu *sync.RWMutex
+	front *frontend.Frontend
+	files *persist.Store
+	guard func(run func())
+
+	unsuitedUpTo atomic.Int64 // the stream may have JSON writes that do not suit Valkey up to this offset
+	opts         Options
+	driver       *driver.Driver
+	group        Group
 
 	confirmer confirmer
 	noteMu    sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one

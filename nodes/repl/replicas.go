@@ -43,6 +43,7 @@ type replicaConn struct {
 	snapshotOnly bool   // the replica wants a snapshot without the stream behind it
 	observer     bool   // the follower has no influence on what the stream contains
 	keepsMoves   bool   // the replica understands CLUSTER SETSLOT in the stream
+	valkey       bool   // see admitValkey
 	keepsCopies  bool   // if promoted, the replica keeps the keys of an unfinished atomic slot migration
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
 
@@ -100,6 +101,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		name: peer.Name(), host: host, port: port,
 		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old || info.Observer,
 		snapshotOnly: sess.Replica.RDBOnly, observer: info.Observer, acked: req.Old,
+		valkey:      sess.Replica.IsValkey() && !sess.Replica.RDBOnly && !req.Old,
 		keepsMoves:  sess.Replica.KeepsMoves() && !info.Observer,
 		keepsCopies: !sess.Replica.Kvorum && !sess.Replica.IsValkey9() && !sess.Replica.RDBOnly && !info.Observer && port != 0,
 	}
@@ -107,6 +109,9 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		rc.checked = needsFieldTTLs
 	}
 	r.warnOfOtherProduct(rc, sess.Replica.IsValkey9())
+	if rc.valkey {
+		r.admitValkey(rc, &req)
+	}
 	if req.Old {
 		rc.ackedUpTo = math.MaxInt64 // such a replica never acknowledges
 	}
@@ -202,6 +207,9 @@ func (r *Node) forgetPeer(id rules.PeerID) *replicaConn {
 	defer r.mu.Unlock()
 	rc := r.peers[id]
 	delete(r.peers, id)
+	if rc != nil && rc.valkey {
+		r.eng.EndValkeyLink()
+	}
 	return rc
 }
 

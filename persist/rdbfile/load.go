@@ -549,9 +549,6 @@ func (l *loader) aux(name, text string) {
 		log.Noticef("Loading RDB produced by version %s", text)
 		l.d.MadeBy.Store(releaseOf(text))
 		l.d.eng.SetDialect(dialectOf(name, text))
-		if name == "valkey-ver" {
-			l.d.eng.MeetValkey()
-		}
 	case dialectAux:
 		l.d.eng.SetDialect(command.Dialect(number))
 	case "ctime":

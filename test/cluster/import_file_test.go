@@ -391,3 +391,17 @@ func TestImportRefusesKeysOfTwoDatabases(t *testing.T) {
 		c.flush()
 	}
 }
+
+func TestImportOfAnAOFWithAFailingCommandNeedsConsent(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "appendonly.aof")
+	if err := os.WriteFile(path, []byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*3\r\n$5\r\nLPUSH\r\n$1\r\nk\r\n$1\r\nv\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	to := Start(t, "k", "").Masters[0]
+	wantManager(t, 1, "1 commands of the AOF have failed", "import", to.address(), "--from-file", path)
+	if keys := to.Ask("DBSIZE"); keys != "0" {
+		t.Errorf("%s keys", keys)
+	}
+	wantManager(t, 0, "1 commands of the AOF have failed", "import", to.address(), "--from-file", path, "--yes")
+}

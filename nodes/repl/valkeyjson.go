@@ -1,0 +1,24 @@
+package repl
+
+import "kvorum/command"
+
+// Valkey silently skips a JSON command that it lacks or reads differently. While it is linked, such commands are fed as their results
+// (command/jsoncmd/dialect.go). Those from other times are in the backlog as they were sent, so it must not get them by a partial resync.
+
+// beginValkeyLink reports whether JSON writes that do not suit Valkey have been fed since the last link began.
+func (r *Node) beginValkeyLink() (unsuited bool) {
+	unsuited = r.eng.BeginValkeyLink()
+	if unsuited {
+		r.unsuitedUpTo.Store(r.eng.Feed.Offset())
+	}
+	return unsuited
+}
+
+// admitValkey counts a replica that is Valkey, and makes its request one for a full resync if it would get such writes.
+func (r *Node) admitValkey(rc *replicaConn, req *command.StreamRequest) {
+	unsuited := r.beginValkeyLink()
+	if req.ID != "?" && !req.Failover && (unsuited || req.Offset <= r.unsuitedUpTo.Load()) {
+		r.log.Noticef("Replica %s is Valkey and gets a full resync: it could skip JSON writes that were made while it was away", rc.name)
+		req.ID, req.Offset = "?", -1
+	}
+}
