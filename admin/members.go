@@ -119,6 +119,9 @@ func (s *session) copySharedEntries(from, to *node) {
 	s.step(">>> Send the shared entries to %s\n", to.address())
 	entries, err := from.do("SHARED", "DUMP")
 	if err == nil {
+		_, err = to.do("SHARED", "DUMP") // a server that lacks the command would quote the entries in its error, with their secrets
+	}
+	if err == nil {
 		_, err = to.do("SHARED", "MERGE", string(entries.Str))
 	}
 	if err != nil {

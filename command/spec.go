@@ -58,6 +58,9 @@ const (
 
 	// Shows marks a command that shows data although Redis does not call it ReadOnly. Shows is for the engine, as Grows is.
 	Shows Flags = 1 << 29
+
+	// Loads marks a command by which data arrive in bulk, as in a load. It is for the engine, as Grows is.
+	Loads Flags = 1 << 28
 )
 
 var flagNames = [flagCount]string{

@@ -342,8 +342,8 @@ func replyLate(s *command.Session, replies []byte, from int, late []lateReply) c
 // lacksMemory reports whether a request is to be refused because memory is short, after it has had
 // keys evicted. Scripts find room before they take locks, too: nothing is evicted while they run.
 func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
-	if s.Flags&command.Internal != 0 && flags&command.Write != 0 {
-		w.keeper.MakeFit(args) // a log, a master or a slot migration, also without maxmemory
+	if s.Flags&command.Internal != 0 && flags&command.Write != 0 || flags&command.Loads != 0 {
+		w.keeper.MakeFit(args) // a log, a master, a migration or an import, also without maxmemory
 	}
 	if !w.keeper.Limited() {
 		return false

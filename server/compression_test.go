@@ -128,6 +128,30 @@ func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
 	replica.Want(":"+strconv.Itoa(pages), "DBSIZE")
 }
 
+func TestMixedDataFitIntoALoweredLimitAndArriveByRestore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes several passes over the data")
+	}
+	const pages, pipeline = 32_000, 200
+	source, _ := startWithSites(t, t.TempDir(), 6, pages)
+	target := servertest.Start(t, crowdedConfig...).Dial()
+	for from := 0; from < pages; from += pipeline {
+		for n := from; n < from+pipeline; n++ {
+			key := "page:" + strconv.Itoa(n)
+			target.Send("RESTORE", key, "0", source.Str("DUMP", key))
+		}
+		for range pipeline {
+			target.Read()
+		}
+	}
+	source.Want("+OK", "CONFIG", "SET", "value-compression", "yes", "maxmemory", strconv.Itoa(crowdedLimit), "maxmemory-policy", "allkeys-lru")
+	for _, c := range []*servertest.Conn{source, target} {
+		c.Want("+OK", "SET", "page:0", "new")
+		await(t, func() bool { return atoi(t, c.Info("used_memory")) <= crowdedLimit })
+		c.Want(":"+strconv.Itoa(pages), "DBSIZE")
+	}
+}
+
 func TestLoadThatEndsAboveTheLimitWarns(t *testing.T) {
 	dir := t.TempDir()
 	startWithSites(t, dir, 1000, 4000)

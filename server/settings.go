@@ -38,7 +38,11 @@ func (s *Server) applyEngine() error {
 		s.log.Warningf("compatible-with does not convert existing keys: an older server cannot load a snapshot that has JSON documents " +
 			"or probabilistic types. 'kvorum cli --bigkeys' counts the keys of each type.")
 	}
+	before := s.eng.Settings().Memory
 	s.eng.Apply(next)
+	if now := next.Memory; (now.Max != before.Max || now.Compression != before.Compression) && now.Max > 0 && s.eng.KS.Len() > 0 && s.eng.UsedMemory() > now.Max {
+		s.files.Dumps().BeginRefit()
+	}
 	s.front.Slowlog.SetOn(next.SlowlogUsec >= 0)
 	return nil
 }

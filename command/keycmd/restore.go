@@ -16,7 +16,7 @@ var (
 )
 
 func restoreRow(name, since, group, summary string, asking bool) *command.Spec {
-	flags := command.Write | command.DenyOOM
+	flags := command.Write | command.DenyOOM | command.Loads
 	if asking {
 		flags |= command.Asking
 	}

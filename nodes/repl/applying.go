@@ -36,15 +36,14 @@ type follower struct {
 	failed     atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
 
 	// The following fields are about the master's newest payload.
-	history   rdbfile.History               // replication history of the data
-	dbs       []*keyspace.DB                // loaded data that are not in use yet, else nil
-	libraries library.List                  // libraries of functions that belong to dbs
-	hidden    slot.Set                      // slots of dbs whose keys clients do not see
-	lost      lostChanges                   // changes that get lost when dbs come into use
-	dropped   bool                          // the old data were dropped, and clients are told that the server is loading
-	unlogged  atomic.Bool                   // the data have changed in a way that is in no stream, so the AOF does not have them
-	adopted   atomic.Bool                   // the data have replaced the old ones, and the master's stream has not begun yet
-	refitted  atomic.Pointer[chan struct{}] // is closed when the refit has ended; nil: there was none
+	history   rdbfile.History // replication history of the data
+	dbs       []*keyspace.DB  // loaded data that are not in use yet, else nil
+	libraries library.List    // libraries of functions that belong to dbs
+	hidden    slot.Set        // slots of dbs whose keys clients do not see
+	lost      lostChanges     // changes that get lost when dbs come into use
+	dropped   bool            // the old data were dropped, and clients are told that the server is loading
+	unlogged  atomic.Bool     // the data have changed in a way that is in no stream, so the AOF does not have them
+	adopted   atomic.Bool     // the data have replaced the old ones, and the master's stream has not begun yet
 
 	stagingFailed bool // the disk has not taken the last payload (staging.go); only the link's goroutine uses it
 }
@@ -178,7 +177,7 @@ func (f *follower) Adopt(offset int64, id string) {
 	f.dbs = nil
 	f.endDrop()
 	f.adopted.Store(true)
-	f.beginRefit()
+	f.node.files.Dumps().BeginRefit()
 }
 
 // Discard implements driver.Node.

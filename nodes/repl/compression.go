@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"time"
 
 	"kvorum/base/logx"
 	"kvorum/engine/upkeep"
@@ -9,6 +10,22 @@ import (
 
 // Replicas that do not compress. Snapshots and the stream have plain values, so such a replica needs as much memory as this
 // server would without value-compression, and may not have it.
+
+// refitAliveEvery is how often a link that waits for a refit shows that it lives.
+const refitAliveEvery = 100 * time.Millisecond
+
+// Fit implements driver.Node. The refit outlasts the link: a replica that is promoted meanwhile would evict keys that fit.
+func (f *follower) Fit(ctx context.Context, alive func()) {
+	for done := f.node.files.Dumps().Refitting(); done != nil && f.adopted.Load(); alive() {
+		select {
+		case <-done:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(refitAliveEvery):
+		}
+	}
+}
 
 // askCompressionLocked asks each new replica once whether it compresses values, if this server does. r.mu is held.
 func (r *Node) askCompressionLocked() {

@@ -383,7 +383,9 @@ func (r *Node) ResizeStream() { r.KeepOnDisk(true) }
 
 // Stopped implements driver.Node.
 func (r *Node) Stopped() {
-	r.awaitRefit()
+	if done := r.files.Dumps().Refitting(); done != nil {
+		<-done
+	}
 	r.onDisk.end()
 }
 

@@ -74,6 +74,13 @@ func (a *applier) isCompressingReplica(changed []rules.Entry) bool {
 	return a.o.Engine.IsReplica() && strings.EqualFold(value, "yes")
 }
 
+func (a *applier) fitsOnlyCompressed() bool {
+	eng := a.o.Engine
+	_, saved := eng.KS.Compressed()
+	most := eng.Settings().Memory.Max
+	return saved > 0 && most > 0 && eng.UsedMemory()+saved > most
+}
+
 // knowsSize is false while a starting node has not loaded its data.
 func (a *applier) knowsSize() bool { return a.serving || a.loaded }
 

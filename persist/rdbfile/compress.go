@@ -54,8 +54,8 @@ func (d *Dumps) FitLoaded(exclusive bool) error {
 		return nil
 	}
 	if used, limit, above := d.excess(); above {
-		d.log.Noticef("The loaded dataset needs %s, and maxmemory is %s: compressing it again", used, limit)
-		defer d.log.Noticef("Finished compressing the loaded dataset")
+		d.log.Noticef("The dataset needs %s, and maxmemory is %s: compressing it again", used, limit)
+		defer d.log.Noticef("Finished compressing the dataset")
 	}
 	var pass command.Pass = command.NoPass{}
 	if !exclusive {

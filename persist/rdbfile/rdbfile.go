@@ -70,6 +70,7 @@ type Dumps struct {
 	stop  <-chan struct{}
 	guard func(run func())
 	aux   func(offset int64) [][2]string
+	refit refit
 
 	FS          vfs.FS                   // file system with the files; tests set another one before they load data
 	Settings    atomic.Pointer[Settings] // read without the lock of the configuration, because commands may not wait for it
