@@ -50,7 +50,7 @@ func (op Import) run(s *session) error {
 	}
 	job := &ingest.Job{
 		What: what, Pattern: s.source.Pattern, Replace: s.Replace, Move: !s.source.Copy && s.source.File == "", Resume: s.Resume, Databases: s.source.Databases,
-		DropSearchIndexes: s.source.DropSearchIndexes, AllowDifferences: s.Yes,
+		DropSearchIndexes: s.source.DropSearchIndexes, AllowDifferences: s.source.AllowDifferences,
 		Out: ingest.Messages{Writer: s.Out, Terminal: isTerminal(s.Out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
 	}
 	if job.Journal, err = journalPath(what, first.address()); err != nil {

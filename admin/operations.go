@@ -95,4 +95,5 @@ type Import struct {
 	Copy           bool   // the source keeps its keys
 
 	DropSearchIndexes bool // a source with search indexes is accepted
+	AllowDifferences  bool // so is an AOF whose commands fail, or whose result is uncertain
 }

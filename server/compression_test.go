@@ -156,7 +156,7 @@ func TestLoadThatEndsAboveTheLimitWarns(t *testing.T) {
 	dir := t.TempDir()
 	startWithSites(t, dir, 1000, 4000)
 	in := servertest.StartOn(t, vfs.OS{}, "dir "+dir, "value-compression yes", "maxmemory 2mb", `save ""`)
-	awaitLog(t, in.Log.String, `The loaded dataset needs \S+ with value-compression, but maxmemory is 2\.00M`)
+	awaitLog(t, in.Log.String, `The dataset needs \S+ with value-compression, but maxmemory is 2\.00M`)
 }
 
 // startCrowdedMaster returns a master with compression, and its port.

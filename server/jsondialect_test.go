@@ -221,3 +221,16 @@ func TestValkeyGetsNoJSONWritesFromItsAbsence(t *testing.T) {
 		}
 	}
 }
+
+func TestValkeyJoinsNoSnapshotFromBeforeAJSONWrite(t *testing.T) {
+	s := servertest.Start(t, "repl-diskless-sync-delay 0", "rdb-key-save-delay 100000000")
+	c, other, valkey := s.Dial(), s.Dial(), s.Dial()
+	c.Want("+OK", "JSON.SET", "k", "$", "{}")
+	other.Want("+OK", "REPLCONF", "capa", "eof", "capa", "psync2")
+	other.Do("PSYNC", "?", "-1")
+	c.Want("+OK", "JSON.MERGE", "k", "$", `{"a":1}`)
+	valkey.Want("+OK", "REPLCONF", "capa", "eof", "capa", "psync2")
+	valkey.Do("REPLCONF", "version", "9.1.0")
+	valkey.Send("PSYNC", "?", "-1")
+	awaitLog(t, s.Log.String, "Waiting for next BGSAVE")
+}

@@ -36,7 +36,7 @@ func (j *Job) checkReplay(ctx context.Context, p *Private) error {
 	}
 	problem := fmt.Sprintf("%d commands of the AOF have failed, and %d may have had another result on the server that executed them", failed, uncertain)
 	if !j.AllowDifferences {
-		return fmt.Errorf("[ERR] Nothing was imported: %s. Import its RDB file or the server itself, or add --yes", problem)
+		return fmt.Errorf("[ERR] Nothing was imported: %s. Import its RDB file or the server itself, or add --allow-differences", problem)
 	}
 	j.Out.Warn("*** %s.\n", problem)
 	return nil

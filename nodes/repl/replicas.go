@@ -110,7 +110,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	}
 	r.warnOfOtherProduct(rc, sess.Replica.IsValkey9())
 	if rc.valkey {
-		r.admitValkey(rc, &req)
+		info.Fresh = r.admitValkey(rc, &req)
 	}
 	if req.Old {
 		rc.ackedUpTo = math.MaxInt64 // such a replica never acknowledges

@@ -14,11 +14,13 @@ func (r *Node) beginValkeyLink() (unsuited bool) {
 	return unsuited
 }
 
-// admitValkey counts a replica that is Valkey, and makes its request one for a full resync if it would get such writes.
-func (r *Node) admitValkey(rc *replicaConn, req *command.StreamRequest) {
+// admitValkey counts a replica that is Valkey, and makes its request one for a full resync if it would get such writes. fresh says
+// that they may also follow a snapshot that is under way.
+func (r *Node) admitValkey(rc *replicaConn, req *command.StreamRequest) (fresh bool) {
 	unsuited := r.beginValkeyLink()
 	if req.ID != "?" && !req.Failover && (unsuited || req.Offset <= r.unsuitedUpTo.Load()) {
 		r.log.Noticef("Replica %s is Valkey and gets a full resync: it could skip JSON writes that were made while it was away", rc.name)
 		req.ID, req.Offset = "?", -1
 	}
+	return unsuited || r.unsuitedUpTo.Load() > 0
 }

@@ -106,8 +106,8 @@ func (a *applier) completeSetting(set rules.Set, e *rules.Entry) error {
 			return errors.New(strings.TrimPrefix(err.Error(), "ERR "))
 		}
 	}
-	if name == compression && !trial.Bool(name) && a.fitsOnlyCompressed() {
-		return errors.New("The data fit into maxmemory only with value-compression, so the next start would evict keys or refuse writes: raise the limit first")
+	if name == compression && !trial.Bool(name) && a.fitsOnlyCompressed(set) {
+		return errors.New("The data fit into maxmemory only with value-compression, so the next start would evict keys or refuse writes: raise the limit first, as a shared setting if it is one")
 	}
 	a.asked[name] = question{e.Value, time.Now()}
 	if name == "client-output-buffer-limit" { // a value may name only some classes, and the entry must not depend on earlier ones

@@ -74,10 +74,14 @@ func (a *applier) isCompressingReplica(changed []rules.Entry) bool {
 	return a.o.Engine.IsReplica() && strings.EqualFold(value, "yes")
 }
 
-func (a *applier) fitsOnlyCompressed() bool {
+// fitsOnlyCompressed reports whether the uncompressed data exceed the limit of the next start.
+func (a *applier) fitsOnlyCompressed(set rules.Set) bool {
 	eng := a.o.Engine
 	_, saved := eng.KS.Compressed()
 	most := eng.Settings().Memory.Max
+	if e, shared := set.Find(rules.Key{Kind: rules.Setting, Name: limit}); shared && !e.Deleted {
+		most = limitOf(e.Value)
+	}
 	return saved > 0 && most > 0 && eng.UsedMemory()+saved > most
 }
 
@@ -114,11 +118,16 @@ func (a *applier) wouldEvict(name, value string, limitHeld bool) bool {
 		widens := old == "noeviction" && value != old || strings.HasPrefix(old, "volatile") && strings.HasPrefix(value, "allkeys")
 		return widens && (now > 0 || limitHeld)
 	}
-	trial := config.New(config.Options{})
-	_ = trial.Set([][2]string{{limit, value}}, config.SetContext{}) // an invalid value is reported when it is set
-	next := trial.Int(limit)
+	next := limitOf(value)
 	if a.o.Engine.IsReplica() && a.knowsSize() {
 		used -= used / replicaExcess
 	}
 	return next > 0 && next < used && (now == 0 || next < now)
+}
+
+// limitOf returns the bytes of a value of maxmemory.
+func limitOf(value string) int64 {
+	trial := config.New(config.Options{})
+	_ = trial.Set([][2]string{{limit, value}}, config.SetContext{}) // an invalid value is reported when it is set
+	return trial.Int(limit)
 }

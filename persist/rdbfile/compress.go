@@ -73,7 +73,7 @@ func (d *Dumps) FitLoaded(exclusive bool) error {
 		refit.Train(d.eng.Shared)
 	}
 	if used, limit, above := d.excess(); above {
-		d.log.Warningf("WARNING: The loaded dataset needs %s with value-compression, but maxmemory is %s. A master evicts keys or "+
+		d.log.Warningf("WARNING: The dataset needs %s with value-compression, but maxmemory is %s. A master evicts keys or "+
 			"refuses writes for the excess, depending on maxmemory-policy.", used, limit)
 	}
 	return nil

@@ -36,7 +36,7 @@ func commands() []subcommand {
 		{"meet", -1, meetOperation, "host1:port1 ... hostN:portN", ""},
 		{"call", -2, callOperation, "host:port command arg arg .. arg", "only-masters,only-replicas"},
 		{"set-timeout", 2, setTimeoutOperation, "host:port milliseconds", ""},
-		{"import", 1, importOperation, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,drop-search-indexes,resume,from-pool <arg>,from-codis <arg>,pool <arg>,strays <leave|take>,leftovers <delete|keep>,same-pool,hold <arg>,back,prefer <cluster|old>,close"},
+		{"import", 1, importOperation, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,drop-search-indexes,allow-differences,resume,from-pool <arg>,from-codis <arg>,pool <arg>,strays <leave|take>,leftovers <delete|keep>,same-pool,hold <arg>,back,prefer <cluster|old>,close"},
 		{"backup", 2, backupOperation, "host:port backup_directory", ""},
 		{"help", 0, nil, "", ""},
 	}

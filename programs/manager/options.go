@@ -168,6 +168,7 @@ var importRows = []option{
 	{names: "databases", value: "N,...", help: "databases to import (0); all for all of them", set: setDatabases},
 	textOption("pattern", "PATTERN", "import only keys that match; needs --copy", func(o *options) *string { return &o.source.Pattern }),
 	flagOption("drop-search-indexes", "import the keys of a source that has search indexes, without the indexes", func(o *options) *bool { return &o.source.DropSearchIndexes }),
+	flagOption("allow-differences", "import an AOF even if commands of it fail, or may have had another result on its server", func(o *options) *bool { return &o.source.AllowDifferences }),
 }
 
 var poolRows = []option{

@@ -249,7 +249,7 @@ func (side *masterSide) attach(p *Peer) {
 			return
 		}
 		side.takeSnapshot()
-	case s.filter != p.Info.Filter:
+	case s.filter != p.Info.Filter, s.begun && p.Info.Fresh:
 		side.m.notice("Can't attach the replica to the current BGSAVE. Waiting for next BGSAVE for SYNC")
 	case s.begun:
 		side.giveSnapshot(p)

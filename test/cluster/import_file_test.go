@@ -403,5 +403,5 @@ func TestImportOfAnAOFWithAFailingCommandNeedsConsent(t *testing.T) {
 	if keys := to.Ask("DBSIZE"); keys != "0" {
 		t.Errorf("%s keys", keys)
 	}
-	wantManager(t, 0, "1 commands of the AOF have failed", "import", to.address(), "--from-file", path, "--yes")
+	wantManager(t, 0, "1 commands of the AOF have failed", "import", to.address(), "--from-file", path, "--allow-differences")
 }

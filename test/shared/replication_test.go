@@ -306,7 +306,10 @@ func TestNewReplicaTakesALimitThatNeedsCompression(t *testing.T) {
 	for first := 0; first < 30000; first += 1000 {
 		master.Must("EVAL", fill, "0", strconv.Itoa(first))
 	}
-	at(t, master).fails("raise the limit first", "set", "config", "value-compression", "no")
+	for _, local := range []string{"21000000", limit} { // the shared limit returns at the next start
+		master.Must("CONFIG", "SET", "maxmemory", local)
+		at(t, master).fails("raise the limit first", "set", "config", "value-compression", "no")
+	}
 	replica.Must("REPLICAOF", master.Host, strconv.Itoa(master.Port))
 	at(t, master).await("status")
 	wait.For(t, "the limit on the replica", func() bool { return setting(replica, "maxmemory") == limit })
