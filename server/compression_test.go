@@ -22,6 +22,13 @@ const (
 
 var crowdedConfig = []string{"value-compression yes", "maxmemory " + strconv.Itoa(crowdedLimit), "maxmemory-policy allkeys-lru", `save ""`}
 
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("makes several passes over the data, which takes minutes with the race detector")
+	}
+}
+
 // storeSessions stores the sessions from .. to-1.
 func storeSessions(t *testing.T, c *servertest.Conn, from, to int) {
 	t.Helper()
@@ -52,6 +59,7 @@ func wantAllWithinLimit(t *testing.T, c *servertest.Conn, digest string) {
 }
 
 func TestCompressedServerStartsAgainWithinItsLimit(t *testing.T) {
+	skipIfShort(t)
 	for name, lines := range map[string][]string{"RDB": nil, "AOF": {"appendonly yes", "auto-aof-rewrite-percentage 0"}} {
 		t.Run(name, func(t *testing.T) {
 			lines = append(append(lines, crowdedConfig...), "dir "+t.TempDir())
@@ -90,11 +98,9 @@ func startWithSites(t *testing.T, dir string, sites, pages int) (*servertest.Con
 
 // The pages fit with a dictionary for each site, as a server has that gets one site after the other. A load brings them mixed.
 func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
+	skipIfShort(t)
 	for _, sites := range []int{6, 16} { // 16 are more than one extended dictionary holds
 		t.Run(strconv.Itoa(sites), func(t *testing.T) {
-			if sites > 6 && testing.Short() {
-				t.Skip("takes several passes over the data")
-			}
 			const pages = 32_000
 			dir := t.TempDir()
 			master, port := startWithSites(t, dir, sites, pages)
@@ -115,9 +121,7 @@ func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
 }
 
 func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several passes over the data")
-	}
+	skipIfShort(t)
 	const pages = 32_000
 	_, port := startWithSites(t, t.TempDir(), 16, pages)
 	replica := servertest.Start(t, append([]string{"replicaof 127.0.0.1 " + port, "repl-backlog-size 16kb"}, crowdedConfig...)...).Dial()
@@ -129,9 +133,7 @@ func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
 }
 
 func TestMixedDataFitIntoALoweredLimitAndArriveByRestore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several passes over the data")
-	}
+	skipIfShort(t)
 	const pages, pipeline = 32_000, 200
 	source, _ := startWithSites(t, t.TempDir(), 6, pages)
 	target := servertest.Start(t, crowdedConfig...).Dial()
@@ -193,6 +195,7 @@ func TestMasterWarnsOfReplicaThatDoesNotCompress(t *testing.T) {
 }
 
 func TestDoctorEstimatesWhatCompressionSaves(t *testing.T) {
+	skipIfShort(t)
 	c := servertest.Start(t).Dial()
 	if c.Info("value_compression_enabled") != "0" {
 		t.Skip("the build tag compressall turns compression on everywhere")
