@@ -14,6 +14,7 @@ import (
 	"kvorum/bench/launch"
 	"kvorum/bench/load"
 	"kvorum/bench/proc"
+	"kvorum/bench/turns"
 	"kvorum/programs/loadgen/drive"
 )
 
@@ -154,6 +155,14 @@ func (r *run) compress(data dataset, keys int, shrinks bool) (resident []int64, 
 		}
 	}
 	return resident, nil
+}
+
+func compressedTurns(ctx context.Context, t *turns.Bench) error {
+	data, err := movies(ctx)
+	if err != nil {
+		return err
+	}
+	return t.Compressed(ctx, func(n int) string { return data.words(n)[0] })
 }
 
 func compressSpeedScenario() *scenario {

@@ -84,7 +84,7 @@ func realMain() int {
 	o := &options{}
 	var run, md, module string
 	var list, strict bool
-	var bursts, depth, syncs, logged, scriptBursts, rights, modules int
+	var bursts, depth, syncs, logged, scriptBursts, rights, modules, compressed int
 	o.defineFlags()
 	flag.StringVar(&run, "run", "", "`regexp` of the rows to run, matched against scenario/figure")
 	flag.StringVar(&md, "md", "", "`file` that gets the markdown (standard output always gets it)")
@@ -97,6 +97,7 @@ func realMain() int {
 	flag.IntVar(&scriptBursts, "scripts", 0, "instead of the rows: scripts in `n` short bursts in turn, both servers up; -run selects scripts")
 	flag.IntVar(&rights, "rights", 0, "instead of the rows: GET and SET by a user with 20 rules and by one with all rights, in `n` short bursts in turn")
 	flag.IntVar(&modules, "modules", 0, "instead of the rows: JSON or Bloom filters in `n` short bursts in turn, beside a peer that loads -module")
+	flag.IntVar(&compressed, "compressed", 0, "instead of the rows: hot and idle keys with value-compression in `n` short bursts in turn")
 	flag.StringVar(&module, "module", "", "library `file` of valkey-json or RedisBloom, for -modules")
 	flag.Parse()
 
@@ -119,6 +120,7 @@ func realMain() int {
 		{bursts, func(ctx context.Context) error { return t.Commands(ctx, depth) }},
 		{syncs, t.Syncs}, {logged, t.Logged}, {scriptBursts, t.Scripts}, {rights, t.Rights},
 		{modules, func(ctx context.Context) error { return t.Modules(ctx, module) }},
+		{compressed, func(ctx context.Context) error { return compressedTurns(ctx, &t) }},
 	} {
 		if special.bursts == 0 {
 			continue
