@@ -524,6 +524,8 @@ func (m *Machine) fenced(e Asked) {
 		refusal := m.message("")
 		refusal.Twin = true
 		m.do(Answer{e.Call, refusal})
+	case order == 0 && m.following.joined:
+		answer() // the request is late. A full resync hides the history, and a name would replace the master's
 	case order == 0:
 		m.name(answer) // this server may have started again since it promised
 	default:

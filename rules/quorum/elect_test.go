@@ -18,3 +18,18 @@ func TestCandidateGivesUpASourceThatHasRestarted(t *testing.T) {
 		t.Error("the candidate still waits for the offset 500")
 	}
 }
+
+// The request of the winner comes when this member already loads its snapshot, and so shows no history. With a replication ID of its own
+// it would never count as caught up.
+func TestLateRequestForAPromiseNamesNoDataOfAFollower(t *testing.T) {
+	_, saved := savedState(t)
+	saved.Promise.By = "winner"
+	for _, joined := range []bool{false, true} {
+		m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
+		m.following.joined = joined
+		m.fenced(Asked{Call: 1, Message: Message{ID: "winner", Promise: saved.Promise}})
+		if _, named := m.out[0].Do.(Name); named == joined {
+			t.Errorf("follows a master: %v; action %#v", joined, m.out[0].Do)
+		}
+	}
+}
