@@ -169,6 +169,7 @@ func startCrowdedMaster(t *testing.T) (*servertest.Instance, string) {
 }
 
 func TestReplicasOfCompressedServerStayWithinItsLimit(t *testing.T) {
+	skipIfShort(t)
 	in, port := startCrowdedMaster(t)
 	master := in.Dial()
 	follow := func() *servertest.Conn {

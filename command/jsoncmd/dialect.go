@@ -31,6 +31,13 @@ func (x *call) chooseDialect() {
 	}
 }
 
+// reviewDialect ends a write. If Valkey has connected while it ran, nobody has noted whether it suits Valkey, so it is taken not to.
+func (x *call) reviewDialect() {
+	if !x.strict && x.changed && !x.Sess.Replays() && x.World.FeedsValkey() && x.DB.Find(x.Keys[0]).OK() {
+		x.dialect, x.varies = command.DialectValkey, true
+	}
+}
+
 // valkeyLacks notes that Valkey would reject the command.
 func (x *call) valkeyLacks() { x.varies = x.varies || x.strict }
 

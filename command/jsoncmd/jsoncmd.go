@@ -80,6 +80,7 @@ func row(run func(*call), s command.Spec) *command.Spec {
 	s.Handler = func(c *command.Ctx) {
 		x := begin(c)
 		run(x)
+		x.reviewDialect()
 		if x.dialect == command.DialectValkey {
 			x.settleDialect()
 		}

@@ -27,7 +27,7 @@ type PeerInfo struct {
 	Bound    bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
 	RDBOnly  bool   // the replica wants a snapshot without the stream behind it
 	Observer bool   // the follower counts for nothing (observer.go)
-	Fresh    bool   // the replica must not get a snapshot that has begun already
+	Fresh    bool   // the replica must not get a snapshot that was ordered before it came
 	Filter   string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
 }
 

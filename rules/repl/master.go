@@ -52,6 +52,7 @@ type Peer struct {
 	eof      bool   // the snapshot for the replica ends with a mark and can be sent while it is made
 	end      int64  // end of the stream at its last acknowledgement
 	syncing  bool   // in a full synchronization: it has not loaded its data yet
+	tooOld   uint64 // number of the last snapshot that the replica must not get; see PeerInfo.Fresh
 }
 
 // snapshot is a snapshot for replicas that is being made.
@@ -227,6 +228,9 @@ func (side *masterSide) full(p *Peer) {
 	side.fullSyncs++
 	p.eof, p.syncing = p.Info.EOF && (side.m.cfg.DisklessSync || p.Info.Filter != ""), true
 	p.State = PeerWaiting
+	if p.Info.Fresh {
+		p.tooOld = side.number
+	}
 	if len(side.peers) == 0 && !side.m.kept {
 		side.m.freshID()
 		side.m.notice("Replication backlog created, my new replication IDs are '%s' and '%s'", side.m.id, side.m.id2)
@@ -249,7 +253,7 @@ func (side *masterSide) attach(p *Peer) {
 			return
 		}
 		side.takeSnapshot()
-	case s.filter != p.Info.Filter, s.begun && p.Info.Fresh:
+	case s.filter != p.Info.Filter, s.number <= p.tooOld:
 		side.m.notice("Can't attach the replica to the current BGSAVE. Waiting for next BGSAVE for SYNC")
 	case s.begun:
 		side.giveSnapshot(p)
@@ -323,7 +327,7 @@ func (side *masterSide) snapshotBegun(e SnapshotBegun) {
 	}
 	s.begun, s.offset = true, e.Offset
 	for _, p := range side.peers {
-		if p.State == PeerWaiting && p.Info.Filter == s.filter {
+		if p.State == PeerWaiting && p.Info.Filter == s.filter && s.number > p.tooOld {
 			side.giveSnapshot(p)
 		}
 	}
@@ -488,7 +492,7 @@ func (side *masterSide) forget(p *Peer, why string) {
 // wanted reports whether any replica gets this snapshot or waits for it.
 func (side *masterSide) wanted(s *snapshot) bool {
 	for _, p := range side.peers {
-		if p.State == PeerTaking && p.snapshot == s.number || p.State == PeerWaiting && p.Info.Filter == s.filter {
+		if p.State == PeerTaking && p.snapshot == s.number || p.State == PeerWaiting && p.Info.Filter == s.filter && s.number > p.tooOld {
 			return true
 		}
 	}
