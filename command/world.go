@@ -12,7 +12,7 @@ type World interface {
 	SlowScript() (refusal string)
 	// Dialect returns where the JSON commands come from that the server replays.
 	Dialect() Dialect
-	// FeedsValkey precedes a JSON write, and reports whether a replica or the master is Valkey. If not, the write is remembered as one that
+	// FeedsValkey is called for each JSON write, and reports whether a replica or the master is Valkey. If not, the write is remembered as one that
 	// Valkey must not get by a partial resync.
 	FeedsValkey() bool
 	// HasRoomForCopy reports whether a temporary copy of so many bytes would evict no keys, or very few.

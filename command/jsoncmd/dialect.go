@@ -16,7 +16,7 @@ import (
 //
 // Data that have come from Valkey keep its dialect, because an AOF, a backup or another replica may go on replaying this
 // server's commands as Valkey's. So there a client's command on which the products disagree is fed as its result.
-// While Valkey itself is a replica, so is each one that it lacks, and each one with more than names and indexes in its path.
+// While a replica is Valkey, that also holds for commands that Valkey lacks, and for paths with more than names and indexes.
 //
 // COMPAT: json-dialects: Redis and Valkey replay each command with their own meaning.
 
@@ -24,7 +24,7 @@ func (x *call) chooseDialect() {
 	x.dialect, x.strict, x.varies, x.unsure = command.DialectOwn, false, false, false
 	switch {
 	case x.Spec.Flags&command.Write == 0:
-	case x.World.FeedsValkey() && !x.Sess.Replays():
+	case x.World.FeedsValkey() && !x.Sess.Replays(): // in this order: FeedsValkey must also note a replayed write
 		x.dialect, x.strict = command.DialectValkey, true
 	default:
 		x.dialect = x.World.Dialect()

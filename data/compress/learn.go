@@ -86,8 +86,8 @@ func (l *learner) watch(plainSize, dataSize int) {
 	}
 }
 
-// EndSample says that no more values are to be expected for now. A sample that is not full becomes ready if it promises a
-// better dictionary than the last one.
+// EndSample says that the sweep has no more values to offer. A sample that is not full becomes ready for training if it has
+// at least twice as many values as the last one.
 func (s *Store) EndSample() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -84,7 +84,7 @@ func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (
 	return s.squeeze(l, &k.compressor.Compressor, job)
 }
 
-// MakeFit precedes a write of a log or a master, which is neither refused nor makes room by eviction, and RESTORE. It compresses values if
+// MakeFit precedes RESTORE, and a write of a log or a master, which is neither refused nor makes room by eviction. It compresses values if
 // memory is getting short. The caller holds no lock.
 func (k *Keeper) MakeFit(args [][]byte) {
 	co := &k.compressor
