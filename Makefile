@@ -247,14 +247,14 @@ bench: build
 random: deps
 	$(GO) test -count=1 -timeout 0 ./test/conformance -time $(RANDOMTIME) $(RANDOMFLAGS)
 
-# The build tag compressall has debug-value-compression in force everywhere. Tests that count allocations or look into records are left out.
+# The build tag compressall has debug-value-compression in force everywhere. Tests that count allocations or bytes, or look into records, are left out.
 COMPRESSED = -tags 'compressall $(COMPRESSTAGS)' $(COMPRESSFLAGS)
 compressed: export KVORUM_SERVER := $(CURDIR)/bin/kvorum-compressall
 compressed: export CGO_ENABLED := $(if $(filter -race,$(COMPRESSFLAGS)),1,0)
 compressed: deps
 	$(GO) build $(COMPRESSED) -o '$(CURDIR)/bin/kvorum-compressall' ./cmd/kvorum
 	$(GOTEST) $(COMPRESSED) -count=1 ./command/all -skip 'EveryType|DoNotAllocate'
-	$(GOTEST) $(COMPRESSED) -count=1 ./engine -run 'Snapshot|Long|Block|Replica|Feed'
+	$(GOTEST) $(COMPRESSED) -count=1 ./engine -run 'Snapshot|Long|Block|Replica|Feed' -skip Eviction
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/conformance -run 'Streams|Storm|Tracking'
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/rdb ./test/metamorphic ./test/crash
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/interop -run 'Replica|Chain|Restart|Log|Migrate'

@@ -284,6 +284,17 @@ func TestLargeWriteIsFollowedByCompression(t *testing.T) {
 	c.read(0, 9000)
 }
 
+func TestNoClientPaysForALoweredLimit(t *testing.T) {
+	c := newSqueezed(t)
+	c.fill(7000, func(key string, n int) []string { return []string{"SET", key, samples.Session(c.seed, n)} })
+	c.set(func(l *upkeep.Limit) { l.Max, l.Usec = l.Max*2/3, 0 })
+	before := c.UsedMemory()
+	c.wantNoEviction("by the first write")
+	if freed := before - c.UsedMemory(); freed > before/32 {
+		t.Errorf("one SET has waited until %d of %d bytes were freed", freed, before)
+	}
+}
+
 func TestValuesAreCompressedWhileFlushedDataAreFreed(t *testing.T) {
 	c := newSqueezed(t)
 	c.fill(10_000, func(key string, n int) []string {

@@ -43,7 +43,8 @@ const (
 type squeeze struct {
 	groups        int   // finished in this round
 	saved, looked int64 // in this round
-	least         int64 // smallest excess over maxmemory in this round
+	least         int64 // smallest excess over maxmemory in this round ...
+	limit         int64 // ... since it has this value
 	lastStep      int64 // ticks
 
 	resting   bool
@@ -167,6 +168,9 @@ func (s *Shared) beginSqueeze(l *Limit, excess int64, atLimit bool) (least int64
 	if begins {
 		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, math.MaxInt64, now
 		q.epoch = s.ks.Dictionaries().Epoch()
+	}
+	if q.limit != l.Max { // the excess over a lowered limit is no growth, for which one client would have to wait
+		q.limit, q.least = l.Max, math.MaxInt64
 	}
 	q.least = min(q.least, max(excess, 0))
 	return q.least, true
