@@ -12,6 +12,7 @@ type dialect struct {
 	uncertain atomic.Int64
 	valkeys   atomic.Int32 // replication links with Valkey
 	unsuited  atomic.Bool  // JSON was written without such a link, since the last one began
+	linked    atomic.Bool  // JSON was written with such a link, since the last call of WroteJSONWithValkey
 }
 
 // Dialect implements command.World.
@@ -23,11 +24,22 @@ func (e *Engine) SetDialect(d command.Dialect) { e.dialect.origin.Store(uint32(d
 // FeedsValkey implements command.World.
 func (e *Engine) FeedsValkey() bool {
 	d := &e.dialect
-	if d.valkeys.Load() == 0 && !d.unsuited.Load() {
-		d.unsuited.Store(true)
+	if d.valkeys.Load() == 0 {
+		if !d.unsuited.Load() {
+			d.unsuited.Store(true)
+		}
+		if d.valkeys.Load() == 0 { // read again: a link that begins meanwhile either sees the mark, or is seen here
+			return false
+		}
 	}
-	return d.valkeys.Load() > 0 // read again: a link that begins meanwhile either sees the mark, or is seen here
+	if !d.linked.Load() {
+		d.linked.Store(true)
+	}
+	return true
 }
+
+// WroteJSONWithValkey reports whether FeedsValkey has returned true since the last call.
+func (e *Engine) WroteJSONWithValkey() bool { return e.dialect.linked.Swap(false) }
 
 // BeginValkeyLink counts a replica or a master that is Valkey, until EndValkeyLink. It reports whether the stream has got JSON writes
 // that do not suit Valkey since the last call.

@@ -181,6 +181,19 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 	}
 }
 
+func TestLongJSONWriteIsFedAsItsDocumentIfValkeyConnectsMeanwhile(t *testing.T) {
+	b, told := changeBed(t)
+	finish := b.beginAfter(func() { b.fillKind("json", "k") }, `JSON.MERGE k $[*] {"m":1}`)
+	told.lines = nil
+	if !b.e.BeginValkeyLink() {
+		t.Error("Valkey may continue its stream")
+	}
+	finish()
+	if fed := strings.Join(told.lines, "\n"); strings.Contains(fed, "JSON.MERGE") || !strings.Contains(fed, `"JSON.SET" "k" "$"`) {
+		t.Errorf("%.200s", fed)
+	}
+}
+
 // SPOP in slices takes what it replies, and feeds that: until it is over others see the set
 // as it was.
 func TestALongPopTakesWhatItReplies(t *testing.T) {

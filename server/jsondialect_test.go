@@ -234,3 +234,27 @@ func TestValkeyJoinsNoSnapshotFromBeforeAJSONWrite(t *testing.T) {
 	valkey.Send("PSYNC", "?", "-1")
 	awaitLog(t, s.Log.String, "Waiting for next BGSAVE")
 }
+
+// A script feeds its writes when it ends. So a JSON write that the first Valkey has found may lie just behind the end of the stream.
+func TestValkeyContinuesNoStreamAtTheOffsetOfAnUnsuitedWrite(t *testing.T) {
+	s := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-ping-replica-period 3600")
+	c := s.Dial()
+	askAsValkey(s, "?", "-1")
+	c.Do("CLIENT", "KILL", "TYPE", "replica")
+	awaitInfo(t, c, "connected_slaves", "0")
+	c.Want("+OK", "JSON.SET", "k", "$", "{}")
+	askAsValkey(s, "?", "-1")
+	if answer := askAsValkey(s, c.Info("master_replid"), fmt.Sprint(atoi(t, c.Info("master_repl_offset"))+1)); answer != "+FULLRESYNC" {
+		t.Error(answer)
+	}
+}
+
+func TestReplicaWarnsOfJSONWritesThatItRelaysToValkey(t *testing.T) {
+	m := newScripted(t)
+	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "repl-diskless-sync-delay 0")
+	m.resync(payloadWith(byKvorum))
+	awaitInfo(t, s.Dial(), "master_link_status", "up")
+	askAsValkey(s, "?", "-1")
+	m.conn.Write(streamOf(`JSON.MERGE k $ {"a":1}`))
+	awaitLog(t, s.Log.String, "is Valkey and gets the JSON writes")
+}

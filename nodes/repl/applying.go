@@ -30,7 +30,7 @@ type follower struct {
 	node       *Node
 	apply      *applier                   // executes the master's stream; only the link's goroutine uses it
 	link       atomic.Pointer[masterConn] // link to the master while the stream is executed, else nil
-	fromValkey bool                       // the master of that link is Valkey; only the link's goroutine uses it
+	fromValkey atomic.Bool                // the master of that link is Valkey
 	received   transferred
 	held       atomic.Int64                      // bytes of the stream that are read but must wait before they are executed
 	failed     atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
@@ -197,7 +197,7 @@ func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 		f.node.eng.SetDialect(command.DialectValkey)
 		f.node.beginValkeyLink()
 	}
-	f.fromValkey = fromValkey
+	f.fromValkey.Store(fromValkey)
 	f.apply.worker = f.node.eng.NewWorker()
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link
@@ -262,7 +262,7 @@ func (f *follower) Hold(waiting int) bool {
 
 // EndApply implements driver.Node.
 func (f *follower) EndApply() {
-	if f.fromValkey {
+	if f.fromValkey.Load() {
 		f.node.eng.EndValkeyLink()
 	}
 	f.held.Store(0)

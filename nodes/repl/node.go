@@ -89,10 +89,9 @@ type Node struct {
 	files *persist.Store
 	guard func(run func())
 
-	unsuitedUpTo atomic.Int64 // the stream may have JSON writes that do not suit Valkey up to this offset
-	opts         Options
-	driver       *driver.Driver
-	group        Group
+	opts   Options
+	driver *driver.Driver
+	group  Group
 
 	confirmer confirmer
 	noteMu    sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
@@ -109,6 +108,8 @@ type Node struct {
 	advised   bool                   // adviseLogin has looked at the settings; only the driver's goroutine uses it
 	limitsAt  int64                  // monotonic milliseconds of the last checkLimits; only the driver's goroutine uses it
 	sentBytes atomic.Uint64          // bytes sent to replicas
+
+	unsuitedUpTo atomic.Int64 // JSON writes that do not suit Valkey may follow a PSYNC of up to this offset; 0: none
 }
 
 // New makes the machine of replication and its driver. Attach must be called next; nothing happens

@@ -53,6 +53,7 @@ func (r *Node) AskVersions() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.askCompressionLocked()
+	r.warnOfRelayedJSONLocked()
 	for _, rc := range r.peers {
 		if rc.newEnough || rc.port == 0 { // port 0: nobody knows where the replica listens
 			continue

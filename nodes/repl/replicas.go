@@ -54,6 +54,7 @@ type replicaConn struct {
 	tooOld   string // name and version of a replica that cannot follow; "" for others
 
 	askedCompression bool // see compression.go
+	warnedOfJSON     bool // see valkeyjson.go
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory

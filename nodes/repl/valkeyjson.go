@@ -9,7 +9,8 @@ import "kvorum/command"
 func (r *Node) beginValkeyLink() (unsuited bool) {
 	unsuited = r.eng.BeginValkeyLink()
 	if unsuited {
-		r.unsuitedUpTo.Store(r.eng.Feed.Offset())
+		// Such a write may still be on its way to the feed, as that of a running script is. So the next byte counts, too.
+		r.unsuitedUpTo.Store(r.eng.Feed.Offset() + 1)
 	}
 	return unsuited
 }
@@ -23,4 +24,18 @@ func (r *Node) admitValkey(rc *replicaConn, req *command.StreamRequest) (fresh b
 		req.ID, req.Offset = "?", -1
 	}
 	return unsuited || r.unsuitedUpTo.Load() > 0
+}
+
+// warnOfRelayedJSONLocked logs each Valkey sub-replica once that gets JSON writes of a master which does not know of it. r.mu is held.
+func (r *Node) warnOfRelayedJSONLocked() {
+	if !r.eng.WroteJSONWithValkey() || r.follower.link.Load() == nil || r.follower.fromValkey.Load() {
+		return
+	}
+	for _, rc := range r.peers {
+		if rc.valkey && !rc.warnedOfJSON {
+			rc.warnedOfJSON = true
+			r.log.Warningf("Replica %s is Valkey and gets the JSON writes of this server's master unchanged. It silently loses those that "+
+				"it lacks, such as JSON.MERGE: make it a replica of the master itself.", rc.name)
+		}
+	}
 }

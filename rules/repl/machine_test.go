@@ -437,6 +437,18 @@ func TestMasterServesReplicas(t *testing.T) {
 	}
 }
 
+// The cut of a snapshot lies between its order and SnapshotBegun, so also one that has not begun may be too old.
+func TestFreshReplicaWaitsForASnapshotThatIsOrderedAfterIt(t *testing.T) {
+	b := newBench(t, config())
+	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
+	b.step(repl.Psync{Peer: 2, ID: "?", Offset: -1, Info: repl.PeerInfo{Addr: "1.2.3.4:5", EOF: true, PSYNC2: true, Fresh: true}})
+	id, _, _ := b.m.History()
+	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
+	b.step(repl.PeerGone{Peer: 1}, "StopSnapshot{Snapshot:1}")
+	b.pass(100, "Reply{Peer:2 Text:\n}", "TakeSnapshot{Snapshot:2 Filter:}")
+	b.step(repl.SnapshotBegun{Snapshot: 2}, "Reply{Peer:2 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:2 Snapshot:2 EOF:true}")
+}
+
 func TestSnapshotThatFails(t *testing.T) {
 	b := newBench(t, config())
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
