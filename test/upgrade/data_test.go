@@ -43,6 +43,7 @@ func (c *client) fill(timed bool) {
 	c.strings()
 	c.collections()
 	c.stream()
+	c.modules()
 	if timed {
 		c.Must("HSET", "hash:timed", "a", "1", "b", "2", "c", "3")
 		c.Must("HPEXPIREAT", "hash:timed", strconv.Itoa(farFuture), "FIELDS", "2", "a", "b")
@@ -111,8 +112,46 @@ func (c *client) stream() {
 	c.Must("XGROUP", "CREATE", "stream:empty", "g", "$")
 }
 
+// modules writes JSON documents, small and large, and the probabilistic types. The filters grow beyond their first capacity.
+func (c *client) modules() {
+	c.Must("JSON.SET", "json:small", "$", `{"n":1,"f":0.1,"big":18446744073709551615,"s":"é\n","a":[true,null,{}]}`)
+	c.Must("JSON.SET", "json:large", "$", "["+strings.Repeat(`{"n":1,"a":[true,"text"]},`, 200)+"null]")
+	c.Must("PEXPIREAT", "json:large", strconv.Itoa(farFuture))
+	c.Must("BF.RESERVE", "bloom", "0.01", "50")
+	c.Must("CF.RESERVE", "cuckoo", "64")
+	c.Must("CMS.INITBYDIM", "countmin", "50", "3")
+	c.Must("TOPK.RESERVE", "topk", "5")
+	c.Must("TDIGEST.CREATE", "tdigest")
+	c.changeModules(0)
+}
+
+// changeModules changes each value of modules. The items are numbers that begin at from.
+func (c *client) changeModules(from int) {
+	item := func(i int) []string { return []string{strconv.Itoa(from + i)} }
+	counted := func(i int) []string { return append(item(i), strconv.Itoa(i+1)) }
+	c.Must("JSON.MERGE", "json:small", "$", fmt.Sprintf(`{"f":null,"m%d":[1.0]}`, from))
+	c.Must("JSON.NUMINCRBY", "json:large", "$[::50].n", "2")
+	c.many("BF.MADD", "bloom", 200, item)
+	for i := range 100 {
+		c.Must("CF.ADD", "cuckoo", item(i)[0])
+	}
+	c.many("CMS.INCRBY", "countmin", 40, counted)
+	c.many("TOPK.INCRBY", "topk", 40, counted)
+	c.many("TDIGEST.ADD", "tdigest", 40, item)
+}
+
+// questions has a read for each type of modules. A digest alone would not notice a change of a hash function.
+var questions = map[string][]string{
+	"ReJSON-RL": {"JSON.GET", "$..n"},
+	"MBbloom--": {"BF.MEXISTS", "0", "17", "99", "1000", "1039", "absent"},
+	"MBbloomCF": {"CF.MEXISTS", "0", "17", "99", "1000", "1039", "absent"},
+	"CMSk-TYPE": {"CMS.QUERY", "0", "17", "39", "1000", "1039", "absent"},
+	"TopK-TYPE": {"TOPK.COUNT", "0", "17", "39", "1000", "1039", "absent"},
+	"TDIS-TYPE": {"TDIGEST.QUANTILE", "0", "0.3", "1"},
+}
+
 // describe returns all data as lines: the database, the key, its type, its expiry time and a
-// digest of its value; for streams and hashes also what the digest does not include.
+// digest of its value; for some types also what the digest does not include.
 func (c *client) describe() (lines []string) {
 	c.T.Helper()
 	for db := range 16 {
@@ -127,6 +166,8 @@ func (c *client) describe() (lines []string) {
 				for _, g := range c.Must("XINFO", "GROUPS", k).Elems {
 					line += " " + storedText(resp.Value{Elems: g.Elems[:groupFields]}) + " " + storedText(c.Must("XPENDING", k, string(g.Elems[1].Str)))
 				}
+			case questions[kind] != nil:
+				line += " " + storedText(c.Must(slices.Insert(slices.Clone(questions[kind]), 1, k)...))
 			case strings.HasPrefix(k, "hash:timed"):
 				line += " " + storedText(c.Must("HPEXPIRETIME", k, "FIELDS", "3", "a", "c", "f7"))
 			}

@@ -15,6 +15,8 @@
 // and the records of a pool's migration, which migration_test.go describes. That of 58192e9a has only
 // a nodes.conf, a sentinel.conf, an ACL file and functions, which state_test.go describes.
 //
+// From f72d078f on, the data include JSON and the probabilistic types.
+//
 // The folder backup-1 is a repository of kvorum backup in format 1.
 //
 // A release that changes a format, or adds a command or directive, gets a folder of its own:

@@ -75,6 +75,7 @@ func writeLog(t *testing.T, preamble, to string) (lines, history []string) {
 	c.Must("APPEND", "string:2", " and more")
 	c.Must("SPOP", "set:600", "5")
 	c.Must("EXPIRE", "list:3", "100000000000")
+	c.changeModules(1000)
 	c.Must("MULTI")
 	c.Must("SET", "in a transaction", "1")
 	c.Must("INCRBYFLOAT", "in a transaction", "0.5")
