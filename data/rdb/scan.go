@@ -72,6 +72,14 @@ func (it *Item) Large() bool { return it.Kind == KindKey && it.Value == nil }
 // TypeName returns the name that redis-check-rdb prints for the type of the value.
 func (it *Item) TypeName() string { return typeName(it.Type) }
 
+// ModuleType returns the name that a module has given to the type of the value, or "" if it is no module's.
+func (it *Item) ModuleType() string {
+	if it.Type != typeModule {
+		return ""
+	}
+	return string(moduleName(it.module))
+}
+
 // TypeName returns the name that redis-check-rdb prints for the type of an item.
 func TypeName(t byte) string { return typeName(t) }
 

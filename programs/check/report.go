@@ -78,6 +78,7 @@ type report struct {
 	keys     int64
 	bytes    int64
 	types    map[string]*share
+	modules  map[string]*share // the keys of the type module-value, by their reply to TYPE
 	prefixes map[string]*share
 	due      []share  // by time to live, as in dueSpans
 	biggest  []bigKey // the largest first
@@ -93,7 +94,7 @@ var dueSpans = []struct {
 }
 
 func newReport(top int) *report {
-	r := &report{top: top, types: map[string]*share{}, prefixes: map[string]*share{}}
+	r := &report{top: top, types: map[string]*share{}, modules: map[string]*share{}, prefixes: map[string]*share{}}
 	for _, s := range dueSpans {
 		r.due = append(r.due, share{Name: s.name})
 	}
@@ -110,10 +111,10 @@ func (r *report) add(it *rdb.Item, size, nowMs int64) {
 	r.keys++
 	r.bytes += size
 	name := it.TypeName()
-	if r.types[name] == nil {
-		r.types[name] = &share{Name: name}
+	shareOf(r.types, name).count(size)
+	if module := it.ModuleType(); module != "" {
+		shareOf(r.modules, module).count(size)
 	}
-	r.types[name].count(size)
 	r.prefix(it.Key).count(size)
 	r.due[spanOf(it.Due, nowMs)].count(size)
 	if len(r.biggest) == r.top && size <= r.biggest[r.top-1].Bytes {
@@ -135,10 +136,15 @@ func (r *report) prefix(key []byte) *share {
 	if len(r.prefixes) >= prefixMax {
 		name = prefixRest
 	}
-	if r.prefixes[name] == nil {
-		r.prefixes[name] = &share{Name: name}
+	return shareOf(r.prefixes, name)
+}
+
+// shareOf returns the share of a name, which it adds if it is new.
+func shareOf(shares map[string]*share, name string) *share {
+	if shares[name] == nil {
+		shares[name] = &share{Name: name}
 	}
-	return r.prefixes[name]
+	return shares[name]
 }
 
 func spanOf(due, nowMs int64) int {
@@ -171,16 +177,24 @@ func (r *report) write(out io.Writer, asJSON bool) error {
 	if asJSON {
 		e := json.NewEncoder(out)
 		e.SetIndent("", "  ")
-		return e.Encode(map[string]any{
+		fields := map[string]any{
 			"keys": r.keys, "bytes": r.bytes, "types": sorted(r.types), "prefixes": prefixes, "due": r.due, "biggest": r.biggest,
-		})
+		}
+		if len(r.modules) > 0 {
+			fields["modules"] = sorted(r.modules)
+		}
+		return e.Encode(fields)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%d keys, %d bytes\n", r.keys, r.bytes)
 	for _, t := range []struct {
-		title string
-		rows  []share
-	}{{"type", sorted(r.types)}, {"prefix", prefixes}, {"due", r.due}} {
+		title    string
+		rows     []share
+		optional bool
+	}{{"type", sorted(r.types), false}, {"module type", sorted(r.modules), true}, {"prefix", prefixes, false}, {"due", r.due, false}} {
+		if t.optional && len(t.rows) == 0 {
+			continue
+		}
 		fmt.Fprintf(w, "\n%s\tkeys\tbytes\n", t.title)
 		for _, s := range t.rows {
 			fmt.Fprintf(w, "%s\t%d\t%d\n", quote.Printable(s.Name), s.Keys, s.Bytes)

@@ -169,3 +169,13 @@ func TestOldSettingsLoad(t *testing.T) {
 
 // several are the directives whose value is several words.
 var several = map[string]bool{"bind": true, "client-output-buffer-limit": true, "oom-score-adj-values": true, "latency-tracking-info-percentiles": true}
+
+func TestReportCountsKeysByModuleType(t *testing.T) {
+	out, err := exec.Command(peer.Binary(t), "check-rdb", "--report", "testdata/f72d078f/dump-11.rdb").Output()
+	report := strings.Join(strings.Fields(string(out)), " ")
+	for _, row := range []string{"module-value 7 ", "module type keys bytes ", "ReJSON-RL 2 ", "MBbloom-- 1 ", "TDIS-TYPE 1 "} {
+		if err != nil || !strings.Contains(report, row) {
+			t.Errorf("%v: no %q in\n%s", err, row, out)
+		}
+	}
+}
