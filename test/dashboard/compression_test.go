@@ -24,3 +24,19 @@ func TestMemoryTabShowsCompression(t *testing.T) {
 		return len(row) == 4 && row[2] != "0" && row[3] != "0" && row[0] != row[1]
 	})
 }
+
+func TestBrowserShowsCompression(t *testing.T) {
+	needBrowser(t)
+	s := startServer(t, here, true, "--enable-debug-command", "yes")
+	s.want("OK", "DEBUG", "POPULATE", "20000", "key", "400")
+	b := openBrowser(t, startPage(t, "--connect", s.address()))
+	b.click(s.address())
+	b.click("Memory")
+	b.sees("would save about")
+	b.review("compression-estimate")
+	b.click("INFO")
+	s.want("OK", "CONFIG", "SET", "value-compression", "yes", "maxmemory", "7mb")
+	b.click("Memory")
+	b.sees("Compressed values")
+	b.reviewBoth("compression")
+}
